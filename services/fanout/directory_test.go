@@ -13,6 +13,8 @@ import (
 
 // directory answers CheckAccess. Keys may read every topic unless denied.
 type directory struct {
+	journal
+
 	mu      sync.Mutex
 	at      map[string]uint64 // channel versions; the community's under ""
 	denied  map[string]map[nostr.PubKey]bool

@@ -28,15 +28,17 @@ type Bus interface {
 	Ping(ctx context.Context) error
 }
 
-// Search is the one call of search that fan-out makes; the generated client satisfies it, NewSearch makes
-// one over replicas.
-type Search = access.Checker
+// Search is what fan-out asks of search; NewSearch makes one over replicas.
+type Search interface {
+	access.Checker
+	partition.Journal
+}
 
 // Deps are what fan-out is given.
 type Deps struct {
 	// Bus is connected, or connects by itself. The service does not close it.
 	Bus Bus
-	// Search decides who may read.
+	// Search decides who may read, and has what the stream has lost.
 	Search Search
 	// Draining, when closed, makes the node leave: it is what the process knows before Drain is called.
 	// May be nil.
@@ -95,7 +97,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("make metrics: %w", err)
 	}
 	shared := partition.Deps{
-		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search,
+		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search, Journal: deps.Search,
 		Metrics: m, Replays: make(chan struct{}, cfg.Replays),
 	}
 	s := &Service{

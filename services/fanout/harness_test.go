@@ -361,6 +361,9 @@ func (c *cell) tryPublish(partition uint32, events ...*event) error {
 	if err != nil {
 		return err
 	}
+	if stream == position.Events {
+		c.directory.note(partition, position.After(state.Epoch, ack.Sequence), payload)
+	}
 	for i, e := range events {
 		e.at = position.Position{Epoch: state.Epoch, Sequence: ack.Sequence, Index: uint32(i)}
 	}

@@ -222,6 +222,7 @@ func TestResumeOfWhatIsGone(t *testing.T) {
 	anew := c.cursorAfter(first)
 	anew[position.Events].Epoch--
 	g.send(subscribe(2, "hive", chats, resume(anew)))
+	g.attached(2)
 	g.lost(fault.NotFound, 2)
 	anew[position.Events].Epoch += 2
 	g.send(subscribe(3, "hive", chats, resume(anew)))

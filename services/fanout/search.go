@@ -22,15 +22,27 @@ func NewSearch(peers *rpc.Peers) Search { return searchPeers{peers} }
 
 type searchPeers struct{ peers *rpc.Peers }
 
-// accessAnswer is how one replica's call ended.
-type accessAnswer struct {
-	out *searchv1.CheckAccessResponse
-	err error
-}
-
 // CheckAccess implements Search.
 func (s searchPeers) CheckAccess(ctx context.Context, in *searchv1.CheckAccessRequest, opts ...grpc.CallOption) (*searchv1.CheckAccessResponse, error) {
-	first, ok := s.peers.Pick()
+	return hedge(ctx, s.peers, func(ctx context.Context, peer rpc.Peer) (*searchv1.CheckAccessResponse, error) {
+		return searchv1.NewSearchServiceClient(peer.Conn).CheckAccess(ctx, in, opts...)
+	})
+}
+
+// ReadJournal implements Search.
+func (s searchPeers) ReadJournal(ctx context.Context, in *searchv1.ReadJournalRequest, opts ...grpc.CallOption) (*searchv1.ReadJournalResponse, error) {
+	return hedge(ctx, s.peers, func(ctx context.Context, peer rpc.Peer) (*searchv1.ReadJournalResponse, error) {
+		return searchv1.NewJournalServiceClient(peer.Conn).ReadJournal(ctx, in, opts...)
+	})
+}
+
+// hedge makes a call as NewSearch describes it.
+func hedge[T any](ctx context.Context, peers *rpc.Peers, call func(context.Context, rpc.Peer) (*T, error)) (*T, error) {
+	type answer struct {
+		out *T
+		err error
+	}
+	first, ok := peers.Pick()
 	if !ok {
 		return nil, fault.New(fault.Overloaded, "no search replica is live")
 	}
@@ -38,20 +50,20 @@ func (s searchPeers) CheckAccess(ctx context.Context, in *searchv1.CheckAccessRe
 	var calls sync.WaitGroup
 	defer calls.Wait() // after cancel
 	defer cancel()
-	answers := make(chan accessAnswer, 2)
+	answers := make(chan answer, 2)
 	open := 0
 	ask := func(peer rpc.Peer) {
 		open++
 		calls.Go(func() {
-			out, err := searchv1.NewSearchServiceClient(peer.Conn).CheckAccess(ctx, in, opts...)
-			answers <- accessAnswer{out, err}
+			out, err := call(ctx, peer)
+			answers <- answer{out, err}
 		})
 	}
 	ask(first)
 	patience := time.NewTimer(secondAfter)
 	defer patience.Stop()
 	for second := false; ; {
-		var a accessAnswer
+		var a answer
 		select {
 		case a = <-answers:
 			open--
@@ -62,7 +74,7 @@ func (s searchPeers) CheckAccess(ctx context.Context, in *searchv1.CheckAccessRe
 		}
 		if !second {
 			second = true
-			if peer, ok := s.peers.Pick(first.Name); ok {
+			if peer, ok := peers.Pick(first.Name); ok {
 				ask(peer)
 			}
 		}

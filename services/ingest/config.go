@@ -39,6 +39,7 @@ type Config struct {
 
 	OutboxAge       time.Duration `help:"Age from which an outbox row is overdue and any replica publishes it." default:"3s"`
 	OutboxInterval  time.Duration `help:"Time between two looks for overdue outbox rows." default:"1s"`
+	JournalKept     time.Duration `help:"How long Postgres keeps a copy of what was published, from which live subscriptions go on when NATS loses its data." default:"2m"`
 	ExpiryInterval  time.Duration `help:"Time between two sweeps of expired events (NIP-40); 0 switches them off." default:"30s"`
 	ModerationKept  time.Duration `help:"How long the log of moderation is kept; the last 500 entries of each community are, however old. 0 keeps all." default:"8760h"`
 	PartitionMonths int           `help:"Monthly table partitions to have ready, the current month included." default:"4"`
@@ -97,6 +98,7 @@ func (c *Config) Validate() error {
 	check(c.BatchBytes >= c.MaxEvent, "batch-bytes must be at least max-event (%d), not %d", c.MaxEvent, c.BatchBytes)
 	check(c.InFlightBytes >= int64(c.BatchBytes), "in-flight-bytes must be at least batch-bytes (%d), not %d", c.BatchBytes, c.InFlightBytes)
 	check(c.CommitTimeout > 0, "commit-timeout must be positive")
+	check(c.JournalKept > 0, "journal-kept must be positive")
 	check(c.OutboxAge > 0, "outbox-age must be positive")
 	check(c.OutboxInterval > 0, "outbox-interval must be positive")
 	check(c.MaxCommunitiesPerOwner >= 0, "max-communities-per-owner must not be negative")

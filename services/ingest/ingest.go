@@ -94,6 +94,7 @@ type Service struct {
 	commits    *commit.Queue
 	ephemerals *commit.Queue
 	presence   *presence.Service
+	events     *outbox.Stream
 	publisher  *outbox.Publisher
 	server     *rpc.Server
 	group      *lifecycle.Group
@@ -171,7 +172,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterAgentServiceServer(r, agents.New(s.store, cfg.AgentsPerOwner))
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	})
-	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.store, deps.Bus, s.faults)
+	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.store, s.events, s.faults)
 	if err := x.watch(deps.Meter, s.publisher, sweeper); err != nil {
 		return nil, fmt.Errorf("make instruments: %w", err)
 	}
@@ -180,7 +181,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 }
 
 func (s *Service) buildQueues(deps Deps) {
-	s.publisher = outbox.NewPublisher(deps.Bus, s.store, s.faults, func(ctx context.Context, took time.Duration, ok bool) {
+	s.events = outbox.NewStream(deps.Bus, s.store)
+	s.publisher = outbox.NewPublisher(s.events, s.store, s.faults, func(ctx context.Context, took time.Duration, ok bool) {
 		if ok {
 			s.metrics.publish.Record(ctx, took.Seconds())
 		} else {
@@ -226,6 +228,7 @@ func (s *Service) assemble(deps Deps, sweeper *outbox.Sweeper) {
 	s.group.Add("rosters", lifecycle.Func(s.keepRosters))
 	s.group.Add("reminders", lifecycle.Func(s.remind))
 	s.group.Add("attestations", lifecycle.Func(s.endAttestations))
+	s.group.Add("journal", lifecycle.Func(s.trimJournal))
 	s.group.Add("sweeper", sweeper)
 	s.group.Add("publisher", s.publisher)
 	s.group.Add("commits", s.commits, "publisher")

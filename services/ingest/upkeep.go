@@ -39,6 +39,9 @@ const (
 	outdatedGrace = 5 * time.Minute
 	// moderationInterval is how often old entries of the log of moderation are looked for, of every community.
 	moderationInterval = time.Hour
+	// journalInterval is how often the journal is trimmed, journalPage by how many messages at once, up to a megabyte each.
+	journalInterval = 5 * time.Second
+	journalPage     = 256
 	// remindInterval is how often due reminders are looked for, remindPage how many at once: a reminder comes that much
 	// later than its time.
 	remindInterval = time.Second
@@ -226,6 +229,16 @@ func (s *Service) forgetModeration(ctx context.Context, ready func()) error {
 	return s.keep(ctx, ready, moderationInterval, chores)
 }
 
+// trimJournal forgets what was published long enough ago. Nothing is forgotten while NATS is away, which may come back empty.
+func (s *Service) trimJournal(ctx context.Context, ready func()) error {
+	return s.keep(ctx, ready, journalInterval, []chore{{"trim the journal", journalPage, func(ctx context.Context) (int, error) {
+		if _, err := s.events.Follow(ctx); err != nil {
+			return 0, nil //nolint:nilerr // the sweeper says what is wrong
+		}
+		return s.store.TrimJournal(ctx, s.cfg.JournalKept, journalPage)
+	}}})
+}
+
 // ensureStreams defines the streams as soon as NATS can be reached, and again whenever it comes back, since it may
 // have lost what it had, and now and then, since somebody may have removed them.
 func (s *Service) ensureStreams(ctx context.Context, ready func(), b *bus.Bus) error {
@@ -243,6 +256,9 @@ func (s *Service) ensureStreams(ctx context.Context, ready func(), b *bus.Bus) e
 					Name: subject.BucketPresence, Description: "Who is online: one key for each gateway and public key.",
 					TTL: s.cfg.PresenceTTL, MaxBytes: s.cfg.PresenceMaxBytes, Replicas: s.cfg.StreamReplicas,
 				})
+			}
+			if err == nil {
+				_, _ = s.events.Follow(within) // subscriptions may be waiting for it; if it fails the sweeper does it
 			}
 			cancel()
 			if err != nil && ctx.Err() == nil {

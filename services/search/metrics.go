@@ -21,6 +21,7 @@ const (
 	callResolve    = "resolve"
 	callAccess     = "access"
 	callModeration = "moderation"
+	callJournal    = "journal"
 	callList       = "list"
 )
 
@@ -66,7 +67,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	for _, d := range plan.Drivers() {
 		x.drivers[d] = metric.WithAttributeSet(attribute.NewSet(attribute.String("driver", d.String())))
 	}
-	for _, call := range []string{callQuery, callCount, callResolve, callAccess, callModeration, callList} {
+	for _, call := range []string{callQuery, callCount, callResolve, callAccess, callModeration, callJournal, callList} {
 		for n := range commonv1.Reason_name {
 			r := fault.Reason(n)
 			x.outcomes[outcome{call, r}] = metric.WithAttributeSet(attribute.NewSet(

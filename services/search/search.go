@@ -45,6 +45,7 @@ type Deps struct {
 type Service struct {
 	searchv1.UnimplementedSearchServiceServer
 	searchv1.UnimplementedDirectoryServiceServer
+	searchv1.UnimplementedJournalServiceServer
 	searchv1.UnimplementedModerationServiceServer
 
 	cfg       Config
@@ -102,6 +103,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterSearchServiceServer(r, s)
 	searchv1.RegisterDirectoryServiceServer(r, s)
+	searchv1.RegisterJournalServiceServer(r, s)
 	searchv1.RegisterModerationServiceServer(r, s)
 }
 
@@ -159,7 +161,7 @@ func (s *Service) admit(ctx context.Context, call string) (end func(error), err 
 	begun := time.Now()
 	places := s.places
 	switch call {
-	case callAccess:
+	case callAccess, callJournal:
 		places = s.questions
 	case callResolve:
 		places = s.hosts

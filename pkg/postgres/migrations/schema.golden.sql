@@ -377,6 +377,25 @@ CREATE TABLE ingest.invites (
     CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['admin'::text, 'member'::text])))
 );
 
+CREATE TABLE ingest.journal (
+    epoch bigint NOT NULL,
+    sequence bigint NOT NULL,
+    partition integer NOT NULL,
+    noted_at timestamp with time zone DEFAULT now() NOT NULL,
+    batch bytea NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
+ALTER TABLE ONLY ingest.journal ALTER COLUMN batch SET STORAGE EXTERNAL;
+
+CREATE TABLE ingest.journal_state (
+    id integer NOT NULL,
+    epoch bigint DEFAULT 0 NOT NULL,
+    since timestamp with time zone DEFAULT now() NOT NULL,
+    horizon_epoch bigint DEFAULT 0 NOT NULL,
+    horizon_sequence bigint DEFAULT 0 NOT NULL,
+    CONSTRAINT journal_state_id_check CHECK ((id = 1))
+);
+
 CREATE TABLE ingest.moderation_actions (
     community_id bigint NOT NULL,
     id bigint NOT NULL,
@@ -418,6 +437,7 @@ CREATE TABLE ingest.outbox (
     payload bytea NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
+ALTER TABLE ONLY ingest.outbox ALTER COLUMN payload SET STORAGE EXTERNAL;
 
 ALTER TABLE ingest.outbox ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME ingest.outbox_id_seq
@@ -617,6 +637,12 @@ ALTER TABLE ONLY ingest.http_tokens
 
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_pkey PRIMARY KEY (community_id, code_hash);
+
+ALTER TABLE ONLY ingest.journal
+    ADD CONSTRAINT journal_pkey PRIMARY KEY (epoch, sequence);
+
+ALTER TABLE ONLY ingest.journal_state
+    ADD CONSTRAINT journal_state_pkey PRIMARY KEY (id);
 
 ALTER TABLE ONLY ingest.moderation_actions
     ADD CONSTRAINT moderation_actions_pkey PRIMARY KEY (community_id, id);
@@ -903,6 +929,12 @@ GRANT SELECT ON TABLE ingest.events TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.http_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.journal TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.journal TO apiary_search;
+
+GRANT SELECT,UPDATE ON TABLE ingest.journal_state TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.journal_state TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;

@@ -4,11 +4,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/internal/cluster"
 )
 
@@ -121,6 +123,35 @@ func TestNATSMayComeAndGo(t *testing.T) {
 		witness.Accept(nostrtest.Content("accepted while NATS is away"))
 		c.NATS().Restart(t)
 	})
+}
+
+func TestNATSMayLoseItsData(t *testing.T) {
+	c := cluster.New(t, cluster.Gateways(2), cluster.Ingests(2))
+	survive(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() { c.NATS().RestartEmpty(t) })
+}
+
+// What was published while no fan-out node ran is in no stream when one does again.
+func TestWhatNoStreamHoldsComesFromPostgres(t *testing.T) {
+	c, db := cluster.New(t), pgtest.New(t)
+	await := func(condition string) {
+		require.Eventually(t, func() (holds bool) {
+			return db.QueryRow(t.Context(), condition).Scan(&holds) == nil && holds
+		}, time.Minute, 10*time.Millisecond, condition)
+	}
+	await(`SELECT epoch > 0 FROM ingest.journal_state`)
+	alice := cluster.Dial(t, c.Gateway(0), who(t, "alice"))
+	s := cluster.Dial(t, c.Gateway(0), who(t, "bob")).Subscribe(by(who(t, "alice")))
+	require.Equal(t, alice.Accept(nostrtest.Content("before")).ID, s.Next().ID)
+
+	c.Kill(t, "fanout-1")
+	lost := alice.Accept(nostrtest.Content("only in the stream that is lost"))
+	await(`SELECT count(*) = 0 FROM ingest.outbox`)
+	c.NATS().RestartEmpty(t)
+	after := alice.Accept(nostrtest.Content("after"))
+	c.Restart(t, "fanout-1")
+	require.Equal(t, lost.ID, s.Next().ID)
+	require.Equal(t, after.ID, s.Next().ID)
+	s.Silent()
 }
 
 func TestAllInOneComesBackWithEverything(t *testing.T) {

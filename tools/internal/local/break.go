@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -31,6 +32,17 @@ func (c *Cluster) Kill(name string) error {
 		return ErrNoPrivatePostgres
 	}
 	return c.postgres.Kill()
+}
+
+// WipeNATS kills NATS and takes its data, as the loss of its machine does. It is frozen first, so that it notices nothing of that.
+func (c *Cluster) WipeNATS() error {
+	name := c.Plan.NATS.Spec.Name
+	if err := c.Pause(name); err != nil {
+		return err
+	}
+	// Moved, not removed: a write that was under way may still leave a file there.
+	lost := c.Plan.NATSData + ".lost"
+	return errors.Join(os.Rename(c.Plan.NATSData, lost), c.Kill(name), os.RemoveAll(lost))
 }
 
 // Pause freezes a process (SIGSTOP) until Resume.

@@ -52,6 +52,8 @@ type Plan struct {
 	URL, Balancer string
 	Backends      []string
 	NATSURL       string
+	// NATSData is the directory of the streams.
+	NATSData string
 	// Migrate runs once before the services, Community once before the gateways.
 	Migrate, Community supervise.Spec
 	NATS               Process

@@ -160,6 +160,8 @@ type Delivery struct {
 	Stream    position.Stream
 	Position  position.Position
 	Envelope  *commonv1.Envelope
+	// Recovered says that it is from the journal of a stream that was lost.
+	Recovered bool
 	// Size is the encoded size of Envelope in bytes.
 	Size int
 }
@@ -195,6 +197,7 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 			Position:  d.Position.Proto(),
 			Handles:   ids,
 			Envelope:  d.Envelope,
+			Recovered: d.Recovered,
 		}},
 	}})
 	return len(ids), true

@@ -42,10 +42,11 @@ type Bus interface {
 
 // Deps is what a partition uses. All fields are required.
 type Deps struct {
-	Log    *slog.Logger
-	Tracer trace.Tracer
-	Bus    Bus
-	Access access.Checker
+	Log     *slog.Logger
+	Tracer  trace.Tracer
+	Bus     Bus
+	Access  access.Checker
+	Journal Journal
 	// Metrics are shared by the partitions of a node.
 	Metrics *Metrics
 	// Replays holds one token for each replay that may run on the node at a time.

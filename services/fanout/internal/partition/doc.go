@@ -9,7 +9,7 @@
 //
 //	            first subscription        both heads are read
 //	[closed] ─────────────────────▶ [opening] ─────────────────▶ [open]
-//	    ▲                                                          │ messages lost from the stream, or the
+//	    ▲                                                          │ messages are lost for good, or the
 //	    │      nobody subscribed for the idle grace                │ stream is another one: all are lost,
 //	    └──────────────────────────────────────────────────────────┘ and those who come open it again
 //
@@ -23,7 +23,8 @@
 //     is held until its replay has brought everything up to where it was filed.
 //   - A watermark is sent to a gateway only while none of its subscriptions is being replayed.
 //
-// Committed events that left the stream before they were consumed lose every subscription (NOT_FOUND),
-// because the gap must be said. Ephemeral events are owed only while the stream holds them, so their
+// Committed events that left the stream before they were consumed are read from the journal in Postgres. When the whole stream was
+// lost, gateways resume and their replays do that. If the journal does not have them, every subscription in question is lost
+// (NOT_FOUND), because the gap must be said. Ephemeral events are owed only while the stream holds them, so their
 // loss is counted and consumption goes on with what is left.
 package partition

@@ -2,6 +2,8 @@ package partition
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -51,7 +53,6 @@ type message struct {
 // input is one thing that a helper tells Run; what is set says which.
 type input struct {
 	message   *message
-	gap       *bus.Gap
 	recreated *bus.Recreated
 	// progress says that nothing up to a position was for this partition.
 	progress position.Position
@@ -146,13 +147,18 @@ func (p *Partition) consume(ctx context.Context, f *feed, stream position.Stream
 			return ctx.Err()
 		}
 	}
-	err := p.deps.Bus.ConsumeOrdered(ctx, stream.Name(), stream.Subject(p.number), from.Next(),
-		func(ctx context.Context, m bus.Msg) error {
-			return send(ctx, input{message: p.decode(ctx, m)})
-		},
+	r := &reader{p: p, send: func(ctx context.Context, m *message) error { return send(ctx, input{message: m}) }}
+	err := p.deps.Bus.ConsumeOrdered(ctx, stream.Name(), stream.Subject(p.number), from.Next(), r.handle,
 		bus.WithEpoch(from.Epoch),
-		bus.OnGap(func(ctx context.Context, g bus.Gap) error { return send(ctx, input{gap: &g}) }),
-		bus.OnRecreated(func(ctx context.Context, r bus.Recreated) error { return send(ctx, input{recreated: &r}) }),
+		bus.OnGap(func(ctx context.Context, g bus.Gap) error {
+			if stream == position.Ephemeral {
+				p.deps.Metrics.drop(ctx, dropGap, 1) // owed only while the stream held them
+			} else if err := r.fill(ctx, g); err != nil {
+				return fmt.Errorf("%w: %w", &bus.GapError{Gap: g}, err)
+			}
+			return send(ctx, input{progress: position.After(g.Epoch, g.To)})
+		}),
+		bus.OnRecreated(func(ctx context.Context, anew bus.Recreated) error { return send(ctx, input{recreated: &anew}) }),
 		bus.OnProgress(func(ctx context.Context, epoch, seq uint64) error {
 			return send(ctx, input{progress: position.After(epoch, seq)})
 		}),
@@ -185,32 +191,34 @@ func (p *Partition) take(ctx context.Context, stream position.Stream, in input) 
 		if after(in.message).IsAfter(p.cursor[stream]) {
 			p.work = &work{stream: stream, message: in.message}
 		}
-	case in.gap != nil:
-		p.gap(ctx, stream, position.After(in.gap.Epoch, in.gap.To), false)
 	case in.recreated != nil:
-		r := in.recreated
-		p.gap(ctx, stream, position.After(r.NewEpoch, r.Next-1), r.NewEpoch == r.OldEpoch)
+		p.recreated(ctx, stream, *in.recreated)
 	case in.err != nil:
 		p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "consumption ended, beginning anew",
 			slog.String("stream", stream.Name()), slog.Any(telemetry.KeyError, in.err))
+		if _, gone := errors.AsType[*bus.GapError](in.err); gone {
+			p.restart(ctx, fault.NotFound, errGone.Error(), dropGap)
+			return
+		}
 		p.restart(ctx, fault.Overloaded, "consumption was interrupted", dropBus)
 	case in.progress.IsAfter(p.cursor[stream]):
 		p.cursor[stream] = in.progress
 	}
 }
 
-// gap handles messages that left the stream before they were consumed. For committed events it is the
-// end of every subscription here; ephemeral ones were owed only while they were held, so consumption goes
-// on after them, unless the stream went back and positions that are known to gateways come again.
-func (p *Partition) gap(ctx context.Context, stream position.Stream, resume position.Position, back bool) {
-	p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "messages left the stream before they were consumed",
-		slog.String("stream", stream.Name()), slog.Uint64("next", resume.Sequence+1))
-	if stream == position.Events || back {
-		p.restart(ctx, fault.NotFound, "messages were lost from the stream", dropGap)
-		return
+// recreated handles a stream that is not the one consumed before.
+func (p *Partition) recreated(ctx context.Context, stream position.Stream, r bus.Recreated) {
+	switch {
+	case r.NewEpoch <= r.OldEpoch:
+		// Positions that gateways have passed come again, for other events.
+		p.restart(ctx, fault.NotFound, "the stream went back", dropGap)
+	case stream == position.Events:
+		// Gateways resume, and their replays bring the rest of the old stream from the journal.
+		p.restart(ctx, fault.Overloaded, "the stream was made anew", dropGap)
+	default:
+		p.deps.Metrics.drop(ctx, dropGap, 1)
+		p.cursor[stream] = position.After(r.NewEpoch, r.Next-1)
 	}
-	p.deps.Metrics.drop(ctx, dropGap, 1)
-	p.cursor[stream] = resume
 }
 
 // restart loses everybody and closes the feed; who comes next opens it again at the head.

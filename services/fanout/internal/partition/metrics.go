@@ -34,6 +34,7 @@ type Metrics struct {
 	delivered metric.Int64Counter
 	messages  metric.Int64Counter
 	replayed  metric.Int64Counter
+	recovered metric.Int64Counter
 	asked     metric.Int64Counter
 	dropped   metric.Int64Counter
 	match     metric.Float64Histogram
@@ -61,6 +62,7 @@ func NewMetrics(m metric.Meter) (*Metrics, error) {
 		delivered: counter("apiary_fanout_delivered", "", "Subscriptions that an envelope was queued for."),
 		messages:  counter("apiary_fanout_messages", "", "Deliveries queued, one per envelope and gateway."),
 		replayed:  counter("apiary_fanout_replayed", "", "Subscriptions that were resumed by a replay."),
+		recovered: counter("apiary_fanout_recovered", "", "Messages read from Postgres because the stream no longer held them."),
 		asked:     counter("apiary_fanout_access_checks", "", "Questions to search about access."),
 		dropped:   counter("apiary_fanout_dropped", "", "Deliveries or subscriptions not served, by reason."),
 		match:     histogram("apiary_fanout_match", "Time to match one envelope.", matchBuckets),

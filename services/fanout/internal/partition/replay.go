@@ -102,15 +102,28 @@ func (p *Partition) read(ctx context.Context, b bounds, send func(context.Contex
 		if !upto.IsAfter(from) {
 			continue
 		}
-		opts := []bus.OrderedOption{bus.WithEpoch(upto.Epoch)}
-		if stream == position.Ephemeral {
-			// What has left the ephemeral stream is not owed any more: go on with what is left.
-			opts = append(opts, bus.OnGap(func(context.Context, bus.Gap) error { return nil }))
+		r := &reader{p: p, send: func(ctx context.Context, m *message) error { return send(ctx, input{message: m, stream: stream}) }}
+		if from.Epoch < upto.Epoch {
+			begin := position.After(upto.Epoch, 0)
+			if stream == position.Events {
+				if err := p.readJournal(ctx, position.After(from.Epoch, max(from.Next(), 1)-1), begin, r.handle); err != nil {
+					return err
+				}
+			}
+			from, r.had = begin, nil
 		}
-		err := p.deps.Bus.Replay(ctx, stream.Name(), stream.Subject(p.number), from.Next(), upto.Sequence,
-			func(ctx context.Context, m bus.Msg) error {
-				return send(ctx, input{message: p.decode(ctx, m), stream: stream})
-			}, opts...)
+		var unfilled error
+		err := p.deps.Bus.Replay(ctx, stream.Name(), stream.Subject(p.number), from.Next(), upto.Sequence, r.handle,
+			bus.WithEpoch(upto.Epoch), bus.OnGap(func(ctx context.Context, g bus.Gap) error {
+				if stream == position.Events { // what has left the ephemeral stream is not owed any more
+					g.To = min(g.To, upto.Sequence)
+					unfilled = r.fill(ctx, g)
+				}
+				return unfilled
+			}))
+		if unfilled != nil {
+			return errors.Join(errGone, unfilled) // also when it took too long, of which the bus would say no more than that
+		}
 		var anew *bus.RecreatedError
 		if stream == position.Ephemeral && errors.As(err, &anew) {
 			continue // the same for all that has left with the old stream; what the new one brings is live
@@ -153,10 +166,6 @@ func (p *Partition) beginReplay(r *replay) {
 		}
 		r.subs[s] = x.Add(s, s.Plan)
 		for stream, at := range s.from {
-			// Nothing of a later incarnation of a stream has been delivered.
-			if at.Epoch < r.upto[stream].Epoch {
-				at = position.After(r.upto[stream].Epoch, 0)
-			}
 			if from[stream].IsAfter(at) {
 				from[stream] = at
 			}
@@ -178,11 +187,13 @@ func (p *Partition) endReplay(ctx context.Context, r *replay) {
 }
 
 func (p *Partition) failReplay(ctx context.Context, r *replay, err error) {
+	if anew, ok := errors.AsType[*bus.RecreatedError](err); ok && anew.Recreated.NewEpoch > anew.Recreated.OldEpoch {
+		p.recreated(ctx, position.Events, anew.Recreated) // the feed has yet to notice, and every replay would fail until then
+		return
+	}
 	reason, message := fault.Overloaded, "the replay did not succeed"
-	var gone *bus.GapError
-	var anew *bus.RecreatedError
-	if errors.As(err, &gone) || errors.As(err, &anew) {
-		reason, message = fault.NotFound, "resume_after is no longer in the stream"
+	if _, back := errors.AsType[*bus.RecreatedError](err); back || errors.Is(err, errGone) {
+		reason, message = fault.NotFound, errGone.Error()
 	}
 	p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "replay failed",
 		slog.Int("handles", len(r.subs)), slog.Any(telemetry.KeyError, err))

@@ -82,11 +82,7 @@ func (p *Partition) place(ctx context.Context, s *subscription) {
 	if s.ResumeAfter != nil {
 		s.from = position.CursorFromProto(s.ResumeAfter, here)
 	}
-	switch wanted, have := s.from[position.Events].Epoch, here[position.Events].Epoch; {
-	case wanted < have:
-		p.lose(ctx, s, fault.NotFound, "the stream was made anew since", dropGap)
-		return
-	case wanted > have:
+	if s.from[position.Events].Epoch > here[position.Events].Epoch {
 		p.lose(ctx, s, fault.Overloaded, "this node has yet to see the new stream", dropGap)
 		return
 	}

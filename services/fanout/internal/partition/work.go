@@ -33,6 +33,11 @@ type work struct {
 	open    *decision // the envelope begun, until it is dispatched
 }
 
+// isRecovered reports whether the message is of a stream that was lost, and so from the journal.
+func (w *work) isRecovered() bool {
+	return w.replay != nil && w.message.epoch < w.replay.upto[w.stream].Epoch
+}
+
 // batch collects the recipients of one envelope at one gateway.
 type batch struct {
 	handles []*deliver.Handle
@@ -231,6 +236,7 @@ func (p *Partition) dispatch(ctx context.Context, w *work) {
 	w.open = nil
 	delivery := &deliver.Delivery{
 		Partition: p.number, Stream: w.stream, Position: d.at, Envelope: d.envelope, Size: proto.Size(d.envelope),
+		Recovered: w.isRecovered(),
 	}
 	p.collect(ctx, w, d)
 	recipients := 0

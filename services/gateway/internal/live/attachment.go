@@ -1,6 +1,7 @@
 package live
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -43,8 +44,9 @@ type Attachment struct {
 
 	// Guarded by mu.
 	mu   sync.Mutex
-	last cursor // everything up to here has been delivered or is not for us
-	gone bool   // detached: nothing is delivered any more
+	last cursor     // everything up to here has been delivered or is not for us
+	ends []position // how far it has had everything of the last incarnations of the stream that were lost
+	gone bool       // detached: nothing is delivered any more
 
 	// Owned by the loop.
 	known    bool      // in the loop's books
@@ -70,27 +72,52 @@ type seat struct {
 	answered uint64 // the link's item count at that answer
 }
 
-// deliver passes on those events of a run that have not been delivered before, and returns how many they are. at are
-// their positions in the stream, ascending.
-func (a *Attachment) deliver(stream int, at []position, run *hub.Run) (fresh int) {
+// deliver passes on those events of a run that have not been delivered before, and returns how many they are. whole is all of them.
+func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.gone {
-		return 0
-	}
+	at := r.positions
 	known := 0
-	for known < len(at) && at[known].compare(a.last[stream]) <= 0 {
+	for known < len(at) && at[known].compare(a.last[r.stream]) <= 0 {
 		known++
 	}
-	if known == len(at) {
+	if a.gone || known == len(at) || (r.stream == events && !a.enter(r.at.epoch, r.recovered)) {
+		return 0
+	}
+	a.last[r.stream] = at[len(at)-1]
+	if slices.ContainsFunc(r.earlier, a.hasHad) {
 		return 0
 	}
 	if known > 0 {
-		run = hub.NewRun(run.Events()[known:]...)
+		whole = hub.NewRun(whole.Events()[known:]...)
 	}
-	a.last[stream] = at[len(at)-1]
-	a.spec.Target.Deliver(run)
+	a.spec.Target.Deliver(whole)
 	return len(at) - known
+}
+
+// enter is called, with mu held, before the position in the committed events moves to some epoch. What is recovered has holes, so
+// it notes how far the stream itself was had. It reports false for what a node that is being left still brings of a stream whose end is
+// noted: the journal or the next stream brings that.
+func (a *Attachment) enter(epoch uint64, recovered bool) bool {
+	if recovered || epoch > a.last[events].epoch {
+		a.noteEnd(a.last[events])
+	}
+	if recovered {
+		a.noteEnd(position{epoch: epoch}) // if two were lost in a row, nothing was had of the second
+	}
+	return recovered || !a.hasHad(position{epoch: epoch})
+}
+
+// noteEnd notes an end, unless one of its epoch is noted. Called with mu held.
+func (a *Attachment) noteEnd(p position) {
+	if !a.hasHad(position{epoch: p.epoch}) {
+		a.ends = append(a.ends[max(len(a.ends)+1-rememberedEpochs, 0):], p)
+	}
+}
+
+// hasHad reports whether p is in a stream that was lost, and not after where that ended here. Called with mu held.
+func (a *Attachment) hasHad(p position) bool {
+	return slices.ContainsFunc(a.ends, func(end position) bool { return p.epoch == end.epoch && p.compare(end) <= 0 })
 }
 
 // confirm notes the node's answer to Subscribe.
@@ -112,6 +139,9 @@ func (s *seat) settle() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if s.attached && (!s.resumed || watermark > s.answered) {
+		if !a.enter(done[events].epoch, false) {
+			done[events] = position{}
+		}
 		a.last.raise(done)
 	}
 }

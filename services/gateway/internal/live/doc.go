@@ -20,7 +20,7 @@
 //	    ▲                    │ link lost, OVERLOADED │   ▲                     │  Attached from the new one:
 //	    └────────────────────┴───────────────────────┘   └─────────────────────┴─ the old one is told to forget
 //
-// Waiting or subscribed for longer than Config.Patience, NOT_FOUND (the stream no longer holds what is
+// Waiting or subscribed for longer than Config.Patience, NOT_FOUND (neither stream nor journal holds what is
 // needed to resume) and INVALID end it: Target.Lost.
 //
 // A node that says it does not reach the bus is left, make before break, for one that does, and gets no new seats
@@ -36,7 +36,8 @@
 // handle that was resumed is behind that until the node's first watermark after Attached, because its
 // replay is going on; until then only its own deliveries count.
 //
-// A stream may hold an event twice, at two positions (see repeats); the second copy is dropped for everybody.
+// A stream may hold an event twice, at two positions (see repeats); the second copy is dropped for everybody. If the first was in a
+// stream that was lost, the second is dropped only for those who had come so far there.
 //
 // Lock order: an attachment's mutex, then whatever the Target locks, then the inbox. The loop holds no
 // lock when it calls a Target.

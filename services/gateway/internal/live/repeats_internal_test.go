@@ -15,6 +15,11 @@ func header(community int64, n int) *commonv1.Header {
 	return &commonv1.Header{Community: community, Id: id}
 }
 
+func (r repeats) isRepeat(partition uint32, h *commonv1.Header, p position) bool {
+	repeat, _ := r.note(origin{partition: partition, stream: ephemeral}, h, p)
+	return repeat
+}
+
 func TestRepeatsAreLaterCopies(t *testing.T) {
 	r := newRepeats(2)
 	at := func(sequence uint64, index uint32) position {
@@ -45,8 +50,8 @@ func TestRepeatsAreBounded(t *testing.T) {
 		for i := range n {
 			require.False(t, r.isRepeat(0, header(1, i), position{epoch: 1, sequence: uint64(i)}))
 		}
-		require.Len(t, r[0].first, min(n, rememberedEvents))
-		require.Len(t, r[0].ring, min(n, rememberedEvents))
+		require.Len(t, r.partitions[0].ephemeral.first, min(n, rememberedEvents))
+		require.Len(t, r.partitions[0].ephemeral.ring, min(n, rememberedEvents))
 		for i := max(0, n-rememberedEvents); i < n; i++ {
 			require.True(t, r.isRepeat(0, header(1, i), position{epoch: 1, sequence: uint64(n)}))
 		}

@@ -9,23 +9,30 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 )
 
-// run is deliveries of one message that follow each other, are of one partition and stream, and name the same handles: each
+// origin is where a delivery comes from.
+type origin struct {
+	partition uint32
+	stream    int
+	recovered bool // from the journal of a stream that was lost
+}
+
+// run is deliveries of one message that follow each other, are of one origin and epoch, and name the same handles: each
 // subscription gets all of them at once. It never outlives the message, so nothing waits for company. Owned by the
 // receiver of a link.
 type run struct {
-	partition uint32
-	stream    int
+	origin
 	handles   []uint64
 	positions []position // of the events, ascending
 	events    []*hub.Event
-	at        position // of the last delivery, which may be a repeat and no event
-	repeats   int64    // handles of deliveries that are repeats
-	items     int64    // deliveries
+	at        position   // of the last delivery, which may be a repeat and no event
+	earlier   []position // where the event, which is alone then, was in streams that were lost
+	repeats   int64      // handles of deliveries that are repeats
+	items     int64      // deliveries
 }
 
 // takes reports whether a delivery continues the run. A broken build goes wrong event by event.
-func (r *run) takes(d *fanoutv1.Delivery, stream int, at position) bool {
-	return r.items > 0 && !broken.Build && r.partition == d.GetPartition() && r.stream == stream && at.compare(r.at) > 0 &&
+func (r *run) takes(d *fanoutv1.Delivery, from origin, at position) bool {
+	return r.items > 0 && !broken.Build && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch && at.compare(r.at) > 0 &&
 		slices.Equal(r.handles, d.GetHandles())
 }
 
@@ -37,13 +44,15 @@ func (l *link) gather(lv *Live, d *fanoutv1.Delivery) {
 	}
 	at := positionOf(d.GetPosition())
 	r := &l.run
-	if !r.takes(d, stream, at) {
+	from := origin{partition: d.GetPartition(), stream: stream, recovered: d.GetRecovered()}
+	repeat, earlier := lv.repeats.note(from, d.GetEnvelope().GetHeader(), at)
+	if earlier != nil || !r.takes(d, from, at) {
 		l.deliver(lv)
-		r.partition, r.stream, r.handles = d.GetPartition(), stream, d.GetHandles()
+		r.origin, r.handles, r.earlier = from, d.GetHandles(), earlier
 	}
 	r.at = at
 	r.items++
-	if lv.repeats.isRepeat(d.GetPartition(), d.GetEnvelope().GetHeader(), at) {
+	if repeat {
 		r.repeats += int64(len(r.handles))
 		return
 	}
@@ -70,7 +79,7 @@ func (l *link) deliver(lv *Live) {
 			if broken.Build && broken.Drops(r.events[0].Raw()) {
 				continue
 			}
-			n := s.att.deliver(r.stream, r.positions, whole)
+			n := s.att.deliver(&r, whole)
 			if n > 0 {
 				of = s.att.topic
 			}
@@ -88,7 +97,9 @@ func (l *link) deliver(lv *Live) {
 		of.delivered.Add(fresh) // all are of one topic, but for what is of the channel and of the community
 	}
 	var to cursor
-	to[r.stream] = r.at
+	if !r.recovered { // which says nothing of what was before it
+		to[r.stream] = r.at
+	}
 	l.advance(r.partition, to, 0)
 	lv.m.Delivery(r.items, fresh, stale)
 	l.run = run{positions: r.positions[:0]}

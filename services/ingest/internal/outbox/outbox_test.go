@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,13 +34,13 @@ type rows struct {
 	err     error
 }
 
-func (r *rows) DeleteRows(_ context.Context, ids []int64) error {
+func (r *rows) Retire(_ context.Context, p store.Published) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.err != nil {
 		return r.err
 	}
-	r.deleted = append(r.deleted, ids...)
+	r.deleted = append(r.deleted, ids(p)...)
 	return nil
 }
 
@@ -48,6 +49,23 @@ func (r *rows) fail(err error) {
 	defer r.mu.Unlock()
 	r.err = err
 }
+
+func ids(p store.Published) (list []int64) {
+	for _, r := range p.Receipts {
+		list = append(list, r.Row.ID)
+	}
+	return list
+}
+
+// follower is a Journal that follows whatever there is.
+type follower struct{}
+
+func (follower) FollowStream(ctx context.Context, head func(context.Context) (uint64, uint64, error)) (uint64, error) {
+	epoch, _, err := head(ctx)
+	return epoch, err
+}
+
+func on(b Bus) *Stream { return NewStream(b, follower{}) }
 
 // row makes a row with one envelope in each of these partitions.
 func row(t *testing.T, id int64, partitions ...uint32) *store.Row {
@@ -75,7 +93,7 @@ func run(t *testing.T, p *Publisher) {
 
 func TestPublisherKeepsOrderAndDeletes(t *testing.T) {
 	b, deleted := bustest.NewBus(t), &rows{}
-	p := NewPublisher(b, deleted, quiet, nil)
+	p := NewPublisher(on(b), deleted, quiet, nil)
 	run(t, p)
 	var want []int64
 	for id := int64(1); id <= 100; id++ {
@@ -114,7 +132,10 @@ func TestPublisherKeepsOrderAndDeletes(t *testing.T) {
 }
 
 // away is a Bus that cannot be reached.
-type away struct{ published int }
+type away struct {
+	connected
+	published int
+}
 
 func (*away) Connected() bool { return false }
 
@@ -127,7 +148,7 @@ func TestPublisherLeavesWhatItCannotDo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		left := 0
 		b, deleted := &away{}, &rows{}
-		p := NewPublisher(b, deleted, quiet, func(_ context.Context, _ time.Duration, ok bool) {
+		p := NewPublisher(on(b), deleted, quiet, func(_ context.Context, _ time.Duration, ok bool) {
 			require.False(t, ok)
 			left++
 		})
@@ -149,7 +170,7 @@ func TestPublisherLeavesWhatItCannotDo(t *testing.T) {
 
 func TestPublisherBoundsBytes(t *testing.T) {
 	left := 0
-	p := NewPublisher(&away{}, &rows{}, quiet, func(context.Context, time.Duration, bool) { left++ })
+	p := NewPublisher(on(&away{}), &rows{}, quiet, func(context.Context, time.Duration, bool) { left++ })
 	big := &store.Row{ID: 1, Partitions: []*busv1.PartitionBatch{{Batch: make([]byte, maxQueuedBytes/4)}}}
 	for range 6 {
 		p.Publish(t.Context(), big)
@@ -161,7 +182,7 @@ func TestPublisherBoundsBytes(t *testing.T) {
 func TestDeletesWaitForTheDatabase(t *testing.T) {
 	b, deleted := bustest.NewBus(t), &rows{}
 	deleted.fail(errors.New("away"))
-	p := NewPublisher(b, deleted, quiet, nil)
+	p := NewPublisher(on(b), deleted, quiet, nil)
 	run(t, p)
 	p.Publish(t.Context(), row(t, 1, 1))
 	within, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -176,7 +197,7 @@ func TestDeletesWaitForTheDatabase(t *testing.T) {
 // outage is an Outbox that fails.
 type outage struct{ looks, sweeps int }
 
-func (o *outage) SweepOutbox(context.Context, time.Duration, int64, int, func([]*store.Row) []int64) (int, error) {
+func (o *outage) SweepOutbox(context.Context, time.Duration, int64, int, func([]*store.Row) store.Published) (int, error) {
 	o.sweeps++
 	return 0, errors.New("away")
 }
@@ -194,13 +215,13 @@ type full struct {
 	emptied func() // called when the last of the others was published; may be nil
 }
 
-func (f *full) SweepOutbox(_ context.Context, _ time.Duration, after int64, limit int, publish func([]*store.Row) []int64) (int, error) {
+func (f *full) SweepOutbox(_ context.Context, _ time.Duration, after int64, limit int, publish func([]*store.Row) store.Published) (int, error) {
 	f.pages++
 	page := slices.DeleteFunc(slices.Clone(f.rows), func(r *store.Row) bool { return r.ID <= after })
 	if page = page[:min(limit, len(page))]; len(page) == 0 {
 		return 0, nil
 	}
-	published := publish(page)
+	published := ids(publish(page))
 	f.rows = slices.DeleteFunc(f.rows, func(r *store.Row) bool { return slices.Contains(published, r.ID) })
 	if len(f.rows) == f.stays && f.emptied != nil {
 		f.emptied()
@@ -223,7 +244,7 @@ func sweep(t *testing.T, s *Sweeper, d time.Duration) {
 func TestSweeperGoesOnAfterFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := &outage{}
-		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, connected{}, quiet), 5500*time.Millisecond)
+		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, on(connected{}), quiet), 5500*time.Millisecond)
 		require.Equal(t, 5, o.looks)
 		require.Equal(t, 5, o.sweeps)
 	})
@@ -232,7 +253,7 @@ func TestSweeperGoesOnAfterFailures(t *testing.T) {
 func TestSweeperWaitsForTheBus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := &outage{}
-		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, &away{}, quiet), 5500*time.Millisecond)
+		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, on(&away{}), quiet), 5500*time.Millisecond)
 		require.Equal(t, 5, o.looks)
 		require.Zero(t, o.sweeps)
 	})
@@ -242,6 +263,10 @@ func TestSweeperWaitsForTheBus(t *testing.T) {
 type connected struct{}
 
 func (connected) Connected() bool { return true }
+
+func (connected) StreamState(context.Context, string) (bus.State, error) {
+	return bus.State{Epoch: 1}, nil
+}
 
 func (connected) PublishAsync(context.Context, string, string, []byte) (*bus.Future, error) {
 	return nil, bus.ErrNoStream
@@ -253,7 +278,7 @@ func TestSweeperDoesNotSpin(t *testing.T) {
 		for id := int64(1); id <= 100; id++ {
 			f.rows = append(f.rows, row(t, id, 1))
 		}
-		s := NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, f, connected{}, quiet)
+		s := NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, f, on(connected{}), quiet)
 		sweep(t, s, 5500*time.Millisecond)
 		require.Equal(t, 5, f.pages, "one page a look while nothing can be published")
 		rows, oldest := s.Backlog()
@@ -268,7 +293,7 @@ func TestSweeperTakesAllPages(t *testing.T) {
 		f.rows = append(f.rows, row(t, id, 1))
 	}
 	b := bustest.NewBus(t)
-	s := NewSweeper(SweeperConfig{Age: time.Second, Interval: 5 * time.Millisecond}, f, b, quiet)
+	s := NewSweeper(SweeperConfig{Age: time.Second, Interval: 5 * time.Millisecond}, f, on(b), quiet)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	f.emptied = cancel
@@ -295,7 +320,7 @@ func TestUnpublishableRowsHoldUpNobody(t *testing.T) {
 		}
 		f.rows = append(f.rows, r)
 	}
-	s := NewSweeper(SweeperConfig{Age: time.Second, Interval: 5 * time.Millisecond}, f, b, quiet)
+	s := NewSweeper(SweeperConfig{Age: time.Second, Interval: 5 * time.Millisecond}, f, on(b), quiet)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	rounds := 0
@@ -311,4 +336,42 @@ func TestUnpublishableRowsHoldUpNobody(t *testing.T) {
 	state, err := b.StreamState(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
 	require.EqualValues(t, sweepPage, state.LastSeq)
+}
+
+// replaced is a Bus whose stream is another one after each of so many messages.
+type replaced struct {
+	*bus.Bus
+	losses    uint64
+	published atomic.Uint64
+}
+
+func (r *replaced) PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*bus.Future, error) {
+	r.published.Add(1)
+	return r.Bus.PublishAsync(ctx, subject, msgID, payload)
+}
+
+func (r *replaced) StreamState(context.Context, string) (bus.State, error) {
+	return bus.State{Epoch: 1 + min(r.published.Load(), r.losses)}, nil
+}
+
+// An acknowledgement may be the last word of a stream that is lost: such a row stays in the outbox.
+func TestARowIsNotRetiredIntoAStreamThatMayNotHaveIt(t *testing.T) {
+	t.Run("publisher", func(t *testing.T) {
+		retired := &rows{}
+		p := NewPublisher(on(&replaced{Bus: bustest.NewBus(t), losses: 1}), retired, quiet, nil)
+		run(t, p)
+		for id := range int64(2) {
+			p.Publish(t.Context(), row(t, id, 1))
+			require.NoError(t, p.Drain(t.Context()))
+		}
+		require.Equal(t, []int64{1}, retired.deleted)
+	})
+	t.Run("sweeper", func(t *testing.T) {
+		f := &full{rows: []*store.Row{row(t, 1, 1)}}
+		s := NewSweeper(SweeperConfig{}, f, on(&replaced{Bus: bustest.NewBus(t), losses: 1}), quiet)
+		s.page(t.Context())
+		require.Len(t, f.rows, 1)
+		s.page(t.Context())
+		require.Empty(t, f.rows)
+	})
 }

@@ -3,7 +3,7 @@
 // has published yet, whoever committed them. It must never change what is in a row, and never make a commit
 // wait.
 //
-// A row is deleted only after JetStream has acknowledged all of its messages. Until then it may be
+// A row is retired to the journal only after JetStream has acknowledged all of its messages. Until then it may be
 // published any number of times, by any replica, always under the same message ids, so that JetStream stores each
 // message once.
 //
@@ -13,6 +13,7 @@ package outbox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
@@ -26,15 +27,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
 
-// Bus publishes; *bus.Bus does.
-type Bus interface {
-	Connected() bool
-	PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*bus.Future, error)
-}
-
-// Rows deletes published rows; *store.Store does.
+// Rows retires published rows; *store.Store does.
 type Rows interface {
-	DeleteRows(ctx context.Context, ids []int64) error
+	Retire(ctx context.Context, p store.Published) error
 }
 
 // Bounds of a Publisher. What exceeds them is left to the Sweeper.
@@ -42,28 +37,37 @@ const (
 	maxQueued      = 1024
 	maxQueuedBytes = 64 << 20
 	maxInFlight    = 256
-	maxUndeleted   = 64 << 10
-	deleteBatch    = 1024
+	maxUnretired   = 64 << 10
 	ackTimeout     = 5 * time.Second
-	deleteTimeout  = 5 * time.Second
-	deletePause    = 500 * time.Millisecond
+)
+
+// How published rows are retired.
+const (
+	// retireRows and retireBytes are enough for one transaction.
+	retireRows  = 1024
+	retireBytes = 4 << 20
+	// retireDelay is how long a row waits for company. Right after its acknowledgement its events are being delivered, which should
+	// not share processor and disk with a transaction that nobody waits for.
+	retireDelay   = 50 * time.Millisecond
+	retireTimeout = 5 * time.Second
+	retirePause   = 500 * time.Millisecond
 )
 
 // Publisher publishes rows as soon as they are committed. Three goroutines pass a row on: one sends, one
-// waits for acknowledgements, one deletes.
+// waits for acknowledgements, one retires.
 type Publisher struct {
-	bus     Bus
+	stream  *Stream
 	rows    Rows
 	log     *slog.Logger
 	observe func(ctx context.Context, took time.Duration, ok bool)
 
 	queue    chan *queued
 	inFlight chan *sent
-	deletes  chan int64
+	acked    chan *sent
 
 	mu      sync.Mutex
 	pending int           // rows taken and not finished; guarded by mu
-	bytes   int           // of rows that wait to be sent or acknowledged; guarded by mu
+	bytes   int           // of those rows; guarded by mu
 	idle    chan struct{} // closed while pending is 0; guarded by mu
 }
 
@@ -75,20 +79,22 @@ type queued struct {
 // sent is a row whose messages are all on their way.
 type sent struct {
 	*queued
-	futures []*bus.Future
+	epoch     uint64 // of the stream, as seen before
+	futures   []*bus.Future
+	sequences []uint64 // once they are acknowledged
 }
 
 // NewPublisher allocates a publisher. observe is told how long each row took from its commit to its last
 // acknowledgement, or that it was left to the sweeper; it may be nil.
-func NewPublisher(b Bus, rows Rows, log *slog.Logger, observe func(ctx context.Context, took time.Duration, ok bool)) *Publisher {
+func NewPublisher(stream *Stream, rows Rows, log *slog.Logger, observe func(ctx context.Context, took time.Duration, ok bool)) *Publisher {
 	if observe == nil {
 		observe = func(context.Context, time.Duration, bool) {}
 	}
 	idle := make(chan struct{})
 	close(idle)
 	return &Publisher{
-		bus: b, rows: rows, log: log, observe: observe, idle: idle,
-		queue: make(chan *queued, maxQueued), inFlight: make(chan *sent, maxInFlight), deletes: make(chan int64, maxUndeleted),
+		stream: stream, rows: rows, log: log, observe: observe, idle: idle,
+		queue: make(chan *queued, maxQueued), inFlight: make(chan *sent, maxInFlight), acked: make(chan *sent, maxUnretired),
 	}
 }
 
@@ -111,7 +117,7 @@ func (p *Publisher) Publish(ctx context.Context, row *store.Row) {
 	p.observe(ctx, 0, false)
 }
 
-// Pending returns how many rows are taken and not yet published and deleted, or left.
+// Pending returns how many rows are taken and not yet published and retired, or left.
 func (p *Publisher) Pending() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -124,7 +130,7 @@ func (p *Publisher) Run(ctx context.Context, ready func()) error {
 	var parts sync.WaitGroup
 	parts.Go(func() { p.send(ctx) })
 	parts.Go(func() { p.await(ctx) })
-	parts.Go(func() { p.delete(ctx) })
+	parts.Go(func() { p.retire(ctx) })
 	ready()
 	parts.Wait()
 	return nil
@@ -149,13 +155,14 @@ func (p *Publisher) send(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case q := <-p.queue:
-			futures, err := publish(ctx, p.bus, q.row)
+			epoch := p.stream.before(ctx)
+			futures, err := publish(ctx, p.stream.bus, q.row)
 			if err != nil {
 				p.leave(ctx, q, err)
 				continue
 			}
 			select {
-			case p.inFlight <- &sent{q, futures}:
+			case p.inFlight <- &sent{queued: q, epoch: epoch, futures: futures}:
 			case <-ctx.Done():
 				return
 			}
@@ -169,56 +176,71 @@ func (p *Publisher) await(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case s := <-p.inFlight:
-			if err := wait(ctx, s.futures); err != nil {
+			var err error
+			if s.sequences, err = wait(ctx, s.futures); err != nil {
 				p.leave(ctx, s.queued, err)
 				continue
 			}
 			p.observe(ctx, time.Since(s.taken), true)
-			p.release(s.row)
 			select {
-			case p.deletes <- s.row.ID:
+			case p.acked <- s:
 			default:
-				p.finish(1) // the database cannot delete as fast as we publish; the sweeper will
+				p.finish(s.row) // the database cannot retire as fast as we publish; the sweeper will
 			}
 		}
 	}
 }
 
-// delete removes published rows, as many at once as there are. While the database is away they wait: to
-// forget them would mean to publish them all again.
-func (p *Publisher) delete(ctx context.Context) {
-	for {
-		var ids []int64
+// retire takes published rows out of the outbox, many at once. While the database is away they wait: to forget them would mean to
+// publish them all again.
+func (p *Publisher) retire(ctx context.Context) {
+	for behind := false; ; behind = len(p.acked) >= retireRows || p.held() >= retireBytes {
+		var batch []*sent
 		select {
 		case <-ctx.Done():
 			return
-		case id := <-p.deletes:
-			ids = append(ids, id)
+		case s := <-p.acked:
+			batch = append(batch, s)
 		}
-	gather:
-		for len(ids) < deleteBatch {
-			select {
-			case id := <-p.deletes:
-				ids = append(ids, id)
-			default:
-				break gather
-			}
+		if !behind && !lifecycle.Pause(ctx, retireDelay) {
+			return
 		}
-		for !p.deleteOnce(ctx, ids) {
-			if !lifecycle.Pause(ctx, deletePause) {
+		for bytes := batch[0].row.Size(); len(p.acked) > 0 && len(batch) < retireRows && bytes < retireBytes; {
+			s := <-p.acked // nobody else receives
+			batch, bytes = append(batch, s), bytes+s.row.Size()
+		}
+		for !p.retireOnce(ctx, batch) {
+			if !lifecycle.Pause(ctx, retirePause) {
 				return
 			}
 		}
-		p.finish(len(ids))
+		for _, s := range batch {
+			p.finish(s.row)
+		}
 	}
 }
 
-func (p *Publisher) deleteOnce(ctx context.Context, ids []int64) bool {
-	within, cancel := context.WithTimeout(ctx, deleteTimeout)
+// retireOnce reports whether the rows are dealt with. Those of which it is not certain that the stream has them are left to the
+// sweeper.
+func (p *Publisher) retireOnce(ctx context.Context, batch []*sent) bool {
+	within, cancel := context.WithTimeout(ctx, retireTimeout)
 	defer cancel()
-	err := p.rows.DeleteRows(within, ids)
+	epoch, err := p.stream.Follow(within)
+	if err != nil {
+		return true // the sweeper says what is wrong
+	}
+	published := store.Published{Epoch: epoch}
+	for _, s := range batch {
+		if s.epoch == epoch {
+			published.Receipts = append(published.Receipts, store.Receipt{Row: s.row, Sequences: s.sequences})
+		}
+	}
+	err = p.rows.Retire(within, published)
+	if errors.Is(err, store.ErrOtherStream) {
+		p.stream.doubt()
+	}
 	if err != nil && ctx.Err() == nil {
-		p.log.LogAttrs(ctx, slog.LevelWarn, "published outbox rows not deleted", slog.Int("rows", len(ids)), slog.Any("error", err))
+		p.log.LogAttrs(ctx, slog.LevelWarn, "published outbox rows not retired", slog.Int("rows", len(batch)), slog.Any("error", err))
 	}
 	return err == nil
 }
@@ -229,20 +251,21 @@ func (p *Publisher) leave(ctx context.Context, q *queued, err error) {
 		p.log.LogAttrs(ctx, slog.LevelWarn, "outbox row left to the sweeper", slog.Any("error", err))
 	}
 	p.observe(ctx, time.Since(q.taken), false)
-	p.release(q.row)
-	p.finish(1)
+	p.finish(q.row)
 }
 
-func (p *Publisher) release(row *store.Row) {
+// held returns the bytes of the rows in hand.
+func (p *Publisher) held() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.bytes
+}
+
+func (p *Publisher) finish(row *store.Row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes -= row.Size()
-}
-
-func (p *Publisher) finish(n int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.pending -= n; p.pending == 0 {
+	if p.pending--; p.pending == 0 {
 		close(p.idle)
 	}
 }
@@ -277,14 +300,17 @@ func messageID(row *store.Row, p *busv1.PartitionBatch) string {
 	return string(strconv.AppendInt(id, row.CreatedAt.UnixMicro(), 36))
 }
 
-// wait waits until all messages are acknowledged.
-func wait(ctx context.Context, futures []*bus.Future) error {
+// wait waits until all messages are acknowledged, and returns their sequences.
+func wait(ctx context.Context, futures []*bus.Future) ([]uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, ackTimeout)
 	defer cancel()
-	for _, f := range futures {
-		if _, err := f.Wait(ctx); err != nil {
-			return fmt.Errorf("await acknowledgement: %w", err)
+	sequences := make([]uint64, len(futures))
+	for i, f := range futures {
+		ack, err := f.Wait(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("await acknowledgement: %w", err)
 		}
+		sequences[i] = ack.Sequence
 	}
-	return nil
+	return sequences, nil
 }

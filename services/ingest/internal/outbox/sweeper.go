@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,7 @@ import (
 const sweepPage = 32
 
 // sweepTimeout bounds one page. It must stay below the pool's idle-in-transaction timeout. publishTimeout is the part
-// of it in which messages are to be acknowledged, so that those that were can still be deleted.
+// of it in which messages are to be acknowledged, so that those that were can still be retired.
 const (
 	sweepTimeout   = 8 * time.Second
 	publishTimeout = 6 * time.Second
@@ -23,7 +24,7 @@ const (
 
 // Outbox is what a Sweeper works on; *store.Store does.
 type Outbox interface {
-	SweepOutbox(ctx context.Context, age time.Duration, after int64, limit int, publish func([]*store.Row) []int64) (int, error)
+	SweepOutbox(ctx context.Context, age time.Duration, after int64, limit int, publish func([]*store.Row) store.Published) (int, error)
 	OutboxState(ctx context.Context) (rows int64, oldest time.Duration, err error)
 }
 
@@ -44,7 +45,7 @@ type SweeperConfig struct {
 type Sweeper struct {
 	cfg    SweeperConfig
 	outbox Outbox
-	bus    Bus
+	stream *Stream
 	log    *slog.Logger
 
 	// Only the goroutine of Run touches these.
@@ -57,8 +58,8 @@ type Sweeper struct {
 }
 
 // NewSweeper allocates a sweeper.
-func NewSweeper(cfg SweeperConfig, outbox Outbox, b Bus, log *slog.Logger) *Sweeper {
-	return &Sweeper{cfg: cfg, outbox: outbox, bus: b, log: log}
+func NewSweeper(cfg SweeperConfig, outbox Outbox, stream *Stream, log *slog.Logger) *Sweeper {
+	return &Sweeper{cfg: cfg, outbox: outbox, stream: stream, log: log}
 }
 
 // Backlog returns how many rows waited in the whole cluster at the last look, counting at most 10,000, and the
@@ -76,7 +77,7 @@ func (s *Sweeper) Run(ctx context.Context, ready func()) error {
 	for lifecycle.Pause(ctx, s.cfg.Interval) {
 		s.look(ctx)
 		// While the bus is away there is nothing to be done about the rows.
-		for s.bus.Connected() && s.page(ctx) {
+		for s.stream.bus.Connected() && s.page(ctx) {
 		}
 	}
 	return nil
@@ -98,14 +99,25 @@ func (s *Sweeper) look(ctx context.Context) {
 func (s *Sweeper) page(ctx context.Context) bool {
 	within, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
+	epoch, err := s.stream.Follow(within)
+	if err != nil {
+		s.warn(ctx, "outbox not swept", err)
+		return false
+	}
 	published := 0
-	found, err := s.outbox.SweepOutbox(within, s.cfg.Age, s.after, sweepPage, func(rows []*store.Row) []int64 {
+	found, err := s.outbox.SweepOutbox(within, s.cfg.Age, s.after, sweepPage, func(rows []*store.Row) store.Published {
 		s.after = rows[len(rows)-1].ID
-		ids := s.publish(within, rows)
-		published = len(ids)
+		receipts := s.publish(within, rows)
+		if still, _, err := s.stream.head(within); err != nil || still != epoch {
+			receipts = nil // nobody knows which stream has them
+		}
+		published = len(receipts)
 		s.failed += int64(len(rows) - published)
-		return ids
+		return store.Published{Epoch: epoch, Receipts: receipts}
 	})
+	if errors.Is(err, store.ErrOtherStream) {
+		s.stream.doubt()
+	}
 	if err != nil {
 		s.warn(ctx, "outbox not swept", err)
 		return false
@@ -121,26 +133,27 @@ func (s *Sweeper) page(ctx context.Context) bool {
 	return published > 0
 }
 
-// publish sends the rows in order and returns the ids of those that were acknowledged.
-func (s *Sweeper) publish(ctx context.Context, rows []*store.Row) []int64 {
+// publish sends the rows in order and returns those that were acknowledged.
+func (s *Sweeper) publish(ctx context.Context, rows []*store.Row) []store.Receipt {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	futures := make([][]*bus.Future, len(rows))
 	errs := make([]error, len(rows))
 	for i, row := range rows {
-		futures[i], errs[i] = publish(ctx, s.bus, row)
+		futures[i], errs[i] = publish(ctx, s.stream.bus, row)
 	}
-	var published []int64
+	var published []store.Receipt
 	for i, row := range rows {
+		var sequences []uint64
 		if errs[i] == nil {
-			errs[i] = wait(ctx, futures[i])
+			sequences, errs[i] = wait(ctx, futures[i])
 		}
 		if errs[i] != nil {
 			s.log.LogAttrs(ctx, slog.LevelWarn, "overdue outbox row not published", slog.Int64("row", row.ID),
 				slog.Int("bytes", row.Size()), slog.Any("error", errs[i]))
 			continue
 		}
-		published = append(published, row.ID)
+		published = append(published, store.Receipt{Row: row, Sequences: sequences})
 	}
 	return published
 }

@@ -197,7 +197,7 @@ func TestTheOutboxForgetsADeletedCommunity(t *testing.T) {
 	f.archiveAndDelete(f.community, "one.example", "request-1")
 	f.drain("replica", 100)
 	left, found := 0, 0
-	_, err := f.SweepOutbox(t.Context(), 0, 0, 1000, func(rows []*Row) []int64 {
+	_, err := f.SweepOutbox(t.Context(), 0, 0, 1000, func(rows []*Row) Published {
 		for _, row := range rows {
 			require.NoError(t, row.Err)
 			require.NotEmpty(t, row.Partitions)
@@ -213,7 +213,7 @@ func TestTheOutboxForgetsADeletedCommunity(t *testing.T) {
 				}
 			}
 		}
-		return nil
+		return Published{}
 	})
 	require.NoError(t, err)
 	require.Zero(t, left)

@@ -28,27 +28,10 @@ SELECT count(*), coalesce(extract(epoch FROM now() - min(created_at)), 0)::float
 FROM (SELECT created_at FROM ingest.outbox ORDER BY id LIMIT 10000) AS oldest`
 )
 
-// DeleteRows removes rows that JetStream has acknowledged. The commit does not wait for the disk: a row
-// that comes back after a crash is published again under the same message id.
-func (s *Store) DeleteRows(ctx context.Context, ids []int64) error {
-	err := s.retry(ctx, func(conn *pgx.Conn) error {
-		b := &pgx.Batch{}
-		b.Queue(sqlBegin)
-		b.Queue(sqlNoWait)
-		b.Queue(sqlDeleteRows, ids)
-		b.Queue(sqlCommit)
-		return conn.SendBatch(ctx, b).Close()
-	})
-	if err != nil {
-		return fmt.Errorf("delete %d outbox rows: %w", len(ids), err)
-	}
-	return nil
-}
-
-// SweepOutbox gives publish up to limit rows older than age whose ids are greater than after, by id, deletes those
-// whose ids it returns, and returns how many rows it found. The rows are locked meanwhile, so that no other replica publishes them too;
+// SweepOutbox gives publish up to limit rows older than age whose ids are greater than after, by id, retires those
+// that it returns (see Retire), and returns how many rows it found. The rows are locked meanwhile, so that no other replica publishes them too;
 // publish must be done well before the pool's idle-in-transaction timeout.
-func (s *Store) SweepOutbox(ctx context.Context, age time.Duration, after int64, limit int, publish func([]*Row) []int64) (int, error) {
+func (s *Store) SweepOutbox(ctx context.Context, age time.Duration, after int64, limit int, publish func([]*Row) Published) (int, error) {
 	found := 0
 	err := s.withConn(ctx, func(conn *pgx.Conn) error {
 		b := &pgx.Batch{}
@@ -68,13 +51,10 @@ func (s *Store) SweepOutbox(ctx context.Context, age time.Duration, after int64,
 			return nil
 		}
 		published := publish(list)
-		if len(published) == 0 {
+		if len(published.Receipts) == 0 {
 			return nil
 		}
-		end := &pgx.Batch{}
-		end.Queue(sqlDeleteRows, published)
-		end.Queue(sqlCommit)
-		return conn.SendBatch(ctx, end).Close()
+		return retire(ctx, conn, &pgx.Batch{}, published)
 	})
 	if err != nil {
 		return found, fmt.Errorf("sweep outbox: %w", err)

@@ -76,9 +76,9 @@ func TestAReminderComesOnce(t *testing.T) {
 	require.Empty(t, f.remind(due.Add(time.Hour)))
 
 	var last *Row
-	_, err := f.SweepOutbox(t.Context(), 0, 0, 100, func(rows []*Row) []int64 {
+	_, err := f.SweepOutbox(t.Context(), 0, 0, 100, func(rows []*Row) Published {
 		last = rows[len(rows)-1]
-		return nil
+		return Published{}
 	})
 	require.NoError(t, err)
 	for _, list := range envelopes(t, last) {

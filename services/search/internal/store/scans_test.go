@@ -40,6 +40,8 @@ var named = map[string]string{
 	"actions":          actions,
 	"restrictions":     restrictions,
 	"prepareSession":   prepareSession,
+	"journalState":     journalState,
+	"journalPage":      journalPage,
 	"threads":          threads,
 	"oldest":           oldest,
 	"newest":           newest,

@@ -37,7 +37,7 @@
 //     subscription had been closed, or one that nobody in the run has published, or an ephemeral one in a history.
 //   - Unexplained closes: the relay ended a subscription after its EOSE, or a connection, and nothing that was done to
 //     the cluster explains it. A CLOSED is explained by the removal of its reader; "lagged" never is, since nothing
-//     here loses what a stream still holds. The end of a connection is explained when its own gateway was killed or told
+//     here loses what a stream or the journal still holds. The end of a connection is explained when its own gateway was killed or told
 //     to leave while it was open, whatever the close code. A REQ that is refused before its EOSE is no close: the client
 //     asks again, and what it misses counts as missed.
 //   - Pause: how long an event that was owed had been acknowledged before it first came. After the kill of a fan-out

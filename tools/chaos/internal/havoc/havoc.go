@@ -25,6 +25,7 @@ const (
 // Cluster is what havoc needs of the cluster; local.Cluster is one.
 type Cluster interface {
 	Kill(name string) error
+	WipeNATS() error
 	Pause(name string) error
 	Resume(name string) error
 	Leave(ctx context.Context, name string) error
@@ -126,6 +127,9 @@ func (h *Havoc) step(ctx context.Context, s *scenario.Step) error {
 			defer h.log.Breaking(checker.Kill, name)()
 			return h.cluster.Kill(name)
 		})
+	case scenario.Wipe:
+		defer h.log.Breaking(checker.Kill, s.Target().Process)()
+		return h.cluster.WipeNATS()
 	case scenario.Pause:
 		return h.pause(ctx, h.processes(s.Target()), s.For)
 	}

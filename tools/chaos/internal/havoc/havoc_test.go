@@ -39,6 +39,7 @@ func (d *diary) write(what, name string) error {
 }
 
 func (d *diary) Kill(name string) error   { return d.write("kill", name) }
+func (d *diary) WipeNATS() error          { return d.write("wipe", "nats") }
 func (d *diary) Pause(name string) error  { return d.write("pause", name) }
 func (d *diary) Resume(name string) error { return d.write("resume", name) }
 

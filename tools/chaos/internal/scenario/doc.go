@@ -12,6 +12,7 @@
 // end of the run is ended there.
 //
 //	kill      kill -9; the process is started again at once
+//	wipe      kill -9 of nats, which is started again at once without its data
 //	pause     SIGSTOP, and SIGCONT after "for"
 //	roll      SIGTERM, then start again and wait until it is ready, one process after the other
 //	add       start a process that does not run: a spare fan-out node, or one that was removed

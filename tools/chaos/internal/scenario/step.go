@@ -15,6 +15,7 @@ type Action string
 // The actions; the package says what each does.
 const (
 	Kill   Action = "kill"
+	Wipe   Action = "wipe"
 	Pause  Action = "pause"
 	Roll   Action = "roll"
 	Add    Action = "add"
@@ -33,6 +34,7 @@ type Step struct {
 
 	// One of these is set.
 	Kill   Target `yaml:"kill"`
+	Wipe   Target `yaml:"wipe"`
 	Pause  Target `yaml:"pause"`
 	Roll   Target `yaml:"roll"`
 	Add    Target `yaml:"add"`
@@ -102,7 +104,7 @@ func (s *Step) Action() Action { return s.actions()[0] }
 
 // Target returns to what, unless it is a link.
 func (s *Step) Target() Target {
-	for _, t := range []Target{s.Kill, s.Pause, s.Roll, s.Add, s.Remove} {
+	for _, t := range []Target{s.Kill, s.Wipe, s.Pause, s.Roll, s.Add, s.Remove} {
 		if t != (Target{}) {
 			return t
 		}
@@ -133,6 +135,7 @@ func (s *Step) actions() []Action {
 		set    bool
 	}{
 		{Kill, s.Kill != Target{}},
+		{Wipe, s.Wipe != Target{}},
 		{Pause, s.Pause != Target{}},
 		{Roll, s.Roll != Target{}},
 		{Add, s.Add != Target{}},
@@ -150,7 +153,7 @@ func (s *Step) actions() []Action {
 func (s *Step) check() error {
 	set := s.actions()
 	if len(set) != 1 {
-		return errors.New("it must say one thing to do: kill, pause, roll, add, remove, cut or hold")
+		return errors.New("it must say one thing to do: kill, wipe, pause, roll, add, remove, cut or hold")
 	}
 	lasting := set[0] == Pause || set[0] == Cut || set[0] == Hold
 	switch {
@@ -164,6 +167,8 @@ func (s *Step) check() error {
 		return fmt.Errorf("%s takes no time", set[0])
 	case s.Every > 0 && s.For >= s.Every:
 		return errors.New("it must end before it is done again")
+	case set[0] == Wipe && s.Wipe.Service != "nats":
+		return errors.New("only nats can be wiped")
 	case s.Target().Service == "postgres" && set[0] != Kill:
 		return errors.New("postgres can only be killed")
 	}

@@ -556,7 +556,10 @@ type Delivery struct {
 	// handles are the subscriptions to deliver to.
 	Handles []uint64 `protobuf:"varint,4,rep,packed,name=handles,proto3" json:"handles,omitempty"`
 	// envelope is the event.
-	Envelope      *v1.Envelope `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"`
+	Envelope *v1.Envelope `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"`
+	// recovered says that the stream of the position was lost, and that the event is from the journal in Postgres. Events before it
+	// may be missing there: those come in a later epoch, also to handles that have had them.
+	Recovered     bool `protobuf:"varint,6,opt,name=recovered,proto3" json:"recovered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -626,6 +629,13 @@ func (x *Delivery) GetEnvelope() *v1.Envelope {
 	return nil
 }
 
+func (x *Delivery) GetRecovered() bool {
+	if x != nil {
+		return x.Recovered
+	}
+	return false
+}
+
 // Watermark says that everything up to the cursor has been delivered on this stream.
 type Watermark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -687,8 +697,8 @@ type Lost struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// handles are the subscriptions affected.
 	Handles []uint64 `protobuf:"varint,1,rep,packed,name=handles,proto3" json:"handles,omitempty"`
-	// reason is OVERLOADED when trying again (elsewhere) is useful, NOT_FOUND when resume_after is no
-	// longer in the stream, INVALID when the request was wrong, BLOCKED when no key of the principal may read the
+	// reason is OVERLOADED when trying again (elsewhere) is useful, NOT_FOUND when what is needed is
+	// neither in the stream nor in the journal, INVALID when the request was wrong, BLOCKED when no key of the principal may read the
 	// channel any more although one could before.
 	Reason v1.Reason `protobuf:"varint,2,opt,name=reason,proto3,enum=apiary.common.v1.Reason" json:"reason,omitempty"`
 	// message is for the gateway's log.
@@ -828,13 +838,14 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\bAttached\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12,\n" +
-	"\x04from\x18\x03 \x01(\v2\x18.apiary.common.v1.CursorR\x04from\"\xe4\x01\n" +
+	"\x04from\x18\x03 \x01(\v2\x18.apiary.common.v1.CursorR\x04from\"\x82\x02\n" +
 	"\bDelivery\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x120\n" +
 	"\x06stream\x18\x02 \x01(\x0e2\x18.apiary.common.v1.StreamR\x06stream\x126\n" +
 	"\bposition\x18\x03 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x18\n" +
 	"\ahandles\x18\x04 \x03(\x04R\ahandles\x126\n" +
-	"\benvelope\x18\x05 \x01(\v2\x1a.apiary.common.v1.EnvelopeR\benvelope\"[\n" +
+	"\benvelope\x18\x05 \x01(\v2\x1a.apiary.common.v1.EnvelopeR\benvelope\x12\x1c\n" +
+	"\trecovered\x18\x06 \x01(\bR\trecovered\"[\n" +
 	"\tWatermark\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x120\n" +
 	"\x06cursor\x18\x02 \x01(\v2\x18.apiary.common.v1.CursorR\x06cursor\"l\n" +

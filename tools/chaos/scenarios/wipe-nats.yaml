@@ -1,0 +1,6 @@
+about: NATS loses its data, by itself and while fan-out is seconds behind; the rest of the stream comes from Postgres.
+steps:
+  - {at: 3s, every: 24s, hold: fanout to nats, for: 4s}
+  - {at: 6s, every: 12s, wipe: nats}
+  - {at: 18s, every: 24s, kill: next fanout}
+  - {at: 30s, every: 24s, kill: next ingest}
