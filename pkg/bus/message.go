@@ -57,6 +57,8 @@ type State struct {
 	// Messages and Bytes are what it holds now.
 	Messages uint64
 	Bytes    uint64
+	// Restored says that it holds messages from before this incarnation: a cluster makes one anew for a backup.
+	Restored bool
 }
 
 // Gap says that messages may have been lost to a consumer: those of its subject with sequences From to

@@ -131,6 +131,7 @@ func (b *Bus) StreamState(ctx context.Context, stream string) (State, error) {
 	state := State{
 		Epoch: uint64(info.Created.UnixNano()), FirstSeq: info.State.FirstSeq, LastSeq: info.State.LastSeq,
 		Messages: info.State.Msgs, Bytes: info.State.Bytes,
+		Restored: info.State.Msgs > 0 && info.State.FirstTime.Before(info.Created),
 	}
 	if state.Messages == 0 {
 		state.FirstSeq = state.LastSeq + 1

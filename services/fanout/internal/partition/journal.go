@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -53,6 +54,9 @@ func (p *Partition) readJournal(ctx context.Context, from, upto position.Positio
 // rememberedMessages is more than a partition has in the two seconds by which the bus may tell a gap late.
 const rememberedMessages = 4096
 
+// doubtTimeout is how long it may stay open whether a message was passed over: who goes to another node meanwhile would never hear of it.
+const doubtTimeout = time.Second
+
 // reader passes on the messages of one consumption of a stream, and fills its gaps. It belongs to one helper.
 type reader struct {
 	p    *Partition
@@ -74,6 +78,11 @@ func (r *reader) handle(ctx context.Context, m bus.Msg) error {
 func (r *reader) fill(ctx context.Context, g bus.Gap) error {
 	if g.From > g.To {
 		return nil
+	}
+	if n := len(r.had); n > 0 && r.had[n-1] > g.From {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, doubtTimeout)
+		defer cancel()
 	}
 	return r.p.readJournal(ctx, position.After(g.Epoch, g.From-1), position.After(g.Epoch, g.To), func(ctx context.Context, m bus.Msg) error {
 		switch i, had := slices.BinarySearch(r.had, m.Sequence); {

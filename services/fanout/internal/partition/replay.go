@@ -67,6 +67,9 @@ func (p *Partition) launchQueued(q *peer) {
 
 // replay is the helper: it waits for its turn on the node, learns its bounds, and reads.
 func (p *Partition) replay(r *replay) {
+	// The wait for its turn counts: otherwise replays that cannot succeed would add up.
+	within, cancel := context.WithTimeout(r.ctx, p.cfg.ReplayTimeout)
+	defer cancel()
 	select {
 	case p.deps.Replays <- struct{}{}:
 		defer func() { <-p.deps.Replays }()
@@ -87,7 +90,7 @@ func (p *Partition) replay(r *replay) {
 	}
 	select {
 	case b := <-r.bounds:
-		err := p.read(r.ctx, b, send)
+		err := p.read(within, b, send)
 		_ = send(r.ctx, input{end: true, err: err}) // fails only when nobody is left
 	case <-r.ctx.Done():
 	}
@@ -95,8 +98,6 @@ func (p *Partition) replay(r *replay) {
 
 // read sends every message between the bounds, stream after stream.
 func (p *Partition) read(ctx context.Context, b bounds, send func(context.Context, input) error) error {
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.ReplayTimeout)
-	defer cancel()
 	for stream := range position.Streams {
 		from, upto := b.from[stream], b.upto[stream]
 		if !upto.IsAfter(from) {

@@ -5,8 +5,11 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/apiary-relay/apiary/pkg/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 )
 
@@ -36,7 +39,8 @@ type Spec struct {
 
 // Attachment is a Spec on its way through the cluster.
 type Attachment struct {
-	spec      Spec
+	spec      Spec // without its Filters if they are packed
+	packed    []byte
 	partition uint32
 	// Set by the loop before there is a seat, and not changed any more.
 	topic  *topic
@@ -59,15 +63,37 @@ type Attachment struct {
 	attempts int       // refusals for overload in a row
 }
 
+// packBytes is up to how many bytes of filters are packed. Larger ones consist of their values, which the topics of a subscription share.
+const packBytes = 256
+
+// pack replaces small filters by their encoding, a tenth of what they take as messages: they are kept for as long as the
+// subscription lives, and needed only when it is placed.
+func (a *Attachment) pack() {
+	filters := &fanoutv1.Subscribe{Filters: a.spec.Filters}
+	if proto.Size(filters) > packBytes {
+		return
+	}
+	if packed, err := proto.Marshal(filters); err == nil {
+		a.spec.Filters, a.packed = nil, packed
+	}
+}
+
+// command returns what asks a node for the attachment, but for handle and position.
+func (a *Attachment) command() *fanoutv1.Subscribe {
+	cmd := &fanoutv1.Subscribe{Community: a.spec.Community, Channel: a.spec.Channel, Filters: a.spec.Filters, Principal: a.spec.Principal}
+	_ = proto.UnmarshalOptions{Merge: true}.Unmarshal(a.packed, cmd) // what pack has encoded
+	return cmd
+}
+
 // seat is an attachment's handle on one link. Which seats exist is the loop's business; the fields
 // below mu's comment are guarded by the attachment's mu.
 type seat struct {
-	att    *Attachment
-	link   *link
-	handle uint64
+	att     *Attachment
+	link    *link
+	handle  uint64
+	resumed bool // Subscribe had resume_after
 
 	// Guarded by att.mu.
-	resumed  bool   // Subscribe had resume_after
 	attached bool   // the node has answered
 	answered uint64 // the link's item count at that answer
 }
@@ -144,6 +170,13 @@ func (s *seat) settle() {
 		}
 		a.last.raise(done)
 	}
+}
+
+// vacate notes that the node does not serve the seat any more, so that nothing more is taken over from the link.
+func (s *seat) vacate() {
+	s.att.mu.Lock()
+	defer s.att.mu.Unlock()
+	s.attached = false
 }
 
 func (a *Attachment) end() {

@@ -149,7 +149,16 @@ func (l *link) advance(partition uint32, to cursor, watermark uint64) {
 	}
 	p.done.raise(to)
 	if watermark > 0 {
-		p.watermark = watermark
+		p.done, p.watermark = to, watermark // also back, as a stream from a backup goes
+	}
+}
+
+// standsAt notes where the node is in a partition, which is before what it has delivered if the stream has gone back.
+func (l *link) standsAt(partition uint32, at cursor) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p := l.parts[partition]; p != nil {
+		p.done.lower(at)
 	}
 }
 
@@ -216,7 +225,11 @@ func (l *link) attached(lv *Live, a *fanoutv1.Attached, item uint64) {
 		lv.tell(op{kind: opLost, seat: s, reason: invalidPartition})
 		return
 	}
-	s.confirm(cursorOf(a.GetFrom()), item)
+	from := cursorOf(a.GetFrom())
+	if !s.resumed {
+		l.standsAt(a.GetPartition(), from)
+	}
+	s.confirm(from, item)
 	lv.tell(op{kind: opAttached, seat: s})
 }
 
@@ -237,6 +250,7 @@ func (l *link) lost(lv *Live, lost *fanoutv1.Lost) {
 		}
 		// Now, because the loop comes later, when the link may have gone on without this handle.
 		s.settle()
+		s.vacate()
 		lv.seats.Remove(handle)
 		lv.tell(op{kind: opLost, seat: s, reason: lost.GetReason(), message: lost.GetMessage()})
 	}

@@ -72,6 +72,7 @@ func (lv *Live) Admit(ctx context.Context) error { return lv.backlog.await(ctx) 
 // Attach begins to attach a spec and returns at once. The Target hears Attached, or Lost.
 func (lv *Live) Attach(spec Spec) *Attachment {
 	a := &Attachment{spec: spec, partition: placement.Partition(spec.Community, spec.Channel, lv.cfg.Partitions)}
+	a.pack()
 	lv.tell(op{kind: opAttach, att: a})
 	return a
 }

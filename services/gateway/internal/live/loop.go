@@ -104,12 +104,7 @@ func (lv *Live) place(a *Attachment) {
 // subscribe gives a a seat on l, resuming if it was attached before.
 func (lv *Live) subscribe(a *Attachment, l *link) *seat {
 	s := &seat{att: a, link: l, resumed: a.served}
-	cmd := &fanoutv1.Subscribe{
-		Community: a.spec.Community,
-		Channel:   a.spec.Channel,
-		Filters:   a.spec.Filters,
-		Principal: a.spec.Principal,
-	}
+	cmd := a.command()
 	if s.resumed {
 		a.mu.Lock()
 		cmd.ResumeAfter = a.last.proto()

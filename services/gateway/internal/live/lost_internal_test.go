@@ -99,3 +99,38 @@ func TestExactlyOnceOverLostStreams(t *testing.T) {
 		}
 	})
 }
+
+// seated is an attachment that a node has just answered.
+func seated(lv *Live, l *link, from cursor) *seat {
+	s := &seat{att: &Attachment{}, link: l}
+	s.handle = lv.seats.Add(s)
+	l.attached(lv, &fanoutv1.Attached{Handle: s.handle, From: from.proto()}, l.count())
+	return s
+}
+
+// The loop may begin to move an attachment before it hears that its seat is lost.
+func TestALostSeatDoesNotGoOnWithItsLink(t *testing.T) {
+	lv, l := New(Config{Partitions: 1}, nil, nil, nil), &link{parts: map[uint32]*progress{}}
+	s := seated(lv, l, cursor{events: {epoch: 1, sequence: 1}})
+	had := cursor{events: {epoch: 1, sequence: 2}}
+	l.advance(0, had, 0)
+	l.lost(lv, &fanoutv1.Lost{Handles: []uint64{s.handle}})
+	l.advance(0, cursor{events: {epoch: 1, sequence: 3}}, 0)
+	s.settle()
+	require.Equal(t, had, s.att.last)
+}
+
+// NATS has been given a backup: what the link has had before says nothing of who subscribes now.
+func TestALinkGoesBackWithItsStream(t *testing.T) {
+	before, back := cursor{events: {epoch: 2, sequence: 9}}, cursor{events: {epoch: 1, sequence: 3}}
+	lv, l := New(Config{Partitions: 1}, nil, nil, nil), &link{parts: map[uint32]*progress{}}
+	l.advance(0, before, 0)
+	s := seated(lv, l, back)
+	s.settle()
+	require.Equal(t, back, s.att.last)
+
+	l.advance(0, before, 0)
+	l.advance(0, back, l.count())
+	s.settle()
+	require.Equal(t, back, s.att.last, "by a watermark")
+}

@@ -65,3 +65,12 @@ func (c *cursor) raise(d cursor) {
 		}
 	}
 }
+
+// lower moves each position back to that of d if it is earlier.
+func (c *cursor) lower(d cursor) {
+	for i := range c {
+		if d[i].compare(c[i]) < 0 {
+			c[i] = d[i]
+		}
+	}
+}

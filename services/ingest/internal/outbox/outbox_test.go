@@ -60,9 +60,9 @@ func ids(p store.Published) (list []int64) {
 // follower is a Journal that follows whatever there is.
 type follower struct{}
 
-func (follower) FollowStream(ctx context.Context, head func(context.Context) (uint64, uint64, error)) (uint64, error) {
-	epoch, _, err := head(ctx)
-	return epoch, err
+func (follower) FollowStream(ctx context.Context, head func(context.Context) (bus.State, error)) (uint64, error) {
+	state, err := head(ctx)
+	return state.Epoch, err
 }
 
 func on(b Bus) *Stream { return NewStream(b, follower{}) }

@@ -21,7 +21,7 @@ type Bus interface {
 
 // Journal is where published rows go; *store.Store is.
 type Journal interface {
-	FollowStream(ctx context.Context, head func(context.Context) (epoch, last uint64, err error)) (uint64, error)
+	FollowStream(ctx context.Context, head func(context.Context) (bus.State, error)) (uint64, error)
 }
 
 // Stream is the stream of committed events, and which incarnation of it there is. An acknowledgement does not say that: a message
@@ -39,13 +39,13 @@ func NewStream(b Bus, journal Journal) *Stream { return &Stream{bus: b, journal:
 
 // Follow asks NATS which incarnation there is, sees to it that the journal follows that one, and returns it.
 func (s *Stream) Follow(ctx context.Context) (uint64, error) {
-	epoch, _, err := s.head(ctx)
-	if err != nil || epoch == s.followed.Load() {
-		return epoch, err
+	state, err := s.head(ctx)
+	if err != nil || state.Epoch == s.followed.Load() {
+		return state.Epoch, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*lookTimeout)
 	defer cancel()
-	epoch, err = s.journal.FollowStream(ctx, s.head)
+	epoch, err := s.journal.FollowStream(ctx, s.head)
 	s.followed.Store(epoch)
 	return epoch, err
 }
@@ -56,21 +56,21 @@ func (s *Stream) doubt() { s.followed.Store(0) }
 // before returns an incarnation that was seen by now, 0 if none can be.
 func (s *Stream) before(ctx context.Context) uint64 {
 	if s.seen.Load() == 0 {
-		_, _, _ = s.head(ctx) // without an answer what is sent now ends with the sweeper
+		_, _ = s.head(ctx) // without an answer what is sent now ends with the sweeper
 	}
 	return s.seen.Load()
 }
 
-func (s *Stream) head(ctx context.Context) (epoch, last uint64, err error) {
+func (s *Stream) head(ctx context.Context) (bus.State, error) {
 	if !s.bus.Connected() {
-		return 0, 0, bus.ErrDisconnected
+		return bus.State{}, bus.ErrDisconnected
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	state, err := s.bus.StreamState(ctx, subject.StreamEvents)
 	if err != nil {
-		return 0, 0, err
+		return bus.State{}, err
 	}
 	s.seen.Store(state.Epoch)
-	return state.Epoch, state.LastSeq, nil
+	return state, nil
 }

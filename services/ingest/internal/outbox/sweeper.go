@@ -108,7 +108,7 @@ func (s *Sweeper) page(ctx context.Context) bool {
 	found, err := s.outbox.SweepOutbox(within, s.cfg.Age, s.after, sweepPage, func(rows []*store.Row) store.Published {
 		s.after = rows[len(rows)-1].ID
 		receipts := s.publish(within, rows)
-		if still, _, err := s.stream.head(within); err != nil || still != epoch {
+		if still, err := s.stream.head(within); err != nil || still.Epoch != epoch {
 			receipts = nil // nobody knows which stream has them
 		}
 		published = len(receipts)

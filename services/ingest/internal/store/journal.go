@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/bus"
 )
 
 // Statements of the journal (ADR 0023).
@@ -112,23 +114,24 @@ func retire(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, p Published) erro
 }
 
 // FollowStream has the journal take messages of the stream's present incarnation, and of no other any more; it returns which that
-// is. head asks NATS for it and for its last sequence. It is called under the journal's lock, so that no answer that was delayed
+// is. head asks NATS for it. It is called under the journal's lock, so that no answer that was delayed
 // opens again what readers take for complete.
-func (s *Store) FollowStream(ctx context.Context, head func(context.Context) (epoch, last uint64, err error)) (uint64, error) {
+func (s *Store) FollowStream(ctx context.Context, head func(context.Context) (bus.State, error)) (uint64, error) {
 	var followed uint64
 	err := s.inTx(ctx, lockSet{journalLock: true}, func(conn *pgx.Conn) error {
 		if err := conn.QueryRow(ctx, sqlJournalEpoch).Scan(&followed); err != nil {
 			return err
 		}
-		epoch, last, err := head(ctx)
+		state, err := head(ctx)
+		epoch := state.Epoch
 		if err != nil || epoch == followed {
 			return err
 		}
 		b := &pgx.Batch{}
 		b.Queue(sqlFollowEpoch, epoch)
-		if followed == 0 || epoch < followed {
+		if followed == 0 || epoch < followed || state.Restored {
 			// The journal is new, or the stream is from a backup or a clock that is late: what it has had so far is not known.
-			b.Queue(sqlSetHorizon, epoch, last)
+			b.Queue(sqlSetHorizon, epoch, state.LastSeq)
 			b.Queue(sqlForgetLaterEpochs, epoch)
 		}
 		followed = epoch

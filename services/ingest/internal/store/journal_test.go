@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -22,7 +23,7 @@ func published(epoch uint64, rows ...*Row) Published {
 
 func (f *fixture) follow(epoch, last uint64) {
 	f.t.Helper()
-	followed, err := f.FollowStream(f.t.Context(), func(context.Context) (uint64, uint64, error) { return epoch, last, nil })
+	followed, err := f.FollowStream(f.t.Context(), func(context.Context) (bus.State, error) { return bus.State{Epoch: epoch, LastSeq: last}, nil })
 	require.NoError(f.t, err)
 	require.Equal(f.t, epoch, followed)
 }
@@ -61,6 +62,9 @@ func TestNothingIsAddedToTheJournalOfALostStream(t *testing.T) {
 	require.NoError(t, f.Retire(t.Context(), published(9, rows[1])))
 	f.follow(8, 5) // from a backup
 	f.requireJournal(1, 8, 5)
+	_, err = f.FollowStream(t.Context(), func(context.Context) (bus.State, error) { return bus.State{Epoch: 10, LastSeq: 5, Restored: true}, nil })
+	require.NoError(t, err)
+	f.requireJournal(1, 10, 5)
 }
 
 func TestTheJournalSaysWhatItHasForgotten(t *testing.T) {
