@@ -23,6 +23,9 @@ type DurableConfig struct {
 	Batch int
 	// AckWait is how long a batch may take before its messages are given to somebody else; 30 s if 0.
 	AckWait time.Duration
+	// Rest is about how long nothing is fetched after a batch that was not full, so that a trickle of messages does not cost requests,
+	// a write of the consumer's state and the handler's transaction for each. After a calm time the first message comes at once.
+	Rest time.Duration
 	// OnGap is called, from the goroutine of ConsumeDurable and mostly before later messages, when the stream has dropped
 	// messages that the consumer may not have acknowledged: it was away, or slower than the stream's limits. An error
 	// makes it come again. Each process that consumes just then may be told, and again after its restart. When the
@@ -143,6 +146,9 @@ func (d *durable) session(parent context.Context) (err error) {
 		// The handler's work goes on when the connection is lost; only the acknowledgement is then in vain.
 		if err := d.process(parent, state.Epoch, batch); err != nil {
 			return err
+		}
+		if n := len(batch); d.cfg.Rest > 0 && n > 0 && n < d.cfg.Batch {
+			_ = pause(ctx, d.cfg.Rest) // ends the loop if it fails
 		}
 	}
 	return context.Cause(ctx)

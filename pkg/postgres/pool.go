@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
+	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/apiary-relay/apiary/pkg/config"
 )
@@ -87,7 +88,8 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	} else {
 		pc.AfterConnect = waitForDisk(cfg.ConnectTimeout)
 	}
-	if opts.TracerProvider != nil {
+	// The tracer prepares attributes for every statement, also for a provider that drops them.
+	if _, off := opts.TracerProvider.(noop.TracerProvider); opts.TracerProvider != nil && !off {
 		pc.ConnConfig.Tracer = otelpgx.NewTracer(otelpgx.WithTracerProvider(opts.TracerProvider),
 			otelpgx.WithDisableConnectionDetailsInAttributes())
 	}

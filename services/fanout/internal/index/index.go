@@ -1,6 +1,8 @@
 package index
 
 import (
+	"slices"
+
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -157,6 +159,9 @@ func (x *Index[V]) match(e *nostr.Event, since uint64, dst []V) []V {
 			f.tried = x.generation
 			if f.proven || f.rest.Match(e) {
 				f.entry.matched = x.generation
+				if len(dst) == cap(dst) {
+					dst = slices.Grow(dst, len(p.slots)-i) // who shares a key mostly wants the same
+				}
 				dst = append(dst, f.entry.value)
 			}
 		}

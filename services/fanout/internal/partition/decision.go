@@ -77,6 +77,9 @@ func (pt *part) counts(g *access.Grant) bool { return pt.audience.Has(g.Key(), t
 // several keys may read what one of them may; that one must by itself be of the event's audience, because another
 // that is may be banned by now.
 func (pt *part) verdict(i int) (allowed, known bool) {
+	if grants := pt.grantsOf(i); len(grants) == 1 && pt.audience.IsEverybody() && grants[0].Fresh(pt.versions) {
+		return grants[0].Allowed(), true // nearly every delivery
+	}
 	known = true
 	for _, g := range pt.grantsOf(i) {
 		if !pt.counts(g) {

@@ -221,7 +221,7 @@ func (p *Partition) find(
 		switch {
 		case !at.IsAfter(s.from[w.stream]):
 		case w.replay != nil && at.IsAfter(w.replay.upto[w.stream]):
-		case !audience.MayHave(s.Keys):
+		case !audience.IsEverybody() && !audience.MayHave(s.Keys):
 			p.deps.Metrics.drop(ctx, dropDenied, 1)
 		default:
 			kept = append(kept, s)

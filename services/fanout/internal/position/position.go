@@ -65,7 +65,13 @@ func (p Position) Compare(q Position) int {
 }
 
 // IsAfter reports whether p is behind nothing that q has passed: p > q.
-func (p Position) IsAfter(q Position) bool { return p.Compare(q) > 0 }
+func (p Position) IsAfter(q Position) bool {
+	// Not by Compare: this is asked for every delivery, and has to be inlined.
+	if p.Epoch != q.Epoch {
+		return p.Epoch > q.Epoch
+	}
+	return p.Sequence > q.Sequence || (p.Sequence == q.Sequence && p.Index > q.Index)
+}
 
 // Next returns the sequence of the first message that may hold an envelope after p.
 func (p Position) Next() uint64 {

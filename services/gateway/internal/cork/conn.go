@@ -212,6 +212,9 @@ func (c *Conn) WriteFrames(frames []Frame, scratch *net.Buffers) error {
 	if c.ended {
 		return ErrClosing
 	}
+	if *scratch = c.offer(parts); len(*scratch) == 0 {
+		return nil
+	}
 	end := time.Now().Add(patience * c.timeout)
 	for {
 		deadline := time.Now().Add(c.timeout)
@@ -234,6 +237,26 @@ func (c *Conn) WriteFrames(frames []Frame, scratch *net.Buffers) error {
 		c.ended = true
 		return fmt.Errorf("write %d frames: %w", len(frames), err)
 	}
+}
+
+// offer writes what the system takes at once, which for a peer that keeps up is everything, and returns the rest. That needs no
+// deadline, and so neither the clock nor a timer. Called with mu held.
+func (c *Conn) offer(parts [][]byte) [][]byte {
+	tcp, ok := c.Conn.(*net.TCPConn)
+	if !ok {
+		return parts
+	}
+	n := 0
+	if raw, err := tcp.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { n = writeNow(fd, parts) }) // that it is closed is found out with the rest
+	}
+	for len(parts) > 0 && n >= len(parts[0]) {
+		n, parts = n-len(parts[0]), parts[1:]
+	}
+	if n > 0 {
+		parts[0] = parts[0][n:]
+	}
+	return parts
 }
 
 // Ended reports whether no more frames can be written.

@@ -106,6 +106,19 @@ FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n
 JOIN ingest.event_ids i ON i.community_id = q.community_id AND i.id = q.id`
 )
 
+// The queries above look rows up by their keys, which is the one good plan. For batches of a few events Postgres would make it anew
+// each time, and that took as long as all the rest of the transaction. A plan that is kept must not go by what tables held when it
+// was made. NULL is a setting's default.
+const (
+	sqlPlanOnce = `
+SELECT set_config('plan_cache_mode', 'force_generic_plan', true), set_config('enable_seqscan', 'off', true),
+    set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)`
+
+	sqlPlanAsUsual = `
+SELECT set_config('plan_cache_mode', NULL, true), set_config('enable_seqscan', NULL, true),
+    set_config('enable_hashjoin', NULL, true), set_config('enable_mergejoin', NULL, true)`
+)
+
 // question collects what the State has to answer about some candidates, each thing once.
 type question struct {
 	communities    ordered[int64]
@@ -180,12 +193,16 @@ func (q *question) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 		Vanished:       map[policy.EventKey]bool{},
 		Stored:         map[policy.EventKey]bool{},
 	}
+	b.Queue(sqlPlanOnce)
 	q.queueDirectory(b, st)
 	q.queueModeration(b, st)
 	if withStored {
-		q.queueReferences(b, st)
 		q.queueRemoved(b, st)
 		q.queueEvents(b, st)
+	}
+	b.Queue(sqlPlanAsUsual)
+	if withStored {
+		q.queueReferences(b, st)
 		q.queueTargetState(b, st)
 	}
 }

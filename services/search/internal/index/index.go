@@ -40,6 +40,7 @@ const Consumer = "index"
 // Bounds of one step.
 const (
 	batchMessages = 16
+	rest          = 100 * time.Millisecond
 	ackWait       = time.Minute
 	pageEvents    = 100
 	pageDocuments = 1000
@@ -88,7 +89,7 @@ func (x *Index) Run(ctx context.Context) {
 	work.Go(func() {
 		// It ends with ctx; what fails comes again.
 		_ = x.bus.ConsumeDurable(ctx, bus.DurableConfig{
-			Stream: subject.StreamEvents, Subject: subject.AllEvents, Name: Consumer, Batch: batchMessages, AckWait: ackWait,
+			Stream: subject.StreamEvents, Subject: subject.AllEvents, Name: Consumer, Batch: batchMessages, AckWait: ackWait, Rest: rest,
 			OnGap: func(context.Context, bus.Gap) error {
 				x.walkSoon()
 				return nil
