@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
@@ -19,8 +20,9 @@ type memory struct {
 	bin        string // directory of the services' binaries
 	natsServer string
 	conns      int
-	only       string // all-in-one or split; "" for both
-	profile    string // directory for profiles; "" for none
+	idle       time.Duration // before each look
+	only       string        // all-in-one or split; "" for both
+	profile    string        // directory for profiles; "" for none
 }
 
 // The topologies that are measured.
@@ -35,6 +37,7 @@ func (m *memory) flags(name string) *flag.FlagSet {
 	flags.StringVar(&m.bin, "bin", "bin", "directory of the services' programs, for the split topology")
 	flags.StringVar(&m.natsServer, "nats-server", ".bin/nats-server", "the program of NATS, for the split topology")
 	flags.IntVar(&m.conns, "conns", 10_000, "idle connections; one address has about 28,000 ports for them")
+	flags.DurationVar(&m.idle, "idle", 20*time.Second, "how long processes are left alone before each look; they give memory back every 15 s at most")
 	flags.StringVar(&m.only, "only", "", "measure only one topology: "+together+" or "+apart)
 	flags.StringVar(&m.profile, "profile", "", "directory to write profiles of heap and goroutines to, with the connections open")
 	return flags
@@ -135,7 +138,7 @@ func (m *memory) measure(ctx context.Context, url string, processes []watched) (
 	if err := subscribeAll(ctx, first); err != nil {
 		return nil, err
 	}
-	before, err := settled(ctx, processes)
+	before, err := settled(ctx, processes, m.idle)
 	if err != nil {
 		return nil, err
 	}
@@ -144,14 +147,14 @@ func (m *memory) measure(ctx context.Context, url string, processes []watched) (
 	if err != nil {
 		return nil, err
 	}
-	connected, err := settled(ctx, processes)
+	connected, err := settled(ctx, processes, m.idle)
 	if err != nil {
 		return nil, err
 	}
 	if err := subscribeAll(ctx, clients); err != nil {
 		return nil, err
 	}
-	subscribed, err := settled(ctx, processes)
+	subscribed, err := settled(ctx, processes, m.idle)
 	if err != nil {
 		return nil, err
 	}

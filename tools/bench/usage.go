@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
 // watched is a process of ours whose memory is measured.
@@ -56,9 +58,12 @@ const (
 	patience = 2 * time.Minute
 )
 
-// settled has the processes collect their garbage, waits until the resident sets do not change any more, and returns
+// settled leaves the processes idle for a while, has them collect their garbage, waits until the resident sets do not change any more, and returns
 // what each has in use. Without the collections the figure would depend on when the last one was.
-func settled(ctx context.Context, processes []watched) ([]usage, error) {
+func settled(ctx context.Context, processes []watched, idle time.Duration) ([]usage, error) {
+	if !lifecycle.Pause(ctx, idle) {
+		return nil, ctx.Err()
+	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for range 3 { // pools are emptied by the second collection; what has finalizers goes with the one after

@@ -14,10 +14,11 @@ import (
 // collected many times a second.
 const (
 	calmPercent     = 20
-	busyPercent     = 100 // at least
+	busyPercent     = 75 // at least
 	mostBusyPercent = 400
-	// busyRoom is for how many bytes there is room while a process is busy, within the percents.
-	busyRoom = 128 << 20
+	// busyHeap is to how many bytes the heap may grow while a process is busy, within the percents. Garbage that lay between what
+	// stays leaves holes that cannot be given back, so the room gets less as connections come.
+	busyHeap = 112 << 20
 	// busyCycles is after how many collections between two looks a process is busy, as soon as that is noticed: load that comes at
 	// once would be collected over and over until the second look. calmLooks is after how many looks without any it is calm.
 	busyCycles = 2
@@ -112,10 +113,11 @@ func (g *garbage) adapt(h heap) {
 	}
 }
 
-// hurry makes room if the process has become busy since the last look.
+// hurry makes room if the process has become busy since the last look. Room that was made for a small heap is not kept for one that has
+// grown, which is collected too seldom to look busy.
 func (g *garbage) hurry(h heap) {
-	if h.cycles-g.cycles >= busyCycles {
-		g.change(min(max(busyRoom*100/int(max(h.live, 1)), busyPercent), mostBusyPercent))
+	if h.cycles-g.cycles >= busyCycles || g.percent > busyPercent {
+		g.change(min(max(busyHeap*100/int(max(h.live, 1))-100, busyPercent), mostBusyPercent))
 	}
 }
 

@@ -21,8 +21,9 @@ func TestGarbage(t *testing.T) {
 	}{
 		{"nothing is known yet", 0, 10 * mb, 0},
 		{"a collection is no load", 1, 10 * mb, 0},
-		{"a small heap under load", 5, 64 * mb, 200},
-		{"load goes on", 2, 65 * mb, 0},
+		{"a small heap under load", 5, 32 * mb, 250},
+		{"load goes on", 2, 33 * mb, 0},
+		{"it grows, and is collected less often", 1, 64 * mb, busyPercent},
 		{"a tiny heap", 3, 1, mostBusyPercent},
 		{"a large heap", 2, 1 << 40, busyPercent},
 		{"less load", 1, 100 * mb, 0},
@@ -31,7 +32,7 @@ func TestGarbage(t *testing.T) {
 		{"quiet for long", 0, 100 * mb, calmPercent},
 		{"quiet", 0, 100 * mb, 0},
 		{"a collection now and then", 1, 100 * mb, 0},
-		{"load again", 2, 128 * mb, 100},
+		{"load again", 2, 128 * mb, busyPercent},
 		{"quiet, broken off", 0, 100 * mb, 0},
 		{"quiet, broken off", 0, 100 * mb, 0},
 		{"quiet, broken off", 1, 100 * mb, 0},
@@ -113,7 +114,7 @@ func TestRoomIsMadeWithoutWaitingForALook(t *testing.T) {
 		cycles := uint64(100)
 		var done chan struct{}
 		g := &garbage{
-			look: func() heap { return heap{cycles, (cycles - 100 - busyCycles + 1) * busyRoom / 2} },
+			look: func() heap { return heap{cycles, (cycles - 100 - busyCycles + 1) * busyHeap / 3} },
 			set:  func(percent int) { set = append(set, percent) },
 			collected: func() <-chan struct{} {
 				done = make(chan struct{})
