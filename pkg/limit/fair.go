@@ -60,6 +60,9 @@ type Asker[K, C comparable] struct {
 	Crowd C
 	// Hurries is set for who asks while much that it has asked for before is not done.
 	Hurries bool
+	// Surcharge is how many times more its use counts to its crowd, unless it is greedy already: a crowd's burst is for many who
+	// ask some things each, and is not to carry for long one who asks hundreds.
+	Surcharge int
 	// Came is when it came; the zero time is long ago.
 	Came time.Time
 	// Places is how many its work takes; 0 is one. It is let in as soon as one is free, and takes the others from those who
@@ -98,12 +101,12 @@ func NewFair[K, C comparable](cfg FairConfig) *Fair[K, C] {
 func (f *Fair[K, C]) Acquire(ctx context.Context, who Asker[K, C]) (release func(), err error) {
 	began := time.Now()
 	w := &fairWaiter{places: max(who.Places, 1), granted: make(chan struct{}), due: began}
-	beyond, crowded := f.spend(who, 1, began, began)
+	beyond, crowded := f.spend(who, 1, 1, began, began)
 	if settled := who.Came.Add(f.grace); settled.After(began) {
 		w.class, w.due = newcomer, settled
 	}
 	if beyond || (crowded && who.Hurries) {
-		w.class = greedy
+		w.class, who.Surcharge = greedy, 0
 	}
 	w.due = w.due.Add(f.usage.Used(who.Key, began))
 	f.mu.Lock()
@@ -136,7 +139,7 @@ func (f *Fair[K, C]) Acquire(ctx context.Context, who Asker[K, C]) (release func
 	return func() {
 		now := time.Now()
 		took := now.Sub(began)
-		f.spend(who, int(took.Milliseconds()), began, now)
+		f.spend(who, int(took.Milliseconds()), int((time.Duration(1+who.Surcharge) * took).Milliseconds()), began, now)
 		f.release(w, took)
 	}, nil
 }
@@ -166,10 +169,10 @@ func (f *Fair[K, C]) settle(w *fairWaiter) {
 	}
 }
 
-// spend notes use since a time, and reports whether the key and the crowd are beyond their share.
-func (f *Fair[K, C]) spend(who Asker[K, C], milliseconds int, from, now time.Time) (key, crowd bool) {
-	key = f.usage.SpendSince(who.Key, milliseconds, from, now) > 0
-	crowd = f.crowds.SpendSince(who.Crowd, milliseconds, from, now) > 0
+// spend notes milliseconds of use since a time, and reports whether the key and the crowd are beyond their share.
+func (f *Fair[K, C]) spend(who Asker[K, C], byKey, byCrowd int, from, now time.Time) (key, crowd bool) {
+	key = f.usage.SpendSince(who.Key, byKey, from, now) > 0
+	crowd = f.crowds.SpendSince(who.Crowd, byCrowd, from, now) > 0
 	return key, crowd
 }
 

@@ -170,6 +170,20 @@ func TestWhoHurriesInACrowdGoesAfterTheOthers(t *testing.T) {
 	})
 }
 
+func TestASurchargeUsesUpTheBurstOfACrowd(t *testing.T) {
+	for surcharge, want := range map[int]time.Duration{0: 0, 7: 300 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			f := limit.NewFair[string, string](limit.FairConfig{Places: 2, Greedy: 1, CrowdShare: 100 * time.Millisecond, CrowdBurst: time.Second, Keys: 100})
+			who := limit.Asker[string, string]{Hurries: true, Surcharge: surcharge}
+			holdAs(t, f, who, 200*time.Millisecond)
+			holdAs(t, f, who, 100*time.Millisecond)
+			began := time.Now()
+			holdAs(t, f, who, 0)
+			require.Equal(t, want, time.Since(began), "for the place of the greedy to rest")
+		})
+	}
+}
+
 // However slow the answers are: what a key may use is gained while it uses it.
 func TestOneThingAfterTheOtherIsWithinAShareOfOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

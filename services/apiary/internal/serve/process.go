@@ -69,8 +69,8 @@ func newProcess(cfg Config, dir *datadir.Dir, env *boot.Env, program string, out
 		p.cfg.Services.Gateway.Contact = p.operator.key.PubKey().String()
 	}
 	if p.cfg.Services.Gateway.MaxNewQueries == 0 && !p.cfg.Postgres.URL.IsSet() {
-		// All of a query is computed on the processors of this machine: more than one at a time for each end no sooner, and others wait.
-		p.cfg.Services.Gateway.MaxNewQueries = int64(runtime.GOMAXPROCS(0))
+		// All of a query is computed on the processors of this machine: one of them is left to those who ask little.
+		p.cfg.Services.Gateway.MaxNewQueries = int64(max(runtime.GOMAXPROCS(0)-1, 1))
 	}
 	if !p.cfg.Services.Ingest.RelayKey.IsSet() {
 		if p.relay, err = loadIdentity(dir, "relay"); err != nil {

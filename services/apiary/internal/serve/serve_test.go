@@ -122,14 +122,14 @@ func TestARefusedStartLeavesWhatItFound(t *testing.T) {
 	require.FileExists(t, filepath.Join(path, "operator.key"), "it may have signed something")
 }
 
-// The all-in-one computes no more queries of newcomers at a time than it has processors for, unless it is told to, or they are computed
+// The all-in-one computes fewer queries of newcomers at a time than it has processors, unless it is told to, or they are computed
 // elsewhere.
-func TestNewcomersHaveTheProcessors(t *testing.T) {
+func TestNewcomersLeaveAProcessor(t *testing.T) {
 	for _, tt := range []struct {
 		database  string
 		set, want int64
 	}{
-		{"", 0, int64(runtime.GOMAXPROCS(0))},
+		{"", 0, int64(max(runtime.GOMAXPROCS(0)-1, 1))},
 		{"", 5, 5},
 		{"postgres://db.example/apiary", 0, 0},
 	} {

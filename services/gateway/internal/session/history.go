@@ -49,7 +49,7 @@ func (s *Session) history(ctx context.Context, sub *subscription, q query, p *co
 	h := &history{s: s, sub: sub, patience: slotPatience}
 	defer h.leave()
 	err := s.inTurn(ctx, func() error {
-		who := s.asker(p)
+		who := s.asker(p, sub.cost)
 		if err := s.srv.presence(ctx, who, s.community.ID, q, p, h.add); err != nil || !q.stored {
 			return err
 		}

@@ -294,7 +294,7 @@ func (s *Session) attach(ctx context.Context, sub *subscription, p *commonv1.Pri
 	ctx, cancel := context.WithTimeoutCause(ctx, s.srv.cfg.AttachTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	if n := int(sub.cost / largeUnit); n > 0 {
-		who := s.asker(p)
+		who := s.asker(p, 0) // these places are for nothing but large ones
 		who.Places = n
 		release, err := s.srv.large.Acquire(ctx, who)
 		if err != nil {
@@ -345,7 +345,7 @@ func (s *Session) count(f *wire.Frame, start time.Time) {
 		var n uint64
 		var hll []byte
 		err := s.inTurn(s.ctx, func() (err error) {
-			n, hll, err = s.srv.count(s.ctx, s.asker(p), s.community.ID, q, p)
+			n, hll, err = s.srv.count(s.ctx, s.asker(p, q.cost()), s.community.ID, q, p)
 			return err
 		})
 		s.mu.Lock()

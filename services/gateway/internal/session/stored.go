@@ -82,11 +82,20 @@ const (
 	askers       = 1 << 14
 )
 
-// A connection is a newcomer for so long, and one in keptPart of the places are kept from newcomers: many that come at once, each
-// with all that it may ask for at once, are not to keep those waiting that were there.
+// What a connection uses counts to its address once more for each surchargeEvery requests that it has in hand. Clients ask a dozen
+// things when they connect, some a hundred; a flood would otherwise have the processors for as long as the address's burst lasts.
 const (
-	newGrace = time.Second
-	keptPart = 4
+	surchargeEvery = 32
+	mostSurcharge  = 7
+)
+
+// A connection is a newcomer for so long, and one in keptPart of the places are kept from newcomers: many that come at once, each
+// with all that it may ask for at once, are not to keep those waiting that were there. Who hurries later on is one again, for
+// hurryGrace with each query: otherwise it would be enough to wait a second before a burst.
+const (
+	newGrace   = time.Second
+	hurryGrace = 200 * time.Millisecond
+	keptPart   = 4
 )
 
 // fairConfig is how sessions share so many places.
@@ -125,10 +134,17 @@ func asker(community int64, p *commonv1.Principal) turn {
 	return turn{Key: a}
 }
 
-// asker is a principal of the connection, as of now.
-func (s *Session) asker(p *commonv1.Principal) turn {
+// asker is a principal of the connection, as of now, that asks for filters of so many values. Large ones are hundreds of
+// questions at once, each a look into an index: who asks them hurries.
+func (s *Session) asker(p *commonv1.Principal, values int64) turn {
 	who := asker(s.community.ID, p)
-	who.Crowd, who.Hurries, who.Came = s.client.Network(), int64(s.jobs.inHand()) > s.srv.cfg.ConnQueries, s.began
+	inHand := s.jobs.inHand()
+	who.Crowd, who.Came = s.client.Network(), s.began
+	who.Hurries = int64(inHand) > s.srv.cfg.ConnQueries || values >= largeUnit
+	if anew := time.Now().Add(hurryGrace - newGrace); who.Hurries && anew.After(who.Came) {
+		who.Came = anew
+	}
+	who.Surcharge = min(inHand/surchargeEvery, mostSurcharge)
 	return who
 }
 

@@ -24,7 +24,7 @@ func TestWhoAsksMoreThanMayRunHurries(t *testing.T) {
 		gate := admit.New(admit.Config{})
 		s := &Session{
 			srv: &Server{cfg: Config{ConnQueries: running}}, community: &Community{ID: 7},
-			client: gate.Client(netip.MustParseAddr("2001:db8::1"), time.Now()), began: time.Now(),
+			client: gate.Client(netip.MustParseAddr("2001:db8::1"), time.Now()), began: time.Now().Add(-time.Hour),
 		}
 		s.jobs.init(running, 100)
 		key := nostrtest.Key("alice").PubKey()
@@ -32,17 +32,19 @@ func TestWhoAsksMoreThanMayRunHurries(t *testing.T) {
 		work, done := make(chan struct{}), make(chan struct{})
 		for range running {
 			s.jobs.add(t.Context(), func() { <-work })
-			require.False(t, s.asker(p).Hurries)
+			require.False(t, s.asker(p, 1).Hurries)
 		}
 		s.jobs.add(t.Context(), func() { close(done) })
-		require.True(t, s.asker(p).Hurries)
+		require.True(t, s.asker(p, 1).Hurries)
 		require.Equal(t, limit.Asker[askerKey, netip.Prefix]{
-			Key: askerKey{community: 7, pubkey: key}, Crowd: netip.MustParsePrefix("2001:db8::/64"), Hurries: true, Came: time.Now(),
-		}, s.asker(p))
+			Key: askerKey{community: 7, pubkey: key}, Crowd: netip.MustParsePrefix("2001:db8::/64"), Hurries: true, Came: time.Now().Add(hurryGrace - newGrace),
+		}, s.asker(p, 1))
 		close(work)
 		<-done
 		s.jobs.wait()
-		require.False(t, s.asker(p).Hurries)
+		require.False(t, s.asker(p, 1).Hurries)
+		require.Equal(t, s.began, s.asker(p, 1).Came)
+		require.True(t, s.asker(p, largeUnit).Hurries, "a large filter is many questions")
 	})
 }
 
