@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -68,8 +69,7 @@ func (p *Partition) launchQueued(q *peer) {
 // replay is the helper: it waits for its turn on the node, learns its bounds, and reads.
 func (p *Partition) replay(r *replay) {
 	// The wait for its turn counts: otherwise replays that cannot succeed would add up.
-	within, cancel := context.WithTimeout(r.ctx, p.cfg.ReplayTimeout)
-	defer cancel()
+	deadline := time.Now().Add(p.cfg.ReplayTimeout)
 	select {
 	case p.deps.Replays <- struct{}{}:
 		defer func() { <-p.deps.Replays }()
@@ -90,14 +90,16 @@ func (p *Partition) replay(r *replay) {
 	}
 	select {
 	case b := <-r.bounds:
-		err := p.read(within, b, send)
+		err := p.read(r.ctx, deadline, b, send)
 		_ = send(r.ctx, input{end: true, err: err}) // fails only when nobody is left
 	case <-r.ctx.Done():
 	}
 }
 
 // read sends every message between the bounds, stream after stream.
-func (p *Partition) read(ctx context.Context, b bounds, send func(context.Context, input) error) error {
+func (p *Partition) read(ctx context.Context, deadline time.Time, b bounds, send func(context.Context, input) error) error {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
 	for stream := range position.Streams {
 		from, upto := b.from[stream], b.upto[stream]
 		if !upto.IsAfter(from) {
