@@ -90,7 +90,7 @@ const (
 )
 
 // A connection is a newcomer for so long, and one in keptPart of the places are kept from newcomers: many that come at once, each
-// with all that it may ask for at once, are not to keep those waiting that were there. Who hurries later on is one again, for
+// with all that it may ask for at once, are not to keep those waiting that were there. Who sends a burst later on is one again, for
 // hurryGrace with each query: otherwise it would be enough to wait a second before a burst.
 const (
 	newGrace   = time.Second
@@ -140,8 +140,9 @@ func (s *Session) asker(p *commonv1.Principal, values int64) turn {
 	who := asker(s.community.ID, p)
 	inHand := s.jobs.inHand()
 	who.Crowd, who.Came = s.client.Network(), s.began
-	who.Hurries = int64(inHand) > s.srv.cfg.ConnQueries || values >= largeUnit
-	if anew := time.Now().Add(hurryGrace - newGrace); who.Hurries && anew.After(who.Came) {
+	bursts := int64(inHand) > s.srv.cfg.ConnQueries
+	who.Hurries = bursts || values >= largeUnit
+	if anew := time.Now().Add(hurryGrace - newGrace); bursts && anew.After(who.Came) {
 		who.Came = anew
 	}
 	who.Surcharge = min(inHand/surchargeEvery, mostSurcharge)

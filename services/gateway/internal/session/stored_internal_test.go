@@ -43,7 +43,7 @@ func TestWhoAsksMoreThanMayRunHurries(t *testing.T) {
 		<-done
 		s.jobs.wait()
 		require.False(t, s.asker(p, 1).Hurries)
-		require.Equal(t, s.began, s.asker(p, 1).Came)
+		require.Equal(t, s.began, s.asker(p, largeUnit).Came, "one slow query does not hold the places of newcomers")
 		require.True(t, s.asker(p, largeUnit).Hurries, "a large filter is many questions")
 	})
 }

@@ -18,8 +18,8 @@ const (
 	sqlProcessed = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
-WHERE EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id)
-    OR EXISTS (SELECT FROM ingest.commands c WHERE c.community_id = q.community_id AND c.id = q.id)`
+WHERE EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0)
+    OR EXISTS (SELECT FROM ingest.commands c WHERE c.community_id = q.community_id AND c.id = q.id OFFSET 0)`
 
 	// Conflicts on commands_pkey only with a row that has expired and was not swept.
 	sqlRememberCommand = `

@@ -1,11 +1,13 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,3 +109,29 @@ func TestPlans(t *testing.T) {
 		require.Contains(t, statements(t), name)
 	}
 }
+
+// The plans that are kept find rows by their whole keys, also when they are made while Postgres knows the tables to be empty:
+// anybody can add thousands of tombstones before it looks at them again.
+func TestPlansThatAreKeptGoByKeys(t *testing.T) {
+	f := newFixture(t)
+	tx, err := f.admin.Begin(t.Context())
+	require.NoError(t, err)
+	defer tx.Rollback(context.WithoutCancel(t.Context()))
+	_, err = tx.Exec(t.Context(), `ANALYZE; `+sqlPlanOnce)
+	require.NoError(t, err)
+	for _, text := range []string{
+		sqlCommunities, sqlMembers, sqlRefusedKinds, sqlBannedPubKeys, sqlTimedOut, sqlOwners,
+		sqlBannedEvents, sqlVanished, sqlHosts, sqlTombstones, sqlAddressTombstones, sqlProcessed,
+	} {
+		results, err := tx.Conn().PgConn().Exec(t.Context(),
+			`PREPARE kept AS `+text+`; EXPLAIN EXECUTE kept('{}'`+strings.Repeat(`, '{}'`, strings.Count(text, "$")-1)+`); DEALLOCATE kept`).ReadAll()
+		require.NoError(t, err)
+		plan := string(bytes.Join(slices.Concat(results[1].Rows...), []byte("\n")))
+		if compared.MatchString(plan) {
+			t.Errorf("rows are read in order to be compared:\n%s", plan)
+		}
+	}
+}
+
+// compared finds in a plan a key that is not looked up.
+var compared = regexp.MustCompile(`Seq Scan|hashed|Filter: .*\bq\.(community_id|id|pubkey|h|d|kind)\b`)

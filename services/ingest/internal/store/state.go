@@ -30,8 +30,8 @@ JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h`
 	sqlMembers = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
-JOIN ingest.communities c ON c.id = q.community_id AND c.access = 'closed'
-WHERE EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
+WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.community_id AND c.access = 'closed' OFFSET 0)
+    AND EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
 
 	// By channels_h_key and channel_members_pkey, for private channels only.
 	sqlChannelMembers = `
@@ -44,8 +44,8 @@ JOIN ingest.channel_members m ON m.community_id = c.community_id AND m.channel_i
 	sqlRefusedKinds = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::integer[]) WITH ORDINALITY AS q (community_id, kind, n)
-WHERE EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.community_id)
-    AND NOT EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.community_id AND a.kind = q.kind)`
+WHERE EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.community_id OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.community_id AND a.kind = q.kind OFFSET 0)`
 
 	// By banned_pubkeys_pkey and agents_pkey.
 	sqlBannedPubKeys = `
@@ -66,19 +66,19 @@ WHERE t.expires_at IS NOT NULL`
 	sqlOwners = `
 SELECT q.n, a.owner
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
-JOIN ingest.agents a ON a.community_id = q.community_id AND a.pubkey = q.pubkey`
+CROSS JOIN LATERAL (SELECT a.owner FROM ingest.agents a WHERE a.community_id = q.community_id AND a.pubkey = q.pubkey OFFSET 0) AS a`
 
 	// By banned_events_pkey.
 	sqlBannedEvents = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
-JOIN ingest.banned_events b ON b.community_id = q.community_id AND b.id = q.id`
+WHERE EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = q.community_id AND b.id = q.id OFFSET 0)`
 
 	// By vanished_pkey.
 	sqlVanished = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[], $3::bigint[]) WITH ORDINALITY AS q (community_id, pubkey, created_at, n)
-JOIN ingest.vanished v ON v.community_id = q.community_id AND v.pubkey = q.pubkey AND q.created_at <= v.until`
+WHERE EXISTS (SELECT FROM ingest.vanished v WHERE v.community_id = q.community_id AND v.pubkey = q.pubkey AND q.created_at <= v.until OFFSET 0)`
 
 	// By community_hosts_pkey.
 	sqlHosts = `
@@ -88,16 +88,15 @@ SELECT host, community_id FROM ingest.community_hosts WHERE host = ANY($1::text[
 	sqlTombstones = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
-JOIN ingest.tombstones t ON t.community_id = q.community_id AND t.id = q.id AND t.pubkey = q.pubkey`
+WHERE EXISTS (SELECT FROM ingest.tombstones t WHERE t.community_id = q.community_id AND t.id = q.id AND t.pubkey = q.pubkey OFFSET 0)`
 
 	// By address_tombstones_pkey.
 	sqlAddressTombstones = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bigint[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, created_at, n)
-JOIN ingest.address_tombstones t
-    ON t.community_id = q.community_id AND t.kind = q.kind AND t.pubkey = q.pubkey AND t.d = q.d
-WHERE q.created_at <= t.until`
+WHERE EXISTS (SELECT FROM ingest.address_tombstones t
+    WHERE t.community_id = q.community_id AND t.kind = q.kind AND t.pubkey = q.pubkey AND t.d = q.d AND q.created_at <= t.until OFFSET 0)`
 
 	// By event_ids_pkey.
 	sqlStoredIDs = `
@@ -106,9 +105,9 @@ FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n
 JOIN ingest.event_ids i ON i.community_id = q.community_id AND i.id = q.id`
 )
 
-// The queries above look rows up by their keys, which is the one good plan. For batches of a few events Postgres would make it anew
+// Most queries above look rows up by their keys, which is the one good plan. For batches of a few events Postgres would make it anew
 // each time, and that took as long as all the rest of the transaction. A plan that is kept must not go by what tables held when it
-// was made. NULL is a setting's default.
+// was made: OFFSET 0 leaves no choice of the order of a join. NULL is a setting's default.
 const (
 	sqlPlanOnce = `
 SELECT set_config('plan_cache_mode', 'force_generic_plan', true), set_config('enable_seqscan', 'off', true),
@@ -201,6 +200,7 @@ func (q *question) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 		q.queueEvents(b, st)
 	}
 	b.Queue(sqlPlanAsUsual)
+	q.queueChannels(b, st) // their tables have several indexes, which look alike while they are empty
 	if withStored {
 		q.queueReferences(b, st)
 		q.queueTargetState(b, st)
@@ -232,10 +232,13 @@ func (q *question) queueDirectory(b *pgx.Batch, st *policy.State) {
 			return err
 		})
 	}
+}
+
+func (q *question) queueChannels(b *pgx.Batch, st *policy.State) {
 	if len(q.channels.list) == 0 {
 		return
 	}
-	communities = make([]int64, len(q.channels.list))
+	communities := make([]int64, len(q.channels.list))
 	hs := make([]string, len(q.channels.list))
 	for i, c := range q.channels.list {
 		communities[i], hs[i] = c.Community, c.H
@@ -251,7 +254,7 @@ func (q *question) queueDirectory(b *pgx.Batch, st *policy.State) {
 		})
 		return err
 	})
-	communities, hs, pubkeys = make([]int64, len(q.channelMembers.list)), make([]string, len(q.channelMembers.list)), make([][]byte, len(q.channelMembers.list))
+	communities, hs, pubkeys := make([]int64, len(q.channelMembers.list)), make([]string, len(q.channelMembers.list)), make([][]byte, len(q.channelMembers.list))
 	for i, m := range q.channelMembers.list {
 		communities[i], hs[i], pubkeys[i] = m.Community, m.H, bytesOf(m.PubKey)
 	}
