@@ -212,7 +212,7 @@ func (c *Cluster) Announce(w io.Writer) error {
 	if err := state.Hints(w, filepath.Join(c.cfg.Bin, "apiary")); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(w, "\nkill -9 any PID but nats and see clients go on; Ctrl-C stops everything.")
+	_, err = fmt.Fprintln(w, "\nkill -9 any PID and see clients go on; Ctrl-C stops everything.")
 	return err
 }
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,7 +61,7 @@ func Excerpt(b []byte) string {
 	if len(b) <= most {
 		return string(b)
 	}
-	return fmt.Sprintf("%s… (%d bytes)", b[:most], len(b))
+	return fmt.Sprintf("%s… (%d bytes)", bytes.ToValidUTF8(b[:most], nil), len(b))
 }
 
 // shapes says what follows the label.

@@ -313,5 +313,6 @@ func TestDeletionsAreAskedForOnce(t *testing.T) {
 	require.NotEqual(t, uuid, again.UUID)
 	_, err = f.ReleaseHost(t.Context(), "one.example")
 	require.ErrorAs(t, err, &taken)
+	require.ErrorContains(t, err, "still has its community")
 	require.ErrorIs(t, remove(ref, owner, "request-1"), ErrDeletionConflict, "the id is that of the community before")
 }

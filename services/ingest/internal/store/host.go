@@ -42,12 +42,17 @@ type HostError struct {
 	Host string
 	// Retired is set when no community has it: one that was deleted, or is about to be, had it.
 	Retired bool
+	// Unreleased is set when it was to be released, and its community is still there.
+	Unreleased bool
 }
 
 // Error says of which host, and how.
 func (e *HostError) Error() string {
 	if e.Retired {
 		return e.Host + " was the host of a community that was deleted"
+	}
+	if e.Unreleased {
+		return e.Host + " still has its community: delete that, and wait until all of it is removed"
 	}
 	return e.Host + " is the host of another community"
 }
@@ -176,7 +181,7 @@ func (s *Store) ReleaseHost(ctx context.Context, host string) (released bool, er
 	}
 	if _, err := s.CommunityByHost(ctx, host); !errors.Is(err, ErrNoCommunity) {
 		if err == nil {
-			err = &HostError{Host: host}
+			err = &HostError{Host: host, Unreleased: true}
 		}
 		return false, err
 	}
