@@ -99,7 +99,7 @@ linters:
         - pattern: ^context\.(Background|TODO)$
           msg: "take ctx from the caller; tests use t.Context()"
         - pattern: ^os\.(Exit|Getenv|LookupEnv)$
-          msg: "exit codes and environment belong to services/internal/boot and pkg/config"
+          msg: "exit codes and environment belong to pkg/boot and pkg/config"
         - pattern: ^log\.(Fatal|Panic|Print).*$
           msg: "return the error; log with the injected slog.Logger"
         - pattern: ^slog\.(Default|SetDefault)$
@@ -113,7 +113,7 @@ linters:
     depguard:
       rules:
         services-stay-apart:
-          files: ["**/services/**", "!**/services/apiary/**", "!**/services/internal/**", "!**/services/*/cmd/**", "!**/services/conformance/**"]
+          files: ["**/services/**", "!**/services/apiary/**", "!**/services/internal/**", "!**/services/*/cmd/**", "!**/tools/conformance/**"]
           deny:
             - {pkg: github.com/apiary-relay/apiary/services/apiary, desc: "only cmd and tests assemble services"}
         gateway:
@@ -161,7 +161,7 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - path: (cmd/[a-z]+/main\.go|services/internal/boot/|pkg/config/|tools/)
+      - path: (cmd/[a-z]+/main\.go|pkg/boot/|pkg/config/|tools/)
         linters: [forbidigo]
         text: (os\.|context\.)
       - path: tools/

@@ -5,6 +5,8 @@ SHELL := /bin/bash
 MAKEFLAGS += --no-print-directory
 
 export PATH := $(CURDIR)/.bin:$(PATH)
+# Builds and tests use the same flags so that they share the build cache.
+export GOFLAGS += -trimpath
 MODULES  := proto pkg services tools
 SERVICES := gateway ingest fanout search audit workflow media
 # Restamped only when the pinned tools change, so that nobody builds them twice.
@@ -49,12 +51,12 @@ cluster: postgres build nats-server ## Run the split topology here (GATEWAYS, IN
 build: go ## Build all binaries into bin/
 	@mkdir -p bin
 	@[ -e bin/cluster ] || echo "building bin/ (the first time takes a few minutes)"
-	@go build -trimpath -o bin/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s)) ./tools/cluster ./tools/chaos ./tools/bench ./tools/pgtmp ./tools/confdoc
+	@go build -o bin/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s)) ./tools/cluster ./tools/chaos ./tools/bench ./tools/pgtmp ./tools/confdoc
 
 bin/%: FORCE
 	@mkdir -p bin
 	@[ -e $@ ] || echo "building $@ (the first time takes a few minutes)"
-	@go build -trimpath -o $@ ./services/$*/cmd/$*
+	@go build -o $@ ./services/$*/cmd/$*
 .PHONY: FORCE
 FORCE:
 
@@ -79,10 +81,10 @@ interop: postgres build nats-server ## Run nostr-tools, NDK and go-nostr against
 	@tools/interop/run.sh
 
 conformance: go ## Hold any relay to the NIPs (URL=ws://…)
-	@go run ./services/conformance/cmd/conformance run $(ARGS) $(or $(URL),$(error say which relay: make conformance URL=ws://localhost:3000))
+	@go run ./tools/conformance/cmd/conformance run $(ARGS) $(or $(URL),$(error say which relay: make conformance URL=ws://localhost:3000))
 
 conformance-local: postgres build nats-server ## Hold the all-in-one and a split cluster to the NIPs; starts them itself
-	@go run ./services/conformance/cmd/conformance local $(ARGS)
+	@go run ./tools/conformance/cmd/conformance local $(ARGS)
 
 walkthrough: postgres ## Type what services/docs/walkthrough.md shows and compare what comes out
 	@$(MAKE) -s bin/apiary

@@ -1,11 +1,11 @@
 package workflow
 
 import (
+	"github.com/apiary-relay/apiary/pkg/boot/stub"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/services/internal/standby"
 )
 
 // Role is the database role of the service.
@@ -26,6 +26,6 @@ func DefaultConfig() Config {
 }
 
 // New makes the service; it opens nothing before Run.
-func New(cfg Config, deps standby.Deps) (lifecycle.Service, error) {
-	return standby.New(cfg.Postgres, cfg.GRPC, deps)
+func New(cfg Config, deps stub.Deps) (lifecycle.Service, error) {
+	return stub.New(cfg.Postgres, cfg.GRPC, deps)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/apiary-relay/apiary/pkg/broken"
+	"github.com/apiary-relay/apiary/pkg/failpoint"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/programs"
@@ -107,7 +107,7 @@ func TestFaultsAreFound(t *testing.T) {
 	// One of each: every process goes wrong once.
 	opts.gateways, opts.fanouts, opts.seconds = 1, 1, 1
 	opts.settling = 10 * time.Second // what is missing is not waited for; everything else must have come by then
-	opts.marks = []string{broken.MarkDrop, broken.MarkRepeat, broken.MarkLeak, broken.MarkClose}
+	opts.marks = []string{failpoint.MarkDrop, failpoint.MarkRepeat, failpoint.MarkLeak, failpoint.MarkClose}
 	opts.add(t, "calm", "load: {subscribers: 18, rate: 10, public: 1, private: 4, churners: 1}\n")
 	var out strings.Builder
 	err := run(t.Context(), opts, &out)

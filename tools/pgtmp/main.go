@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/postgres/private"
+	"github.com/apiary-relay/apiary/pkg/postgres/local"
 )
 
 const (
@@ -90,7 +90,7 @@ func withServer(ctx context.Context, verbose bool, command []string, signals <-c
 		case <-started:
 		}
 	}()
-	cluster, err := private.Start(starting, private.Config{
+	cluster, err := local.Start(starting, local.Config{
 		DataDir: dir, Database: "postgres", MaxConns: maxConns, Throwaway: true,
 		Log: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: level})),
 	})

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
-	"github.com/apiary-relay/apiary/pkg/postgres/private"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -38,7 +38,7 @@ func TestSchemaIsAsReviewed(t *testing.T) {
 // dump returns the schema without what depends on the version of pg_dump or on the machine.
 func dump(t *testing.T, url string) string {
 	t.Helper()
-	installed, err := private.Find(t.Context())
+	installed, err := local.Find(t.Context())
 	require.NoError(t, err)
 	out, err := exec.CommandContext(t.Context(), installed[0].Command("pg_dump"), "--schema-only", "--no-owner", "--dbname", url).Output()
 	require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/datadir"
-	"github.com/apiary-relay/apiary/pkg/postgres/private"
+	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
@@ -60,7 +60,7 @@ type Cluster struct {
 
 	cfg        Config
 	dir        *datadir.Dir
-	postgres   *private.Cluster // nil when it is somebody else's
+	postgres   *local.Cluster // nil when it is somebody else's
 	supervisor *supervise.Supervisor
 }
 
@@ -93,7 +93,7 @@ func (c *Cluster) prepare(ctx context.Context) error {
 		if log == nil {
 			log = c.cfg.Log
 		}
-		server, err := private.Start(ctx, private.Config{DataDir: c.dir.Path("postgres"), MaxConns: postgresConns, Restart: true, Log: log})
+		server, err := local.Start(ctx, local.Config{DataDir: c.dir.Path("postgres"), MaxConns: postgresConns, Restart: true, Log: log})
 		if err != nil {
 			return err
 		}

@@ -4,8 +4,8 @@ package main
 import (
 	"os"
 
+	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli"
-	"github.com/apiary-relay/apiary/services/internal/boot"
 )
 
 func main() {

@@ -13,11 +13,11 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
-	"github.com/apiary-relay/apiary/services/internal/boot"
 )
 
 // env is what a command works with.

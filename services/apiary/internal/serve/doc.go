@@ -5,7 +5,7 @@
 // Layout of the data directory:
 //
 //	lock           held for as long as the process lives (pkg/datadir)
-//	postgres/      the private cluster, when no database was given (pkg/postgres/private)
+//	postgres/      the private cluster, when no database was given (pkg/postgres/local)
 //	nats/          JetStream's files
 //	control/       the unix sockets of the operator's commands, for this user only
 //	relay.key      the key with which the relay signs; secret

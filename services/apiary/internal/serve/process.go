@@ -14,16 +14,16 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/admin"
+	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/embedded"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/private"
+	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/ingest"
-	"github.com/apiary-relay/apiary/services/internal/boot"
 	"github.com/apiary-relay/apiary/services/search"
 )
 
@@ -164,7 +164,7 @@ func (p *process) database(ctx context.Context, lost chan<- error) (url config.S
 	if p.cfg.Postgres.URL.IsSet() {
 		return p.cfg.Postgres.URL, func() error { return nil }, nil
 	}
-	cluster, err := private.Start(ctx, private.Config{DataDir: p.dir.Path("postgres"), Restart: true, Log: logPart(p.env, "postgres")})
+	cluster, err := local.Start(ctx, local.Config{DataDir: p.dir.Path("postgres"), Restart: true, Log: logPart(p.env, "postgres")})
 	if err != nil {
 		return url, nil, err
 	}

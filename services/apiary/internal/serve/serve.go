@@ -12,10 +12,10 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/services/internal/boot"
 )
 
 // adminFile holds the address of the admin listener while the process runs.

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 
+	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/fanout"
-	"github.com/apiary-relay/apiary/services/internal/boot"
 )
 
 type settings struct {

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/broken"
+	"github.com/apiary-relay/apiary/pkg/failpoint"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
@@ -112,7 +112,7 @@ func (p *Partition) noteVersions(t *topic, v access.Versions) {
 // alone: it must not learn that there is a channel.
 func (p *Partition) revoke(ctx context.Context, of *access.Topic) {
 	t := p.topics[topicKey{of.Community, of.Channel}]
-	if t == nil || t.access != of || t.key.channel == "" || broken.Build {
+	if t == nil || t.access != of || t.key.channel == "" || failpoint.Build {
 		return // a question about a single envelope
 	}
 	for _, q := range p.peers {

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/apiary-relay/apiary/pkg/broken"
+	"github.com/apiary-relay/apiary/pkg/failpoint"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -269,8 +269,8 @@ func (p *Partition) collect(ctx context.Context, w *work, d *decision) {
 				continue
 			}
 			allowed, known := pt.verdict(j)
-			if broken.Build && !allowed {
-				allowed = broken.Leaks(d.envelope.GetRaw())
+			if failpoint.Build && !allowed {
+				allowed = failpoint.Leaks(d.envelope.GetRaw())
 			}
 			if !allowed || !known {
 				if pt.revoked(j) {

@@ -3,7 +3,7 @@ package live
 import (
 	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/broken"
+	"github.com/apiary-relay/apiary/pkg/failpoint"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
@@ -32,7 +32,7 @@ type run struct {
 
 // takes reports whether a delivery continues the run. A broken build goes wrong event by event.
 func (r *run) takes(d *fanoutv1.Delivery, from origin, at position) bool {
-	return r.items > 0 && !broken.Build && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch && at.compare(r.at) > 0 &&
+	return r.items > 0 && !failpoint.Build && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch && at.compare(r.at) > 0 &&
 		slices.Equal(r.handles, d.GetHandles())
 }
 
@@ -76,7 +76,7 @@ func (l *link) deliver(lv *Live) {
 			if !ok || s.link != l {
 				continue // forgotten meanwhile
 			}
-			if broken.Build && broken.Drops(r.events[0].Raw()) {
+			if failpoint.Build && failpoint.Drops(r.events[0].Raw()) {
 				continue
 			}
 			n := s.att.deliver(&r, whole)
@@ -85,10 +85,10 @@ func (l *link) deliver(lv *Live) {
 			}
 			fresh += int64(n)
 			stale += int64(len(r.events) - n)
-			if broken.Build && n > 0 && broken.Repeats(r.events[0].Raw()) {
+			if failpoint.Build && n > 0 && failpoint.Repeats(r.events[0].Raw()) {
 				s.att.spec.Target.Deliver(whole)
 			}
-			if broken.Build && n > 0 && broken.Closes(r.events[0].Raw()) {
+			if failpoint.Build && n > 0 && failpoint.Closes(r.events[0].Raw()) {
 				lv.tell(op{kind: opLost, seat: s, reason: fault.NotFound})
 			}
 		}

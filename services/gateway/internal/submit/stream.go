@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/fairqueue"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/turns"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/replica"
 )
@@ -27,9 +27,9 @@ type stream struct {
 
 	mu      sync.Mutex
 	lastRef uint64
-	queue   turns.Queue[uint64, *job] // not sent yet, by affinity: connections take turns
-	pending map[uint64]*job           // sent, by ref
-	wake    chan struct{}             // something is queued, or the state changed
+	queue   fairqueue.Queue[uint64, *job] // not sent yet, by affinity: connections take turns
+	pending map[uint64]*job               // sent, by ref
+	wake    chan struct{}                 // something is queued, or the state changed
 }
 
 var errLeft = errors.New("replica left and owes nothing")

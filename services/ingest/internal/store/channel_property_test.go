@@ -12,10 +12,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/channelmodel"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/internal/channelmodel"
 )
 
 // second returns a store of another replica on the same database.
@@ -26,7 +26,7 @@ func (f *fixture) second() *Store {
 
 // TestChannelsAreAsTheModelSays sends random commands of several keys through two replicas, and compares the verdicts,
 // the members, and what the relay has signed with a model, after each. What clients see of it is compared in
-// services/internal/cluster.
+// tools/e2e.
 func TestChannelsAreAsTheModelSays(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t).withKey()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/apiary-relay/apiary/pkg/turns"
+	"github.com/apiary-relay/apiary/pkg/fairqueue"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -14,7 +14,7 @@ type queue struct {
 	queued chan struct{} // likewise, from when it can be taken until a worker has claimed it; never full, because of places
 
 	mu   sync.Mutex
-	jobs turns.Queue[policy.Client, *Job] // guarded by mu
+	jobs fairqueue.Queue[policy.Client, *Job] // guarded by mu
 }
 
 func newQueue(size int) *queue {

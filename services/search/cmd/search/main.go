@@ -4,12 +4,12 @@ package main
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/services/internal/boot"
 	"github.com/apiary-relay/apiary/services/search"
 )
 

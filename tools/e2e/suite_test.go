@@ -1,0 +1,33 @@
+package e2e_test
+
+import (
+	"slices"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m)
+}
+
+// The suite waits more than it computes: the two topologies run side by side.
+func TestAllInOne(t *testing.T) {
+	t.Parallel()
+	suite(t, e2e.AllInOne(t))
+}
+
+func TestSplit(t *testing.T) {
+	t.Parallel()
+	suite(t, e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2)))
+}
+
+// suite runs every case on a cluster.
+func suite(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	for _, tc := range slices.Concat(cases, acceptance) {
+		t.Run(tc.name, func(t *testing.T) { tc.run(t, c) })
+	}
+}
