@@ -157,7 +157,9 @@ func TestMetric(t *testing.T) {
 func TestStatusz(t *testing.T) {
 	h := newHealth(t, discard)
 	h.AddCheck("postgres", func(context.Context) error { return nil })
-	s := admin.NewServer(admin.Config{}, admin.Deps{Log: discard, Health: h, Status: func() any { return map[string]int{"partitions": 64} }})
+	s := admin.NewServer(admin.Config{}, admin.Deps{Log: discard, Health: h, Status: func() any {
+		return map[string]int{"partitions": 64}
+	}})
 	code, body := get(t, s, "/statusz")
 	require.Equal(t, http.StatusOK, code)
 	var doc map[string]any
@@ -178,7 +180,9 @@ func TestPaths(t *testing.T) {
 	code, body := get(t, s, "/metrics")
 	require.Equal(t, http.StatusOK, code)
 	require.Equal(t, "m 1\n", body)
-	for path, want := range map[string]int{"/debug/pprof/": 200, "/debug/pprof/heap": 200, "/debug/pprof/cmdline": 200, "/": 404} {
+	for path, want := range map[string]int{
+		"/debug/pprof/": 200, "/debug/pprof/heap": 200, "/debug/pprof/cmdline": 200, "/": 404,
+	} {
 		code, _ := get(t, s, path)
 		require.Equal(t, want, code, path)
 	}

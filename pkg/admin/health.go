@@ -37,9 +37,9 @@ type Dependency struct {
 //	[starting] ── SetReady ──▶ [ready] ── SetDraining ──▶ [draining]
 //	     └───────────────────── SetDraining ─────────────────▲
 //
-// Readiness is this state and nothing else. Dependencies are checked in the background by Run and are
-// reported, but a replica whose database is away stays ready: every replica would leave the balancer
-// at once, and the sockets that are open would be lost for nothing.
+// Readiness is this state and nothing else. Dependencies are checked in the background by Run and
+// are reported, but a replica whose database is away stays ready: every replica would leave the
+// balancer at once, and the sockets that are open would be lost for nothing.
 //
 // All methods are safe for concurrent use.
 type Health struct {
@@ -53,8 +53,8 @@ type Health struct {
 	states map[string]Dependency // guarded by mu
 }
 
-// NewHealth returns a process that is starting. The meter gets apiary_dependency_up with the attribute
-// dependency; both arguments must not be nil.
+// NewHealth returns a process that is starting. The meter gets apiary_dependency_up with the
+// attribute dependency; both arguments must not be nil.
 func NewHealth(log *slog.Logger, meter metric.Meter) (*Health, error) {
 	h := &Health{log: log, draining: make(chan struct{}), checks: map[string]Check{}, states: map[string]Dependency{}}
 	_, err := meter.Int64ObservableGauge("apiary_dependency_up",

@@ -1,9 +1,9 @@
-// Package admin is the second HTTP listener of every process: for probes, metrics and operators, never
-// for clients.
+// Package admin is the second HTTP listener of every process: for probes, metrics and operators,
+// never for clients.
 //
-// It owns the process's Health and the paths /healthz, /readyz, /metrics, /statusz and /debug/pprof.
-// No handler asks a dependency anything: a probe answers from memory. The listener must not be
-// reachable by clients, since it shows configuration (secrets redacted) and profiles.
+// It owns the process's Health and the paths /healthz, /readyz, /metrics, /statusz and
+// /debug/pprof. No handler asks a dependency anything: a probe answers from memory. The listener
+// must not be reachable by clients, since it shows configuration (secrets redacted) and profiles.
 //
 // Health may be used from any goroutine. The Server's Run goroutine owns the listener.
 package admin

@@ -1,5 +1,5 @@
-// Package boot is what every main function shares: settings, log, metrics, traces, the admin listener,
-// signals, the order of start and stop, and exit codes.
+// Package boot is what every main function shares: settings, log, metrics, traces, the admin
+// listener, signals, the order of start and stop, and exit codes.
 //
 // It is the only place that handles signals and ends the process. A service's main is
 //
@@ -12,11 +12,11 @@
 //
 // and the all-in-one, which has commands, uses Command and Serve, of which Main is made.
 //
-// The first SIGTERM, SIGINT or SIGHUP (the terminal was closed; nohup is respected) starts an orderly stop: readiness and gRPC health turn, a delay lets
-// load balancers notice, services drain in reverse order, their contexts end in reverse order (pools
-// and bus connections were added first and close last), and traces and metrics are flushed. A second
-// signal ends the process at once. Exit codes: 0 after a clean stop, 1 after a failure, 2 for a bad
-// configuration.
+// The first SIGTERM, SIGINT or SIGHUP (the terminal was closed; nohup is respected) starts an
+// orderly stop: readiness and gRPC health turn, a delay lets load balancers notice, services drain
+// in reverse order, their contexts end in reverse order (pools and bus connections were added first
+// and close last), and traces and metrics are flushed. A second signal ends the process at once.
+// Exit codes: 0 after a clean stop, 1 after a failure, 2 for a bad configuration.
 //
 // Everything here runs in the main goroutine, except the waiting for signals.
 package boot
@@ -52,8 +52,8 @@ type Config struct {
 	Drain            DrainConfig  `embed:"" prefix:"drain."`
 	// StartTimeout bounds the start of the service; what it waits for differs between programs.
 	StartTimeout time.Duration `help:"Longest time until everything is ready." default:"1m"`
-	// QuietFailure keeps the failure that ends Serve out of the log: a program that a person runs prints it
-	// as text instead. It is the program's to set, not the user's.
+	// QuietFailure keeps the failure that ends Serve out of the log: a program that a person runs
+	// prints it as text instead. It is the program's to set, not the user's.
 	QuietFailure bool `kong:"-"`
 }
 
@@ -108,8 +108,8 @@ const (
 // Serve builds the service and runs it until ctx is done or something fails. loaded is shown in
 // /statusz. Logs go to w.
 func Serve(ctx context.Context, name string, cfg Config, loaded *config.Loaded, w io.Writer, build Build) (err error) {
-	// Who reads our output may go first, as with "apiary serve | tee log" and Ctrl-C; that must not end the process
-	// in the middle of its stop.
+	// Who reads our output may go first, as with "apiary serve | tee log" and Ctrl-C; that must not
+	// end the process in the middle of its stop.
 	signal.Ignore(syscall.SIGPIPE)
 	version := buildinfo.Read().Version
 	tel, err := telemetry.New(ctx, cfg.Config, name, version, w)
@@ -185,14 +185,17 @@ func newEnv(name string, cfg Config, tel *telemetry.Telemetry, loaded *config.Lo
 		Log: tel.Log, Health: health, Metrics: tel.Handler(), Status: func() any { return changed(loaded) },
 	})
 	env := &Env{
-		Name: name, Log: tel.Log, Meter: meter, Tracer: tel.Tracer(name), Health: health, Telemetry: tel, AdminAddr: server.Addr,
+		Name: name, Log: tel.Log, Meter: meter, Tracer: tel.Tracer(name), Health: health, Telemetry: tel,
+		AdminAddr: server.Addr,
 	}
 	return env, server, nil
 }
 
 // group puts the service between the admin listener and the outside: the listener starts first and
 // stops last, so that probes are answered throughout.
-func group(ctx context.Context, cfg Config, env *Env, server *admin.Server, service lifecycle.Service, onFailure func(error)) *lifecycle.Group {
+func group(
+	ctx context.Context, cfg Config, env *Env, server *admin.Server, service lifecycle.Service, onFailure func(error),
+) *lifecycle.Group {
 	g := lifecycle.NewGroup(lifecycle.Config{
 		StartTimeout: cfg.StartTimeout,
 		DrainDelay:   cfg.Drain.Delay,

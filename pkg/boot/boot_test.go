@@ -78,8 +78,8 @@ func never(t *testing.T) Build {
 	}
 }
 
-// signalled is a service that sends the process a signal once everything is ready, and notes what it
-// sees on its way out.
+// signalled is a service that sends the process a signal once everything is ready, and notes what
+// it sees on its way out.
 type signalled struct {
 	env   *Env
 	notes []string
@@ -141,7 +141,9 @@ func TestOrderlyStop(t *testing.T) {
 		require.Equal(t, "hive", m["service"])
 		messages = append(messages, m["msg"].(string))
 	}
-	require.Equal(t, []string{"suspicious configuration", "starting", "admin listening", "ready", "draining", "drained", "stopped"}, messages)
+	require.Equal(t, []string{
+		"suspicious configuration", "starting", "admin listening", "ready", "draining", "drained", "stopped",
+	}, messages)
 }
 
 func TestExitCodes(t *testing.T) {
@@ -195,12 +197,13 @@ func TestFailureIsLogged(t *testing.T) {
 // What a person runs says it in text, without the log's words.
 func TestQuietFailureIsPrinted(t *testing.T) {
 	var stderr buffer
-	code := run("hive", "A test.", []any{&settings{}}, nil, Streams{&stderr, &stderr}, func(ctx context.Context, loaded *config.Loaded, std Streams) error {
-		cfg := config.MustDefault(Config{QuietFailure: true, Admin: admin.Config{Listen: "127.0.0.1:0"}})
-		return Serve(ctx, "hive", cfg, loaded, std.Err, func(*Env) (lifecycle.Service, error) {
-			return lifecycle.Task(func(context.Context) error { return errors.New("disk is gone") }), nil
+	code := run("hive", "A test.", []any{&settings{}}, nil, Streams{&stderr, &stderr},
+		func(ctx context.Context, loaded *config.Loaded, std Streams) error {
+			cfg := config.MustDefault(Config{QuietFailure: true, Admin: admin.Config{Listen: "127.0.0.1:0"}})
+			return Serve(ctx, "hive", cfg, loaded, std.Err, func(*Env) (lifecycle.Service, error) {
+				return lifecycle.Task(func(context.Context) error { return errors.New("disk is gone") }), nil
+			})
 		})
-	})
 	require.Equal(t, exitFailure, code)
 	require.Equal(t, "hive: disk is gone", lastLine(stderr.String()))
 	require.Equal(t, 1, strings.Count(stderr.String(), "disk is gone"))
@@ -214,7 +217,8 @@ func lastLine(text string) string {
 func TestAMistakeIsToldWithAWayOn(t *testing.T) {
 	code, _, logs := start(t, never(t), "--romms=1")
 	require.Equal(t, exitConfig, code)
-	require.Equal(t, "hive: unknown flag --romms, did you mean \"--rooms\"?\nRun \"hive --help\" to see what there is.\n", logs)
+	require.Equal(t, "hive: unknown flag --romms, did you mean \"--rooms\"?\nRun \"hive --help\" to see what there is.\n",
+		logs)
 }
 
 func TestPrinting(t *testing.T) {

@@ -48,7 +48,8 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-// Memory is given back once after each load, when that has been over for a while, and not too often.
+// Memory is given back once after each load, when that has been over for a while, and not too
+// often.
 func TestMemoryIsGivenBack(t *testing.T) {
 	t.Parallel()
 	freed := 0

@@ -45,8 +45,8 @@ func Main(name string, cfg any, build Build) {
 	os.Exit(run(name, "Apiary "+name+" service.", []any{cfg, b}, os.Args[1:], standard(), mainRun(name, b, build)))
 }
 
-// Command runs a program with its own commands and does not return. cli is a pointer to a struct with
-// `cmd` fields and settings.
+// Command runs a program with its own commands and does not return. cli is a pointer to a struct
+// with `cmd` fields and settings.
 func Command(name, description string, cli any, work Run) {
 	os.Exit(run(name, description, []any{cli}, os.Args[1:], standard(), work))
 }
@@ -106,9 +106,10 @@ func report(name string, err error, std Streams) int {
 	return exitFailure
 }
 
-// withSignals returns a context that ends with the first SIGTERM, SIGINT or SIGHUP. A second SIGTERM or SIGINT
-// calls atOnce; a second SIGHUP is none of impatience, since a terminal that closes sends two: the shell's and the
-// system's. stop ends the waiting and returns when it has ended.
+// withSignals returns a context that ends with the first SIGTERM, SIGINT or SIGHUP. A second
+// SIGTERM or SIGINT calls atOnce; a second SIGHUP is none of impatience, since a terminal that
+// closes sends two: the shell's and the system's. stop ends the waiting and returns when it has
+// ended.
 func withSignals(ctx context.Context, atOnce func()) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	signals := make(chan os.Signal, 2)

@@ -1,5 +1,5 @@
-// Package buildinfo says which build is running, from what the Go toolchain stamped into it. It has no
-// state besides one value set by the linker; all functions are safe for concurrent use.
+// Package buildinfo says which build is running, from what the Go toolchain stamped into it. It has
+// no state besides one value set by the linker; all functions are safe for concurrent use.
 package buildinfo
 
 import (
@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// version is set at release: -ldflags "-X github.com/apiary-relay/apiary/pkg/buildinfo.version=v1.2.3".
+// version is set at release: -ldflags "-X
+// github.com/apiary-relay/apiary/pkg/buildinfo.version=v1.2.3".
 var version string
 
 // Info describes a build.

@@ -11,8 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
 
-// BenchmarkBus is one message from its publisher through the server to an ordered consumer, of a stream
-// whose other partitions are as busy.
+// BenchmarkBus is one message from its publisher through the server to an ordered consumer, of a
+// stream whose other partitions are as busy.
 func BenchmarkBus(b *testing.B) {
 	conn := bustest.NewBus(b)
 	const partitions = 4

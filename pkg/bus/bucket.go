@@ -36,8 +36,9 @@ type BucketOptions struct {
 	Replicas int
 }
 
-// EnsureBucket makes a bucket that keeps the last value of each key in memory, or brings its properties up to date.
-// It is idempotent and may be called by several processes at once. Errors are those of EnsureStreams.
+// EnsureBucket makes a bucket that keeps the last value of each key in memory, or brings its
+// properties up to date. It is idempotent and may be called by several processes at once. Errors
+// are those of EnsureStreams.
 func (b *Bus) EnsureBucket(ctx context.Context, opts BucketOptions) error {
 	_, err := b.js.CreateOrUpdateKeyValue(ctx, jetstream.KeyValueConfig{
 		Bucket: opts.Name, Description: opts.Description, TTL: opts.TTL, MaxBytes: opts.MaxBytes, Replicas: opts.Replicas,
@@ -49,14 +50,14 @@ func (b *Bus) EnsureBucket(ctx context.Context, opts BucketOptions) error {
 	return nil
 }
 
-// PutKey writes the value of a key and returns at once; the Future's Ack has the revision as its Sequence. Errors
-// are those of PublishAsync; a bucket that is full refuses.
+// PutKey writes the value of a key and returns at once; the Future's Ack has the revision as its
+// Sequence. Errors are those of PublishAsync; a bucket that is full refuses.
 func (b *Bus) PutKey(ctx context.Context, bucket, key string, value []byte) (*Future, error) {
 	return b.publish(ctx, &nats.Msg{Subject: bucketSubject(bucket, key), Data: value, Header: nats.Header{}})
 }
 
-// PutKeyAfter is PutKey if the key's last entry, or the mark that it was deleted, has a revision; 0: if there is neither. Otherwise
-// the Future fails with ErrRevision, and nothing is written.
+// PutKeyAfter is PutKey if the key's last entry, or the mark that it was deleted, has a revision;
+// 0: if there is neither. Otherwise the Future fails with ErrRevision, and nothing is written.
 func (b *Bus) PutKeyAfter(ctx context.Context, bucket, key string, value []byte, revision uint64) (*Future, error) {
 	return b.publish(ctx, &nats.Msg{Subject: bucketSubject(bucket, key), Data: value, Header: nats.Header{
 		jetstream.ExpectedLastSubjSeqHeader: []string{strconv.FormatUint(revision, 10)},
@@ -70,8 +71,8 @@ func (b *Bus) DeleteKey(ctx context.Context, bucket, key string) (*Future, error
 	})
 }
 
-// BucketState is what the bucket holds, as of some moment not before since. Those who ask at the same time share
-// the answer.
+// BucketState is what the bucket holds, as of some moment not before since. Those who ask at the
+// same time share the answer.
 func (b *Bus) BucketState(ctx context.Context, bucket string, since time.Time) (State, error) {
 	return b.stateSince(ctx, bucketStreamPrefix+bucket, since)
 }
@@ -89,17 +90,18 @@ type Entry struct {
 
 // Follower is told what a bucket holds. Its functions run in the goroutine of Follow.
 type Follower struct {
-	// Begin is called before the last entry of every key comes, the first time and whenever something may have
-	// been missed since. Epoch identifies the bucket's incarnation: revisions of different ones cannot be compared.
-	// Entries that have expired meanwhile do not come, and nothing tells of an expiry.
+	// Begin is called before the last entry of every key comes, the first time and whenever something
+	// may have been missed since. Epoch identifies the bucket's incarnation: revisions of different
+	// ones cannot be compared. Entries that have expired meanwhile do not come, and nothing tells of
+	// an expiry.
 	Begin func(epoch uint64)
-	// Each is called for each entry, in the order of revisions, without those that were replaced before they were
-	// sent.
+	// Each is called for each entry, in the order of revisions, without those that were replaced
+	// before they were sent.
 	Each func(Entry)
 }
 
-// Follow keeps a Follower up to date with a bucket, over lost connections and buckets that are not there yet. It
-// blocks until ctx ends and returns its cause.
+// Follow keeps a Follower up to date with a bucket, over lost connections and buckets that are not
+// there yet. It blocks until ctx ends and returns its cause.
 func (b *Bus) Follow(ctx context.Context, bucket string, f Follower) error {
 	wait := retryFirst
 	for {

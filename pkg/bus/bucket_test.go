@@ -18,7 +18,8 @@ const bucket = "things"
 func ensureBucket(t *testing.T, b *bus.Bus, ttl time.Duration) {
 	t.Helper()
 	connected(t, b)
-	require.NoError(t, b.EnsureBucket(t.Context(), bus.BucketOptions{Name: bucket, TTL: ttl, MaxBytes: 1 << 20, Replicas: 1}))
+	require.NoError(t, b.EnsureBucket(t.Context(),
+		bus.BucketOptions{Name: bucket, TTL: ttl, MaxBytes: 1 << 20, Replicas: 1}))
 }
 
 // put writes an entry, or deletes a key with a nil value, and returns the revision.

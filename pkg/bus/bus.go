@@ -41,8 +41,8 @@ func (c *Config) Validate() error {
 	)
 }
 
-// checkURLs says what keeps a list of URLs from being NATS servers'; an empty list is for connections within the
-// process. A URL may hold a password and is not in the error.
+// checkURLs says what keeps a list of URLs from being NATS servers'; an empty list is for
+// connections within the process. A URL may hold a password and is not in the error.
 func checkURLs(list string) error {
 	if list == "" {
 		return nil
@@ -100,8 +100,8 @@ type Bus struct {
 	log     *slog.Logger
 	metrics *metrics
 	slots   *semaphore.Weighted
-	// inFlight waits for the goroutines of PublishAsync; closed ends them, and no more are started. gone is closed when
-	// the driver has called its last handler.
+	// inFlight waits for the goroutines of PublishAsync; closed ends them, and no more are started.
+	// gone is closed when the driver has called its last handler.
 	inFlight sync.WaitGroup
 	closing  sync.RWMutex // held while closed is closed, shared while a message is handed to the driver
 	closed   chan struct{}
@@ -115,8 +115,8 @@ type Bus struct {
 	states  map[string]*stateCache // by stream
 }
 
-// Connect makes a Bus. It does not wait for the server: while that cannot be reached, publishing fails
-// with ErrDisconnected and consumers wait. Only a configuration that cannot work is an error.
+// Connect makes a Bus. It does not wait for the server: while that cannot be reached, publishing
+// fails with ErrDisconnected and consumers wait. Only a configuration that cannot work is an error.
 func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure bus: %w", err)
@@ -128,7 +128,8 @@ func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 		opts.Meter = noop.Meter{}
 	}
 	b := &Bus{
-		log: opts.Log, slots: semaphore.NewWeighted(int64(cfg.MaxInFlight)), closed: make(chan struct{}), gone: make(chan struct{}),
+		log: opts.Log, slots: semaphore.NewWeighted(int64(cfg.MaxInFlight)), closed: make(chan struct{}),
+		gone:    make(chan struct{}),
 		changed: make(chan struct{}), states: make(map[string]*stateCache),
 	}
 	var err error
@@ -138,7 +139,8 @@ func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 	if b.conn, err = nats.Connect(cfg.URL.Reveal(), b.natsOptions(ctx, cfg, opts)...); err != nil {
 		return nil, fmt.Errorf("connect to bus: %w", err)
 	}
-	b.js, err = jetstream.New(b.conn, jetstream.WithDefaultTimeout(apiTimeout), jetstream.WithPublishAsyncTimeout(cfg.AckTimeout))
+	b.js, err = jetstream.New(b.conn, jetstream.WithDefaultTimeout(apiTimeout),
+		jetstream.WithPublishAsyncTimeout(cfg.AckTimeout))
 	if err != nil {
 		b.conn.Close()
 		return nil, fmt.Errorf("open jetstream: %w", err)
@@ -208,7 +210,8 @@ func (b *Bus) announce() {
 	b.changed = make(chan struct{})
 }
 
-// Changed returns a channel that is closed at the next change of the connection: lost, or made again.
+// Changed returns a channel that is closed at the next change of the connection: lost, or made
+// again.
 func (b *Bus) Changed() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -218,8 +221,8 @@ func (b *Bus) Changed() <-chan struct{} {
 // Connected reports whether the server can be reached, as far as is known.
 func (b *Bus) Connected() bool { return b.conn.IsConnected() }
 
-// Ping returns nil when the server has answered over the connection of the moment, ErrDisconnected when there is none, or
-// an error when ctx ends first; ctx must end.
+// Ping returns nil when the server has answered over the connection of the moment, ErrDisconnected
+// when there is none, or an error when ctx ends first; ctx must end.
 func (b *Bus) Ping(ctx context.Context) error {
 	if !b.Connected() {
 		return ErrDisconnected
@@ -230,7 +233,8 @@ func (b *Bus) Ping(ctx context.Context) error {
 	return nil
 }
 
-// awaitConnection returns when the server can be reached, or with the cause when ctx or the Bus ends.
+// awaitConnection returns when the server can be reached, or with the cause when ctx or the Bus
+// ends.
 func (b *Bus) awaitConnection(ctx context.Context) error {
 	for {
 		changed := b.Changed() // before the question, so that no change is missed
@@ -247,8 +251,8 @@ func (b *Bus) awaitConnection(ctx context.Context) error {
 	}
 }
 
-// untilChanged returns a context that ends with errAgain at the next change of the connection. release
-// has to be called.
+// untilChanged returns a context that ends with errAgain at the next change of the connection.
+// release has to be called.
 func (b *Bus) untilChanged(ctx context.Context) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	changed := b.Changed()
@@ -267,20 +271,21 @@ func (b *Bus) untilChanged(ctx context.Context) (_ context.Context, release func
 	}
 }
 
-// MaxPayload is the largest message in bytes, headers included, that the server takes; 0 until the first
-// connection was made.
+// MaxPayload is the largest message in bytes, headers included, that the server takes; 0 until the
+// first connection was made.
 func (b *Bus) MaxPayload() int64 { return b.conn.MaxPayload() }
 
-// Close ends the connection. Publishes that wait for their acknowledgement fail, consumers return. When it returns
-// nothing of the Bus runs any more but the consumers, which their callers wait for.
+// Close ends the connection. Publishes that wait for their acknowledgement fail, consumers return.
+// When it returns nothing of the Bus runs any more but the consumers, which their callers wait for.
 func (b *Bus) Close() {
 	b.close.Do(func() {
 		b.closing.Lock()
 		defer b.closing.Unlock()
 		close(b.closed)
 	})
-	// From here on nothing is handed to the driver, whose publisher, if it began only now, would never hear of the end
-	// of the connection and wait for it forever. (Its own clean-up has the same fault, and is not called.)
+	// From here on nothing is handed to the driver, whose publisher, if it began only now, would never
+	// hear of the end of the connection and wait for it forever. (Its own clean-up has the same fault,
+	// and is not called.)
 	b.conn.Close()
 	b.inFlight.Wait()
 	<-b.gone

@@ -58,8 +58,8 @@ func disconnected(t *testing.T, b *bus.Bus) {
 	}
 }
 
-// publish stores n messages "from".."from+n-1" and returns their sequences. Like the outbox, it tries
-// again when the connection turns out to be lost.
+// publish stores n messages "from".."from+n-1" and returns their sequences. Like the outbox, it
+// tries again when the connection turns out to be lost.
 func publish(t *testing.T, b *bus.Bus, subject string, from, n int) []uint64 {
 	t.Helper()
 	var sequences []uint64
@@ -255,8 +255,8 @@ func TestPublishUnacknowledged(t *testing.T) {
 	require.Error(t, err)
 }
 
-// A server that is there and does not answer, as one does whose cluster has not chosen a leader yet, is asked again soon: the
-// caller is told so long before its own deadline.
+// A server that is there and does not answer, as one does whose cluster has not chosen a leader
+// yet, is asked again soon: the caller is told so long before its own deadline.
 func TestEnsureStreamsDoesNotWaitForALeader(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t, bustest.Listening())
@@ -298,15 +298,18 @@ func TestEnsureStreams(t *testing.T) {
 func TestTraceTravels(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
-	parent := trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}, TraceFlags: trace.FlagsSampled})
+	parent := trace.NewSpanContext(trace.SpanContextConfig{
+		TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}, TraceFlags: trace.FlagsSampled,
+	})
 	ctx := trace.ContextWithSpanContext(t.Context(), parent)
 	_, err := b.Publish(ctx, subject.Events(1), "", nil)
 	require.NoError(t, err)
 	var got trace.SpanContext
-	err = b.ConsumeOrdered(t.Context(), subject.StreamEvents, subject.Events(1), 1, func(ctx context.Context, _ bus.Msg) error {
-		got = trace.SpanContextFromContext(ctx)
-		return bus.ErrStop
-	})
+	err = b.ConsumeOrdered(t.Context(), subject.StreamEvents, subject.Events(1), 1,
+		func(ctx context.Context, _ bus.Msg) error {
+			got = trace.SpanContextFromContext(ctx)
+			return bus.ErrStop
+		})
 	require.NoError(t, err)
 	require.Equal(t, parent.TraceID(), got.TraceID())
 	require.Equal(t, parent.SpanID(), got.SpanID())

@@ -12,9 +12,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
 
-// A Bus that is closed while others publish leaves no goroutine behind, whether its server is there or goes away
-// just then, and neither does the server. Whoever publishes is told that the bus is away. It is not parallel: it looks
-// at all goroutines.
+// A Bus that is closed while others publish leaves no goroutine behind, whether its server is there
+// or goes away just then, and neither does the server. Whoever publishes is told that the bus is
+// away. It is not parallel: it looks at all goroutines.
 func TestCloseLeavesNothingRunning(t *testing.T) {
 	const publishers = 4
 	others := goleak.IgnoreCurrent()

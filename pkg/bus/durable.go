@@ -11,8 +11,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// DurableConfig is a consumer that the server remembers by name; all processes that use the name share
-// its messages.
+// DurableConfig is a consumer that the server remembers by name; all processes that use the name
+// share its messages.
 type DurableConfig struct {
 	// Stream and Subject say what is consumed.
 	Stream  string
@@ -23,14 +23,16 @@ type DurableConfig struct {
 	Batch int
 	// AckWait is how long a batch may take before its messages are given to somebody else; 30 s if 0.
 	AckWait time.Duration
-	// Rest is about how long nothing is fetched after a batch that was not full, so that a trickle of messages does not cost requests,
-	// a write of the consumer's state and the handler's transaction for each. After a calm time the first message comes at once.
+	// Rest is about how long nothing is fetched after a batch that was not full, so that a trickle of
+	// messages does not cost requests, a write of the consumer's state and the handler's transaction
+	// for each. After a calm time the first message comes at once.
 	Rest time.Duration
-	// OnGap is called, from the goroutine of ConsumeDurable and mostly before later messages, when the stream has dropped
-	// messages that the consumer may not have acknowledged: it was away, or slower than the stream's limits. An error
-	// makes it come again. Each process that consumes just then may be told, and again after its restart. When the
-	// stream was made anew, the gap is in the old one and To is math.MaxUint64: what it held is not known. May be nil:
-	// a gap is logged and counted in any case.
+	// OnGap is called, from the goroutine of ConsumeDurable and mostly before later messages, when the
+	// stream has dropped messages that the consumer may not have acknowledged: it was away, or slower
+	// than the stream's limits. An error makes it come again. Each process that consumes just then may
+	// be told, and again after its restart. When the stream was made anew, the gap is in the old one
+	// and To is math.MaxUint64: what it held is not known. May be nil: a gap is logged and counted in
+	// any case.
 	OnGap func(ctx context.Context, g Gap) error
 }
 
@@ -46,10 +48,11 @@ const (
 )
 
 // ConsumeDurable calls handle for the messages of a durable consumer, from this goroutine, and
-// acknowledges them after it has returned nil: at least once, so the effect has to be idempotent. When
-// handle fails, all messages of the batch come again, later each time. A consumer that is not there yet
-// is made and begins with the oldest message. It blocks until ctx ends and returns its cause, or nil after
-// ErrStop, which leaves the batch for another time. What the stream no longer held is told (see OnGap).
+// acknowledges them after it has returned nil: at least once, so the effect has to be idempotent.
+// When handle fails, all messages of the batch come again, later each time. A consumer that is not
+// there yet is made and begins with the oldest message. It blocks until ctx ends and returns its
+// cause, or nil after ErrStop, which leaves the batch for another time. What the stream no longer
+// held is told (see OnGap).
 func (b *Bus) ConsumeDurable(ctx context.Context, cfg DurableConfig, handle func(context.Context, []Msg) error) error {
 	if cfg.Batch == 0 {
 		cfg.Batch = defaultBatch
@@ -87,7 +90,8 @@ func (b *Bus) ConsumeDurable(ctx context.Context, cfg DurableConfig, handle func
 	}
 }
 
-// durable is one process's part of a durable consumption. Only the goroutine of ConsumeDurable touches it.
+// durable is one process's part of a durable consumption. Only the goroutine of ConsumeDurable
+// touches it.
 type durable struct {
 	bus    *Bus
 	cfg    DurableConfig
@@ -95,8 +99,8 @@ type durable struct {
 
 	// epoch is the stream's incarnation; 0 until it is known.
 	epoch uint64
-	// floor is the sequence up to which everything was acknowledged when the consumer was looked at, at looked; told is
-	// up to where losses have been told.
+	// floor is the sequence up to which everything was acknowledged when the consumer was looked at,
+	// at looked; told is up to where losses have been told.
 	floor  uint64
 	told   uint64
 	looked time.Time
@@ -136,14 +140,16 @@ func (d *durable) session(parent context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		// What is missing in front of the batch is with another process, or lost: told before it is acknowledged.
+		// What is missing in front of the batch is with another process, or lost: told before it is
+		// acknowledged.
 		if d.jumps(batch) || time.Since(d.looked) >= proveEvery {
 			if err := d.look(ctx, parent, consumer); err != nil {
 				giveBack(batch, nakFirst)
 				return err
 			}
 		}
-		// The handler's work goes on when the connection is lost; only the acknowledgement is then in vain.
+		// The handler's work goes on when the connection is lost; only the acknowledgement is then in
+		// vain.
 		if err := d.process(parent, state.Epoch, batch); err != nil {
 			return err
 		}
@@ -166,8 +172,9 @@ func (d *durable) jumps(batch []jetstream.Msg) bool {
 	return jumps
 }
 
-// look tells what the stream dropped since the last look before it was acknowledged. A stream drops from its front
-// only: as long as the front is not behind what was acknowledged already at the last look, nothing was missing since.
+// look tells what the stream dropped since the last look before it was acknowledged. A stream drops
+// from its front only: as long as the front is not behind what was acknowledged already at the last
+// look, nothing was missing since.
 func (d *durable) look(ctx, parent context.Context, consumer jetstream.Consumer) error {
 	began := time.Now()
 	info, err := consumer.Info(ctx)
@@ -198,7 +205,8 @@ func (d *durable) look(ctx, parent context.Context, consumer jetstream.Consumer)
 // tell tells a gap.
 func (d *durable) tell(ctx context.Context, g Gap) error {
 	g.Stream, g.Subject = d.cfg.Stream, d.cfg.Subject
-	d.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream no longer holds what a durable consumer wants", slog.String("stream", g.Stream),
+	d.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream no longer holds what a durable consumer wants",
+		slog.String("stream", g.Stream),
 		slog.String("consumer", d.cfg.Name), slog.Uint64("from", g.From), slog.Uint64("to", g.To))
 	d.bus.metrics.gaps.Add(ctx, 1, streamAttr(g.Stream))
 	if d.cfg.OnGap == nil {
@@ -267,8 +275,10 @@ func (d *durable) process(ctx context.Context, epoch uint64, batch []jetstream.M
 		if errors.Is(err, ErrStop) || ctx.Err() != nil {
 			delay = 0 // another process may have them at once
 		} else {
-			d.bus.log.LogAttrs(ctx, slog.LevelError, "messages were not processed and will come again", slog.String("stream", d.cfg.Stream),
-				slog.String("consumer", d.cfg.Name), slog.Int("messages", len(batch)), slog.Duration("delay", delay), slog.Any("error", err))
+			d.bus.log.LogAttrs(ctx, slog.LevelError, "messages were not processed and will come again",
+				slog.String("stream", d.cfg.Stream),
+				slog.String("consumer", d.cfg.Name), slog.Int("messages", len(batch)), slog.Duration("delay", delay),
+				slog.Any("error", err))
 		}
 		giveBack(batch, delay)
 		if errors.Is(err, ErrStop) {

@@ -113,8 +113,8 @@ func keepOnly(t *testing.T, b *bus.Bus, n int64) {
 	require.NoError(t, err)
 }
 
-// What a stream dropped before it was handled is told: while the consumer was away, while it was slow, and when the
-// stream was lost as a whole.
+// What a stream dropped before it was handled is told: while the consumer was away, while it was
+// slow, and when the stream was lost as a whole.
 func TestDurableTellsWhatItMissed(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
@@ -164,7 +164,9 @@ func TestDurableTellsWhatItMissed(t *testing.T) {
 	epoch := gaps[0].Epoch
 	// The eleventh was handed out and not acknowledged; the server counts it as done when it drops it.
 	require.Contains(t, []uint64{11, 12}, gaps[0].From)
-	require.Equal(t, bus.Gap{Stream: subject.StreamEvents, Subject: subject.AllEvents, Epoch: epoch, From: gaps[0].From, To: 26}, gaps[0])
+	require.Equal(t, bus.Gap{
+		Stream: subject.StreamEvents, Subject: subject.AllEvents, Epoch: epoch, From: gaps[0].From, To: 26,
+	}, gaps[0])
 
 	gaps = nil
 	upTo(60, func() { publish(t, b, subject.Events(2), 200, 30) }) // 33 to 62, of which 5 stay

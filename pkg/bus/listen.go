@@ -8,14 +8,17 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// listenBuffer bounds the messages that wait for a slow handler; more are dropped, and resync is called.
+// listenBuffer bounds the messages that wait for a slow handler; more are dropped, and resync is
+// called.
 const listenBuffer = 1024
 
-// Listen calls handle for each message that is published to subject, which may be a pattern, with Notify.
-// These are in no stream, so some may be missed: resync is called when the subscription has begun, and
-// again whenever messages may have been lost since. Both run in this goroutine. Listen blocks until ctx
-// ends and returns its cause.
-func (b *Bus) Listen(ctx context.Context, subject string, handle func(context.Context, Msg), resync func(context.Context)) error {
+// Listen calls handle for each message that is published to subject, which may be a pattern, with
+// Notify. These are in no stream, so some may be missed: resync is called when the subscription has
+// begun, and again whenever messages may have been lost since. Both run in this goroutine. Listen
+// blocks until ctx ends and returns its cause.
+func (b *Bus) Listen(
+	ctx context.Context, subject string, handle func(context.Context, Msg), resync func(context.Context),
+) error {
 	messages := make(chan *nats.Msg, listenBuffer)
 	sub, err := b.conn.ChanSubscribe(subject, messages)
 	if err != nil {

@@ -57,13 +57,14 @@ type State struct {
 	// Messages and Bytes are what it holds now.
 	Messages uint64
 	Bytes    uint64
-	// Restored says that it holds messages from before this incarnation: a cluster makes one anew for a backup.
+	// Restored says that it holds messages from before this incarnation: a cluster makes one anew for
+	// a backup.
 	Restored bool
 }
 
-// Gap says that messages may have been lost to a consumer: those of its subject with sequences From to
-// To, inclusive, that it has not handled. A stream counts all its subjects together, so there may have been
-// none of this subject among them. None of them comes any more.
+// Gap says that messages may have been lost to a consumer: those of its subject with sequences From
+// to To, inclusive, that it has not handled. A stream counts all its subjects together, so there
+// may have been none of this subject among them. None of them comes any more.
 type Gap struct {
 	// Stream and Subject are what was consumed.
 	Stream  string
@@ -75,13 +76,15 @@ type Gap struct {
 	To   uint64
 }
 
-// Recreated says that the stream is not the one consumed before: its sequences start again. What the old
-// one held after Last is lost to the consumer, which goes on from the beginning of the new one.
+// Recreated says that the stream is not the one consumed before: its sequences start again. What
+// the old one held after Last is lost to the consumer, which goes on from the beginning of the new
+// one.
 type Recreated struct {
 	// Stream and Subject are what was consumed.
 	Stream  string
 	Subject string
-	// OldEpoch and NewEpoch are the incarnations; they are equal when a server lost the end of its data.
+	// OldEpoch and NewEpoch are the incarnations; they are equal when a server lost the end of its
+	// data.
 	OldEpoch uint64
 	NewEpoch uint64
 	// Last is the last sequence handled in the old one, Next the first to come from the new one.
@@ -94,7 +97,8 @@ type GapError struct{ Gap Gap }
 
 // Error says what is missing.
 func (e *GapError) Error() string {
-	return fmt.Sprintf("stream %s no longer holds sequences %d to %d wanted for %s", e.Gap.Stream, e.Gap.From, e.Gap.To, e.Gap.Subject)
+	return fmt.Sprintf("stream %s no longer holds sequences %d to %d wanted for %s", e.Gap.Stream, e.Gap.From,
+		e.Gap.To, e.Gap.Subject)
 }
 
 // RecreatedError is returned where a new incarnation has no other way to be told.

@@ -33,8 +33,11 @@ func newMetrics(meter metric.Meter) (*metrics, error) {
 	var m metrics
 	var errs [4]error
 	m.connects, errs[0] = meter.Int64Counter("apiary_bus_connects", metric.WithDescription("Connections made to NATS."))
-	m.published, errs[1] = meter.Int64Counter("apiary_bus_published", metric.WithDescription("Messages published to a stream, by outcome."))
-	m.consumed, errs[2] = meter.Int64Counter("apiary_bus_consumed", metric.WithDescription("Messages handed to a handler, by stream."))
-	m.gaps, errs[3] = meter.Int64Counter("apiary_bus_gaps", metric.WithDescription("Times that a stream no longer held what a consumer wanted, by stream."))
+	m.published, errs[1] = meter.Int64Counter("apiary_bus_published",
+		metric.WithDescription("Messages published to a stream, by outcome."))
+	m.consumed, errs[2] = meter.Int64Counter("apiary_bus_consumed",
+		metric.WithDescription("Messages handed to a handler, by stream."))
+	m.gaps, errs[3] = meter.Int64Counter("apiary_bus_gaps",
+		metric.WithDescription("Times that a stream no longer held what a consumer wanted, by stream."))
 	return &m, errors.Join(errs[:]...)
 }

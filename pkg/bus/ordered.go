@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// checkEvery is how often a consumer hears, when it hears nothing else, that it still is one, and how far
-	// it has come; replayBeat is the same for replays, which end with it.
+	// checkEvery is how often a consumer hears, when it hears nothing else, that it still is one, and
+	// how far it has come; replayBeat is the same for replays, which end with it.
 	checkEvery = 2 * time.Second
 	replayBeat = 20 * time.Millisecond
 	// settleTries and settleWait are how long a server may take to catch up with what it had sent.
@@ -42,26 +42,27 @@ func (e handlerError) Unwrap() error { return e.error }
 // OrderedOption changes how ConsumeOrdered and Replay work.
 type OrderedOption func(*ordered)
 
-// WithEpoch says which incarnation of the stream the start sequence belongs to. Without it, whichever
-// there is at the start.
+// WithEpoch says which incarnation of the stream the start sequence belongs to. Without it,
+// whichever there is at the start.
 func WithEpoch(epoch uint64) OrderedOption { return func(o *ordered) { o.epoch = epoch } }
 
-// OnGap is called, in order with the messages, when messages of the subject may have been lost. After nil
-// consumption goes on behind the gap; an error ends it. Without OnGap a gap ends it with a *GapError.
+// OnGap is called, in order with the messages, when messages of the subject may have been lost.
+// After nil consumption goes on behind the gap; an error ends it. Without OnGap a gap ends it with
+// a *GapError.
 func OnGap(fn func(ctx context.Context, g Gap) error) OrderedOption {
 	return func(o *ordered) { o.onGap = fn }
 }
 
-// OnRecreated is called, in order with the messages, when the stream turns out to be another incarnation.
-// After nil consumption goes on with the new one's first message; an error ends it. Without OnRecreated
-// it ends with a *RecreatedError.
+// OnRecreated is called, in order with the messages, when the stream turns out to be another
+// incarnation. After nil consumption goes on with the new one's first message; an error ends it.
+// Without OnRecreated it ends with a *RecreatedError.
 func OnRecreated(fn func(ctx context.Context, r Recreated) error) OrderedOption {
 	return func(o *ordered) { o.onRecreated = fn }
 }
 
-// OnProgress is called every few seconds when no message comes, with a sequence up to which every message
-// of the subject has certainly been handled or told to be lost, also when there were none. It keeps the
-// position of a quiet subject from falling out of the stream.
+// OnProgress is called every few seconds when no message comes, with a sequence up to which every
+// message of the subject has certainly been handled or told to be lost, also when there were none.
+// It keeps the position of a quiet subject from falling out of the stream.
 func OnProgress(fn func(ctx context.Context, epoch, sequence uint64) error) OrderedOption {
 	return func(o *ordered) { o.onProgress = fn }
 }
@@ -71,22 +72,29 @@ func withCheckEvery(d time.Duration) OrderedOption {
 	return func(o *ordered) { o.checkEvery, o.proveEvery = d, d/2 }
 }
 
-// ConsumeOrdered calls handle for each message of the subject with startSeq or a later sequence, in order,
-// each once, from this goroutine. It goes on over lost connections, restarts of the server and streams
-// that are not there yet, and blocks until ctx ends (its cause is returned), handle returns ErrStop (nil)
-// or another error (returned), or something happened that has no callback (see OnGap, OnRecreated).
+// ConsumeOrdered calls handle for each message of the subject with startSeq or a later sequence, in
+// order, each once, from this goroutine. It goes on over lost connections, restarts of the server
+// and streams that are not there yet, and blocks until ctx ends (its cause is returned), handle
+// returns ErrStop (nil) or another error (returned), or something happened that has no callback
+// (see OnGap, OnRecreated).
 //
-// A handler may take as long as it likes: what it has not asked for stays in the stream. A loss is always
-// told, but it may be told up to two seconds late, when later messages have been handled already: only
-// what OnProgress has named is certain.
-func (b *Bus) ConsumeOrdered(ctx context.Context, stream, subject string, startSeq uint64, handle func(context.Context, Msg) error, opts ...OrderedOption) error {
+// A handler may take as long as it likes: what it has not asked for stays in the stream. A loss is
+// always told, but it may be told up to two seconds late, when later messages have been handled
+// already: only what OnProgress has named is certain.
+func (b *Bus) ConsumeOrdered(
+	ctx context.Context, stream, subject string, startSeq uint64, handle func(context.Context, Msg) error,
+	opts ...OrderedOption,
+) error {
 	return b.newOrdered(stream, subject, startSeq, handle, opts).run(ctx)
 }
 
-// Replay is ConsumeOrdered for the sequences from to to, inclusive, and returns nil when they have been
-// handled. to must not be beyond the stream's LastSeq. A new incarnation always ends it, with a
-// *RecreatedError, because to has lost its meaning.
-func (b *Bus) Replay(ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, Msg) error, opts ...OrderedOption) error {
+// Replay is ConsumeOrdered for the sequences from to to, inclusive, and returns nil when they have
+// been handled. to must not be beyond the stream's LastSeq. A new incarnation always ends it, with
+// a *RecreatedError, because to has lost its meaning.
+func (b *Bus) Replay(
+	ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, Msg) error,
+	opts ...OrderedOption,
+) error {
 	if from > to {
 		return nil
 	}
@@ -95,8 +103,8 @@ func (b *Bus) Replay(ctx context.Context, stream, subject string, from, to uint6
 	return o.run(ctx)
 }
 
-// ordered is one ordered consumption. Its consumers on the server come and go; what it has handled stays.
-// Only the goroutine of run touches it.
+// ordered is one ordered consumption. Its consumers on the server come and go; what it has handled
+// stays. Only the goroutine of run touches it.
 type ordered struct {
 	bus         *Bus
 	stream      string
@@ -120,12 +128,14 @@ type ordered struct {
 	epoch uint64
 	// next is the least sequence that may still come.
 	next uint64
-	// sound: everything up to it has been handled, or told to be lost. What lies between it and next has
-	// been handled unless the stream dropped it too early, which is still to be found out.
+	// sound: everything up to it has been handled, or told to be lost. What lies between it and next
+	// has been handled unless the stream dropped it too early, which is still to be found out.
 	sound uint64
 }
 
-func (b *Bus) newOrdered(stream, subject string, startSeq uint64, handle func(context.Context, Msg) error, opts []OrderedOption) *ordered {
+func (b *Bus) newOrdered(
+	stream, subject string, startSeq uint64, handle func(context.Context, Msg) error, opts []OrderedOption,
+) *ordered {
 	o := &ordered{
 		bus: b, stream: stream, subject: subject, handle: handle, next: max(startSeq, 1),
 		checkEvery: checkEvery, proveEvery: proveEvery, attr: streamAttr(stream),
@@ -193,8 +203,8 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// session makes a consumer and takes its messages until something is wrong with it. ErrStop ends the
-// consumption, a handlerError too; anything else is tried again.
+// session makes a consumer and takes its messages until something is wrong with it. ErrStop ends
+// the consumption, a handlerError too; anything else is tried again.
 func (o *ordered) session(ctx context.Context) error {
 	// A connection made during the session may have cost messages on the way, and the server may have
 	// forgotten the consumer.
@@ -232,8 +242,8 @@ func (o *ordered) session(ctx context.Context) error {
 	return s.consume(ctx)
 }
 
-// settled is the stream's state. In a cluster the server that leads the stream since a moment ago may not
-// yet have got to what its predecessor had sent; that must not look like a loss of data.
+// settled is the stream's state. In a cluster the server that leads the stream since a moment ago
+// may not yet have got to what its predecessor had sent; that must not look like a loss of data.
 func (o *ordered) settled(ctx context.Context) (State, error) {
 	for try := 1; ; try++ {
 		state, err := o.bus.StreamState(ctx, o.stream)
@@ -257,12 +267,14 @@ func (o *ordered) place(ctx context.Context, state State) error {
 	}
 	if o.epoch != state.Epoch || o.next > state.LastSeq+1 {
 		r := Recreated{
-			Stream: o.stream, Subject: o.subject, OldEpoch: o.epoch, NewEpoch: state.Epoch, Last: o.next - 1, Next: state.FirstSeq,
+			Stream: o.stream, Subject: o.subject, OldEpoch: o.epoch, NewEpoch: state.Epoch, Last: o.next - 1,
+			Next: state.FirstSeq,
 		}
 		if r.OldEpoch == r.NewEpoch { // the server lost the end: what is left has been handled
 			r.Next = state.LastSeq + 1
 		}
-		o.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream was made anew", slog.String("stream", o.stream), slog.String("subject", o.subject))
+		o.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream was made anew", slog.String("stream", o.stream),
+			slog.String("subject", o.subject))
 		o.bus.metrics.gaps.Add(ctx, 1, o.attr)
 		if o.onRecreated == nil || o.until != 0 {
 			return handlerError{&RecreatedError{Recreated: r}}
@@ -277,7 +289,8 @@ func (o *ordered) place(ctx context.Context, state State) error {
 	}
 	if state.FirstSeq > o.sound+1 {
 		g := Gap{Stream: o.stream, Subject: o.subject, Epoch: o.epoch, From: o.sound + 1, To: max(state.FirstSeq, o.next) - 1}
-		o.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream no longer holds what a consumer wants", slog.String("stream", o.stream),
+		o.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream no longer holds what a consumer wants",
+			slog.String("stream", o.stream),
 			slog.String("subject", o.subject), slog.Uint64("from", g.From), slog.Uint64("to", g.To))
 		o.bus.metrics.gaps.Add(ctx, 1, o.attr)
 		if o.onGap == nil {

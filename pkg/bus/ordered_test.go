@@ -32,7 +32,9 @@ type follower struct {
 var errTestOver = errors.New("test is over")
 
 // follow begins at startSeq. hold, when not nil, is received from before each message is taken.
-func follow(t *testing.T, b *bus.Bus, stream, subject string, startSeq uint64, hold <-chan struct{}, opts ...bus.OrderedOption) *follower {
+func follow(
+	t *testing.T, b *bus.Bus, stream, subject string, startSeq uint64, hold <-chan struct{}, opts ...bus.OrderedOption,
+) *follower {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	f := &follower{
@@ -187,8 +189,8 @@ func TestOrderedStartsWhereAsked(t *testing.T) {
 	live.requireNumbers(t, 10, 1)
 }
 
-// requireAccounted waits until everything up to last is certain, and makes sure that each message of mine
-// was handled, once and in order, or told to be lost. It returns the gaps.
+// requireAccounted waits until everything up to last is certain, and makes sure that each message
+// of mine was handled, once and in order, or told to be lost. It returns the gaps.
 func (f *follower) requireAccounted(t *testing.T, last uint64, mine func(uint64) bool) []bus.Gap {
 	t.Helper()
 	for await(t, f.progress) < last {
@@ -389,7 +391,9 @@ func TestOrderedEnds(t *testing.T) {
 	}
 	bad := errors.New("bad message")
 	require.ErrorIs(t, consume(t.Context(), func(context.Context, bus.Msg) error { return bad }), bad)
-	require.NoError(t, consume(t.Context(), func(context.Context, bus.Msg) error { return fmt.Errorf("enough: %w", bus.ErrStop) }))
+	require.NoError(t, consume(t.Context(), func(context.Context, bus.Msg) error {
+		return fmt.Errorf("enough: %w", bus.ErrStop)
+	}))
 	over := errors.New("over")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	err := consume(ctx, func(_ context.Context, m bus.Msg) error {
@@ -415,10 +419,11 @@ func TestReplay(t *testing.T) {
 	}
 	replay := func(from, to uint64, opts ...bus.OrderedOption) ([]uint64, error) {
 		var got []uint64
-		err := b.Replay(t.Context(), subject.StreamEvents, subject.Events(1), from, to, func(_ context.Context, m bus.Msg) error {
-			got = append(got, m.Sequence)
-			return nil
-		}, opts...)
+		err := b.Replay(t.Context(), subject.StreamEvents, subject.Events(1), from, to,
+			func(_ context.Context, m bus.Msg) error {
+				got = append(got, m.Sequence)
+				return nil
+			}, opts...)
 		return got, err
 	}
 	for name, c := range map[string]struct {

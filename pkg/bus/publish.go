@@ -43,8 +43,8 @@ type Future struct {
 // Done is closed when the outcome is known.
 func (f *Future) Done() <-chan struct{} { return f.done }
 
-// Wait returns the outcome. Errors are those of Publish; when ctx ends first, its cause, and the message
-// may still be stored.
+// Wait returns the outcome. Errors are those of Publish; when ctx ends first, its cause, and the
+// message may still be stored.
 func (f *Future) Wait(ctx context.Context) (Ack, error) {
 	select {
 	case <-f.done:
@@ -54,12 +54,12 @@ func (f *Future) Wait(ctx context.Context) (Ack, error) {
 	}
 }
 
-// Publish stores a message in the stream that takes the subject and returns when the stream has said so.
-// Messages with the same msgID are stored once within the stream's duplicate window; an empty msgID is
-// never a duplicate. The trace of ctx goes along.
+// Publish stores a message in the stream that takes the subject and returns when the stream has
+// said so. Messages with the same msgID are stored once within the stream's duplicate window; an
+// empty msgID is never a duplicate. The trace of ctx goes along.
 //
-// Errors wrap ErrDisconnected (it was not, or may not have been, sent), ErrUnacknowledged (it may be
-// stored), ErrNoStream or ErrTooLarge. It is safe to publish again with the same msgID.
+// Errors wrap ErrDisconnected (it was not, or may not have been, sent), ErrUnacknowledged (it may
+// be stored), ErrNoStream or ErrTooLarge. It is safe to publish again with the same msgID.
 func (b *Bus) Publish(ctx context.Context, subject, msgID string, payload []byte) (Ack, error) {
 	f, err := b.PublishAsync(ctx, subject, msgID, payload)
 	if err != nil {
@@ -68,9 +68,9 @@ func (b *Bus) Publish(ctx context.Context, subject, msgID string, payload []byte
 	return f.Wait(ctx)
 }
 
-// PublishAsync is Publish without the wait for the acknowledgement: messages of one caller reach the
-// stream in the order of its calls. It waits only while Config.MaxInFlight messages are unacknowledged.
-// The payload must not change until the Future is done.
+// PublishAsync is Publish without the wait for the acknowledgement: messages of one caller reach
+// the stream in the order of its calls. It waits only while Config.MaxInFlight messages are
+// unacknowledged. The payload must not change until the Future is done.
 func (b *Bus) PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*Future, error) {
 	msg := &nats.Msg{Subject: subject, Data: payload, Header: nats.Header{}}
 	if msgID != "" {
@@ -147,12 +147,16 @@ func (b *Bus) Notify(ctx context.Context, subject string, payload []byte) error 
 func translate(err error) error {
 	var sentinel error
 	switch {
-	case errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrDisconnected), errors.Is(err, nats.ErrConnectionClosed),
-		errors.Is(err, nats.ErrConnectionReconnecting), errors.Is(err, nats.ErrInvalidConnection), errors.Is(err, jetstream.ErrConnectionClosed):
+	case errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrDisconnected),
+		errors.Is(err, nats.ErrConnectionClosed),
+		errors.Is(err, nats.ErrConnectionReconnecting), errors.Is(err, nats.ErrInvalidConnection),
+		errors.Is(err, jetstream.ErrConnectionClosed):
 		sentinel = ErrDisconnected
-	case errors.Is(err, jetstream.ErrAsyncPublishTimeout), errors.Is(err, nats.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, jetstream.ErrAsyncPublishTimeout), errors.Is(err, nats.ErrTimeout),
+		errors.Is(err, context.DeadlineExceeded):
 		sentinel = ErrUnacknowledged
-	case errors.Is(err, jetstream.ErrNoStreamResponse), errors.Is(err, jetstream.ErrStreamNotFound), errors.Is(err, nats.ErrNoResponders):
+	case errors.Is(err, jetstream.ErrNoStreamResponse), errors.Is(err, jetstream.ErrStreamNotFound),
+		errors.Is(err, nats.ErrNoResponders):
 		sentinel = ErrNoStream
 	case errors.Is(err, nats.ErrMaxPayload):
 		sentinel = ErrTooLarge
@@ -164,9 +168,10 @@ func translate(err error) error {
 	return fmt.Errorf("%w: %w", sentinel, err)
 }
 
-// isWrongRevision reports whether the server has refused a message because of what it was to come after; a stream of several
-// replicas says so in another way.
+// isWrongRevision reports whether the server has refused a message because of what it was to come
+// after; a stream of several replicas says so in another way.
 func isWrongRevision(err error) bool {
 	api, ok := errors.AsType[*jetstream.APIError](err)
-	return ok && (api.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequence || api.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequenceConstant)
+	return ok && (api.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequence ||
+		api.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequenceConstant)
 }

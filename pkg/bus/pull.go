@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// pullMessages and pullBytes bound what one request asks for, and two requests may be open; a single
-	// message of any size may always come.
+	// pullMessages and pullBytes bound what one request asks for, and two requests may be open; a
+	// single message of any size may always come.
 	pullMessages = 128
 	pullBytes    = 4 << 20
 	pullHeadroom = 64 << 10
@@ -22,8 +22,8 @@ const (
 	pullMissed = 3
 	// minSilence keeps a busy machine from being taken for a dead one.
 	minSilence = 2 * time.Second
-	// pullBuffer holds all that can come while a handler is busy: messages and the ends and heartbeats of
-	// two requests.
+	// pullBuffer holds all that can come while a handler is busy: messages and the ends and heartbeats
+	// of two requests.
 	pullBuffer = 2*pullMessages + 4*pullBeats
 )
 
@@ -47,10 +47,11 @@ type heartbeat struct {
 	scanned uint64
 }
 
-// puller asks a pull consumer for messages and reads what it answers. The driver has such a thing, but it
-// keeps the heartbeats to itself, and they are the only sound word on how far a quiet consumer has come:
-// the stream's state may be that of another server, which is ahead of the consumer's, and the number of
-// pending messages is raised some time after a message was stored. Only the consuming goroutine touches it.
+// puller asks a pull consumer for messages and reads what it answers. The driver has such a thing,
+// but it keeps the heartbeats to itself, and they are the only sound word on how far a quiet
+// consumer has come: the stream's state may be that of another server, which is ahead of the
+// consumer's, and the number of pending messages is raised some time after a message was stored.
+// Only the consuming goroutine touches it.
 type puller struct {
 	conn    *nats.Conn
 	sub     *nats.Subscription
@@ -126,7 +127,8 @@ func (p *puller) next(ctx context.Context) (*nats.Msg, heartbeat, error) {
 func (p *puller) ended(status string, header nats.Header) error {
 	description := header.Get(headerDescription)
 	left, err := strconv.Atoi(header.Get(headerPending))
-	over := status == "408" || status == "409" && (description == "Batch Completed" || description == "Message Size Exceeds MaxBytes")
+	over := status == "408" || status == "409" &&
+		(description == "Batch Completed" || description == "Message Size Exceeds MaxBytes")
 	if !over || err != nil {
 		return fmt.Errorf("consumer answers %s %s: %w", status, description, errAgain)
 	}

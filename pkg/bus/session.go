@@ -66,7 +66,8 @@ func (s *session) take(ctx context.Context, msg *nats.Msg) error {
 		return s.complete(ctx)
 	}
 	err = s.deliver(headerCarrier(msg.Header), Msg{
-		Subject: msg.Subject, Data: msg.Data, Epoch: s.epoch, Sequence: seq, Published: meta.Timestamp, Pending: meta.NumPending,
+		Subject: msg.Subject, Data: msg.Data, Epoch: s.epoch, Sequence: seq, Published: meta.Timestamp,
+		Pending: meta.NumPending,
 	})
 	if err != nil {
 		return ended(err)
@@ -76,7 +77,8 @@ func (s *session) take(ctx context.Context, msg *nats.Msg) error {
 	return s.complete(ctx)
 }
 
-// beat makes sure that what was sent has arrived, and moves on over what the stream holds for others.
+// beat makes sure that what was sent has arrived, and moves on over what the stream holds for
+// others.
 func (s *session) beat(ctx context.Context, h heartbeat) error {
 	if h.sent != s.received {
 		return errAgain // one was lost on the way
@@ -94,9 +96,9 @@ func (s *session) beat(ctx context.Context, h heartbeat) error {
 	return ended(s.tellProgress(s.epoch, s.sound))
 }
 
-// prove makes sure, every second, that what the server went over was for other subjects, and not dropped
-// by the stream's limits before it could be sent. A stream drops from its front only: when the front is
-// not behind the last sound sequence now, nothing was missing before.
+// prove makes sure, every second, that what the server went over was for other subjects, and not
+// dropped by the stream's limits before it could be sent. A stream drops from its front only: when
+// the front is not behind the last sound sequence now, nothing was missing before.
 func (s *session) prove(ctx context.Context) error {
 	if time.Since(s.reached) < s.proveEvery {
 		return nil

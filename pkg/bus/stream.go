@@ -20,8 +20,9 @@ const (
 	ephemeralMaxAge   = 60 * time.Second
 	ephemeralDupes    = 60 * time.Second
 	defaultPartitions = 64
-	// askTimeout bounds the question whether a stream is there. Servers of a cluster that have no leader yet drop it without
-	// an answer; whoever waited for one until its own deadline would miss the leader that is elected a second later.
+	// askTimeout bounds the question whether a stream is there. Servers of a cluster that have no
+	// leader yet drop it without an answer; whoever waited for one until its own deadline would miss
+	// the leader that is elected a second later.
 	askTimeout = 2 * time.Second
 	// metaPartitions records the number of partitions, which is fixed for a cluster's life.
 	metaPartitions = "apiary.partitions"
@@ -62,14 +63,16 @@ func (o *StreamOptions) configs() []jetstream.StreamConfig {
 	}, {
 		Name: subject.StreamEphemeral, Subjects: []string{subject.AllEphemeral}, Storage: jetstream.MemoryStorage,
 		Description: "Ephemeral events, by partition.", Retention: jetstream.LimitsPolicy, Discard: jetstream.DiscardOld,
-		MaxAge: ephemeralMaxAge, MaxBytes: o.EphemeralMaxBytes, Duplicates: ephemeralDupes, Replicas: o.Replicas, Metadata: meta,
+		MaxAge: ephemeralMaxAge, MaxBytes: o.EphemeralMaxBytes, Duplicates: ephemeralDupes, Replicas: o.Replicas,
+		Metadata: meta,
 	}}
 }
 
-// EnsureStreams makes the streams, or brings their configuration up to date. It is idempotent and may be
-// called by several processes at once. It fails with ErrDisconnected while the server is away; with ErrUnacknowledged,
-// after two seconds, when the server does not say whether there are streams, as one whose cluster has no leader yet; and
-// with ErrPartitions, changing nothing, when the streams were made for another number of partitions.
+// EnsureStreams makes the streams, or brings their configuration up to date. It is idempotent and
+// may be called by several processes at once. It fails with ErrDisconnected while the server is
+// away; with ErrUnacknowledged, after two seconds, when the server does not say whether there are
+// streams, as one whose cluster has no leader yet; and with ErrPartitions, changing nothing, when
+// the streams were made for another number of partitions.
 func (b *Bus) EnsureStreams(ctx context.Context, opts StreamOptions) error {
 	opts.setDefaults()
 	configs := opts.configs()
@@ -89,8 +92,8 @@ func (b *Bus) ensureStream(ctx context.Context, want jetstream.StreamConfig) err
 		var refused error
 		stream, refused = b.js.CreateStream(ctx, want)
 		if refused != nil {
-			// Perhaps because another process made it just now, with other properties; the server has several
-			// ways to say so. If it is still not there, the refusal is what matters.
+			// Perhaps because another process made it just now, with other properties; the server has
+			// several ways to say so. If it is still not there, the refusal is what matters.
 			if stream, err = b.js.Stream(ctx, want.Name); errors.Is(err, jetstream.ErrStreamNotFound) {
 				err = refused
 			}
@@ -116,7 +119,8 @@ func (b *Bus) ensureStream(ctx context.Context, want jetstream.StreamConfig) err
 
 // sameConfig compares what this package sets; the server fills in the rest.
 func sameConfig(a, b jetstream.StreamConfig) bool {
-	return len(a.Subjects) == 1 && a.Subjects[0] == b.Subjects[0] && a.Storage == b.Storage && a.Description == b.Description &&
+	return len(a.Subjects) == 1 && a.Subjects[0] == b.Subjects[0] && a.Storage == b.Storage &&
+		a.Description == b.Description &&
 		a.Retention == b.Retention && a.Discard == b.Discard && a.MaxAge == b.MaxAge && a.MaxBytes == b.MaxBytes &&
 		a.Duplicates == b.Duplicates && a.Replicas == b.Replicas && a.Metadata[metaPartitions] == b.Metadata[metaPartitions]
 }
@@ -139,7 +143,8 @@ func (b *Bus) StreamState(ctx context.Context, stream string) (State, error) {
 	return state, nil
 }
 
-// stateCache shares one stream's state between the consumers of a Bus, which all ask every second or two.
+// stateCache shares one stream's state between the consumers of a Bus, which all ask every second
+// or two.
 type stateCache struct {
 	mu    sync.Mutex
 	at    time.Time // when state was asked for

@@ -10,8 +10,9 @@ type Number interface {
 	~int | ~int32 | ~int64 | ~uint32
 }
 
-// Positive complains of a setting that is zero or negative; name is that of the setting in its struct. Join the
-// results of several in a Validate method with errors.Join, which leaves out the nil ones.
+// Positive complains of a setting that is zero or negative; name is that of the setting in its
+// struct. Join the results of several in a Validate method with errors.Join, which leaves out the
+// nil ones.
 func Positive[N Number](name string, v N) error {
 	if v > 0 {
 		return nil

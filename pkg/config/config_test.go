@@ -69,7 +69,9 @@ func files(pairs ...string) func(string) ([]byte, error) {
 
 func parse(t *testing.T, a *app, env []string, file string, args ...string) (*config.Loaded, error) {
 	t.Helper()
-	opts := config.Options{Environ: append([]string{}, env...), ReadFile: files("app.yaml", file, "/run/secret", "s3cret\n")}
+	opts := config.Options{
+		Environ: append([]string{}, env...), ReadFile: files("app.yaml", file, "/run/secret", "s3cret\n"),
+	}
 	return config.Parse("app", a, args, opts)
 }
 
@@ -88,9 +90,15 @@ func TestPrecedence(t *testing.T) {
 		{"preset", 2, nil, nil, 2, config.Source{Kind: config.FromDefault}},
 		{"file by variable", 2, env[1:], nil, 3, config.Source{Kind: config.FromFile, Name: "app.yaml"}},
 		{"file by flag", 2, nil, []string{"--config", "app.yaml"}, 3, config.Source{Kind: config.FromFile, Name: "app.yaml"}},
-		{"file by flag with =", 2, nil, []string{"--config=app.yaml"}, 3, config.Source{Kind: config.FromFile, Name: "app.yaml"}},
+		{
+			"file by flag with =", 2, nil, []string{"--config=app.yaml"}, 3,
+			config.Source{Kind: config.FromFile, Name: "app.yaml"},
+		},
 		{"environment", 2, env, nil, 4, config.Source{Kind: config.FromEnv, Name: "APIARY_STORE_MAX_CONNS"}},
-		{"empty variable", 2, append([]string{"APIARY_STORE_MAX_CONNS="}, env[1:]...), nil, 3, config.Source{Kind: config.FromFile, Name: "app.yaml"}},
+		{
+			"empty variable", 2, append([]string{"APIARY_STORE_MAX_CONNS="}, env[1:]...), nil, 3,
+			config.Source{Kind: config.FromFile, Name: "app.yaml"},
+		},
 		{"flag", 2, env, []string{"--store.max-conns=5"}, 5, config.Source{Kind: config.FromFlag, Name: "--store.max-conns"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -123,11 +131,14 @@ func TestExplicitVariablesComeAfterTheDerivedOne(t *testing.T) {
 	require.Equal(t, "postgres://shared", a.Other.URL.Reveal())
 
 	a = app{}
-	l, err := parse(t, &a, []string{"DATABASE_URL=postgres://shared", "APIARY_OTHER_STORE_URL=postgres://own", "APIARY_STORE_URL=postgres://store"}, "")
+	l, err := parse(t, &a, []string{
+		"DATABASE_URL=postgres://shared", "APIARY_OTHER_STORE_URL=postgres://own", "APIARY_STORE_URL=postgres://store",
+	}, "")
 	require.NoError(t, err)
 	require.Equal(t, "postgres://store", a.Store.URL.Reveal())
 	require.Equal(t, "postgres://own", a.Other.URL.Reveal())
-	require.Equal(t, []string{"APIARY_OTHER_STORE_URL", "APIARY_STORE_URL", "DATABASE_URL"}, setting(t, l, "other.store.url").Envs)
+	require.Equal(t, []string{"APIARY_OTHER_STORE_URL", "APIARY_STORE_URL", "DATABASE_URL"},
+		setting(t, l, "other.store.url").Envs)
 }
 
 func TestAllTypesFromAFile(t *testing.T) {
@@ -267,7 +278,8 @@ func TestPrintDiff(t *testing.T) {
 	require.NoError(t, err)
 	var out strings.Builder
 	require.NoError(t, l.Print(&out, true))
-	require.Equal(t, "fast: true # env APIARY_FAST\nother:\n  store:\n    timeout: 1s # flag --other.store.timeout\n", out.String())
+	require.Equal(t, "fast: true # env APIARY_FAST\nother:\n  store:\n    timeout: 1s # flag --other.store.timeout\n",
+		out.String())
 
 	l, err = parse(t, &app{}, nil, "")
 	require.NoError(t, err)
@@ -319,7 +331,8 @@ func TestDocDoesNotDependOnTheConfiguration(t *testing.T) {
 	require.NoError(t, err)
 	var want, got strings.Builder
 	require.NoError(t, l.Doc(&want))
-	l, err = parse(t, &app{}, []string{"APIARY_LISTEN=env:1", "DATABASE_URL=hunter2"}, "", "--ratio=1", "--other.store.timeout=2m")
+	l, err = parse(t, &app{}, []string{"APIARY_LISTEN=env:1", "DATABASE_URL=hunter2"}, "", "--ratio=1",
+		"--other.store.timeout=2m")
 	require.NoError(t, err)
 	require.NoError(t, l.Doc(&got))
 	require.Equal(t, want.String(), got.String())
@@ -330,7 +343,9 @@ func TestDocOfSecrets(t *testing.T) {
 	type db struct {
 		URL config.Secret `help:"Where." default:"postgres://localhost"`
 	}
-	for preset, want := range map[string]string{"": "`postgres://localhost`", "postgres://localhost": "`postgres://localhost`", "hunter2": "`redacted`"} {
+	for preset, want := range map[string]string{
+		"": "`postgres://localhost`", "postgres://localhost": "`postgres://localhost`", "hunter2": "`redacted`",
+	} {
 		l, err := config.Parse("app", &db{URL: config.NewSecret(preset)}, nil, config.Options{Environ: []string{}})
 		require.NoError(t, err)
 		var out strings.Builder
@@ -345,7 +360,8 @@ func TestDurationsLookTheSame(t *testing.T) {
 		Short time.Duration `help:"Short." default:"90s"`
 		Long  time.Duration `help:"Long." default:"60m"`
 	}
-	l, err := config.Parse("app", &timers{}, []string{"--short=1m30s", "--long=3600s"}, config.Options{Environ: []string{}})
+	l, err := config.Parse("app", &timers{}, []string{"--short=1m30s", "--long=3600s"},
+		config.Options{Environ: []string{}})
 	require.NoError(t, err)
 	for name, want := range map[string]string{"short": "1m30s", "long": "1h"} {
 		s := setting(t, l, name)
@@ -357,7 +373,8 @@ func TestDurationsLookTheSame(t *testing.T) {
 
 func TestHelp(t *testing.T) {
 	var out strings.Builder
-	_, err := config.Parse("app", &app{}, []string{"--help"}, config.Options{Stdout: &out, Environ: []string{}, Description: "Does things."})
+	_, err := config.Parse("app", &app{}, []string{"--help"},
+		config.Options{Stdout: &out, Environ: []string{}, Description: "Does things."})
 	require.ErrorIs(t, err, config.ErrHelp)
 	require.Contains(t, out.String(), "Does things.")
 	require.Contains(t, out.String(), "[$APIARY_STORE_URL, $DATABASE_URL]")
@@ -377,7 +394,10 @@ type commands struct {
 
 func TestCommands(t *testing.T) {
 	var c commands
-	opts := config.Options{Environ: []string{"APIARY_LISTEN=env:1", "APIARY_CONFIG=app.yaml"}, ReadFile: files("app.yaml", "drain: 3s\nfast: true")}
+	opts := config.Options{
+		Environ:  []string{"APIARY_LISTEN=env:1", "APIARY_CONFIG=app.yaml"},
+		ReadFile: files("app.yaml", "drain: 3s\nfast: true"),
+	}
 	opts.Also = []any{&struct {
 		Drain string `help:"Drain." default:"10s"`
 	}{}}
@@ -398,7 +418,8 @@ func TestMustDefault(t *testing.T) {
 	t.Setenv("APIARY_LISTEN", "env:1")
 	a := config.MustDefault(app{Mode: "b", Store: store{MaxConns: -1}})
 	require.Equal(t, app{
-		Mode: "b", Ratio: .5, Store: store{MaxConns: -1, Timeout: time.Minute}, Other: store{MaxConns: 10, Timeout: time.Minute},
+		Mode: "b", Ratio: .5, Store: store{MaxConns: -1, Timeout: time.Minute},
+		Other: store{MaxConns: 10, Timeout: time.Minute},
 	}, a)
 	require.Panics(t, func() {
 		config.MustDefault(struct {
@@ -451,6 +472,7 @@ func TestAComplaintIsHeardOnce(t *testing.T) {
 		Rooms `embed:""`
 		Other Rooms `embed:"" prefix:"other."`
 	}
-	_, err := config.Parse("app", &hotel{}, []string{"--rooms=-1", "--other.rooms=-1"}, config.Options{Environ: []string{}})
+	_, err := config.Parse("app", &hotel{}, []string{"--rooms=-1", "--other.rooms=-1"},
+		config.Options{Environ: []string{}})
 	require.EqualError(t, err, "rooms is negative\nother: rooms is negative")
 }

@@ -4,10 +4,10 @@
 // value that the program set before parsing, then the `default` tag. A field MaxConns in a struct
 // embedded with prefix "postgres." is the flag --postgres.max-conns, the variable
 // APIARY_POSTGRES_MAX_CONNS and the key max-conns under postgres in a YAML (or JSON) file. An `env`
-// tag adds further variables after the derived one; `env:"-"` makes a flag an argument of its command,
-// which neither the environment nor a file sets. An empty variable counts as not set. For a
-// setting that is secret (type Secret, or a `secret:""` tag) <NAME>_FILE may name a file that holds
-// the value.
+// tag adds further variables after the derived one; `env:"-"` makes a flag an argument of its
+// command, which neither the environment nor a file sets. An empty variable counts as not set. For
+// a setting that is secret (type Secret, or a `secret:""` tag) <NAME>_FILE may name a file that
+// holds the value.
 //
 // A `hostport:""` tag makes a text an address, HOST:PORT; `hostport:"empty"` allows none as well,
 // `hostport:"unix"` also unix:///PATH, and both may stand together.

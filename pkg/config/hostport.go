@@ -12,8 +12,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// hostPortTag marks a setting that is an address, HOST:PORT. Its value lists what else is allowed: hostPortEmpty
-// and hostPortUnix, separated by commas.
+// hostPortTag marks a setting that is an address, HOST:PORT. Its value lists what else is allowed:
+// hostPortEmpty and hostPortUnix, separated by commas.
 const (
 	hostPortTag   = "hostport"
 	hostPortEmpty = "empty"
@@ -22,9 +22,9 @@ const (
 	unixScheme = "unix://"
 )
 
-// CheckHostPort says what keeps s from being HOST:PORT. HOST may be empty, for every network of the machine when
-// it is to be listened on; an IPv6 address stands in brackets; PORT is a number from 0 to 65535. Whether there
-// is such a host is not asked.
+// CheckHostPort says what keeps s from being HOST:PORT. HOST may be empty, for every network of the
+// machine when it is to be listened on; an IPv6 address stands in brackets; PORT is a number from 0
+// to 65535. Whether there is such a host is not asked.
 func CheckHostPort(s string) error {
 	host, port, err := net.SplitHostPort(s)
 	if err != nil {
@@ -43,7 +43,8 @@ func CheckHostPort(s string) error {
 	return fmt.Errorf("%q is not HOST:PORT: %q is neither a host's name nor an address", s, host)
 }
 
-// isHostName is lenient, since name servers decide; it finds URLs, slips of the keyboard and shell residue.
+// isHostName is lenient, since name servers decide; it finds URLs, slips of the keyboard and shell
+// residue.
 func isHostName(host string) bool {
 	for i := range len(host) {
 		c := host[i]
@@ -54,8 +55,8 @@ func isHostName(host string) bool {
 	return true
 }
 
-// checkHostPorts looks at the settings that have hostPortTag. A default is right whatever it is: a program may
-// give a word of its own a meaning.
+// checkHostPorts looks at the settings that have hostPortTag. A default is right whatever it is: a
+// program may give a word of its own a meaning.
 func (l *Loaded) checkHostPorts() error {
 	var errs []error
 	for _, f := range l.flags() {
@@ -93,8 +94,8 @@ func checkAddress(value string, allowed []string) error {
 	return nil
 }
 
-// naming is how a setting is called in a complaint: its flag, and where its value came from unless that was the
-// command line.
+// naming is how a setting is called in a complaint: its flag, and where its value came from unless
+// that was the command line.
 func (l *Loaded) naming(f *kong.Flag) string {
 	name := "--" + f.Name
 	envs := l.resolver.envs[f]

@@ -35,16 +35,43 @@ func TestAddressesAreChecked(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no port":         {[]string{"--listen", "foo"}, `--listen ($APIARY_LISTEN): "foo" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:3000)`},
-		"too many colons": {[]string{"--admin", "1:2:3"}, `--admin ($APIARY_ADMIN): "1:2:3" is not HOST:PORT: too many colons in address (want one such as 127.0.0.1:3000)`},
-		"port":            {[]string{"--listen", ":70000"}, `--listen ($APIARY_LISTEN): ":70000" is not HOST:PORT: port "70000" is not a number from 0 to 65535 (want one such as 127.0.0.1:3000)`},
-		"no number":       {[]string{"--listen", "localhost:http"}, `--listen ($APIARY_LISTEN): "localhost:http" is not HOST:PORT: port "http" is not a number from 0 to 65535 (want one such as 127.0.0.1:3000)`},
-		"URL":             {[]string{"--listen", "[http://x]:1"}, `--listen ($APIARY_LISTEN): "[http://x]:1" is not HOST:PORT: "http://x" is neither a host's name nor an address (want one such as 127.0.0.1:3000)`},
-		"empty":           {[]string{"--listen", ""}, `--listen ($APIARY_LISTEN): "" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:3000)`},
-		"no socket here":  {[]string{"--admin", "unix:///run/x"}, `--admin ($APIARY_ADMIN): "unix:///run/x" is not HOST:PORT: port "///run/x" is not a number from 0 to 65535 (want one such as 127.0.0.1:3000)`},
-		"relative socket": {[]string{"--grpc", "unix://run/x"}, `--grpc ($APIARY_GRPC): "unix://run/x" is not unix:///PATH with an absolute path`},
-		"or a socket":     {[]string{"--grpc", "x"}, `--grpc ($APIARY_GRPC): "x" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:7400, or unix:///PATH)`},
-		"an argument":     {[]string{"--once", "x"}, `--once: "x" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:3000)`},
+		"no port": {
+			[]string{"--listen", "foo"},
+			`--listen ($APIARY_LISTEN): "foo" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:3000)`,
+		},
+		"too many colons": {
+			[]string{"--admin", "1:2:3"},
+			`--admin ($APIARY_ADMIN): "1:2:3" is not HOST:PORT: too many colons in address (want one such as 127.0.0.1:3000)`,
+		},
+		"port": {
+			[]string{"--listen", ":70000"},
+			`--listen ($APIARY_LISTEN): ":70000" is not HOST:PORT: port "70000" is not a number from 0 to 65535 (want one such as 127.0.0.1:3000)`,
+		},
+		"no number": {
+			[]string{"--listen", "localhost:http"},
+			`--listen ($APIARY_LISTEN): "localhost:http" is not HOST:PORT: port "http" is not a number from 0 to 65535 (want one such as 127.0.0.1:3000)`,
+		},
+		"URL": {
+			[]string{"--listen", "[http://x]:1"},
+			`--listen ($APIARY_LISTEN): "[http://x]:1" is not HOST:PORT: "http://x" is neither a host's name nor an address (want one such as 127.0.0.1:3000)`,
+		},
+		"empty": {
+			[]string{"--listen", ""}, `--listen ($APIARY_LISTEN): "" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:3000)`,
+		},
+		"no socket here": {
+			[]string{"--admin", "unix:///run/x"},
+			`--admin ($APIARY_ADMIN): "unix:///run/x" is not HOST:PORT: port "///run/x" is not a number from 0 to 65535 (want one such as 127.0.0.1:3000)`,
+		},
+		"relative socket": {
+			[]string{"--grpc", "unix://run/x"},
+			`--grpc ($APIARY_GRPC): "unix://run/x" is not unix:///PATH with an absolute path`,
+		},
+		"or a socket": {
+			[]string{"--grpc", "x"}, `--grpc ($APIARY_GRPC): "x" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:7400, or unix:///PATH)`,
+		},
+		"an argument": {
+			[]string{"--once", "x"}, `--once: "x" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:3000)`,
+		},
 	} {
 		_, err := config.Parse("relay", &listeners{}, c.args, config.Options{Environ: []string{}})
 		require.EqualError(t, err, c.want, name)
@@ -86,7 +113,9 @@ type opening struct {
 }
 
 func TestACommandsStructsAreValidatedLikeOthers(t *testing.T) {
-	_, err := config.Parse("relay", &opening{}, []string{"open", "--other.max-conns=0", "--store.max-conns=-1", "--listen=x"}, config.Options{Environ: []string{}})
+	_, err := config.Parse("relay", &opening{}, []string{
+		"open", "--other.max-conns=0", "--store.max-conns=-1", "--listen=x",
+	}, config.Options{Environ: []string{}})
 	require.EqualError(t, err, strings.Join([]string{
 		`--listen ($APIARY_LISTEN): "x" is not HOST:PORT: missing port in address (want one such as 127.0.0.1:3000)`,
 		"store: max-conns is -1", "other: max-conns is 0",

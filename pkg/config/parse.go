@@ -16,8 +16,8 @@ var ErrHelp = errors.New("help was printed")
 
 // UsageError is a mistake on the command line, or a value that a setting cannot have.
 type UsageError struct {
-	// Command is what was called, as far as it was understood, such as "apiary client listen"; its --help
-	// says what would have been right.
+	// Command is what was called, as far as it was understood, such as "apiary client listen"; its
+	// --help says what would have been right.
 	Command string
 	cause   error
 }
@@ -60,11 +60,11 @@ type file struct {
 
 // Parse fills cfg, a pointer to a struct, and opts.Also from args (without the program's name), the
 // environment and the file. Values that the structs hold already are defaults that go before the
-// `default` tags. The error lists everything that Validate methods complain of; what the arguments or a value
-// make wrong is a *UsageError.
+// `default` tags. The error lists everything that Validate methods complain of; what the arguments
+// or a value make wrong is a *UsageError.
 //
-// A cfg with a method Same() [][]string says which settings of its commands are one and the same: of each list of
-// names, those that nobody set have the value of one that somebody did.
+// A cfg with a method Same() [][]string says which settings of its commands are one and the same:
+// of each list of names, those that nobody set have the value of one that somebody did.
 func Parse(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	l, err := load(name, cfg, args, opts)
 	if err != nil {
@@ -79,7 +79,8 @@ func Parse(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	return l, nil
 }
 
-// Unchecked is a command that runs although settings cannot work, such as one that prints them to find out why.
+// Unchecked is a command that runs although settings cannot work, such as one that prints them to
+// find out why.
 type Unchecked interface{ Unchecked() }
 
 // unchecked reports whether the selected command is Unchecked.
@@ -159,9 +160,10 @@ func load(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	return l, nil
 }
 
-// explain adds to kong's error which command it is about, and which variable or file has the value that it
-// complains of. The structs of a command kong validates by itself, up to the first complaint and without saying
-// whose it is; that is replaced by all of them, or by none if the command is Unchecked.
+// explain adds to kong's error which command it is about, and which variable or file has the value
+// that it complains of. The structs of a command kong validates by itself, up to the first
+// complaint and without saying whose it is; that is replaced by all of them, or by none if the
+// command is Unchecked.
 func (l *Loaded) explain(name string, err error) error {
 	var parse *kong.ParseError
 	if !errors.As(err, &parse) || parse.Context == nil {
@@ -194,7 +196,8 @@ func (l *Loaded) complains(err error) (found bool) {
 	return found
 }
 
-// locate names the variable or file that a value comes from. kong's complaint begins with the flag's name.
+// locate names the variable or file that a value comes from. kong's complaint begins with the
+// flag's name.
 func (l *Loaded) locate(err error) error {
 	flag, complaint, found := strings.Cut(err.Error(), ": ")
 	if !found {
@@ -242,9 +245,9 @@ func (l *Loaded) Warnings() []string {
 	return all
 }
 
-// Check joins what is wrong with addresses and what every Validate method says; Parse has done so, except for an
-// Unchecked command. A struct without such a method has that of a struct it
-// embeds, whose complaint is then heard twice.
+// Check joins what is wrong with addresses and what every Validate method says; Parse has done so,
+// except for an Unchecked command. A struct without such a method has that of a struct it embeds,
+// whose complaint is then heard twice.
 func (l *Loaded) Check() error {
 	errs := []error{l.checkHostPorts()}
 	heard := map[string]bool{}
@@ -259,8 +262,8 @@ func (l *Loaded) Check() error {
 	return errors.Join(errs...)
 }
 
-// walk calls fn with a pointer to every configuration struct, outer ones first, and the prefix of its
-// settings. Of structs that are commands it visits the selected ones only.
+// walk calls fn with a pointer to every configuration struct, outer ones first, and the prefix of
+// its settings. Of structs that are commands it visits the selected ones only.
 func (l *Loaded) walk(fn func(path string, v any)) {
 	selected := map[any]bool{}
 	for _, p := range l.ctx.Path {

@@ -18,6 +18,6 @@ const (
 	PortAdmin    = 9090
 )
 
-// Loopback returns the default listen address for a port: reachable from this machine only, until an
-// operator decides otherwise.
+// Loopback returns the default listen address for a port: reachable from this machine only, until
+// an operator decides otherwise.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -77,8 +77,8 @@ func (l *Loaded) setting(f *kong.Flag) Setting {
 	return s
 }
 
-// defaultOf returns a flag's default as format writes it, so that the same value looks the same wherever
-// it comes from.
+// defaultOf returns a flag's default as format writes it, so that the same value looks the same
+// wherever it comes from.
 func defaultOf(f *kong.Flag) string {
 	if !f.HasDefault {
 		if f.Target.Kind() == reflect.Pointer {
@@ -101,8 +101,8 @@ func redact(s string) string {
 	return redacted
 }
 
-// Print writes the settings in effect as a file that Parse reads, each with its source; with diff only
-// those that do not have their default.
+// Print writes the settings in effect as a file that Parse reads, each with its source; with diff
+// only those that do not have their default.
 func (l *Loaded) Print(w io.Writer, diff bool) error {
 	root := &yaml.Node{Kind: yaml.MappingNode}
 	for _, s := range l.Settings() {
@@ -137,15 +137,17 @@ func put(n *yaml.Node, path []string, s Setting) {
 		put(child, path[1:], s)
 		return
 	}
-	value := &yaml.Node{Kind: yaml.ScalarNode, Value: s.Value, LineComment: strings.TrimSpace(s.Source.Kind + " " + s.Source.Name)}
+	value := &yaml.Node{
+		Kind: yaml.ScalarNode, Value: s.Value, LineComment: strings.TrimSpace(s.Source.Kind + " " + s.Source.Name),
+	}
 	if s.Value == "" {
 		value.Style = yaml.DoubleQuotedStyle
 	}
 	n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: path[0]}, value)
 }
 
-// Doc writes the reference of the settings as a Markdown table. It is the same whatever is configured. The
-// default of a secret is shown only if it stands in the program's source.
+// Doc writes the reference of the settings as a Markdown table. It is the same whatever is
+// configured. The default of a secret is shown only if it stands in the program's source.
 func (l *Loaded) Doc(w io.Writer) error {
 	var b strings.Builder
 	b.WriteString("| flag | environment | default | meaning |\n| --- | --- | --- | --- |\n")

@@ -27,8 +27,8 @@ const (
 	FromFlag    = "flag"
 )
 
-// Source says where a value came from: one of the From constants and the name of the flag, variable or
-// file.
+// Source says where a value came from: one of the From constants and the name of the flag, variable
+// or file.
 type Source struct{ Kind, Name string }
 
 // resolver answers kong for flags that are not on the command line: from the environment, else from
@@ -48,7 +48,8 @@ type resolver struct {
 func newResolver(model *kong.Application, opts Options) (*resolver, error) {
 	r := &resolver{
 		environ: map[string]string{}, readRaw: opts.ReadFile,
-		envs: map[*kong.Flag][]string{}, flags: map[string]*kong.Flag{}, file: map[string]string{}, sources: map[*kong.Flag]Source{},
+		envs: map[*kong.Flag][]string{}, flags: map[string]*kong.Flag{}, file: map[string]string{},
+		sources: map[*kong.Flag]Source{},
 	}
 	for _, kv := range opts.Environ {
 		if name, value, ok := strings.Cut(kv, "="); ok && value != "" {
@@ -130,8 +131,8 @@ func (r *resolver) lookup(f *kong.Flag) (value any, from Source, err error) {
 	return nil, from, nil
 }
 
-// twin returns the value that somebody gave to another flag of the same command which is one setting with f; nil if
-// nobody did.
+// twin returns the value that somebody gave to another flag of the same command which is one
+// setting with f; nil if nobody did.
 func (r *resolver) twin(ctx *kong.Context, f *kong.Flag) (value any, from Source, err error) {
 	at := slices.IndexFunc(r.same, func(names []string) bool { return slices.Contains(names, f.Name) })
 	if at < 0 {

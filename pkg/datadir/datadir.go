@@ -15,7 +15,8 @@ import (
 // lockName is the file that carries the lock and the holder's process id.
 const lockName = "lock"
 
-// openings is how often Open begins again when what it has found is discarded by the process before.
+// openings is how often Open begins again when what it has found is discarded by the process
+// before.
 const openings = 10
 
 // errDiscarded says that another process has removed what it had made while this one opened it.
@@ -37,8 +38,8 @@ func (e *HeldError) Error() string {
 	return fmt.Sprintf("data directory %s is in use by process %d", e.Path, e.PID)
 }
 
-// Default returns where app keeps its data: /var/lib/<app> for root, otherwise $XDG_DATA_HOME/<app> or
-// ~/.local/share/<app>. It makes nothing. dataHome is the value of XDG_DATA_HOME.
+// Default returns where app keeps its data: /var/lib/<app> for root, otherwise $XDG_DATA_HOME/<app>
+// or ~/.local/share/<app>. It makes nothing. dataHome is the value of XDG_DATA_HOME.
 func Default(app, dataHome string) (string, error) {
 	if os.Geteuid() == 0 {
 		return filepath.Join("/var/lib", app), nil
@@ -70,8 +71,8 @@ type made struct {
 }
 
 // Open makes the directory if it is not there and takes hold of it; a *HeldError says who has it
-// already. A directory that root makes may be entered, but not listed, by others, because Postgres runs
-// in it as an unprivileged user.
+// already. A directory that root makes may be entered, but not listed, by others, because Postgres
+// runs in it as an unprivileged user.
 func Open(path string) (*Dir, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -170,14 +171,16 @@ func (d *Dir) checkLock() error {
 	return err
 }
 
-// removeDirs removes the directories that were made, as far as they are empty: in the others there is somebody else's.
+// removeDirs removes the directories that were made, as far as they are empty: in the others there
+// is somebody else's.
 func (m *made) removeDirs() {
 	for _, dir := range m.dirs {
 		_ = os.Remove(dir) // it fails on what is not empty, or could not be made
 	}
 }
 
-// readPID returns the process id in the lock file, 0 when there is none (its holder may be writing it).
+// readPID returns the process id in the lock file, 0 when there is none (its holder may be writing
+// it).
 func readPID(lock io.Reader) int {
 	text, err := io.ReadAll(io.LimitReader(lock, 32))
 	if err != nil {
@@ -208,8 +211,9 @@ func (d *Dir) Close() error {
 	return d.lock.Close()
 }
 
-// Discard lets the directory go and removes what Open has made: the lock file, and of the directories those that are
-// empty then. It is for who finds out that there is nothing to be done in it.
+// Discard lets the directory go and removes what Open has made: the lock file, and of the
+// directories those that are empty then. It is for who finds out that there is nothing to be done
+// in it.
 func (d *Dir) Discard() error {
 	if !d.made.lock {
 		return d.lock.Close()

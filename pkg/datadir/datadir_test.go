@@ -71,7 +71,8 @@ func TestARefusedOpenLeavesNothing(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(root, "made"))
 }
 
-// A lock on a file that was removed meanwhile keeps nobody away, and must not be taken for one that does.
+// A lock on a file that was removed meanwhile keeps nobody away, and must not be taken for one that
+// does.
 func TestThereIsOneHolderWhileOthersDiscard(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	var holders, held atomic.Int32

@@ -13,9 +13,9 @@ import (
 const maxPrivateFile = 64 << 10
 
 // LoadOrCreate returns the content of the private file at path, without surrounding white space. If
-// there is no such file, create's result is written to it with mode 0600, together with the directories on
-// the way (0700), and created is true. When two processes create it at once, both get the same content.
-// A file that others may read is refused.
+// there is no such file, create's result is written to it with mode 0600, together with the
+// directories on the way (0700), and created is true. When two processes create it at once, both
+// get the same content. A file that others may read is refused.
 func LoadOrCreate(path string, create func() ([]byte, error)) (content []byte, created bool, err error) {
 	content, err = loadPrivate(path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -42,7 +42,8 @@ func loadPrivate(path string) ([]byte, error) {
 		return nil, fmt.Errorf("read private file: %w", err)
 	}
 	if info.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("read private file: %s may be read by others (mode %04o): chmod 600 it", path, info.Mode().Perm())
+		return nil, fmt.Errorf("read private file: %s may be read by others (mode %04o): chmod 600 it", path,
+			info.Mode().Perm())
 	}
 	if info.Size() > maxPrivateFile {
 		return nil, fmt.Errorf("read private file: %s is larger than %d bytes", path, maxPrivateFile)
@@ -60,7 +61,8 @@ func WriteNew(path string, content []byte) error {
 	return writeVia(path, content, os.Link)
 }
 
-// Replace writes a file of mode 0600 in place of the one that may be there; readers see either whole.
+// Replace writes a file of mode 0600 in place of the one that may be there; readers see either
+// whole.
 func Replace(path string, content []byte) error {
 	return writeVia(path, content, os.Rename)
 }

@@ -1,10 +1,11 @@
-// Package failpoint makes live delivery wrong on purpose, in builds with the tag "broken" and nowhere else, so that
-// tools which look for faults can be tried on faults that are there (tools/chaos). In all other builds, Build is the
-// constant false and the compiler drops what is behind it.
+// Package failpoint makes live delivery wrong on purpose, in builds with the tag "broken" and
+// nowhere else, so that tools which look for faults can be tried on faults that are there
+// (tools/chaos). In all other builds, Build is the constant false and the compiler drops what is
+// behind it.
 //
-// Such a build goes wrong for the events whose JSON contains one of the marks, once for each mark in the life of
-// a process, and does not end the subscriptions of who is removed from a channel. The functions may be called by
-// any goroutine.
+// Such a build goes wrong for the events whose JSON contains one of the marks, once for each mark
+// in the life of a process, and does not end the subscriptions of who is removed from a channel.
+// The functions may be called by any goroutine.
 package failpoint
 
 // The marks, to be put into the content of an event.

@@ -1,11 +1,12 @@
-// Package fairqueue has a queue in which those who wait take turns, so that who has much waiting does not make the others wait
-// for all of it. It bounds nothing and wakes nobody: that is its owner's.
+// Package fairqueue has a queue in which those who wait take turns, so that who has much waiting
+// does not make the others wait for all of it. It bounds nothing and wakes nobody: that is its
+// owner's.
 package fairqueue
 
 import "slices"
 
-// Queue holds values by whom they are of. Those of one key keep their order; keys take turns, one value each. The zero value
-// is empty. It is not safe for concurrent use.
+// Queue holds values by whom they are of. Those of one key keep their order; keys take turns, one
+// value each. The zero value is empty. It is not safe for concurrent use.
 type Queue[K comparable, V any] struct {
 	lines map[K][]V // none is empty
 	order []K       // each key that has a line, once

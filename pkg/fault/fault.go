@@ -131,8 +131,8 @@ func Message(err error) string {
 	return e.Message
 }
 
-// Frame returns the NIP-01 text for err: "invalid: bad signature". It is empty when err is nil or the
-// caller left, and then nothing is sent.
+// Frame returns the NIP-01 text for err: "invalid: bad signature". It is empty when err is nil or
+// the caller left, and then nothing is sent.
 func Frame(err error) string {
 	if err == nil {
 		return ""

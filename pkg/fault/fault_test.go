@@ -97,7 +97,10 @@ func TestForeignErrors(t *testing.T) {
 		{context.Canceled, fault.Cancelled, ""},
 		{fmt.Errorf("read: %w", context.DeadlineExceeded), fault.Timeout, "error: timed out, try again"},
 		{status.Error(codes.Unavailable, "dial tcp 10.0.0.7"), fault.Overloaded, "error: temporarily unavailable, try again"},
-		{status.Error(codes.ResourceExhausted, "message too large"), fault.Overloaded, "error: temporarily unavailable, try again"},
+		{
+			status.Error(codes.ResourceExhausted, "message too large"), fault.Overloaded,
+			"error: temporarily unavailable, try again",
+		},
 		{status.Error(codes.PermissionDenied, "hunter2"), fault.InternalFault, "error: internal"},
 		{status.Error(codes.Canceled, ""), fault.Cancelled, ""},
 		{fmt.Errorf("ask: %w", status.Error(codes.DeadlineExceeded, "")), fault.Timeout, "error: timed out, try again"},
@@ -218,7 +221,8 @@ func TestInterceptors(t *testing.T) {
 	})
 }
 
-// A wait that is broken off because its caller has left is no dependency's fault, and nobody hears the answer.
+// A wait that is broken off because its caller has left is no dependency's fault, and nobody hears
+// the answer.
 func TestWhoHasLeftNeedsNoAttention(t *testing.T) {
 	t.Parallel()
 	for _, gone := range []bool{false, true} {

@@ -7,9 +7,10 @@ import (
 	"net/http"
 )
 
-// Handler is UnaryServerInterceptor for HTTP, as far as panics go: next's panic is logged with its stack under the
-// reference that the client gets, in {"error": …} with status 500 unless an answer has begun. net/http would hang up
-// and tell only its own error log. http.ErrAbortHandler is passed on, for it asks for that.
+// Handler is UnaryServerInterceptor for HTTP, as far as panics go: next's panic is logged with its
+// stack under the reference that the client gets, in {"error": …} with status 500 unless an answer
+// has begun. net/http would hang up and tell only its own error log. http.ErrAbortHandler is passed
+// on, for it asks for that.
 func Handler(log *slog.Logger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := &begun{ResponseWriter: w}
@@ -28,7 +29,8 @@ func (b *begun) fail(r *http.Request, log *slog.Logger, v any) {
 		panic(v)
 	}
 	err := panicked(v)
-	log.LogAttrs(r.Context(), slog.LevelError, "call failed", slog.String("method", r.Method+" "+r.URL.Path), slog.Any("error", err))
+	log.LogAttrs(r.Context(), slog.LevelError, "call failed", slog.String("method", r.Method+" "+r.URL.Path),
+		slog.Any("error", err))
 	if b.is {
 		panic(http.ErrAbortHandler) // half an answer must not look like a whole one
 	}

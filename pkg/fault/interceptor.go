@@ -14,7 +14,8 @@ import (
 // person or a graph should see, and turns a panic into an internal fault. log must not be nil; give
 // it a sampled handler, because a dependency that is down fails every call.
 func UnaryServerInterceptor(log *slog.Logger) grpc.UnaryServerInterceptor {
-	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
+	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo,
+		handler grpc.UnaryHandler) (resp any, err error) {
 		defer func() {
 			if r := recover(); r != nil {
 				resp, err = nil, panicked(r)
@@ -64,6 +65,6 @@ func report(ctx context.Context, log *slog.Logger, method string, err error) err
 	return e.GRPCStatus().Err()
 }
 
-// left reports whether the caller has left. What is said to it then is for nobody, and a cause such as a wait that was broken off
-// is no dependency's fault.
+// left reports whether the caller has left. What is said to it then is for nobody, and a cause such
+// as a wait that was broken off is no dependency's fault.
 func left(ctx context.Context) bool { return errors.Is(ctx.Err(), context.Canceled) }

@@ -8,8 +8,8 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// Reason says why something was refused or failed. It is the enum of the protocol, so that a verdict
-// needs no translation.
+// Reason says why something was refused or failed. It is the enum of the protocol, so that a
+// verdict needs no translation.
 type Reason = commonv1.Reason
 
 // The reasons, under shorter names than the generated ones. Their meaning is documented in
@@ -47,8 +47,8 @@ const (
 	Cancelled = commonv1.Reason_REASON_CANCELLED
 	// InternalFault is a fault of the relay. Make it with Internal, which adds the log reference.
 	InternalFault = commonv1.Reason_REASON_INTERNAL
-	// Exists refuses an event because another one has done what it is for. It has the prefix of Duplicate
-	// (NIP-01), but is no success.
+	// Exists refuses an event because another one has done what it is for. It has the prefix of
+	// Duplicate (NIP-01), but is no success.
 	Exists = commonv1.Reason_REASON_EXISTS
 )
 
@@ -97,8 +97,8 @@ func lookup(r Reason) row {
 // Code returns the gRPC code of r; codes.OK for Accepted.
 func Code(r Reason) codes.Code { return lookup(r).code }
 
-// HTTPStatus returns the HTTP status of a failure with reason r. A Duplicate verdict on an event is a
-// success and is answered 200 by whoever holds the verdict; as a failure it is a conflict.
+// HTTPStatus returns the HTTP status of a failure with reason r. A Duplicate verdict on an event is
+// a success and is answered 200 by whoever holds the verdict; as a failure it is a conflict.
 func HTTPStatus(r Reason) int { return lookup(r).status }
 
 // Retryable reports whether the same request may succeed when it is simply sent again.
@@ -111,8 +111,8 @@ func Succeeded(r Reason) bool { return r == Accepted || r == Duplicate }
 // Cancelled.
 func Prefix(r Reason) string { return lookup(r).prefix }
 
-// FrameText returns the text of an OK or CLOSED frame: "prefix: msg". An empty msg is replaced by the
-// standard text of the reason. Accepted gives msg alone, Cancelled gives the empty string.
+// FrameText returns the text of an OK or CLOSED frame: "prefix: msg". An empty msg is replaced by
+// the standard text of the reason. Accepted gives msg alone, Cancelled gives the empty string.
 func FrameText(r Reason, msg string) string {
 	t := lookup(r)
 	switch {

@@ -31,8 +31,9 @@ type Config struct {
 	OnReady func()
 	// OnDraining, if set, is called when the group begins to stop, before anything else.
 	OnDraining func()
-	// OnFailure, if set, is called with the first failure of a member before anything is stopped, which may
-	// take a while; Run returns it too. A group in a group leaves it unset: its failure is its parent's.
+	// OnFailure, if set, is called with the first failure of a member before anything is stopped,
+	// which may take a while; Run returns it too. A group in a group leaves it unset: its failure is
+	// its parent's.
 	OnFailure func(error)
 	// Log may be nil.
 	Log *slog.Logger
@@ -93,9 +94,9 @@ func NewGroup(cfg Config) *Group {
 	return &Group{cfg: cfg}
 }
 
-// Add appends a service. after names members that must have been added before; the order of addition
-// is the order of start, so this documents and checks it. A mistake (a nil service, a name used twice,
-// an unknown name in after) is returned by Run.
+// Add appends a service. after names members that must have been added before; the order of
+// addition is the order of start, so this documents and checks it. A mistake (a nil service, a name
+// used twice, an unknown name in after) is returned by Run.
 func (g *Group) Add(name string, svc Service, after ...string) {
 	switch {
 	case svc == nil:
@@ -117,9 +118,9 @@ func (g *Group) has(name string) bool {
 	return slices.ContainsFunc(g.members, func(m *member) bool { return m.name == name })
 }
 
-// Run starts the members, calls ready (which may be nil), waits until ctx is done or a member fails,
-// and stops them. It returns nil after a stop that ctx asked for in which nothing went wrong, else all
-// errors joined, each with the member's name.
+// Run starts the members, calls ready (which may be nil), waits until ctx is done or a member
+// fails, and stops them. It returns nil after a stop that ctx asked for in which nothing went
+// wrong, else all errors joined, each with the member's name.
 func (g *Group) Run(ctx context.Context, ready func()) error {
 	if g.addErr != nil {
 		return g.addErr
@@ -157,7 +158,8 @@ func (g *Group) start(ctx context.Context) ([]*member, error) {
 		var err error
 		select {
 		case <-m.ready:
-			g.cfg.Log.LogAttrs(ctx, slog.LevelDebug, "ready", slog.String("part", m.name), slog.Duration("took", time.Since(begin)))
+			g.cfg.Log.LogAttrs(ctx, slog.LevelDebug, "ready", slog.String("part", m.name),
+				slog.Duration("took", time.Since(begin)))
 		case failed := <-g.failed: // m, or one that started before it
 			err = failed.failure()
 		case <-ctx.Done():
@@ -200,15 +202,15 @@ func runRecovered(ctx context.Context, svc Service, ready func()) (err error) {
 	return svc.Run(ctx, ready)
 }
 
-// failure is the error of a member from the failed channel. It waits for the last steps of m's goroutine, so
-// that m is not taken for alive afterwards.
+// failure is the error of a member from the failed channel. It waits for the last steps of m's
+// goroutine, so that m is not taken for alive afterwards.
 func (m *member) failure() error {
 	<-m.done
 	return m.phase("run", m.err)
 }
 
-// phase says which member failed in what. A member that is a group, with a part of the same name that failed
-// in the same, has said so already.
+// phase says which member failed in what. A member that is a group, with a part of the same name
+// that failed in the same, has said so already.
 func (m *member) phase(verb string, err error) error {
 	prefix := verb + " " + m.name + ": "
 	if strings.HasPrefix(err.Error(), prefix) {
@@ -274,8 +276,8 @@ func (g *Group) leave() {
 	}
 }
 
-// Drain makes a Group a Drainer for the group it is nested in. It drains the members in reverse order
-// by ctx's deadline (Config.DrainTimeout if ctx has none).
+// Drain makes a Group a Drainer for the group it is nested in. It drains the members in reverse
+// order by ctx's deadline (Config.DrainTimeout if ctx has none).
 func (g *Group) Drain(ctx context.Context) error {
 	var err error
 	g.drain.Do(func() {
@@ -290,8 +292,9 @@ func (g *Group) Drain(ctx context.Context) error {
 	return err
 }
 
-// drainMembers calls Drain on the members that are alive, last added first, each but the last of them under half of the time that is
-// left before ctx's deadline: who was added last faces the clients, and most of the others have little to finish without it.
+// drainMembers calls Drain on the members that are alive, last added first, each but the last of
+// them under half of the time that is left before ctx's deadline: who was added last faces the
+// clients, and most of the others have little to finish without it.
 func (g *Group) drainMembers(ctx context.Context, members []*member) error {
 	deadline, _ := ctx.Deadline()
 	var drainers []*member
@@ -313,7 +316,8 @@ func (g *Group) drainMembers(ctx context.Context, members []*member) error {
 		if err != nil {
 			errs = append(errs, m.phase("drain", err))
 		}
-		g.cfg.Log.LogAttrs(ctx, slog.LevelInfo, "drained", slog.String("part", m.name), slog.Duration("took", time.Since(begin)))
+		g.cfg.Log.LogAttrs(ctx, slog.LevelInfo, "drained", slog.String("part", m.name),
+			slog.Duration("took", time.Since(begin)))
 	}
 	return errors.Join(errs...)
 }

@@ -96,8 +96,8 @@ func (p *drainPart) Drain(ctx context.Context) error {
 	return p.drainErr
 }
 
-// run runs the group in the bubble until its start settled, then cancels it after d, and returns what
-// Run returned.
+// run runs the group in the bubble until its start settled, then cancels it after d, and returns
+// what Run returned.
 func run(t *testing.T, g *lifecycle.Group, d time.Duration) error {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -118,7 +118,9 @@ func TestOrder(t *testing.T) {
 			OnDraining: func() { j.note("draining") },
 		})
 		g.Add("pool", &part{name: "pool", j: j, start: time.Second})
-		g.Add("server", &drainPart{part: part{name: "server", j: j, start: 2 * time.Second, settle: time.Second}, drain: 4 * time.Second}, "pool")
+		g.Add("server", &drainPart{
+			part: part{name: "server", j: j, start: 2 * time.Second, settle: time.Second}, drain: 4 * time.Second,
+		}, "pool")
 		g.Add("worker", &drainPart{part: part{name: "worker", j: j}, drain: time.Second}, "pool", "server")
 		require.NoError(t, run(t, g, 10*time.Second))
 		require.Equal(t, []string{
@@ -332,5 +334,6 @@ func TestAddMistakes(t *testing.T) {
 	g.Add("a", nil)
 	g.Add("b", lifecycle.OnStop(func() error { return nil }), "c")
 	g.Add("b", lifecycle.OnStop(func() error { return nil }))
-	require.EqualError(t, g.Run(t.Context(), nil), "add a: nil service\nadd b: c was not added before it\nadd b: name is taken")
+	require.EqualError(t, g.Run(t.Context(), nil),
+		"add a: nil service\nadd b: c was not added before it\nadd b: name is taken")
 }

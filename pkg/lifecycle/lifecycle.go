@@ -1,4 +1,5 @@
-// Package lifecycle starts and stops the parts of a process in one order, the same for every binary.
+// Package lifecycle starts and stops the parts of a process in one order, the same for every
+// binary.
 //
 // A part is a Service. A Group runs several as one Service, so groups nest:
 //
@@ -10,14 +11,14 @@
 //	                                                                ▼
 //	                                                             [done]
 //
-// Starting goes in the order of addition, one member at a time. Draining and stopping go in reverse;
-// a member's context is cancelled only after every member added later has returned. A member's
-// context is never cancelled by the parent context directly, because then a pool would close under
-// the services that still use it.
+// Starting goes in the order of addition, one member at a time. Draining and stopping go in
+// reverse; a member's context is cancelled only after every member added later has returned. A
+// member's context is never cancelled by the parent context directly, because then a pool would
+// close under the services that still use it.
 //
 // The Run goroutine of a Group owns all its state except the member list (fixed once Run is called)
-// and the drain flag (a sync.Once, because a parent may call Drain while Run is going on). The package
-// opens nothing, logs little and never exits the process.
+// and the drain flag (a sync.Once, because a parent may call Drain while Run is going on). The
+// package opens nothing, logs little and never exits the process.
 package lifecycle
 
 import "context"

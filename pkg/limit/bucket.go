@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Bucket is one token bucket, for what has its own object to keep it in. The zero value has no limit.
+// Bucket is one token bucket, for what has its own object to keep it in. The zero value has no
+// limit.
 type Bucket struct {
 	perToken, window time.Duration
 
@@ -13,8 +14,8 @@ type Bucket struct {
 	full time.Time // guarded by mu; when it will be full again
 }
 
-// NewBucket returns a full bucket with rate tokens a second and room for burst (at least 1). A rate of
-// 0 or less switches the limit off.
+// NewBucket returns a full bucket with rate tokens a second and room for burst (at least 1). A rate
+// of 0 or less switches the limit off.
 func NewBucket(rate float64, burst int) *Bucket {
 	b := &Bucket{}
 	if rate > 0 {
@@ -36,9 +37,9 @@ func (b *Bucket) Allow(n int, now time.Time) (wait time.Duration, ok bool) {
 	return wait, ok
 }
 
-// Spend takes n tokens whether they are there or not, for what has happened already, and returns how long it
-// takes until the bucket is out of its debt: until then Allow grants nothing. The debt is never more than burst
-// tokens.
+// Spend takes n tokens whether they are there or not, for what has happened already, and returns
+// how long it takes until the bucket is out of its debt: until then Allow grants nothing. The debt
+// is never more than burst tokens.
 func (b *Bucket) Spend(n int, now time.Time) (debt time.Duration) {
 	if b.perToken == 0 || n <= 0 {
 		return 0
@@ -49,8 +50,8 @@ func (b *Bucket) Spend(n int, now time.Time) (debt time.Duration) {
 	return debt
 }
 
-// spend is the arithmetic of Spend for what was used from a time until now: what the bucket has gained in between is not
-// lost, even if it was full, since it was used as it came.
+// spend is the arithmetic of Spend for what was used from a time until now: what the bucket has
+// gained in between is not lost, even if it was full, since it was used as it came.
 func spend(full, from, now time.Time, cost, window time.Duration) (next time.Time, debt time.Duration) {
 	if from.After(full) {
 		full = from

@@ -34,8 +34,8 @@ func (b *Budget) TryAcquire(n int64) bool {
 	return true
 }
 
-// Acquire waits for n units. It fails at once with ErrTooLarge when they can never be there, and with
-// ctx's error when ctx ends first.
+// Acquire waits for n units. It fails at once with ErrTooLarge when they can never be there, and
+// with ctx's error when ctx ends first.
 func (b *Budget) Acquire(ctx context.Context, n int64) error {
 	if b.size > 0 {
 		if n > b.size {

@@ -8,20 +8,22 @@ import (
 	"time"
 )
 
-// Fair shares a number of places, such as queries that run at a time, among keys by how long each has held
-// places lately: whoever asks is put back in the queue by as much time as its key has used up, so that nobody waits for
-// ever for others that come anew. Who has held places for more than its share, because it asks much or what is hard to
-// answer, is greedy, and all of these together get only a part of the places: a place is given back when its work is
-// done, so to go first alone would mean to wait for theirs. Such a place rests after its work for three times as long as that took,
-// so that the greedy leave room on what the places stand for too, and not only in the queue.
+// Fair shares a number of places, such as queries that run at a time, among keys by how long each
+// has held places lately: whoever asks is put back in the queue by as much time as its key has used
+// up, so that nobody waits for ever for others that come anew. Who has held places for more than
+// its share, because it asks much or what is hard to answer, is greedy, and all of these together
+// get only a part of the places: a place is given back when its work is done, so to go first alone
+// would mean to wait for theirs. Such a place rests after its work for three times as long as that
+// took, so that the greedy leave room on what the places stand for too, and not only in the queue.
 //
-// Keys may cost nothing, so each belongs to a crowd, such as an address, that has a share of its own. A crowd beyond it
-// is not held back as a whole, since that may be many who ask little each: only who hurries, in asking more before what it
-// has asked for is done, is greedy then, whatever its key has used.
+// Keys may cost nothing, so each belongs to a crowd, such as an address, that has a share of its
+// own. A crowd beyond it is not held back as a whole, since that may be many who ask little each:
+// only who hurries, in asking more before what it has asked for is done, is greedy then, whatever
+// its key has used.
 //
-// Keys may also come all at once, each with a burst that it has not used. Who has come a moment ago is a newcomer: it is due no
-// earlier than when it is one no more, so that those who have been there go first, and until then newcomers leave them some of the
-// places.
+// Keys may also come all at once, each with a burst that it has not used. Who has come a moment ago
+// is a newcomer: it is due no earlier than when it is one no more, so that those who have been
+// there go first, and until then newcomers leave them some of the places.
 //
 // Safe for concurrent use; no goroutines but the timers of places that rest.
 type Fair[K, C comparable] struct {
@@ -40,13 +42,15 @@ type Fair[K, C comparable] struct {
 
 // FairConfig says how a Fair shares.
 type FairConfig struct {
-	// Places is how many there are, Greedy how many of them those may have that are beyond their share; at least 1 each.
+	// Places is how many there are, Greedy how many of them those may have that are beyond their
+	// share; at least 1 each.
 	Places, Greedy int
-	// Grace is for how long one is a newcomer, and Newcomers how many places may be held that were given to such; at least 1. A
-	// Grace of 0 makes nobody a newcomer.
+	// Grace is for how long one is a newcomer, and Newcomers how many places may be held that were
+	// given to such; at least 1. A Grace of 0 makes nobody a newcomer.
 	Grace     time.Duration
 	Newcomers int
-	// Share is a key's time of holding one place, a second in the long run, and Burst at once; 0 makes every key modest.
+	// Share is a key's time of holding one place, a second in the long run, and Burst at once; 0 makes
+	// every key modest.
 	Share, Burst time.Duration
 	// CrowdShare and CrowdBurst are the same of a crowd.
 	CrowdShare, CrowdBurst time.Duration
@@ -60,13 +64,14 @@ type Asker[K, C comparable] struct {
 	Crowd C
 	// Hurries is set for who asks while much that it has asked for before is not done.
 	Hurries bool
-	// Surcharge is how many times more its use counts to its crowd, unless it is greedy already: a crowd's burst is for many who
-	// ask some things each, and is not to carry for long one who asks hundreds.
+	// Surcharge is how many times more its use counts to its crowd, unless it is greedy already: a
+	// crowd's burst is for many who ask some things each, and is not to carry for long one who asks
+	// hundreds.
 	Surcharge int
 	// Came is when it came; the zero time is long ago.
 	Came time.Time
-	// Places is how many its work takes; 0 is one. It is let in as soon as one is free, and takes the others from those who
-	// come after it: nothing is too much for what there is.
+	// Places is how many its work takes; 0 is one. It is let in as soon as one is free, and takes the
+	// others from those who come after it: nothing is too much for what there is.
 	Places int
 }
 
@@ -78,8 +83,8 @@ const (
 	classes
 )
 
-// A place rests restFactor times as long as its work took, and maxRest at most: who waits for one is not to pay for what took
-// long by an accident.
+// A place rests restFactor times as long as its work took, and maxRest at most: who waits for one
+// is not to pay for what took long by an accident.
 const (
 	restFactor = 3
 	maxRest    = 2 * time.Second
@@ -92,12 +97,14 @@ func NewFair[K, C comparable](cfg FairConfig) *Fair[K, C] {
 		usage:  NewKeyed[K](float64(cfg.Share.Milliseconds()), int(cfg.Burst.Milliseconds()), cfg.Keys),
 		crowds: NewKeyed[C](float64(cfg.CrowdShare.Milliseconds()), int(cfg.CrowdBurst.Milliseconds()), cfg.Keys),
 		places: places, grace: cfg.Grace,
-		most: [classes]int{modest: places, newcomer: min(max(cfg.Newcomers, 1), places), greedy: min(max(cfg.Greedy, 1), places)},
+		most: [classes]int{
+			modest: places, newcomer: min(max(cfg.Newcomers, 1), places), greedy: min(max(cfg.Greedy, 1), places),
+		},
 	}
 }
 
-// Acquire waits for a place. release gives it back and may be called once only; it is nil if ctx ended first, and the
-// error is then the cause of that.
+// Acquire waits for a place. release gives it back and may be called once only; it is nil if ctx
+// ended first, and the error is then the cause of that.
 func (f *Fair[K, C]) Acquire(ctx context.Context, who Asker[K, C]) (release func(), err error) {
 	began := time.Now()
 	w := &fairWaiter{places: max(who.Places, 1), granted: make(chan struct{}), due: began}
@@ -157,7 +164,8 @@ func (f *Fair[K, C]) giveUp(w *fairWaiter) {
 	}
 }
 
-// settle makes one that still waits a newcomer no more: it is not to wait for what others hold who were new with it.
+// settle makes one that still waits a newcomer no more: it is not to wait for what others hold who
+// were new with it.
 func (f *Fair[K, C]) settle(w *fairWaiter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -169,7 +177,8 @@ func (f *Fair[K, C]) settle(w *fairWaiter) {
 	}
 }
 
-// spend notes milliseconds of use since a time, and reports whether the key and the crowd are beyond their share.
+// spend notes milliseconds of use since a time, and reports whether the key and the crowd are
+// beyond their share.
 func (f *Fair[K, C]) spend(who Asker[K, C], byKey, byCrowd int, from, now time.Time) (key, crowd bool) {
 	key = f.usage.SpendSince(who.Key, byKey, from, now) > 0
 	crowd = f.crowds.SpendSince(who.Crowd, byCrowd, from, now) > 0
@@ -213,7 +222,8 @@ func (f *Fair[K, C]) grant() {
 	}
 }
 
-// next is the class whose turn it is, -1 if no class that waits may have a place. Called with mu held.
+// next is the class whose turn it is, -1 if no class that waits may have a place. Called with mu
+// held.
 func (f *Fair[K, C]) next() int {
 	may := func(class int) bool { return len(f.waiting[class]) > 0 && f.heldBy[class] < f.most[class] }
 	switch {

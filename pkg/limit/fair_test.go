@@ -18,7 +18,9 @@ import (
 
 // newFair returns places of which the crowds may have any share.
 func newFair(places, greedy int, share, burst time.Duration) *limit.Fair[string, string] {
-	return limit.NewFair[string, string](limit.FairConfig{Places: places, Greedy: greedy, Share: share, Burst: burst, Keys: 100})
+	return limit.NewFair[string, string](limit.FairConfig{
+		Places: places, Greedy: greedy, Share: share, Burst: burst, Keys: 100,
+	})
 }
 
 func by(key string) limit.Asker[string, string] { return limit.Asker[string, string]{Key: key} }
@@ -69,7 +71,8 @@ func TestWhoHoldsPlacesLongGoesAfterTheOthers(t *testing.T) {
 		ask("late", 10*time.Millisecond)
 		wg.Wait()
 		require.Equal(t, []string{"hog", "late", "modest", "modest", "modest"}, order[:5],
-			"the first hog was there before; then the latecomer had its place before the next hog, and the hogs had one at a time")
+			"the first hog was there before; then the latecomer had its place before the next hog, and the hogs had "+
+				"one at a time")
 		// Each of the eight takes 300 ms, and the place rests three times as long before the next one.
 		require.Equal(t, 8700*time.Millisecond, time.Since(began).Round(50*time.Millisecond))
 	})
@@ -96,7 +99,8 @@ func TestTheLeastGreedyIsFirstOfThose(t *testing.T) {
 	})
 }
 
-// Who has used less is served sooner, though not before who has waited for as long as that makes a difference.
+// Who has used less is served sooner, though not before who has waited for as long as that makes a
+// difference.
 func TestWhoAskedLittleIsNotHeldUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFair(1, 1, 500*time.Millisecond, 10*time.Second)
@@ -131,7 +135,8 @@ func TestAPlaceOfTheGreedyRests(t *testing.T) {
 			hold(t, f, "hog", work)
 			hold(t, f, "modest", 0)
 		}
-		require.Equal(t, 200*time.Millisecond+600*time.Millisecond+5*time.Second+2*time.Second, time.Since(began), "the rest has its end")
+		require.Equal(t, 200*time.Millisecond+600*time.Millisecond+5*time.Second+2*time.Second, time.Since(began),
+			"the rest has its end")
 	})
 }
 
@@ -173,7 +178,9 @@ func TestWhoHurriesInACrowdGoesAfterTheOthers(t *testing.T) {
 func TestASurchargeUsesUpTheBurstOfACrowd(t *testing.T) {
 	for surcharge, want := range map[int]time.Duration{0: 0, 7: 300 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			f := limit.NewFair[string, string](limit.FairConfig{Places: 2, Greedy: 1, CrowdShare: 100 * time.Millisecond, CrowdBurst: time.Second, Keys: 100})
+			f := limit.NewFair[string, string](limit.FairConfig{
+				Places: 2, Greedy: 1, CrowdShare: 100 * time.Millisecond, CrowdBurst: time.Second, Keys: 100,
+			})
 			who := limit.Asker[string, string]{Hurries: true, Surcharge: surcharge}
 			holdAs(t, f, who, 200*time.Millisecond)
 			holdAs(t, f, who, 100*time.Millisecond)
@@ -240,8 +247,8 @@ func TestWorkMayTakeSeveralPlaces(t *testing.T) {
 	})
 }
 
-// Many that come at once, each with a burst that it has not used, hold a part of the places, and nobody waits for them who was
-// there before; nor do they wait for ever for those.
+// Many that come at once, each with a burst that it has not used, hold a part of the places, and
+// nobody waits for them who was there before; nor do they wait for ever for those.
 func TestNewcomersLetOthersGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const grace, work = time.Second, 100 * time.Millisecond
@@ -271,7 +278,8 @@ func TestNewcomersLetOthersGoFirst(t *testing.T) {
 		require.Equal(t, grace+3*work, done["new"][29])
 		require.Equal(t, 10*work, done["new"][19])
 
-		// More that were there ask than there are places, all the time. Who came a second ago is before those who ask later.
+		// More that were there ask than there are places, all the time. Who came a second ago is before
+		// those who ask later.
 		clear(done)
 		came = time.Now()
 		for range 8 {
@@ -320,9 +328,12 @@ func TestWhoGivesUpLeavesTheQueue(t *testing.T) {
 	})
 }
 
-// newcomersWait returns so many places of which one is for newcomers and one for the greedy, as "hog" is: a newcomer holds its place
-// until release, and another one waits until leave. Both may be called at any time, and wait for nothing but that.
-func newcomersWait(t *testing.T, places int, grace time.Duration) (f *limit.Fair[string, string], leave, release func()) {
+// newcomersWait returns so many places of which one is for newcomers and one for the greedy, as
+// "hog" is: a newcomer holds its place until release, and another one waits until leave. Both may
+// be called at any time, and wait for nothing but that.
+func newcomersWait(
+	t *testing.T, places int, grace time.Duration,
+) (f *limit.Fair[string, string], leave, release func()) {
 	t.Helper()
 	f = limit.NewFair[string, string](limit.FairConfig{
 		Places: places, Greedy: 1, Newcomers: 1, Grace: grace, Share: 100 * time.Millisecond, Burst: time.Second, Keys: 100,
@@ -342,7 +353,8 @@ func newcomersWait(t *testing.T, places int, grace time.Duration) (f *limit.Fair
 	return f, func() { cancel(); wg.Wait() }, release
 }
 
-// The last newcomer that waited leaves, and with it what the greedy waited for although a place was free.
+// The last newcomer that waited leaves, and with it what the greedy waited for although a place was
+// free.
 func TestTheGreedyGoOnWhenANewcomerGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const grace = time.Second
@@ -402,7 +414,8 @@ func TestPlacesAreNeitherLostNorMultiplied(t *testing.T) {
 				for range 50 {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(r.IntN(30))*time.Millisecond)
 					if release, err := f.Acquire(ctx, limit.Asker[int, int]{
-						Key: who % 10, Crowd: who % 3, Hurries: r.IntN(2) == 0, Came: began.Add(time.Duration(who%4) * 100 * time.Millisecond),
+						Key: who % 10, Crowd: who % 3, Hurries: r.IntN(2) == 0,
+						Came: began.Add(time.Duration(who%4) * 100 * time.Millisecond),
 					}); err == nil {
 						require.LessOrEqual(t, held.Add(1), int64(places))
 						work := time.NewTimer(time.Duration(r.IntN(10)) * time.Millisecond)

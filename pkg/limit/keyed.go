@@ -51,8 +51,8 @@ func NewKeyed[K comparable](rate float64, burst, maxKeys int) *Keyed[K] {
 }
 
 // Allow takes n tokens from key's bucket if they are there now. Otherwise it takes none and returns
-// how long the caller has to wait for them; a request for more than burst tokens is never granted, and
-// the wait is then the time to fill the bucket.
+// how long the caller has to wait for them; a request for more than burst tokens is never granted,
+// and the wait is then the time to fill the bucket.
 func (k *Keyed[K]) Allow(key K, n int, now time.Time) (wait time.Duration, ok bool) {
 	if k.perToken == 0 || n <= 0 {
 		return 0, true
@@ -80,8 +80,8 @@ func (k *Keyed[K]) Spend(key K, n int, now time.Time) (debt time.Duration) {
 	return k.SpendSince(key, n, now, now)
 }
 
-// SpendSince is Spend for tokens that were used one by one from a time until now. Who uses no more than the bucket gains
-// meanwhile is in no debt afterwards, however long that was.
+// SpendSince is Spend for tokens that were used one by one from a time until now. Who uses no more
+// than the bucket gains meanwhile is in no debt afterwards, however long that was.
 func (k *Keyed[K]) SpendSince(key K, n int, from, now time.Time) (debt time.Duration) {
 	if k.perToken == 0 || n <= 0 {
 		return 0

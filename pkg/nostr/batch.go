@@ -11,7 +11,8 @@ import (
 // BenchmarkVerifyBatch shows.
 const minBatch = 8
 
-// VerifyBatch reports whether all events verify. It says nothing about which does not. See VerifyEach.
+// VerifyBatch reports whether all events verify. It says nothing about which does not. See
+// VerifyEach.
 func VerifyBatch(events []*Event) bool {
 	for _, e := range events {
 		if e.CheckID() != nil {
@@ -30,14 +31,14 @@ func VerifyBatch(events []*Event) bool {
 }
 
 // VerifyEach verifies every event and returns nil if all are good, otherwise one error per event
-// (ErrBadID, ErrBadSignature), nil for the good ones: a bad event never fails a neighbour. From minBatch
-// events on it takes less CPU than Verify of each, the less the more events there are and the fewer
-// authors they have: half for 64 events of 64 authors, a third for 64 of 16. Events with a bad id cost
-// next to nothing.
+// (ErrBadID, ErrBadSignature), nil for the good ones: a bad event never fails a neighbour. From
+// minBatch events on it takes less CPU than Verify of each, the less the more events there are and
+// the fewer authors they have: half for 64 events of 64 authors, a third for 64 of 16. Events with
+// a bad id cost next to nothing.
 //
 // A batch that fails is verified one by one, which bounds what one bad signature costs to three
-// quarters more than without batches. Halving it until the bad one is found would cost about the same
-// when there is one, and a multiple when somebody sends many.
+// quarters more than without batches. Halving it until the bad one is found would cost about the
+// same when there is one, and a multiple when somebody sends many.
 //
 // It runs on the calling goroutine and neither blocks nor keeps the slice or the events.
 func VerifyEach(events []*Event) []error {
@@ -70,14 +71,14 @@ func VerifyEach(events []*Event) []error {
 	return errs
 }
 
-// verifyTogether checks the signatures of all events at once, as BIP-340 describes it: every signature
-// satisfies s·G = R + e·P, so for any coefficients a
+// verifyTogether checks the signatures of all events at once, as BIP-340 describes it: every
+// signature satisfies s·G = R + e·P, so for any coefficients a
 //
 //	(Σ aᵢ·sᵢ)·G = Σ aᵢ·Rᵢ + Σ (aᵢ·eᵢ)·Pᵢ
 //
-// and if one does not, the sums differ for all but one in 2¹²⁸ of the coefficients of 128 bits. They
-// come from the system's random source: whoever can guess them can make two wrong signatures cancel
-// out. The terms of one author are put together before they are multiplied.
+// and if one does not, the sums differ for all but one in 2¹²⁸ of the coefficients of 128 bits.
+// They come from the system's random source: whoever can guess them can make two wrong signatures
+// cancel out. The terms of one author are put together before they are multiplied.
 func verifyTogether(events []*Event) bool {
 	var (
 		terms   = newSum(len(events))

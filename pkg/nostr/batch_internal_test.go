@@ -165,7 +165,8 @@ func copies(events []*Event) []*Event {
 	return out
 }
 
-// TestBatchAgreesWithSingle spoils some events in one way or another and compares with Verify of each.
+// TestBatchAgreesWithSingle spoils some events in one way or another and compares with Verify of
+// each.
 func TestBatchAgreesWithSingle(t *testing.T) {
 	t.Parallel()
 	pool := signed(t, 40, 7)

@@ -8,10 +8,11 @@ import (
 )
 
 // AppendCanonical appends the form that is hashed into the id (NIP-01):
-// [0,"<pubkey>",<created_at>,<kind>,<tags>,"<content>"] in UTF-8 without whitespace. Of the characters
-// in strings, only ", \ and those below 0x20 are escaped: \b \t \n \f \r \" \\ as NIP-01 lists them, and
-// the control characters that it does not mention as \u00xx, which is what JSON.stringify gives and
-// what all the clients in use compute. Everything else, 0x7f, U+2028, <, > and & included, is verbatim.
+// [0,"<pubkey>",<created_at>,<kind>,<tags>,"<content>"] in UTF-8 without whitespace. Of the
+// characters in strings, only ", \ and those below 0x20 are escaped: \b \t \n \f \r \" \\ as NIP-01
+// lists them, and the control characters that it does not mention as \u00xx, which is what
+// JSON.stringify gives and what all the clients in use compute. Everything else, 0x7f, U+2028, <, >
+// and & included, is verbatim.
 func (e *Event) AppendCanonical(dst []byte) []byte {
 	dst = append(dst, `[0,"`...)
 	dst = hex.AppendEncode(dst, e.PubKey[:])

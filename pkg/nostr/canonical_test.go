@@ -19,8 +19,8 @@ type jsCase struct {
 	Refused                   bool
 }
 
-// TestIDsOfJavaScript pins canonical forms and ids against what a JavaScript engine computes, because
-// that is what nearly all clients are.
+// TestIDsOfJavaScript pins canonical forms and ids against what a JavaScript engine computes,
+// because that is what nearly all clients are.
 func TestIDsOfJavaScript(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile("testdata/ids.json")

@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Event is a Nostr event (NIP-01). CreatedAt is in Unix seconds and may be negative. Only ID and Sig
-// are not covered by the signature directly: ID is derived, Sig signs ID.
+// Event is a Nostr event (NIP-01). CreatedAt is in Unix seconds and may be negative. Only ID and
+// Sig are not covered by the signature directly: ID is derived, Sig signs ID.
 type Event struct {
 	ID        ID
 	PubKey    PubKey
@@ -18,15 +18,15 @@ type Event struct {
 	Sig       Sig
 }
 
-// DTag returns the value that addresses an addressable event: of the first d tag, "" if there is none
-// (NIP-01).
+// DTag returns the value that addresses an addressable event: of the first d tag, "" if there is
+// none (NIP-01).
 func (e *Event) DTag() string {
 	d, _ := e.Tags.First("d")
 	return d
 }
 
-// Channel returns the value of the first h tag and whether there is an h tag (NIP-29). The value is as
-// the author wrote it: it may not be a possible channel id, or empty.
+// Channel returns the value of the first h tag and whether there is an h tag (NIP-29). The value is
+// as the author wrote it: it may not be a possible channel id, or empty.
 func (e *Event) Channel() (string, bool) { return e.Tags.First("h") }
 
 // Expiration returns the Unix second at which the event expires (NIP-40), and false if it has no

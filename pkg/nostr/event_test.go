@@ -34,7 +34,9 @@ func TestEveryKindHasOneClass(t *testing.T) {
 	t.Parallel()
 	for k := range 1 << 16 {
 		n := 0
-		for _, is := range []bool{nostr.Kind(k).IsReplaceable(), nostr.Kind(k).IsEphemeral(), nostr.Kind(k).IsAddressable(), nostr.Kind(k).IsRegular()} {
+		for _, is := range []bool{
+			nostr.Kind(k).IsReplaceable(), nostr.Kind(k).IsEphemeral(), nostr.Kind(k).IsAddressable(), nostr.Kind(k).IsRegular(),
+		} {
 			if is {
 				n++
 			}
@@ -91,7 +93,9 @@ func TestEventAccessors(t *testing.T) {
 
 func TestExpiration(t *testing.T) {
 	t.Parallel()
-	for value, want := range map[string]int64{"1600000000": 1600000000, "0": 0, "-5": -5, "9223372036854775807": 9223372036854775807} {
+	for value, want := range map[string]int64{
+		"1600000000": 1600000000, "0": 0, "-5": -5, "9223372036854775807": 9223372036854775807,
+	} {
 		at, ok := nostrtest.Event(t, "alice", nostrtest.Tag("expiration", value)).Expiration()
 		require.True(t, ok, value)
 		require.Equal(t, want, at)
@@ -109,7 +113,8 @@ func TestEventLogValue(t *testing.T) {
 	e := nostrtest.Event(t, "alice", nostrtest.Content("a secret"), nostrtest.Tag("h", "hideout"))
 	var out bytes.Buffer
 	slog.New(slog.NewTextHandler(&out, nil)).Info("event", slog.Any("event", e), slog.Any("none", (*nostr.Event)(nil)))
-	require.Contains(t, out.String(), "event.id="+e.ID.String()[:8]+" event.kind=1 event.pubkey="+e.PubKey.String()[:8]+" none=none")
+	require.Contains(t, out.String(),
+		"event.id="+e.ID.String()[:8]+" event.kind=1 event.pubkey="+e.PubKey.String()[:8]+" none=none")
 	require.NotContains(t, out.String(), "secret")
 	require.NotContains(t, out.String(), "hideout")
 }

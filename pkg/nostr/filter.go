@@ -32,9 +32,9 @@ type TagCondition struct {
 	Values []string
 }
 
-// Match reports whether the event passes the filter (NIP-01): all conditions that are present hold. Of
-// a tag only the first value counts, and a tag without a value matches nothing. Limit and Search are
-// ignored, so a filter with limit 0 still matches what is live.
+// Match reports whether the event passes the filter (NIP-01): all conditions that are present hold.
+// Of a tag only the first value counts, and a tag without a value matches nothing. Limit and Search
+// are ignored, so a filter with limit 0 still matches what is live.
 func (f *Filter) Match(e *Event) bool {
 	if f.MatchesNothing ||
 		(f.Since != nil && e.CreatedAt < *f.Since) ||

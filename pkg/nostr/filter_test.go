@@ -26,37 +26,46 @@ func TestFilterMatch(t *testing.T) {
 		filter nostr.Filter
 		want   bool
 	}{
-		"empty filter":               {nostr.Filter{}, true},
-		"an empty list":              {nostr.Filter{MatchesNothing: true}, false},
-		"an empty list and a match":  {nostr.Filter{MatchesNothing: true, Kinds: []nostr.Kind{9}}, false},
-		"id":                         {nostr.Filter{IDs: []nostr.ID{{}, ev.ID}}, true},
-		"other id":                   {nostr.Filter{IDs: []nostr.ID{{}}}, false},
-		"author":                     {nostr.Filter{Authors: []nostr.PubKey{bob, alice}}, true},
-		"other author":               {nostr.Filter{Authors: []nostr.PubKey{bob}}, false},
-		"kind":                       {nostr.Filter{Kinds: []nostr.Kind{1, 9}}, true},
-		"other kind":                 {nostr.Filter{Kinds: []nostr.Kind{1}}, false},
-		"since, inclusive":           {nostr.Filter{Since: ptr(int64(100))}, true},
-		"since, later":               {nostr.Filter{Since: ptr(int64(101))}, false},
-		"until, inclusive":           {nostr.Filter{Until: ptr(int64(100))}, true},
-		"until, earlier":             {nostr.Filter{Until: ptr(int64(99))}, false},
-		"since after until":          {nostr.Filter{Since: ptr(int64(101)), Until: ptr(int64(99))}, false},
-		"limit 0 is live":            {nostr.Filter{Limit: ptr(0)}, true},
-		"search is not judged":       {nostr.Filter{Search: "nothing of it"}, true},
-		"tag":                        {nostr.Filter{Tags: cond('e', "x", "three")}, true},
-		"second value of a tag":      {nostr.Filter{Tags: cond('e', "two")}, false},
-		"other value":                {nostr.Filter{Tags: cond('e', "four")}, false},
-		"prefix of a value":          {nostr.Filter{Tags: cond('e', "on")}, false},
-		"letters have a case":        {nostr.Filter{Tags: cond('E', "one")}, false},
-		"upper-case letter":          {nostr.Filter{Tags: cond('E', "upper")}, true},
-		"tag without value":          {nostr.Filter{Tags: cond('d', "")}, false},
-		"empty value":                {nostr.Filter{Tags: cond('t', "")}, true},
-		"name of two letters":        {nostr.Filter{Tags: cond('t', "x")}, false},
-		"NUL":                        {nostr.Filter{Tags: cond('x', "\x00")}, true},
-		"NUL and no value differ":    {nostr.Filter{Tags: cond('x', "")}, false},
-		"two conditions hold":        {nostr.Filter{Tags: append(cond('e', "one"), cond('E', "upper")...)}, true},
-		"one of two conditions":      {nostr.Filter{Tags: append(cond('e', "one"), cond('E', "lower")...)}, false},
-		"all attributes":             {nostr.Filter{IDs: []nostr.ID{ev.ID}, Authors: []nostr.PubKey{alice}, Kinds: []nostr.Kind{9}, Tags: cond('e', "one"), Since: ptr(int64(1)), Until: ptr(int64(200))}, true},
-		"all attributes but the one": {nostr.Filter{IDs: []nostr.ID{ev.ID}, Authors: []nostr.PubKey{bob}, Kinds: []nostr.Kind{9}, Tags: cond('e', "one")}, false},
+		"empty filter":              {nostr.Filter{}, true},
+		"an empty list":             {nostr.Filter{MatchesNothing: true}, false},
+		"an empty list and a match": {nostr.Filter{MatchesNothing: true, Kinds: []nostr.Kind{9}}, false},
+		"id":                        {nostr.Filter{IDs: []nostr.ID{{}, ev.ID}}, true},
+		"other id":                  {nostr.Filter{IDs: []nostr.ID{{}}}, false},
+		"author":                    {nostr.Filter{Authors: []nostr.PubKey{bob, alice}}, true},
+		"other author":              {nostr.Filter{Authors: []nostr.PubKey{bob}}, false},
+		"kind":                      {nostr.Filter{Kinds: []nostr.Kind{1, 9}}, true},
+		"other kind":                {nostr.Filter{Kinds: []nostr.Kind{1}}, false},
+		"since, inclusive":          {nostr.Filter{Since: ptr(int64(100))}, true},
+		"since, later":              {nostr.Filter{Since: ptr(int64(101))}, false},
+		"until, inclusive":          {nostr.Filter{Until: ptr(int64(100))}, true},
+		"until, earlier":            {nostr.Filter{Until: ptr(int64(99))}, false},
+		"since after until":         {nostr.Filter{Since: ptr(int64(101)), Until: ptr(int64(99))}, false},
+		"limit 0 is live":           {nostr.Filter{Limit: ptr(0)}, true},
+		"search is not judged":      {nostr.Filter{Search: "nothing of it"}, true},
+		"tag":                       {nostr.Filter{Tags: cond('e', "x", "three")}, true},
+		"second value of a tag":     {nostr.Filter{Tags: cond('e', "two")}, false},
+		"other value":               {nostr.Filter{Tags: cond('e', "four")}, false},
+		"prefix of a value":         {nostr.Filter{Tags: cond('e', "on")}, false},
+		"letters have a case":       {nostr.Filter{Tags: cond('E', "one")}, false},
+		"upper-case letter":         {nostr.Filter{Tags: cond('E', "upper")}, true},
+		"tag without value":         {nostr.Filter{Tags: cond('d', "")}, false},
+		"empty value":               {nostr.Filter{Tags: cond('t', "")}, true},
+		"name of two letters":       {nostr.Filter{Tags: cond('t', "x")}, false},
+		"NUL":                       {nostr.Filter{Tags: cond('x', "\x00")}, true},
+		"NUL and no value differ":   {nostr.Filter{Tags: cond('x', "")}, false},
+		"two conditions hold":       {nostr.Filter{Tags: append(cond('e', "one"), cond('E', "upper")...)}, true},
+		"one of two conditions":     {nostr.Filter{Tags: append(cond('e', "one"), cond('E', "lower")...)}, false},
+		"all attributes": {
+			nostr.Filter{
+				IDs: []nostr.ID{ev.ID}, Authors: []nostr.PubKey{alice}, Kinds: []nostr.Kind{9}, Tags: cond('e', "one"),
+				Since: ptr(int64(1)), Until: ptr(int64(200)),
+			}, true,
+		},
+		"all attributes but the one": {
+			nostr.Filter{
+				IDs: []nostr.ID{ev.ID}, Authors: []nostr.PubKey{bob}, Kinds: []nostr.Kind{9}, Tags: cond('e', "one"),
+			}, false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -65,13 +74,15 @@ func TestFilterMatch(t *testing.T) {
 	}
 }
 
-// matchBySets says the same as Filter.Match in another way: as set intersections, spelt out from the
-// text of NIP-01.
+// matchBySets says the same as Filter.Match in another way: as set intersections, spelt out from
+// the text of NIP-01.
 func matchBySets(f nostr.Filter, e *nostr.Event) bool {
 	if f.MatchesNothing {
 		return false
 	}
-	in := map[string]map[string]bool{"id": {e.ID.String(): true}, "author": {e.PubKey.String(): true}, "kind": {string(rune(e.Kind)): true}}
+	in := map[string]map[string]bool{
+		"id": {e.ID.String(): true}, "author": {e.PubKey.String(): true}, "kind": {string(rune(e.Kind)): true},
+	}
 	for _, t := range e.Tags {
 		if len(t) > 1 {
 			if in["#"+t[0]] == nil {
@@ -132,7 +143,9 @@ func TestGeneratorsCollide(t *testing.T) {
 
 func TestFilterTag(t *testing.T) {
 	t.Parallel()
-	f := nostr.Filter{Tags: []nostr.TagCondition{{Name: 'e', Values: []string{"x"}}, {Name: 'h', Values: []string{"a", "b"}}}}
+	f := nostr.Filter{
+		Tags: []nostr.TagCondition{{Name: 'e', Values: []string{"x"}}, {Name: 'h', Values: []string{"a", "b"}}},
+	}
 	values, ok := f.Tag('h')
 	require.True(t, ok)
 	require.Equal(t, []string{"a", "b"}, values)
@@ -141,7 +154,8 @@ func TestFilterTag(t *testing.T) {
 }
 
 func BenchmarkMatch(b *testing.B) {
-	e := nostrtest.Event(b, "alice", nostrtest.Kind(9), nostrtest.Channel("lobby"), nostrtest.Tag("p", nostrtest.PubKey("bob").String()))
+	e := nostrtest.Event(b, "alice", nostrtest.Kind(9), nostrtest.Channel("lobby"),
+		nostrtest.Tag("p", nostrtest.PubKey("bob").String()))
 	f := nostr.Filter{
 		Kinds:   []nostr.Kind{7, 9, 40002},
 		Authors: []nostr.PubKey{nostrtest.PubKey("bob"), nostrtest.PubKey("alice")},

@@ -84,8 +84,8 @@ var unhex = func() (t [256]byte) {
 	return t
 }()
 
-// ParseHex fills dst from s, exactly two lower-case hexadecimal digits per byte. On failure dst is zeroed
-// and the error is ErrBadHex.
+// ParseHex fills dst from s, exactly two lower-case hexadecimal digits per byte. On failure dst is
+// zeroed and the error is ErrBadHex.
 func ParseHex[T string | []byte](dst []byte, s T) error {
 	if len(s) != 2*len(dst) {
 		return ErrBadHex

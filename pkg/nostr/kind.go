@@ -151,8 +151,8 @@ const (
 	KindMediaUpload              Kind = 49001 // reserved: upload in the audit log
 )
 
-// IsGiftWrap reports whether events of the kind are signed by a throw-away key, and their sender is who
-// submits them (NIP-59).
+// IsGiftWrap reports whether events of the kind are signed by a throw-away key, and their sender is
+// who submits them (NIP-59).
 func (k Kind) IsGiftWrap() bool { return k == KindGiftWrap || k == KindLiveGiftWrap }
 
 // IsReplaceable reports whether only the newest event per author and kind counts: 0, 3 and
@@ -161,11 +161,12 @@ func (k Kind) IsReplaceable() bool {
 	return k == KindMetadata || k == KindContacts || (k >= 10000 && k < 20000)
 }
 
-// IsEphemeral reports whether events of the kind are passed on but never stored: 20000–29999 (NIP-01).
+// IsEphemeral reports whether events of the kind are passed on but never stored: 20000–29999
+// (NIP-01).
 func (k Kind) IsEphemeral() bool { return k >= 20000 && k < 30000 }
 
-// IsAddressable reports whether only the newest event per author, kind and d tag counts: 30000–39999
-// (NIP-01).
+// IsAddressable reports whether only the newest event per author, kind and d tag counts:
+// 30000–39999 (NIP-01).
 func (k Kind) IsAddressable() bool { return k >= 30000 && k < 40000 }
 
 // IsRegular reports whether every event of the kind is kept for itself: neither replaceable nor

@@ -8,8 +8,8 @@ import (
 )
 
 // sum collects terms kᵢ·Pᵢ of a sum of points and adds them up in far less work than one by one
-// (Pippenger's bucket method, on scalars of half length). It works on public data and is not constant
-// in time: no secret may go in.
+// (Pippenger's bucket method, on scalars of half length). It works on public data and is not
+// constant in time: no secret may go in.
 type sum struct {
 	points  []btcec.JacobianPoint // affine: Z is 1, coordinates are normalised
 	scalars [][2]uint64           // of 128 bits, least limb first
@@ -26,7 +26,8 @@ func (s *sum) addHalf(k [2]uint64, p *btcec.JacobianPoint) {
 	s.scalars = append(s.scalars, k)
 }
 
-// addFull adds k·p for any k, as two terms of half length: k = k₁ + k₂·λ, where λ·(x, y) = (β·x, y).
+// addFull adds k·p for any k, as two terms of half length: k = k₁ + k₂·λ, where λ·(x, y) = (β·x,
+// y).
 func (s *sum) addFull(k *btcec.ModNScalar, p *btcec.JacobianPoint) {
 	k1, k2 := split(k)
 	q := *p
@@ -48,9 +49,10 @@ func (s *sum) addSigned(k *btcec.ModNScalar, p *btcec.JacobianPoint) {
 
 // total adds all terms up.
 //
-// The scalars are cut into windows of c bits with digits from −2ᶜ⁻¹ to 2ᶜ⁻¹. For one window, the points
-// with the same digit up to its sign are added into a bucket, and Σ d·bucket(d) is had from the highest
-// bucket down with two additions each. The windows are put together by c doublings each.
+// The scalars are cut into windows of c bits with digits from −2ᶜ⁻¹ to 2ᶜ⁻¹. For one window, the
+// points with the same digit up to its sign are added into a bucket, and Σ d·bucket(d) is had from
+// the highest bucket down with two additions each. The windows are put together by c doublings
+// each.
 func (s *sum) total() (acc btcec.JacobianPoint) {
 	c := windowBits(len(s.points))
 	windows := windowCount(c)
@@ -99,8 +101,8 @@ func windowBits(n int) int {
 	return best
 }
 
-// recode writes k in digits of c bits from −2ᶜ⁻¹ to 2ᶜ⁻¹, the least first. The last window has room for
-// the carry, since there are fewer than c bits left for it.
+// recode writes k in digits of c bits from −2ᶜ⁻¹ to 2ᶜ⁻¹, the least first. The last window has room
+// for the carry, since there are fewer than c bits left for it.
 func recode(digits []int16, k [2]uint64, c int) {
 	carry := uint64(0)
 	for i := range digits {
@@ -131,9 +133,9 @@ func window(k [2]uint64, at, c int) uint64 {
 	return w & (1<<c - 1)
 }
 
-// The endomorphism of secp256k1 and the short basis of its lattice, as in "Faster Point Multiplication
-// on Elliptic Curves with Efficient Endomorphisms" (Gallant, Lambert, Vanstone). g1 and g2 are
-// 2³⁸⁴·b₂/n and −2³⁸⁴·b₁/n, rounded.
+// The endomorphism of secp256k1 and the short basis of its lattice, as in "Faster Point
+// Multiplication on Elliptic Curves with Efficient Endomorphisms" (Gallant, Lambert, Vanstone). g1
+// and g2 are 2³⁸⁴·b₂/n and −2³⁸⁴·b₁/n, rounded.
 var (
 	beta      = fieldOf("7ae96a2b657c07106e64479eac3434e99cf0497512f58995c1396c28719501ee")
 	negLambda = negated(scalarOf("5363ad4cc05c30e0a5261c028812645a122e22ea20816678df02967c1b23bd72"))

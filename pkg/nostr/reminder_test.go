@@ -10,7 +10,9 @@ import (
 
 func TestNotBefore(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]int64{"0": 0, "1": 1, "1770000000": 1770000000, "9007199254740991": 9007199254740991} {
+	for text, want := range map[string]int64{
+		"0": 0, "1": 1, "1770000000": 1770000000, "9007199254740991": 9007199254740991,
+	} {
 		at, ok, err := (&nostr.Event{Tags: nostr.Tags{{"d", "x"}, {"not_before", text}}}).NotBefore()
 		require.NoError(t, err, text)
 		require.True(t, ok, text)

@@ -70,10 +70,10 @@ func (k SecretKey) MarshalText() ([]byte, error) { return []byte(redacted), nil 
 
 const redacted = "redacted"
 
-// Sign sets PubKey, ID and Sig. The signature is deterministic: BIP-340 with auxiliary data of zeros,
-// and it is verified before it is returned, so that a fault of the machine cannot leak the key. An
-// error means that the key is the zero value or that the arithmetic went wrong; the event is then not
-// usable.
+// Sign sets PubKey, ID and Sig. The signature is deterministic: BIP-340 with auxiliary data of
+// zeros, and it is verified before it is returned, so that a fault of the machine cannot leak the
+// key. An error means that the key is the zero value or that the arithmetic went wrong; the event
+// is then not usable.
 func (e *Event) Sign(secret *SecretKey) error {
 	if secret == nil || secret.key == nil {
 		return ErrBadSecret
@@ -88,8 +88,8 @@ func (e *Event) Sign(secret *SecretKey) error {
 	return nil
 }
 
-// SignDigest returns the BIP-340 signature of a digest that is no event's id. It is deterministic, like Sign.
-// The caller sees to it that the digest cannot be that of something else.
+// SignDigest returns the BIP-340 signature of a digest that is no event's id. It is deterministic,
+// like Sign. The caller sees to it that the digest cannot be that of something else.
 func (k *SecretKey) SignDigest(digest *[32]byte) (Sig, error) {
 	if k == nil || k.key == nil {
 		return Sig{}, ErrBadSecret

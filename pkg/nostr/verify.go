@@ -23,8 +23,8 @@ func (e *Event) CheckID() error {
 	return nil
 }
 
-// CheckSignature returns ErrBadSignature unless Sig signs ID. It does not look at what ID stands for:
-// use Verify for an event from outside.
+// CheckSignature returns ErrBadSignature unless Sig signs ID. It does not look at what ID stands
+// for: use Verify for an event from outside.
 func (e *Event) CheckSignature() error {
 	if !VerifySignature(&e.PubKey, (*[32]byte)(&e.ID), &e.Sig) {
 		return ErrBadSignature
@@ -33,8 +33,8 @@ func (e *Event) CheckSignature() error {
 }
 
 // Verify checks the id, then the signature. The error is ErrBadID or ErrBadSignature. It allocates
-// nothing in the steady state, never blocks and takes some 150 µs of CPU, so it belongs into a bounded
-// pool; VerifyEach does many events for less.
+// nothing in the steady state, never blocks and takes some 150 µs of CPU, so it belongs into a
+// bounded pool; VerifyEach does many events for less.
 func (e *Event) Verify() error {
 	if err := e.CheckID(); err != nil {
 		return err
@@ -42,15 +42,15 @@ func (e *Event) Verify() error {
 	return e.CheckSignature()
 }
 
-// VerifySignature reports whether sig is a BIP-340 signature by pub over msg. BIP-340 signs messages of
-// any length; everything that Nostr signs is a hash of 32 bytes.
+// VerifySignature reports whether sig is a BIP-340 signature by pub over msg. BIP-340 signs
+// messages of any length; everything that Nostr signs is a hash of 32 bytes.
 func VerifySignature(pub *PubKey, msg *[32]byte, sig *Sig) bool {
 	return verify(pub, msg[:], sig)
 }
 
 // verify is BIP-340's verification, for a message of any length, so that all its vectors apply. The
-// equation is computed here on btcec's curve arithmetic, because the library's own entry point takes
-// 32 bytes only, allocates on every call and does not refuse s ≥ n, as BIP-340 demands.
+// equation is computed here on btcec's curve arithmetic, because the library's own entry point
+// takes 32 bytes only, allocates on every call and does not refuse s ≥ n, as BIP-340 demands.
 func verify(pub *PubKey, msg []byte, sig *Sig) bool {
 	var p, sG, eP, r btcec.JacobianPoint
 	if !liftX(pub, &p) {

@@ -79,8 +79,8 @@ func TestSignBIP340Vectors(t *testing.T) {
 	}
 }
 
-// TestVerifyRefusesLargeS: s + n is the same scalar, so accepting it would make signatures malleable
-// where it fits 256 bits.
+// TestVerifyRefusesLargeS: s + n is the same scalar, so accepting it would make signatures
+// malleable where it fits 256 bits.
 func TestVerifyRefusesLargeS(t *testing.T) {
 	t.Parallel()
 	v := vectors(t)[0]

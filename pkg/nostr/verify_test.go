@@ -88,7 +88,8 @@ func TestSecretKeyIsNeverPrinted(t *testing.T) {
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%X", "%d", "%o"} {
 		fmt.Fprintf(&out, verb+verb, k, *k)
 	}
-	fmt.Fprintf(&out, "%v %+v %x", struct{ K *nostr.SecretKey }{k}, []nostr.SecretKey{*k}, map[string]*nostr.SecretKey{"": k})
+	fmt.Fprintf(&out, "%v %+v %x", struct{ K *nostr.SecretKey }{k}, []nostr.SecretKey{*k},
+		map[string]*nostr.SecretKey{"": k})
 	slog.New(slog.NewJSONHandler(&out, nil)).Info("key", slog.Any("k", k), slog.Any("v", *k))
 	j, err := json.Marshal([]any{k, *k})
 	require.NoError(t, err)

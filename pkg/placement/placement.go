@@ -17,9 +17,9 @@ import (
 // DefaultPartitions is the number of partitions of a new cluster.
 const DefaultPartitions = 64
 
-// Partition returns the partition of the topic (community, channel), in [0, partitions): xxhash64 of
-// the community as 8 big-endian bytes followed by the channel, modulo partitions. channel is the `h`
-// value; empty is the community's global topic. partitions 0 is treated as 1.
+// Partition returns the partition of the topic (community, channel), in [0, partitions): xxhash64
+// of the community as 8 big-endian bytes followed by the channel, modulo partitions. channel is the
+// `h` value; empty is the community's global topic. partitions 0 is treated as 1.
 func Partition(community int64, channel string, partitions uint32) uint32 {
 	if partitions <= 1 {
 		return 0

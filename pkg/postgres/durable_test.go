@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// A database that does not wait for its disk is made to by every pool that writes; more caution is left alone.
+// A database that does not wait for its disk is made to by every pool that writes; more caution is
+// left alone.
 func TestCommitsWaitForTheDisk(t *testing.T) {
 	t.Parallel()
 	admin := pgtest.New(t)

@@ -27,8 +27,9 @@ const (
 	schemaTable = "public.goose_db_version"
 )
 
-// Migrate brings the schema up to date; it does nothing if it is. Several may run at once, each waits for
-// the one before. url's user must own the schema and be allowed to create roles unless they exist.
+// Migrate brings the schema up to date; it does nothing if it is. Several may run at once, each
+// waits for the one before. url's user must own the schema and be allowed to create roles unless
+// they exist.
 func Migrate(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider) error {
 		if _, err := p.Up(ctx); err != nil {
@@ -38,8 +39,8 @@ func Migrate(ctx context.Context, url string) error {
 	})
 }
 
-// MigrateDown undoes every migration after version, newest first; version 0 leaves an empty database.
-// Data in what is dropped is lost.
+// MigrateDown undoes every migration after version, newest first; version 0 leaves an empty
+// database. Data in what is dropped is lost.
 func MigrateDown(ctx context.Context, url string, version int64) error {
 	return withProvider(ctx, url, func(p *goose.Provider) error {
 		if _, err := p.DownTo(ctx, version); err != nil {
@@ -67,7 +68,9 @@ func Migrations(ctx context.Context, url string) ([]MigrationStatus, error) {
 			return fmt.Errorf("list migrations: %w", err)
 		}
 		for _, m := range all {
-			list = append(list, MigrationStatus{Version: m.Source.Version, Name: m.Source.Path, Applied: m.State == goose.StateApplied})
+			list = append(list, MigrationStatus{
+				Version: m.Source.Version, Name: m.Source.Path, Applied: m.State == goose.StateApplied,
+			})
 		}
 		return nil
 	})
@@ -127,8 +130,8 @@ func SchemaVersion(ctx context.Context, q Querier) (int64, error) {
 	return version, nil
 }
 
-// CheckSchema returns an error that wraps ErrSchemaBehind when a migration this program knows is missing.
-// A schema that is ahead is fine: migrations expand first and contract a release later.
+// CheckSchema returns an error that wraps ErrSchemaBehind when a migration this program knows is
+// missing. A schema that is ahead is fine: migrations expand first and contract a release later.
 func CheckSchema(ctx context.Context, q Querier) error {
 	have, err := SchemaVersion(ctx, q)
 	if err != nil {

@@ -22,7 +22,8 @@ import (
 func pool(t *testing.T, url, role string) *pgxpool.Pool {
 	t.Helper()
 	cfg := postgres.Config{
-		URL: config.NewSecret(url), Role: role, MaxConns: 4, StatementTimeout: 30 * time.Second, LockTimeout: 30 * time.Second,
+		URL: config.NewSecret(url), Role: role, MaxConns: 4, StatementTimeout: 30 * time.Second,
+		LockTimeout:    30 * time.Second,
 		ConnectTimeout: 10 * time.Second,
 	}
 	p, err := postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})
@@ -82,8 +83,8 @@ func TestMigrateSaysWhatIsUnreachable(t *testing.T) {
 	require.ErrorContains(t, postgres.Migrate(t.Context(), "postgres://%"), "parse postgres url")
 }
 
-// TestMigrateWithoutSuperuser is how it is on managed servers: the user owns its database and may create
-// roles, no more. Services log in as the same user and take their roles.
+// TestMigrateWithoutSuperuser is how it is on managed servers: the user owns its database and may
+// create roles, no more. Services log in as the same user and take their roles.
 func TestMigrateWithoutSuperuser(t *testing.T) {
 	t.Parallel()
 	admin := pgtest.New(t)
@@ -96,7 +97,8 @@ func TestMigrateWithoutSuperuser(t *testing.T) {
 	})
 	u, err := url.Parse(pgtest.Empty(t))
 	require.NoError(t, err)
-	_, err = admin.Exec(t.Context(), "ALTER DATABASE "+pgx.Identifier{strings.TrimPrefix(u.Path, "/")}.Sanitize()+" OWNER TO "+user)
+	_, err = admin.Exec(t.Context(),
+		"ALTER DATABASE "+pgx.Identifier{strings.TrimPrefix(u.Path, "/")}.Sanitize()+" OWNER TO "+user)
 	require.NoError(t, err)
 	u.User = url.User(user)
 	require.NoError(t, postgres.Migrate(t.Context(), u.String()))

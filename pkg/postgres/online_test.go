@@ -15,7 +15,8 @@ import (
 // beforeOnline is the migration before that which builds indexes beside those who write.
 const beforeOnline = 19
 
-// grown returns a database of before the indexes, with rows in several partitions of events and in a table that has none.
+// grown returns a database of before the indexes, with rows in several partitions of events and in
+// a table that has none.
 func grown(t *testing.T) (url string, p *pgxpool.Pool) {
 	t.Helper()
 	url = pgtest.Empty(t)
@@ -39,7 +40,8 @@ func exec(t *testing.T, p *pgxpool.Pool, sql string) {
 	require.NoError(t, err)
 }
 
-// complete wants all indexes that are built online there and valid, also in every partition, and returns their numbers.
+// complete wants all indexes that are built online there and valid, also in every partition, and
+// returns their numbers.
 func complete(t *testing.T, p *pgxpool.Pool) (numbers []uint32) {
 	t.Helper()
 	var valid bool
@@ -59,7 +61,8 @@ func complete(t *testing.T, p *pgxpool.Pool) (numbers []uint32) {
 	return numbers
 }
 
-// waits returns when the migration waits for what a transaction has open, in the way in which others do not wait behind it.
+// waits returns when the migration waits for what a transaction has open, in the way in which
+// others do not wait behind it.
 func waits(t *testing.T, p *pgxpool.Pool) {
 	t.Helper()
 	// Nothing tells that a session has begun to wait, so it has to be looked at.
@@ -71,15 +74,17 @@ func waits(t *testing.T, p *pgxpool.Pool) {
 	}, time.Minute, 10*time.Millisecond)
 }
 
-// TestIndexesAreBuiltBesideWriters has somebody write to a partition while its index is built, others come and go meanwhile without
-// waiting, and a partition more be made. What is built is interrupted, and finished by the next run.
+// TestIndexesAreBuiltBesideWriters has somebody write to a partition while its index is built,
+// others come and go meanwhile without waiting, and a partition more be made. What is built is
+// interrupted, and finished by the next run.
 func TestIndexesAreBuiltBesideWriters(t *testing.T) {
 	t.Parallel()
 	url, p := grown(t)
 	writer, err := p.Begin(t.Context())
 	require.NoError(t, err)
 	defer writer.Rollback(context.WithoutCancel(t.Context()))
-	// Its lock as that of a writer, but without one of the parent, which would keep the partition below from being made.
+	// Its lock as that of a writer, but without one of the parent, which would keep the partition
+	// below from being made.
 	_, err = writer.Exec(t.Context(), `LOCK TABLE ingest.events_y2026m02 IN ROW EXCLUSIVE MODE`)
 	require.NoError(t, err)
 
@@ -92,7 +97,8 @@ func TestIndexesAreBuiltBesideWriters(t *testing.T) {
 	require.NoError(t, err)
 	_, err = other.Exec(t.Context(), `SET LOCAL lock_timeout = '1ms'`)
 	require.NoError(t, err)
-	_, err = other.Exec(t.Context(), `INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw)
+	_, err = other.Exec(t.Context(),
+		`INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw)
 		SELECT 1, sha256('other'), sha256('alice'), 9, extract(epoch FROM timestamptz '2026-02-02')::bigint, 1, '{}'`)
 	require.NoError(t, err, "nobody waits for the index")
 	require.NoError(t, other.Commit(t.Context()))
@@ -101,7 +107,8 @@ func TestIndexesAreBuiltBesideWriters(t *testing.T) {
 	require.ErrorIs(t, <-done, context.Canceled)
 
 	var left bool
-	require.NoError(t, p.QueryRow(t.Context(), `SELECT indisvalid FROM pg_index WHERE indexrelid = 'ingest.events_y2026m02_shown'::regclass`).Scan(&left))
+	require.NoError(t, p.QueryRow(t.Context(),
+		`SELECT indisvalid FROM pg_index WHERE indexrelid = 'ingest.events_y2026m02_shown'::regclass`).Scan(&left))
 	require.False(t, left, "half of an index is left")
 	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
 

@@ -41,7 +41,8 @@ func (c *Config) Validate() error {
 	)
 }
 
-// CheckURL says what keeps url from naming a database; nothing is connected to. Passwords are not in the error.
+// CheckURL says what keeps url from naming a database; nothing is connected to. Passwords are not
+// in the error.
 func CheckURL(url config.Secret) error {
 	if _, err := pgx.ParseConfig(url.Reveal()); err != nil {
 		return fmt.Errorf("url is not one of Postgres, such as postgres://user@host:5432/database: %w", err)
@@ -59,9 +60,9 @@ type PoolOptions struct {
 	MeterProvider metric.MeterProvider
 }
 
-// NewPool makes a pool. It does not wait for the server: statements fail until it can be reached. Unless it is
-// read-only a commit is answered only when it is on the server's disk, also where the server or the database says
-// otherwise (synchronous_commit = off). The caller closes the pool.
+// NewPool makes a pool. It does not wait for the server: statements fail until it can be reached.
+// Unless it is read-only a commit is answered only when it is on the server's disk, also where the
+// server or the database says otherwise (synchronous_commit = off). The caller closes the pool.
 func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure postgres: %w", err)

@@ -214,7 +214,8 @@ func TestTagKey(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		value := rapid.Custom(func(t *rapid.T) string {
-			return rapid.SampledFrom([]string{"", "\x01", "\x00", strings.Repeat("a", 199)}).Draw(t, "head") + rapid.StringN(0, 4, 8).Draw(t, "tail")
+			return rapid.SampledFrom([]string{"", "\x01", "\x00", strings.Repeat("a", 199)}).Draw(t, "head") +
+				rapid.StringN(0, 4, 8).Draw(t, "tail")
 		})
 		a, b := value.Draw(t, "a"), value.Draw(t, "b")
 		if bytes.Equal(postgres.TagKey(a), postgres.TagKey(b)) != (a == b) {

@@ -16,7 +16,8 @@ import (
 // tables lists the ordinary and partitioned tables of a schema.
 func tables(t *testing.T, p *pgxpool.Pool, schema string) []string {
 	t.Helper()
-	rows, err := p.Query(t.Context(), `SELECT format('%I.%I', schemaname, tablename) FROM pg_tables WHERE schemaname = $1 ORDER BY 1`, schema)
+	rows, err := p.Query(t.Context(),
+		`SELECT format('%I.%I', schemaname, tablename) FROM pg_tables WHERE schemaname = $1 ORDER BY 1`, schema)
 	require.NoError(t, err)
 	list, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	require.NoError(t, err)
@@ -37,7 +38,8 @@ func TestSearchReadsAndCannotWrite(t *testing.T) {
 		}
 	}
 	for _, statement := range []string{
-		"UPDATE ingest.events SET raw = ''", "UPDATE ingest.channel_members SET role = 'owner'", "CREATE TABLE ingest.mine (x int)",
+		"UPDATE ingest.events SET raw = ''", "UPDATE ingest.channel_members SET role = 'owner'",
+		"CREATE TABLE ingest.mine (x int)",
 		"CREATE TABLE public.mine (x int)", "CREATE SCHEMA mine", "SELECT ingest.ensure_event_partitions(now(), 1)",
 		"SELECT * FROM ingest.outbox", "DELETE FROM public.goose_db_version", "SELECT nextval('ingest.outbox_id_seq')",
 		"SELECT * FROM ingest.community_hosts FOR UPDATE",
@@ -46,8 +48,10 @@ func TestSearchReadsAndCannotWrite(t *testing.T) {
 		require.True(t, postgres.IsDenied(err), "%s: %v", statement, err)
 	}
 	for _, table := range []string{
-		"ingest.communities", "ingest.community_hosts", "ingest.community_members", "ingest.channels", "ingest.channel_members",
-		"ingest.event_ids", "ingest.events", "ingest.event_tags", "ingest.addresses", "ingest.tombstones", "ingest.address_tombstones",
+		"ingest.communities", "ingest.community_hosts", "ingest.community_members", "ingest.channels",
+		"ingest.channel_members",
+		"ingest.event_ids", "ingest.events", "ingest.event_tags", "ingest.addresses", "ingest.tombstones",
+		"ingest.address_tombstones",
 	} {
 		_, err := search.Exec(t.Context(), "SELECT * FROM "+table)
 		require.NoError(t, err, table)
@@ -75,7 +79,8 @@ func insertEvent(t *testing.T, ingest *pgxpool.Pool, id byte, at time.Time) stri
 		VALUES (1, $1, $1, 1, $2, '{}')`, key, at.Unix())
 	require.NoError(t, err)
 	var partition string
-	require.NoError(t, ingest.QueryRow(t.Context(), `SELECT tableoid::regclass::text FROM ingest.events WHERE id = $1`, key).Scan(&partition))
+	require.NoError(t, ingest.QueryRow(t.Context(), `SELECT tableoid::regclass::text FROM ingest.events WHERE id = $1`,
+		key).Scan(&partition))
 	return partition
 }
 
@@ -84,12 +89,14 @@ func TestIngestMakesPartitions(t *testing.T) {
 	ingest := pgtest.NewAs(t, "apiary_ingest")
 	ensure := func(from time.Time, months int) int {
 		var made int
-		require.NoError(t, ingest.QueryRow(t.Context(), `SELECT ingest.ensure_event_partitions($1, $2)`, from, months).Scan(&made))
+		require.NoError(t, ingest.QueryRow(t.Context(), `SELECT ingest.ensure_event_partitions($1, $2)`, from,
+			months).Scan(&made))
 		return made
 	}
 	november := time.Date(2026, 11, 30, 23, 59, 59, 0, time.UTC)
 	require.Equal(t, "ingest.events_default", insertEvent(t, ingest, 1, november))
-	// November's events are in the default partition already and stay there; the tags' partition is made.
+	// November's events are in the default partition already and stay there; the tags' partition is
+	// made.
 	require.Equal(t, 2*3-1, ensure(november, 3))
 	require.Equal(t, "ingest.events_default", insertEvent(t, ingest, 2, november))
 	require.Equal(t, "ingest.events_y2026m12", insertEvent(t, ingest, 3, november.Add(time.Second)))

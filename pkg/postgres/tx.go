@@ -19,12 +19,13 @@ const (
 	txFirstWait = 5 * time.Millisecond
 )
 
-// InTx runs fn in a transaction and commits it. When Postgres aborts the transaction for a serialisation
-// failure or a deadlock it runs again from the start, up to five times with growing, jittered waits; so
-// fn must be repeatable and do nothing but SQL. An error of fn rolls back and is returned as it is.
+// InTx runs fn in a transaction and commits it. When Postgres aborts the transaction for a
+// serialisation failure or a deadlock it runs again from the start, up to five times with growing,
+// jittered waits; so fn must be repeatable and do nothing but SQL. An error of fn rolls back and is
+// returned as it is.
 //
-// When the connection breaks during the commit, the error says so and the outcome is unknown: callers
-// are idempotent or ask.
+// When the connection breaks during the commit, the error says so and the outcome is unknown:
+// callers are idempotent or ask.
 func InTx(ctx context.Context, db Beginner, opts pgx.TxOptions, fn func(tx pgx.Tx) error) error {
 	wait := txFirstWait
 	for attempt := 1; ; attempt++ {

@@ -28,9 +28,9 @@ const (
 // ErrTarget is wrapped by errors about a malformed target.
 var ErrTarget = errors.New("malformed target")
 
-// Dial returns a connection to one target: host:port, dns:///name:port (all addresses, round robin),
-// unix:///path or mem:///name. It does not connect before the first call, never blocks, and connects
-// again by itself. The caller closes it. Use Peers where it matters which replica answers.
+// Dial returns a connection to one target: host:port, dns:///name:port (all addresses, round
+// robin), unix:///path or mem:///name. It does not connect before the first call, never blocks, and
+// connects again by itself. The caller closes it. Use Peers where it matters which replica answers.
 func Dial(target string, deps Deps) (*grpc.ClientConn, error) {
 	return dial(target, deps.complete(), (&link{memory: deps.Memory}).dial)
 }
@@ -102,7 +102,10 @@ func wellFormed(ok bool, target string) error {
 }
 
 // withDeadline gives a deadline to unary calls that have none.
-func withDeadline(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func withDeadline(
+	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
+) error {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, defaultCallTimeout)
@@ -111,8 +114,8 @@ func withDeadline(ctx context.Context, method string, req, reply any, cc *grpc.C
 	return invoke(ctx, method, req, reply, cc, opts...)
 }
 
-// link dials for one client connection and remembers the newest transport, so that it can be cut from
-// outside: grpc has no way to give up a transport that is established but dead.
+// link dials for one client connection and remembers the newest transport, so that it can be cut
+// from outside: grpc has no way to give up a transport that is established but dead.
 type link struct {
 	memory *Memory
 

@@ -5,9 +5,9 @@
 // service and no message. In-process connections are real gRPC over memory, so that deadlines,
 // metadata, interceptors and errors are the same in one process and in many.
 //
-// Ownership: a Server's Run goroutine owns its listeners. In Peers, one goroutine per peer owns that
-// peer's connection and decides whether it is alive; the Run goroutine owns the set; readers get
-// immutable snapshots and never block.
+// Ownership: a Server's Run goroutine owns its listeners. In Peers, one goroutine per peer owns
+// that peer's connection and decides whether it is alive; the Run goroutine owns the set; readers
+// get immutable snapshots and never block.
 package rpc
 
 import (
@@ -23,9 +23,10 @@ import (
 // MaxMessageBytes bounds every gRPC message in both directions. Whoever batches stays below it.
 const MaxMessageBytes = 8 << 20
 
-// BatchBytes is how much a sender puts into one message if it may as well send several: encoded, with what holds it together, such a message
-// takes a buffer of 32 KiB on both sides. Anything larger takes one of 1 MiB (the sizes of grpc-go's buffers), which is cleared for each
-// message and soon most of what there is to collect. The receiver also begins earlier.
+// BatchBytes is how much a sender puts into one message if it may as well send several: encoded,
+// with what holds it together, such a message takes a buffer of 32 KiB on both sides. Anything
+// larger takes one of 1 MiB (the sizes of grpc-go's buffers), which is cleared for each message and
+// soon most of what there is to collect. The receiver also begins earlier.
 const BatchBytes = 30 << 10
 
 const (

@@ -146,8 +146,8 @@ func within(t *testing.T, p *Peers, limit time.Duration, changed <-chan struct{}
 	}
 }
 
-// The echo service: a unary call that answers what it was asked, and a stream that does so until the
-// client ends it.
+// The echo service: a unary call that answers what it was asked, and a stream that does so until
+// the client ends it.
 const (
 	echoMethod   = "/apiary.test.Echo/Say"
 	streamMethod = "/apiary.test.Echo/Talk"
@@ -165,16 +165,18 @@ func registerEchoer(r grpc.ServiceRegistrar, say echoer) {
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "apiary.test.Echo",
 		HandlerType: (*any)(nil),
-		Methods: []grpc.MethodDesc{{MethodName: "Say", Handler: func(srv any, ctx context.Context, dec func(any) error, in grpc.UnaryServerInterceptor) (any, error) {
-			req := &wrapperspb.StringValue{}
-			if err := dec(req); err != nil {
-				return nil, err
-			}
-			return in(ctx, req, &grpc.UnaryServerInfo{Server: srv, FullMethod: echoMethod}, func(ctx context.Context, req any) (any, error) {
-				s, err := say(ctx, req.(*wrapperspb.StringValue).GetValue())
-				return wrapperspb.String(s), err
-			})
-		}}},
+		Methods: []grpc.MethodDesc{{MethodName: "Say",
+			Handler: func(srv any, ctx context.Context, dec func(any) error, in grpc.UnaryServerInterceptor) (any, error) {
+				req := &wrapperspb.StringValue{}
+				if err := dec(req); err != nil {
+					return nil, err
+				}
+				return in(ctx, req, &grpc.UnaryServerInfo{Server: srv, FullMethod: echoMethod},
+					func(ctx context.Context, req any) (any, error) {
+						s, err := say(ctx, req.(*wrapperspb.StringValue).GetValue())
+						return wrapperspb.String(s), err
+					})
+			}}},
 		Streams: []grpc.StreamDesc{talkDesc},
 	}, nil)
 }

@@ -99,9 +99,9 @@ func (q *peer) connect() bool {
 	}
 }
 
-// supervise checks the replica again and again until it is lost, and says why it is. The watch brings
-// changes of a healthy replica and the loss of its transport at once; the checks find a replica whose
-// transport stands but that does not answer.
+// supervise checks the replica again and again until it is lost, and says why it is. The watch
+// brings changes of a healthy replica and the loss of its transport at once; the checks find a
+// replica whose transport stands but that does not answer.
 func (q *peer) supervise(w *watch) (why string) {
 	updates := w.updates
 	for {
@@ -138,8 +138,9 @@ func (q *peer) supervise(w *watch) (why string) {
 	}
 }
 
-// check asks whether the replica serves. When the answer does not come in time it asks once more, for
-// a quarter of the time: perhaps it was this process that got no CPU, and then the answer is there.
+// check asks whether the replica serves. When the answer does not come in time it asks once more,
+// for a quarter of the time: perhaps it was this process that got no CPU, and then the answer is
+// there.
 func (q *peer) check() (serving bool, err error) {
 	serving, err = q.ask(q.owner.cfg.PingTimeout)
 	if status.Code(err) == codes.DeadlineExceeded {

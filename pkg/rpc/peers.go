@@ -28,9 +28,11 @@ const (
 	defaultPingTimeout     = time.Second
 	defaultResolveInterval = 2 * time.Second
 
-	// firstLook bounds how long Run of a set that is looked up waits for the first live replica before it is ready.
+	// firstLook bounds how long Run of a set that is looked up waits for the first live replica before
+	// it is ready.
 	firstLook = 5 * time.Second
-	// resolveAgain is the pause after a look-up that failed: one lost packet must not cost a new process seconds.
+	// resolveAgain is the pause after a look-up that failed: one lost packet must not cost a new
+	// process seconds.
 	resolveAgain = 250 * time.Millisecond
 
 	// maxPeers bounds the set, whatever a name server says.
@@ -42,20 +44,20 @@ const (
 	maxSubscribers = 1024
 )
 
-// Peer is one replica. Name is stable across its restarts and the same in every process that uses the
-// same targets: the target as configured, or address:port for one found by DNS. Conn stays usable
-// when the replica dies: calls fail with Unavailable until it is back. It is closed only when the
-// replica is gone from its DNS name for good, or when Peers stops; callers never close it.
+// Peer is one replica. Name is stable across its restarts and the same in every process that uses
+// the same targets: the target as configured, or address:port for one found by DNS. Conn stays
+// usable when the replica dies: calls fail with Unavailable until it is back. It is closed only
+// when the replica is gone from its DNS name for good, or when Peers stops; callers never close it.
 type Peer struct {
 	Name string
 	Conn *grpc.ClientConn
 }
 
 // Peers is the changing set of live replicas of a service. A replica is live while its connection
-// stands, it answers health checks in time and it says SERVING. One that is killed leaves at once, one
-// that is frozen or cut off leaves after at most PingInterval + 5/4 PingTimeout (1.75 s), and its transport is
-// closed then, so that no call waits for it. One that drains leaves when it says so, and its
-// connection goes on working.
+// stands, it answers health checks in time and it says SERVING. One that is killed leaves at once,
+// one that is frozen or cut off leaves after at most PingInterval + 5/4 PingTimeout (1.75 s), and
+// its transport is closed then, so that no call waits for it. One that drains leaves when it says
+// so, and its connection goes on working.
 //
 // All methods are safe for concurrent use. Run is called once, as a lifecycle.Service.
 type Peers struct {
@@ -136,7 +138,8 @@ func (p *Peers) Get(name string) (Peer, bool) {
 	return live[i], true
 }
 
-// Pick returns the next live peer in turn whose name is not in exclude, and false when there is none.
+// Pick returns the next live peer in turn whose name is not in exclude, and false when there is
+// none.
 func (p *Peers) Pick(exclude ...string) (Peer, bool) {
 	live := p.Live()
 	n := uint64(len(live))
@@ -153,8 +156,8 @@ func (p *Peers) Pick(exclude ...string) (Peer, bool) {
 }
 
 // Subscribe returns a channel that gets a value after the live set changed. Changes that are not
-// received yet are merged into one. A subscription lasts as long as Peers, so subscribe once per part
-// of the process; beyond a thousand the returned channel never gets a value.
+// received yet are merged into one. A subscription lasts as long as Peers, so subscribe once per
+// part of the process; beyond a thousand the returned channel never gets a value.
 func (p *Peers) Subscribe() <-chan struct{} {
 	ch := make(chan struct{}, 1)
 	p.mu.Lock()
@@ -165,8 +168,9 @@ func (p *Peers) Subscribe() <-chan struct{} {
 	return ch
 }
 
-// Await blocks until at least n peers are live, or returns ctx's error. It polls the snapshot and is
-// meant for start-up and tests; a service that must work without its peers does not wait for them.
+// Await blocks until at least n peers are live, or returns ctx's error. It polls the snapshot and
+// is meant for start-up and tests; a service that must work without its peers does not wait for
+// them.
 func (p *Peers) Await(ctx context.Context, n int) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -180,9 +184,10 @@ func (p *Peers) Await(ctx context.Context, n int) error {
 	return nil
 }
 
-// Run keeps the set until ctx is done, then closes every connection. With static targets it is ready at once: a peer that
-// is down is no reason not to start. A set that is looked up is empty at first, so it is ready when the first replica is
-// live, so that a new process is not given work that it cannot do yet, or after 5 s, since nobody may be there.
+// Run keeps the set until ctx is done, then closes every connection. With static targets it is
+// ready at once: a peer that is down is no reason not to start. A set that is looked up is empty at
+// first, so it is ready when the first replica is live, so that a new process is not given work
+// that it cannot do yet, or after 5 s, since nobody may be there.
 func (p *Peers) Run(ctx context.Context, ready func()) error {
 	var running sync.WaitGroup
 	defer running.Wait()

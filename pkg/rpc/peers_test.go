@@ -151,7 +151,9 @@ func TestDNSPeers(t *testing.T) {
 	a, b := one.Addr().String(), two.Addr().String()
 
 	dns := &fakeDNS{}
-	p, err := NewPeers(PeersConfig{Targets: []string{"dns:///fanout:" + port}, ResolveInterval: 20 * time.Millisecond}, Deps{})
+	p, err := NewPeers(PeersConfig{
+		Targets: []string{"dns:///fanout:" + port}, ResolveInterval: 20 * time.Millisecond,
+	}, Deps{})
 	require.NoError(t, err)
 	p.lookup = dns.lookup
 	changed := p.Subscribe()
@@ -179,8 +181,8 @@ func TestDNSPeers(t *testing.T) {
 	require.Same(t, gone.Conn, again.Conn, "a peer that comes back within the grace keeps its connection")
 }
 
-// A process that has just started is not ready before it knows somebody to call, for a while: a look-up that fails is tried
-// again at once, not after the interval.
+// A process that has just started is not ready before it knows somebody to call, for a while: a
+// look-up that fails is tried again at once, not after the interval.
 func TestReadyWhenSomebodyIsThere(t *testing.T) {
 	s := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{})
 	address, port := splitPort(t, s.Addr().String())
@@ -226,7 +228,9 @@ func TestReadyWhenSomebodyIsThere(t *testing.T) {
 }
 
 func TestNewPeersRefusesBadTargets(t *testing.T) {
-	for _, targets := range [][]string{nil, {"mem:///"}, {"a"}, {":7401"}, {"a:"}, {"dns:///a"}, {"unix://rel"}, make([]string, maxPeers+1)} {
+	for _, targets := range [][]string{
+		nil, {"mem:///"}, {"a"}, {":7401"}, {"a:"}, {"dns:///a"}, {"unix://rel"}, make([]string, maxPeers+1),
+	} {
 		_, err := NewPeers(PeersConfig{Targets: targets}, Deps{})
 		require.ErrorIs(t, err, ErrTarget, "%.3q", targets)
 	}

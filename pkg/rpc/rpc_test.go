@@ -72,7 +72,9 @@ func TestServerNeedsAListener(t *testing.T) {
 
 	mem := NewMemory()
 	start(t, ServerConfig{}, ServerOptions{Deps: Deps{Memory: mem}, MemoryName: "x"})
-	require.ErrorIs(t, run(ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{Deps: Deps{Memory: mem}, MemoryName: "x"}), ErrNameTaken)
+	require.ErrorIs(t, run(ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{
+		Deps: Deps{Memory: mem}, MemoryName: "x",
+	}), ErrNameTaken)
 }
 
 func TestMemoryNameIsFreeAfterClose(t *testing.T) {

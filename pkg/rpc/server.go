@@ -82,8 +82,8 @@ func notHealth(info *stats.RPCTagInfo) bool {
 	return !strings.HasPrefix(info.FullMethodName, "/grpc.health.v1.")
 }
 
-// Register adds services: s.Register(func(r grpc.ServiceRegistrar) { ingestv1.RegisterIngestServiceServer(r, h) }).
-// Call it before Run.
+// Register adds services: s.Register(func(r grpc.ServiceRegistrar) {
+// ingestv1.RegisterIngestServiceServer(r, h) }). Call it before Run.
 func (s *Server) Register(add func(grpc.ServiceRegistrar)) { add(s.grpc) }
 
 // Addr returns the address of the network listener, nil before Run opened it or when there is none.
@@ -93,8 +93,8 @@ func (s *Server) Addr() net.Addr {
 	return s.addr
 }
 
-// Run listens, serves, and when ctx is done closes every connection at once; Drain is the gentle way
-// and comes before. Run may be called once.
+// Run listens, serves, and when ctx is done closes every connection at once; Drain is the gentle
+// way and comes before. Run may be called once.
 func (s *Server) Run(ctx context.Context, ready func()) error {
 	listeners, err := s.listen(ctx)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package telemetry makes the log, the meters and the tracers of a process, and flushes them when it
-// ends.
+// Package telemetry makes the log, the meters and the tracers of a process, and flushes them when
+// it ends.
 //
 // It owns the attribute names shared by all services, the log handler that adds trace and community
 // to each line, the Prometheus registry behind /metrics, and the form in which a trace context

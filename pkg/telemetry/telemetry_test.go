@@ -57,7 +57,9 @@ func TestTraceParentOfNothing(t *testing.T) {
 	require.Empty(t, telemetry.TraceParent(ctx), "what is not sampled costs nothing")
 
 	own, ownSpan := sampledSpan(t)
-	for _, s := range []string{"", "x", "00-00000000000000000000000000000000-0000000000000000-01", strings.Repeat("a", 10_000)} {
+	for _, s := range []string{
+		"", "x", "00-00000000000000000000000000000000-0000000000000000-01", strings.Repeat("a", 10_000),
+	} {
 		require.False(t, trace.SpanContextFromContext(telemetry.WithTraceParent(t.Context(), s)).IsValid())
 		require.Equal(t, ownSpan.SpanContext(), trace.SpanContextFromContext(telemetry.WithTraceParent(own, s)))
 		_, ok := telemetry.Link(own, s)
@@ -69,7 +71,9 @@ func TestLogLinesSayWhere(t *testing.T) {
 	var out strings.Builder
 	log := telemetry.NewLogger(telemetry.LogConfig{Level: slog.LevelInfo, Format: "json"}, "search", "v1", &out)
 	ctx, span := sampledSpan(t)
-	log.With(slog.String("part", "plan"), slog.Duration("took", 1500*time.Millisecond)).WithGroup("g").LogAttrs(tenant.With(ctx, 7), slog.LevelInfo, "hello", slog.Int("n", 1))
+	log.With(slog.String("part", "plan"),
+		slog.Duration("took", 1500*time.Millisecond)).WithGroup("g").LogAttrs(tenant.With(ctx, 7), slog.LevelInfo, "hello",
+		slog.Int("n", 1))
 	log.LogAttrs(ctx, slog.LevelDebug, "not this")
 	var line map[string]any
 	require.NoError(t, json.Unmarshal([]byte(out.String()), &line))
@@ -78,11 +82,13 @@ func TestLogLinesSayWhere(t *testing.T) {
 	require.Equal(t, "plan", line["part"])
 	require.InDelta(t, 1.5, line["took"], 0)
 	require.Equal(t, map[string]any{
-		"n": 1., "community": 7., "trace_id": span.SpanContext().TraceID().String(), "span_id": span.SpanContext().SpanID().String(),
+		"n": 1., "community": 7., "trace_id": span.SpanContext().TraceID().String(),
+		"span_id": span.SpanContext().SpanID().String(),
 	}, line["g"])
 
 	out.Reset()
-	telemetry.NewLogger(telemetry.LogConfig{Format: "text"}, "search", "v1", &out).LogAttrs(t.Context(), slog.LevelWarn, "hello")
+	telemetry.NewLogger(telemetry.LogConfig{Format: "text"}, "search", "v1", &out).LogAttrs(t.Context(),
+		slog.LevelWarn, "hello")
 	require.Contains(t, out.String(), "level=WARN msg=hello service=search version=v1\n")
 }
 
@@ -157,7 +163,9 @@ func TestTracing(t *testing.T) {
 	require.False(t, span.IsRecording())
 	require.NoError(t, off.Shutdown(t.Context()))
 
-	on, err := telemetry.New(t.Context(), telemetry.Config{Trace: telemetry.TraceConfig{Endpoint: "http://127.0.0.1:1", Ratio: 1}}, "search", "v1", &strings.Builder{})
+	on, err := telemetry.New(t.Context(), telemetry.Config{
+		Trace: telemetry.TraceConfig{Endpoint: "http://127.0.0.1:1", Ratio: 1},
+	}, "search", "v1", &strings.Builder{})
 	require.NoError(t, err)
 	_, live := on.Tracer("x").Start(t.Context(), "x")
 	require.True(t, live.IsRecording(), "spans are made although nobody takes them")

@@ -9,8 +9,8 @@ import (
 
 const traceParentKey = "traceparent"
 
-// TraceParent returns the W3C traceparent of the span in ctx, and the empty string when there is none
-// or it is not sampled: an event then costs no bytes for tracing on its way.
+// TraceParent returns the W3C traceparent of the span in ctx, and the empty string when there is
+// none or it is not sampled: an event then costs no bytes for tracing on its way.
 func TraceParent(ctx context.Context) string {
 	if !trace.SpanContextFromContext(ctx).IsSampled() {
 		return ""
@@ -20,8 +20,8 @@ func TraceParent(ctx context.Context) string {
 	return carrier[traceParentKey]
 }
 
-// WithTraceParent returns a context whose parent span is the one that s names. A malformed or empty s
-// returns ctx unchanged.
+// WithTraceParent returns a context whose parent span is the one that s names. A malformed or empty
+// s returns ctx unchanged.
 func WithTraceParent(ctx context.Context, s string) context.Context {
 	if s == "" {
 		return ctx

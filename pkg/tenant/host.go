@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// ErrHost is wrapped by every error of NormalizeHost and ValidateHost. A request whose host cannot be
-// normalised belongs to no community.
+// ErrHost is wrapped by every error of NormalizeHost and ValidateHost. A request whose host cannot
+// be normalised belongs to no community.
 var ErrHost = errors.New("malformed host")
 
 const (
@@ -21,11 +21,11 @@ const (
 
 // NormalizeHost returns the one form under which a host (an authority: name, optional port) is
 // registered and looked up: surrounding blanks trimmed, ASCII lower case, ports 80 and 443 removed,
-// one trailing dot removed, 127.0.0.1 and [::1] turned into localhost, IPv6 in its canonical form in
-// brackets. Other ports are kept. The result is a fixed point of NormalizeHost.
+// one trailing dot removed, 127.0.0.1 and [::1] turned into localhost, IPv6 in its canonical form
+// in brackets. Other ports are kept. The result is a fixed point of NormalizeHost.
 //
-// Anything that is not an authority (a scheme, a path, user info, blanks inside, a bare IPv6 address)
-// is an error that wraps ErrHost, and the caller fails closed.
+// Anything that is not an authority (a scheme, a path, user info, blanks inside, a bare IPv6
+// address) is an error that wraps ErrHost, and the caller fails closed.
 func NormalizeHost(host string) (string, error) {
 	host = strings.Trim(host, " \t\r\n")
 	if host == "" || len(host) > maxHost {
@@ -45,8 +45,8 @@ func NormalizeHost(host string) (string, error) {
 }
 
 // ValidateHost accepts only a host that is already in normal form and whose labels could be
-// registered in DNS: [a-z0-9-], at most 63 bytes, no hyphen at an edge. It is the check for creating a
-// community; for reading, NormalizeHost is more lenient.
+// registered in DNS: [a-z0-9-], at most 63 bytes, no hyphen at an edge. It is the check for
+// creating a community; for reading, NormalizeHost is more lenient.
 func ValidateHost(host string) error {
 	norm, err := NormalizeHost(host)
 	if err != nil {
@@ -67,8 +67,8 @@ func ValidateHost(host string) error {
 	return nil
 }
 
-// Candidates returns the registered names that a normalised host may stand for, best first: the exact
-// authority if it has a port, then the name without its port.
+// Candidates returns the registered names that a normalised host may stand for, best first: the
+// exact authority if it has a port, then the name without its port.
 func Candidates(host string) []string {
 	end := strings.LastIndexByte(host, ':')
 	if end < 0 || strings.HasSuffix(host, "]") {

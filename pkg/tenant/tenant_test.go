@@ -58,7 +58,9 @@ func TestNormalizeHostFailsClosed(t *testing.T) {
 }
 
 func TestValidateHost(t *testing.T) {
-	for _, ok := range []string{"a", "relay.example.com", "relay.example.com:3000", "localhost:3000", "[2001:db8::1]", "x--y.example"} {
+	for _, ok := range []string{
+		"a", "relay.example.com", "relay.example.com:3000", "localhost:3000", "[2001:db8::1]", "x--y.example",
+	} {
 		require.NoError(t, tenant.ValidateHost(ok), ok)
 	}
 	for _, bad := range []string{

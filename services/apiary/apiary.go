@@ -38,8 +38,8 @@ type Deps struct {
 	IngestDB, SearchDB *pgxpool.Pool
 	// Bus is connected, or connects by itself. The caller closes it after Run has returned.
 	Bus *bus.Bus
-	// SearchListen is where search answers outside of the process too, for the operator's lists: host:port or
-	// unix:///path. Empty is nowhere.
+	// SearchListen is where search answers outside of the process too, for the operator's lists:
+	// host:port or unix:///path. Empty is nowhere.
 	SearchListen string
 	// Version is shown to clients in NIP-11.
 	Version string
@@ -88,7 +88,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		memory: rpc.NewMemory(), deps: deps,
 		group: lifecycle.NewGroup(lifecycle.Config{}),
 	}
-	s.rpc = rpc.Deps{Memory: s.memory, Log: deps.Log, MeterProvider: deps.MeterProvider, TracerProvider: deps.TracerProvider}
+	s.rpc = rpc.Deps{
+		Memory: s.memory, Log: deps.Log, MeterProvider: deps.MeterProvider, TracerProvider: deps.TracerProvider,
+	}
 	for _, add := range []func(Config) error{s.addSearch, s.addFanout, s.addIngest, s.addGateway} {
 		if err := add(cfg); err != nil {
 			return nil, err
@@ -186,23 +188,27 @@ func (s *Service) addGateway(cfg Config) error {
 	return nil
 }
 
-// addServer adds a service and the in-process server that it is registered with, which may listen elsewhere too. The
-// server is first, so that it is drained last: the service ends its streams, for which the server then waits.
-func (s *Service) addServer(n *node, name, listen string, register func(grpc.ServiceRegistrar), service lifecycle.Service) {
+// addServer adds a service and the in-process server that it is registered with, which may listen
+// elsewhere too. The server is first, so that it is drained last: the service ends its streams, for
+// which the server then waits.
+func (s *Service) addServer(
+	n *node, name, listen string, register func(grpc.ServiceRegistrar), service lifecycle.Service,
+) {
 	server := rpc.NewServer(rpc.ServerConfig{Listen: listen}, rpc.ServerOptions{Deps: s.rpc, MemoryName: name})
 	server.Register(register)
 	n.group.Add("server", server)
 	n.group.Add(name, service, "server")
 }
 
-// addPeers adds a node's view of another service, and waits at the start until it sees it: in one process, a
-// client must not be told to try again because a connection in memory is being made.
+// addPeers adds a node's view of another service, and waits at the start until it sees it: in one
+// process, a client must not be told to try again because a connection in memory is being made.
 func (s *Service) addPeers(n *node, of string) (*rpc.Peers, error) {
 	peers, err := rpc.NewPeers(rpc.PeersConfig{Targets: []string{target(of)}}, s.rpc)
 	if err != nil {
 		return nil, err
 	}
 	n.group.Add("peers of "+of, peers)
-	n.group.Add(of+" is seen", lifecycle.Task(func(ctx context.Context) error { return peers.Await(ctx, 1) }), "peers of "+of)
+	n.group.Add(of+" is seen", lifecycle.Task(func(ctx context.Context) error { return peers.Await(ctx, 1) }),
+		"peers of "+of)
 	return peers, nil
 }

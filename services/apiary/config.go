@@ -28,7 +28,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Same lists the settings that several services have and that are one setting here: what one is given holds for all.
+// Same lists the settings that several services have and that are one setting here: what one is
+// given holds for all.
 func Same() [][]string {
 	return [][]string{
 		{"gateway.partitions", "ingest.partitions", "fanout.partitions"},
@@ -47,10 +48,12 @@ func (c *Config) Validate() error {
 	}
 	// What the gateway tells clients is what the others enforce.
 	if c.Gateway.MaxContent != c.Ingest.MaxContent {
-		errs = append(errs, fmt.Errorf("gateway.max-content is %d and ingest.max-content is %d", c.Gateway.MaxContent, c.Ingest.MaxContent))
+		errs = append(errs, fmt.Errorf("gateway.max-content is %d and ingest.max-content is %d", c.Gateway.MaxContent,
+			c.Ingest.MaxContent))
 	}
 	if c.Gateway.CreatedAtWindow != c.Ingest.MaxSkew {
-		errs = append(errs, fmt.Errorf("gateway.created-at-window is %s and ingest.max-skew is %s", c.Gateway.CreatedAtWindow, c.Ingest.MaxSkew))
+		errs = append(errs, fmt.Errorf("gateway.created-at-window is %s and ingest.max-skew is %s", c.Gateway.CreatedAtWindow,
+			c.Ingest.MaxSkew))
 	}
 	if err := c.checkRelayKey(); err != nil {
 		errs = append(errs, err)
@@ -61,8 +64,8 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// checkRelayKey holds what clients are told of the relay's key against the key. One that cannot be read is ingest's
-// to report.
+// checkRelayKey holds what clients are told of the relay's key against the key. One that cannot be
+// read is ingest's to report.
 func (c *Config) checkRelayKey() error {
 	self := c.self()
 	switch {

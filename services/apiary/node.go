@@ -10,8 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
-// node is one service with what only it uses. To drain it is to stop it: what it calls is told to leave only
-// after that, and so never while somebody still calls.
+// node is one service with what only it uses. To drain it is to stop it: what it calls is told to
+// leave only after that, and so never while somebody still calls.
 type node struct {
 	group *lifecycle.Group
 
@@ -20,8 +20,8 @@ type node struct {
 	done chan struct{} // closed when Run has returned
 }
 
-// newNode makes a node without parts. Its group does not log: what goes wrong is reported once, by whoever
-// runs the process.
+// newNode makes a node without parts. Its group does not log: what goes wrong is reported once, by
+// whoever runs the process.
 func newNode() *node {
 	return &node{group: lifecycle.NewGroup(lifecycle.Config{}), stop: make(chan struct{}), done: make(chan struct{})}
 }

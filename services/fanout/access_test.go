@@ -20,7 +20,8 @@ func TestRevocationIsExact(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
 	g := c.node().attach()
-	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)), subscribe(3, "hive", chats, asKeys(bob, alice)))
+	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)),
+		subscribe(3, "hive", chats, asKeys(bob, alice)))
 	for h := uint64(1); h <= 3; h++ {
 		g.attached(h)
 	}
@@ -47,15 +48,16 @@ func TestRevocationIsExact(t *testing.T) {
 	g.silent()
 }
 
-// Whoever loses a channel is told, also if nothing comes any more that it has asked for. Whoever never had it gets
-// silence, as for a channel that does not exist.
+// Whoever loses a channel is told, also if nothing comes any more that it has asked for. Whoever
+// never had it gets silence, as for a channel that does not exist.
 func TestTheLossOfAChannelIsTold(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
 	carol := nostr.PubKey{0xca}
 	c.directory.revoke("hive", carol)
 	g := c.node().attach()
-	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", nostr.Filter{Kinds: []nostr.Kind{1}}, asKeys(bob)), subscribe(3, "hive", chats, asKeys(carol)))
+	g.send(subscribe(1, "hive", chats, asKeys(alice)),
+		subscribe(2, "hive", nostr.Filter{Kinds: []nostr.Kind{1}}, asKeys(bob)), subscribe(3, "hive", chats, asKeys(carol)))
 	for h := uint64(1); h <= 3; h++ {
 		g.attached(h)
 	}
@@ -75,7 +77,8 @@ func TestARemovedMemberIsTold(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
 	g := c.node().attach()
-	g.send(subscribe(1, "", chats, asKeys(alice)), subscribe(2, "", chats, asKeys(bob)), subscribe(3, "", chats, asKeys(bob, alice)))
+	g.send(subscribe(1, "", chats, asKeys(alice)), subscribe(2, "", chats, asKeys(bob)),
+		subscribe(3, "", chats, asKeys(bob, alice)))
 	for h := uint64(1); h <= 3; h++ {
 		g.attached(h)
 	}
@@ -165,7 +168,8 @@ func TestPrivateKindsReachTheirParties(t *testing.T) {
 	c := newCell(t)
 	g := c.node().attach()
 	carol := nostr.PubKey{0xca}
-	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)), subscribe(3, "", everything, asKeys(carol)))
+	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)),
+		subscribe(3, "", everything, asKeys(carol)))
 	for h := uint64(1); h <= 3; h++ {
 		g.attached(h)
 	}
@@ -184,7 +188,8 @@ func TestKindsThatAreNotForEverybody(t *testing.T) {
 	c := newCell(t)
 	g := c.node().attach()
 	carol := nostr.PubKey{0xca}
-	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)), subscribe(3, "", everything, asKeys(carol)))
+	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)),
+		subscribe(3, "", everything, asKeys(carol)))
 	for h := uint64(1); h <= 3; h++ {
 		g.attached(h)
 	}
@@ -197,13 +202,21 @@ func TestKindsThatAreNotForEverybody(t *testing.T) {
 		{"a reminder", c.event("", ofKind(nostr.KindReminder), from(alice), toBob), []uint64{1}},
 		{"a push lease", c.event("", ofKind(nostr.KindPushLease), from(alice)), []uint64{1}},
 		{"a persona", c.event("", ofKind(nostr.KindPersona), from(alice)), []uint64{1}},
-		{"a shared persona", c.event("", ofKind(nostr.KindPersona), from(alice), tagged("shared", "true")), []uint64{1, 2, 3}},
-		{"a persona that looks shared", c.event("", ofKind(nostr.KindTeamCatalog), from(alice), tagged("shared", "yes")), []uint64{1}},
+		{
+			"a shared persona", c.event("", ofKind(nostr.KindPersona), from(alice), tagged("shared", "true")), []uint64{1, 2, 3},
+		},
+		{
+			"a persona that looks shared", c.event("", ofKind(nostr.KindTeamCatalog), from(alice), tagged("shared", "yes")),
+			[]uint64{1},
+		},
 		{"a frame of an agent", c.event("", ofKind(nostr.KindAgentFrame), from(alice), toBob), []uint64{1, 2}},
 		{"a notice", c.event("", ofKind(nostr.KindMemberAdded), from(nostr.PubKey{9}), toBob), []uint64{2}},
 		{"an agent's memory", c.event("", ofKind(nostr.KindAgentMemory), from(alice), toBob), []uint64{1, 2}},
 		{"a metric", c.event("", ofKind(nostr.KindTurnMetric), from(alice), toBob), []uint64{2}},
-		{"hidden conversations", c.event("", ofKind(nostr.KindHiddenConversations), from(nostr.PubKey{9}), toBob), []uint64{2}},
+		{
+			"hidden conversations", c.event("", ofKind(nostr.KindHiddenConversations), from(nostr.PubKey{9}), toBob),
+			[]uint64{2},
+		},
 	} {
 		c.publish(tt.e)
 		g.delivered(tt.e, tt.to...)
@@ -212,8 +225,8 @@ func TestKindsThatAreNotForEverybody(t *testing.T) {
 	g.silent()
 }
 
-// Who acts with several keys gets a private event by a key that is a party and may read by itself: one that
-// was removed brings nothing, whatever the others may.
+// Who acts with several keys gets a private event by a key that is a party and may read by itself:
+// one that was removed brings nothing, whatever the others may.
 func TestPrivateKindsNeedAPartyThatMayRead(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
@@ -223,7 +236,8 @@ func TestPrivateKindsNeedAPartyThatMayRead(t *testing.T) {
 	g.attached(1)
 	g.attached(2)
 	v := c.directory.revoke("", bob)
-	wrap := c.event("", ofKind(nostr.KindGiftWrap), from(nostr.PubKey{9}), tagged("p", alice.String()), tagged("p", bob.String()), versions(v, 0))
+	wrap := c.event("", ofKind(nostr.KindGiftWrap), from(nostr.PubKey{9}), tagged("p", alice.String()),
+		tagged("p", bob.String()), versions(v, 0))
 	live := c.event("", ofKind(nostr.KindLiveGiftWrap), from(nostr.PubKey{9}), tagged("p", bob.String()), versions(v, 0))
 	message := c.event("", ofKind(4), from(bob), tagged("p", alice.String()), versions(v, 0))
 	report := c.event("", ofKind(1984), from(bob), versions(v, 0))
@@ -235,8 +249,8 @@ func TestPrivateKindsNeedAPartyThatMayRead(t *testing.T) {
 	g.silent()
 }
 
-// Reports go to their author and to who moderates the community, as far as they may read the topic; a role
-// is taken and given like access.
+// Reports go to their author and to who moderates the community, as far as they may read the topic;
+// a role is taken and given like access.
 func TestReportsReachModerators(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)

@@ -24,8 +24,8 @@ func hear(c *cell, g *gateway) {
 	g.delivered(old, 1)
 }
 
-// requireNothingOfTheNext has a private channel under the id of the one that was deleted, and was lost. Whatever its
-// version, who read the old one gets nothing of it.
+// requireNothingOfTheNext has a private channel under the id of the one that was deleted, and was
+// lost. Whatever its version, who read the old one gets nothing of it.
 func requireNothingOfTheNext(c *cell, g *gateway) {
 	for _, version := range []uint64{1, 1 << 28} {
 		c.publish(c.event("hive", versions(0, version), content("not for who was in the channel before")))
@@ -74,7 +74,8 @@ func TestADeletedChannelIsLostByMoreKeysThanOneQuestionHolds(t *testing.T) {
 	requireNothingOfTheNext(c, g)
 }
 
-// While another question is under way a key comes that search was never asked about, and then the deletion.
+// While another question is under way a key comes that search was never asked about, and then the
+// deletion.
 func TestADeletedChannelIsLostWhileAKeyIsNew(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)

@@ -41,7 +41,8 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 	var both sync.WaitGroup
 	both.Go(func() { sent <- send(ctx, link, stream) })
 	both.Go(func() { received <- r.receive(ctx, stream) })
-	// Both may sit in calls that end only when this handler has returned, so somebody else waits for them.
+	// Both may sit in calls that end only when this handler has returned, so somebody else waits for
+	// them.
 	defer func() {
 		cancel()
 		go func() {
@@ -80,16 +81,19 @@ func send(ctx context.Context, link *deliver.Link, stream grpc.ServerStream) err
 	}
 }
 
-// receiver executes a gateway's commands. Only its goroutine touches it, and detach after that has ended.
+// receiver executes a gateway's commands. Only its goroutine touches it, and detach after that has
+// ended.
 type receiver struct {
 	service *Service
 	link    *deliver.Link
 	touched map[uint32]struct{} // partitions that know the link
 }
 
-// receive reads until the stream ends. It pauses while the link has no room: a gateway that does not take
-// answers is not asked for more commands.
-func (r *receiver) receive(ctx context.Context, stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse]) error {
+// receive reads until the stream ends. It pauses while the link has no room: a gateway that does
+// not take answers is not asked for more commands.
+func (r *receiver) receive(
+	ctx context.Context, stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse],
+) error {
 	for {
 		if err := r.link.Admit(ctx); err != nil {
 			return err
@@ -110,8 +114,8 @@ func (r *receiver) receive(ctx context.Context, stream grpc.BidiStreamingServer[
 	}
 }
 
-// execute sorts the commands by partition, keeping their order there, so that those who resume together
-// are replayed together.
+// execute sorts the commands by partition, keeping their order there, so that those who resume
+// together are replayed together.
 func (r *receiver) execute(ctx context.Context, commands []*fanoutv1.Command) error {
 	batches := make(map[uint32][]partition.Command)
 	for _, c := range commands {

@@ -24,7 +24,8 @@ func TestDeliversWhatIsPublishedAfterAttached(t *testing.T) {
 	c := newCell(t)
 	c.publish(c.event("hive"))
 	g := c.node().attach()
-	g.send(subscribe(1, "hive", chats), subscribe(2, "hive", nostr.Filter{}), subscribe(3, "hive", reactions), subscribe(4, "wax", chats))
+	g.send(subscribe(1, "hive", chats), subscribe(2, "hive", nostr.Filter{}), subscribe(3, "hive", reactions),
+		subscribe(4, "wax", chats))
 	froms := map[uint64]position.Cursor{}
 	for range 4 {
 		item := g.next()
@@ -45,8 +46,8 @@ func TestDeliversWhatIsPublishedAfterAttached(t *testing.T) {
 	g.silent()
 }
 
-// An event that belongs to a channel by its target has no h tag, and is asked for with #h nevertheless. A channel's
-// state is asked for so only if it has one.
+// An event that belongs to a channel by its target has no h tag, and is asked for with #h
+// nevertheless. A channel's state is asked for so only if it has one.
 func TestEventsOfAChannelNeedNoGroupTag(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
@@ -138,7 +139,8 @@ func TestWhatWasPublishedTwiceIsDeliveredOnce(t *testing.T) {
 	g.silent()
 }
 
-// A reminder comes when it is written and when it is due, each once, also if there is hardly any time between.
+// A reminder comes when it is written and when it is due, each once, also if there is hardly any
+// time between.
 func TestAReminderIsDeliveredAgainWhenItIsDue(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
@@ -156,8 +158,8 @@ func TestAReminderIsDeliveredAgainWhenItIsDue(t *testing.T) {
 	g.silent()
 }
 
-// A client may give one event to several communities. That two of them share a partition is no reason to
-// take the second for a repeat.
+// A client may give one event to several communities. That two of them share a partition is no
+// reason to take the second for a repeat.
 func TestOneEventInTwoCommunities(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
@@ -187,7 +189,8 @@ func TestUnreadableEnvelopesDoNotStopAPartition(t *testing.T) {
 	broken, nameless, good := c.event("hive"), c.event("hive"), c.event("hive")
 	broken.envelope.Raw = []byte("{")
 	nameless.envelope.Header.Id = nil
-	_, err := c.bus.Publish(t.Context(), position.Events.Subject(good.envelope.GetHeader().GetPartition()), "", []byte{0xff})
+	_, err := c.bus.Publish(t.Context(), position.Events.Subject(good.envelope.GetHeader().GetPartition()),
+		"", []byte{0xff})
 	require.NoError(t, err)
 	c.publish(broken, nameless, good)
 	g.delivered(good, 1)

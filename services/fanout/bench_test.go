@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkDeliver is the whole way of an envelope from the stream to the gateways, in batches of 64 as
-// under load. b.N counts envelopes; each goes to every gateway once, for all of its handles.
+// BenchmarkDeliver is the whole way of an envelope from the stream to the gateways, in batches of
+// 64 as under load. b.N counts envelopes; each goes to every gateway once, for all of its handles.
 func BenchmarkDeliver(b *testing.B) {
 	for _, size := range []struct{ gateways, handles int }{{1, 1}, {4, 1}, {4, 250}} {
 		b.Run(fmt.Sprintf("gateways=%d/handles=%d", size.gateways, size.handles), func(b *testing.B) {

@@ -9,8 +9,8 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/partition"
 )
 
-// Config is what an operator decides about fan-out. Values are bounds; none may be switched off, except
-// the drain grace.
+// Config is what an operator decides about fan-out. Values are bounds; none may be switched off,
+// except the drain grace.
 type Config struct {
 	Partitions    uint32        `help:"Number of partitions; fixed for the life of the cluster." default:"64"`
 	QueueItems    int           `help:"Deliveries that may wait for one gateway." default:"16384"`

@@ -126,7 +126,9 @@ func (d *directory) count() int {
 	return d.calls
 }
 
-func (d *directory) CheckAccess(ctx context.Context, in *searchv1.CheckAccessRequest, _ ...grpc.CallOption) (*searchv1.CheckAccessResponse, error) {
+func (d *directory) CheckAccess(
+	ctx context.Context, in *searchv1.CheckAccessRequest, _ ...grpc.CallOption,
+) (*searchv1.CheckAccessResponse, error) {
 	d.mu.Lock()
 	gate := d.gate
 	if gate != nil {

@@ -19,9 +19,10 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// TestEveryHandleGetsExactlyTheMatchingSuffix publishes, subscribes, moves, kills nodes and brings new ones
-// in any order. Whatever happens, a subscription that keeps coming back from the last position it knows has
-// got, when all is quiet, exactly what matches and was published after its first Attached, in order.
+// TestEveryHandleGetsExactlyTheMatchingSuffix publishes, subscribes, moves, kills nodes and brings
+// new ones in any order. Whatever happens, a subscription that keeps coming back from the last
+// position it knows has got, when all is quiet, exactly what matches and was published after its
+// first Attached, in order.
 func TestEveryHandleGetsExactlyTheMatchingSuffix(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
@@ -35,7 +36,8 @@ func TestEveryHandleGetsExactlyTheMatchingSuffix(t *testing.T) {
 		}
 		steps := rapid.IntRange(1, 30).Draw(rt, "steps")
 		for range steps {
-			w.bus.late.Store(rapid.SampledFrom([]int64{0, 0, int64(time.Millisecond), int64(5 * time.Millisecond)}).Draw(rt, "late"))
+			w.bus.late.Store(rapid.SampledFrom([]int64{0, 0, int64(time.Millisecond), int64(5 * time.Millisecond)}).Draw(rt,
+				"late"))
 			switch rapid.IntRange(0, 9).Draw(rt, "step") {
 			case 0, 1, 2, 3:
 				w.publish()
@@ -82,7 +84,10 @@ type lateBus struct {
 	late atomic.Int64
 }
 
-func (b *lateBus) Replay(ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error, opts ...bus.OrderedOption) error {
+func (b *lateBus) Replay(
+	ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error,
+	opts ...bus.OrderedOption,
+) error {
 	late := time.NewTimer(time.Duration(b.late.Load()))
 	defer late.Stop()
 	select {
@@ -245,7 +250,8 @@ func (s *seat) resumeFrom() position.Cursor {
 	return s.sub.last
 }
 
-// publish publishes a few messages while other things happen. Each comes some time after the one before.
+// publish publishes a few messages while other things happen. Each comes some time after the one
+// before.
 func (w *world) publish() {
 	var messages [][]*event
 	for range rapid.IntRange(1, 8).Draw(w.rt, "messages") {
@@ -274,7 +280,9 @@ func (w *world) subscribe() {
 	channel := rapid.SampledFrom(worldChannels).Draw(w.rt, "channel")
 	s := &worldSub{
 		channel: channel, partition: placement.Partition(w.community, channel, testPartitions),
-		filter: nostr.Filter{Kinds: rapid.SliceOfNDistinct(rapid.SampledFrom(worldKinds), 0, 2, rapid.ID).Draw(w.rt, "kinds")},
+		filter: nostr.Filter{
+			Kinds: rapid.SliceOfNDistinct(rapid.SampledFrom(worldKinds), 0, 2, rapid.ID).Draw(w.rt, "kinds"),
+		},
 	}
 	w.subs = append(w.subs, s)
 	w.seat(s, w.links[rapid.IntRange(0, 1).Draw(w.rt, "node")])

@@ -40,8 +40,8 @@ type Deps struct {
 	Bus Bus
 	// Search decides who may read, and has what the stream has lost.
 	Search Search
-	// Draining, when closed, makes the node leave: it is what the process knows before Drain is called.
-	// May be nil.
+	// Draining, when closed, makes the node leave: it is what the process knows before Drain is
+	// called. May be nil.
 	Draining <-chan struct{}
 	// Log, Meter and Tracer may be nil.
 	Log    *slog.Logger
@@ -70,8 +70,9 @@ func (d Deps) complete() (Deps, error) {
 //
 //	[new] ──Run──▶ [serving] ──Drain, Deps.Draining──▶ [draining] ──Run's ctx──▶ [stopped]
 //
-// Attach answers Unavailable unless serving. In draining, new subscriptions are refused while gateways
-// move elsewhere; when all have, or after the grace, the queues are flushed and the streams end.
+// Attach answers Unavailable unless serving. In draining, new subscriptions are refused while
+// gateways move elsewhere; when all have, or after the grace, the queues are flushed and the
+// streams end.
 type Service struct {
 	fanoutv1.UnimplementedFanoutServiceServer
 
@@ -97,7 +98,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("make metrics: %w", err)
 	}
 	shared := partition.Deps{
-		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search, Journal: deps.Search,
+		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search,
+		Journal: deps.Search,
 		Metrics: m, Replays: make(chan struct{}, cfg.Replays),
 	}
 	s := &Service{
@@ -117,7 +119,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 // Register adds the service to a gRPC server.
 func (s *Service) Register(r grpc.ServiceRegistrar) { fanoutv1.RegisterFanoutServiceServer(r, s) }
 
-// Run serves until ctx is done. It is ready at once: while the bus is away subscriptions wait for it.
+// Run serves until ctx is done. It is ready at once: while the bus is away subscriptions wait for
+// it.
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	var running sync.WaitGroup
 	for _, p := range s.partitions {
@@ -152,8 +155,8 @@ func (s *Service) Drain(ctx context.Context) error {
 // drainPoll is how often leave looks whether everybody has moved.
 const drainPoll = 20 * time.Millisecond
 
-// leave refuses new subscriptions, gives gateways the grace to move, and closes what is left. It may be
-// called more than once.
+// leave refuses new subscriptions, gives gateways the grace to move, and closes what is left. It
+// may be called more than once.
 func (s *Service) leave(ctx context.Context) {
 	if s.links.drain() {
 		s.log.LogAttrs(ctx, slog.LevelInfo, "draining", slog.Int("gateways", len(s.links.all())))
@@ -218,8 +221,8 @@ func (ls *links) add(l *deliver.Link) bool {
 	return true
 }
 
-// bus tells every gateway whether the node reaches the bus, which also tells them that the node lives; it reports
-// whether that is news.
+// bus tells every gateway whether the node reaches the bus, which also tells them that the node
+// lives; it reports whether that is news.
 func (ls *links) bus(away bool) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

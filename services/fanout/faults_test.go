@@ -32,7 +32,10 @@ func (b *gatedBus) replaying() <-chan struct{} {
 	return b.arrived
 }
 
-func (b *gatedBus) Replay(ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error, opts ...bus.OrderedOption) error {
+func (b *gatedBus) Replay(
+	ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error,
+	opts ...bus.OrderedOption,
+) error {
 	b.replaying()
 	b.mu.Lock()
 	select {
@@ -56,7 +59,8 @@ func TestAStalledGatewayDelaysNobody(t *testing.T) {
 	stalled, g := n.attachStalled(), n.attach()
 	stalled.send(subscribe(1, "hive", chats), subscribe(2, "hive", reactions))
 	// Until the stalled one has been attached nothing is owed to it: wait for that without reading.
-	require.Eventually(t, func() bool { return n.subscriptions() == 2 }, patience, time.Millisecond, "no other sign than the count")
+	require.Eventually(t, func() bool { return n.subscriptions() == 2 }, patience, time.Millisecond,
+		"no other sign than the count")
 	g.send(subscribe(1, "hive", chats))
 	g.attached(1)
 
@@ -130,7 +134,9 @@ func TestAStreamThatEndsLeavesNothing(t *testing.T) {
 	g.attached(2)
 	require.Positive(t, n.open())
 	g.cancel()
-	require.Eventually(t, func() bool { return n.subscriptions() == 0 && n.open() == 0 && len(n.service.links.all()) == 0 },
+	require.Eventually(t, func() bool {
+		return n.subscriptions() == 0 && n.open() == 0 && len(n.service.links.all()) == 0
+	},
 		patience, time.Millisecond, "nobody is told")
 
 	g = n.attach()
@@ -178,7 +184,8 @@ func TestTheBusComesBack(t *testing.T) {
 func (c *cell) reconnect() {
 	c.t.Helper()
 	require.Eventually(c.t, func() bool {
-		return c.bus.EnsureStreams(c.t.Context(), bus.StreamOptions{EventsMaxBytes: 64 << 20, EphemeralMaxBytes: 16 << 20}) == nil
+		return c.bus.EnsureStreams(c.t.Context(),
+			bus.StreamOptions{EventsMaxBytes: 64 << 20, EphemeralMaxBytes: 16 << 20}) == nil
 	}, patience, 10*time.Millisecond, "the connection is made anew in its own time")
 }
 
@@ -223,7 +230,8 @@ func TestDrainFlushesAndEnds(t *testing.T) {
 	g.attached(1)
 	drained := make(chan error, 1)
 	go func() { drained <- n.service.Drain(t.Context()) }()
-	require.Eventually(t, func() bool { return !n.service.links.accepts() }, patience, time.Millisecond, "Drain returns only at its end")
+	require.Eventually(t, func() bool { return !n.service.links.accepts() }, patience, time.Millisecond,
+		"Drain returns only at its end")
 	g.send(subscribe(2, "hive", chats))
 	g.lost(fault.Overloaded, 2)
 	e := c.event("hive")

@@ -146,7 +146,9 @@ func (n *node) attachStalled() *gateway {
 	stream, err := fanoutv1.NewFanoutServiceClient(n.conn).Attach(ctx)
 	require.NoError(t, err)
 	t.Cleanup(cancel)
-	return &gateway{t: t, stream: stream, items: make(chan *fanoutv1.Item, 1<<16), away: make(chan bool, 1<<10), cancel: cancel}
+	return &gateway{
+		t: t, stream: stream, items: make(chan *fanoutv1.Item, 1<<16), away: make(chan bool, 1<<10), cancel: cancel,
+	}
 }
 
 func (g *gateway) collect() {

@@ -16,7 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// journal has what a test publishes, a message on each page. It has nothing unless it is told to keep.
+// journal has what a test publishes, a message on each page. It has nothing unless it is told to
+// keep.
 type journal struct {
 	lock     sync.Mutex
 	messages map[uint32][]*searchv1.JournalMessage
@@ -33,11 +34,14 @@ func (j *journal) note(partition uint32, at position.Position, batch []byte) {
 	j.lock.Lock()
 	defer j.lock.Unlock()
 	if j.messages != nil {
-		j.messages[partition] = append(j.messages[partition], &searchv1.JournalMessage{Epoch: at.Epoch, Sequence: at.Sequence, Batch: batch})
+		j.messages[partition] = append(j.messages[partition],
+			&searchv1.JournalMessage{Epoch: at.Epoch, Sequence: at.Sequence, Batch: batch})
 	}
 }
 
-func (j *journal) ReadJournal(_ context.Context, in *searchv1.ReadJournalRequest, _ ...grpc.CallOption) (*searchv1.ReadJournalResponse, error) {
+func (j *journal) ReadJournal(
+	_ context.Context, in *searchv1.ReadJournalRequest, _ ...grpc.CallOption,
+) (*searchv1.ReadJournalResponse, error) {
 	j.lock.Lock()
 	defer j.lock.Unlock()
 	if j.messages == nil {
@@ -71,7 +75,8 @@ func TestALostStreamIsRecovered(t *testing.T) {
 	c.publish(later)
 
 	g := c.node().attach()
-	g.send(subscribe(1, "hive", chats, asKeys(alice), resume(from)), subscribe(2, "hive", chats, asKeys(bob), resume(from)))
+	g.send(subscribe(1, "hive", chats, asKeys(alice), resume(from)),
+		subscribe(2, "hive", chats, asKeys(bob), resume(from)))
 	g.attached(1)
 	g.attached(2)
 	require.True(t, g.delivered(rest, 1).GetRecovered())
@@ -115,14 +120,16 @@ func TestWhatLeftTheStreamIsResumedFromTheJournal(t *testing.T) {
 	g.silent()
 }
 
-// overtakenBus is a bus on which committed events are consumed only when the test says so, after a message that it names.
+// overtakenBus is a bus on which committed events are consumed only when the test says so, after a
+// message that it names.
 type overtakenBus struct {
 	*bus.Bus
 	first chan *searchv1.JournalMessage
 }
 
 func (b overtakenBus) ConsumeOrdered(
-	ctx context.Context, stream, subj string, start uint64, handle func(context.Context, bus.Msg) error, opts ...bus.OrderedOption,
+	ctx context.Context, stream, subj string, start uint64, handle func(context.Context, bus.Msg) error,
+	opts ...bus.OrderedOption,
 ) error {
 	if stream == subject.StreamEvents {
 		select {
@@ -134,7 +141,8 @@ func (b overtakenBus) ConsumeOrdered(
 	return b.Bus.ConsumeOrdered(ctx, stream, subj, start, handle, opts...)
 }
 
-// A consumer that the stream's limits have overtaken hears of it late: it may have had messages of the gap.
+// A consumer that the stream's limits have overtaken hears of it late: it may have had messages of
+// the gap.
 func TestAConsumerThatWasOvertaken(t *testing.T) {
 	t.Parallel()
 	for had, name := range []string{"goes on from the journal", "says so if it has passed over something"} {

@@ -29,11 +29,13 @@ func (g *gateway) hear(away bool) {
 	}
 }
 
-// A node that loses the bus, by a reset or in silence, says so early, also to gateways that come later, and says when
-// it is there again; then what came meanwhile is delivered.
+// A node that loses the bus, by a reset or in silence, says so early, also to gateways that come
+// later, and says when it is there again; then what came meanwhile is delivered.
 func TestABusOutOfReachIsTold(t *testing.T) {
 	t.Parallel()
-	for name, cut := range map[string]func(*faultproxy.Proxy){"reset": (*faultproxy.Proxy).Cut, "silence": (*faultproxy.Proxy).Blackhole} {
+	for name, cut := range map[string]func(*faultproxy.Proxy){
+		"reset": (*faultproxy.Proxy).Cut, "silence": (*faultproxy.Proxy).Blackhole,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCell(t, bustest.Listening())

@@ -23,7 +23,8 @@ func (c *cell) cursorAfter(e *event) position.Cursor {
 func TestResumeOnANodeThatDoesNotConsumeYet(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
-	seen, missed, also, other := c.event("hive"), c.event("hive"), c.event("hive"), c.event("hive", ofKind(nostr.KindReaction))
+	seen, missed, also, other := c.event("hive"), c.event("hive"), c.event("hive"),
+		c.event("hive", ofKind(nostr.KindReaction))
 	c.publish(seen, missed)
 	c.publish(other, also)
 	g := c.node().attach()
@@ -169,8 +170,8 @@ func TestResumeOfEphemeralEvents(t *testing.T) {
 	g.silent()
 }
 
-// A restart of NATS takes the ephemeral stream with it. That is no reason to give up those who are being
-// brought up to date: nothing of the committed events is missing.
+// A restart of NATS takes the ephemeral stream with it. That is no reason to give up those who are
+// being brought up to date: nothing of the committed events is missing.
 func TestAReplayOutlivesTheEphemeralStream(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
@@ -250,7 +251,8 @@ func TestTooMuchDuringAReplayIsSaid(t *testing.T) {
 	others.delivered(missed, 9)
 
 	g := n.attach()
-	g.send(subscribe(1, "hive", chats, resume(c.cursorAfter(first))), subscribe(2, "hive", reactions, resume(c.cursorAfter(first))))
+	g.send(subscribe(1, "hive", chats, resume(c.cursorAfter(first))),
+		subscribe(2, "hive", reactions, resume(c.cursorAfter(first))))
 	g.attached(1)
 	g.attached(2)
 	<-slow.replaying()

@@ -12,25 +12,30 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// secondAfter is how long one replica may take to answer before another is asked besides. One that is frozen or cut off
-// counts as live for longer than a partition should be held.
+// secondAfter is how long one replica may take to answer before another is asked besides. One that
+// is frozen or cut off counts as live for longer than a partition should be held.
 const secondAfter = 500 * time.Millisecond
 
-// NewSearch returns a Search over the replicas in peers. A call that fails for a reason that may pass, or that is not
-// answered within half a second, is tried once more, on another replica if there is one; the first answer counts.
+// NewSearch returns a Search over the replicas in peers. A call that fails for a reason that may
+// pass, or that is not answered within half a second, is tried once more, on another replica if
+// there is one; the first answer counts.
 func NewSearch(peers *rpc.Peers) Search { return searchPeers{peers} }
 
 type searchPeers struct{ peers *rpc.Peers }
 
 // CheckAccess implements Search.
-func (s searchPeers) CheckAccess(ctx context.Context, in *searchv1.CheckAccessRequest, opts ...grpc.CallOption) (*searchv1.CheckAccessResponse, error) {
+func (s searchPeers) CheckAccess(
+	ctx context.Context, in *searchv1.CheckAccessRequest, opts ...grpc.CallOption,
+) (*searchv1.CheckAccessResponse, error) {
 	return hedge(ctx, s.peers, func(ctx context.Context, peer rpc.Peer) (*searchv1.CheckAccessResponse, error) {
 		return searchv1.NewSearchServiceClient(peer.Conn).CheckAccess(ctx, in, opts...)
 	})
 }
 
 // ReadJournal implements Search.
-func (s searchPeers) ReadJournal(ctx context.Context, in *searchv1.ReadJournalRequest, opts ...grpc.CallOption) (*searchv1.ReadJournalResponse, error) {
+func (s searchPeers) ReadJournal(
+	ctx context.Context, in *searchv1.ReadJournalRequest, opts ...grpc.CallOption,
+) (*searchv1.ReadJournalResponse, error) {
 	return hedge(ctx, s.peers, func(ctx context.Context, peer rpc.Peer) (*searchv1.ReadJournalResponse, error) {
 		return searchv1.NewJournalServiceClient(peer.Conn).ReadJournal(ctx, in, opts...)
 	})

@@ -20,14 +20,17 @@ type replica struct {
 	answer func(ctx context.Context) error
 }
 
-func (r *replica) CheckAccess(ctx context.Context, _ *searchv1.CheckAccessRequest) (*searchv1.CheckAccessResponse, error) {
+func (r *replica) CheckAccess(
+	ctx context.Context, _ *searchv1.CheckAccessRequest,
+) (*searchv1.CheckAccessResponse, error) {
 	if err := r.answer(ctx); err != nil {
 		return nil, err
 	}
 	return &searchv1.CheckAccessResponse{}, nil
 }
 
-// A replica that fails, or that does not answer though it counts as live, holds nobody up for long: another is asked.
+// A replica that fails, or that does not answer though it counts as live, holds nobody up for long:
+// another is asked.
 func TestAnotherReplicaIsAsked(t *testing.T) {
 	t.Parallel()
 	failing := func(context.Context) error { return fault.New(fault.Overloaded, "no") }
@@ -44,7 +47,9 @@ func TestAnotherReplicaIsAsked(t *testing.T) {
 			defer running.Wait()
 			defer cancel()
 			var targets []string
-			for target, answer := range map[string]func(context.Context) error{"bad": bad, "good": func(context.Context) error { return nil }} {
+			for target, answer := range map[string]func(context.Context) error{
+				"bad": bad, "good": func(context.Context) error { return nil },
+			} {
 				server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: memory}, MemoryName: target})
 				server.Register(func(r grpc.ServiceRegistrar) {
 					searchv1.RegisterSearchServiceServer(r, &replica{answer: answer})

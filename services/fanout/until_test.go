@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// What ends at a time takes no new version with it: the event that was judged then, or later, is asked about.
+// What ends at a time takes no new version with it: the event that was judged then, or later, is
+// asked about.
 func TestAccessThatEndsAtATime(t *testing.T) {
 	t.Parallel()
 	for _, channel := range []string{"hive", ""} {
@@ -79,7 +80,8 @@ func TestARefusalThatEndsAtATime(t *testing.T) {
 	g.delivered(after, 1, 2)
 }
 
-// A channel that was deleted has no version, so what is said of it holds for one event; and not for one that came later.
+// A channel that was deleted has no version, so what is said of it holds for one event; and not for
+// one that came later.
 func TestWhatEndsInAChannelThatIsGone(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)

@@ -56,17 +56,26 @@ func (w *world) show(host, agent, owner, conditions string) (*client, wire.Relay
 	return c, c.expect(wire.LabelOK)
 }
 
-// Whatever becomes of an attestation, a key that may use the community without it does, unless its owner is banned; and one
-// that may not is told why.
+// Whatever becomes of an attestation, a key that may use the community without it does, unless its
+// owner is banned; and one that may not is told why.
 func TestWhatComesOfAnAttestation(t *testing.T) {
 	for name, c := range map[string]struct {
 		err        error
 		open, shut string // what a key is told that may, and that may not, use the community without it
 	}{
-		"refused":     {fault.New(fault.Restricted, "one owner can have at most 5 agents"), "", "restricted: one owner can have at most 5 agents"},
-		"unavailable": {fault.New(fault.Overloaded, "cannot attest agents at the moment, try again"), "", "error: cannot attest agents at the moment, try again"},
-		"banned":      {fault.New(fault.Blocked, "you are banned from this community"), "blocked: you are banned from this community", "blocked: you are banned from this community"},
-		"remembered":  {nil, "", "restricted: not a relay member"}, // search lets nobody in here
+		"refused": {
+			fault.New(fault.Restricted, "one owner can have at most 5 agents"), "",
+			"restricted: one owner can have at most 5 agents",
+		},
+		"unavailable": {
+			fault.New(fault.Overloaded, "cannot attest agents at the moment, try again"), "",
+			"error: cannot attest agents at the moment, try again",
+		},
+		"banned": {
+			fault.New(fault.Blocked, "you are banned from this community"), "blocked: you are banned from this community",
+			"blocked: you are banned from this community",
+		},
+		"remembered": {nil, "", "restricted: not a relay member"}, // search lets nobody in here
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -81,7 +90,8 @@ func TestWhatComesOfAnAttestation(t *testing.T) {
 	}
 }
 
-// An agent is asked about by a state in which its attestation counts, and what it has shown is passed on as it is.
+// An agent is asked about by a state in which its attestation counts, and what it has shown is
+// passed on as it is.
 func TestAnAttestationIsPassedOn(t *testing.T) {
 	w := newWorld(t)
 	bot, bob := nostrtest.PubKey("bot"), nostrtest.PubKey("bob")
@@ -101,7 +111,8 @@ func TestAnAttestationIsPassedOn(t *testing.T) {
 	require.Empty(t, w.agents.set(nil))
 }
 
-// New agents of one address are as many in a minute as attempts to join; who may use the community is not kept from it.
+// New agents of one address are as many in a minute as attempts to join; who may use the community
+// is not kept from it.
 func TestNewAgentsAreLimited(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.OffenceRate = 0 }))
 	for range 60 {
@@ -120,12 +131,15 @@ func TestNewAgentsAreLimited(t *testing.T) {
 	require.True(t, f.OK)
 }
 
-// An agent's quota is of all that is kept, gift wraps included, which are signed by keys that are thrown away.
+// An agent's quota is of all that is kept, gift wraps included, which are signed by keys that are
+// thrown away.
 func TestAgentsHaveAQuotaOfEvents(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.AgentEventsPerMinute = 2 }))
 	bot, wrapper := nostrtest.PubKey("bot"), nostrtest.PubKey("wrapper")
 	w.search.set(func() {
-		w.search.owners = map[string]nostr.PubKey{string(bot[:]): nostrtest.PubKey("bob"), string(wrapper[:]): nostrtest.PubKey("bob")}
+		w.search.owners = map[string]nostr.PubKey{
+			string(bot[:]): nostrtest.PubKey("bob"), string(wrapper[:]): nostrtest.PubKey("bob"),
+		}
 	})
 	say := func(c *client, author string, kind nostr.Kind) string {
 		ev := nostrtest.Event(t, author, nostrtest.Kind(kind))

@@ -11,8 +11,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// Filters that name kinds that are not for everybody have to say that the reader's own are wanted, in every kind of
-// request; others are answered, and what is not for the reader is not in the answer.
+// Filters that name kinds that are not for everybody have to say that the reader's own are wanted,
+// in every kind of request; others are answered, and what is not for the reader is not in the
+// answer.
 func TestFiltersForTheEventsOfOthersAreRefused(t *testing.T) {
 	w := newWorld(t)
 	w.stores(snapshot(10, 10))

@@ -140,12 +140,14 @@ func TestClosedCommunitiesAreForMembers(t *testing.T) {
 	require.Equal(t, "restricted: not a relay member", reason)
 }
 
-// Who is no member proves a key and asks to join (NIP-43); nothing else is possible before that was granted.
+// Who is no member proves a key and asks to join (NIP-43); nothing else is possible before that was
+// granted.
 func TestGuestsMayJoinAndNothingElse(t *testing.T) {
 	w := newWorld(t)
 	w.search.set(func() { w.search.onAccess = func([]byte) bool { return false } })
 	join := func(claim string) *nostr.Event {
-		return nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.CreatedAt(time.Now().Unix()), nostrtest.Tag("claim", claim))
+		return nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.CreatedAt(time.Now().Unix()),
+			nostrtest.Tag("claim", claim))
 	}
 	w.ingests[0].answer(func(s *ingestv1.Submission) *ingestv1.Verdict {
 		if strings.Contains(string(s.GetRaw()), "good") {
@@ -189,7 +191,8 @@ func TestGuestsMayJoinAndNothingElse(t *testing.T) {
 	require.Contains(t, last.expect(wire.LabelOK).Message, "rate-limited: ")
 }
 
-// A community that is closed while strangers are connected loses them, but not those with one good key.
+// A community that is closed while strangers are connected loses them, but not those with one good
+// key.
 func TestACommunityThatBecomesClosed(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.Revalidate = 20 * time.Millisecond }))
 	member := nostrtest.PubKey("alice")

@@ -27,8 +27,8 @@ func list(n int, format string) string {
 	return strings.Join(values, ",")
 }
 
-// A REQ may be large and listen on many channels: together its commands are far more than one message
-// between services may hold. A message that is refused would end the link of everybody.
+// A REQ may be large and listen on many channels: together its commands are far more than one
+// message between services may hold. A message that is refused would end the link of everybody.
 func TestWhatOneClientAsksForBreaksNoLink(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.MaxSubValues = 0 }))
 	other := w.login(openHost, "bob")
@@ -78,7 +78,8 @@ func TestATopicGetsItsOwnPartOfAFilter(t *testing.T) {
 	}
 }
 
-// What fan-out has to remember for one connection is bounded, however it is spread over subscriptions.
+// What fan-out has to remember for one connection is bounded, however it is spread over
+// subscriptions.
 func TestValuesOfAllSubscriptionsAreBounded(t *testing.T) {
 	const refusal = "error: too many values in the filters of all subscriptions"
 	w := newWorld(t, with(func(c *gateway.Config) { c.MaxSubValues = 100 }))
@@ -150,8 +151,8 @@ func TestOneConnectionLeavesQueriesToOthers(t *testing.T) {
 	require.Len(t, w.search.asked(), 5)
 }
 
-// When everybody comes back at once, search is not asked about all of them at once: it would refuse most, and
-// live delivery's questions with them.
+// When everybody comes back at once, search is not asked about all of them at once: it would refuse
+// most, and live delivery's questions with them.
 func TestKeysAreAskedAboutInTurn(t *testing.T) {
 	w := newWorld(t)
 	var running, most atomic.Int32
@@ -178,7 +179,8 @@ func TestKeysAreAskedAboutInTurn(t *testing.T) {
 	require.LessOrEqual(t, most.Load(), int32(8))
 }
 
-// Fan-out files what comes one after the other: who asks for little is not to wait for all that others ask for.
+// Fan-out files what comes one after the other: who asks for little is not to wait for all that
+// others ask for.
 func TestLargeSubscriptionsAreAttachedAFewAtATime(t *testing.T) {
 	w := newWorld(t)
 	held := make(chan func(), 16) // answers to those of more than one value
@@ -207,8 +209,9 @@ func TestLargeSubscriptionsAreAttachedAFewAtATime(t *testing.T) {
 	}
 }
 
-// A large subscription holds its places until its node has answered. A node that says nothing is left, and then the large
-// ones of other nodes, which had to wait for those places, are attached as well.
+// A large subscription holds its places until its node has answered. A node that says nothing is
+// left, and then the large ones of other nodes, which had to wait for those places, are attached as
+// well.
 func TestASilentNodeHoldsLargeSubscriptionsBackUntilItIsLeft(t *testing.T) {
 	w := newWorld(t, fanouts(2), with(func(c *gateway.Config) { c.AttachTimeout = patience }))
 	w.linked()
@@ -245,7 +248,8 @@ func TestASilentNodeHoldsLargeSubscriptionsBackUntilItIsLeft(t *testing.T) {
 	}
 }
 
-// Without another node nobody waits for longer than attach-timeout, neither for a place nor for the node.
+// Without another node nobody waits for longer than attach-timeout, neither for a place nor for the
+// node.
 func TestLargeSubscriptionsWaitNoLongerThanTheTimeout(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.AttachTimeout = time.Second }))
 	w.fanouts[0].answer(func(*link, *fanoutv1.Subscribe) bool { return true })

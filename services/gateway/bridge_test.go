@@ -67,7 +67,9 @@ func TestSignedRequestsAreChecked(t *testing.T) {
 			nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.CreatedAt(time.Now().Add(at).Unix()),
 			nostrtest.Tag("u", u), nostrtest.Tag("method", method),
 		}, tags...)
-		return http.Header{"Authorization": {"Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(nostrtest.Event(t, "alice", all...)))}}
+		return http.Header{
+			"Authorization": {"Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(nostrtest.Event(t, "alice", all...)))},
+		}
 	}
 	payload := nostrtest.Tag("payload", hex.EncodeToString(sum[:]))
 	url := "http://" + openHost + "/count"
@@ -75,18 +77,20 @@ func TestSignedRequestsAreChecked(t *testing.T) {
 		head   http.Header
 		status int
 	}{
-		"http as well as https":  {signed(url, "POST", 0, payload), http.StatusOK},
-		"no header":              {nil, http.StatusUnauthorized},
-		"another scheme":         {http.Header{"Authorization": {"Bearer x"}}, http.StatusUnauthorized},
-		"no event":               {http.Header{"Authorization": {"Nostr e30="}}, http.StatusUnauthorized},
-		"another host":           {signed("https://"+closedHost+"/count", "POST", 0, payload), http.StatusUnauthorized},
-		"another path":           {signed("https://"+openHost+"/query", "POST", 0, payload), http.StatusUnauthorized},
-		"another query":          {signed(url+"?x=1", "POST", 0, payload), http.StatusUnauthorized},
-		"another method":         {signed(url, "GET", 0, payload), http.StatusUnauthorized},
-		"too old":                {signed(url, "POST", -2*time.Minute, payload), http.StatusUnauthorized},
-		"from the future":        {signed(url, "POST", 2*time.Minute, payload), http.StatusUnauthorized},
-		"body that is unsigned":  {signed(url, "POST", 0), http.StatusUnauthorized},
-		"body that is different": {signed(url, "POST", 0, nostrtest.Tag("payload", hex.EncodeToString(make([]byte, 32)))), http.StatusUnauthorized},
+		"http as well as https": {signed(url, "POST", 0, payload), http.StatusOK},
+		"no header":             {nil, http.StatusUnauthorized},
+		"another scheme":        {http.Header{"Authorization": {"Bearer x"}}, http.StatusUnauthorized},
+		"no event":              {http.Header{"Authorization": {"Nostr e30="}}, http.StatusUnauthorized},
+		"another host":          {signed("https://"+closedHost+"/count", "POST", 0, payload), http.StatusUnauthorized},
+		"another path":          {signed("https://"+openHost+"/query", "POST", 0, payload), http.StatusUnauthorized},
+		"another query":         {signed(url+"?x=1", "POST", 0, payload), http.StatusUnauthorized},
+		"another method":        {signed(url, "GET", 0, payload), http.StatusUnauthorized},
+		"too old":               {signed(url, "POST", -2*time.Minute, payload), http.StatusUnauthorized},
+		"from the future":       {signed(url, "POST", 2*time.Minute, payload), http.StatusUnauthorized},
+		"body that is unsigned": {signed(url, "POST", 0), http.StatusUnauthorized},
+		"body that is different": {
+			signed(url, "POST", 0, nostrtest.Tag("payload", hex.EncodeToString(make([]byte, 32)))), http.StatusUnauthorized,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, head, answer := w.requestBody(http.MethodPost, openHost, "/count", tt.head, body)
@@ -137,7 +141,8 @@ func TestKeysThatMayNotUseTheCommunity(t *testing.T) {
 
 func TestQueriesOverHTTP(t *testing.T) {
 	w := newWorld(t)
-	one, two := nostrtest.Raw(nostrtest.Event(t, "bob")), nostrtest.Raw(nostrtest.Event(t, "bob", nostrtest.Content("two")))
+	one, two := nostrtest.Raw(nostrtest.Event(t, "bob")),
+		nostrtest.Raw(nostrtest.Event(t, "bob", nostrtest.Content("two")))
 	w.search.set(func() {
 		w.search.onQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 			if err := send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{one}}); err != nil {
@@ -244,7 +249,8 @@ func TestSlowBodiesTakeNoCalls(t *testing.T) {
 		c, err := (&net.Dialer{Timeout: patience}).DialContext(t.Context(), "tcp", w.addr)
 		require.NoError(t, err)
 		defer c.Close()
-		_, err = io.WriteString(c, "POST /query HTTP/1.1\r\nHost: "+openHost+"\r\nAuthorization: Nostr x\r\nContent-Length: 100\r\n\r\n[")
+		_, err = io.WriteString(c, "POST /query HTTP/1.1\r\nHost: "+openHost+
+			"\r\nAuthorization: Nostr x\r\nContent-Length: 100\r\n\r\n[")
 		require.NoError(t, err)
 		slow = append(slow, c)
 	}

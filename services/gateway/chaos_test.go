@@ -16,8 +16,9 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway"
 )
 
-// replayer makes a fan-out fake behave: it files handles between two events, replays what a resumed one
-// missed before anything live reaches it, and sends watermarks only when nothing is being replayed.
+// replayer makes a fan-out fake behave: it files handles between two events, replays what a resumed
+// one missed before anything live reaches it, and sends watermarks only when nothing is being
+// replayed.
 type replayer struct {
 	node *fanout
 
@@ -88,8 +89,8 @@ func (r *replayer) publish(env *commonv1.Envelope) {
 	}
 }
 
-// Streams break, nodes shed load, watermarks come when they like: every subscription gets every event
-// once and in order.
+// Streams break, nodes shed load, watermarks come when they like: every subscription gets every
+// event once and in order.
 func TestExactlyOnceWhateverFanoutDoes(t *testing.T) {
 	const subs, events = 5, 3000
 	// The client's queue is not what is tested here.

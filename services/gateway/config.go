@@ -191,8 +191,8 @@ const (
 	maxMessage = 4 << 20
 	// batchEvents bounds one message to ingest, besides its bytes.
 	batchEvents = 256
-	// submitWindow is what ingest needs to be busy, and no more: in what waits here connections take turns, in what
-	// ingest has only keys do.
+	// submitWindow is what ingest needs to be busy, and no more: in what waits here connections take
+	// turns, in what ingest has only keys do.
 	submitWindow = 1024
 	// controlFrames and controlBytes bound what is never dropped; reading stops at half of it.
 	controlFrames = 4096
@@ -215,8 +215,9 @@ const (
 	// maxAnswer is the size of the largest answer to a call; with MaxCalls it bounds their memory.
 	maxAnswer = 4 << 20
 
-	// reportKeys is how many connected keys one report names, by contract; reportPause the time between two, and
-	// reportRetry after one that failed. reportRefresh is when a key is reported again, until ingest has said more.
+	// reportKeys is how many connected keys one report names, by contract; reportPause the time
+	// between two, and reportRetry after one that failed. reportRefresh is when a key is reported
+	// again, until ingest has said more.
 	reportKeys    = 512
 	reportPause   = 100 * time.Millisecond
 	reportRetry   = time.Second
@@ -300,7 +301,8 @@ func (c *Config) bridge() bridge.Config {
 	}
 }
 
-// operators are the keys that may use the operators' API, and the hosts where it is, normalised. Validate has found them well-formed.
+// operators are the keys that may use the operators' API, and the hosts where it is, normalised.
+// Validate has found them well-formed.
 func (c *Config) operators() (keys map[nostr.PubKey]bool, hosts []string) {
 	keys = make(map[nostr.PubKey]bool, len(c.OperatorKeys))
 	for _, text := range c.OperatorKeys {

@@ -20,17 +20,17 @@ import (
 
 // Control is where the gateway hears of revocations; *bus.Bus is one.
 type Control interface {
-	// Listen calls handle for each message, and resync at the beginning and whenever some may have been lost, until ctx
-	// ends.
+	// Listen calls handle for each message, and resync at the beginning and whenever some may have
+	// been lost, until ctx ends.
 	Listen(ctx context.Context, subject string, handle func(context.Context, bus.Msg), resync func(context.Context)) error
 }
 
 // listenAgain is how long it takes until a subscription that could not be made is tried again.
 const listenAgain = time.Second
 
-// heed ends the sessions of those whose access is taken, as soon as ingest says so, on this gateway as on all others. It
-// costs nobody anything when a message is lost: what it says is asked of search, at the latest by revalidate; and
-// after the bus was away everybody is checked at once.
+// heed ends the sessions of those whose access is taken, as soon as ingest says so, on this gateway
+// as on all others. It costs nobody anything when a message is lost: what it says is asked of
+// search, at the latest by revalidate; and after the bus was away everybody is checked at once.
 func (s *Service) heed(ctx context.Context) {
 	if s.control == nil {
 		return
@@ -68,7 +68,8 @@ func (s *Service) revoked(ctx context.Context, msg bus.Msg) {
 		return
 	}
 	ctx = tenant.With(ctx, tenant.ID(community))
-	// Before looking, for who is being let in (package told), and before forgetting: an answer in between would be remembered.
+	// Before looking, for who is being let in (package told), and before forgetting: an answer in
+	// between would be remembered.
 	s.told.Note(community, revocation.GetAclVersion())
 	if revocation.GetPubkey() == nil {
 		s.directory.Forget(community)
@@ -76,7 +77,9 @@ func (s *Service) revoked(ctx context.Context, msg bus.Msg) {
 	switch target := revocation.GetTarget().(type) {
 	case *busv1.Revocation_Pubkey:
 		if of := s.openOf(community, func(one *session.Session) bool {
-			return slices.ContainsFunc(one.Principal().GetPubkeys(), func(k []byte) bool { return string(k) == string(target.Pubkey) })
+			return slices.ContainsFunc(one.Principal().GetPubkeys(), func(k []byte) bool {
+				return string(k) == string(target.Pubkey)
+			})
 		}); len(of) > 0 {
 			s.check(ctx, community, of, revocation.GetAclVersion())
 		}

@@ -31,7 +31,9 @@ func controlled() (*control, option) {
 }
 
 // Listen implements gateway.Control.
-func (c *control) Listen(ctx context.Context, pattern string, handle func(context.Context, bus.Msg), resync func(context.Context)) error {
+func (c *control) Listen(
+	ctx context.Context, pattern string, handle func(context.Context, bus.Msg), resync func(context.Context),
+) error {
 	if pattern != subject.AllControl {
 		return context.Canceled
 	}
@@ -65,7 +67,8 @@ func alive(c *client) {
 	}
 }
 
-// TestRevocations has messages about keys: they close the sockets of those keys in that community, if search agrees.
+// TestRevocations has messages about keys: they close the sockets of those keys in that community,
+// if search agrees.
 func TestRevocations(t *testing.T) {
 	c, option := controlled()
 	w := newWorld(t, option)
@@ -108,8 +111,8 @@ func TestRevocations(t *testing.T) {
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 }
 
-// TestArchivedCommunities closes everybody's sockets, also of who has no key yet, if search agrees, and has the host asked
-// about again at once.
+// TestArchivedCommunities closes everybody's sockets, also of who has no key yet, if search agrees,
+// and has the host asked about again at once.
 func TestArchivedCommunities(t *testing.T) {
 	c, option := controlled()
 	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = 5 * time.Second }))
@@ -149,7 +152,8 @@ func TestArchivedCommunities(t *testing.T) {
 	}
 }
 
-// TestLostRevocations has everybody checked when messages may have been lost, without waiting for the clock.
+// TestLostRevocations has everybody checked when messages may have been lost, without waiting for
+// the clock.
 func TestLostRevocations(t *testing.T) {
 	c, option := controlled()
 	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = time.Nanosecond }))
@@ -190,7 +194,8 @@ func TestBlockedNetworksLoseTheirSockets(t *testing.T) {
 	alive(elsewhere)
 }
 
-// TestWhoIsBannedIsGoneAtOnce has a client that does not go when it is told to: nobody sees its key there meanwhile.
+// TestWhoIsBannedIsGoneAtOnce has a client that does not go when it is told to: nobody sees its key
+// there meanwhile.
 func TestWhoIsBannedIsGoneAtOnce(t *testing.T) {
 	c, option := controlled()
 	w := newWorld(t, option)

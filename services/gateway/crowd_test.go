@@ -21,9 +21,11 @@ import (
 // member is one of a crowd. It keeps nothing of what it reads.
 type member struct{ ws *websocket.Conn }
 
-// join connects a member whose receive buffer has so many bytes, with so many subscriptions to everything.
+// join connects a member whose receive buffer has so many bytes, with so many subscriptions to
+// everything.
 func (w *world) join(ctx context.Context, buffer, subs int) (*member, error) {
-	ws, resp, err := websocket.Dial(ctx, "ws://"+w.addr, &websocket.DialOptions{Host: openHost, HTTPClient: (&netDialer{buffer: buffer}).client()})
+	ws, resp, err := websocket.Dial(ctx, "ws://"+w.addr,
+		&websocket.DialOptions{Host: openHost, HTTPClient: (&netDialer{buffer: buffer}).client()})
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +68,8 @@ func (m *member) read(ctx context.Context) (wire.RelayFrame, error) {
 	return wire.DecodeRelay(b)
 }
 
-// follow reads until it has what is to come, in order, and nothing else. Whenever there is one more it says so.
+// follow reads until it has what is to come, in order, and nothing else. Whenever there is one more
+// it says so.
 func (m *member) follow(ctx context.Context, tb testing.TB, want []nostr.ID, arrived chan<- struct{}) {
 	tb.Helper()
 	for n, id := range want {
@@ -85,8 +88,9 @@ func (m *member) follow(ctx context.Context, tb testing.TB, want []nostr.ID, arr
 	}
 }
 
-// catchUp reads what a member finds when it reads again: of each of its subscriptions the first events, in order, and then CLOSED.
-// It returns how many events that are, and an error if anything else comes.
+// catchUp reads what a member finds when it reads again: of each of its subscriptions the first
+// events, in order, and then CLOSED. It returns how many events that are, and an error if anything
+// else comes.
 func (m *member) catchUp(ctx context.Context, tb testing.TB, subs int, want []nostr.ID) (events int) {
 	tb.Helper()
 	got := make(map[string]int)
@@ -110,8 +114,9 @@ func (m *member) catchUp(ctx context.Context, tb testing.TB, subs int, want []no
 	return events
 }
 
-// One in a hundred of two thousand clients stops reading. Each of the others has every event before the next is published; those
-// few, and nobody else, lag, keep no more than what may wait for one, and are told when they read again.
+// One in a hundred of two thousand clients stops reading. Each of the others has every event before
+// the next is published; those few, and nobody else, lag, keep no more than what may wait for one,
+// and are told when they read again.
 func TestOneInAHundredStopsReading(t *testing.T) {
 	clients, slow := 2000, 20
 	if underRace {
@@ -166,7 +171,8 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 	}
 	require.NoError(t, following.Wait())
 
-	// What each of the few may have waiting is full, so nothing is served to it any more, and that is so for nobody else.
+	// What each of the few may have waiting is full, so nothing is served to it any more, and that is
+	// so for nobody else.
 	for range slow * slowSubs {
 		take(t, w.fanouts[0].forgotten)
 	}

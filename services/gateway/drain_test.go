@@ -72,7 +72,8 @@ func TestDrainFlushes(t *testing.T) {
 	require.Equal(t, websocket.StatusServiceRestart, code)
 }
 
-// A drain leaves everybody time to get answers, and says why it closes also to those who have got none.
+// A drain leaves everybody time to get answers, and says why it closes also to those who have got
+// none.
 func TestDrainSettles(t *testing.T) {
 	for name, tt := range map[string]struct {
 		verdict time.Duration // after the drain has begun; 0: none

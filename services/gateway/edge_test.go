@@ -32,7 +32,10 @@ func TestUnknownHostsAndPathsGetTheSameBytes(t *testing.T) {
 	}
 	want := ask(http.MethodGet, "nobody.example", "/", nil)
 	require.Equal(t, http.StatusNotFound, want.status)
-	upgrade := http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}}
+	upgrade := http.Header{
+		"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
+		"Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="},
+	}
 	require.Equal(t, want, ask(http.MethodGet, "nobody.example", "/any/path?q=1", nil))
 	require.Equal(t, want, ask(http.MethodPost, "nobody.example", "/", nil))
 	require.Equal(t, want, ask(http.MethodOptions, "nobody.example", "/", nil))
@@ -76,10 +79,13 @@ func TestSearchDownIsUnavailable(t *testing.T) {
 
 func TestRelayInformation(t *testing.T) {
 	w := newWorld(t)
-	status, head, body := w.request(http.MethodGet, openHost, "/", http.Header{"Accept": {"text/html, application/nostr+json;q=0.9"}})
+	status, head, body := w.request(http.MethodGet, openHost, "/",
+		http.Header{"Accept": {"text/html, application/nostr+json;q=0.9"}})
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, "application/nostr+json", head.Get("Content-Type"))
-	for _, h := range []string{"Access-Control-Allow-Origin", "Access-Control-Allow-Headers", "Access-Control-Allow-Methods"} {
+	for _, h := range []string{
+		"Access-Control-Allow-Origin", "Access-Control-Allow-Headers", "Access-Control-Allow-Methods",
+	} {
 		require.NotEmpty(t, head.Get(h), h)
 	}
 	golden := filepath.Join("testdata", "nip11.golden.json")
@@ -257,21 +263,31 @@ func TestConnectionLimit(t *testing.T) {
 	}, patience, 10*time.Millisecond, "a place must be given back")
 }
 
-// A body is never waited for: a client that announces one and does not send it would hold its connection for
-// ever.
+// A body is never waited for: a client that announces one and does not send it would hold its
+// connection for ever.
 func TestBodiesAreNotWaitedFor(t *testing.T) {
 	w := newWorld(t)
-	const upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
+	const upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: " +
+		"13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
 	for _, tt := range []struct {
 		name, head string
 		status     int
 	}{
 		{"a post", "POST / HTTP/1.1\r\nHost: " + openHost + "\r\nContent-Length: 1000\r\n\r\n", http.StatusMethodNotAllowed},
-		{"in chunks", "POST / HTTP/1.1\r\nHost: " + openHost + "\r\nTransfer-Encoding: chunked\r\n\r\n", http.StatusMethodNotAllowed},
-		{"with a question before", "POST / HTTP/1.1\r\nHost: " + openHost + "\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n", http.StatusMethodNotAllowed},
+		{
+			"in chunks", "POST / HTTP/1.1\r\nHost: " + openHost + "\r\nTransfer-Encoding: chunked\r\n\r\n",
+			http.StatusMethodNotAllowed,
+		},
+		{
+			"with a question before", "POST / HTTP/1.1\r\nHost: " + openHost +
+				"\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n", http.StatusMethodNotAllowed,
+		},
 		{"a get", "GET / HTTP/1.1\r\nHost: " + openHost + "\r\nContent-Length: 1000\r\n\r\n", http.StatusOK},
 		{"to nobody", "POST /x HTTP/1.1\r\nHost: nobody.example\r\nContent-Length: 1000\r\n\r\n", http.StatusNotFound},
-		{"a handshake", "GET / HTTP/1.1\r\nHost: " + openHost + "\r\n" + upgrade + "Content-Length: 1000\r\n\r\n", http.StatusBadRequest},
+		{
+			"a handshake", "GET / HTTP/1.1\r\nHost: " + openHost + "\r\n" + upgrade + "Content-Length: 1000\r\n\r\n",
+			http.StatusBadRequest,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, err := (&net.Dialer{Timeout: patience}).DialContext(t.Context(), "tcp", w.addr)

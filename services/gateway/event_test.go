@@ -65,8 +65,8 @@ func TestRawBytesTravelAsTheyAre(t *testing.T) {
 	require.Equal(t, raw, string(w.ingests[0].received()[0].GetRaw()))
 }
 
-// A stream that breaks while an event waits for its verdict costs a retry on another replica, not an
-// error.
+// A stream that breaks while an event waits for its verdict costs a retry on another replica, not
+// an error.
 func TestASubmissionIsRetriedElsewhere(t *testing.T) {
 	w := newWorld(t, ingests(2))
 	var first atomic.Bool
@@ -163,7 +163,8 @@ func TestWhatAClientPipelinesStaysInOrder(t *testing.T) {
 	got := append(w.ingests[0].received(), w.ingests[1].received()...)
 	require.Len(t, got, n)
 	for i, s := range got {
-		require.Equal(t, string(nostrtest.Raw(events[i])), string(s.GetRaw()), "one replica gets all of a connection, in order")
+		require.Equal(t, string(nostrtest.Raw(events[i])), string(s.GetRaw()),
+			"one replica gets all of a connection, in order")
 	}
 }
 

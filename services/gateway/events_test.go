@@ -32,7 +32,8 @@ func (w *world) postEvent(name string, ev *nostr.Event) (status int, v verdict) 
 	return status, v
 }
 
-// The verdict on an event is the same by both doors, in the same words; a door of HTTP has a status besides.
+// The verdict on an event is the same by both doors, in the same words; a door of HTTP has a status
+// besides.
 func TestVerdictsOverHTTPAreThoseOfTheSocket(t *testing.T) {
 	w := newWorld(t)
 	for name, tt := range map[string]struct {
@@ -118,7 +119,8 @@ func TestKindsForConnectionsOnly(t *testing.T) {
 	require.Empty(t, w.ingests[0].received())
 }
 
-// Who may not use a community may do no more by one door than by the other: ask to join where it is closed.
+// Who may not use a community may do no more by one door than by the other: ask to join where it is
+// closed.
 func TestStrangersOverHTTP(t *testing.T) {
 	w := newWorld(t)
 	w.search.set(func() { w.search.onAccess = func([]byte) bool { return false } })
@@ -129,7 +131,8 @@ func TestStrangersOverHTTP(t *testing.T) {
 
 	post := func(ev *nostr.Event) (status int, v verdict) {
 		body := string(nostrtest.Raw(ev))
-		status, _, answer := w.requestBody(http.MethodPost, closedHost, "/events", tokenAt(t, closedHost, "alice", "/events", body), body)
+		status, _, answer := w.requestBody(http.MethodPost, closedHost, "/events",
+			tokenAt(t, closedHost, "alice", "/events", body), body)
 		require.NoError(t, json.Unmarshal([]byte(answer), &v), answer)
 		return status, v
 	}
@@ -197,7 +200,8 @@ func TestInformationHasAURLOfItsOwn(t *testing.T) {
 	require.Equal(t, http.StatusMethodNotAllowed, status)
 	require.Equal(t, "GET, HEAD, OPTIONS", head.Get("Allow"))
 
-	// Under a host without a community it says of this relay what it says under any, and of no community anything.
+	// Under a host without a community it says of this relay what it says under any, and of no
+	// community anything.
 	status, _, nobody := w.request(http.MethodGet, "nobody.example", "/info", nil)
 	require.Equal(t, http.StatusOK, status)
 	var here, there map[string]any
@@ -213,14 +217,16 @@ func TestInformationHasAURLOfItsOwn(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, status)
 }
 
-// A key costs nothing, so who guesses invite codes with a new one each time is known by its address, by whichever door.
+// A key costs nothing, so who guesses invite codes with a new one each time is known by its
+// address, by whichever door.
 func TestGuessesOfAnAddress(t *testing.T) {
 	w := newWorld(t)
 	w.search.set(func() { w.search.onAccess = func([]byte) bool { return false } })
 	post := func(i int) int {
 		name := "stranger " + strconv.Itoa(i)
 		body := string(nostrtest.Raw(nostrtest.Event(t, name, nostrtest.Kind(nostr.KindRelayJoinRequest))))
-		status, _, _ := w.requestBody(http.MethodPost, closedHost, "/events", tokenAt(t, closedHost, name, "/events", body), body)
+		status, _, _ := w.requestBody(http.MethodPost, closedHost, "/events",
+			tokenAt(t, closedHost, name, "/events", body), body)
 		return status
 	}
 	for i := range 60 {
@@ -233,17 +239,20 @@ func TestGuessesOfAnAddress(t *testing.T) {
 	}, patience, time.Millisecond, "one is granted anew each second")
 }
 
-// To accept the join policy takes no signature, so who does it again and again is known by its address.
+// To accept the join policy takes no signature, so who does it again and again is known by its
+// address.
 func TestAcceptancesOfAnAddress(t *testing.T) {
 	w := newWorld(t)
 	post := func() int {
-		status, _, _ := w.requestBody(http.MethodPost, closedHost, "/api/invites/accept-policy", nil, `{"code":"x","policy_version":"1"}`)
+		status, _, _ := w.requestBody(http.MethodPost, closedHost, "/api/invites/accept-policy", nil,
+			`{"code":"x","policy_version":"1"}`)
 		return status
 	}
 	for range 60 {
 		require.NotEqual(t, http.StatusTooManyRequests, post())
 	}
-	require.Eventually(t, func() bool { return post() == http.StatusTooManyRequests }, patience, time.Millisecond, "one is granted anew each second")
+	require.Eventually(t, func() bool { return post() == http.StatusTooManyRequests }, patience, time.Millisecond,
+		"one is granted anew each second")
 	status, _, body := w.request(http.MethodGet, closedHost, "/api/invites/accept-policy", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, status)
 	require.JSONEq(t, `{"error":"method not allowed"}`, body)

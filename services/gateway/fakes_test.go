@@ -22,8 +22,8 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// The services that the gateway calls, as far as a test needs them: real gRPC servers whose answers the
-// test decides. Fields named on… are set before the gateway is started or guarded by mu.
+// The services that the gateway calls, as far as a test needs them: real gRPC servers whose answers
+// the test decides. Fields named on… are set before the gateway is started or guarded by mu.
 
 // ingest answers every submission with what on says; a nil verdict is no answer.
 type ingest struct {
@@ -44,7 +44,9 @@ type roster struct {
 }
 
 // ReportSessions implements ingestv1.PresenceServiceServer.
-func (r *roster) ReportSessions(_ context.Context, req *ingestv1.ReportSessionsRequest) (*ingestv1.ReportSessionsResponse, error) {
+func (r *roster) ReportSessions(
+	_ context.Context, req *ingestv1.ReportSessionsRequest,
+) (*ingestv1.ReportSessionsResponse, error) {
 	for _, one := range req.GetSessions() {
 		select {
 		case r.sessions <- one:
@@ -132,8 +134,8 @@ func cursorAt(sequence uint64) *commonv1.Cursor {
 	return &commonv1.Cursor{Events: at(sequence), Ephemeral: at(0)}
 }
 
-// fanout is a node. It answers Subscribe with Attached at head unless on says otherwise, and delivers
-// what the test publishes to all handles on the topic.
+// fanout is a node. It answers Subscribe with Attached at head unless on says otherwise, and
+// delivers what the test publishes to all handles on the topic.
 type fanout struct {
 	fanoutv1.UnimplementedFanoutServiceServer
 
@@ -361,7 +363,9 @@ type search struct {
 	owners    map[string]nostr.PubKey // of agents, by their keys
 }
 
-func (s *search) ResolveCommunity(_ context.Context, req *searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
+func (s *search) ResolveCommunity(
+	_ context.Context, req *searchv1.ResolveCommunityRequest,
+) (*searchv1.ResolveCommunityResponse, error) {
 	defer s.after(func() func() { return s.onResolved })
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -370,7 +374,8 @@ func (s *search) ResolveCommunity(_ context.Context, req *searchv1.ResolveCommun
 		return nil, fault.New(fault.Overloaded, "")
 	}
 	c := s.hosts[req.GetHost()]
-	if late := s.behind[req.GetHost()]; late != nil && (req.GetCommunity() != late.GetCommunity() || req.GetMinAclVersion() <= late.GetAclVersion()) {
+	if late := s.behind[req.GetHost()]; late != nil &&
+		(req.GetCommunity() != late.GetCommunity() || req.GetMinAclVersion() <= late.GetAclVersion()) {
 		c = late
 	}
 	if c == nil {
@@ -404,7 +409,9 @@ func (s *search) Count(_ context.Context, req *searchv1.CountRequest) (*searchv1
 	return &searchv1.CountResponse{Count: n, Hll: hll}, err
 }
 
-func (s *search) CheckAccess(_ context.Context, req *searchv1.CheckAccessRequest) (*searchv1.CheckAccessResponse, error) {
+func (s *search) CheckAccess(
+	_ context.Context, req *searchv1.CheckAccessRequest,
+) (*searchv1.CheckAccessResponse, error) {
 	s.mu.Lock()
 	check := s.onCheck
 	s.mu.Unlock()

@@ -55,7 +55,10 @@ func TestFeedsOverHTTP(t *testing.T) {
 	require.Equal(t, []*nostr.Event{toMe, both, busy, late}, events)
 	require.Len(t, asked, 3, "one name of the two for the same")
 	alice := nostrtest.PubKey("alice").String()
-	for i, kinds := range [][]uint32{{1, 9, 1618, 1619, 1621, 1630, 1631, 1632, 1633, 40002, 45001, 45003}, {40007, 46010}, {9, 40002, 43001, 43003, 43004, 45001}} {
+	for i, kinds := range [][]uint32{
+		{1, 9, 1618, 1619, 1621, 1630, 1631, 1632, 1633, 40002, 45001, 45003}, {40007, 46010},
+		{9, 40002, 43001, 43003, 43004, 45001},
+	} {
 		require.Equal(t, kinds, asked[i].GetKinds())
 		require.EqualValues(t, 20, asked[i].GetLimit())
 		require.EqualValues(t, 3, asked[i].GetSince())
@@ -79,7 +82,10 @@ func TestFeedsOverHTTP(t *testing.T) {
 	_, asked = ask(`"feed_types":["activity"],"limit":9000,"kinds":[9,1]`)
 	require.EqualValues(t, 100, asked[0].GetLimit())
 	require.Equal(t, []uint32{9}, asked[0].GetKinds())
-	for _, nothing := range []string{`"feed_types":[]`, `"feed_types":["activity"],"limit":0`, `"feed_types":["activity"],"kinds":[1]`, `"feed_types":["mentions"],"kinds":[]`} {
+	for _, nothing := range []string{
+		`"feed_types":[]`, `"feed_types":["activity"],"limit":0`, `"feed_types":["activity"],"kinds":[1]`,
+		`"feed_types":["mentions"],"kinds":[]`,
+	} {
 		events, asked = ask(nothing)
 		require.Empty(t, events, nothing)
 		require.Empty(t, asked, nothing)
@@ -88,7 +94,8 @@ func TestFeedsOverHTTP(t *testing.T) {
 	const with = "feed_types goes with kinds, authors, #h, since, until and limit, and with nothing else"
 	id := strings.Repeat("ab", 32)
 	for fields, message := range map[string]string{
-		`"feed_types":["mention"]`:                                     "feed_types must be of mentions, needs_action, activity and agent_activity",
+		`"feed_types":["mention"]`: "feed_types must be of mentions, " +
+			"needs_action, activity and agent_activity",
 		`"feed_types":"mentions"`:                                      "feed_types is of another type",
 		`"feed_types":["mentions"],"#p":["` + id + `"]`:                with,
 		`"feed_types":["mentions"],"#e":["` + id + `"],"#h":["lobby"]`: with,
@@ -96,7 +103,8 @@ func TestFeedsOverHTTP(t *testing.T) {
 		`"feed_types":["mentions"],"search":"x"`:                       with,
 		`"feed_types":["mentions"],"page":1`:                           with,
 		`"feed_types":["mentions"],"until":1,"before_id":"` + id + `"`: with,
-		`"feed_types":["mentions"],"kinds":[1059]`:                     "restricted: p-gated events require #p matching your pubkey",
+		`"feed_types":["mentions"],"kinds":[1059]`: "restricted: p-gated events require #p " +
+			"matching your pubkey",
 	} {
 		status, answer := w.post("alice", "/query", "[{"+fields+"}]")
 		require.GreaterOrEqual(t, status, http.StatusBadRequest, fields)

@@ -32,11 +32,20 @@ func TestMalformedFrames(t *testing.T) {
 		{"sub id too long", `["REQ","` + strings.Repeat("x", 257) + `",{}]`, wire.LabelNotice, "", "invalid: "},
 		{"too many filters", `["REQ","s"` + strings.Repeat(`,{}`, 11) + `]`, wire.LabelClosed, "s", "invalid: "},
 		{"count", `["COUNT","n",[]]`, wire.LabelClosed, "n", "invalid: "},
-		{"long search", `["REQ","s",{"search":"` + strings.Repeat("b", 257) + `"}]`, wire.LabelClosed, "s", "invalid: search is longer than 256 bytes"},
-		{"long search in COUNT", `["COUNT","s",{"search":"` + strings.Repeat("b", 257) + `"}]`, wire.LabelClosed, "s", "invalid: search is longer than 256 bytes"},
+		{
+			"long search", `["REQ","s",{"search":"` + strings.Repeat("b", 257) + `"}]`, wire.LabelClosed, "s",
+			"invalid: search is longer than 256 bytes",
+		},
+		{
+			"long search in COUNT", `["COUNT","s",{"search":"` + strings.Repeat("b", 257) + `"}]`, wire.LabelClosed, "s",
+			"invalid: search is longer than 256 bytes",
+		},
 		{"not a channel", `["REQ","s",{"#h":["no channel"]}]`, wire.LabelClosed, "s", "invalid: "},
 		{"empty channel", `["REQ","s",{"#h":[""]}]`, wire.LabelClosed, "s", "invalid: "},
-		{"channels", `["REQ","s",{"#h":["` + strings.Repeat(`a","`, 128) + `a"]}]`, wire.LabelClosed, "s", "invalid: too many explicit channels"},
+		{
+			"channels", `["REQ","s",{"#h":["` + strings.Repeat(`a","`, 128) + `a"]}]`, wire.LabelClosed, "s",
+			"invalid: too many explicit channels",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c.send(tt.send)
@@ -88,16 +97,20 @@ func TestFramesThatAreTooLarge(t *testing.T) {
 			require.Equal(t, ev.ID, f.EventID)
 			require.False(t, f.OK)
 		}},
-		{"event whose id comes last", `["EVENT",{"content":"` + strings.Repeat("x", 5000) + `","id":"` + ev.ID.String() + `"}]`, func(t *testing.T, f wire.RelayFrame) {
-			t.Helper()
-			require.Equal(t, wire.LabelOK, f.Label)
-			require.Equal(t, ev.ID, f.EventID)
-			require.Equal(t, "invalid: frame is larger than 2000 bytes", f.Message)
-		}},
-		{"event whose id comes too late", `["EVENT",{"content":"` + strings.Repeat("x", 20_000) + `","id":"` + ev.ID.String() + `"}]`, func(t *testing.T, f wire.RelayFrame) {
-			t.Helper()
-			require.Equal(t, wire.LabelNotice, f.Label)
-		}},
+		{"event whose id comes last",
+			`["EVENT",{"content":"` + strings.Repeat("x", 5000) + `","id":"` + ev.ID.String() + `"}]`,
+			func(t *testing.T, f wire.RelayFrame) {
+				t.Helper()
+				require.Equal(t, wire.LabelOK, f.Label)
+				require.Equal(t, ev.ID, f.EventID)
+				require.Equal(t, "invalid: frame is larger than 2000 bytes", f.Message)
+			}},
+		{"event whose id comes too late",
+			`["EVENT",{"content":"` + strings.Repeat("x", 20_000) + `","id":"` + ev.ID.String() + `"}]`,
+			func(t *testing.T, f wire.RelayFrame) {
+				t.Helper()
+				require.Equal(t, wire.LabelNotice, f.Label)
+			}},
 		{"req", `["REQ","s",{"#t":["` + strings.Repeat("x", 5000) + `"]}]`, func(t *testing.T, f wire.RelayFrame) {
 			t.Helper()
 			require.Equal(t, wire.LabelClosed, f.Label)

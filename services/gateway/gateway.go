@@ -40,7 +40,8 @@ const software = "https://github.com/apiary-relay/apiary"
 type Deps struct {
 	// Ingest, Fanout and Search are the replicas of the services that the gateway calls.
 	Ingest, Fanout, Search Peers
-	// Control says whose access was taken. Without it sessions end when they are checked again (Config.Revalidate).
+	// Control says whose access was taken. Without it sessions end when they are checked again
+	// (Config.Revalidate).
 	Control Control
 	// Version is shown in NIP-11.
 	Version string
@@ -132,7 +133,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	gate := admit.New(cfg.admit())
 	s.bridge = bridge.New(cfg.bridge(), bridge.Deps{
-		Log: log, Metrics: m, Moderation: NewModeration(deps.Ingest), Invites: invites, Directory: NewDirectory(deps.Ingest), Lists: s.search, Queue: NewQueue(deps.Search), Sessions: s.sessions,
+		Log: log, Metrics: m, Moderation: NewModeration(deps.Ingest), Invites: invites, Directory: NewDirectory(deps.Ingest),
+		Lists: s.search, Queue: NewQueue(deps.Search), Sessions: s.sessions,
 		Gate: gate, Addr: edge.ClientAddr(proxies),
 	})
 	s.edge = edge.Config{
@@ -251,17 +253,17 @@ func (s *Service) partWith() {
 	}
 }
 
-// The parts of a drain that are left for the last connections to be flushed, and for those to end that have to be
-// cut off; and how much of it they may have besides to settle.
+// The parts of a drain that are left for the last connections to be flushed, and for those to end
+// that have to be cut off; and how much of it they may have besides to settle.
 const (
 	drainReserve = 5
 	cutReserve   = 10
 	settleParts  = 2 // fifths
 )
 
-// Drain refuses upgrades and closes the connections with 1012 in jittered waves over the drain window,
-// or over what ctx leaves of it. It returns when the last one has left, or when ctx ends; who has not left shortly
-// before that is cut off.
+// Drain refuses upgrades and closes the connections with 1012 in jittered waves over the drain
+// window, or over what ctx leaves of it. It returns when the last one has left, or when ctx ends;
+// who has not left shortly before that is cut off.
 func (s *Service) Drain(ctx context.Context) error {
 	window := s.cfg.DrainWindow
 	flush, by := ctx, time.Time{}

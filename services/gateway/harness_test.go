@@ -94,9 +94,14 @@ func newWorld(tb testing.TB, opts ...option) *world {
 	tb.Helper()
 	w := &world{
 		tb: tb, memory: rpc.NewMemory(), stops: make(map[string]func()),
-		ingests: []*ingest{{}}, fanouts: []*fanout{newFanout()}, moderation: &moderation{}, agents: &agents{}, roster: &roster{sessions: make(chan *ingestv1.Session, 16)}, queue: &queue{reports: make(chan *searchv1.ListReportsRequest, 16)},
+		ingests: []*ingest{{}}, fanouts: []*fanout{newFanout()}, moderation: &moderation{}, agents: &agents{},
+		roster: &roster{sessions: make(chan *ingestv1.Session, 16)},
+		queue:  &queue{reports: make(chan *searchv1.ListReportsRequest, 16)},
 		search: &search{hosts: map[string]*searchv1.ResolveCommunityResponse{
-			openHost:   {Community: openCommunity, Name: "Open", Description: "For everybody", Icon: "https://open.example/icon.png", Hosts: []string{openHost}},
+			openHost: {
+				Community: openCommunity, Name: "Open", Description: "For everybody", Icon: "https://open.example/icon.png",
+				Hosts: []string{openHost},
+			},
 			closedHost: {Community: closedCommunity, Name: "Closed", Closed: true, Hosts: []string{closedHost}},
 		}},
 	}
@@ -158,8 +163,11 @@ func (w *world) peers(targets []string) *rpc.Peers {
 	if len(targets) == 0 {
 		targets = []string{"mem:///nobody"}
 	}
-	// A process that gets no processor for a second answers no health check meanwhile, and its links would be cut.
-	p, err := rpc.NewPeers(rpc.PeersConfig{Targets: targets, PingInterval: 50 * time.Millisecond, PingTimeout: patience}, rpc.Deps{Memory: w.memory})
+	// A process that gets no processor for a second answers no health check meanwhile, and its links
+	// would be cut.
+	p, err := rpc.NewPeers(rpc.PeersConfig{
+		Targets: targets, PingInterval: 50 * time.Millisecond, PingTimeout: patience,
+	}, rpc.Deps{Memory: w.memory})
 	require.NoError(w.tb, err)
 	w.run("peers of "+targets[0], p.Run)
 	if targets[0] != "mem:///nobody" {
@@ -216,7 +224,8 @@ func envelope(tb testing.TB, channel string, xid uint64, opts ...nostrtest.Optio
 	}
 }
 
-// another returns an envelope like env for another event, as far as the gateway looks: its id in the header.
+// another returns an envelope like env for another event, as far as the gateway looks: its id in
+// the header.
 func another(env *commonv1.Envelope, n int) *commonv1.Envelope {
 	env = proto.CloneOf(env)
 	binary.BigEndian.PutUint64(env.GetHeader().GetId(), uint64(n))
@@ -389,7 +398,9 @@ func (w *world) request(method, host, path string, header http.Header) (status i
 }
 
 // requestBody makes an HTTP request with a body.
-func (w *world) requestBody(method, host, path string, header http.Header, content string) (status int, head http.Header, body string) {
+func (w *world) requestBody(
+	method, host, path string, header http.Header, content string,
+) (status int, head http.Header, body string) {
 	w.tb.Helper()
 	req, err := http.NewRequestWithContext(w.tb.Context(), method, "http://"+w.addr+path, strings.NewReader(content))
 	require.NoError(w.tb, err)

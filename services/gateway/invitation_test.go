@@ -10,14 +10,17 @@ import (
 
 func TestTheLinkOfAnInviteSaysWhatToDo(t *testing.T) {
 	w := newWorld(t)
-	status, head, body := w.request(http.MethodGet, openHost, "/invite/v2.abc-DEF_123", http.Header{"X-Forwarded-Proto": {"https"}})
+	status, head, body := w.request(http.MethodGet, openHost, "/invite/v2.abc-DEF_123",
+		http.Header{"X-Forwarded-Proto": {"https"}})
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, "text/plain; charset=utf-8", head.Get("Content-Type"))
 	require.Equal(t, "no-store", head.Get("Cache-Control"))
 	require.Contains(t, body, "relay at wss://"+openHost+"\n")
 	require.Contains(t, body, "code: v2.abc-DEF_123\n")
 	require.Contains(t, body, "    apiary client join --relay wss://"+openHost+" v2.abc-DEF_123\n")
-	for _, path := range []string{"/api/invites/claim", "/terms", "/privacy", "/api/join-policy", "/api/invites/accept-policy"} {
+	for _, path := range []string{
+		"/api/invites/claim", "/terms", "/privacy", "/api/join-policy", "/api/invites/accept-policy",
+	} {
 		require.Contains(t, body, path)
 		status, _, answer := w.request(http.MethodGet, openHost, path, nil)
 		require.False(t, status == http.StatusNotFound && strings.Contains(answer, "not found"), "there is no %s", path)

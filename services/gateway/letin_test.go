@@ -27,8 +27,9 @@ func without(keys ...string) func([]byte) bool {
 	return func(k []byte) bool { return !refused[string(k)] }
 }
 
-// TestABanWhileAKeyIsLetIn has the message about a ban, or the loss of messages, between the answer that the key may come in
-// and its entry: its socket is closed all the same, and nobody asks again by the clock.
+// TestABanWhileAKeyIsLetIn has the message about a ban, or the loss of messages, between the answer
+// that the key may come in and its entry: its socket is closed all the same, and nobody asks again
+// by the clock.
 func TestABanWhileAKeyIsLetIn(t *testing.T) {
 	bob := nostrtest.PubKey("bob")
 	for name, hear := range map[string]func(*testing.T, *control){
@@ -59,7 +60,9 @@ func TestABanWhileAKeyIsLetIn(t *testing.T) {
 			require.Equal(t, websocket.StatusPolicyViolation, code)
 			require.Equal(t, "blocked: you are banned from this community", reason)
 			if name == "told" {
-				w.search.set(func() { require.EqualValues(t, 7, w.search.leastVersion, "a replica that is behind must not answer") })
+				w.search.set(func() {
+					require.EqualValues(t, 7, w.search.leastVersion, "a replica that is behind must not answer")
+				})
 			}
 		})
 	}
@@ -81,7 +84,8 @@ func TestOthersAreLetInMeanwhile(t *testing.T) {
 	alive(w.login(openHost, "alice"))
 }
 
-// TestAGuestThatIsRemovedWhileItJoins is told between the answer that it has joined and what the gateway makes of it.
+// TestAGuestThatIsRemovedWhileItJoins is told between the answer that it has joined and what the
+// gateway makes of it.
 func TestAGuestThatIsRemovedWhileItJoins(t *testing.T) {
 	c, option := controlled()
 	w := newWorld(t, option)
@@ -93,7 +97,8 @@ func TestAGuestThatIsRemovedWhileItJoins(t *testing.T) {
 		return &ingestv1.Verdict{Ref: s.GetRef()}
 	})
 	guest := w.login(closedHost, "bob")
-	guest.publish(nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.CreatedAt(time.Now().Unix()), nostrtest.Tag("claim", "x")))
+	guest.publish(nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindRelayJoinRequest),
+		nostrtest.CreatedAt(time.Now().Unix()), nostrtest.Tag("claim", "x")))
 	require.True(t, guest.expect(wire.LabelOK).OK)
 	code, reason := guest.closed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
@@ -113,8 +118,9 @@ func aliased(w *world) {
 
 var changed = &busv1.Revocation{Target: &busv1.Revocation_Community{Community: true}, AclVersion: 7}
 
-// TestAHostThatIsTakenAway closes the sockets that were opened by it, and no others, when that is told, or when everybody is
-// checked. Who is connected by another host authenticates for it no more: what is signed for it may be for its new owner.
+// TestAHostThatIsTakenAway closes the sockets that were opened by it, and no others, when that is
+// told, or when everybody is checked. Who is connected by another host authenticates for it no
+// more: what is signed for it may be for its new owner.
 func TestAHostThatIsTakenAway(t *testing.T) {
 	for name, hear := range map[string]func(*testing.T, *control){
 		"told": func(t *testing.T, c *control) {
@@ -154,8 +160,9 @@ func TestAHostThatIsTakenAway(t *testing.T) {
 	}
 }
 
-// TestAReplicaThatIsBehindLetsNobodyIn still sees the host with the community that has lost it, or the community as it was before it
-// was archived: those who are connected by it go, and nobody comes in.
+// TestAReplicaThatIsBehindLetsNobodyIn still sees the host with the community that has lost it, or
+// the community as it was before it was archived: those who are connected by it go, and nobody
+// comes in.
 func TestAReplicaThatIsBehindLetsNobodyIn(t *testing.T) {
 	c, option := controlled()
 	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = 5 * time.Second }))
@@ -180,17 +187,22 @@ func TestAHostThatIsGivenToOthers(t *testing.T) {
 	aliased(w)
 	one := w.login(aliasHost, "bob")
 	w.search.set(func() {
-		w.search.hosts[aliasHost] = &searchv1.ResolveCommunityResponse{Community: closedCommunity, Hosts: []string{aliasHost}, Closed: true}
+		w.search.hosts[aliasHost] = &searchv1.ResolveCommunityResponse{
+			Community: closedCommunity, Hosts: []string{aliasHost}, Closed: true,
+		}
 	})
 	c.revoke(t, openCommunity, changed)
 	code, _ := one.closed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 }
 
-// TestAHostThatIsTakenWhileSomebodyConnects is told between the answer whose host it is and the connection: the answer is either seen to
-// be older, or was given by a database that has lost what was told, and then it opens a socket that is closed at once.
+// TestAHostThatIsTakenWhileSomebodyConnects is told between the answer whose host it is and the
+// connection: the answer is either seen to be older, or was given by a database that has lost what
+// was told, and then it opens a socket that is closed at once.
 func TestAHostThatIsTakenWhileSomebodyConnects(t *testing.T) {
-	for name, version := range map[string]uint64{"older": changed.GetAclVersion() - 1, "not older": changed.GetAclVersion()} {
+	for name, version := range map[string]uint64{
+		"older": changed.GetAclVersion() - 1, "not older": changed.GetAclVersion(),
+	} {
 		t.Run(name, func(t *testing.T) {
 			c, option := controlled()
 			w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = 5 * time.Second }))

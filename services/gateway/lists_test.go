@@ -31,7 +31,9 @@ func refuseStrangers(actor []byte) error {
 }
 
 // ListReports implements searchv1.ModerationServiceServer.
-func (q *queue) ListReports(_ context.Context, req *searchv1.ListReportsRequest) (*searchv1.ListReportsResponse, error) {
+func (q *queue) ListReports(
+	_ context.Context, req *searchv1.ListReportsRequest,
+) (*searchv1.ListReportsResponse, error) {
 	q.reports <- req
 	return &searchv1.ListReportsResponse{Reports: []*searchv1.ReportEntry{
 		{Event: []byte(`{"id":"1"}`), Status: searchv1.ReportStatus_REPORT_STATUS_OPEN},
@@ -48,10 +50,15 @@ func (*queue) ListActions(_ context.Context, req *searchv1.ListActionsRequest) (
 }
 
 // ListRestrictions implements searchv1.ModerationServiceServer.
-func (*queue) ListRestrictions(_ context.Context, req *searchv1.ListRestrictionsRequest) (*searchv1.ListRestrictionsResponse, error) {
+func (*queue) ListRestrictions(
+	_ context.Context, req *searchv1.ListRestrictionsRequest,
+) (*searchv1.ListRestrictionsResponse, error) {
 	return &searchv1.ListRestrictionsResponse{Restrictions: []*searchv1.RestrictionEntry{
 		{Pubkey: []byte{2}, Banned: true, DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0))},
-		{Pubkey: []byte{3}, Reason: "loud", DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0)), ExpireTime: timestamppb.New(time.Unix(9, 0))},
+		{
+			Pubkey: []byte{3}, Reason: "loud", DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0)),
+			ExpireTime: timestamppb.New(time.Unix(9, 0)),
+		},
 	}}, refuseStrangers(req.GetActor())
 }
 

@@ -58,8 +58,8 @@ func (w *world) linked() {
 	}, patience, time.Millisecond)
 }
 
-// The node that serves a subscription dies; another one takes over from the last position, repeats what
-// it may repeat, and the client sees every event once.
+// The node that serves a subscription dies; another one takes over from the last position, repeats
+// what it may repeat, and the client sees every event once.
 func TestALostNodeIsResumedElsewhere(t *testing.T) {
 	w := newWorld(t, fanouts(2))
 	w.linked()
@@ -139,8 +139,8 @@ func TestResumePositions(t *testing.T) {
 	})
 }
 
-// A handle that is being replayed is behind its node: until a watermark says that the replay is over,
-// only its own deliveries count.
+// A handle that is being replayed is behind its node: until a watermark says that the replay is
+// over, only its own deliveries count.
 func TestAReplayThatIsCutShortIsResumed(t *testing.T) {
 	w := newWorld(t)
 	f := w.fanouts[0]
@@ -191,8 +191,8 @@ func TestAnOverloadedNodeIsLeft(t *testing.T) {
 	require.Equal(t, idOf(t, numbered(t, 6)), c.event("s"))
 }
 
-// A node that does not reach the bus is left, make before break, also by those that it has not answered; it gets nothing
-// new, and what it had once it reaches the bus again.
+// A node that does not reach the bus is left, make before break, also by those that it has not
+// answered; it gets nothing new, and what it had once it reaches the bus again.
 func TestANodeWithoutTheBusIsLeft(t *testing.T) {
 	w := newWorld(t, fanouts(2))
 	w.linked()
@@ -233,11 +233,12 @@ func TestANodeWithoutTheBusIsLeft(t *testing.T) {
 	take(t, near.forgotten)
 	take(t, near.forgotten)
 	far.publish(7, numbered(t, 7))
-	require.ElementsMatch(t, []string{"s", "new"}, []string{c.expect(wire.LabelEvent).SubID, c.expect(wire.LabelEvent).SubID})
+	require.ElementsMatch(t, []string{"s", "new"},
+		[]string{c.expect(wire.LabelEvent).SubID, c.expect(wire.LabelEvent).SubID})
 }
 
-// A node that has said that it lives and then says nothing is left, however well its connection looks, and serves nobody
-// before it has said something again.
+// A node that has said that it lives and then says nothing is left, however well its connection
+// looks, and serves nobody before it has said something again.
 func TestASilentNodeIsLeft(t *testing.T) {
 	w := newWorld(t, fanouts(2))
 	w.linked()
@@ -268,10 +269,12 @@ func TestASilentNodeIsLeft(t *testing.T) {
 	take(t, other.forgotten)
 	take(t, other.forgotten)
 	frozen.publish(6, numbered(t, 6))
-	require.ElementsMatch(t, []string{"s", "new"}, []string{c.expect(wire.LabelEvent).SubID, c.expect(wire.LabelEvent).SubID})
+	require.ElementsMatch(t, []string{"s", "new"},
+		[]string{c.expect(wire.LabelEvent).SubID, c.expect(wire.LabelEvent).SubID})
 }
 
-// When the last node that reaches the bus loses it as well everybody stays, and new subscriptions go where they would.
+// When the last node that reaches the bus loses it as well everybody stays, and new subscriptions
+// go where they would.
 func TestNobodyMovesWhenTheBusIsAway(t *testing.T) {
 	w := newWorld(t, fanouts(2))
 	w.linked()
@@ -372,8 +375,8 @@ func TestAnOutageOfFanoutIsWaitedOut(t *testing.T) {
 	require.Equal(t, idOf(t, numbered(t, 4)), c.event("s"))
 }
 
-// A node that joins gets the partitions that rank it first, make before break: the old node serves until
-// the new one has answered, and nothing is lost or repeated in between.
+// A node that joins gets the partitions that rank it first, make before break: the old node serves
+// until the new one has answered, and nothing is lost or repeated in between.
 func TestANodeThatJoinsTakesOver(t *testing.T) {
 	const subs = 40
 	w := newWorld(t, fanouts(2))

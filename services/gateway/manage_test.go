@@ -34,20 +34,62 @@ func TestManagementChanges(t *testing.T) {
 		body string
 		want *ingestv1.ModerateRequest
 	}{
-		{`{"method":"banpubkey","params":["` + id + `","spam"]}`, &ingestv1.ModerateRequest{Reason: "spam", Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: raw}}},
-		{`{"method":"unbanpubkey","params":["` + id + `"]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_UnbanPubkey{UnbanPubkey: raw}}},
-		{`{"method":"allowpubkey","params":["` + id + `",null]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_AllowPubkey{AllowPubkey: raw}}},
-		{`{"method":"unallowpubkey","params":["` + id + `"]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_UnallowPubkey{UnallowPubkey: raw}}},
-		{`{"method":"banevent","params":["` + id + `","off"]}`, &ingestv1.ModerateRequest{Reason: "off", Change: &ingestv1.ModerateRequest_BanEvent{BanEvent: raw}}},
-		{`{"method":"allowevent","params":["` + id + `"]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_AllowEvent{AllowEvent: raw}}},
-		{`{"method":"allowkind","params":[1]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_AllowKind{AllowKind: 1}}},
-		{`{"method":"disallowkind","params":[65535]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_DisallowKind{DisallowKind: 65535}}},
-		{`{"method":"blockip","params":["192.0.2.7","rude"]}`, &ingestv1.ModerateRequest{Reason: "rude", Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "192.0.2.7"}}},
-		{`{"method":"unblockip","params":["2001:db8::/32"]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_UnblockIp{UnblockIp: "2001:db8::/32"}}},
-		{`{"method":"changerelayname","params":["Bees"]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Name{Name: "Bees"}}},
-		{`{"method":"changerelaydescription","params":[""]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Description{}}},
-		{`{"method":"changerelayicon","params":["https://x/i.png"]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Icon{Icon: "https://x/i.png"}}},
-		{`{"method":"changerelayminpow","params":[20]}`, &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_MinPow{MinPow: 20}}},
+		{
+			`{"method":"banpubkey","params":["` + id + `","spam"]}`,
+			&ingestv1.ModerateRequest{Reason: "spam", Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: raw}},
+		},
+		{
+			`{"method":"unbanpubkey","params":["` + id + `"]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_UnbanPubkey{UnbanPubkey: raw}},
+		},
+		{
+			`{"method":"allowpubkey","params":["` + id + `",null]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_AllowPubkey{AllowPubkey: raw}},
+		},
+		{
+			`{"method":"unallowpubkey","params":["` + id + `"]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_UnallowPubkey{UnallowPubkey: raw}},
+		},
+		{
+			`{"method":"banevent","params":["` + id + `","off"]}`,
+			&ingestv1.ModerateRequest{Reason: "off", Change: &ingestv1.ModerateRequest_BanEvent{BanEvent: raw}},
+		},
+		{
+			`{"method":"allowevent","params":["` + id + `"]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_AllowEvent{AllowEvent: raw}},
+		},
+		{
+			`{"method":"allowkind","params":[1]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_AllowKind{AllowKind: 1}},
+		},
+		{
+			`{"method":"disallowkind","params":[65535]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_DisallowKind{DisallowKind: 65535}},
+		},
+		{
+			`{"method":"blockip","params":["192.0.2.7","rude"]}`,
+			&ingestv1.ModerateRequest{Reason: "rude", Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "192.0.2.7"}},
+		},
+		{
+			`{"method":"unblockip","params":["2001:db8::/32"]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_UnblockIp{UnblockIp: "2001:db8::/32"}},
+		},
+		{
+			`{"method":"changerelayname","params":["Bees"]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Name{Name: "Bees"}},
+		},
+		{
+			`{"method":"changerelaydescription","params":[""]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Description{}},
+		},
+		{
+			`{"method":"changerelayicon","params":["https://x/i.png"]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Icon{Icon: "https://x/i.png"}},
+		},
+		{
+			`{"method":"changerelayminpow","params":[20]}`,
+			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_MinPow{MinPow: 20}},
+		},
 	} {
 		status, answer := w.manage(tt.body)
 		require.Equal(t, http.StatusOK, status, "%s: %s", tt.body, answer)

@@ -34,7 +34,9 @@ func (m *moderation) Moderate(_ context.Context, req *ingestv1.ModerateRequest) 
 	return &ingestv1.ModerateResponse{AdmittedBy: m.admittedBy}, nil
 }
 
-func (m *moderation) ConsumeToken(_ context.Context, req *ingestv1.ConsumeTokenRequest) (*ingestv1.ConsumeTokenResponse, error) {
+func (m *moderation) ConsumeToken(
+	_ context.Context, req *ingestv1.ConsumeTokenRequest,
+) (*ingestv1.ConsumeTokenResponse, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.down {
@@ -68,7 +70,9 @@ func (m *moderation) take() []*ingestv1.ModerateRequest {
 }
 
 // ListModeration answers from the test's lists.
-func (s *search) ListModeration(_ context.Context, req *searchv1.ListModerationRequest) (*searchv1.ListModerationResponse, error) {
+func (s *search) ListModeration(
+	_ context.Context, req *searchv1.ListModerationRequest,
+) (*searchv1.ListModerationResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.onList == nil {

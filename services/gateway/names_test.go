@@ -29,7 +29,9 @@ func (n *named) set(change func()) {
 	change()
 }
 
-func (s *search) ResolveName(_ context.Context, req *searchv1.ResolveNameRequest) (*searchv1.ResolveNameResponse, error) {
+func (s *search) ResolveName(
+	_ context.Context, req *searchv1.ResolveNameRequest,
+) (*searchv1.ResolveNameResponse, error) {
 	n := &s.named
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -58,12 +60,15 @@ func TestNamesOfAHost(t *testing.T) {
 		return answer
 	}
 	key := alice.String()
-	require.JSONEq(t, `{"names":{"alice":"`+key+`"},"relays":{"`+key+`":["ws://open.example"]}}`, ask(openHost, "?name=alice", nil))
+	require.JSONEq(t, `{"names":{"alice":"`+key+`"},"relays":{"`+key+`":["ws://open.example"]}}`,
+		ask(openHost, "?name=alice", nil))
 	require.JSONEq(t, `{"names":{"Alice":"`+key+`"},"relays":{"`+key+`":["wss://open.example"]}}`,
 		ask(openHost, "?name=Alice", http.Header{"X-Forwarded-Proto": {"https"}}))
 	require.Contains(t, ask(closedHost, "?name=alice", nil), other.String(), "each host has names of its own")
 	names.set(func() { names.asked = 0 })
-	for _, query := range []string{"", "?name=", "?name=" + url.QueryEscape("a b"), "?name=" + strings.Repeat("a", 65), "?name=%00", "?nam=alice"} {
+	for _, query := range []string{
+		"", "?name=", "?name=" + url.QueryEscape("a b"), "?name=" + strings.Repeat("a", 65), "?name=%00", "?nam=alice",
+	} {
 		require.JSONEq(t, `{"names":{},"relays":{}}`, ask(openHost, query, nil), query)
 	}
 	names.set(func() { require.Zero(t, names.asked, "what is no name costs no question") })

@@ -12,7 +12,8 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// What a filter says besides NIP-01 reaches search beside it; the others are asked as in a REQ, first.
+// What a filter says besides NIP-01 reaches search beside it; the others are asked as in a REQ,
+// first.
 func TestPagesOverHTTP(t *testing.T) {
 	w := newWorld(t)
 	w.search.set(func() {
@@ -38,12 +39,14 @@ func TestPagesOverHTTP(t *testing.T) {
 		require.True(t, proto.Equal(want, asked[i+1].GetPaging()[0]), asked[i+1].GetPaging()[0])
 	}
 
-	status, answer = w.post("alice", "/query", `[{"kinds":[6],"search":"be","searchMode":"prefix","searchPage":2,"limit":10},{"kinds":[7],"search":"bees"}]`)
+	status, answer = w.post("alice", "/query",
+		`[{"kinds":[6],"search":"be","searchMode":"prefix","searchPage":2,"limit":10},{"kinds":[7],"search":"bees"}]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	require.Equal(t, `["7","6"]`, answer)
 	asked = w.search.asked()[5:]
 	require.EqualValues(t, 100, asked[0].GetFilters()[0].GetLimit(), "searches have fewer unless they ask")
-	require.True(t, proto.Equal(&searchv1.Paging{Prefix: true, Offset: 10}, asked[1].GetPaging()[0]), asked[1].GetPaging()[0])
+	require.True(t, proto.Equal(&searchv1.Paging{Prefix: true, Offset: 10}, asked[1].GetPaging()[0]),
+		asked[1].GetPaging()[0])
 
 	for body, message := range map[string]string{
 		`[{"before_id":"` + id + `"}]`:                            "before_id requires until to be set",

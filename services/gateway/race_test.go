@@ -2,5 +2,6 @@
 
 package gateway_test
 
-// underRace says that the race detector watches: what is about many connections takes ten times the processor time then.
+// underRace says that the race detector watches: what is about many connections takes ten times the
+// processor time then.
 const underRace = true

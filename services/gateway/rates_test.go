@@ -19,8 +19,8 @@ import (
 // quota is the answer to what comes too fast.
 const quota = "rate-limited: quota exceeded; retry in 1s"
 
-// Whatever comes too fast gets its answer, and nothing of it reaches ingest or search; other clients are not
-// concerned.
+// Whatever comes too fast gets its answer, and nothing of it reaches ingest or search; other
+// clients are not concerned.
 func TestWhoIsTooFastIsTold(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) {
 		c.EventRate, c.EventBurst, c.ReqRate, c.ReqBurst = 2, 1, 2, 1
@@ -74,8 +74,8 @@ func TestWhoIsTooFastIsTold(t *testing.T) {
 	other.eose("s")
 }
 
-// Who sends what is broken is not cut off, but read slowly, and connecting anew is no way out; who sends nothing
-// broken is not concerned, from the same address.
+// Who sends what is broken is not cut off, but read slowly, and connecting anew is no way out; who
+// sends nothing broken is not concerned, from the same address.
 func TestOffendersAreReadSlowly(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.OffenceRate, c.OffenceBurst = 1, 1 }))
 	good := w.login(openHost, "alice")
@@ -110,7 +110,8 @@ func TestFramesAreReadAtARate(t *testing.T) {
 	require.GreaterOrEqual(t, time.Since(began), 200*time.Millisecond)
 }
 
-// Connections of one address that send much share what the address may send; one that sends little does not wait.
+// Connections of one address that send much share what the address may send; one that sends little
+// does not wait.
 func TestFloodsOfAnAddressAreReadAtARate(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.AddressReadRate, c.AddressReadBurst = 4<<10, 4<<10 }))
 	c, calm := w.login(openHost, "alice"), w.login(openHost, "bob")
@@ -126,7 +127,8 @@ func TestFloodsOfAnAddressAreReadAtARate(t *testing.T) {
 	require.GreaterOrEqual(t, time.Since(flood), 200*time.Millisecond)
 }
 
-// Until a client has sent a good event, and again after an invalid one, little of it is on the way at a time.
+// Until a client has sent a good event, and again after an invalid one, little of it is on the way
+// at a time.
 func TestTheUntrustedWait(t *testing.T) {
 	const many, untrusted = 40, 16
 	for _, tt := range []struct {
@@ -160,7 +162,8 @@ func TestTheUntrustedWait(t *testing.T) {
 				c.publish(nostrtest.Event(t, "alice", nostrtest.Content("more"+strconv.Itoa(i))))
 			}
 			underWay := func() int { return len(w.ingests[0].received()) - len(tt.verdicts) }
-			require.Eventually(t, func() bool { return underWay() >= tt.want }, patience, time.Millisecond) // the fake does not tell
+			// the fake does not tell
+			require.Eventually(t, func() bool { return underWay() >= tt.want }, patience, time.Millisecond)
 			c.quiet()
 			require.Equal(t, tt.want, underWay())
 		})

@@ -61,9 +61,9 @@ func fanoutClients(p Peers) replica.Set[live.Client] {
 	}}
 }
 
-// NewSearch returns a client of search that asks one live replica after the other: a call that fails
-// before it brought anything, for a reason that another replica or a moment may cure, is made again.
-// All of search's calls are idempotent.
+// NewSearch returns a client of search that asks one live replica after the other: a call that
+// fails before it brought anything, for a reason that another replica or a moment may cure, is made
+// again. All of search's calls are idempotent.
 func NewSearch(p Peers) searchv1.SearchServiceClient {
 	return searchv1.NewSearchServiceClient(&balanced{peers: p})
 }
@@ -73,37 +73,39 @@ func NewQueue(p Peers) searchv1.ModerationServiceClient {
 	return searchv1.NewModerationServiceClient(&balanced{peers: p})
 }
 
-// NewModeration returns a client of ingest's moderation that asks replicas as NewSearch does. Moderation is
-// idempotent. A token whose first attempt got through without an answer counts as used at the second: the
-// client then signs another one, which is the safe mistake.
+// NewModeration returns a client of ingest's moderation that asks replicas as NewSearch does.
+// Moderation is idempotent. A token whose first attempt got through without an answer counts as
+// used at the second: the client then signs another one, which is the safe mistake.
 func NewModeration(p Peers) ingestv1.ModerationServiceClient {
 	return ingestv1.NewModerationServiceClient(&balanced{peers: p})
 }
 
-// NewInvites returns a client of ingest's invites that asks replicas as NewSearch does. A code whose making got
-// through without an answer is nobody's, and ends by itself.
+// NewInvites returns a client of ingest's invites that asks replicas as NewSearch does. A code
+// whose making got through without an answer is nobody's, and ends by itself.
 func NewInvites(p Peers) ingestv1.InviteServiceClient {
 	return ingestv1.NewInviteServiceClient(&balanced{peers: p})
 }
 
-// NewAgents returns a client of ingest that is told whose agents keys are, and asks replicas as NewSearch does. Its call is
-// idempotent.
+// NewAgents returns a client of ingest that is told whose agents keys are, and asks replicas as
+// NewSearch does. Its call is idempotent.
 func NewAgents(p Peers) ingestv1.AgentServiceClient {
 	return ingestv1.NewAgentServiceClient(&balanced{peers: p})
 }
 
-// NewDirectory returns a client of ingest's directory that asks replicas as NewSearch does; all of its calls are idempotent.
+// NewDirectory returns a client of ingest's directory that asks replicas as NewSearch does; all of
+// its calls are idempotent.
 func NewDirectory(p Peers) ingestv1.DirectoryServiceClient {
 	return ingestv1.NewDirectoryServiceClient(&balanced{peers: p})
 }
 
-// NewOverlays returns a client of ingest that has overlays signed, and asks replicas as NewSearch does.
+// NewOverlays returns a client of ingest that has overlays signed, and asks replicas as NewSearch
+// does.
 func NewOverlays(p Peers) ingestv1.OverlayServiceClient {
 	return ingestv1.NewOverlayServiceClient(&balanced{peers: p})
 }
 
-// NewPresence returns a client of ingest's presence that asks replicas as NewSearch does; both of its calls are
-// idempotent.
+// NewPresence returns a client of ingest's presence that asks replicas as NewSearch does; both of
+// its calls are idempotent.
 func NewPresence(p Peers) ingestv1.PresenceServiceClient {
 	return ingestv1.NewPresenceServiceClient(&balanced{peers: p})
 }

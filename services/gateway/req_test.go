@@ -168,7 +168,8 @@ func TestTopicsOfFilters(t *testing.T) {
 	require.Empty(t, w.fanouts[0].subscribed)
 }
 
-// A channel's state goes to its channel and to the global topic; a subscription on both gets it once.
+// A channel's state goes to its channel and to the global topic; a subscription on both gets it
+// once.
 func TestChannelStateIsDeliveredOnce(t *testing.T) {
 	w := newWorld(t)
 	c := w.login(openHost, "alice")

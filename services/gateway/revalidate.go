@@ -20,11 +20,12 @@ import (
 // maxCheckedKeys is how many keys one CheckAccess may name, by contract.
 const maxCheckedKeys = 4096
 
-// revalidate checks again and again whether those who are connected may still use their community, and
-// closes the connections of those who may not: members who were removed, keys that were banned, clients of networks
-// that were blocked, or of a host that was taken from the community, everybody else's when it was closed, and all when it was archived.
-// Delivery does not depend on it: fan-out and search refuse at once. It is what ends a session whose revocation was not heard, and
-// looks at once at those that came to be while one was heard.
+// revalidate checks again and again whether those who are connected may still use their community,
+// and closes the connections of those who may not: members who were removed, keys that were banned,
+// clients of networks that were blocked, or of a host that was taken from the community, everybody
+// else's when it was closed, and all when it was archived. Delivery does not depend on it: fan-out
+// and search refuse at once. It is what ends a session whose revocation was not heard, and looks at
+// once at those that came to be while one was heard.
 func (s *Service) revalidate(ctx context.Context) {
 	var tick <-chan time.Time
 	if s.cfg.Revalidate > 0 {
@@ -59,7 +60,8 @@ func (s *Service) checkEach(ctx context.Context, sessions iter.Seq[*session.Sess
 	}
 }
 
-// examine checks everything about sessions of one community, by a state that is at least as new as what was told of it.
+// examine checks everything about sessions of one community, by a state that is at least as new as
+// what was told of it.
 func (s *Service) examine(ctx context.Context, community int64, sessions []*session.Session) {
 	s.check(ctx, community, s.checkHosts(ctx, community, sessions), s.told.Version(community))
 }
@@ -75,9 +77,12 @@ func (s *Service) open() iter.Seq[*session.Session] {
 	}
 }
 
-// checkHosts closes sessions of one community whose host is not its own any more, and those that come from networks that it
-// refuses, and returns the others, who are told its hosts. What is not known now closes nobody.
-func (s *Service) checkHosts(ctx context.Context, community int64, sessions []*session.Session) (stay []*session.Session) {
+// checkHosts closes sessions of one community whose host is not its own any more, and those that
+// come from networks that it refuses, and returns the others, who are told its hosts. What is not
+// known now closes nobody.
+func (s *Service) checkHosts(
+	ctx context.Context, community int64, sessions []*session.Session,
+) (stay []*session.Session) {
 	type answer struct {
 		community *edge.Community
 		err       error
@@ -107,15 +112,16 @@ func (s *Service) checkHosts(ctx context.Context, community int64, sessions []*s
 	return stay
 }
 
-// errGone is what everybody is told whose community was archived, or has lost the host by which it was reached.
+// errGone is what everybody is told whose community was archived, or has lost the host by which it
+// was reached.
 var errGone = fault.New(fault.NotFound, "this community is not served any more")
 
 // errNetwork is what a client of a blocked network is told.
 var errNetwork = fault.New(fault.Blocked, "your network is blocked by this community")
 
-// check asks about the keys of sessions, as many at a time as one question may hold, by a state that is at least as new
-// as a version. What one of its keys may do a session may do, and one that has no key yet may stay; but when the community is
-// served to nobody any more, all go.
+// check asks about the keys of sessions, as many at a time as one question may hold, by a state
+// that is at least as new as a version. What one of its keys may do a session may do, and one that
+// has no key yet may stay; but when the community is served to nobody any more, all go.
 func (s *Service) check(ctx context.Context, community int64, sessions []*session.Session, version uint64) {
 	for len(sessions) > 0 {
 		var keys [][]byte
@@ -178,7 +184,9 @@ func (s *Service) access(ctx context.Context, community int64, keys [][]byte, ve
 	if len(resp.GetAllowed()) != len(keys) {
 		return nil, fmt.Errorf("check access of %d keys: %d answers", len(keys), len(resp.GetAllowed()))
 	}
-	a := &access{gone: resp.GetGone(), allowed: make(map[string]bool, len(keys)), banned: make(map[string]bool, len(resp.GetBanned()))}
+	a := &access{
+		gone: resp.GetGone(), allowed: make(map[string]bool, len(keys)), banned: make(map[string]bool, len(resp.GetBanned())),
+	}
 	for i, k := range keys {
 		a.allowed[string(k)] = resp.GetAllowed()[i]
 	}

@@ -23,8 +23,9 @@ func delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanou
 	}}}
 }
 
-// What comes in one message, as under load, is delivered as if it had come one by one: in order, once, to whom it is
-// for, without what a history has had, and up to the moment at which a handle is lost.
+// What comes in one message, as under load, is delivered as if it had come one by one: in order,
+// once, to whom it is for, without what a history has had, and up to the moment at which a handle
+// is lost.
 func TestDeliveriesOfOneMessage(t *testing.T) {
 	w := newWorld(t)
 	w.search.set(func() {
@@ -59,7 +60,9 @@ func TestDeliveriesOfOneMessage(t *testing.T) {
 	items = append(items, delivery(91, numbered(t, 91), handles...))
 	items = append(items, delivery(92, numbered(t, 92), handles[0]))
 	items = append(items, delivery(93, numbered(t, 93), handles...))
-	items = append(items, &fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{Handles: handles[1:2], Reason: fault.NotFound}}})
+	items = append(items, &fanoutv1.Item{
+		Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{Handles: handles[1:2], Reason: fault.NotFound}},
+	})
 	items = append(items, delivery(94, numbered(t, 94), handles...))
 	w.fanouts[0].link(t).send(items...)
 	// Others have a part of a run already: it is theirs from where they are.
@@ -86,7 +89,8 @@ func TestDeliveriesOfOneMessage(t *testing.T) {
 	}
 }
 
-// A run that is larger than what may wait for a client ends its subscription, and what was sent before is its beginning.
+// A run that is larger than what may wait for a client ends its subscription, and what was sent
+// before is its beginning.
 func TestARunThatFindsNoRoomIsLagged(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.QueueFrames = 100 }))
 	c := w.login(openHost, "alice")

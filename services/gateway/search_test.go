@@ -50,7 +50,8 @@ func TestASearchIsForStoredEvents(t *testing.T) {
 			require.JSONEq(t, `{"error":"`+mixed+`"}`, answer)
 		}
 	}
-	status, answer := w.post("alice", "/query", `[{"search":"bees","search_mode":"prefix"},{"#h":["hive"],"top_level":true}]`)
+	status, answer := w.post("alice", "/query",
+		`[{"search":"bees","search_mode":"prefix"},{"#h":["hive"],"top_level":true}]`)
 	require.Equal(t, http.StatusBadRequest, status)
 	require.JSONEq(t, `{"error":"`+mixed+`"}`, answer)
 	require.Len(t, w.search.asked(), 1)

@@ -16,8 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway"
 )
 
-// Whoever is disconnected, for whatever reason, hears first what became of the events that were on their way, and gets what was
-// asked for unless it may not have it any more.
+// Whoever is disconnected, for whatever reason, hears first what became of the events that were on
+// their way, and gets what was asked for unless it may not have it any more.
 func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 	const events = 3
 	for _, tt := range []struct {
@@ -42,7 +42,8 @@ func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 			t.Helper()
 			w.search.set(func() { w.search.onAccess = func([]byte) bool { return false } })
 			alice := nostrtest.PubKey("alice")
-			revocations.revoke(t, openCommunity, &busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: alice[:]}, AclVersion: 7})
+			revocations.revoke(t, openCommunity,
+				&busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: alice[:]}, AclVersion: 7})
 			c.expect(wire.LabelClosed)
 			c.expect(wire.LabelClosed)
 			c.expect(wire.LabelNotice)

@@ -30,7 +30,8 @@ type sluggish struct {
 func (w *world) slowLogin(t *testing.T, req string) *sluggish {
 	t.Helper()
 	tr := &netDialer{buffer: 256 << 10}
-	ws, resp, err := websocket.Dial(t.Context(), "ws://"+w.addr, &websocket.DialOptions{Host: openHost, HTTPClient: tr.client()})
+	ws, resp, err := websocket.Dial(t.Context(), "ws://"+w.addr,
+		&websocket.DialOptions{Host: openHost, HTTPClient: tr.client()})
 	require.NoError(t, err)
 	if resp.Body != nil {
 		defer resp.Body.Close()
@@ -79,8 +80,8 @@ func flood(w *world, env *commonv1.Envelope, done func(sent int) bool) int {
 	return sent
 }
 
-// A client that does not read loses nothing silently and disturbs nobody: others get everything, and
-// once it reads again it gets what was queued and then CLOSED.
+// A client that does not read loses nothing silently and disturbs nobody: others get everything,
+// and once it reads again it gets what was queued and then CLOSED.
 func TestASlowClientLagsAlone(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) { c.QueueFrames = 50 }))
 	slow := w.slowLogin(t, `["REQ","slow",{"limit":0}]`)
@@ -223,9 +224,11 @@ func TestFragmentedInput(t *testing.T) {
 		_, err := nc.Write([]byte{b})
 		require.NoError(t, err)
 	}
-	// CLOSE of an unknown subscription in two fragments, a ping between them, then a bad frame; mask 0.
+	// CLOSE of an unknown subscription in two fragments, a ping between them, then a bad frame; mask
+	// 0.
 	for _, part := range []string{
-		"\x01\x85\x00\x00\x00\x00[\"CLO", "\x89\x82\x00\x00\x00\x00hi", "\x80\x87\x00\x00\x00\x00SE\",\"a\"", "\x81\x82\x00\x00\x00\x00{}",
+		"\x01\x85\x00\x00\x00\x00[\"CLO", "\x89\x82\x00\x00\x00\x00hi", "\x80\x87\x00\x00\x00\x00SE\",\"a\"",
+		"\x81\x82\x00\x00\x00\x00{}",
 	} {
 		for _, b := range []byte(part) {
 			_, err := nc.Write([]byte{b})
@@ -272,8 +275,8 @@ func (w *world) bigHistory(n int) {
 	})
 }
 
-// Clients that ask for much and read nothing do not keep others from asking, in whatever community; what
-// they asked for waits for them.
+// Clients that ask for much and read nothing do not keep others from asking, in whatever community;
+// what they asked for waits for them.
 func TestSlowReadersOfHistoryHoldNobodyUp(t *testing.T) {
 	const events = 100
 	w := newWorld(t, with(func(c *gateway.Config) { c.MaxQueries, c.QueueBytes = 1, 512<<10 }))
@@ -301,7 +304,8 @@ func TestSlowReadersOfHistoryHoldNobodyUp(t *testing.T) {
 	}
 }
 
-// What waits for slow clients is bounded. Beyond, a query is given up after a moment, and only that.
+// What waits for slow clients is bounded. Beyond, a query is given up after a moment, and only
+// that.
 func TestWhatWaitsForSlowReadersOfHistoryIsBounded(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) {
 		c.MaxQueries, c.QueueBytes, c.HistoryBytes = 1, 512<<10, 512<<10

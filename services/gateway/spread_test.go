@@ -11,8 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway"
 )
 
-// A topic with more subscriptions than one node is given is spread over several, while it is used: nothing that comes
-// meanwhile is lost or repeated, and other topics stay where they are.
+// A topic with more subscriptions than one node is given is spread over several, while it is used:
+// nothing that comes meanwhile is lost or repeated, and other topics stay where they are.
 func TestAHotTopicIsSpread(t *testing.T) {
 	const subs = 9
 	w := newWorld(t, fanouts(3), with(func(c *gateway.Config) { c.SpreadSubscriptions = subs / 3 }))

@@ -19,7 +19,9 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-func (s *search) QueryThread(_ context.Context, req *searchv1.QueryThreadRequest) (*searchv1.QueryThreadResponse, error) {
+func (s *search) QueryThread(
+	_ context.Context, req *searchv1.QueryThreadRequest,
+) (*searchv1.QueryThreadResponse, error) {
 	return s.thread(req), nil
 }
 
@@ -76,7 +78,8 @@ func TestThreadsOverHTTP(t *testing.T) {
 	w := newWorld(t)
 	id := strings.Repeat("ab", 32)
 	first, second := nostrtest.Event(t, "alice"), nostrtest.Event(t, "bob")
-	reaction, deletion := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction)), nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindDeletion))
+	reaction, deletion := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction)),
+		nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindDeletion))
 	w.references(reaction, deletion)
 	var asked []*searchv1.QueryThreadRequest
 	w.search.thread = func(req *searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
@@ -85,11 +88,16 @@ func TestThreadsOverHTTP(t *testing.T) {
 	}
 	for fields, want := range map[string]string{
 		`"depth_limit":3`: array([]*nostr.Event{first, second}),
-		`"#h":["lobby"],"kinds":[9,9],"limit":9000,"depthLimit":1,"threadCursor":7,"threadCursorId":"` + id + `"`: array([]*nostr.Event{first, second}),
-		`"depth_limit":3,"kinds":[]`:                                  "[]",
-		`"depth_limit":2147483647,"limit":2,"thread_cursor":-1`:       array([]*nostr.Event{first, second}),
-		`"depth_limit":4,"#h":["lobby"],"include_aux":true,"limit":2`: array([]*nostr.Event{first, second, reaction, deletion}),
-		`"depth_limit":5,"include_aux":true,"thread_window":false`:    array([]*nostr.Event{first, second, reaction, deletion}),
+		`"#h":["lobby"],"kinds":[9,9],"limit":9000,"depthLimit":1,"threadCursor":7,"threadCursorId":"` + id +
+			`"`: array([]*nostr.Event{first, second}),
+		`"depth_limit":3,"kinds":[]`:                            "[]",
+		`"depth_limit":2147483647,"limit":2,"thread_cursor":-1`: array([]*nostr.Event{first, second}),
+		`"depth_limit":4,"#h":["lobby"],"include_aux":true,"limit":2`: array([]*nostr.Event{
+			first, second, reaction, deletion,
+		}),
+		`"depth_limit":5,"include_aux":true,"thread_window":false`: array([]*nostr.Event{
+			first, second, reaction, deletion,
+		}),
 	} {
 		status, answer := w.post("alice", "/query", `[{"#e":["`+id+`"],`+fields+`}]`)
 		require.Equal(t, http.StatusOK, status, answer)
@@ -110,16 +118,19 @@ func TestThreadsOverHTTP(t *testing.T) {
 	}
 	about := []string{first.ID.String(), second.ID.String(), id}
 	require.ElementsMatch(t, []map[string][]string{
-		{"e": about, "h": {"lobby"}}, {"e": {reaction.ID.String()}, "h": {"lobby"}}, {"e": about}, {"e": {reaction.ID.String()}},
+		{"e": about, "h": {"lobby"}}, {"e": {reaction.ID.String()}, "h": {"lobby"}}, {"e": about},
+		{"e": {reaction.ID.String()}},
 	}, targets(w.search.asked()))
 }
 
-// A window of a thread is its newest replies, what is about them and the first event, and what the relay says about the page.
+// A window of a thread is its newest replies, what is about them and the first event, and what the
+// relay says about the page.
 func TestThreadWindows(t *testing.T) {
 	w := newWorld(t)
 	root := strings.Repeat("ab", 32)
 	newer, older := nostrtest.Event(t, "alice", nostrtest.CreatedAt(8)), nostrtest.Event(t, "bob", nostrtest.CreatedAt(7))
-	reaction, deletion := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction)), nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindDeletion))
+	reaction, deletion := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction)),
+		nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindDeletion))
 	w.references(reaction, deletion)
 	var asked []*searchv1.QueryThreadRequest
 	w.search.thread = func(req *searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
@@ -150,16 +161,19 @@ func TestThreadWindows(t *testing.T) {
 	}, targets(w.search.asked()))
 	answer, binding := window(`,"limit":1,"depth_limit":2`)
 	require.Equal(t, array([]*nostr.Event{newer}, bounds(binding,
-		`{"version":1,"direction":"older","has_more":true,"next_cursor":{"created_at":8,"id":"`+newer.ID.String()+`"}}`)), answer)
+		`{"version":1,"direction":"older","has_more":true,"next_cursor":{"created_at":8,"id":"`+newer.ID.String()+`"}}`)),
+		answer)
 	require.NotEqual(t, head, binding)
 	window(`,"until":8,"before_id":"` + newer.ID.String() + `"`)
 	answer, binding = window(`,"kinds":[]`)
-	require.Equal(t, array(nil, bounds(binding, `{"version":1,"direction":"older","has_more":false,"next_cursor":null}`)), answer)
+	require.Equal(t, array(nil, bounds(binding, `{"version":1,"direction":"older","has_more":false,"next_cursor":null}`)),
+		answer)
 
 	key := nostrtest.PubKey("alice")
 	require.Len(t, asked, 3)
 	for i, want := range []*searchv1.QueryThreadRequest{
-		{Depth: 100, Limit: 50, Kinds: []uint32{9}}, {Depth: 2, Limit: 1}, {Depth: 100, Limit: 50, AfterCreatedAt: 8, AfterId: newer.ID[:]},
+		{Depth: 100, Limit: 50, Kinds: []uint32{9}}, {Depth: 2, Limit: 1},
+		{Depth: 100, Limit: 50, AfterCreatedAt: 8, AfterId: newer.ID[:]},
 	} {
 		want.Root, want.Channel, want.NewestFirst = []byte(strings.Repeat("\xab", 32)), "lobby", true
 		want.Community, want.Principal = openCommunity, &commonv1.Principal{Pubkeys: [][]byte{key[:]}}
@@ -172,9 +186,10 @@ func TestThreadWindowsAreChecked(t *testing.T) {
 	id := strings.Repeat("ab", 32)
 	const (
 		requires = "thread_window requires exactly one #h channel and one #e event id"
-		with     = "thread_window goes with kinds, limit, depth_limit, include_aux, until and before_id, and with nothing else"
-		half     = "thread_window cursor requires both until and before_id, or neither"
-		cursor   = "thread_window: before_id must be a 64-hex event id, and until not negative"
+		with     = "thread_window goes with kinds, limit, depth_limit, include_aux, until and before_id, and with " +
+			"nothing else"
+		half   = "thread_window cursor requires both until and before_id, or neither"
+		cursor = "thread_window: before_id must be a 64-hex event id, and until not negative"
 	)
 	of := func(fields string) string {
 		return `{"thread_window":true,"#h":["a"],"#e":["` + id + `"]` + fields + `}`
@@ -215,7 +230,8 @@ func TestThreadWindowsAreChecked(t *testing.T) {
 	require.Empty(t, w.search.asked())
 }
 
-// What the relay signs is about reads that all decided alike who may read: if that changed meanwhile, they are made again, once.
+// What the relay signs is about reads that all decided alike who may read: if that changed
+// meanwhile, they are made again, once.
 func TestAWindowWhoseReadersChangeIsMadeAnew(t *testing.T) {
 	w := newWorld(t)
 	reply := nostrtest.Event(t, "bob", nostrtest.CreatedAt(8))

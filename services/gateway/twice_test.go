@@ -10,8 +10,9 @@ import (
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
 
-// An ephemeral event whose replica died before it answered is sent again, so the stream holds it twice; one
-// node has delivered the first copy, the next, which was not there then, takes the second for news.
+// An ephemeral event whose replica died before it answered is sent again, so the stream holds it
+// twice; one node has delivered the first copy, the next, which was not there then, takes the
+// second for news.
 func TestAnEventThatIsInTheStreamTwiceIsSentOnce(t *testing.T) {
 	w := newWorld(t, fanouts(2))
 	w.linked()
@@ -37,8 +38,8 @@ func TestAnEventThatIsInTheStreamTwiceIsSentOnce(t *testing.T) {
 	require.Equal(t, idOf(t, numbered(t, 15)), c.event("s"))
 }
 
-// The copy that comes second is a repeat only if it also stands behind the other in the stream: somebody
-// who is being brought up to date gets the first copy when others have long had it.
+// The copy that comes second is a repeat only if it also stands behind the other in the stream:
+// somebody who is being brought up to date gets the first copy when others have long had it.
 func TestTheFirstCopyIsNoRepeatForWhoeverComesLater(t *testing.T) {
 	w := newWorld(t)
 	w.fanouts[0].setHead(10)

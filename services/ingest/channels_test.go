@@ -21,7 +21,8 @@ func TestChannelsAreKeptByOneReplica(t *testing.T) {
 	community := h.community(r, "one.example", open)
 	c := h.open(r)
 	made := nostrtest.CreatedAt(time.Now().Add(-10 * time.Minute).Unix())
-	c.accept(by(community, event(t, "alice", nostrtest.Kind(9007), made, nostrtest.Channel("hall"), nostrtest.Tag("ttl", "60")), "alice"))
+	c.accept(by(community, event(t, "alice", nostrtest.Kind(9007), made, nostrtest.Channel("hall"),
+		nostrtest.Tag("ttl", "60")), "alice"))
 	_, err := h.admin.Exec(t.Context(), `UPDATE ingest.channels SET ttl_deadline = now() - interval '1 second'`)
 	require.NoError(t, err)
 	for _, name := range []string{"two", "three", "four"} {
@@ -44,14 +45,17 @@ func TestChannelsAndConversationsAreBounded(t *testing.T) {
 	community := h.community(r, "one.example", open)
 	c := h.open(r)
 	create := func(author, h string) *ingestv1.Submission {
-		return by(community, event(t, author, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", h)), author)
+		return by(community, event(t, author, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h),
+			nostrtest.Tag("name", h)), author)
 	}
 	talk := func(with string) *ingestv1.Submission {
 		other := nostrtest.PubKey(with)
-		return by(community, event(t, "alice", nostrtest.Kind(nostr.KindOpenConversation), nostrtest.Tag("p", other.String())), "alice")
+		return by(community, event(t, "alice", nostrtest.Kind(nostr.KindOpenConversation),
+			nostrtest.Tag("p", other.String())), "alice")
 	}
 	c.accept(create("alice", "hall"), create("bob", "den"))
-	requireVerdict(t, restricted, "you and your agents have made 1 channels, as many as you may", c.offer(create("alice", "loft")))
+	requireVerdict(t, restricted, "you and your agents have made 1 channels, as many as you may",
+		c.offer(create("alice", "loft")))
 	require.Contains(t, c.offer(talk("bob")).GetMessage(), `"created":true`)
 	requireVerdict(t, restricted, "the community has 1 conversations, as many as it may have", c.offer(talk("carol")))
 }

@@ -20,15 +20,16 @@ import (
 // withKey gives the relay a key.
 func withKey(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex()) }
 
-// Whoever changes the roster, the relay says so, to those who listen as well: the operator, moderators, and who joins
-// over HTTP or by an event.
+// Whoever changes the roster, the relay says so, to those who listen as well: the operator,
+// moderators, and who joins over HTTP or by an event.
 func TestTheRosterIsPublishedWhoeverChangesIt(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one", withKey), h.start("two", withKey)
 	h.awaitStreams()
 	community := h.community(one, "team.example", closed)
 	owner, bob, carol := nostrtest.PubKey("owner"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
-	_, err := two.directory.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "team.example", Pubkey: bob[:], Role: "member"})
+	_, err := two.directory.PutMember(t.Context(),
+		&ingestv1.PutMemberRequest{Host: "team.example", Pubkey: bob[:], Role: "member"})
 	require.NoError(t, err)
 	_, err = one.moderator.Moderate(t.Context(), &ingestv1.ModerateRequest{
 		Community: community, Actor: owner[:], Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:]},
@@ -37,19 +38,24 @@ func TestTheRosterIsPublishedWhoeverChangesIt(t *testing.T) {
 	invite, err := two.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{Community: community, Actor: owner[:]})
 	require.NoError(t, err)
 	require.WithinDuration(t, time.Now().Add(72*time.Hour), invite.GetExpiresAt().AsTime(), time.Hour)
-	claim, err := one.invites.ClaimInvite(t.Context(), &ingestv1.ClaimInviteRequest{Community: community, Pubkey: carol[:], Code: invite.GetCode()})
+	claim, err := one.invites.ClaimInvite(t.Context(),
+		&ingestv1.ClaimInviteRequest{Community: community, Pubkey: carol[:], Code: invite.GetCode()})
 	require.NoError(t, err)
 	require.Equal(t, ingestv1.ClaimOutcome_CLAIM_OUTCOME_JOINED, claim.GetOutcome())
-	_, err = one.invites.ClaimInvite(t.Context(), &ingestv1.ClaimInviteRequest{Community: community, Pubkey: bob[:], Code: invite.GetCode()})
+	_, err = one.invites.ClaimInvite(t.Context(),
+		&ingestv1.ClaimInviteRequest{Community: community, Pubkey: bob[:], Code: invite.GetCode()})
 	require.Equal(t, codes.PermissionDenied, status.Code(err), "bob is banned")
 
-	// A request to join is of an ephemeral kind, but is carried out; the same event at another replica, as after a broken
-	// stream, is not carried out again.
+	// A request to join is of an ephemeral kind, but is carried out; the same event at another
+	// replica, as after a broken stream, is not carried out again.
 	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.GetCode()))
-	requireVerdict(t, commonv1.Reason_REASON_UNSPECIFIED, "info: welcome to this relay", h.open(one).offer(by(community, join, "dave")))
-	requireVerdict(t, commonv1.Reason_REASON_DUPLICATE, "you are already a member of this relay", h.open(two).offer(by(community, join, "dave")))
+	requireVerdict(t, commonv1.Reason_REASON_UNSPECIFIED, "info: welcome to this relay",
+		h.open(one).offer(by(community, join, "dave")))
+	requireVerdict(t, commonv1.Reason_REASON_DUPLICATE, "you are already a member of this relay",
+		h.open(two).offer(by(community, join, "dave")))
 	bad := event(t, "erin", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", "x"))
-	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED, "that is an invalid invite code", h.open(one).offer(by(community, bad, "erin")))
+	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED, "that is an invalid invite code",
+		h.open(one).offer(by(community, bad, "erin")))
 
 	count := map[nostr.Kind]int{}
 	var last *nostr.Event
@@ -77,23 +83,33 @@ func TestInviteRefusals(t *testing.T) {
 		req  *ingestv1.MintInviteRequest
 		code codes.Code
 	}{
-		"no actor":      {&ingestv1.MintInviteRequest{Community: community}, codes.InvalidArgument},
-		"no moderator":  {&ingestv1.MintInviteRequest{Community: community, Actor: stranger[:]}, codes.PermissionDenied},
-		"no community":  {&ingestv1.MintInviteRequest{Community: community + 9, Actor: owner[:]}, codes.PermissionDenied},
-		"a short life":  {&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(0)}, codes.InvalidArgument},
-		"a long life":   {&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(31 * 24 * time.Hour)}, codes.InvalidArgument},
-		"too many uses": {&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], MaxUses: 10_001}, codes.InvalidArgument},
+		"no actor":     {&ingestv1.MintInviteRequest{Community: community}, codes.InvalidArgument},
+		"no moderator": {&ingestv1.MintInviteRequest{Community: community, Actor: stranger[:]}, codes.PermissionDenied},
+		"no community": {&ingestv1.MintInviteRequest{Community: community + 9, Actor: owner[:]}, codes.PermissionDenied},
+		"a short life": {
+			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(0)}, codes.InvalidArgument,
+		},
+		"a long life": {
+			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(31 * 24 * time.Hour)},
+			codes.InvalidArgument,
+		},
+		"too many uses": {
+			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], MaxUses: 10_001}, codes.InvalidArgument,
+		},
 	} {
 		_, err := r.invites.MintInvite(t.Context(), c.req)
 		require.Equal(t, c.code, status.Code(err), name)
 	}
 	// Without a key of the relay there is a code, and no event of it; commands are refused.
-	invite, err := r.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(time.Hour), MaxUses: 1})
+	invite, err := r.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{
+		Community: community, Actor: owner[:], Life: durationpb.New(time.Hour), MaxUses: 1,
+	})
 	require.NoError(t, err)
 	require.Empty(t, invite.GetEvent())
 	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.GetCode()))
 	got := h.open(r).offer(by(community, join, "dave"))
-	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED, "this relay has no key to sign with, so it does not take this command", got)
+	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED,
+		"this relay has no key to sign with, so it does not take this command", got)
 	for _, c := range []struct {
 		name, code string
 		want       ingestv1.ClaimOutcome
@@ -105,7 +121,8 @@ func TestInviteRefusals(t *testing.T) {
 		{"erin", string(make([]byte, 257)), ingestv1.ClaimOutcome_CLAIM_OUTCOME_INVALID},
 	} {
 		key := nostrtest.PubKey(c.name)
-		resp, err := r.invites.ClaimInvite(t.Context(), &ingestv1.ClaimInviteRequest{Community: community, Pubkey: key[:], Code: c.code})
+		resp, err := r.invites.ClaimInvite(t.Context(),
+			&ingestv1.ClaimInviteRequest{Community: community, Pubkey: key[:], Code: c.code})
 		require.NoError(t, err)
 		require.Equal(t, c.want, resp.GetOutcome())
 	}

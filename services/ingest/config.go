@@ -89,14 +89,16 @@ func (c *Config) Validate() error {
 	check(c.MaxEvent > 0, "max-event must be positive")
 	check(c.MaxContent >= 0, "max-content must not be negative")
 	check(c.MaxSkew >= 0, "max-skew must not be negative")
-	check(c.AgentsPerOwner > 0 && c.AgentsPerOwner <= maxAgentsPerOwner, "agents-per-owner must be between 1 and %d", maxAgentsPerOwner)
+	check(c.AgentsPerOwner > 0 && c.AgentsPerOwner <= maxAgentsPerOwner, "agents-per-owner must be between 1 and %d",
+		maxAgentsPerOwner)
 	check(c.AgentFramesPerSecond >= 0, "agent-frames-per-second must not be negative")
 	check(c.VerifyWorkers >= 0, "verify-workers must not be negative")
 	check(c.StreamWindow > 0, "stream-window must be positive")
 	check(c.QueueEvents > 0, "queue-events must be positive")
 	check(c.BatchEvents > 0, "batch-events must be positive")
 	check(c.BatchBytes >= c.MaxEvent, "batch-bytes must be at least max-event (%d), not %d", c.MaxEvent, c.BatchBytes)
-	check(c.InFlightBytes >= int64(c.BatchBytes), "in-flight-bytes must be at least batch-bytes (%d), not %d", c.BatchBytes, c.InFlightBytes)
+	check(c.InFlightBytes >= int64(c.BatchBytes), "in-flight-bytes must be at least batch-bytes (%d), not %d",
+		c.BatchBytes, c.InFlightBytes)
 	check(c.CommitTimeout > 0, "commit-timeout must be positive")
 	check(c.JournalKept > 0, "journal-kept must be positive")
 	check(c.OutboxAge > 0, "outbox-age must be positive")
@@ -117,8 +119,9 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// CheckKey reports settings that need a relay-key which is not there. It is apart from Validate because the all-in-one has one
-// of its own, made after its settings are checked. New checks it too.
+// CheckKey reports settings that need a relay-key which is not there. It is apart from Validate
+// because the all-in-one has one of its own, made after its settings are checked. New checks it
+// too.
 func (c *Config) CheckKey() error {
 	if c.asksToJoin() && !c.RelayKey.IsSet() {
 		return errors.New("join-terms, join-privacy and join-age-attestation need relay-key")
@@ -152,8 +155,9 @@ func (c *Config) relayKey() (*nostr.SecretKey, error) {
 	return key, nil
 }
 
-// workers is how many verify small events, and large ones. The small ones leave a core to the rest of the process, whose steps of
-// microseconds would wait for batches of milliseconds otherwise: what is verified has yet to be committed.
+// workers is how many verify small events, and large ones. The small ones leave a core to the rest
+// of the process, whose steps of microseconds would wait for batches of milliseconds otherwise:
+// what is verified has yet to be committed.
 func (c *Config) workers() (small, large int) {
 	small = c.VerifyWorkers
 	if small == 0 {

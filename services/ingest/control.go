@@ -11,8 +11,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
 
-// announce tells gateways of an access that was taken. It does not wait, and what is lost is not sent again: gateways ask
-// by themselves every now and then, and when the bus comes back. While the bus is away it is an error, which is logged.
+// announce tells gateways of an access that was taken. It does not wait, and what is lost is not
+// sent again: gateways ask by themselves every now and then, and when the bus comes back. While the
+// bus is away it is an error, which is logged.
 func (s *Service) announce(ctx context.Context, r store.Revocation) error {
 	revocation := &busv1.Revocation{AclVersion: r.ACLVersion}
 	switch {

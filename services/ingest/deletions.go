@@ -10,11 +10,12 @@ import (
 )
 
 const (
-	// deletionsInterval is how often communities to be deleted are looked for, in case that the replica which had one in hand
-	// is gone.
+	// deletionsInterval is how often communities to be deleted are looked for, in case that the
+	// replica which had one in hand is gone.
 	deletionsInterval = 5 * time.Second
-	// drainTimeout bounds one step. drainLease is for how long a replica has a community for itself after the beginning of
-	// each: more than a step may take, so that only who was killed, or is cut off, loses it.
+	// drainTimeout bounds one step. drainLease is for how long a replica has a community for itself
+	// after the beginning of each: more than a step may take, so that only who was killed, or is cut
+	// off, loses it.
 	drainTimeout = 10 * time.Second
 	drainLease   = drainTimeout + 5*time.Second
 	// drainPage is how many rows one step removes.
@@ -29,9 +30,9 @@ func (s *Service) drainLater() {
 	}
 }
 
-// drainDeleted removes the rows of communities that are to be deleted: at the start, when one was asked for here, and
-// regularly. Each community is in the hand of one replica at a time. It rests for as long as each step took, since nobody
-// waits for it.
+// drainDeleted removes the rows of communities that are to be deleted: at the start, when one was
+// asked for here, and regularly. Each community is in the hand of one replica at a time. It rests
+// for as long as each step took, since nobody waits for it.
 func (s *Service) drainDeleted(ctx context.Context, ready func()) error {
 	ready()
 	for ctx.Err() == nil {
@@ -58,8 +59,8 @@ func (s *Service) drainDeleted(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// drainStep does one step, and reports whether there was anything to do. A community is done when nothing of it is left,
-// who was there included.
+// drainStep does one step, and reports whether there was anything to do. A community is done when
+// nothing of it is left, who was there included.
 func (s *Service) drainStep(ctx context.Context) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()

@@ -16,25 +16,31 @@ func TestDirectory(t *testing.T) {
 	d := h.start("one").directory
 	owner, bob := nostrtest.PubKey("owner"), nostrtest.PubKey("bob")
 
-	made, err := d.CreateCommunity(t.Context(), &ingestv1.CreateCommunityRequest{Host: "Team.Example.:443", Name: "Team", Access: closed, Owner: owner[:]})
+	made, err := d.CreateCommunity(t.Context(),
+		&ingestv1.CreateCommunityRequest{Host: "Team.Example.:443", Name: "Team", Access: closed, Owner: owner[:]})
 	require.NoError(t, err)
 	require.True(t, made.GetCreated())
-	again, err := d.CreateCommunity(t.Context(), &ingestv1.CreateCommunityRequest{Host: "team.example", Name: "Other", Access: open})
+	again, err := d.CreateCommunity(t.Context(),
+		&ingestv1.CreateCommunityRequest{Host: "team.example", Name: "Other", Access: open})
 	require.NoError(t, err)
 	require.False(t, again.GetCreated())
 	require.Equal(t, made.GetCommunity(), again.GetCommunity())
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.communities WHERE name = 'Team' AND access = 'closed'`), "unchanged")
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.community_members WHERE role = 'owner' AND pubkey = $1`, owner[:]))
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.communities WHERE name = 'Team' AND access = 'closed'`),
+		"unchanged")
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.community_members WHERE role = 'owner' AND pubkey = $1`,
+		owner[:]))
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.community_hosts WHERE host = 'team.example' AND is_primary`))
 
 	put, err := d.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "TEAM.example", Pubkey: bob[:], Role: "member"})
 	require.NoError(t, err)
 	require.EqualValues(t, 2, put.GetAclVersion())
-	updated, err := d.UpdateCommunity(t.Context(), &ingestv1.UpdateCommunityRequest{Host: "team.example", Access: open, Name: new("New")})
+	updated, err := d.UpdateCommunity(t.Context(),
+		&ingestv1.UpdateCommunityRequest{Host: "team.example", Access: open, Name: new("New")})
 	require.NoError(t, err)
 	require.EqualValues(t, 3, updated.GetAclVersion())
 	for sent, stored := range map[ingestv1.UnknownKinds]string{
-		ingestv1.UnknownKinds_UNKNOWN_KINDS_REGISTRY_ONLY: "registry-only", ingestv1.UnknownKinds_UNKNOWN_KINDS_ALLOW: "allow",
+		ingestv1.UnknownKinds_UNKNOWN_KINDS_REGISTRY_ONLY: "registry-only",
+		ingestv1.UnknownKinds_UNKNOWN_KINDS_ALLOW:         "allow",
 	} {
 		_, err = d.UpdateCommunity(t.Context(), &ingestv1.UpdateCommunityRequest{Host: "team.example", UnknownKinds: sent})
 		require.NoError(t, err)
@@ -67,7 +73,11 @@ func TestDirectoryRefusals(t *testing.T) {
 		{"a long name", func() error { return create(t, d, "a.example", long, open, key) }, codes.InvalidArgument},
 		{"a NUL", func() error { return create(t, d, "a.example", "a\x00", open, key) }, codes.InvalidArgument},
 		{"no access", func() error { return create(t, d, "a.example", "", 0, key) }, codes.InvalidArgument},
-		{"no owner of a closed one", func() error { return create(t, d, "a.example", "", closed, nil) }, codes.InvalidArgument},
+		{
+			"no owner of a closed one", func() error {
+				return create(t, d, "a.example", "", closed, nil)
+			}, codes.InvalidArgument,
+		},
 		{"a short owner", func() error { return create(t, d, "a.example", "", open, key[:31]) }, codes.InvalidArgument},
 		{"a role that is none", func() error {
 			_, err := d.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "team.example", Pubkey: key, Role: "king"})
@@ -102,8 +112,11 @@ func TestDirectoryRefusals(t *testing.T) {
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.communities`))
 }
 
-func create(tb testing.TB, d ingestv1.DirectoryServiceClient, host, name string, access ingestv1.Access, owner []byte) error {
+func create(
+	tb testing.TB, d ingestv1.DirectoryServiceClient, host, name string, access ingestv1.Access, owner []byte,
+) error {
 	tb.Helper()
-	_, err := d.CreateCommunity(tb.Context(), &ingestv1.CreateCommunityRequest{Host: host, Name: name, Access: access, Owner: owner})
+	_, err := d.CreateCommunity(tb.Context(),
+		&ingestv1.CreateCommunityRequest{Host: host, Name: name, Access: access, Owner: owner})
 	return err
 }

@@ -11,10 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestOKWaitsForTheDisk runs on a database that by default answers commits before they are on the disk.
+// TestOKWaitsForTheDisk runs on a database that by default answers commits before they are on the
+// disk.
 func TestOKWaitsForTheDisk(t *testing.T) {
 	h := newHarness(t)
-	_, err := h.admin.Exec(t.Context(), `ALTER DATABASE `+pgx.Identifier{h.admin.Config().ConnConfig.Database}.Sanitize()+` SET synchronous_commit = off`)
+	_, err := h.admin.Exec(t.Context(),
+		`ALTER DATABASE `+pgx.Identifier{h.admin.Config().ConnConfig.Database}.Sanitize()+` SET synchronous_commit = off`)
 	require.NoError(t, err)
 	_, err = h.admin.Exec(t.Context(), `
 CREATE TABLE how (setting text); GRANT ALL ON how TO apiary_ingest; GRANT USAGE ON SCHEMA public TO apiary_ingest;
@@ -29,7 +31,8 @@ CREATE TRIGGER note_how AFTER INSERT ON ingest.community_hosts FOR EACH ROW EXEC
 	require.Equal(t, 4, h.count(`SELECT count(*) FROM how`))
 }
 
-// TestAServerThatForgetsIsSaid starts on a server that may or may not flush its files, as it happens.
+// TestAServerThatForgetsIsSaid starts on a server that may or may not flush its files, as it
+// happens.
 func TestAServerThatForgetsIsSaid(t *testing.T) {
 	h := newHarness(t)
 	unsafe := h.count(`SELECT count(*) FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'`)

@@ -77,14 +77,17 @@ func TestPostgresMayComeLateAndGo(t *testing.T) {
 	for _, v := range c.verdicts(c.send(list...)...) {
 		requireVerdict(t, overloaded, "cannot store events at the moment, try again", v)
 	}
-	_, err := r.directory.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "one.example", Pubkey: list[0].GetPrincipal().GetPubkeys()[0], Role: "member"})
+	_, err := r.directory.PutMember(t.Context(), &ingestv1.PutMemberRequest{
+		Host: "one.example", Pubkey: list[0].GetPrincipal().GetPubkeys()[0], Role: "member",
+	})
 	require.Equal(t, codes.Unavailable, status.Code(err), err)
 
 	proxy.Heal()
 	for _, v := range c.verdicts(c.send(list...)...) {
 		requireVerdict(t, accepted, "", v)
 	}
-	// Connections that died while they were idle are no fault of the events that get them, however many there are.
+	// Connections that died while they were idle are no fault of the events that get them, however
+	// many there are.
 	for i := range 5 {
 		r.fillPool(t)
 		proxy.Reset()
@@ -92,7 +95,8 @@ func TestPostgresMayComeLateAndGo(t *testing.T) {
 	}
 
 	proxy.Cut()
-	requireVerdict(t, overloaded, "cannot store events at the moment, try again", c.offer(notes(t, community, "alice", "lost ", 1)[0]))
+	requireVerdict(t, overloaded, "cannot store events at the moment, try again",
+		c.offer(notes(t, community, "alice", "lost ", 1)[0]))
 	proxy.Heal()
 	requireVerdict(t, duplicate, "already have this event", c.offer(list[0]))
 }
@@ -144,8 +148,8 @@ func TestNATSMayComeLateAndGo(t *testing.T) {
 	requireOnce(t, h.published(), all...)
 }
 
-// TestCrashBetweenCommitAndPublish stops a replica, without a drain, that has committed what it could not
-// publish; two others find it.
+// TestCrashBetweenCommitAndPublish stops a replica, without a drain, that has committed what it
+// could not publish; two others find it.
 func TestCrashBetweenCommitAndPublish(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one", func(o *options) { o.cfg.OutboxInterval = time.Hour })
@@ -198,7 +202,8 @@ CREATE OR REPLACE FUNCTION pg_temp_keep() RETURNS trigger LANGUAGE plpgsql AS $$
 	requireOnce(t, h.published(), list...)
 }
 
-// TestRowsThatCannotBePublishedHoldUpNobody has more than a page of them in front of what waits for NATS.
+// TestRowsThatCannotBePublishedHoldUpNobody has more than a page of them in front of what waits for
+// NATS.
 func TestRowsThatCannotBePublishedHoldUpNobody(t *testing.T) {
 	const broken = 50
 	h := newHarness(t)
@@ -206,7 +211,9 @@ func TestRowsThatCannotBePublishedHoldUpNobody(t *testing.T) {
 	community := h.community(r, "one.example", open)
 	h.awaitStreams()
 	h.nats.Stop(t)
-	_, err := h.admin.Exec(t.Context(), `INSERT INTO ingest.outbox (payload, created_at) SELECT '\xff', now() - interval '1 day' FROM generate_series(1, $1)`, broken)
+	_, err := h.admin.Exec(t.Context(),
+		`INSERT INTO ingest.outbox (payload, created_at) SELECT '\xff', now() - interval '1 day' FROM generate_series(1, $1)`,
+		broken)
 	require.NoError(t, err)
 	list := notes(t, community, "alice", "note ", 20)
 	h.open(r).accept(list...)
@@ -228,7 +235,8 @@ func TestDrain(t *testing.T) {
 	refs := c.send(list[1:]...)
 	require.NoError(t, r.stop(true))
 
-	// What was answered with OK is stored and published, and everything else was refused or its stream ended.
+	// What was answered with OK is stored and published, and everything else was refused or its stream
+	// ended.
 	stored := 1
 	for {
 		resp, err := c.stream.Recv()
@@ -282,7 +290,8 @@ func TestOneBadEventHarmsNobody(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
-	_, err := h.admin.Exec(t.Context(), `ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (encode(raw, 'escape') NOT LIKE '%poison%')`)
+	_, err := h.admin.Exec(t.Context(),
+		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (encode(raw, 'escape') NOT LIKE '%poison%')`)
 	require.NoError(t, err)
 	good, bad := notes(t, community, "alice", "note ", 60), notes(t, community, "bob", "poison ", 3)
 	list := append(append(append(append([]*ingestv1.Submission{}, good[:20]...), bad[:2]...), good[20:]...), bad[2])

@@ -32,9 +32,11 @@ import (
 
 func TestMain(m *testing.M) {
 	const nats = "github.com/nats-io/nats-server/v2/server"
-	// A NATS server that is shut down while it makes a stream leaves the goroutines of that stream's store behind.
+	// A NATS server that is shut down while it makes a stream leaves the goroutines of that stream's
+	// store behind.
 	goleak.VerifyTestMain(m,
-		goleak.IgnoreTopFunction(nats+".(*fileStore).flushStreamStateLoop"), goleak.IgnoreTopFunction(nats+"/ats.Register.func1"))
+		goleak.IgnoreTopFunction(nats+".(*fileStore).flushStreamStateLoop"),
+		goleak.IgnoreTopFunction(nats+"/ats.Register.func1"))
 }
 
 // patience is how long a test waits for something that should come at once.
@@ -110,7 +112,8 @@ func (h *harness) start(name string, opts ...option) *replica {
 	conn, err := rpc.Dial("mem:///"+name, rpc.Deps{Memory: h.memory})
 	require.NoError(h.tb, err)
 	r := &replica{
-		Service: service, publisher: ingestv1.NewIngestServiceClient(conn), directory: ingestv1.NewDirectoryServiceClient(conn),
+		Service: service, publisher: ingestv1.NewIngestServiceClient(conn),
+		directory: ingestv1.NewDirectoryServiceClient(conn),
 		moderator: ingestv1.NewModerationServiceClient(conn),
 		invites:   ingestv1.NewInviteServiceClient(conn), pool: pool,
 	}
@@ -157,7 +160,8 @@ func (h *harness) count(query string, args ...any) int {
 func (h *harness) community(r *replica, host string, access ingestv1.Access) int64 {
 	h.tb.Helper()
 	owner := nostrtest.PubKey("owner")
-	got, err := r.directory.CreateCommunity(h.tb.Context(), &ingestv1.CreateCommunityRequest{Host: host, Access: access, Owner: owner[:]})
+	got, err := r.directory.CreateCommunity(h.tb.Context(),
+		&ingestv1.CreateCommunityRequest{Host: host, Access: access, Owner: owner[:]})
 	require.NoError(h.tb, err)
 	return got.GetCommunity()
 }
@@ -317,12 +321,13 @@ func (h *harness) published() []*commonv1.Envelope {
 	state, err := b.StreamState(h.tb.Context(), subject.StreamEvents)
 	require.NoError(h.tb, err)
 	var list []*commonv1.Envelope
-	err = b.Replay(h.tb.Context(), subject.StreamEvents, subject.AllEvents, 1, state.LastSeq, func(_ context.Context, m bus.Msg) error {
-		var batch busv1.EnvelopeBatch
-		err := proto.Unmarshal(m.Data, &batch)
-		list = append(list, batch.GetEnvelopes()...)
-		return err
-	})
+	err = b.Replay(h.tb.Context(), subject.StreamEvents, subject.AllEvents, 1, state.LastSeq,
+		func(_ context.Context, m bus.Msg) error {
+			var batch busv1.EnvelopeBatch
+			err := proto.Unmarshal(m.Data, &batch)
+			list = append(list, batch.GetEnvelopes()...)
+			return err
+		})
 	require.NoError(h.tb, err)
 	return list
 }

@@ -36,12 +36,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
-// maxTopics bounds the advisory locks of one transaction. Postgres has room for 6,400 locks by default
-// (64 for each of 100 connections), for all replicas together.
+// maxTopics bounds the advisory locks of one transaction. Postgres has room for 6,400 locks by
+// default (64 for each of 100 connections), for all replicas together.
 const maxTopics = 256
 
-// maxErasures bounds the stored events that one transaction may replace or delete, each as large as an event
-// may be.
+// maxErasures bounds the stored events that one transaction may replace or delete, each as large as
+// an event may be.
 const maxErasures = 256
 
 // stopMargin is how much longer than a batch the stop of a part may take.
@@ -69,11 +69,11 @@ type Deps struct {
 	DB *pgxpool.Pool
 	// Bus is where committed events go. The caller closes it after Run has returned.
 	Bus *bus.Bus
-	// Draining, when closed, tells callers through gRPC's health that this replica will leave; it is what the
-	// process knows before Drain is called. May be nil.
+	// Draining, when closed, tells callers through gRPC's health that this replica will leave; it is
+	// what the process knows before Drain is called. May be nil.
 	Draining <-chan struct{}
-	// Now is the clock that created_at and expiration of what is submitted are compared with; nil is the system's. What is due
-	// is decided by the database's.
+	// Now is the clock that created_at and expiration of what is submitted are compared with; nil is
+	// the system's. What is due is decided by the database's.
 	Now func() time.Time
 }
 
@@ -126,7 +126,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("make instruments: %w", err)
 	}
 	s := &Service{
-		cfg: cfg, log: deps.Log, faults: telemetry.Sampled(deps.Log, faultInterval), tracer: deps.Tracer, metrics: x, now: deps.Now,
+		cfg: cfg, log: deps.Log, faults: telemetry.Sampled(deps.Log, faultInterval), tracer: deps.Tracer,
+		metrics: x, now: deps.Now,
 		bus:      deps.Bus,
 		inFlight: semaphore.NewWeighted(cfg.InFlightBytes),
 		draining: make(chan struct{}),
@@ -160,7 +161,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if deps.Draining == nil {
 		deps.Draining = s.draining
 	}
-	s.server = rpc.NewServer(cfg.GRPC, rpc.ServerOptions{Deps: deps.RPC, MemoryName: deps.MemoryName, Draining: deps.Draining})
+	s.server = rpc.NewServer(cfg.GRPC,
+		rpc.ServerOptions{Deps: deps.RPC, MemoryName: deps.MemoryName, Draining: deps.Draining})
 	s.server.Register(func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterDirectoryServiceServer(r, directory.New(directory.Deps{
@@ -172,7 +174,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterAgentServiceServer(r, agents.New(s.store, cfg.AgentsPerOwner))
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	})
-	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.store, s.events, s.faults)
+	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.store,
+		s.events, s.faults)
 	if err := x.watch(deps.Meter, s.publisher, sweeper); err != nil {
 		return nil, fmt.Errorf("make instruments: %w", err)
 	}
@@ -195,19 +198,21 @@ func (s *Service) buildQueues(deps Deps) {
 		}
 	}
 	committer := &commit.Committer{
-		Store: s.store, Publish: s.publisher.Publish, Left: s.vanishLater, Timeout: s.cfg.CommitTimeout, Observe: s.metrics.committed,
-		Tracer: deps.Tracer, Log: s.faults,
+		Store: s.store, Publish: s.publisher.Publish, Left: s.vanishLater, Timeout: s.cfg.CommitTimeout,
+		Observe: s.metrics.committed,
+		Tracer:  deps.Tracer, Log: s.faults,
 	}
 	s.commits = commit.NewQueue(s.cfg.QueueEvents, limits, committer.Flush)
 	ephemeral := &commit.Ephemeral{
-		Store: s.store, Bus: deps.Bus, Partitions: s.cfg.Partitions, Timeout: s.cfg.CommitTimeout, Presence: s.presence, Log: s.faults,
+		Store: s.store, Bus: deps.Bus, Partitions: s.cfg.Partitions, Timeout: s.cfg.CommitTimeout,
+		Presence: s.presence, Log: s.faults,
 		Frames: commit.NewFrames(s.cfg.AgentFramesPerSecond, s.now),
 	}
 	s.ephemerals = commit.NewQueue(s.cfg.QueueEvents, limits, ephemeral.Flush)
 }
 
-// assemble puts the parts in the order of start. They stop in reverse: first no new calls, then the streams
-// end, then what they were waiting for.
+// assemble puts the parts in the order of start. They stop in reverse: first no new calls, then the
+// streams end, then what they were waiting for.
 func (s *Service) assemble(deps Deps, sweeper *outbox.Sweeper) {
 	s.group = lifecycle.NewGroup(lifecycle.Config{
 		Log:        s.log,
@@ -243,8 +248,9 @@ func (s *Service) assemble(deps Deps, sweeper *outbox.Sweeper) {
 // messageHeadroom is what a message on the bus holds besides envelopes: its id and framing.
 const messageHeadroom = 1 << 10
 
-// messageBytes is what the envelopes of one message may weigh. What NATS would not take must not be committed,
-// since it could never be passed on. Until NATS was reached once the configuration alone has to do.
+// messageBytes is what the envelopes of one message may weigh. What NATS would not take must not be
+// committed, since it could never be passed on. Until NATS was reached once the configuration alone
+// has to do.
 func (s *Service) messageBytes() int {
 	most := s.bus.MaxPayload()
 	if most == 0 {
@@ -253,13 +259,14 @@ func (s *Service) messageBytes() int {
 	return int(most) - messageHeadroom
 }
 
-// maxEvent is how many bytes of JSON an event may have. A reply goes in one message with the summary of its thread.
+// maxEvent is how many bytes of JSON an event may have. A reply goes in one message with the
+// summary of its thread.
 func (s *Service) maxEvent() int {
 	return min(s.cfg.MaxEvent, s.messageBytes()-policy.SummaryBytes-2*policy.EnvelopeOverhead)
 }
 
-// checkRoom refuses an event that would not go in one message with what the relay may sign because of it. Without a key it
-// signs nothing.
+// checkRoom refuses an event that would not go in one message with what the relay may sign because
+// of it. Without a key it signs nothing.
 func (s *Service) checkRoom(c *policy.Candidate) policy.Verdict {
 	if !s.cfg.RelayKey.IsSet() || c.Size() <= s.messageBytes() {
 		return policy.Verdict{}
@@ -270,11 +277,12 @@ func (s *Service) checkRoom(c *policy.Candidate) policy.Verdict {
 	}
 }
 
-// Run serves until ctx is done. It is ready when the server listens: neither Postgres nor NATS is waited for.
+// Run serves until ctx is done. It is ready when the server listens: neither Postgres nor NATS is
+// waited for.
 func (s *Service) Run(ctx context.Context, ready func()) error { return s.group.Run(ctx, ready) }
 
-// Drain refuses new submissions, answers those under way, and publishes what was committed, by ctx's
-// deadline.
+// Drain refuses new submissions, answers those under way, and publishes what was committed, by
+// ctx's deadline.
 func (s *Service) Drain(ctx context.Context) error { return s.group.Drain(ctx) }
 
 // Server returns the gRPC server, for its address.

@@ -84,7 +84,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		return h
 	}
 	x := &metrics{
-		events:    counter("events", "Submissions answered, by reason (accepted, duplicate, invalid, ...) and class of kind."),
+		events: counter("events", "Submissions answered, by reason (accepted, duplicate, invalid, ...) and "+
+			"class of kind."),
 		submit:    seconds("submission", "Time from reading a submission to its verdict."),
 		verify:    seconds("verify", "Time to decode and verify one event."),
 		commit:    seconds("commit", "Time of one transaction of a batch, by outcome."),
@@ -98,7 +99,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	x.batch, err = m.Int64Histogram("apiary_ingest_batch_events", metric.WithDescription("Events in one transaction."),
 		metric.WithExplicitBucketBoundaries(batchBuckets...))
 	errs = append(errs, err)
-	x.streams, err = m.Int64UpDownCounter("apiary_ingest_streams", metric.WithDescription("Publish streams that are open."))
+	x.streams, err = m.Int64UpDownCounter("apiary_ingest_streams",
+		metric.WithDescription("Publish streams that are open."))
 	errs = append(errs, err)
 
 	x.verdicts = make([][classes]metric.MeasurementOption, len(commonv1.Reason_name))
@@ -132,7 +134,8 @@ func (x *metrics) watch(m metric.Meter, publisher *outbox.Publisher, sweeper *ou
 		rows, _ := sweeper.Backlog()
 		return rows
 	})
-	gauge("outbox_stuck", "Overdue outbox rows that could not be published when this replica last went through all of them.", "", sweeper.Stuck)
+	gauge("outbox_stuck", "Overdue outbox rows that could not be published when this replica last went through "+
+		"all of them.", "", sweeper.Stuck)
 	gauge("outbox_oldest", "Age of the oldest outbox row.", "s", func() int64 {
 		_, oldest := sweeper.Backlog()
 		return int64(oldest / time.Second)

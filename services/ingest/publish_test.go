@@ -71,13 +71,21 @@ func TestVerdicts(t *testing.T) {
 		{"no community", by(0, event(t, "alice"), "alice"), invalid, "no community"},
 		{"nobody", by(one, event(t, "alice")), authNeeded, "not authenticated"},
 		{"another's", by(one, event(t, "bob"), "alice"), invalid, "event pubkey does not match authenticated identity"},
-		{"changed", raw(func(s string) string { return strings.Replace(s, "original", "changed", 1) }), invalid, nostr.ErrBadID.Error()},
+		{
+			"changed", raw(func(s string) string { return strings.Replace(s, "original", "changed", 1) }), invalid,
+			nostr.ErrBadID.Error(),
+		},
 		{"forged", raw(func(s string) string {
 			i := strings.Index(s, `"sig":"`) + 7
 			return s[:i] + strings.Repeat("0", 128) + s[i+128:]
 		}), invalid, nostr.ErrBadSignature.Error()},
-		{"too old", alice(nostrtest.CreatedAt(time.Now().Unix() - 1000)), invalid, "event timestamp too far from server time"},
-		{"too large", alice(nostrtest.Content(strings.Repeat("x", 262145))), invalid, "content exceeds maximum size of 262144 bytes (got 262145)"},
+		{
+			"too old", alice(nostrtest.CreatedAt(time.Now().Unix() - 1000)), invalid, "event timestamp too far from server time",
+		},
+		{
+			"too large", alice(nostrtest.Content(strings.Repeat("x", 262145))), invalid,
+			"content exceeds maximum size of 262144 bytes (got 262145)",
+		},
 		{"much too large", alice(nostrtest.Content(strings.Repeat("x", 600000))), invalid, ""},
 		{"expired", alice(nostrtest.Tag("expiration", "5")), invalid, "event has expired"},
 		{"AUTH", alice(kind(22242)), invalid, "AUTH events cannot be submitted"},
@@ -89,9 +97,21 @@ func TestVerdicts(t *testing.T) {
 		{"existing channel", alice(kind(9007), h9("open")), exists, "channel already exists"},
 		{"closed community", by(members, event(t, "alice"), "alice"), restricted, "not a relay member"},
 		{"ephemeral, hidden channel", alice(kind(20002), h9("private")), restricted, "not a channel member"},
-		{"ephemeral, closed community", by(members, event(t, "alice", kind(20001)), "alice"), restricted, "not a relay member"},
-		{"too many keys", by(one, event(t, "alice"), strings.Split(strings.Repeat("alice,", 17), ",")[:17]...), invalid, "too many authenticated keys"},
-		{"malformed key", func() *ingestv1.Submission { s := alice(); s.Principal.Pubkeys[0] = []byte{1}; return s }(), invalid, "malformed principal"},
+		{
+			"ephemeral, closed community", by(members, event(t, "alice", kind(20001)), "alice"), restricted,
+			"not a relay member",
+		},
+		{
+			"too many keys", by(one, event(t, "alice"), strings.Split(strings.Repeat("alice,", 17), ",")[:17]...), invalid,
+			"too many authenticated keys",
+		},
+		{
+			"malformed key", func() *ingestv1.Submission {
+				s := alice()
+				s.Principal.Pubkeys[0] = []byte{1}
+				return s
+			}(), invalid, "malformed principal",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got := c.offer(tc.offer)
@@ -130,8 +150,8 @@ func TestAcceptedEventsArePublished(t *testing.T) {
 	h.awaitEmptyOutbox()
 }
 
-// A server that takes only small messages gets small ones, and an event that it would not take at all is not
-// accepted: what is committed is passed on.
+// A server that takes only small messages gets small ones, and an event that it would not take at
+// all is not accepted: what is committed is passed on.
 func TestBatchesFitTheServersMessages(t *testing.T) {
 	const most = 64 << 10
 	h := newHarness(t, bustest.MaxPayload(most))
@@ -141,7 +161,8 @@ func TestBatchesFitTheServersMessages(t *testing.T) {
 	c := h.open(r)
 	var list []*ingestv1.Submission
 	for i := range 40 {
-		list = append(list, by(community, event(t, "alice", nostrtest.Content(strconv.Itoa(i)+strings.Repeat("x", 10_000))), "alice"))
+		list = append(list, by(community, event(t, "alice", nostrtest.Content(strconv.Itoa(i)+strings.Repeat("x", 10_000))),
+			"alice"))
 	}
 	for _, v := range c.verdicts(c.send(list...)...) {
 		requireVerdict(t, accepted, "", v)
@@ -163,8 +184,8 @@ func TestBatchesFitTheServersMessages(t *testing.T) {
 	h.awaitEmptyOutbox()
 }
 
-// What could not be passed on together with what the relay may sign because of it is refused with the reason, not
-// committed; what has less signed is taken, as is everything without a key.
+// What could not be passed on together with what the relay may sign because of it is refused with
+// the reason, not committed; what has less signed is taken, as is everything without a key.
 func TestCommandsFitTheServersMessages(t *testing.T) {
 	h := newHarness(t, bustest.MaxPayload(64<<10))
 	keyless, signing := h.start("one"), h.start("two", withKey)
@@ -174,12 +195,14 @@ func TestCommandsFitTheServersMessages(t *testing.T) {
 	alice := func(opts ...nostrtest.Option) *ingestv1.Submission {
 		return by(community, event(t, "alice", append(opts, nostrtest.Channel("c"))...), "alice")
 	}
-	const tooSmall = "the max_payload of this relay's NATS is too small for what the relay may have to sign because of this"
+	const tooSmall = "the max_payload of this relay's NATS is too small for what the relay may have to sign " +
+		"because of this"
 	requireVerdict(t, invalid, tooSmall, two.offer(alice(nostrtest.Kind(nostr.KindCreateGroup))))
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.channels`))
 	one.accept(alice(nostrtest.Kind(nostr.KindCreateGroup)))
 	message := event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("c"))
-	two.accept(by(community, message, "alice"), alice(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Tag("e", message.ID.String())))
+	two.accept(by(community, message, "alice"),
+		alice(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Tag("e", message.ID.String())))
 
 	targets := []nostrtest.Option{nostrtest.Kind(nostr.KindDeletion), nostrtest.Content(strings.Repeat("x", 10_000))}
 	for i := range 32 {
@@ -244,7 +267,8 @@ func TestEphemeral(t *testing.T) {
 	}
 	require.Zero(t, byRaw[string(typing.GetRaw())].GetCommitXid())
 	require.Equal(t, "c", byRaw[string(typing.GetRaw())].GetChannel())
-	require.EqualValues(t, h.count(`SELECT acl_version FROM ingest.channels`), byRaw[string(typing.GetRaw())].GetChannelAclVersion())
+	require.EqualValues(t, h.count(`SELECT acl_version FROM ingest.channels`),
+		byRaw[string(typing.GetRaw())].GetChannelAclVersion())
 	require.EqualValues(t, 1, byRaw[string(presence.GetRaw())].GetCommunityAclVersion())
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events`), "only the channel")
 

@@ -78,7 +78,8 @@ func TestRemovalDuringALoad(t *testing.T) {
 	replicas := []*replica{h.start("one"), h.start("two")}
 	community := h.community(replicas[0], "closed.example", closed)
 	alice := nostrtest.PubKey("alice")
-	put, err := replicas[0].directory.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "closed.example", Pubkey: alice[:], Role: "member"})
+	put, err := replicas[0].directory.PutMember(t.Context(),
+		&ingestv1.PutMemberRequest{Host: "closed.example", Pubkey: alice[:], Role: "member"})
 	require.NoError(t, err)
 	require.EqualValues(t, 2, put.GetAclVersion())
 
@@ -113,7 +114,8 @@ func TestRemovalDuringALoad(t *testing.T) {
 	}
 	<-started
 	<-started
-	removed, err := replicas[1].directory.RemoveMember(t.Context(), &ingestv1.RemoveMemberRequest{Host: "closed.example", Pubkey: alice[:]})
+	removed, err := replicas[1].directory.RemoveMember(t.Context(),
+		&ingestv1.RemoveMemberRequest{Host: "closed.example", Pubkey: alice[:]})
 	require.NoError(t, err)
 	require.EqualValues(t, 3, removed.GetAclVersion())
 	// From here on nothing of alice's is accepted, so both writers are refused and end.
@@ -129,7 +131,8 @@ func TestRemovalDuringALoad(t *testing.T) {
 func TestTraces(t *testing.T) {
 	h := newHarness(t)
 	spans := tracetest.NewInMemoryExporter()
-	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(spans), sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())))
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(spans),
+		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())))
 	t.Cleanup(func() { require.NoError(t, provider.Shutdown(context.WithoutCancel(t.Context()))) })
 	r := h.start("one", func(o *options) { o.tracer = provider.Tracer("ingest") })
 	h.awaitStreams()
@@ -159,10 +162,12 @@ func TestTraces(t *testing.T) {
 	require.Contains(t, stored.Attributes, attribute.Int(telemetry.KeyKind, 1))
 
 	envelopes := h.events().await(t, 3)
-	require.Equal(t, "00-0af7651916cd43dd8448eb211c80319c-"+stored.SpanContext.SpanID().String()+"-01", envelopes[0].GetHeader().GetTraceparent())
+	require.Equal(t, "00-0af7651916cd43dd8448eb211c80319c-"+stored.SpanContext.SpanID().String()+"-01",
+		envelopes[0].GetHeader().GetTraceparent())
 	require.Empty(t, envelopes[1].GetHeader().GetTraceparent())
 	require.Empty(t, envelopes[2].GetHeader().GetTraceparent())
-	require.Equal(t, "00-0af7651916cd43dd8448eb211c80319c-"+byName["ingest.publish"][1].SpanContext.SpanID().String()+"-01",
+	require.Equal(t, "00-0af7651916cd43dd8448eb211c80319c-"+byName["ingest.publish"][1].SpanContext.SpanID().String()+
+		"-01",
 		h.ephemeral().await(t, 1)[0].GetHeader().GetTraceparent())
 	require.NotZero(t, h.ephemeral().await(t, 1)[0].GetHeader().GetJudgedAt())
 }

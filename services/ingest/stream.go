@@ -38,9 +38,9 @@ const (
 //	            order of their client, to their queue           it started is handed on
 //	handler     sends verdicts                                  when everything is answered, or the stream died
 //
-// A submission holds one of the window's slots from being read until its verdict is sent, so lines, verified and
-// verdicts never hold more than the window. What a client has sent waits for what it sent before; it does not wait for
-// others, whose events may be large.
+// A submission holds one of the window's slots from being read until its verdict is sent, so lines,
+// verified and verdicts never hold more than the window. What a client has sent waits for what it
+// sent before; it does not wait for others, whose events may be large.
 type stream struct {
 	svc    *Service
 	ctx    context.Context // the call's values without its end, for what outlives it
@@ -86,8 +86,8 @@ func (s *Service) Publish(srv ingestv1.IngestService_PublishServer) error {
 	ctx := srv.Context()
 	s.metrics.streams.Add(ctx, 1)
 	defer s.metrics.streams.Add(ctx, -1)
-	// The handler does not wait for the other two: the reader leaves Recv only after the handler has returned,
-	// when it is the handler that ends the stream, and what was read outlives the stream.
+	// The handler does not wait for the other two: the reader leaves Recv only after the handler has
+	// returned, when it is the handler that ends the stream, and what was read outlives the stream.
 	if !s.track(2) {
 		return errDraining
 	}
@@ -115,7 +115,8 @@ func (st *stream) read(srv ingestv1.IngestService_PublishServer) {
 			return
 		}
 		if err == nil && len(req.GetSubmissions()) > maxSubmissions {
-			err = fault.New(fault.Invalid, fmt.Sprintf("at most %d submissions in a request, not %d", maxSubmissions, len(req.GetSubmissions())))
+			err = fault.New(fault.Invalid,
+				fmt.Sprintf("at most %d submissions in a request, not %d", maxSubmissions, len(req.GetSubmissions())))
 		}
 		if err == nil && req.GetGateway() != "" {
 			if _, malformed := subject.ParseGateway(req.GetGateway()); malformed != nil {
@@ -135,8 +136,8 @@ func (st *stream) read(srv ingestv1.IngestService_PublishServer) {
 	}
 }
 
-// start takes one submission. It waits for a slot, for bytes and for the verifiers: backpressure. An error
-// means that the stream died meanwhile.
+// start takes one submission. It waits for a slot, for bytes and for the verifiers: backpressure.
+// An error means that the stream died meanwhile.
 func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway string) error {
 	svc := st.svc
 	select {
@@ -193,7 +194,10 @@ func (s *Service) offer(in *ingestv1.Submission) (policy.Submission, policy.Verd
 	case out.Community == 0:
 		return out, policy.Verdict{Reason: fault.Invalid, Message: "no community"}
 	case len(out.Raw) > maxEvent:
-		return out, policy.Verdict{Reason: fault.Invalid, Message: fmt.Sprintf("event exceeds maximum size of %d bytes (got %d)", maxEvent, len(out.Raw))}
+		return out, policy.Verdict{
+			Reason: fault.Invalid, Message: fmt.Sprintf("event exceeds maximum size of %d bytes (got %d)",
+				maxEvent, len(out.Raw)),
+		}
 	case len(keys) == 0:
 		return out, policy.Verdict{Reason: fault.AuthRequired, Message: "not authenticated"}
 	case len(keys) > policy.MaxPrincipal:
@@ -209,8 +213,8 @@ func (s *Service) offer(in *ingestv1.Submission) (policy.Submission, policy.Verd
 	return out, policy.Verdict{}
 }
 
-// startSpan begins the span of a sampled submission, which Answer ends. The span is nil when the submission is
-// not sampled.
+// startSpan begins the span of a sampled submission, which Answer ends. The span is nil when the
+// submission is not sampled.
 func (s *Service) startSpan(ctx context.Context, traceparent string) (context.Context, trace.Span) {
 	if traceparent == "" {
 		return ctx, nil
@@ -219,11 +223,12 @@ func (s *Service) startSpan(ctx context.Context, traceparent string) (context.Co
 	if !trace.SpanContextFromContext(ctx).IsSampled() {
 		return ctx, nil
 	}
-	return s.tracer.Start(ctx, "ingest.publish", trace.WithSpanKind(trace.SpanKindServer)) //nolint:spancheck // Answer ends it
+	//nolint:spancheck // Answer ends it
+	return s.tracer.Start(ctx, "ingest.publish", trace.WithSpanKind(trace.SpanKindServer))
 }
 
-// sequence hands verified submissions on, those of each client in the order in which they were read. It goes on when the
-// stream has died: only its verdicts are lost with it.
+// sequence hands verified submissions on, those of each client in the order in which they were
+// read. It goes on when the stream has died: only its verdicts are lost with it.
 func (st *stream) sequence() {
 	for sub := range st.verified {
 		for _, next := range st.next(sub) {

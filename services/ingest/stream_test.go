@@ -13,8 +13,8 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// TestNobodyWaitsForTheLargeEventsOfOthers has a large event that takes until the test lets it go. Who has sent it waits with what came
-// after it; who shares nothing but the stream does not.
+// TestNobodyWaitsForTheLargeEventsOfOthers has a large event that takes until the test lets it go.
+// Who has sent it waits with what came after it; who shares nothing but the stream does not.
 func TestNobodyWaitsForTheLargeEventsOfOthers(t *testing.T) {
 	h := newHarness(t)
 	hold, held := make(chan struct{}), make(chan struct{})
@@ -38,7 +38,8 @@ func TestNobodyWaitsForTheLargeEventsOfOthers(t *testing.T) {
 	<-held
 	next := event(t, "alice", nostrtest.Content("next"))
 	after := c.send(by(community, next, "alice"))
-	c.accept(by(community, event(t, "bob", nostrtest.Content("meanwhile")), "bob"), by(community, event(t, "bob", nostrtest.Content("and more")), "bob"))
+	c.accept(by(community, event(t, "bob", nostrtest.Content("meanwhile")), "bob"),
+		by(community, event(t, "bob", nostrtest.Content("and more")), "bob"))
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.events WHERE id = $1`, next.ID[:]), "what came after it")
 	close(hold)
 	for _, v := range c.verdicts(append(large, after...)...) {

@@ -35,7 +35,8 @@ func TestUpkeep(t *testing.T) {
 	note(nostrtest.Content("stays a while"), nostrtest.Tag("expiration", "1900000000"))
 	_, err := h.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = $1 WHERE expires_at IS NOT NULL`, at)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, patience,
+		10*time.Millisecond)
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.event_ids`))
 }
 
@@ -70,10 +71,12 @@ func TestConfig(t *testing.T) {
 	require.ErrorContains(t, err, "configure ingest: join-terms, join-privacy and join-age-attestation need relay-key")
 }
 
-// What is due, and what has expired, the database's clock says: a replica with a wrong clock neither reminds early nor holds
-// back, and removes nothing that is still good.
+// What is due, and what has expired, the database's clock says: a replica with a wrong clock
+// neither reminds early nor holds back, and removes nothing that is still good.
 func TestWhatIsDueGoesByTheDatabase(t *testing.T) {
-	for name, off := range map[string]time.Duration{"a clock that is ahead": 48 * time.Hour, "a clock that is behind": -48 * time.Hour} {
+	for name, off := range map[string]time.Duration{
+		"a clock that is ahead": 48 * time.Hour, "a clock that is behind": -48 * time.Hour,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := newHarness(t)
@@ -90,9 +93,11 @@ func TestWhatIsDueGoesByTheDatabase(t *testing.T) {
 			c := h.open(r)
 			c.accept(reminder("soon", after(2*time.Second)), reminder("tomorrow", after(24*time.Hour)),
 				by(community, event(t, "alice", nostrtest.Tag("expiration", after(72*time.Hour))), "alice"))
-			_, err := h.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = $1 WHERE expires_at IS NOT NULL`, after(24*time.Hour))
+			_, err := h.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = $1 WHERE expires_at IS NOT NULL`,
+				after(24*time.Hour))
 			require.NoError(t, err)
-			require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.reminders`) == 1 }, patience, 10*time.Millisecond)
+			require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.reminders`) == 1 }, patience,
+				10*time.Millisecond)
 			require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.reminders WHERE due_at > extract(epoch FROM now())`))
 			require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE expires_at IS NOT NULL`))
 		})

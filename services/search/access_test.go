@@ -27,7 +27,8 @@ func TestCheckAccess(t *testing.T) {
 		db.Channel(t, community, "secret", "private", alice, bob)
 	}
 	db.Exec(t, `UPDATE ingest.communities SET acl_version = 7 WHERE id = $1`, int64(closed))
-	db.Exec(t, `UPDATE ingest.channels SET acl_version = CASE WHEN h = 'secret' AND community_id = $1 THEN 9 ELSE 1 END`, int64(closed))
+	db.Exec(t, `UPDATE ingest.channels SET acl_version = CASE WHEN h = 'secret' AND community_id = $1 THEN 9 ELSE 1 END`,
+		int64(closed))
 
 	for i, k := range []nostr.PubKey{alice, carol} {
 		db.Promote(t, closed, []string{"owner", "admin"}[i], k)
@@ -72,7 +73,8 @@ func TestCheckAccess(t *testing.T) {
 			slices.SortFunc(resp.Banned, bytes.Compare)
 			slices.SortFunc(banned, bytes.Compare)
 			require.Empty(t, cmp.Diff(&searchv1.CheckAccessResponse{
-				Allowed: tt.allowed, Banned: banned, Moderator: moderator, Until: make([]int64, 3), CommunityAclVersion: tt.versions[0], ChannelAclVersion: tt.versions[1],
+				Allowed: tt.allowed, Banned: banned, Moderator: moderator, Until: make([]int64, 3),
+				CommunityAclVersion: tt.versions[0], ChannelAclVersion: tt.versions[1],
 				Gone: tt.name == "no such community",
 			}, resp, protocmp.Transform()))
 		})
@@ -90,8 +92,8 @@ func TestCheckAccess(t *testing.T) {
 // unnamed leaves out the name that every community gets.
 var unnamed = protocmp.IgnoreFields(&searchv1.ResolveCommunityResponse{}, "uuid")
 
-// An archived community answers what a missing one does, at every door. Its host, like that of one which was deleted, is not
-// taken for another host of the same name.
+// An archived community answers what a missing one does, at every door. Its host, like that of one
+// which was deleted, is not taken for another host of the same name.
 func TestAnArchivedCommunityIsMissing(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -119,7 +121,8 @@ func TestAnArchivedCommunityIsMissing(t *testing.T) {
 	require.Empty(t, read(t, c, queryFor(archived, principal(alice), nostr.Filter{})))
 	require.Empty(t, read(t, c, queryFor(archived, principal(), nostr.Filter{})))
 	n, err := c.Count(t.Context(), &searchv1.CountRequest{
-		Community: int64(archived), Principal: principal(alice), Filters: queryFor(archived, principal(alice), nostr.Filter{}).GetFilters(),
+		Community: int64(archived), Principal: principal(alice),
+		Filters: queryFor(archived, principal(alice), nostr.Filter{}).GetFilters(),
 	})
 	require.NoError(t, err)
 	require.Zero(t, n.GetCount())
@@ -193,7 +196,9 @@ func TestAccessSaysHowLongItHolds(t *testing.T) {
 	s, db := newService(t, cfg)
 	c := serve(t, s)
 	owner := nostrtest.PubKey("owner")
-	names := []string{"a member", "for good", "for an hour", "for a minute", "pardoned", "of a pardoned owner", "over", "noticed"}
+	names := []string{
+		"a member", "for good", "for an hour", "for a minute", "pardoned", "of a pardoned owner", "over", "noticed",
+	}
 	keys := make([]nostr.PubKey, len(names))
 	for i, name := range names {
 		keys[i] = nostrtest.PubKey(name)
@@ -211,7 +216,8 @@ func TestAccessSaysHowLongItHolds(t *testing.T) {
 	before := time.Now()
 	for _, channel := range []string{"", "nowhere"} {
 		resp, err := c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{
-			Community: int64(community), Channel: channel, Pubkeys: principal(keys...).GetPubkeys(), MinTime: before.Add(-time.Minute).UnixMicro(),
+			Community: int64(community), Channel: channel, Pubkeys: principal(keys...).GetPubkeys(),
+			MinTime: before.Add(-time.Minute).UnixMicro(),
 		})
 		require.NoError(t, err)
 		if channel == "" {

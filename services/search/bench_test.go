@@ -13,8 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-// seeded fills a database and returns how many events it has: 100,000, or a twentieth with -short, which only shows that the
-// benchmarks run.
+// seeded fills a database and returns how many events it has: 100,000, or a twentieth with -short,
+// which only shows that the benchmarks run.
 func seeded(b *testing.B, db *fixture.DB) int {
 	b.Helper()
 	n := 100_000
@@ -25,8 +25,8 @@ func seeded(b *testing.B, db *fixture.DB) int {
 	return n
 }
 
-// BenchmarkQuery measures one REQ's history as the gateway sees it, over gRPC, on 100,000 events in twelve
-// monthly partitions. It reports events per answer.
+// BenchmarkQuery measures one REQ's history as the gateway sees it, over gRPC, on 100,000 events in
+// twelve monthly partitions. It reports events per answer.
 func BenchmarkQuery(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	s.now = func() time.Time { return time.Unix(fixture.End, 0) }
@@ -56,7 +56,11 @@ func BenchmarkQuery(b *testing.B) {
 		{"id", []nostr.Filter{{IDs: []nostr.ID{root}}}},
 		{"articles of 50", []nostr.Filter{{Kinds: []nostr.Kind{30023}, Authors: people, Limit: limit(50)}}},
 		{"notes of 50/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Authors: people, Limit: limit(50)}}},
-		{"all channels/500", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: channels}}}}},
+		{
+			"all channels/500", []nostr.Filter{
+				{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: channels}}},
+			},
+		},
 		{"kinds/500", []nostr.Filter{{Kinds: []nostr.Kind{7, 9}}}},
 		{"three filters", []nostr.Filter{
 			{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limit(50)},
@@ -80,8 +84,9 @@ func BenchmarkQuery(b *testing.B) {
 	}
 }
 
-// BenchmarkWindow measures a window of 50 of a channel whose newest 10,000 events are replies in one thread: as ingest stores
-// them, and as those are that were stored before it noted which a window shows.
+// BenchmarkWindow measures a window of 50 of a channel whose newest 10,000 events are replies in
+// one thread: as ingest stores them, and as those are that were stored before it noted which a
+// window shows.
 func BenchmarkWindow(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	s.now = func() time.Time { return time.Unix(fixture.End, 0) }
@@ -101,7 +106,8 @@ SELECT 1, id, sha256('event50'), sha256('event50'), 1, false, pubkey, created_at
 		name  string
 		noted bool
 	}{{"noted", true}, {"looked up", false}} {
-		db.Exec(b, `UPDATE ingest.events SET in_thread = $1 WHERE channel_id = 2 AND created_at >= $2 AND in_thread <> $1`, bm.noted, fixture.End-10_001)
+		db.Exec(b, `UPDATE ingest.events SET in_thread = $1 WHERE channel_id = 2 AND created_at >= $2 AND in_thread <> $1`,
+			bm.noted, fixture.End-10_001)
 		db.Exec(b, `ANALYZE ingest.events`)
 		b.Run(bm.name, func(b *testing.B) {
 			for b.Loop() {

@@ -16,7 +16,9 @@ func TestConfig(t *testing.T) {
 	bad := Config{Limit: maxLimit + 1}
 	err := bad.Validate()
 	require.ErrorContains(t, err, "limit must be at most 10000, not 10001")
-	for _, name := range []string{"answer-bytes", "count-limit", "max-requests", "acquire-timeout", "query-timeout", "access-wait"} {
+	for _, name := range []string{
+		"answer-bytes", "count-limit", "max-requests", "acquire-timeout", "query-timeout", "access-wait",
+	} {
 		require.ErrorContains(t, err, name+" must be positive, not 0")
 	}
 	_, err = New(bad, Deps{DB: pgtest.New(t)})

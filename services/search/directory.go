@@ -12,7 +12,9 @@ import (
 )
 
 // ResolveCommunity implements searchv1.SearchServiceServer.
-func (s *Service) ResolveCommunity(ctx context.Context, req *searchv1.ResolveCommunityRequest) (resp *searchv1.ResolveCommunityResponse, err error) {
+func (s *Service) ResolveCommunity(
+	ctx context.Context, req *searchv1.ResolveCommunityRequest,
+) (resp *searchv1.ResolveCommunityResponse, err error) {
 	end, err := s.admit(ctx, callResolve)
 	if err != nil {
 		return nil, err
@@ -32,7 +34,9 @@ func (s *Service) ResolveCommunity(ctx context.Context, req *searchv1.ResolveCom
 }
 
 // CheckAccess implements searchv1.SearchServiceServer.
-func (s *Service) CheckAccess(ctx context.Context, req *searchv1.CheckAccessRequest) (resp *searchv1.CheckAccessResponse, err error) {
+func (s *Service) CheckAccess(
+	ctx context.Context, req *searchv1.CheckAccessRequest,
+) (resp *searchv1.CheckAccessResponse, err error) {
 	end, err := s.admit(ctx, callAccess)
 	if err != nil {
 		return nil, err
@@ -46,7 +50,9 @@ func (s *Service) CheckAccess(ctx context.Context, req *searchv1.CheckAccessRequ
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
 	topic, err := s.directory.Access(ctx, tenant.ID(req.GetCommunity()), req.GetChannel(), keys,
-		access.Least{Community: req.GetMinCommunityAclVersion(), Channel: req.GetMinChannelAclVersion(), Time: req.GetMinTime()})
+		access.Least{
+			Community: req.GetMinCommunityAclVersion(), Channel: req.GetMinChannelAclVersion(), Time: req.GetMinTime(),
+		})
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,9 @@ import (
 )
 
 // ReadJournal implements searchv1.JournalServiceServer.
-func (s *Service) ReadJournal(ctx context.Context, req *searchv1.ReadJournalRequest) (resp *searchv1.ReadJournalResponse, err error) {
+func (s *Service) ReadJournal(
+	ctx context.Context, req *searchv1.ReadJournalRequest,
+) (resp *searchv1.ReadJournalResponse, err error) {
 	end, err := s.admit(ctx, callJournal)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,8 @@ import (
 
 func TestTheJournalIsCompleteOrSaysSo(t *testing.T) {
 	s, _ := newService(t, DefaultConfig())
-	// Streams 7 and 8 are lost. Of the present one, partition 1 has every thousandth message, and three large ones at the end.
+	// Streams 7 and 8 are lost. Of the present one, partition 1 has every thousandth message, and
+	// three large ones at the end.
 	_, err := pgtest.New(t).Exec(t.Context(), `
 UPDATE ingest.journal_state SET epoch = 9, horizon_epoch = 7, horizon_sequence = 10;
 INSERT INTO ingest.journal (epoch, sequence, partition, batch) VALUES (7, 11, 1, 'a'), (7, 12, 2, 'b'), (7, 14, 1, 'c'), (8, 1, 1, 'd');
@@ -30,9 +31,11 @@ INSERT INTO ingest.journal (epoch, sequence, partition, batch) SELECT 9, n, 1, r
 		pages       string
 		refused     fault.Reason
 	}{
-		"the rest of lost streams":     {after: at(7, 10), upto: at(9, 0), pages: "7.11 7.14 8.1 | | "},
-		"a gap":                        {after: at(9, 1), upto: at(9, 2999), pages: "9.1000 | 9.2000 | | "},
-		"large messages":               {after: at(9, 2999), upto: at(9, 3003), pages: "9.3000 | 9.3001 | 9.3002 | 9.3003 | "},
+		"the rest of lost streams": {after: at(7, 10), upto: at(9, 0), pages: "7.11 7.14 8.1 | | "},
+		"a gap":                    {after: at(9, 1), upto: at(9, 2999), pages: "9.1000 | 9.2000 | | "},
+		"large messages": {
+			after: at(9, 2999), upto: at(9, 3003), pages: "9.3000 | 9.3001 | 9.3002 | 9.3003 | ",
+		},
 		"behind the horizon":           {after: at(7, 9), upto: at(9, 0), refused: fault.NotFound},
 		"a hole that stays":            {after: at(7, 10), upto: at(7, 14), refused: fault.NotFound},
 		"not written down yet":         {after: at(9, 3003), upto: at(9, 3004), refused: fault.Overloaded},

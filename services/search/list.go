@@ -21,7 +21,9 @@ const (
 )
 
 // ListCommunities implements searchv1.DirectoryServiceServer.
-func (s *Service) ListCommunities(ctx context.Context, req *searchv1.ListCommunitiesRequest) (resp *searchv1.ListCommunitiesResponse, err error) {
+func (s *Service) ListCommunities(
+	ctx context.Context, req *searchv1.ListCommunitiesRequest,
+) (resp *searchv1.ListCommunitiesResponse, err error) {
 	end, err := s.admit(ctx, callList)
 	if err != nil {
 		return nil, err
@@ -59,7 +61,9 @@ func (s *Service) ListCommunities(ctx context.Context, req *searchv1.ListCommuni
 }
 
 // ListMembers implements searchv1.DirectoryServiceServer.
-func (s *Service) ListMembers(ctx context.Context, req *searchv1.ListMembersRequest) (resp *searchv1.ListMembersResponse, err error) {
+func (s *Service) ListMembers(
+	ctx context.Context, req *searchv1.ListMembersRequest,
+) (resp *searchv1.ListMembersResponse, err error) {
 	end, err := s.admit(ctx, callList)
 	if err != nil {
 		return nil, err
@@ -89,7 +93,8 @@ func (s *Service) ListMembers(ctx context.Context, req *searchv1.ListMembersRequ
 	}
 	for i := range list {
 		m := &list[i]
-		resp.Members = append(resp.Members, &searchv1.MemberEntry{Pubkey: m.PubKey[:], Role: m.Role, AddTime: timestamppb.New(m.Added)})
+		resp.Members = append(resp.Members,
+			&searchv1.MemberEntry{Pubkey: m.PubKey[:], Role: m.Role, AddTime: timestamppb.New(m.Added)})
 	}
 	return resp, nil
 }

@@ -18,7 +18,8 @@ func TestListCommunities(t *testing.T) {
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
 	for i, access := range []string{"open", "closed", "open"} {
 		id := db.Community(t, access, alice, bob)
-		db.Exec(t, `INSERT INTO ingest.community_hosts VALUES ($1, $2, false), ($3, $2, true)`, "a"+strconv.Itoa(i)+".example", int64(id), "b"+strconv.Itoa(i)+".example")
+		db.Exec(t, `INSERT INTO ingest.community_hosts VALUES ($1, $2, false), ($3, $2, true)`,
+			"a"+strconv.Itoa(i)+".example", int64(id), "b"+strconv.Itoa(i)+".example")
 		db.Exec(t, `UPDATE ingest.communities SET created_at = '2026-01-02T03:04:05Z' WHERE id = $1`, int64(id))
 	}
 	db.Exec(t, `DELETE FROM ingest.community_members WHERE community_id = (SELECT max(id) FROM ingest.communities)`)
@@ -94,7 +95,8 @@ func TestListMembers(t *testing.T) {
 	first, err := s.ListMembers(t.Context(), &searchv1.ListMembersRequest{Host: "team.example", PageSize: 2})
 	require.NoError(t, err)
 	require.Len(t, first.GetMembers(), 2)
-	rest, err := s.ListMembers(t.Context(), &searchv1.ListMembersRequest{Host: "team.example", PageSize: 2, PageToken: first.GetNextPageToken()})
+	rest, err := s.ListMembers(t.Context(),
+		&searchv1.ListMembersRequest{Host: "team.example", PageSize: 2, PageToken: first.GetNextPageToken()})
 	require.NoError(t, err)
 	require.Len(t, rest.GetMembers(), 1)
 	require.Empty(t, rest.GetNextPageToken())
@@ -116,6 +118,7 @@ func TestRegister(t *testing.T) {
 	var r registrar
 	s.Register(&r)
 	require.Equal(t, registrar{
-		"apiary.search.v1.SearchService", "apiary.search.v1.DirectoryService", "apiary.search.v1.JournalService", "apiary.search.v1.ModerationService",
+		"apiary.search.v1.SearchService", "apiary.search.v1.DirectoryService", "apiary.search.v1.JournalService",
+		"apiary.search.v1.ModerationService",
 	}, r)
 }

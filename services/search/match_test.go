@@ -37,9 +37,14 @@ type channel struct {
 }
 
 var (
-	people = []nostr.PubKey{nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol"), nostrtest.PubKey("dave")}
+	people = []nostr.PubKey{
+		nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol"), nostrtest.PubKey("dave"),
+	}
 	// hard are tag values whose keys are digests, or look like one.
-	hard = []string{strings.Repeat("a", 200), strings.Repeat("a", 201), strings.Repeat("a", 202), "\x01", "\x01abc", strings.Repeat("\x00", 300)}
+	hard = []string{
+		strings.Repeat("a", 200), strings.Repeat("a", 201), strings.Repeat("a", 202), "\x01", "\x01abc",
+		strings.Repeat("\x00", 300),
+	}
 )
 
 // private are the kinds that are not for everybody, as far as they are stored.
@@ -94,7 +99,12 @@ func drawWorld(t *rapid.T) *world {
 			e.Kind = rapid.SampledFrom(private).Draw(t, "private kind")
 			e.Tags = append(e.Tags, rapid.SliceOfN(rapid.Custom(drawPartyTag), 0, 2).Draw(t, "party tags")...)
 		case 2:
-			e.Tags = append(nostr.Tags{{"expiration", rapid.SampledFrom([]string{"1", strconv.Itoa(testNow), strconv.Itoa(testNow + 1)}).Draw(t, "expires")}}, e.Tags...)
+			e.Tags = append(nostr.Tags{
+				{
+					"expiration", rapid.SampledFrom([]string{"1", strconv.Itoa(testNow), strconv.Itoa(testNow + 1)}).Draw(t,
+						"expires"),
+				},
+			}, e.Tags...)
 		case 3:
 			e.Kind = nostr.Kind(rapid.IntRange(39000, 39003).Draw(t, "state"))
 			e.Tags = append(nostr.Tags{{"d", rapid.SampledFrom([]string{"lobby", "x"}).Draw(t, "state of")}}, e.Tags...)
@@ -226,9 +236,11 @@ func drawFilter(t *rapid.T, w *world) *nostr.Filter {
 	}
 	switch rapid.IntRange(0, 9).Draw(t, "filter twist") {
 	case 0:
-		f.Tags = addCondition(f.Tags, 't', rapid.SliceOfNDistinct(rapid.SampledFrom(hard), 1, 3, rapid.ID).Draw(t, "hard values"))
+		f.Tags = addCondition(f.Tags, 't',
+			rapid.SliceOfNDistinct(rapid.SampledFrom(hard), 1, 3, rapid.ID).Draw(t, "hard values"))
 	case 1:
-		f.Tags = addCondition(f.Tags, 'h', rapid.SliceOfN(rapid.SampledFrom([]string{"lobby", "x", "y", "c0", "nowhere"}), 1, 3).Draw(t, "channels"))
+		f.Tags = addCondition(f.Tags, 'h',
+			rapid.SliceOfN(rapid.SampledFrom([]string{"lobby", "x", "y", "c0", "nowhere"}), 1, 3).Draw(t, "channels"))
 	case 2:
 		f.Tags = addCondition(f.Tags, 'k', []string{"1"})
 	case 3:
@@ -251,8 +263,8 @@ func addCondition(tags []nostr.TagCondition, name byte, values []string) []nostr
 	return append(tags, nostr.TagCondition{Name: name, Values: values})
 }
 
-// The statements return exactly what Filter.Match and the access rule say, in order, within the limit, and
-// count the same.
+// The statements return exactly what Filter.Match and the access rule say, in order, within the
+// limit, and count the same.
 func TestQueryEqualsMatch(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Limit = 8
@@ -278,8 +290,8 @@ func TestQueryEqualsMatch(t *testing.T) {
 	})
 }
 
-// checkPages walks through what a filter matches, by the last event of each page or by their number: nothing is left out
-// or comes twice, also where many events are of one second.
+// checkPages walks through what a filter matches, by the last event of each page or by their
+// number: nothing is left out or comes twice, also where many events are of one second.
 func (w *world) checkPages(ctx context.Context, t *rapid.T, s *Service, r access.Reader, f *nostr.Filter) {
 	t.Helper()
 	want := w.answer(f, r, len(w.events))

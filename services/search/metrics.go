@@ -28,8 +28,8 @@ const (
 // rowBuckets are boundaries for events per filter.
 var rowBuckets = []float64{0, 1, 10, 50, 100, 250, 500, 1000, 10_000}
 
-// metrics are the service's instruments, with every attribute set made beforehand: drivers, calls and
-// reasons are closed sets.
+// metrics are the service's instruments, with every attribute set made beforehand: drivers, calls
+// and reasons are closed sets.
 type metrics struct {
 	requests  metric.Float64Histogram
 	statement metric.Float64Histogram
@@ -61,7 +61,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		outcomes:  make(map[outcome]metric.MeasurementOption),
 	}
 	var err error
-	x.rows, err = m.Int64Histogram("apiary_search_rows", metric.WithDescription("Events that one filter of a stored query returned, by the plan's driver."),
+	x.rows, err = m.Int64Histogram("apiary_search_rows",
+		metric.WithDescription("Events that one filter of a stored query returned, by the plan's driver."),
 		metric.WithExplicitBucketBoundaries(rowBuckets...))
 	errs = append(errs, err)
 	for _, d := range plan.Drivers() {

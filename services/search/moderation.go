@@ -21,7 +21,9 @@ var tables = map[searchv1.ModerationList]store.List{
 }
 
 // ListModeration implements searchv1.SearchServiceServer.
-func (s *Service) ListModeration(ctx context.Context, req *searchv1.ListModerationRequest) (resp *searchv1.ListModerationResponse, err error) {
+func (s *Service) ListModeration(
+	ctx context.Context, req *searchv1.ListModerationRequest,
+) (resp *searchv1.ListModerationResponse, err error) {
 	end, err := s.admit(ctx, callModeration)
 	if err != nil {
 		return nil, err
@@ -45,7 +47,9 @@ func (s *Service) ListModeration(ctx context.Context, req *searchv1.ListModerati
 	return resp, nil
 }
 
-func (s *Service) moderation(ctx context.Context, community tenant.ID, actor nostr.PubKey, list searchv1.ModerationList) ([]store.Entry, error) {
+func (s *Service) moderation(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, list searchv1.ModerationList,
+) ([]store.Entry, error) {
 	if table, ok := tables[list]; ok {
 		return s.store.Moderation(ctx, community, actor, table)
 	}

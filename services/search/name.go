@@ -16,9 +16,11 @@ import (
 // maxName is the longest name of NIP-05, in bytes.
 const maxName = 64
 
-// ResolveName implements searchv1.SearchServiceServer. Where several members claim a name it belongs to who has been a
-// member for longest: whoever comes later takes nobody's name.
-func (s *Service) ResolveName(ctx context.Context, req *searchv1.ResolveNameRequest) (resp *searchv1.ResolveNameResponse, err error) {
+// ResolveName implements searchv1.SearchServiceServer. Where several members claim a name it
+// belongs to who has been a member for longest: whoever comes later takes nobody's name.
+func (s *Service) ResolveName(
+	ctx context.Context, req *searchv1.ResolveNameRequest,
+) (resp *searchv1.ResolveNameResponse, err error) {
 	end, err := s.admit(ctx, callResolve)
 	if err != nil {
 		return nil, err

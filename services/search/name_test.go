@@ -23,7 +23,8 @@ func TestResolveName(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	key := nostrtest.PubKey
-	here := db.Community(t, "closed", key("alice"), key("bob"), key("carol"), key("dave"), key("erin"), key("frank"), key("gus"))
+	here := db.Community(t, "closed", key("alice"), key("bob"), key("carol"), key("dave"), key("erin"),
+		key("frank"), key("gus"))
 	elsewhere := db.Community(t, "open", key("mallory"))
 	archived := db.Community(t, "open", key("olga"))
 	db.Ban(t, here, key("dave"))
@@ -52,7 +53,8 @@ func TestResolveName(t *testing.T) {
 	profile(here, "stranger", `{"nip05":"stranger@acme.example"}`)
 	profile(archived, "olga", `{"nip05":"olga@acme.example"}`)
 	ask := func(name string) (*searchv1.ResolveNameResponse, error) {
-		return c.ResolveName(t.Context(), &searchv1.ResolveNameRequest{Community: int64(archived), Host: "acme.example", Name: name})
+		return c.ResolveName(t.Context(),
+			&searchv1.ResolveNameRequest{Community: int64(archived), Host: "acme.example", Name: name})
 	}
 	olga, err := ask("olga")
 	require.NoError(t, err)
@@ -78,7 +80,8 @@ func TestResolveName(t *testing.T) {
 		{"nobody", "acme.example", ""},
 	} {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
-			resp, err := c.ResolveName(t.Context(), &searchv1.ResolveNameRequest{Community: int64(here), Name: tt.name, Host: tt.host})
+			resp, err := c.ResolveName(t.Context(),
+				&searchv1.ResolveNameRequest{Community: int64(here), Name: tt.name, Host: tt.host})
 			if tt.want == "" {
 				require.Equal(t, fault.NotFound, fault.ReasonOf(err))
 				return
@@ -89,7 +92,8 @@ func TestResolveName(t *testing.T) {
 		})
 	}
 	for _, name := range []string{"", "Alice", "a b", "a@b", "é"} {
-		_, err := c.ResolveName(t.Context(), &searchv1.ResolveNameRequest{Community: int64(here), Name: name, Host: "acme.example"})
+		_, err := c.ResolveName(t.Context(),
+			&searchv1.ResolveNameRequest{Community: int64(here), Name: name, Host: "acme.example"})
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
 	}
 }
@@ -112,16 +116,19 @@ func TestStrangersTakeNoNames(t *testing.T) {
 		}
 		e := nostrtest.Event(t, author, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"bob@acme.example"}`))
 		events = append(events, e)
-		documents = append(documents, store.Document{Community: here, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e)})
+		documents = append(documents,
+			store.Document{Community: here, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e)})
 	}
 	db.Insert(t, here, events...)
 	require.NoError(t, s.store.Index(t.Context(), documents))
-	resp, err := c.ResolveName(t.Context(), &searchv1.ResolveNameRequest{Community: int64(here), Name: "bob", Host: "acme.example"})
+	resp, err := c.ResolveName(t.Context(),
+		&searchv1.ResolveNameRequest{Community: int64(here), Name: "bob", Host: "acme.example"})
 	require.NoError(t, err)
 	require.Equal(t, bob[:], resp.GetPubkey())
 }
 
-// Strangers may mention a name as often as they like: to look for whose it is costs so much time and no more.
+// Strangers may mention a name as often as they like: to look for whose it is costs so much time
+// and no more.
 func TestNamesAreLookedForBriefly(t *testing.T) {
 	pc := pgtest.Config(t)
 	pc.Role, pc.StatementTimeout, pc.LockTimeout = Role, 0, 0
@@ -138,10 +145,12 @@ func TestNamesAreLookedForBriefly(t *testing.T) {
 	_, err = lock.Exec(t.Context(), `LOCK TABLE ingest.community_members IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
 	began := time.Now()
-	_, err = c.ResolveName(t.Context(), &searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})
+	_, err = c.ResolveName(t.Context(),
+		&searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 	require.Less(t, time.Since(began), cfg.QueryTimeout/2)
 	require.NoError(t, lock.Rollback(t.Context()))
-	_, err = c.ResolveName(t.Context(), &searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})
+	_, err = c.ResolveName(t.Context(),
+		&searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})
 	require.Equal(t, fault.NotFound, fault.ReasonOf(err))
 }

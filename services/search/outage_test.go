@@ -144,8 +144,8 @@ func TestSlowStatement(t *testing.T) {
 	require.Equal(t, int64(1), pool.Stat().NewConnsCount(), "a timeout leaves the connection usable")
 }
 
-// Ingest makes partitions while queries are read: of a query and a change of the schema that wait for each other Postgres
-// ends one, and that the client need not know.
+// Ingest makes partitions while queries are read: of a query and a change of the schema that wait
+// for each other Postgres ends one, and that the client need not know.
 func TestADeadlockIsTriedAgain(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -153,7 +153,8 @@ func TestADeadlockIsTriedAgain(t *testing.T) {
 	change, err := admin.Begin(t.Context())
 	require.NoError(t, err)
 	defer change.Rollback(t.Context()) // done already unless the test failed
-	_, err = change.Exec(t.Context(), `SET LOCAL deadlock_timeout = '1min'; LOCK TABLE ingest.events IN ACCESS EXCLUSIVE MODE`)
+	_, err = change.Exec(t.Context(),
+		`SET LOCAL deadlock_timeout = '1min'; LOCK TABLE ingest.events IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
 	answered := make(chan error, 1)
 	go func() {

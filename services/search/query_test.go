@@ -24,7 +24,8 @@ func TestQueryStreamsBoundedResponses(t *testing.T) {
 	c := serve(t, s)
 	community := db.Community(t, "open")
 	events := nostrtest.Filler(t, "alice", 100, nostrtest.Content(strings.Repeat("x", 2_500)))
-	big := nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("y", 400_000)), nostrtest.CreatedAt(nostrtest.Epoch+20))
+	big := nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("y", 400_000)),
+		nostrtest.CreatedAt(nostrtest.Epoch+20))
 	events = append(events, big)
 	db.Insert(t, community, events...)
 
@@ -54,7 +55,8 @@ func TestQueryBytesOfAnAnswer(t *testing.T) {
 	slices.SortFunc(large, byOrder)
 
 	alice := nostr.Filter{Authors: []nostr.PubKey{nostrtest.PubKey("alice")}}
-	require.Equal(t, raws(large[:4]...), read(t, c, queryFor(community, principal(), alice)), "what begins within the bytes")
+	require.Equal(t, raws(large[:4]...), read(t, c, queryFor(community, principal(), alice)),
+		"what begins within the bytes")
 	for n, want := range map[int]bool{3: false, 4: true, 5: true} {
 		alice.Limit = &n
 		answer, err := collect(c.Query(t.Context(), queryFor(community, principal(), alice)))
@@ -62,7 +64,8 @@ func TestQueryBytesOfAnAnswer(t *testing.T) {
 		require.Equal(t, want, answer[0].GetCut(), "a limit of %d", n)
 	}
 	alice.Limit = nil
-	require.Equal(t, raws(large[:2]...), read(t, c, queryFor(community, principal(), alice, nostr.Filter{Kinds: []nostr.Kind{30}})),
+	require.Equal(t, raws(large[:2]...),
+		read(t, c, queryFor(community, principal(), alice, nostr.Filter{Kinds: []nostr.Kind{30}})),
 		"filters share them")
 
 	cfg.AnswerBytes = 1
@@ -104,7 +107,8 @@ func TestQueryLimits(t *testing.T) {
 	}
 	t.Run("each filter has its own", func(t *testing.T) {
 		got := read(t, c, queryFor(community, principal(),
-			nostr.Filter{Limit: limit(3)}, nostr.Filter{IDs: []nostr.ID{events[7].ID, events[0].ID}}, nostr.Filter{Limit: limit(0)}))
+			nostr.Filter{Limit: limit(3)}, nostr.Filter{IDs: []nostr.ID{events[7].ID, events[0].ID}},
+			nostr.Filter{Limit: limit(0)}))
 		require.Equal(t, raws(events[0], events[1], events[2], events[7]), got)
 	})
 }
@@ -114,7 +118,8 @@ func TestQueryCountsAnEventOfSeveralValuesOnce(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	community := db.Community(t, "open")
-	both := nostrtest.Filler(t, "alice", 3, nostrtest.Tag("t", "a"), nostrtest.Tag("t", "b"), nostrtest.Tag("t", "a", "again"))
+	both := nostrtest.Filler(t, "alice", 3, nostrtest.Tag("t", "a"), nostrtest.Tag("t", "b"),
+		nostrtest.Tag("t", "a", "again"))
 	db.Insert(t, community, both...)
 	slices.SortFunc(both, byOrder)
 	f := nostr.Filter{Tags: []nostr.TagCondition{{Name: 't', Values: []string{"b", "a", "a", "c"}}}, Limit: limit(3)}
@@ -125,13 +130,15 @@ func TestQueryCountsAnEventOfSeveralValuesOnce(t *testing.T) {
 	require.Empty(t, n.GetHll(), "NIP-45 has no offset for several values")
 }
 
-// The registers of two relays merge into those of all events, and hold nothing that the reader may not see.
+// The registers of two relays merge into those of all events, and hold nothing that the reader may
+// not see.
 func TestCountSketchesMerge(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	target := nostrtest.Event(t, "alice")
 	reaction := func(author string, more ...nostrtest.Option) *nostr.Event {
-		return nostrtest.Event(t, author, append(more, nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", target.ID.String()))...)
+		return nostrtest.Event(t, author,
+			append(more, nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", target.ID.String()))...)
 	}
 	one, other, both := db.Community(t, "open"), db.Community(t, "open"), db.Community(t, "open")
 	first := []*nostr.Event{reaction("alice"), reaction("bob"), reaction("bob", nostrtest.Content("again"))}
@@ -143,7 +150,8 @@ func TestCountSketchesMerge(t *testing.T) {
 	db.Insert(t, both, reaction("dave", nostrtest.Channel("secret")))
 	sketch := func(in tenant.ID, count uint64) []byte {
 		resp, err := c.Count(t.Context(), countFor(in, principal(), nostr.Filter{
-			Kinds: []nostr.Kind{nostr.KindReaction}, Tags: []nostr.TagCondition{{Name: 'e', Values: []string{target.ID.String()}}},
+			Kinds: []nostr.Kind{nostr.KindReaction},
+			Tags:  []nostr.TagCondition{{Name: 'e', Values: []string{target.ID.String()}}},
 		}))
 		require.NoError(t, err)
 		require.Equal(t, count, resp.GetCount())
@@ -251,7 +259,9 @@ func TestRequestsAreChecked(t *testing.T) {
 		"no community":     {Filters: []*commonv1.Filter{ok}},
 		"no filter":        {Community: 1},
 		"too many filters": {Community: 1, Filters: slices.Repeat([]*commonv1.Filter{ok}, maxFilters+1)},
-		"short key":        {Community: 1, Filters: []*commonv1.Filter{ok}, Principal: &commonv1.Principal{Pubkeys: [][]byte{{1}}}},
+		"short key": {
+			Community: 1, Filters: []*commonv1.Filter{ok}, Principal: &commonv1.Principal{Pubkeys: [][]byte{{1}}},
+		},
 		"too many keys": {Community: 1, Filters: []*commonv1.Filter{ok}, Principal: principal(
 			make([]nostr.PubKey, maxPrincipal+1)...)},
 		"short id":        {Community: 1, Filters: []*commonv1.Filter{{Ids: [][]byte{{1}}}}},
@@ -307,7 +317,8 @@ func TestTopLevelOfAChannel(t *testing.T) {
 		db.Insert(t, community, e)
 		return e
 	}
-	root, reply, deep, broadcast, deepBroadcast, late := event(1, "lobby"), event(2, "lobby"), event(3, "lobby"), event(4, "lobby"), event(5, "lobby"), event(6, "lobby")
+	root, reply, deep, broadcast, deepBroadcast, late := event(1, "lobby"), event(2, "lobby"), event(3, "lobby"),
+		event(4, "lobby"), event(5, "lobby"), event(6, "lobby")
 	event(7, "secret")
 	for _, r := range []struct {
 		e         *nostr.Event
@@ -325,7 +336,8 @@ func TestTopLevelOfAChannel(t *testing.T) {
 		req.Paging = []*searchv1.Paging{paging}
 		return read(t, c, req)
 	}
-	// Of one reply it is noted with the event that it is shown in its thread alone; those from before are looked up.
+	// Of one reply it is noted with the event that it is shown in its thread alone; those from before
+	// are looked up.
 	db.Exec(t, `UPDATE ingest.events SET in_thread = true WHERE id = $1`, reply.ID[:])
 	for _, change := range []func(*nostr.Filter){
 		func(*nostr.Filter) {},

@@ -32,7 +32,8 @@ type queueRequest interface {
 
 // queue reads a list for a moderator.
 func queue[T any](
-	ctx context.Context, s *Service, req queueRequest, read func(context.Context, tenant.ID, nostr.PubKey, int) ([]T, error),
+	ctx context.Context, s *Service, req queueRequest,
+	read func(context.Context, tenant.ID, nostr.PubKey, int) ([]T, error),
 ) (list []T, err error) {
 	end, err := s.admit(ctx, callModeration)
 	if err != nil {
@@ -54,14 +55,17 @@ func queue[T any](
 }
 
 // ListReports implements searchv1.ModerationServiceServer.
-func (s *Service) ListReports(ctx context.Context, req *searchv1.ListReportsRequest) (*searchv1.ListReportsResponse, error) {
+func (s *Service) ListReports(
+	ctx context.Context, req *searchv1.ListReportsRequest,
+) (*searchv1.ListReportsResponse, error) {
 	status, known := statuses[req.GetStatus()]
 	if !known {
 		return nil, fault.New(fault.Invalid, "no such status")
 	}
-	list, err := queue(ctx, s, req, func(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]store.Report, error) {
-		return s.store.Reports(ctx, community, actor, s.now().Unix(), s.cfg.AnswerBytes, status, limit)
-	})
+	list, err := queue(ctx, s, req,
+		func(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]store.Report, error) {
+			return s.store.Reports(ctx, community, actor, s.now().Unix(), s.cfg.AnswerBytes, status, limit)
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +90,9 @@ func (s *Service) ListReports(ctx context.Context, req *searchv1.ListReportsRequ
 const maxQueueBytes = 2 << 20
 
 // ListActions implements searchv1.ModerationServiceServer.
-func (s *Service) ListActions(ctx context.Context, req *searchv1.ListActionsRequest) (*searchv1.ListActionsResponse, error) {
+func (s *Service) ListActions(
+	ctx context.Context, req *searchv1.ListActionsRequest,
+) (*searchv1.ListActionsResponse, error) {
 	list, err := queue(ctx, s, req, s.store.Actions)
 	if err != nil {
 		return nil, err
@@ -102,7 +108,9 @@ func (s *Service) ListActions(ctx context.Context, req *searchv1.ListActionsRequ
 }
 
 // ListRestrictions implements searchv1.ModerationServiceServer.
-func (s *Service) ListRestrictions(ctx context.Context, req *searchv1.ListRestrictionsRequest) (*searchv1.ListRestrictionsResponse, error) {
+func (s *Service) ListRestrictions(
+	ctx context.Context, req *searchv1.ListRestrictionsRequest,
+) (*searchv1.ListRestrictionsResponse, error) {
 	list, err := queue(ctx, s, req, s.store.Restrictions)
 	if err != nil {
 		return nil, err

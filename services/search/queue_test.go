@@ -30,7 +30,8 @@ VALUES ($1, $2, $3, now() + interval '1 minute', now() + interval '1 hour'), ($1
 INSERT INTO ingest.moderation_actions (community_id, action, actor, pubkey, reason) VALUES ($1, 'ban', $2, $3, 'one'), ($4, 'ban', $2, $3, 'other'), ($1, 'unban', $2, $3, 'two')`,
 		int64(community), alice[:], carol[:], int64(other))
 	report := func(of nostr.ID, at int64) *nostr.Event {
-		return nostrtest.Event(t, "dave", nostrtest.Kind(nostr.KindReport), nostrtest.Tag("e", of.String(), "spam"), nostrtest.CreatedAt(nostrtest.Epoch+at))
+		return nostrtest.Event(t, "dave", nostrtest.Kind(nostr.KindReport), nostrtest.Tag("e", of.String(), "spam"),
+			nostrtest.CreatedAt(nostrtest.Epoch+at))
 	}
 	open, byTarget, escalated := report(nostr.ID{1}, 1), report(nostr.ID{2}, 2), report(nostr.ID{3}, 4)
 	since := report(nostr.ID{2}, 3) // its author has edited what was decided on
@@ -43,7 +44,8 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 		int64(community), escalated.ID[:], alice[:])
 
 	statuses := func(limit uint32, status searchv1.ReportStatus) (list []searchv1.ReportStatus) {
-		resp, err := s.ListReports(t.Context(), &searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: limit, Status: status})
+		resp, err := s.ListReports(t.Context(),
+			&searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: limit, Status: status})
 		require.NoError(t, err)
 		for _, r := range resp.GetReports() {
 			require.Equal(t, r.GetStatus() == searchv1.ReportStatus_REPORT_STATUS_ESCALATED, r.GetDecideTime() != nil)
@@ -59,12 +61,14 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	require.Len(t, statuses(3, searchv1.ReportStatus_REPORT_STATUS_OPEN), 2, "passing over what is decided")
 	require.Empty(t, statuses(2, searchv1.ReportStatus_REPORT_STATUS_DISMISSED))
 
-	actions, err := s.ListActions(t.Context(), &searchv1.ListActionsRequest{Community: int64(community), Actor: alice[:], Limit: 10})
+	actions, err := s.ListActions(t.Context(),
+		&searchv1.ListActionsRequest{Community: int64(community), Actor: alice[:], Limit: 10})
 	require.NoError(t, err)
 	require.Len(t, actions.GetActions(), 2)
 	require.Equal(t, "two", actions.GetActions()[0].GetReason())
 	require.Nil(t, actions.GetActions()[0].GetExpireTime())
-	restricted, err := s.ListRestrictions(t.Context(), &searchv1.ListRestrictionsRequest{Community: int64(community), Actor: alice[:], Limit: 10})
+	restricted, err := s.ListRestrictions(t.Context(),
+		&searchv1.ListRestrictionsRequest{Community: int64(community), Actor: alice[:], Limit: 10})
 	require.NoError(t, err)
 	require.Len(t, restricted.GetRestrictions(), 2, "what has ended is none")
 	require.Equal(t, bob[:], restricted.GetRestrictions()[0].GetPubkey())
@@ -73,9 +77,12 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	require.True(t, restricted.GetRestrictions()[1].GetBanned())
 
 	ask := func(actor nostr.PubKey, limit uint32) []error {
-		_, a := s.ListReports(t.Context(), &searchv1.ListReportsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
-		_, b := s.ListActions(t.Context(), &searchv1.ListActionsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
-		_, c := s.ListRestrictions(t.Context(), &searchv1.ListRestrictionsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
+		_, a := s.ListReports(t.Context(),
+			&searchv1.ListReportsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
+		_, b := s.ListActions(t.Context(),
+			&searchv1.ListActionsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
+		_, c := s.ListRestrictions(t.Context(),
+			&searchv1.ListRestrictionsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
 		return []error{a, b, c}
 	}
 	for _, who := range []nostr.PubKey{bob, carol, {1}} {
@@ -88,12 +95,13 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 		}
 	}
-	_, err = s.ListReports(t.Context(), &searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: 1, Status: 9})
+	_, err = s.ListReports(t.Context(),
+		&searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: 1, Status: 9})
 	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 }
 
-// TestNobodyCrowdsOutReports has a member and its agent report without end, in number or in size: what others have reported
-// stays in both lists, and a ban takes the flood out of them.
+// TestNobodyCrowdsOutReports has a member and its agent report without end, in number or in size:
+// what others have reported stays in both lists, and a ban takes the flood out of them.
 func TestNobodyCrowdsOutReports(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.AnswerBytes = 4 << 20
@@ -102,7 +110,8 @@ func TestNobodyCrowdsOutReports(t *testing.T) {
 	alice, mallory, bot := nostrtest.PubKey("alice"), nostrtest.PubKey("mallory"), nostrtest.PubKey("bot")
 	community := db.Community(t, "open")
 	db.Promote(t, community, "owner", alice)
-	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`, int64(community), bot[:], mallory[:])
+	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`, int64(community),
+		bot[:], mallory[:])
 	at := nostrtest.Epoch
 	report := func(by string, of nostr.ID, content string) *nostr.Event {
 		at++
@@ -152,7 +161,8 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	again, events := lists()
 	require.Len(t, again, len(reports), "it is not open")
 	require.Len(t, events, 1)
-	resp, err := s.ListReports(t.Context(), &searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: 500})
+	resp, err := s.ListReports(t.Context(),
+		&searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: 500})
 	require.NoError(t, err)
 	require.Len(t, resp.GetReports(), 2)
 	require.Equal(t, searchv1.ReportStatus_REPORT_STATUS_DISMISSED, resp.GetReports()[0].GetStatus())

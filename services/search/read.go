@@ -18,7 +18,9 @@ import (
 )
 
 // Query implements searchv1.SearchServiceServer.
-func (s *Service) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse]) (err error) {
+func (s *Service) Query(
+	req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse],
+) (err error) {
 	ctx := stream.Context()
 	end, err := s.admit(ctx, callQuery)
 	if err != nil {
@@ -41,10 +43,12 @@ func (s *Service) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingS
 	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Cut: cut}, join(found, merge(answers)))
 }
 
-// query answers each filter that can match something from one snapshot: those with a search in found, best
-// first, the others in answers, newest first.
-// pages is empty or says for each filter which page is wanted.
-func (s *Service) query(ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page) (snap store.Snapshot, found, answers [][]store.Event, err error) {
+// query answers each filter that can match something from one snapshot: those with a search in
+// found, best first, the others in answers, newest first. pages is empty or says for each filter
+// which page is wanted.
+func (s *Service) query(
+	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page,
+) (snap store.Snapshot, found, answers [][]store.Event, err error) {
 	share := s.share(len(filters))
 	var searches, others []plan.Plan
 	for i, f := range filters {
@@ -73,7 +77,8 @@ func (s *Service) query(ctx context.Context, r access.Reader, filters []*nostr.F
 // share is how many bytes of raw JSON each of so many filters may have.
 func (s *Service) share(filters int) int64 { return s.cfg.AnswerBytes / int64(max(filters, 1)) }
 
-// fills returns whether the answer to one of so many filters has used up its share, so that others may have been left out.
+// fills returns whether the answer to one of so many filters has used up its share, so that others
+// may have been left out.
 func (s *Service) fills(filters int) func(answer []store.Event) bool {
 	share := s.share(filters)
 	return func(answer []store.Event) bool {
@@ -152,7 +157,9 @@ func merge(answers [][]store.Event) iter.Seq[*store.Event] {
 }
 
 // send sends the events in responses of bounded size; at least the first one, which is begun.
-func send(stream grpc.ServerStreamingServer[searchv1.QueryResponse], resp *searchv1.QueryResponse, events iter.Seq[*store.Event]) error {
+func send(
+	stream grpc.ServerStreamingServer[searchv1.QueryResponse], resp *searchv1.QueryResponse, events iter.Seq[*store.Event],
+) error {
 	size := 0
 	for e := range events {
 		if size > 0 && size+len(e.Raw) > rpc.BatchBytes {
@@ -191,8 +198,11 @@ func (s *Service) Count(ctx context.Context, req *searchv1.CountRequest) (resp *
 	return &searchv1.CountResponse{Count: uint64(n)}, nil
 }
 
-// estimate counts what one filter matches, and says besides what NIP-45 lets clients merge over relays.
-func (s *Service) estimate(ctx context.Context, r access.Reader, f *nostr.Filter, offset int) (*searchv1.CountResponse, error) {
+// estimate counts what one filter matches, and says besides what NIP-45 lets clients merge over
+// relays.
+func (s *Service) estimate(
+	ctx context.Context, r access.Reader, f *nostr.Filter, offset int,
+) (*searchv1.CountResponse, error) {
 	var registers hll.Registers
 	tooMany := s.cfg.CountLimit + 1
 	n := 0

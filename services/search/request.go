@@ -13,7 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
-// Bounds of a request. Gateways keep to tighter ones; these keep a faulty caller from harming the rest.
+// Bounds of a request. Gateways keep to tighter ones; these keep a faulty caller from harming the
+// rest.
 const (
 	maxFilters    = 10
 	maxPrincipal  = 16
@@ -103,7 +104,8 @@ func readPaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page, 
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: more than %d events", i, maxPaged))
 		}
 		if channels, _ := f.Tag('h'); m.GetTopLevel() && (len(channels) != 1 || f.Search != "") {
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: top level of %d channels, or with a search", i, len(channels)))
+			return nil, fault.New(fault.Invalid,
+				fmt.Sprintf("filter %d: top level of %d channels, or with a search", i, len(channels)))
 		}
 		pages[i] = plan.Page{After: m.GetAfterId(), Offset: int(m.GetOffset()), Top: m.GetTopLevel(), Prefix: m.GetPrefix()}
 	}

@@ -30,8 +30,8 @@ const Role = "apiary_search"
 type Deps struct {
 	// DB is a pool that has taken Role. The service does not close it.
 	DB *pgxpool.Pool
-	// Bus is where the text index learns of new events. A service without it answers searches from what others
-	// index. The service does not close it.
+	// Bus is where the text index learns of new events. A service without it answers searches from
+	// what others index. The service does not close it.
 	Bus *bus.Bus
 	// Log may be nil.
 	Log *slog.Logger
@@ -41,7 +41,8 @@ type Deps struct {
 	Now func() time.Time
 }
 
-// Service is the search service. Register it with a gRPC server, and run it for as long as that server.
+// Service is the search service. Register it with a gRPC server, and run it for as long as that
+// server.
 type Service struct {
 	searchv1.UnimplementedSearchServiceServer
 	searchv1.UnimplementedDirectoryServiceServer
@@ -54,8 +55,8 @@ type Service struct {
 	now       func() time.Time
 	store     *store.Store
 	directory *directory.Directory
-	// places are for queries and counts, questions for access, which live delivery waits for, hosts for
-	// communities of hosts, which anybody can make up.
+	// places are for queries and counts, questions for access, which live delivery waits for, hosts
+	// for communities of hosts, which anybody can make up.
 	places, questions, hosts *semaphore.Weighted
 	metrics                  *metrics
 	index                    *index.Index // nil without a bus
@@ -99,7 +100,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}, nil
 }
 
-// Register adds the service to a gRPC server: what the other services ask, and what the operator does.
+// Register adds the service to a gRPC server: what the other services ask, and what the operator
+// does.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterSearchServiceServer(r, s)
 	searchv1.RegisterDirectoryServiceServer(r, s)
@@ -110,9 +112,9 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 // schemaRetry is how often the schema's version is looked at while Postgres is away or behind.
 const schemaRetry = 10 * time.Second
 
-// Run is ready at once: requests are answered as soon as Postgres can be reached, with errors before. It
-// says in the log when the schema is behind the program, keeps the text index once it is not, and blocks until
-// ctx ends.
+// Run is ready at once: requests are answered as soon as Postgres can be reached, with errors
+// before. It says in the log when the schema is behind the program, keeps the text index once it is
+// not, and blocks until ctx ends.
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	ready()
 	tick := time.NewTicker(schemaRetry)
@@ -155,8 +157,8 @@ func (s *Service) Drain(ctx context.Context) error {
 	return nil
 }
 
-// admit takes a place for a request and begins its measurement. end gives the place back; it is given the
-// request's error.
+// admit takes a place for a request and begins its measurement. end gives the place back; it is
+// given the request's error.
 func (s *Service) admit(ctx context.Context, call string) (end func(error), err error) {
 	begun := time.Now()
 	places := s.places

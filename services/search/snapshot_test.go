@@ -26,8 +26,8 @@ func visible(s store.Snapshot, xid uint64) bool {
 	return xid < s.Xmin || (xid < s.Xmax && !slices.Contains(s.InProgress, xid))
 }
 
-// An event is in the answer exactly when the snapshot can see its transaction, while writers commit, and
-// leave transactions open across the commits of others.
+// An event is in the answer exactly when the snapshot can see its transaction, while writers
+// commit, and leave transactions open across the commits of others.
 func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
 	const writers, rounds, readers = 4, 30, 2
 	cfg := DefaultConfig()
@@ -118,14 +118,16 @@ func TestSnapshotSaysWhenItWasTaken(t *testing.T) {
 	pool := pgtest.New(t)
 	began := func() (microseconds int64) {
 		require.NoError(t, pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
-			return tx.QueryRow(t.Context(), `SELECT (extract(epoch FROM transaction_timestamp()) * 1000000)::bigint, pg_current_xact_id()`).
+			return tx.QueryRow(t.Context(),
+				`SELECT (extract(epoch FROM transaction_timestamp()) * 1000000)::bigint, pg_current_xact_id()`).
 				Scan(&microseconds, nil)
 		}))
 		return microseconds
 	}
 	for range 20 {
 		before := began()
-		snapshot, _, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow}, []*nostr.Filter{{}}, nil)
+		snapshot, _, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
+			[]*nostr.Filter{{}}, nil)
 		require.NoError(t, err)
 		require.Less(t, before, snapshot.TakenAt)
 		require.Less(t, snapshot.TakenAt, began())
@@ -133,8 +135,8 @@ func TestSnapshotSaysWhenItWasTaken(t *testing.T) {
 	}
 }
 
-// commitAll commits events in transactions of one to three, of which some wait for another one to commit
-// in between.
+// commitAll commits events in transactions of one to three, of which some wait for another one to
+// commit in between.
 func commitAll(ctx context.Context, pool *pgxpool.Pool, community tenant.ID, events []*nostr.Event) error {
 	for len(events) > 0 {
 		n := min(len(events), 1+rand.IntN(3))

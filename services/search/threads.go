@@ -19,7 +19,9 @@ const (
 )
 
 // DescribeThreads implements searchv1.SearchServiceServer.
-func (s *Service) DescribeThreads(ctx context.Context, req *searchv1.DescribeThreadsRequest) (resp *searchv1.DescribeThreadsResponse, err error) {
+func (s *Service) DescribeThreads(
+	ctx context.Context, req *searchv1.DescribeThreadsRequest,
+) (resp *searchv1.DescribeThreadsResponse, err error) {
 	end, err := s.admit(ctx, callQuery)
 	if err != nil {
 		return nil, err
@@ -39,7 +41,8 @@ func (s *Service) DescribeThreads(ctx context.Context, req *searchv1.DescribeThr
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
-	list, err := s.store.Threads(ctx, access.Reader{Community: tenant.ID(req.GetCommunity()), Keys: keys, Now: s.now().Unix()}, roots)
+	list, err := s.store.Threads(ctx,
+		access.Reader{Community: tenant.ID(req.GetCommunity()), Keys: keys, Now: s.now().Unix()}, roots)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +61,9 @@ func (s *Service) DescribeThreads(ctx context.Context, req *searchv1.DescribeThr
 }
 
 // QueryThread implements searchv1.SearchServiceServer.
-func (s *Service) QueryThread(ctx context.Context, req *searchv1.QueryThreadRequest) (resp *searchv1.QueryThreadResponse, err error) {
+func (s *Service) QueryThread(
+	ctx context.Context, req *searchv1.QueryThreadRequest,
+) (resp *searchv1.QueryThreadResponse, err error) {
 	end, err := s.admit(ctx, callQuery)
 	if err != nil {
 		return nil, err
@@ -85,7 +90,8 @@ func (s *Service) QueryThread(ctx context.Context, req *searchv1.QueryThreadRequ
 	for _, k := range req.GetKinds() {
 		page.Kinds = append(page.Kinds, nostr.Kind(k))
 	}
-	raws, more, err := s.store.Replies(ctx, access.Reader{Community: tenant.ID(req.GetCommunity()), Keys: keys, Now: s.now().Unix()}, page)
+	raws, more, err := s.store.Replies(ctx,
+		access.Reader{Community: tenant.ID(req.GetCommunity()), Keys: keys, Now: s.now().Unix()}, page)
 	if err != nil {
 		return nil, err
 	}

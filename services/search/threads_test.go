@@ -98,7 +98,8 @@ func TestQueryThread(t *testing.T) {
 	made := 0
 	event := func(channel string, kind nostr.Kind, at int64) *nostr.Event {
 		made++
-		e := nostrtest.Event(t, "alice", nostrtest.Kind(kind), nostrtest.CreatedAt(at), nostrtest.Channel(channel), nostrtest.Content(strconv.Itoa(made)))
+		e := nostrtest.Event(t, "alice", nostrtest.Kind(kind), nostrtest.CreatedAt(at), nostrtest.Channel(channel),
+			nostrtest.Content(strconv.Itoa(made)))
 		db.Insert(t, community, e)
 		return e
 	}
@@ -135,13 +136,20 @@ func TestQueryThread(t *testing.T) {
 	}
 	reader := principal(alice)
 	require.Equal(t, raws(replies...), ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100}))
-	require.Equal(t, raws(replies[:3]...), ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 1}))
-	require.Equal(t, raws(replies...), ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "lobby"}))
+	require.Equal(t, raws(replies[:3]...),
+		ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 1}))
+	require.Equal(t, raws(replies...),
+		ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "lobby"}))
 	require.Empty(t, ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "secret"}))
-	require.Empty(t, ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "no\x00where"}))
-	require.Len(t, ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Kinds: []uint32{9}}), 3)
+	require.Empty(t, ask(&searchv1.QueryThreadRequest{
+		Principal: reader, Root: root.ID[:], Depth: 100, Channel: "no\x00where",
+	}))
+	require.Len(t, ask(&searchv1.QueryThreadRequest{
+		Principal: reader, Root: root.ID[:], Depth: 100, Kinds: []uint32{9},
+	}), 3)
 	require.Empty(t, ask(&searchv1.QueryThreadRequest{Principal: reader, Root: secret.ID[:], Depth: 100}))
-	require.Equal(t, raws(hidden...), ask(&searchv1.QueryThreadRequest{Principal: principal(bob), Root: secret.ID[:], Depth: 100}))
+	require.Equal(t, raws(hidden...),
+		ask(&searchv1.QueryThreadRequest{Principal: principal(bob), Root: secret.ID[:], Depth: 100}))
 	walked := []string{}
 	req := &searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Limit: 2}
 	for i := 0; i < len(replies); i += 2 {
@@ -152,7 +160,8 @@ func TestQueryThread(t *testing.T) {
 	}
 	require.Equal(t, raws(replies...), walked)
 	require.Empty(t, ask(req))
-	require.Equal(t, raws(replies[3:]...), ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, AfterCreatedAt: 3}),
+	require.Equal(t, raws(replies[3:]...),
+		ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, AfterCreatedAt: 3}),
 		"without an id those of its second are wanted as well")
 
 	newest := slices.Clone(replies)
@@ -177,20 +186,25 @@ func TestQueryThread(t *testing.T) {
 		}
 	}
 	for _, channel := range []string{"", "secret", "lobby"} {
-		require.Empty(t, ask(&searchv1.QueryThreadRequest{Principal: reader, Root: secret.ID[:], Depth: 100, Channel: channel, NewestFirst: true}))
+		require.Empty(t, ask(&searchv1.QueryThreadRequest{
+			Principal: reader, Root: secret.ID[:], Depth: 100, Channel: channel, NewestFirst: true,
+		}))
 		require.False(t, more)
 	}
 
 	// A page that is cut because of its size says that there is more.
 	root = event("lobby", 9, 1)
 	for i := range 8 {
-		e := nostrtest.Event(t, "alice", nostrtest.Kind(9), nostrtest.CreatedAt(int64(10+i)), nostrtest.Channel("lobby"), nostrtest.Content(strings.Repeat("x", 1<<20)))
+		e := nostrtest.Event(t, "alice", nostrtest.Kind(9), nostrtest.CreatedAt(int64(10+i)), nostrtest.Channel("lobby"),
+			nostrtest.Content(strings.Repeat("x", 1<<20)))
 		db.Insert(t, community, e)
 		db.Exec(t, `INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
 			VALUES ($1, $2, $3, $3, 1, false, $4, $5)`, int64(community), e.ID[:], root.ID[:], alice[:], e.CreatedAt)
 	}
 	for _, first := range []bool{true, false} {
-		require.Len(t, ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 1, NewestFirst: first}), 6)
+		require.Len(t, ask(&searchv1.QueryThreadRequest{
+			Principal: reader, Root: root.ID[:], Depth: 1, NewestFirst: first,
+		}), 6)
 		require.True(t, more)
 	}
 
@@ -206,7 +220,8 @@ func TestQueryThread(t *testing.T) {
 	}
 }
 
-// TestRepliesThatAreNotWanted has thousands of them between those that are: of other kinds, deeper, by somebody who asked to vanish.
+// TestRepliesThatAreNotWanted has thousands of them between those that are: of other kinds, deeper,
+// by somebody who asked to vanish.
 func TestRepliesThatAreNotWanted(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -217,11 +232,13 @@ func TestRepliesThatAreNotWanted(t *testing.T) {
 	db.Insert(t, community, root)
 	var wanted []*nostr.Event
 	for i := range 5 {
-		e := nostrtest.Event(t, "alice", nostrtest.Kind(45001), nostrtest.CreatedAt(int64(1000*i+500)), nostrtest.Channel("lobby"))
+		e := nostrtest.Event(t, "alice", nostrtest.Kind(45001), nostrtest.CreatedAt(int64(1000*i+500)),
+			nostrtest.Channel("lobby"))
 		db.Insert(t, community, e)
 		wanted = append(wanted, e)
 	}
-	db.Exec(t, `INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, 1000000, $2)`, int64(community), gone[:])
+	db.Exec(t, `INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, 1000000, $2)`,
+		int64(community), gone[:])
 	db.Exec(t, `
 INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw)
 SELECT $1, sha256(n::text::bytea), CASE n % 3 WHEN 1 THEN $2::bytea ELSE $3 END, CASE n % 3 WHEN 0 THEN 45003 WHEN 1 THEN 45001 ELSE 9 END, n,
@@ -237,8 +254,9 @@ FROM ingest.events e WHERE e.community_id = $1 AND e.id <> $2`, int64(community)
 		want := raws(list...)
 		for size := 1; size <= 2*(len(want)+1); size++ {
 			req := &searchv1.QueryThreadRequest{
-				Community: int64(community), Principal: principal(alice), Root: root.ID[:], Depth: 100, Kinds: []uint32{45001}, NewestFirst: reverse,
-				Limit: uint32(1 + size/2),
+				Community: int64(community), Principal: principal(alice), Root: root.ID[:], Depth: 100, Kinds: []uint32{45001},
+				NewestFirst: reverse,
+				Limit:       uint32(1 + size/2),
 			}
 			if size%2 > 0 {
 				req.Depth = 6

@@ -46,7 +46,9 @@ func (w *world) index(ctx context.Context, t *rapid.T, s *Service, r access.Read
 	var docs []store.Document
 	for _, e := range w.events {
 		if words.IsIndexed(e.Kind) {
-			docs = append(docs, store.Document{Community: r.Community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e)})
+			docs = append(docs, store.Document{
+				Community: r.Community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e),
+			})
 		}
 	}
 	require.NoError(t, s.store.Index(ctx, docs))
@@ -91,8 +93,8 @@ func says(e *nostr.Event, groups [][]string) bool {
 	})
 }
 
-// What a search finds is what says the words, among what the filter matches and the reader may see; the best
-// first.
+// What a search finds is what says the words, among what the filter matches and the reader may see;
+// the best first.
 func TestSearchEqualsReading(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	rapid.Check(t, func(rt *rapid.T) {
@@ -147,7 +149,8 @@ func rank(ctx context.Context, t *rapid.T, s *Service, events []*nostr.Event, qu
 	ranks := map[nostr.ID]float32{}
 	for _, e := range events {
 		var r float32
-		require.NoError(t, s.db.QueryRow(ctx, `SELECT ts_rank_cd(to_tsvector('simple', $1), websearch_to_tsquery('simple', $2))`,
+		require.NoError(t, s.db.QueryRow(ctx,
+			`SELECT ts_rank_cd(to_tsvector('simple', $1), websearch_to_tsquery('simple', $2))`,
 			words.Of(e), query).Scan(&r))
 		ranks[e.ID] = r
 	}
@@ -161,20 +164,27 @@ func TestSearchAmongOtherFilters(t *testing.T) {
 	c := serve(t, s)
 	community, other := db.Community(t, "open"), db.Community(t, "open")
 	say := func(at int64, text string) *nostr.Event {
-		return nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(text), nostrtest.CreatedAt(nostrtest.Epoch+at))
+		return nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(text),
+			nostrtest.CreatedAt(nostrtest.Epoch+at))
 	}
-	best, good, plain, deleted, foreign := say(1, "bees bees bees"), say(2, "bees and wax"), say(3, "wax"), say(4, "bees"), say(5, "bees")
+	best, good, plain, deleted, foreign := say(1, "bees bees bees"), say(2, "bees and wax"), say(3, "wax"),
+		say(4, "bees"), say(5, "bees")
 	db.Insert(t, community, best, good, plain, deleted)
 	db.Insert(t, other, foreign)
 	for _, e := range []*nostr.Event{best, good, plain, deleted} {
-		require.NoError(t, s.store.Index(t.Context(), []store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: e.Content}}))
+		require.NoError(t, s.store.Index(t.Context(),
+			[]store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: e.Content}}))
 	}
-	require.NoError(t, s.store.Index(t.Context(), []store.Document{{Community: other, ID: foreign.ID, CreatedAt: foreign.CreatedAt, Kind: 9, Text: "bees"}}))
+	require.NoError(t, s.store.Index(t.Context(),
+		[]store.Document{{Community: other, ID: foreign.ID, CreatedAt: foreign.CreatedAt, Kind: 9, Text: "bees"}}))
 	db.Exec(t, `DELETE FROM ingest.events WHERE id = $1`, deleted.ID[:])
 
-	require.Equal(t, raws(best, good, plain), read(t, c, queryFor(community, principal(), nostr.Filter{}, nostr.Filter{Search: "bees"})))
-	require.Equal(t, raws(best), read(t, c, queryFor(community, principal(), nostr.Filter{Search: "bees", Limit: limit(1)})))
-	require.Equal(t, raws(plain, good), read(t, c, queryFor(community, principal(), nostr.Filter{Search: "wax"}, nostr.Filter{Search: "wax bees"})))
+	require.Equal(t, raws(best, good, plain),
+		read(t, c, queryFor(community, principal(), nostr.Filter{}, nostr.Filter{Search: "bees"})))
+	require.Equal(t, raws(best), read(t, c,
+		queryFor(community, principal(), nostr.Filter{Search: "bees", Limit: limit(1)})))
+	require.Equal(t, raws(plain, good),
+		read(t, c, queryFor(community, principal(), nostr.Filter{Search: "wax"}, nostr.Filter{Search: "wax bees"})))
 	for _, nothing := range []string{" ", "language:en", "--", `""`, "!", "'community 2'", "honey"} {
 		require.Empty(t, read(t, c, queryFor(community, principal(), nostr.Filter{Search: nothing})), nothing)
 	}
@@ -201,12 +211,17 @@ func TestLongTextsAreIndexed(t *testing.T) {
 		b.WriteByte('0' + byte(i%10))
 		b.WriteByte(' ')
 	}
-	for i, text := range []string{b.String(), strings.Repeat("x", words.MaxBytes), strings.Repeat("é ", words.MaxBytes/3)} {
-		e := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(text), nostrtest.CreatedAt(nostrtest.Epoch+int64(i)))
+	for i, text := range []string{
+		b.String(), strings.Repeat("x", words.MaxBytes), strings.Repeat("é ", words.MaxBytes/3),
+	} {
+		e := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(text),
+			nostrtest.CreatedAt(nostrtest.Epoch+int64(i)))
 		db.Insert(t, community, e)
-		require.NoError(t, s.store.Index(t.Context(), []store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e)}}))
+		require.NoError(t, s.store.Index(t.Context(),
+			[]store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e)}}))
 	}
-	_, found, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow}, []*nostr.Filter{{Search: "é"}}, nil)
+	_, found, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
+		[]*nostr.Filter{{Search: "é"}}, nil)
 	require.NoError(t, err)
 	require.Len(t, found[0], 1)
 }
@@ -217,7 +232,8 @@ func TestSearchByPrefix(t *testing.T) {
 	community := db.Community(t, "open")
 	texts := []string{"bees and beetles", "a beehive", "honey", "it's a bee's"}
 	for i, text := range texts {
-		e := nostrtest.Event(t, "alice", nostrtest.Kind(30023), nostrtest.CreatedAt(int64(100-i)), nostrtest.Tag("d", text), nostrtest.Content(text))
+		e := nostrtest.Event(t, "alice", nostrtest.Kind(30023), nostrtest.CreatedAt(int64(100-i)), nostrtest.Tag("d", text),
+			nostrtest.Content(text))
 		db.Insert(t, community, e)
 		require.NoError(t, s.store.Index(t.Context(), []store.Document{{
 			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e),
@@ -237,7 +253,8 @@ func TestSearchByPrefix(t *testing.T) {
 		"it's":            {texts[3]},
 	} {
 		f := &nostr.Filter{Search: search}
-		_, found, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow}, []*nostr.Filter{f}, []plan.Page{{Prefix: true}})
+		_, found, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow}, []*nostr.Filter{f},
+			[]plan.Page{{Prefix: true}})
 		require.NoError(t, err, search)
 		got := []string{}
 		for _, answer := range found {

@@ -39,7 +39,10 @@ func connect(ctx context.Context, url string) (*client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("challenge: %w", err)
 	}
-	event := nostr.Event{Kind: nostr.KindAuth, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"relay", url}, {"challenge", challenge.Message}}}
+	event := nostr.Event{
+		Kind: nostr.KindAuth, CreatedAt: time.Now().Unix(),
+		Tags: nostr.Tags{{"relay", url}, {"challenge", challenge.Message}},
+	}
 	if err := event.Sign(secret); err != nil {
 		return nil, err
 	}

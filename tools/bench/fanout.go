@@ -60,7 +60,8 @@ func (f *fanout) flags(name string) *flag.FlagSet {
 	flags.StringVar(&f.shape, "shape", "", "measure only crowds with this in their name")
 	flags.DurationVar(&f.length, "length", 4*time.Second, "length of a flood")
 	flags.IntVar(&f.most, "most", 40_000, "most messages of a flood; they are signed beforehand")
-	flags.Float64Var(&f.perSec, "pace", 20_000, "deliveries a second that all are paced at, besides half of what they can do")
+	flags.Float64Var(&f.perSec, "pace", 20_000,
+		"deliveries a second that all are paced at, besides half of what they can do")
 	flags.IntVar(&f.outside, "outstanding", 40_000, "deliveries that may be under way in a flood")
 	flags.StringVar(&f.profile, "profile", "", "directory to write processor profiles of our processes to")
 	f.nodes.flags(flags)
@@ -70,8 +71,8 @@ func (f *fanout) flags(name string) *flag.FlagSet {
 
 const fanoutPublishers = 4
 
-// figures are what the RESULT line has of a server. Latencies are in milliseconds, at half of the deliveries a second
-// that it can do, and at the pace that is the same for all.
+// figures are what the RESULT line has of a server. Latencies are in milliseconds, at half of the
+// deliveries a second that it can do, and at the pace that is the same for all.
 type figures struct {
 	PerSecond float64 `json:"deliveries_per_s"`
 	CPU       float64 `json:"cpu_us"` // of the server's processes, its database included, for a delivery
@@ -81,17 +82,20 @@ type figures struct {
 	PacedP99  float64 `json:"paced_p99_ms"`
 	Lost      int     `json:"lost"`
 	Twice     int     `json:"twice"`
-	Cut       int     `json:"cut"` // subscribers that the server has closed the connection of, of whose deliveries the rest is lost
+	// subscribers that the server has closed the connection of, of whose deliveries the rest is lost
+	Cut int `json:"cut"`
 }
 
-// runFanout measures all servers with all crowds. The error is that one of ours was not delivered, or twice, or that the
-// run was not possible; what others lose is their affair, and slowness is none.
+// runFanout measures all servers with all crowds. The error is that one of ours was not delivered,
+// or twice, or that the run was not possible; what others lose is their affair, and slowness is
+// none.
 func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
 	}
 	if f.pin && runtime.NumCPU() > 1 {
-		return errors.New("clients have more than one processor: start this with taskset --cpu-list 1, as `make bench-fanout` does, or use -pin=false")
+		return errors.New("clients have more than one processor: start this with taskset --cpu-list 1, as `make " +
+			"bench-fanout` does, or use -pin=false")
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	result := map[string]any{}
@@ -106,7 +110,9 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 		}
 		for _, name := range servers {
 			fmt.Fprintf(os.Stderr, "bench: %s, %s\n", name, shape.name)
-			cfg := crowd.Config{Subscribers: shape.subscribers, Topics: shape.topics, Each: shape.each, Publishers: fanoutPublishers}
+			cfg := crowd.Config{
+				Subscribers: shape.subscribers, Topics: shape.topics, Each: shape.each, Publishers: fanoutPublishers,
+			}
 			got, err := f.measure(ctx, name, cfg)
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", name, shape.name, err)
@@ -114,7 +120,8 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 			fmt.Fprintf(table, "%s\t%s\t%.0f\t%.2f µs\t%.1f %.1f ms\t%.1f %.1f ms\t%d, %d\t%d\n", name, shape.name,
 				got.PerSecond, got.CPU, got.P50, got.P99, got.PacedP50, got.PacedP99, got.Lost, got.Twice, got.Cut)
 			if name == "apiary" && got.Lost+got.Twice+got.Cut > 0 {
-				faults = append(faults, fmt.Errorf("%s: %d deliveries were lost, %d came twice, %d subscribers were cut off", shape.name, got.Lost, got.Twice, got.Cut))
+				faults = append(faults, fmt.Errorf("%s: %d deliveries were lost, %d came twice, %d subscribers were cut off",
+					shape.name, got.Lost, got.Twice, got.Cut))
 			}
 			if _, known := result[name]; !known {
 				result[name] = got
@@ -132,7 +139,8 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 		result["nodes"] = all
 		for _, got := range all {
 			if got.Lost+got.Twice > 0 {
-				faults = append(faults, fmt.Errorf("%d fan-out nodes: %d deliveries were lost and %d came twice", got.Fanouts, got.Lost, got.Twice))
+				faults = append(faults, fmt.Errorf("%d fan-out nodes: %d deliveries were lost and %d came twice", got.Fanouts,
+					got.Lost, got.Twice))
 			}
 		}
 	}
@@ -193,8 +201,8 @@ func (f *fanout) start(ctx context.Context, name string, cfg *crowd.Config) (*ru
 	return &running{p.cmd.Process.Pid, nil, func() error { return errors.Join(p.stop(), clean()) }}, nil
 }
 
-// centrifugoConfig writes a configuration that lets everybody do everything, without history, as live delivery is
-// what is compared.
+// centrifugoConfig writes a configuration that lets everybody do everything, without history, as
+// live delivery is what is compared.
 func centrifugoConfig(addr string) (path string, err error) {
 	host, port, _ := strings.Cut(addr, ":")
 	config, err := json.Marshal(map[string]any{
@@ -273,8 +281,8 @@ func (f *fanout) measure(ctx context.Context, name string, cfg crowd.Config) (go
 	return got, err
 }
 
-// observe runs a round and has processes profiled meanwhile, if anybody wants to know. look is called right before the
-// first message and after the last.
+// observe runs a round and has processes profiled meanwhile, if anybody wants to know. look is
+// called right before the first message and after the last.
 func (f *fanout) observe(
 	ctx context.Context, people *crowd.Crowd, ours []watched, look func() error, round func() (crowd.Result, error),
 ) (crowd.Result, error) {

@@ -12,7 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/programs"
 )
 
-// Everybody has everything once, flooded and paced. `make bench-fanout` is the same with more of it, and with others.
+// Everybody has everything once, flooded and paced. `make bench-fanout` is the same with more of
+// it, and with others.
 func TestFanout(t *testing.T) {
 	for _, shape := range []shapeOfCrowd{{"one topic", 20, 1, 1}, {"some topics each", 20, 8, 2}} {
 		t.Run(shape.name, func(t *testing.T) {
@@ -32,7 +33,8 @@ func TestFanout(t *testing.T) {
 	}
 }
 
-// Fan-out nodes that share the work all do their part, and nothing is lost or repeated between them.
+// Fan-out nodes that share the work all do their part, and nothing is lost or repeated between
+// them.
 func TestFanoutNodes(t *testing.T) {
 	var out strings.Builder
 	f := fanout{length: time.Second, nodes: nodes{
@@ -51,11 +53,15 @@ func TestFanoutNodes(t *testing.T) {
 	}
 }
 
-// What the nodes have used is divided by what arrived, and a node that did not do its part is noticed.
+// What the nodes have used is divided by what arrived, and a node that did not do its part is
+// noticed.
 func TestAccount(t *testing.T) {
 	res := crowd.Result{Deliveries: 1000, Took: 2 * time.Second}
 	before := []spent{{time.Second, 100}, {time.Second, 0}, {cpu: time.Second}}
-	after := []spent{{time.Second + time.Millisecond, 600}, {time.Second + 2*time.Millisecond, 500}, {cpu: time.Second + 5*time.Millisecond}}
+	after := []spent{
+		{time.Second + time.Millisecond, 600}, {time.Second + 2*time.Millisecond, 500},
+		{cpu: time.Second + 5*time.Millisecond},
+	}
 	got, err := account(res, before, after)
 	require.NoError(t, err)
 	require.Equal(t, shared{Fanouts: 2, PerSecond: 500, FanoutCPU: 3, GatewayCPU: 5, Shares: []float64{0.5, 0.5}}, got)

@@ -14,8 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-// The well-behaved clients: pairs of a publisher and its subscriber, and readers. They are so few that two relays and their clients
-// leave most of two cores idle: where they do not, latencies tell of the queue for the processor and of nothing else.
+// The well-behaved clients: pairs of a publisher and its subscriber, and readers. They are so few
+// that two relays and their clients leave most of two cores idle: where they do not, latencies tell
+// of the queue for the processor and of nothing else.
 const (
 	goodPairs    = 4
 	goodReaders  = 4
@@ -74,7 +75,9 @@ func meetGood(ctx context.Context, s *server) (_ *goodClients, err error) {
 			return nil, err
 		}
 		since := time.Now().Unix() - 3600
-		filter := nostr.Filter{Authors: []nostr.PubKey{p.publisher.secret.PubKey()}, Kinds: []nostr.Kind{nostr.KindText}, Since: &since}
+		filter := nostr.Filter{
+			Authors: []nostr.PubKey{p.publisher.secret.PubKey()}, Kinds: []nostr.Kind{nostr.KindText}, Since: &since,
+		}
 		if _, err := p.subscriber.subscribe(ctx, "live", filter); err != nil {
 			return nil, err
 		}
@@ -140,8 +143,8 @@ func (g *goodClients) crowd(ctx context.Context, url string, clients int) error 
 // faults is what was lost and doubled so far.
 func (g *goodClients) faults() (lost, doubled int) { return g.lost, g.doubled }
 
-// run lets all clients work for the given time and then waits for what is under way. The latencies go to seen, which
-// may be nil. An error is that a client was cut off or refused.
+// run lets all clients work for the given time and then waits for what is under way. The latencies
+// go to seen, which may be nil. An error is that a client was cut off or refused.
 func (g *goodClients) run(ctx context.Context, length time.Duration, seen *observed) error {
 	end := time.Now().Add(length)
 	ctx, cancel := context.WithDeadline(ctx, end.Add(goodPatience))

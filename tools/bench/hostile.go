@@ -35,8 +35,8 @@ type hostile struct {
 	rssLimit float64       // MB
 	only     string        // in the name of the attacks
 	longest  time.Duration // of a round with
-	// separately runs the attackers as a process of low priority, so that what they compute themselves is not
-	// taken for what they do to the relay.
+	// separately runs the attackers as a process of low priority, so that what they compute themselves
+	// is not taken for what they do to the relay.
 	separately bool
 }
 
@@ -50,22 +50,25 @@ func (h *hostile) flags(name string) *flag.FlagSet {
 	flags.IntVar(&h.rounds, "rounds", 4, "rounds without attackers, and as many with them, in turns")
 	flags.StringVar(&h.only, "only", "", "use only the attacks with this in their name")
 	flags.DurationVar(&h.quiet, "quiet", 15*time.Second, "length of a round without")
-	flags.DurationVar(&h.longest, "longest", 0, "most time that a round's attackers take, whatever they have sent by then; 0 is no limit")
+	flags.DurationVar(&h.longest, "longest", 0,
+		"most time that a round's attackers take, whatever they have sent by then; 0 is no limit")
 	flags.Float64Var(&h.rssLimit, "rss-limit", 2048, "most resident memory in MB that is no failure")
 	return flags
 }
 
-// verdict is the RESULT line. Everything but the ratios decides whether the run failed. The ratios compare the p99 of
-// the attacked relay with that of a second, undisturbed one on the same machine at the same time: what attackers and
-// clients compute slows down both, what an attack does to a relay only the one.
+// verdict is the RESULT line. Everything but the ratios decides whether the run failed. The ratios
+// compare the p99 of the attacked relay with that of a second, undisturbed one on the same machine
+// at the same time: what attackers and clients compute slows down both, what an attack does to a
+// relay only the one.
 type verdict struct {
-	HostileMB      float64 `json:"hostile_mb"`
-	Seed           uint64  `json:"seed"`
-	P99Ratio       float64 `json:"p99_ratio"` // the worse of delivery and query
-	DeliverRatio   float64 `json:"deliver_p99_ratio"`
-	QueryRatio     float64 `json:"query_p99_ratio"`
-	IdleRatio      float64 `json:"idle_p99_ratio"` // to the same relay on a machine without attackers
-	AttackCores    float64 `json:"attack_cores"`   // processor time that the relay spent on attackers, by the time of the attack
+	HostileMB    float64 `json:"hostile_mb"`
+	Seed         uint64  `json:"seed"`
+	P99Ratio     float64 `json:"p99_ratio"` // the worse of delivery and query
+	DeliverRatio float64 `json:"deliver_p99_ratio"`
+	QueryRatio   float64 `json:"query_p99_ratio"`
+	IdleRatio    float64 `json:"idle_p99_ratio"` // to the same relay on a machine without attackers
+	// processor time that the relay spent on attackers, by the time of the attack
+	AttackCores    float64 `json:"attack_cores"`
 	RSSMax         float64 `json:"rss_max_mb"`
 	Crashed        int     `json:"crashed"`
 	Lost           int     `json:"lost"`
@@ -73,8 +76,8 @@ type verdict struct {
 	GoroutinesLeft int     `json:"goroutines_left"`
 }
 
-// The goroutines that may be there after an attack besides those before it, and how long the relay has to part with
-// its attackers: it waits for slow ones, and for their queries.
+// The goroutines that may be there after an attack besides those before it, and how long the relay
+// has to part with its attackers: it waits for slow ones, and for their queries.
 const (
 	spareGoroutines = 32
 	partingTime     = 90 * time.Second
@@ -94,8 +97,9 @@ type sides struct {
 	attacked      time.Duration // how long
 }
 
-// startSides starts both relays and lets their clients work a little, and as many others as attack at a time come and go: what is
-// made at first use is no leak, and how long it takes no harm that is done by attackers. close has to be called in any case.
+// startSides starts both relays and lets their clients work a little, and as many others as attack
+// at a time come and go: what is made at first use is no leak, and how long it takes no harm that
+// is done by attackers. close has to be called in any case.
 func startSides(ctx context.Context, binary string, sockets int) (*sides, error) {
 	s := &sides{}
 	for i, side := range []*side{&s.victim, &s.other} {
@@ -136,8 +140,9 @@ func (s *sides) run(ctx context.Context, length time.Duration, seen func(*side) 
 	return group.Wait()
 }
 
-// runHostile measures well-behaved clients of two relays, without and with attackers of one of them, in turns. The
-// error is a crash, a loss or a leak, or that the run was not possible; slowness is none.
+// runHostile measures well-behaved clients of two relays, without and with attackers of one of
+// them, in turns. The error is a crash, a loss or a leak, or that the run was not possible;
+// slowness is none.
 func runHostile(ctx context.Context, h hostile, out io.Writer) (err error) {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
@@ -198,7 +203,8 @@ func runHostile(ctx context.Context, h hostile, out io.Writer) (err error) {
 	if both.attacked > 0 {
 		res.AttackCores = (victim.spent - other.spent).Seconds() / both.attacked.Seconds()
 	}
-	res.IdleRatio = max(ratio(victim.attacked.deliver, victim.idle.deliver), ratio(victim.attacked.query, victim.idle.query))
+	res.IdleRatio = max(ratio(victim.attacked.deliver, victim.idle.deliver),
+		ratio(victim.attacked.query, victim.idle.query))
 	return errors.Join(err, report(out, h, res, both, tallies), h.judge(res))
 }
 
@@ -225,7 +231,8 @@ func (h *hostile) judge(res verdict) error {
 	return errors.Join(errs...)
 }
 
-// account begins to count processor time, that of the servers' children included, until what it returns is called.
+// account begins to count processor time, that of the servers' children included, until what it
+// returns is called.
 func (s *sides) account() (end func() error, err error) {
 	began := time.Now()
 	all := []*side{&s.victim, &s.other}
@@ -307,7 +314,8 @@ func (h *hostile) attack(ctx context.Context, server *server, round int) (map[st
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, "nice", "-n", strconv.Itoa(attackNice), self, "attack", string(order)) //nolint:gosec // ourselves
+	//nolint:gosec // ourselves
+	cmd := exec.CommandContext(ctx, "nice", "-n", strconv.Itoa(attackNice), self, "attack", string(order))
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	answer, err := cmd.Output()
@@ -318,13 +326,14 @@ func (h *hostile) attack(ctx context.Context, server *server, round int) (map[st
 	return tallies, json.Unmarshal(answer, &tallies)
 }
 
-// attackNice is the priority of the attackers' process: what they compute is not to keep the relays from the processor.
+// attackNice is the priority of the attackers' process: what they compute is not to keep the relays
+// from the processor.
 const attackNice = 19
 
 // runAttack is the process of the attackers: it carries out the order and prints what was done.
 func runAttack(ctx context.Context, order string, out io.Writer) error {
-	// Of processes in different sessions some systems compare the priorities of the sessions alone (sched(7), autogroup). On
-	// others there is no such file.
+	// Of processes in different sessions some systems compare the priorities of the sessions alone
+	// (sched(7), autogroup). On others there is no such file.
 	_ = os.WriteFile("/proc/self/autogroup", []byte(strconv.Itoa(attackNice)), 0)
 	var cfg attack.Config
 	if err := json.Unmarshal([]byte(order), &cfg); err != nil {
@@ -345,9 +354,17 @@ func report(out io.Writer, h hostile, res verdict, both *sides, tallies map[stri
 		of   func(*observed) times
 		how  string
 	}{
-		{"publish to deliver", func(o *observed) times { return o.deliver }, fmt.Sprintf("%d publishers, %d events/s each, one subscriber each", goodPairs, int(time.Second/publishEvery))},
+		{
+			"publish to deliver", func(o *observed) times {
+				return o.deliver
+			}, fmt.Sprintf("%d publishers, %d events/s each, one subscriber each", goodPairs, int(time.Second/publishEvery)),
+		},
 		{"publish to OK", func(o *observed) times { return o.ok }, "the same events"},
-		{"REQ to EOSE", func(o *observed) times { return o.query }, fmt.Sprintf("%d clients, %d queries/s each", goodReaders, int(time.Second/queryEvery))},
+		{
+			"REQ to EOSE", func(o *observed) times {
+				return o.query
+			}, fmt.Sprintf("%d clients, %d queries/s each", goodReaders, int(time.Second/queryEvery)),
+		},
 	} {
 		idle, attacked, other := row.of(&both.victim.idle), row.of(&both.victim.attacked), row.of(&both.other.attacked)
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.2f\t%s; %d, %d and %d measured\n", row.what,
@@ -365,7 +382,8 @@ func report(out io.Writer, h hostile, res verdict, both *sides, tallies map[stri
 	fmt.Fprintf(table, "\nRELAY\n")
 	fmt.Fprintf(table, "resident memory\t%.0f MB at most, %.0f allowed\n", res.RSSMax, h.rssLimit)
 	fmt.Fprintf(table, "lost, doubled\t%d, %d\n", res.Lost, res.Doubled)
-	fmt.Fprintf(table, "processor, with Postgres\t%.2f s while attacked for %.0f s, the undisturbed one %.2f s: %.2f cores for the attackers\n",
+	fmt.Fprintf(table, "processor, with Postgres\t%.2f s while attacked for %.0f s, the undisturbed one %.2f "+
+		"s: %.2f cores for the attackers\n",
 		both.victim.spent.Seconds(), both.attacked.Seconds(), both.other.spent.Seconds(), res.AttackCores)
 	return finish(out, table, res)
 }
@@ -379,7 +397,8 @@ type atomicMax struct{ kib atomic.Int64 }
 func (m *atomicMax) add(v float64)  { m.kib.Store(max(m.kib.Load(), int64(v))) }
 func (m *atomicMax) value() float64 { return float64(m.kib.Load()) }
 
-// watchRSS reads the relay's memory ten times a second until ctx ends. The error is that there is no relay any more.
+// watchRSS reads the relay's memory ten times a second until ctx ends. The error is that there is
+// no relay any more.
 func watchRSS(ctx context.Context, s *server, rss *atomicMax) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()

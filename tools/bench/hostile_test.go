@@ -48,10 +48,13 @@ func allInOne(t *testing.T) string {
 	return built.path
 }
 
-// A relay that is attacked goes on, and who behaves well loses nothing. `make hostile` is the same with more of it.
+// A relay that is attacked goes on, and who behaves well loses nothing. `make hostile` is the same
+// with more of it.
 func TestHostile(t *testing.T) {
 	var out strings.Builder
-	h := hostile{binary: allInOne(t), megabyte: 8, seed: 1, sockets: 24, lurkers: 4, rounds: 1, quiet: time.Second, rssLimit: 4096}
+	h := hostile{
+		binary: allInOne(t), megabyte: 8, seed: 1, sockets: 24, lurkers: 4, rounds: 1, quiet: time.Second, rssLimit: 4096,
+	}
 	require.NoError(t, runHostile(t.Context(), h, &out), out.String())
 	t.Log(out.String())
 	line := out.String()[strings.Index(out.String(), "RESULT ")+len("RESULT "):]

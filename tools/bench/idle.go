@@ -37,8 +37,8 @@ func (i *idler) idle(ctx context.Context) {
 	}
 }
 
-// openAll opens n authenticated connections, which end with ctx or with closeAll. With an error it returns those that
-// were opened.
+// openAll opens n authenticated connections, which end with ctx or with closeAll. With an error it
+// returns those that were opened.
 func openAll(ctx context.Context, url string, n int) ([]*idler, error) {
 	clients := make([]*idler, n)
 	group, gctx := errgroup.WithContext(ctx)
@@ -58,13 +58,17 @@ func openAll(ctx context.Context, url string, n int) ([]*idler, error) {
 	return slices.DeleteFunc(clients, func(c *idler) bool { return c == nil }), err
 }
 
-// subscribeAll opens one subscription on each connection, as a client does that waits for answers to one of its notes.
+// subscribeAll opens one subscription on each connection, as a client does that waits for answers
+// to one of its notes.
 func subscribeAll(ctx context.Context, clients []*idler) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(32)
 	for i, c := range clients {
 		group.Go(func() error {
-			filter := nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Tags: []nostr.TagCondition{{Name: 'e', Values: []string{fmt.Sprintf("%064x", i)}}}}
+			filter := nostr.Filter{
+				Kinds: []nostr.Kind{nostr.KindText},
+				Tags:  []nostr.TagCondition{{Name: 'e', Values: []string{fmt.Sprintf("%064x", i)}}},
+			}
 			if err := c.write(ctx, wire.AppendReq(nil, "live", filter)); err != nil {
 				return err
 			}

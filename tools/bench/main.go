@@ -1,14 +1,14 @@
-// Command bench measures this machine's all-in-one as a real process, over real sockets, with the durability
-// of production: every acknowledged event is committed and flushed by Postgres. It prints a table and, as
-// its last line, RESULT with the figures as JSON.
+// Command bench measures this machine's all-in-one as a real process, over real sockets, with the
+// durability of production: every acknowledged event is committed and flushed by Postgres. It
+// prints a table and, as its last line, RESULT with the figures as JSON.
 //
-// bench hostile instead lets attackers loose on the relay and measures what well-behaved clients notice of it; bench
-// fanout compares live delivery with other servers, and clusters of several fan-out nodes; bench memory measures what
-// idle connections take, in one process and apart.
+// bench hostile instead lets attackers loose on the relay and measures what well-behaved clients
+// notice of it; bench fanout compares live delivery with other servers, and clusters of several
+// fan-out nodes; bench memory measures what idle connections take, in one process and apart.
 //
-// It fails when what it checks is wrong (an acknowledged event is not stored, a delivery is missing or
-// repeated), never because the machine is slow. Client and server share the machine's cores, so the figures
-// compare runs on one machine and are no capacity statement.
+// It fails when what it checks is wrong (an acknowledged event is not stored, a delivery is missing
+// or repeated), never because the machine is slow. Client and server share the machine's cores, so
+// the figures compare runs on one machine and are no capacity statement.
 package main
 
 import (
@@ -120,8 +120,10 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 		return fmt.Errorf("verify: %w", err)
 	}
 	res.VerifyPerS, res.VerifyBatchPerS = speed.single, speed.batched
-	row("verify per core", fmt.Sprintf("%.0f/s", speed.single), "decode, id and BIP-340 signature of a text note, one by one on one goroutine")
-	row("  in batches", fmt.Sprintf("%.0f/s", speed.batched), fmt.Sprintf("%d events of %d authors, as ingest does under load", verifyBatch, verifyAuthors))
+	row("verify per core", fmt.Sprintf("%.0f/s", speed.single),
+		"decode, id and BIP-340 signature of a text note, one by one on one goroutine")
+	row("  in batches", fmt.Sprintf("%.0f/s", speed.batched),
+		fmt.Sprintf("%d events of %d authors, as ingest does under load", verifyBatch, verifyAuthors))
 
 	idle, err := (&memory{binary: opts.binary, conns: opts.idle}).measureAllInOne(ctx)
 	if err != nil {
@@ -129,7 +131,8 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	}
 	res.RSSPerConn, res.RSSPerSubbed = idle.connected.rss, idle.subscribed.rss
 	row("memory per idle connection", fmt.Sprintf("%.1f KiB", res.RSSPerConn),
-		fmt.Sprintf("growth of a fresh process's resident set over %d authenticated connections, after garbage collection", opts.idle))
+		fmt.Sprintf("growth of a fresh process's resident set over %d authenticated connections, after garbage collection",
+			opts.idle))
 	row("  with a subscription", fmt.Sprintf("%.1f KiB", res.RSSPerSubbed), "gateway and fan-out together")
 
 	fmt.Fprintln(os.Stderr, "bench: starting the all-in-one")
@@ -146,7 +149,8 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	}
 	res.IngestPerS, res.ServerCPUPerEvt = load.perSecond, load.cpuPerEvent
 	row("ingest, durable", fmt.Sprintf("%.0f/s", load.perSecond),
-		fmt.Sprintf("%d events over %d connections with %d in flight each; OK p50 %.1f ms, p99 %.1f ms; %.0f µs CPU per event in apiary",
+		fmt.Sprintf("%d events over %d connections with %d in flight each; OK p50 %.1f ms, p99 %.1f ms; %.0f µs "+
+			"CPU per event in apiary",
 			opts.events, opts.publishers, opts.window, load.p50, load.p99, load.cpuPerEvent))
 
 	fmt.Fprintln(os.Stderr, "bench: querying")
@@ -167,8 +171,10 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 		return fmt.Errorf("deliver to 1: %w", err)
 	}
 	res.Deliver1P50, res.Deliver1P99 = one.quantile(0.50), one.quantile(0.99)
-	row("publish to deliver, 1 subscriber", fmt.Sprintf("p50 %.2f ms, p99 %.2f ms", res.Deliver1P50, res.Deliver1P99), "50 events/s, through the durable commit")
-	many, err := measureDelivery(ctx, server, delivery{subscribers: opts.subscribers, events: 100, every: 100 * time.Millisecond})
+	row("publish to deliver, 1 subscriber", fmt.Sprintf("p50 %.2f ms, p99 %.2f ms", res.Deliver1P50, res.Deliver1P99),
+		"50 events/s, through the durable commit")
+	many, err := measureDelivery(ctx, server,
+		delivery{subscribers: opts.subscribers, events: 100, every: 100 * time.Millisecond})
 	if err != nil {
 		return fmt.Errorf("deliver to %d: %w", opts.subscribers, err)
 	}

@@ -19,8 +19,8 @@ type verified struct{ single, batched float64 }
 // verifyBatch and verifyAuthors are the batch of measureVerify: what waits at ingest under load.
 const verifyBatch, verifyAuthors = 64, 16
 
-// measureVerify verifies the same events one by one and in batches, about two seconds each, in turns so that
-// both see the same machine.
+// measureVerify verifies the same events one by one and in batches, about two seconds each, in
+// turns so that both see the same machine.
 func measureVerify(ctx context.Context) (verified, error) {
 	secrets := make([]*nostr.SecretKey, verifyAuthors)
 	for i := range secrets {
@@ -86,7 +86,8 @@ func sample(i int) nostr.Event {
 		Kind:      nostr.KindText,
 		CreatedAt: time.Now().Unix() - int64(i%600),
 		Tags:      nostr.Tags{{"t", fmt.Sprintf("topic-%d", i%topics)}, {"client", "bench"}},
-		Content:   fmt.Sprintf("message %d: the quick brown fox jumps over the lazy dog, and the dog does not mind at all", i),
+		Content: fmt.Sprintf("message %d: the quick brown fox jumps over the lazy dog, and the dog does not mind at all",
+			i),
 	}
 }
 
@@ -99,8 +100,8 @@ type loaded struct {
 	ids         []nostr.ID
 }
 
-// measureIngest publishes through several connections with a window of unacknowledged events each, and
-// checks that what was acknowledged is stored.
+// measureIngest publishes through several connections with a window of unacknowledged events each,
+// and checks that what was acknowledged is stored.
 func measureIngest(ctx context.Context, s *server, opts options) (*loaded, error) {
 	clients := make([]*client, opts.publishers)
 	frames := make([][][]byte, opts.publishers)
@@ -165,7 +166,8 @@ func measureIngest(ctx context.Context, s *server, opts options) (*loaded, error
 		author := c.secret.PubKey()
 		res.authors = append(res.authors, author)
 		res.ids = append(res.ids, ids[p][:min(len(ids[p]), 200)]...)
-		if err := reader.write(ctx, wire.AppendCountReq(nil, "count", nostr.Filter{Authors: []nostr.PubKey{author}})); err != nil {
+		if err := reader.write(ctx, wire.AppendCountReq(nil, "count",
+			nostr.Filter{Authors: []nostr.PubKey{author}})); err != nil {
 			return nil, err
 		}
 		count, err := reader.expect(ctx, wire.LabelCount)
@@ -246,15 +248,25 @@ func measureQueries(ctx context.Context, s *server, data *loaded, opts options) 
 			return nostr.Filter{Authors: data.authors[i%len(data.authors) : i%len(data.authors)+1], Limit: limit(50)}
 		}},
 		{name: "by authors and kind", filter: "8 authors, kind 1, limit 100", make: func(i int) nostr.Filter {
-			return nostr.Filter{Authors: data.authors[:min(8, len(data.authors))], Kinds: []nostr.Kind{nostr.KindText}, Limit: limit(100)}
+			return nostr.Filter{
+				Authors: data.authors[:min(8, len(data.authors))], Kinds: []nostr.Kind{nostr.KindText}, Limit: limit(100),
+			}
 		}},
 		{name: "by tag", filter: "#t, limit 50", make: func(i int) nostr.Filter {
-			return nostr.Filter{Tags: []nostr.TagCondition{{Name: 't', Values: []string{fmt.Sprintf("topic-%d", i%topics)}}}, Limit: limit(50)}
+			return nostr.Filter{
+				Tags: []nostr.TagCondition{{Name: 't', Values: []string{fmt.Sprintf("topic-%d", i%topics)}}}, Limit: limit(50),
+			}
 		}},
 		{name: "by kind in a window", filter: "kind 1, since, until, limit 100", make: func(i int) nostr.Filter {
-			return nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Since: at(now - 3600), Until: at(now - int64(i%300)), Limit: limit(100)}
+			return nostr.Filter{
+				Kinds: []nostr.Kind{nostr.KindText}, Since: at(now - 3600), Until: at(now - int64(i%300)), Limit: limit(100),
+			}
 		}},
-		{name: "newest", filter: "no condition, limit 500", make: func(int) nostr.Filter { return nostr.Filter{Limit: limit(500)} }},
+		{
+			name: "newest", filter: "no condition, limit 500", make: func(int) nostr.Filter {
+				return nostr.Filter{Limit: limit(500)}
+			},
+		},
 	}
 	c, err := connect(ctx, s.url())
 	if err != nil {

@@ -37,13 +37,16 @@ func (m *memory) flags(name string) *flag.FlagSet {
 	flags.StringVar(&m.bin, "bin", "bin", "directory of the services' programs, for the split topology")
 	flags.StringVar(&m.natsServer, "nats-server", ".bin/nats-server", "the program of NATS, for the split topology")
 	flags.IntVar(&m.conns, "conns", 10_000, "idle connections; one address has about 28,000 ports for them")
-	flags.DurationVar(&m.idle, "idle", 20*time.Second, "how long processes are left alone before each look; they give memory back every 15 s at most")
+	flags.DurationVar(&m.idle, "idle", 20*time.Second,
+		"how long processes are left alone before each look; they give memory back every 15 s at most")
 	flags.StringVar(&m.only, "only", "", "measure only one topology: "+together+" or "+apart)
-	flags.StringVar(&m.profile, "profile", "", "directory to write profiles of heap and goroutines to, with the connections open")
+	flags.StringVar(&m.profile, "profile", "",
+		"directory to write profiles of heap and goroutines to, with the connections open")
 	return flags
 }
 
-// runMemory measures both topologies: every connection is authenticated, then each opens one subscription.
+// runMemory measures both topologies: every connection is authenticated, then each opens one
+// subscription.
 func runMemory(ctx context.Context, m memory, out io.Writer) error {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
@@ -91,7 +94,8 @@ func runMemory(ctx context.Context, m memory, out io.Writer) error {
 	return finish(out, table, result)
 }
 
-// measureAllInOne measures a process of its own, so that no other load has made its heap larger before.
+// measureAllInOne measures a process of its own, so that no other load has made its heap larger
+// before.
 func (m *memory) measureAllInOne(ctx context.Context) (f footprint, err error) {
 	fmt.Fprintf(os.Stderr, "bench: opening %d connections to the all-in-one\n", m.conns)
 	s, err := startServer(ctx, m.binary, "--gateway.max-connections=0")
@@ -112,7 +116,9 @@ var splitParts = []string{"gateway", "fanout"}
 // measureSplit measures the processes of splitParts.
 func (m *memory) measureSplit(ctx context.Context) (all []footprint, err error) {
 	fmt.Fprintf(os.Stderr, "bench: opening %d connections to a split cluster\n", m.conns)
-	cluster, err := startSplit(ctx, local.Config{Bin: m.bin, NATSServer: m.natsServer, Fanouts: 1, Environment: []string{"APIARY_MAX_CONNECTIONS=0"}})
+	cluster, err := startSplit(ctx, local.Config{
+		Bin: m.bin, NATSServer: m.natsServer, Fanouts: 1, Environment: []string{"APIARY_MAX_CONNECTIONS=0"},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +130,8 @@ func (m *memory) measureSplit(ctx context.Context) (all []footprint, err error) 
 	return m.measure(ctx, "ws://"+cluster.addr(), parts)
 }
 
-// footprint is what a connection takes of one process: authenticated, and with a subscription besides.
+// footprint is what a connection takes of one process: authenticated, and with a subscription
+// besides.
 type footprint struct{ connected, subscribed usage }
 
 // measure opens connections to url and divides by their number how much the processes have grown.

@@ -17,10 +17,10 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
-// nodes are the clusters that are compared to see what a delivery costs when more fan-out nodes do more work. On
-// few processors nothing becomes faster; what is to be seen is that the processor time of a delivery stays the same. So
-// every node gets the same load, whatever their number: less of it would make its batches smaller, and each delivery
-// dearer.
+// nodes are the clusters that are compared to see what a delivery costs when more fan-out nodes do
+// more work. On few processors nothing becomes faster; what is to be seen is that the processor
+// time of a delivery stays the same. So every node gets the same load, whatever their number: less
+// of it would make its batches smaller, and each delivery dearer.
 type nodes struct {
 	bin         string // directory of the services' binaries
 	natsServer  string
@@ -39,7 +39,8 @@ func (n *nodes) flags(flags *flag.FlagSet) {
 	flags.Float64Var(&n.perSec, "node-pace", 40_000, "deliveries a second of each fan-out node")
 }
 
-// shared is how a cluster delivers. Processor times are of a delivery, in microseconds, all nodes together.
+// shared is how a cluster delivers. Processor times are of a delivery, in microseconds, all nodes
+// together.
 type shared struct {
 	Fanouts    int     `json:"fanouts"`
 	PerSecond  float64 `json:"deliveries_per_s"`
@@ -52,14 +53,14 @@ type shared struct {
 }
 
 const (
-	// firstCommunity is the number of a new cluster's only community. It decides where channels are placed; if it were
-	// another, the nodes would not get their parts, and placed would say so.
+	// firstCommunity is the number of a new cluster's only community. It decides where channels are
+	// placed; if it were another, the nodes would not get their parts, and placed would say so.
 	firstCommunity = 1
-	// placeTime bounds the time until every node serves its part. The gateway gives a node that it has just met only what it
-	// cannot give to others.
+	// placeTime bounds the time until every node serves its part. The gateway gives a node that it has
+	// just met only what it cannot give to others.
 	placeTime = 30 * time.Second
-	// shareError is by which part of it a node may miss its share of the deliveries: as many are lost, or come twice and are
-	// dropped by the gateway, at most.
+	// shareError is by which part of it a node may miss its share of the deliveries: as many are lost,
+	// or come twice and are dropped by the gateway, at most.
 	shareError = 0.02
 )
 
@@ -83,13 +84,15 @@ func (f *fanout) measureNodes(ctx context.Context, table io.Writer) (all []share
 	return all, nil
 }
 
-// measureCluster paces a cluster with so many fan-out nodes. The error is also that a node had no part in it.
+// measureCluster paces a cluster with so many fan-out nodes. The error is also that a node had no
+// part in it.
 func (f *fanout) measureCluster(ctx context.Context, n int) (got shared, err error) {
 	// Each topic stays on its node: to move one costs a replay, which is not to be measured.
-	cluster, err := startSplit(ctx, local.Config{Bin: f.nodes.bin, NATSServer: f.nodes.natsServer, Fanouts: n, Environment: []string{
-		"APIARY_EVENT_RATE=0", "APIARY_REQ_RATE=0", "APIARY_READ_RATE=0", "APIARY_ADDRESS_READ_RATE=0",
-		"APIARY_SPREAD_DELIVERIES=0", "APIARY_SPREAD_SUBSCRIPTIONS=0",
-	}})
+	cluster, err := startSplit(ctx,
+		local.Config{Bin: f.nodes.bin, NATSServer: f.nodes.natsServer, Fanouts: n, Environment: []string{
+			"APIARY_EVENT_RATE=0", "APIARY_REQ_RATE=0", "APIARY_READ_RATE=0", "APIARY_ADDRESS_READ_RATE=0",
+			"APIARY_SPREAD_DELIVERIES=0", "APIARY_SPREAD_SUBSCRIPTIONS=0",
+		}})
 	if err != nil {
 		return got, err
 	}
@@ -136,8 +139,8 @@ func (f *fanout) measureCluster(ctx context.Context, n int) (got shared, err err
 	return account(res, looks[0], looks[1])
 }
 
-// account says what a round has cost, by a look at all nodes and the gateway before it and one after. It is an error that
-// a node has not made its part of the deliveries.
+// account says what a round has cost, by a look at all nodes and the gateway before it and one
+// after. It is an error that a node has not made its part of the deliveries.
 func account(res crowd.Result, before, after []spent) (shared, error) {
 	n := len(before) - 1
 	got := shared{Fanouts: n, PerSecond: float64(res.Deliveries) / res.Took.Seconds(), Lost: res.Lost, Twice: res.Twice}
@@ -156,7 +159,8 @@ func account(res crowd.Result, before, after []spent) (shared, error) {
 	return got, nil
 }
 
-// channelsOf names channels that a plan's nodes share evenly, in turn, each in a partition of its own if there are enough.
+// channelsOf names channels that a plan's nodes share evenly, in turn, each in a partition of its
+// own if there are enough.
 func channelsOf(plan *topology.Plan, topics int) []string {
 	var nodes []string
 	for _, p := range plan.Inner {

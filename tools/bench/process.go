@@ -22,7 +22,8 @@ type process struct {
 	log    bytes.Buffer  // to be read after it has ended
 }
 
-// startProcess starts a server, on one processor if core is not negative, and returns when it takes connections at addr.
+// startProcess starts a server, on one processor if core is not negative, and returns when it takes
+// connections at addr.
 func startProcess(ctx context.Context, core int, addr, binary string, args ...string) (*process, error) {
 	binary, args = pinned(core, binary, args)
 	p := &process{exited: make(chan struct{})}
@@ -54,7 +55,8 @@ func startProcess(ctx context.Context, core int, addr, binary string, args ...st
 	}
 }
 
-// pinned is a command that runs on one processor, and so do its children; with a negative core it is the command itself.
+// pinned is a command that runs on one processor, and so do its children; with a negative core it
+// is the command itself.
 func pinned(core int, binary string, args []string) (string, []string) {
 	if core < 0 {
 		return binary, args
@@ -122,7 +124,8 @@ func familyOf(pid int) (map[int]time.Duration, error) {
 	return family, nil
 }
 
-// pinFamily puts every process that this one has started, and what they start from now on, on one processor.
+// pinFamily puts every process that this one has started, and what they start from now on, on one
+// processor.
 func pinFamily(ctx context.Context, core int) error {
 	family, err := familyOf(os.Getpid())
 	if err != nil {
@@ -131,7 +134,8 @@ func pinFamily(ctx context.Context, core int) error {
 	delete(family, os.Getpid())
 	for pid := range family {
 		//nolint:gosec // numbers
-		move := exec.CommandContext(ctx, "taskset", "--all-tasks", "--pid", "--cpu-list", strconv.Itoa(core), strconv.Itoa(pid))
+		move := exec.CommandContext(ctx, "taskset", "--all-tasks", "--pid", "--cpu-list", strconv.Itoa(core),
+			strconv.Itoa(pid))
 		if out, err := move.CombinedOutput(); err != nil && syscall.Kill(pid, 0) == nil { // it may have ended meanwhile
 			return fmt.Errorf("move process %d to processor %d: %w\n%s", pid, core, err, out)
 		}
@@ -141,8 +145,8 @@ func pinFamily(ctx context.Context, core int) error {
 
 // parseStat reads /proc/PID/stat: the parent, and the time in user and system mode.
 func parseStat(stat string) (parent int, cpu time.Duration, err error) {
-	// The command's name is in parentheses and may hold spaces and parentheses. What follows begins with field 3, the
-	// state; the parent is field 4, utime and stime are fields 14 and 15.
+	// The command's name is in parentheses and may hold spaces and parentheses. What follows begins
+	// with field 3, the state; the parent is field 4, utime and stime are fields 14 and 15.
 	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 	if len(fields) < 13 {
 		return 0, 0, errors.New("short /proc stat")

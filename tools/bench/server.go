@@ -38,7 +38,9 @@ func freeAddress(ctx context.Context) (string, error) {
 }
 
 // unlimited are the flags that switch off what holds one client back: a measurement is a flood.
-var unlimited = []string{"--gateway.event-rate=0", "--gateway.req-rate=0", "--gateway.read-rate=0", "--gateway.address-read-rate=0"}
+var unlimited = []string{
+	"--gateway.event-rate=0", "--gateway.req-rate=0", "--gateway.read-rate=0", "--gateway.address-read-rate=0",
+}
 
 // startServer starts the all-in-one on fresh data, with further flags, and returns when it answers.
 func startServer(ctx context.Context, binary string, flags ...string) (*server, error) {
@@ -52,7 +54,8 @@ func startServerOn(ctx context.Context, core int, binary string, flags ...string
 		return nil, err
 	}
 	// Postgres refuses root and runs as another user, who has to reach its directory.
-	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // an empty benchmark directory; what is private inside has modes of its own
+	//nolint:gosec // an empty benchmark directory; what is private inside has modes of its own
+	if err := os.Chmod(dir, 0o755); err != nil {
 		return nil, err
 	}
 	addr, err := freeAddress(ctx)
@@ -65,12 +68,15 @@ func startServerOn(ctx context.Context, core int, binary string, flags ...string
 	}
 	s := &server{dir: dir, addr: addr, admin: adminAddr, exited: make(chan error, 1)}
 	// Not CommandContext: the process is stopped by signal, in stop, so that it can clean up.
-	flags = append([]string{"serve", "--listen", addr, "--admin.listen", adminAddr, "--data", filepath.Join(dir, "data")}, flags...)
+	flags = append([]string{
+		"serve", "--listen", addr, "--admin.listen", adminAddr, "--data", filepath.Join(dir, "data"),
+	}, flags...)
 	binary, flags = pinned(core, binary, flags)
 	s.cmd = exec.Command(binary, flags...) //nolint:gosec,noctx // our own binary, stopped in stop
 	s.cmd.Stdout, s.cmd.Stderr = &s.log, &s.log
-	// A session of its own, as a service has: where the system shares its processor among sessions (sched(7), autogroup), a server
-	// is not to pay for what others take that were started from here, such as clients.
+	// A session of its own, as a service has: where the system shares its processor among sessions
+	// (sched(7), autogroup), a server is not to pay for what others take that were started from here,
+	// such as clients.
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := s.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", binary, err)
@@ -169,8 +175,8 @@ func (s *server) goroutines(ctx context.Context) (int, error) {
 	return n, nil
 }
 
-// goroutinesAfter waits until there are at most enough goroutines, or until patience is over, and returns how many
-// there are.
+// goroutinesAfter waits until there are at most enough goroutines, or until patience is over, and
+// returns how many there are.
 func (s *server) goroutinesAfter(ctx context.Context, enough int, patience time.Duration) (int, error) {
 	end := time.Now().Add(patience)
 	tick := time.NewTicker(time.Second)

@@ -24,7 +24,8 @@ func startSplit(ctx context.Context, cfg local.Config) (*split, error) {
 		return nil, err
 	}
 	// Postgres refuses root and runs as another user, who has to reach its directory.
-	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // an empty benchmark directory; what is private inside has modes of its own
+	//nolint:gosec // an empty benchmark directory; what is private inside has modes of its own
+	if err := os.Chmod(dir, 0o755); err != nil {
 		return nil, errors.Join(err, os.Remove(dir))
 	}
 	cfg.Data = filepath.Join(dir, "data")
@@ -41,8 +42,8 @@ func (s *split) stop(ctx context.Context) error {
 	return errors.Join(s.Close(ctx), os.RemoveAll(s.dir))
 }
 
-// addr is where clients connect: straight to the gateway, since a balancer would only take ports from them. The name is
-// the community's.
+// addr is where clients connect: straight to the gateway, since a balancer would only take ports
+// from them. The name is the community's.
 func (s *split) addr() string {
 	gateway := s.Plan.Backends[0]
 	return "localhost" + gateway[strings.LastIndexByte(gateway, ':'):]

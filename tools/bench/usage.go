@@ -58,8 +58,9 @@ const (
 	patience = 2 * time.Minute
 )
 
-// settled leaves the processes idle for a while, has them collect their garbage, waits until the resident sets do not change any more, and returns
-// what each has in use. Without the collections the figure would depend on when the last one was.
+// settled leaves the processes idle for a while, has them collect their garbage, waits until the
+// resident sets do not change any more, and returns what each has in use. Without the collections
+// the figure would depend on when the last one was.
 func settled(ctx context.Context, processes []watched, idle time.Duration) ([]usage, error) {
 	if !lifecycle.Pause(ctx, idle) {
 		return nil, ctx.Err()
@@ -117,7 +118,8 @@ func (p *watched) usage(ctx context.Context) (u usage, err error) {
 	return u, err
 }
 
-// metrics reads what the process says of itself: for each name, the sum of its series. All are to be there.
+// metrics reads what the process says of itself: for each name, the sum of its series. All are to
+// be there.
 func (p *watched) metrics(ctx context.Context, wanted map[string]*float64) error {
 	var text strings.Builder
 	if err := p.get(ctx, "/metrics", &text); err != nil {

@@ -99,8 +99,9 @@ steps:
 	require.Zero(t, r)
 }
 
-// A relay that was broken on purpose: one event is kept from a subscription, one is delivered twice, one reaches
-// who was removed, one subscription is ended for no reason. The checker says exactly that.
+// A relay that was broken on purpose: one event is kept from a subscription, one is delivered
+// twice, one reaches who was removed, one subscription is ended for no reason. The checker says
+// exactly that.
 func TestFaultsAreFound(t *testing.T) {
 	opts := small(t)
 	opts.bin = brokenPrograms(t)
@@ -116,7 +117,9 @@ func TestFaultsAreFound(t *testing.T) {
 	r := resultOf(t, out.String())
 	r.Events, r.Ephemeral, r.Deliveries, r.LongestPause = 0, 0, 0, 0
 	require.Equal(t, result{Missed: 1, Duplicated: 1, Forbidden: 1, UnexplainedClose: 1}, r)
-	for _, said := range []string{"calm: missed: ", "calm: duplicated: ", "calm: forbidden: ", "calm: unexplained: CLOSED "} {
+	for _, said := range []string{
+		"calm: missed: ", "calm: duplicated: ", "calm: forbidden: ", "calm: unexplained: CLOSED ",
+	} {
 		require.Equal(t, 1, strings.Count(out.String(), said), said)
 	}
 }

@@ -3,15 +3,17 @@
 //	chaos [--seconds 60] [--only NAME] [scenario.yaml ...]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
 //
-// It starts what `make cluster` starts, on data of its own, runs one scenario after the other, and prints a table, then
-// what was wrong, and as its last line RESULT with the sums as JSON. Package scenario says what a scenario is, package
-// checker what counts as wrong. Without files it runs those of tools/chaos/scenarios.
+// It starts what `make cluster` starts, on data of its own, runs one scenario after the other, and
+// prints a table, then what was wrong, and as its last line RESULT with the sums as JSON. Package
+// scenario says what a scenario is, package checker what counts as wrong. Without files it runs
+// those of tools/chaos/scenarios.
 //
-// chaos watch starts and breaks nothing: it uses a relay that runs already and judges what its clients get, while somebody
-// else scales and replaces its parts.
+// chaos watch starts and breaks nothing: it uses a relay that runs already and judges what its
+// clients get, while somebody else scales and replaces its parts.
 //
-// It fails when something was wrong or when the run itself was not what it should be, never because the machine is slow.
-// Clients and cluster share the machine's cores: pauses compare runs on one machine.
+// It fails when something was wrong or when the run itself was not what it should be, never because
+// the machine is slow. Clients and cluster share the machine's cores: pauses compare runs on one
+// machine.
 package main
 
 import (
@@ -98,7 +100,8 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.SetOutput(help)
 	flags.StringVar(&opts.bin, "bin", "bin", "directory of the services' programs")
 	flags.StringVar(&opts.natsServer, "nats-server", ".bin/nats-server", "the program of NATS")
-	flags.StringVar(&opts.data, "data", "", "directory for data and logs, which stays (default: a temporary one, which goes if nothing was wrong)")
+	flags.StringVar(&opts.data, "data", "",
+		"directory for data and logs, which stays (default: a temporary one, which goes if nothing was wrong)")
 	flags.IntVar(&opts.gateways, "gateways", 3, "number of gateways")
 	flags.IntVar(&opts.ingests, "ingests", 2, "number of ingest replicas")
 	flags.IntVar(&opts.fanouts, "fanouts", 3, "number of fan-out nodes")

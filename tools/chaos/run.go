@@ -20,11 +20,11 @@ import (
 const (
 	// communityHost is the community that every local cluster has, open to all.
 	communityHost = "localhost"
-	// settling is how long nothing of what is still owed may come, after everything works again, until the rest counts
-	// as missed; a test may be less patient. Who is slow still gets something.
+	// settling is how long nothing of what is still owed may come, after everything works again, until
+	// the rest counts as missed; a test may be less patient. Who is slow still gets something.
 	settling = time.Minute
-	// settleInterval is the time between two looks, quiet how long clients listen on after all has come: what comes
-	// twice may come a little later.
+	// settleInterval is the time between two looks, quiet how long clients listen on after all has
+	// come: what comes twice may come a little later.
 	settleInterval = 250 * time.Millisecond
 	quiet          = 1500 * time.Millisecond
 )
@@ -83,9 +83,13 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 }
 
 // one runs one scenario and leaves the cluster as it was.
-func one(ctx context.Context, opts options, cluster *local.Cluster, links *havoc.Links, s *scenario.Scenario) (checker.Report, error) {
+func one(
+	ctx context.Context, opts options, cluster *local.Cluster, links *havoc.Links, s *scenario.Scenario,
+) (checker.Report, error) {
 	log := checker.New()
-	clients, err := load.New(load.Config{Gateways: gateways(cluster), Host: communityHost, Load: s.Load, Log: log, Note: opts.note})
+	clients, err := load.New(load.Config{
+		Gateways: gateways(cluster), Host: communityHost, Load: s.Load, Log: log, Note: opts.note,
+	})
 	if err != nil {
 		return checker.Report{}, err
 	}
@@ -121,8 +125,8 @@ func one(ctx context.Context, opts options, cluster *local.Cluster, links *havoc
 	return log.Check(), ctx.Err()
 }
 
-// settle waits until everything that is owed has come, and a moment longer; or until nothing of it has for so long
-// that the rest never will.
+// settle waits until everything that is owed has come, and a moment longer; or until nothing of it
+// has for so long that the rest never will.
 func settle(ctx context.Context, log *checker.Log, patience time.Duration) {
 	tick := time.NewTicker(settleInterval)
 	defer tick.Stop()
@@ -156,7 +160,8 @@ func gateways(cluster *local.Cluster) []load.Gateway {
 	return all
 }
 
-// place returns the directory for the data. Postgres refuses root and runs as another user, who has to reach it.
+// place returns the directory for the data. Postgres refuses root and runs as another user, who has
+// to reach it.
 func place(data string) (string, error) {
 	if data != "" {
 		return data, nil

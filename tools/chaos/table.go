@@ -18,11 +18,13 @@ type result struct {
 	Duplicated       int `json:"duplicated"`
 	Forbidden        int `json:"forbidden"`
 	UnexplainedClose int `json:"unexplained_closes"`
-	// PauseP99 is over all subscriptions and all kills of a fan-out node while nothing else was broken; 0 without any.
+	// PauseP99 is over all subscriptions and all kills of a fan-out node while nothing else was
+	// broken; 0 without any.
 	PauseP99   int64 `json:"pause_p99_ms"`
 	Events     int   `json:"events"`
 	Deliveries int   `json:"deliveries"`
-	// Ephemeral is how many of the events are, Excused how many of their deliveries never came and are not counted as missed.
+	// Ephemeral is how many of the events are, Excused how many of their deliveries never came and are
+	// not counted as missed.
 	Ephemeral int `json:"ephemeral"`
 	Excused   int `json:"excused"`
 	// OutOfEntitlement counts stray deliveries.
@@ -78,14 +80,16 @@ func (t *table) right() bool {
 func (t *table) finish() error {
 	all := t.sum()
 	w := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "SCENARIO\tEVENTS\tEPHEMERAL\tDELIVERIES\tMISSED\tEXCUSED\tDUPLICATED\tFORBIDDEN\tOUT OF ENTITLEMENT\tUNEXPLAINED CLOSES\tPAUSE P99\tLONGEST PAUSE\t")
+	fmt.Fprintln(w, "SCENARIO\tEVENTS\tEPHEMERAL\tDELIVERIES\tMISSED\tEXCUSED\tDUPLICATED\tFORBIDDEN\tOUT OF "+
+		"ENTITLEMENT\tUNEXPLAINED CLOSES\tPAUSE P99\tLONGEST PAUSE\t")
 	for _, r := range append(slices.Clone(t.rows), row{"all", all}) {
 		pause := "-"
 		if len(r.report.Pauses) > 0 {
 			pause = quantile(r.report.Pauses, 0.99).Round(time.Millisecond).String()
 		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t\n", r.name, r.report.Events, r.report.Ephemeral,
-			r.report.Deliveries, r.report.Missed, r.report.Excused, r.report.Duplicated, r.report.Forbidden, r.report.Stray, r.report.UnexplainedCloses, pause, r.report.Longest.Round(time.Millisecond))
+			r.report.Deliveries, r.report.Missed, r.report.Excused, r.report.Duplicated, r.report.Forbidden, r.report.Stray,
+			r.report.UnexplainedCloses, pause, r.report.Longest.Round(time.Millisecond))
 	}
 	if err := w.Flush(); err != nil {
 		return err

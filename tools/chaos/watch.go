@@ -15,7 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// watched is the name of what is behind the URL: clients do not see which gateway a balancer gave them.
+// watched is the name of what is behind the URL: clients do not see which gateway a balancer gave
+// them.
 const watched = "relay"
 
 // watchOptions say which relay is used, and how.
@@ -25,14 +26,15 @@ type watchOptions struct {
 	load          scenario.Load
 }
 
-// parseWatch reads the arguments of chaos watch. A channel's state is signed by the relay's key, and a relay may have none;
-// so there are private channels only on request.
+// parseWatch reads the arguments of chaos watch. A channel's state is signed by the relay's key,
+// and a relay may have none; so there are private channels only on request.
 func parseWatch(args []string, help io.Writer) (watchOptions, error) {
 	o := watchOptions{options: options{settling: settling}, load: scenario.Defaults()}
 	o.load.Rate, o.load.Private = 20, 0
 	flags := flag.NewFlagSet("chaos watch", flag.ContinueOnError)
 	flags.SetOutput(help)
-	relay := flags.String("url", "", "the relay, ws://host[:port]; its community must be open, and the relay yours to load")
+	relay := flags.String("url", "",
+		"the relay, ws://host[:port]; its community must be open, and the relay yours to load")
 	flags.StringVar(&o.address, "connect", "", "address to connect to, host:port (default: the URL's)")
 	flags.IntVar(&o.seconds, "seconds", 60, "how long to publish")
 	flags.IntVar(&o.load.Subscribers, "subscribers", 300, "number of subscribers")
@@ -43,7 +45,8 @@ func parseWatch(args []string, help io.Writer) (watchOptions, error) {
 	}
 	u, err := url.Parse(*relay)
 	if err != nil || u.Scheme != "ws" || u.Hostname() == "" || flags.NArg() > 0 {
-		return o, fmt.Errorf("say which relay: chaos watch --url ws://host, not %q", append([]string{*relay}, flags.Args()...))
+		return o, fmt.Errorf("say which relay: chaos watch --url ws://host, not %q",
+			append([]string{*relay}, flags.Args()...))
 	}
 	if o.host = u.Host; o.address == "" {
 		if o.address = u.Host; u.Port() == "" {
@@ -56,14 +59,16 @@ func parseWatch(args []string, help io.Writer) (watchOptions, error) {
 	return o, o.load.Check()
 }
 
-// watch uses a relay that runs already, while somebody else replaces and scales its parts, and judges what the clients got.
+// watch uses a relay that runs already, while somebody else replaces and scales its parts, and
+// judges what the clients got.
 func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
 	}
 	log, began := checker.New(), time.Now()
 	clients, err := load.New(load.Config{
-		Gateways: []load.Gateway{{Name: watched, Address: o.address}}, Host: o.host, Load: o.load, Restarts: true, Log: log, Note: o.note,
+		Gateways: []load.Gateway{{Name: watched, Address: o.address}}, Host: o.host, Load: o.load, Restarts: true,
+		Log: log, Note: o.note,
 	})
 	if err != nil {
 		return err
@@ -81,7 +86,8 @@ func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 	settle(ctx, log, o.settling)
 	clients.Close()
 	report := log.Check()
-	fmt.Fprintf(out, "connections that ended with 1012 (service restart) and were made again: %d; events that never had an OK: %d\n",
+	fmt.Fprintf(out, "connections that ended with 1012 (service restart) and were made again: %d; events that "+
+		"never had an OK: %d\n",
 		report.Restarts, clients.Abandoned())
 	if report.LongestOf != "" {
 		fmt.Fprintf(out, "the longest pause, in time since %s: %s\n", began.UTC().Format(time.TimeOnly), report.LongestOf)

@@ -61,15 +61,16 @@ func architectureArrows(t *testing.T) []string {
 			}
 		}
 	}
-	// Not services, but at work in the chart: the Job that migrates, NATS among its own, and what acts as operators do, by
-	// the command line, or as a client, which helm test is.
-	arrows = append(arrows, "migrate -> postgres", "nats -> nats", "operator -> ingest", "operator -> search", "operator -> gateway")
+	// Not services, but at work in the chart: the Job that migrates, NATS among its own, and what acts
+	// as operators do, by the command line, or as a client, which helm test is.
+	arrows = append(arrows, "migrate -> postgres", "nats -> nats", "operator -> ingest", "operator -> search",
+		"operator -> gateway")
 	slices.Sort(arrows)
 	return arrows
 }
 
-// policyArrows reads who may call whom from the policies of a render with everything of its own, as the callers' policies
-// say and as the callees' do, each sorted.
+// policyArrows reads who may call whom from the policies of a render with everything of its own, as
+// the callers' policies say and as the callees' do, each sorted.
 func policyArrows(t *testing.T) (egress, ingress []string) {
 	t.Helper()
 	render, err := os.ReadFile("../../charts/apiary/testdata/evaluation.golden.yaml")
@@ -113,5 +114,6 @@ func TestPoliciesAreTheArrowsOfTheArchitecture(t *testing.T) {
 	egress, ingress := policyArrows(t)
 	require.Equal(t, want, egress, "what callers may call")
 	// Everybody may come to the gateways, unless the values say who.
-	require.Equal(t, slices.DeleteFunc(want, func(a string) bool { return a == "operator -> gateway" }), ingress, "who may call")
+	require.Equal(t, slices.DeleteFunc(want, func(a string) bool { return a == "operator -> gateway" }), ingress,
+		"who may call")
 }

@@ -1,11 +1,12 @@
-// Command chartdoc writes what the chart says of its values: charts/apiary/README.md, and charts/apiary/values.schema.json, by
-// which helm refuses values that the chart does not know:
+// Command chartdoc writes what the chart says of its values: charts/apiary/README.md, and
+// charts/apiary/values.schema.json, by which helm refuses values that the chart does not know:
 //
 //	chartdoc [-chart charts/apiary] [-configuration services/docs/configuration.md] [-o DIR]
 //
-// Both come from values.yaml, where a comment that begins with "--" describes the key beneath it. The settings that a
-// component's config may have come from configuration.md, so that a misspelt one is refused before anything is installed. The
-// words around the table are in the chart's README.md.tmpl.
+// Both come from values.yaml, where a comment that begins with "--" describes the key beneath it.
+// The settings that a component's config may have come from configuration.md, so that a misspelt
+// one is refused before anything is installed. The words around the table are in the chart's
+// README.md.tmpl.
 package main
 
 import (

@@ -42,29 +42,37 @@ var (
 	spread    = object{"enum": []string{"ScheduleAnyway", "DoNotSchedule"}}
 	duration  = typed("string", object{"pattern": `^0$|^([0-9.]+(ns|us|ms|s|m|h))+$`})
 	probe     = typed("object", object{"additionalProperties": false, "properties": probeFields})
-	resources = typed("object", object{"additionalProperties": false, "properties": object{"requests": free, "limits": free, "claims": rules}})
+	resources = typed("object", object{
+		"additionalProperties": false, "properties": object{"requests": free, "limits": free, "claims": rules},
+	})
 
 	probeFields = object{
-		"initialDelaySeconds": seconds, "periodSeconds": count, "timeoutSeconds": count, "failureThreshold": count, "successThreshold": count,
+		"initialDelaySeconds": seconds, "periodSeconds": count, "timeoutSeconds": count, "failureThreshold": count,
+		"successThreshold": count,
 	}
 	community = typed("object", object{"additionalProperties": false, "required": []string{"host"}, "properties": object{
 		"host": host, "owner": owner, "name": object{"type": "string"}, "description": object{"type": "string"},
 		"access": object{"enum": []string{"open", "closed"}}, "aliases": listOf(host),
-	}, "if": object{"not": object{"required": []string{"access"}, "properties": object{"access": object{"const": "open"}}}}, "then": object{"required": []string{"owner"}}})
+	}, "if": object{
+		"not": object{"required": []string{"access"}, "properties": object{"access": object{"const": "open"}}},
+	}, "then": object{"required": []string{"owner"}}})
 )
 
-// special are the keys whose default does not tell what they may be; paths within a component's block have none of its name.
+// special are the keys whose default does not tell what they may be; paths within a component's
+// block have none of its name.
 var special = map[string]object{
 	"commonLabels": texts, "commonAnnotations": texts,
 	"image.tags": typed("object", object{"additionalProperties": false, "properties": object{
 		"gateway": name, "ingest": name, "fanout": name, "search": name, "apiary": name,
 	}}),
 	"image.pullPolicy": {"enum": []string{"Always", "IfNotPresent", "Never"}}, "image.pullSecrets": listOf(name),
-	"cluster.partitions": count, "cluster.limit": count, "cluster.maxContent": typed("integer", object{"minimum": 0}), "cluster.maxSkew": duration,
-	"postgres.existingSecret": secret, "postgres.migration.existingSecret": secret, "nats.existingSecret": secret, "relayKey.existingSecret": secret,
-	"nats.streamReplicas": {"enum": []int{1, 3, 5}},
-	"communities":         listOf(community),
-	"ingress.annotations": texts, "ingress.hosts": listOf(routed), "ingress.tls": rules,
+	"cluster.partitions": count, "cluster.limit": count, "cluster.maxContent": typed("integer", object{"minimum": 0}),
+	"cluster.maxSkew":         duration,
+	"postgres.existingSecret": secret, "postgres.migration.existingSecret": secret, "nats.existingSecret": secret,
+	"relayKey.existingSecret": secret,
+	"nats.streamReplicas":     {"enum": []int{1, 3, 5}},
+	"communities":             listOf(community),
+	"ingress.annotations":     texts, "ingress.hosts": listOf(routed), "ingress.tls": rules,
 	"httpRoute.annotations": texts, "httpRoute.parentRefs": rules, "httpRoute.hostnames": listOf(routed),
 	"networkPolicy.clientsFrom": rules, "networkPolicy.metricsFrom": rules, "networkPolicy.operatorsFrom": rules,
 	"networkPolicy.postgresTo": rules, "networkPolicy.natsTo": rules, "networkPolicy.extraEgress": rules,
@@ -74,24 +82,32 @@ var special = map[string]object{
 	"test.host": host,
 
 	"*.replicas": count, "*.autoscaling.minReplicas": count, "*.autoscaling.maxReplicas": count,
-	"*.autoscaling.targetCPU": percent, "*.autoscaling.targetMemory": percent, "*.autoscaling.metrics": rules, "*.autoscaling.behavior": free,
-	"*.resources": resources, "*.pdb.maxUnavailable": {"oneOf": []object{count, typed("string", object{"pattern": "^[1-9][0-9]*%$"})}},
+	"*.autoscaling.targetCPU": percent, "*.autoscaling.targetMemory": percent, "*.autoscaling.metrics": rules,
+	"*.autoscaling.behavior": free,
+	"*.resources":            resources, "*.pdb.maxUnavailable": {
+		"oneOf": []object{count, typed("string", object{"pattern": "^[1-9][0-9]*%$"})},
+	},
 	"*.drain.preStopSeconds": seconds, "*.drain.timeoutSeconds": typed("integer", object{"minimum": 1, "maximum": 3600}),
 	"*.probes.startup": probe, "*.probes.liveness": probe, "*.probes.readiness": probe,
 	"*.topologySpread.zone": spread, "*.topologySpread.node": spread,
 	"*.podLabels": texts, "*.podAnnotations": texts, "*.serviceAccount.annotations": texts,
-	"*.extraEnv": rules, "*.extraVolumes": rules, "*.extraVolumeMounts": rules, "*.nodeSelector": texts, "*.tolerations": rules, "*.affinity": free,
+	"*.extraEnv": rules, "*.extraVolumes": rules, "*.extraVolumeMounts": rules, "*.nodeSelector": texts,
+	"*.tolerations": rules, "*.affinity": free,
 	"gateway.service.type": {"enum": []string{"ClusterIP", "NodePort", "LoadBalancer"}}, "gateway.service.port": port,
-	"gateway.service.externalTrafficPolicy": {"enum": []any{nil, "Cluster", "Local"}}, "gateway.service.annotations": texts,
+	"gateway.service.externalTrafficPolicy": {"enum": []any{nil, "Cluster", "Local"}},
+	"gateway.service.annotations":           texts,
 
-	"jobs.podLabels": texts, "jobs.podAnnotations": texts, "jobs.extraEnv": rules, "jobs.extraVolumes": rules, "jobs.extraVolumeMounts": rules,
-	"jobs.nodeSelector": texts, "jobs.tolerations": rules, "jobs.affinity": free,
-	"migrations.annotations": texts, "networkPolicy.migrationTo": rules, "networkPolicy.migrationPort": orNull(port), "networkPolicy.dnsPort": port,
+	"jobs.podLabels": texts, "jobs.podAnnotations": texts, "jobs.extraEnv": rules, "jobs.extraVolumes": rules,
+	"jobs.extraVolumeMounts": rules,
+	"jobs.nodeSelector":      texts, "jobs.tolerations": rules, "jobs.affinity": free,
+	"migrations.annotations": texts, "networkPolicy.migrationTo": rules, "networkPolicy.migrationPort": orNull(port),
+	"networkPolicy.dnsPort":   port,
 	"evaluation.nodeSelector": texts, "evaluation.tolerations": rules, "evaluation.postgres.runAsUser": count,
 	"nameOverride": label, "fullnameOverride": label,
 }
 
-// schemaOf returns values.schema.json. No object takes a key that values.yaml does not have, but those that are free in form.
+// schemaOf returns values.schema.json. No object takes a key that values.yaml does not have, but
+// those that are free in form.
 func schemaOf(top *value, known settings) ([]byte, error) {
 	var shape *value
 	for _, v := range top.inner {
@@ -152,8 +168,9 @@ func config(flags []string) object {
 	return typed("object", object{"additionalProperties": false, "properties": properties})
 }
 
-// schema returns what a key may hold: what special says, or the type of its default. whole says that no key in it that the
-// templates need may be missing, which a null in somebody's values makes it.
+// schema returns what a key may hold: what special says, or the type of its default. whole says
+// that no key in it that the templates need may be missing, which a null in somebody's values makes
+// it.
 func schema(v *value, whole bool) (object, error) {
 	block, rest, _ := strings.Cut(v.path, ".")
 	if block == "defaults" || isComponent(block) {
@@ -201,8 +218,8 @@ func schema(v *value, whole bool) (object, error) {
 	return nil, fmt.Errorf("%s: its default %v does not tell what it may be; say it in special", v.path, d)
 }
 
-// needs says that the templates cannot do without a key: one that holds others, or whose default is something and not a
-// collection, and which is not null for nothing.
+// needs says that the templates cannot do without a key: one that holds others, or whose default is
+// something and not a collection, and which is not null for nothing.
 func needs(v *value, s object) bool {
 	if len(v.inner) > 0 {
 		return true

@@ -15,7 +15,8 @@ var components = []string{"gateway", "ingest", "fanout", "search"}
 // everyService is the section of configuration.md with what all services have.
 const everyService = "Every service"
 
-// settings are the flags of each section of configuration.md, without the leading dashes, and the variables of each.
+// settings are the flags of each section of configuration.md, without the leading dashes, and the
+// variables of each.
 type settings map[string]map[string][]string
 
 // row is a setting in configuration.md: its flag and its variables.
@@ -58,10 +59,12 @@ func (s settings) of(component string) map[string][]string {
 	return all
 }
 
-// owned are the settings that the chart makes from other values, or that must not differ between pods.
+// owned are the settings that the chart makes from other values, or that must not differ between
+// pods.
 var owned = []string{
 	"config", "admin.listen", "drain.delay", "drain.timeout", "listen", "grpc.listen",
-	"ingest.targets", "fanout.targets", "search.targets", "postgres.url", "nats.url", "nats.credentials", "nats.ca", "self", "relay-key",
+	"ingest.targets", "fanout.targets", "search.targets", "postgres.url", "nats.url", "nats.credentials", "nats.ca",
+	"self", "relay-key",
 	"partitions", "limit", "max-content", "created-at-window", "max-skew", "stream-replicas",
 }
 

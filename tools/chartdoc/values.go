@@ -13,7 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// value is a key of values.yaml. A key with a description is a leaf, whatever it holds; one without holds others.
+// value is a key of values.yaml. A key with a description is a leaf, whatever it holds; one without
+// holds others.
 type value struct {
 	path, description string
 	node              *yaml.Node
@@ -69,10 +70,12 @@ func isComponent(path string) bool {
 	return false
 }
 
-// inherited is the comment of a key; what a component's block overrides is described with the defaults.
+// inherited is the comment of a key; what a component's block overrides is described with the
+// defaults.
 func inherited(path, comment string) string {
 	block, rest, nested := strings.Cut(path, ".")
-	if nested && isComponent(block) && describe(comment) == "" && !strings.HasPrefix(rest, "service.") && rest != "service" {
+	if nested && isComponent(block) && describe(comment) == "" && !strings.HasPrefix(rest, "service.") &&
+		rest != "service" {
 		if rest == "drain" {
 			return comment
 		}
@@ -120,7 +123,8 @@ func readme(words string, top *value) ([]byte, error) {
 		}
 		text, err := json.Marshal(d)
 		errs = append(errs, err)
-		fmt.Fprintf(&table, "| `%s` | `%s` | %s |\n", v.path, strings.ReplaceAll(string(text), "|", "\\|"), strings.ReplaceAll(v.description, "|", "\\|"))
+		fmt.Fprintf(&table, "| `%s` | `%s` | %s |\n", v.path, strings.ReplaceAll(string(text), "|", "\\|"),
+			strings.ReplaceAll(v.description, "|", "\\|"))
 	})
 	if err := errors.Join(errs...); err != nil {
 		return nil, err

@@ -107,7 +107,9 @@ func (r *running) process(name string, ok func(topology.ProcessState) bool) topo
 
 // client prepares one of the client's commands.
 func (r *running) client(command string, args ...string) *exec.Cmd {
-	args = append([]string{"client", command, "--relay", r.state().URL, "--key", filepath.Join(r.opts.data, "client.key")}, args...)
+	args = append([]string{
+		"client", command, "--relay", r.state().URL, "--key", filepath.Join(r.opts.data, "client.key"),
+	}, args...)
 	return exec.CommandContext(r.t.Context(), filepath.Join(r.opts.bin, "apiary"), args...)
 }
 
@@ -161,12 +163,16 @@ func TestKilledProcessesComeBackAndNothingIsLost(t *testing.T) {
 		}
 	}
 	whatever := func(topology.ProcessState) bool { return true }
-	for _, victim := range []string{"ingest-1", "fanout-1", "fanout-2", "search-1", "gateway-1", "gateway-2", "audit-1", "nats"} {
+	for _, victim := range []string{
+		"ingest-1", "fanout-1", "fanout-2", "search-1", "gateway-1", "gateway-2", "audit-1", "nats",
+	} {
 		before := r.process(victim, whatever)
 		require.NoError(t, syscall.Kill(before.PID, syscall.SIGKILL))
 		r.publish("after " + victim)
 		expect("after " + victim)
-		after := r.process(victim, func(p topology.ProcessState) bool { return p.State == supervise.Running && p.Restarts == 1 })
+		after := r.process(victim, func(p topology.ProcessState) bool {
+			return p.State == supervise.Running && p.Restarts == 1
+		})
 		require.NotEqual(t, before.PID, after.PID)
 		require.Equal(t, before.Address, after.Address)
 		require.FileExists(t, after.Log)
@@ -190,7 +196,8 @@ func TestMistakesAreSaidOnce(t *testing.T) {
 	var out, errs strings.Builder
 	require.Equal(t, exitUsage, run(t.Context(), []string{"--nope"}, &out, &errs))
 	require.Empty(t, out.String())
-	require.Equal(t, "cluster: flag provided but not defined: -nope\nRun \"cluster -help\" to see what there is.\n", errs.String())
+	require.Equal(t, "cluster: flag provided but not defined: -nope\nRun \"cluster -help\" to see what there is.\n",
+		errs.String())
 
 	errs.Reset()
 	require.Zero(t, run(t.Context(), []string{"-help"}, &out, &errs))

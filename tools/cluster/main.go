@@ -1,13 +1,13 @@
-// Command cluster runs the split topology on this machine: every service its own process on loopback,
-// several of each, one NATS server, one Postgres (DATABASE_URL, or a private one in the data directory),
-// and a TCP balancer in front of the gateways.
+// Command cluster runs the split topology on this machine: every service its own process on
+// loopback, several of each, one NATS server, one Postgres (DATABASE_URL, or a private one in the
+// data directory), and a TCP balancer in front of the gateways.
 //
 //	cluster --bin bin --gateways 2 --ingests 2 --fanouts 2 --searches 2 --port 3000 --data DIR
 //
-// A process that dies is reported and started again at the same address, unless --no-restart says not to.
-// Each has a log file in DIR/logs; DIR/cluster.json says which process is where, for tests and for tools
-// that kill things. Ctrl-C stops everything, gateways first, within ten seconds; on Linux nothing survives
-// the program, not even when it is killed.
+// A process that dies is reported and started again at the same address, unless --no-restart says
+// not to. Each has a log file in DIR/logs; DIR/cluster.json says which process is where, for tests
+// and for tools that kill things. Ctrl-C stops everything, gateways first, within ten seconds; on
+// Linux nothing survives the program, not even when it is killed.
 package main
 
 import (
@@ -54,8 +54,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// withSignals returns a context that ends with the first signal. A second one ends the program at once, and the
-// kernel its children; but a terminal that closes sends two hangups, and under nohup none counts.
+// withSignals returns a context that ends with the first signal. A second one ends the program at
+// once, and the kernel its children; but a terminal that closes sends two hangups, and under nohup
+// none counts.
 func withSignals(ctx context.Context) (_ context.Context, stop func()) {
 	signal.Ignore(syscall.SIGPIPE) // who reads our output, such as tee, may be gone before us
 	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
@@ -94,7 +95,9 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&opts.bin, "bin", "bin", "directory of the services' programs")
 	flags.StringVar(&opts.natsServer, "nats-server", ".bin/nats-server", "the program of NATS")
-	flags.StringVar(&opts.data, "data", "", "directory for data, logs and cluster.json (default: /var/lib/apiary-cluster, or apiary-cluster among the user's data)")
+	flags.StringVar(&opts.data, "data", "",
+		"directory for data, logs and cluster.json (default: /var/lib/apiary-cluster, or apiary-cluster among the "+
+			"user's data)")
 	flags.IntVar(&opts.gateways, "gateways", 2, "number of gateways")
 	flags.IntVar(&opts.ingests, "ingests", 2, "number of ingest replicas")
 	flags.IntVar(&opts.fanouts, "fanouts", 2, "number of fan-out nodes")

@@ -13,7 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
-// Replicas of ingest are killed while reminders (NIP-ER) are due: each comes once more, also those that somebody had in hand.
+// Replicas of ingest are killed while reminders (NIP-ER) are due: each comes once more, also those
+// that somebody had in hand.
 func TestRemindersOutliveKilledProcesses(t *testing.T) {
 	r := start(t)
 	r.publish("first")
@@ -30,7 +31,8 @@ func TestRemindersOutliveKilledProcesses(t *testing.T) {
 	}
 	remind := func(name string, at time.Time) {
 		t.Helper()
-		output, err := r.client("publish", name, "--kind", "30300", "--tag", "d="+name, "--tag", "not_before="+strconv.FormatInt(at.Unix(), 10)).CombinedOutput()
+		output, err := r.client("publish", name, "--kind", "30300", "--tag", "d="+name, "--tag",
+			"not_before="+strconv.FormatInt(at.Unix(), 10)).CombinedOutput()
 		require.NoError(t, err, string(output))
 		require.Equal(t, name, next(), "when it is written")
 	}

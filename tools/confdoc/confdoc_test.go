@@ -11,7 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/programs"
 )
 
-// The page in the repository is what the programs say, and what is configured here makes no difference.
+// The page in the repository is what the programs say, and what is configured here makes no
+// difference.
 func TestReferenceIsFresh(t *testing.T) {
 	bin := programs.Bin(t)
 	t.Setenv("APIARY_LISTEN", "elsewhere:1")

@@ -1,11 +1,11 @@
-// Command confdoc writes the reference of every setting, services/docs/configuration.md, from what the
-// programs say of themselves:
+// Command confdoc writes the reference of every setting, services/docs/configuration.md, from what
+// the programs say of themselves:
 //
 //	confdoc --bin bin -o services/docs/configuration.md
 //
-// It runs each program's own printing of its reference, in an empty environment, so that the page is the
-// same on every machine. What all services have in common is printed once. The words around the tables
-// are in configuration.md.tmpl.
+// It runs each program's own printing of its reference, in an empty environment, so that the page
+// is the same on every machine. What all services have in common is printed once. The words around
+// the tables are in configuration.md.tmpl.
 package main
 
 import (

@@ -11,8 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// Catalogue writes a page in Markdown with every case, by NIP and in the order in which reports have them. It is
-// services/docs/cases.md.
+// Catalogue writes a page in Markdown with every case, by NIP and in the order in which reports
+// have them. It is services/docs/cases.md.
 func Catalogue(out io.Writer) error {
 	all := cases.All()
 	slices.SortStableFunc(all, func(a, b suite.Case) int { return cmp.Compare(a.NIP, b.NIP) })

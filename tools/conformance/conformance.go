@@ -1,12 +1,13 @@
-// Package conformance holds a relay to the NIPs: it runs cases over the relay's own protocol, against any
-// URL, and says which the relay passes, which it fails with what was expected and seen, and which do not
-// concern it, because it does not claim them.
+// Package conformance holds a relay to the NIPs: it runs cases over the relay's own protocol,
+// against any URL, and says which the relay passes, which it fails with what was expected and seen,
+// and which do not concern it, because it does not claim them.
 //
-// It is a client and nothing else: it must never look into a relay, and knows none in particular. Package
-// client speaks the protocol, model is the naive relay that random cases compare with, suite runs cases, and
-// cases holds what the NIPs say.
+// It is a client and nothing else: it must never look into a relay, and knows none in particular.
+// Package client speaks the protocol, model is the naive relay that random cases compare with,
+// suite runs cases, and cases holds what the NIPs say.
 //
-// Run starts a goroutine for each case that runs and for each connection, and waits for all of them.
+// Run starts a goroutine for each case that runs and for each connection, and waits for all of
+// them.
 package conformance
 
 import (
@@ -70,10 +71,10 @@ const (
 	NotClaimed = suite.NotClaimed
 )
 
-// Run runs the cases against a relay and writes the report to out, its last line RESULT. A relay has one or
-// more ws or wss URLs; over several, connections take turns, so that what one front end accepts is asked for
-// at another. The error is ErrFailed if a case failed, and another one if the relay could not be asked at
-// all.
+// Run runs the cases against a relay and writes the report to out, its last line RESULT. A relay
+// has one or more ws or wss URLs; over several, connections take turns, so that what one front end
+// accepts is asked for at another. The error is ErrFailed if a case failed, and another one if the
+// relay could not be asked at all.
 func Run(ctx context.Context, urls []string, cfg Config, out io.Writer) (Report, error) {
 	if len(urls) == 0 {
 		return nil, errors.New("there is no URL")
@@ -90,7 +91,8 @@ func Run(ctx context.Context, urls []string, cfg Config, out io.Writer) (Report,
 	list := cases.All() //nolint:contextcheck // a case has its context in its T
 	for _, prefix := range cfg.Only {
 		if !slices.ContainsFunc(list, func(c suite.Case) bool { return strings.HasPrefix(c.Name(), prefix) }) {
-			return nil, fmt.Errorf("the name of no case begins with %q: services/docs/cases.md has them all, like NIP-09/by-id", prefix)
+			return nil, fmt.Errorf("the name of no case begins with %q: services/docs/cases.md has them all, like NIP-09/by-id",
+				prefix)
 		}
 	}
 	if opts.Seed == 0 {

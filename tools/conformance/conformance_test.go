@@ -33,8 +33,8 @@ func TestSplit(t *testing.T) {
 	conforms(t, c.Gateway(0), c.Gateway(1))
 }
 
-// conforms runs every case. None may fail, and only those may be not claimed that are known to be: otherwise
-// what is optional for relays would be optional for this one.
+// conforms runs every case. None may fail, and only those may be not claimed that are known to be:
+// otherwise what is optional for relays would be optional for this one.
 func conforms(t *testing.T, urls ...string) {
 	t.Helper()
 	cfg := conformance.DefaultConfig()

@@ -72,10 +72,14 @@ func except(t *testing.T, outcomes map[string]conformance.Outcome, out string) [
 func TestANaiveRelayConforms(t *testing.T) {
 	t.Parallel()
 	outcomes, out := hold(t, everything(), patient())
-	names := slices.DeleteFunc(except(t, outcomes, out), func(name string) bool { return strings.HasPrefix(name, "NIP-29/") })
+	names := slices.DeleteFunc(except(t, outcomes, out), func(name string) bool {
+		return strings.HasPrefix(name, "NIP-29/")
+	})
 	require.ElementsMatch(t, []string{
-		"NIP-01/malformed/too-large", "NIP-01/malformed/too-large-id-last", "NIP-01/malformed/truncated", "NIP-01/malformed/control-character",
-		"NIP-01/frames/req-truncated", "NIP-01/frames/req-trailing", "NIP-01/frames/req-huge", "NIP-01/frames/req-invalid-utf8",
+		"NIP-01/malformed/too-large", "NIP-01/malformed/too-large-id-last", "NIP-01/malformed/truncated",
+		"NIP-01/malformed/control-character",
+		"NIP-01/frames/req-truncated", "NIP-01/frames/req-trailing", "NIP-01/frames/req-huge",
+		"NIP-01/frames/req-invalid-utf8",
 		"NIP-01/created-at/exponent", "NIP-01/subscription/complete-closes",
 		"NIP-11/limits/created-at-lower", "NIP-11/limits/created-at-upper",
 		"NIP-13/refused", "NIP-13/commitment",

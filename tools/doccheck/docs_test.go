@@ -1,5 +1,5 @@
-// Package doccheck compares the pages in services/docs with the code that they describe: a subject, a stream or
-// a lock without its line fails here. It holds tests only.
+// Package doccheck compares the pages in services/docs with the code that they describe: a subject,
+// a stream or a lock without its line fails here. It holds tests only.
 package doccheck
 
 import (
@@ -39,20 +39,21 @@ func sources(t *testing.T, directories ...string) []source {
 	t.Helper()
 	var list []source
 	for _, directory := range directories {
-		require.NoError(t, filepath.WalkDir(filepath.Join(root, directory), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		require.NoError(t, filepath.WalkDir(filepath.Join(root, directory),
+			func(path string, d fs.DirEntry, err error) error {
+				if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+					return err
+				}
+				file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
+				if err != nil {
+					return err
+				}
+				relative, err := filepath.Rel(root, path)
+				if !ast.IsGenerated(file) {
+					list = append(list, source{filepath.ToSlash(relative), file})
+				}
 				return err
-			}
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
-			if err != nil {
-				return err
-			}
-			relative, err := filepath.Rel(root, path)
-			if !ast.IsGenerated(file) {
-				list = append(list, source{filepath.ToSlash(relative), file})
-			}
-			return err
-		}))
+			}))
 	}
 	require.NotEmpty(t, list)
 	return list
@@ -77,7 +78,8 @@ func TestLinks(t *testing.T) {
 	require.NoError(t, err)
 	decisions, err := filepath.Glob(filepath.Join(root, "services", "docs", "adr", "*.md"))
 	require.NoError(t, err)
-	pages = append(append(pages, decisions...), filepath.Join(root, "README.md"), filepath.Join(root, "services", "README.md"))
+	pages = append(append(pages, decisions...), filepath.Join(root, "README.md"),
+		filepath.Join(root, "services", "README.md"))
 	for _, path := range pages {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
@@ -159,32 +161,35 @@ func TestNamedTestsExist(t *testing.T) {
 	exists := make(map[string]bool)
 	declared := regexp.MustCompile(`(?m)^func (Test\w+)\(t `)
 	for _, directory := range []string{"pkg", "services", "tools"} {
-		require.NoError(t, filepath.WalkDir(filepath.Join(root, directory), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || !strings.HasSuffix(path, "_test.go") {
+		require.NoError(t, filepath.WalkDir(filepath.Join(root, directory),
+			func(path string, d fs.DirEntry, err error) error {
+				if err != nil || d.IsDir() || !strings.HasSuffix(path, "_test.go") {
+					return err
+				}
+				text, err := os.ReadFile(path)
+				for _, match := range declared.FindAllStringSubmatch(string(text), -1) {
+					exists[filepath.Base(filepath.Dir(path))+"."+match[1]] = true
+				}
 				return err
-			}
-			text, err := os.ReadFile(path)
-			for _, match := range declared.FindAllStringSubmatch(string(text), -1) {
-				exists[filepath.Base(filepath.Dir(path))+"."+match[1]] = true
-			}
-			return err
-		}))
+			}))
 	}
-	names := regexp.MustCompile("`([a-z]+\\.Test\\w+)`").FindAllStringSubmatch(page(t, "promises.md")+page(t, "nips.md")+page(t, "architecture.md"), -1)
+	names := regexp.MustCompile("`([a-z]+\\.Test\\w+)`").FindAllStringSubmatch(page(t, "promises.md")+page(t, "nips.md")+
+		page(t, "architecture.md"), -1)
 	require.NotEmpty(t, names)
 	for _, match := range names {
 		require.True(t, exists[match[1]], "no test is called %s", match[1])
 	}
 }
 
-// Every failure of the architecture's table names what shows it, every scenario that it names exists, and every scenario
-// that exists is named. What dies in any such system is in the table.
+// Every failure of the architecture's table names what shows it, every scenario that it names
+// exists, and every scenario that exists is named. What dies in any such system is in the table.
 func TestEveryFailureIsShown(t *testing.T) {
 	t.Parallel()
 	_, section, ok := strings.Cut(page(t, "architecture.md"), "\n## When something dies\n")
 	require.True(t, ok)
 	section, _, _ = strings.Cut(section, "\n## ")
-	rows := regexp.MustCompile(`(?m)^\| (.+?) \| .+ \| .+ \| (.+) \|$`).FindAllStringSubmatch(section, -1)[2:] // below the heading
+	// below the heading
+	rows := regexp.MustCompile(`(?m)^\| (.+?) \| .+ \| .+ \| (.+) \|$`).FindAllStringSubmatch(section, -1)[2:]
 	files, err := filepath.Glob(filepath.Join(root, "tools/chaos/scenarios/*.yaml"))
 	require.NoError(t, err)
 	missing := make(map[string]bool)
@@ -228,7 +233,8 @@ func suiteCases(t *testing.T) map[string]bool {
 	t.Helper()
 	list := make(map[string]bool)
 	for _, file := range []string{"cases_test.go", "acceptance_test.go"} {
-		for _, match := range regexp.MustCompile(`(?m)^\t\{"([^"]+)", \w+\},`).FindAllStringSubmatch(readFile(t, "tools/e2e/"+file), -1) {
+		for _, match := range regexp.MustCompile(`(?m)^\t\{"([^"]+)", \w+\},`).FindAllStringSubmatch(readFile(t,
+			"tools/e2e/"+file), -1) {
 			require.False(t, list[match[1]], "two cases are called %s", match[1])
 			list[match[1]] = true
 		}
@@ -237,11 +243,12 @@ func suiteCases(t *testing.T) map[string]bool {
 	return list
 }
 
-// The page of acceptance cases says of each what is true: those that hold, or differ, are cases of the suite, the others
-// are not, and no case that is named like them is left out.
+// The page of acceptance cases says of each what is true: those that hold, or differ, are cases of
+// the suite, the others are not, and no case that is named like them is left out.
 func TestAcceptanceCases(t *testing.T) {
 	t.Parallel()
-	rows := regexp.MustCompile("(?m)^\\| \\d+ \\| `(\\w+)` \\| (\\w+)[^|]* \\|$").FindAllStringSubmatch(page(t, "acceptance.md"), -1)
+	rows := regexp.MustCompile("(?m)^\\| \\d+ \\| `(\\w+)` \\| (\\w+)[^|]* \\|$").FindAllStringSubmatch(page(t,
+		"acceptance.md"), -1)
 	require.NotEmpty(t, rows)
 	exists, listed := suiteCases(t), make(map[string]bool)
 	for _, row := range rows {
@@ -258,11 +265,13 @@ func TestAcceptanceCases(t *testing.T) {
 	}
 }
 
-// The README has every NIP that the relay advertises, and of each that has conformance cases a link to them.
+// The README has every NIP that the relay advertises, and of each that has conformance cases a link
+// to them.
 func TestReadmeLinksToTheCases(t *testing.T) {
 	t.Parallel()
 	rows := map[string]string{}
-	for _, row := range regexp.MustCompile(`(?m)^\| (\d\d(?:, \d\d)*) \|.*$`).FindAllStringSubmatch(readFile(t, "README.md"), -1) {
+	for _, row := range regexp.MustCompile(`(?m)^\| (\d\d(?:, \d\d)*) \|.*$`).FindAllStringSubmatch(readFile(t,
+		"README.md"), -1) {
 		for nip := range strings.SplitSeq(row[1], ", ") {
 			rows[nip] = row[0]
 		}

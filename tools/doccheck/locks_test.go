@@ -123,7 +123,8 @@ func TestEveryMutexHasItsLine(t *testing.T) {
 	// What has an order is one of them.
 	order, _, _ = strings.Cut(order, "\n## ")
 	for _, match := range regexp.MustCompile("`([a-z]+\\.[A-Za-z.]+)`").FindAllStringSubmatch(order, -1) {
-		require.True(t, slices.ContainsFunc(listed, func(name string) bool { return strings.HasPrefix(name+".", match[1]+".") }), match[1])
+		require.True(t, slices.ContainsFunc(listed,
+			func(name string) bool { return strings.HasPrefix(name+".", match[1]+".") }), match[1])
 	}
 }
 
@@ -132,19 +133,21 @@ func TestEveryAdvisoryLockHasItsLine(t *testing.T) {
 	text := page(t, "locks.md")
 	found := 0
 	for _, directory := range []string{"pkg", "services"} {
-		require.NoError(t, filepath.WalkDir(filepath.Join(root, directory), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || strings.HasSuffix(path, "_test.go") || (filepath.Ext(path) != ".go" && filepath.Ext(path) != ".sql") {
+		require.NoError(t, filepath.WalkDir(filepath.Join(root, directory),
+			func(path string, d fs.DirEntry, err error) error {
+				if err != nil || d.IsDir() || strings.HasSuffix(path, "_test.go") ||
+					(filepath.Ext(path) != ".go" && filepath.Ext(path) != ".sql") {
+					return err
+				}
+				content, err := os.ReadFile(path)
+				if err != nil || !strings.Contains(string(content), "pg_advisory") || strings.HasSuffix(path, ".golden.sql") {
+					return err
+				}
+				found++
+				relative, err := filepath.Rel(root, path)
+				require.Contains(t, text, "`"+filepath.ToSlash(relative)+"`")
 				return err
-			}
-			content, err := os.ReadFile(path)
-			if err != nil || !strings.Contains(string(content), "pg_advisory") || strings.HasSuffix(path, ".golden.sql") {
-				return err
-			}
-			found++
-			relative, err := filepath.Rel(root, path)
-			require.Contains(t, text, "`"+filepath.ToSlash(relative)+"`")
-			return err
-		}))
+			}))
 	}
 	require.NotZero(t, found)
 }

@@ -98,7 +98,9 @@ func TestRowsNameWhoUsesThem(t *testing.T) {
 }
 
 func imports(file source, importPath string) bool {
-	return slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool { return strings.Trim(i.Path.Value, `"`) == importPath })
+	return slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool {
+		return strings.Trim(i.Path.Value, `"`) == importPath
+	})
 }
 
 // The definitions are read back from a server, so that the page says what is in force.

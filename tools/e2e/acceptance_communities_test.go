@@ -38,7 +38,8 @@ func twoProfiles(t *testing.T, c *e2e.Cluster) {
 	x := newTwins(t, c, "profiles")
 	var profiles [2]*nostr.Event
 	for i := range profiles {
-		profiles[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Alice of `+x.hosts[i]+`"}`))
+		profiles[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindMetadata),
+			nostrtest.Content(`{"name":"Alice of `+x.hosts[i]+`"}`))
 	}
 	profile := by(who(t, "alice"))
 	profile.Kinds = []nostr.Kind{nostr.KindMetadata}
@@ -65,7 +66,8 @@ func twoNames(t *testing.T, c *e2e.Cluster) {
 	for i, name := range []string{"alice", "bob"} {
 		key := nostrtest.PubKey(who(t, name)).String()
 		want := `{"names":{"sam":"` + key + `"},"relays":{"` + key + `":["ws://` + x.hosts[i] + `"]}}`
-		require.Eventually(t, func() bool { return named(t, c.Gateway(i), x.hosts[i], "sam") == want }, time.Minute, 20*time.Millisecond,
+		require.Eventually(t, func() bool { return named(t, c.Gateway(i), x.hosts[i], "sam") == want }, time.Minute,
+			20*time.Millisecond,
 			"profiles are indexed a moment later")
 	}
 }
@@ -77,7 +79,8 @@ func oneChannelTwice(t *testing.T, c *e2e.Cluster) {
 	var messages [2]*nostr.Event
 	for i := range messages {
 		x.alice[i].Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", x.hosts[i]))
-		messages[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("on "+x.hosts[i]))
+		messages[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
+			nostrtest.Content("on "+x.hosts[i]))
 	}
 	for i, want := range messages {
 		got := query(t, c.Gateway(1), x.hosts[i], who(t, "bob"), `[{"kinds":[9],"#h":["`+h+`"]}]`)
@@ -99,12 +102,15 @@ func presenceOfTwo(t *testing.T, c *e2e.Cluster) {
 	}
 	var last [2]*nostr.Event
 	for i, status := range []string{"online", "away"} {
-		require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(who(t, "alice")): status}, said(t, x.bob[i].Query(present(who(t, "alice")))))
-		last[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content("on "+x.hosts[i]))
+		require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(who(t, "alice")): status},
+			said(t, x.bob[i].Query(present(who(t, "alice")))))
+		last[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
+			nostrtest.Content("on "+x.hosts[i]))
 	}
 	for i, s := range subs {
 		require.Equal(t, last[i], s.Next(), "and nothing of the other community before it")
-		again := x.alice[i].Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content("again on "+x.hosts[i]))
+		again := x.alice[i].Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
+			nostrtest.Content("again on "+x.hosts[i]))
 		require.Equal(t, again, s.Next())
 		s.Silent()
 	}

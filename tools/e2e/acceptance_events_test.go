@@ -162,7 +162,8 @@ func pubkeyMismatch(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	foreign := bob.Event(nostrtest.Content("mine"))
-	require.Equal(t, e2e.Verdict{Message: "invalid: event pubkey does not match authenticated identity"}, alice.Publish(foreign))
+	require.Equal(t, e2e.Verdict{Message: "invalid: event pubkey does not match authenticated identity"},
+		alice.Publish(foreign))
 	require.Empty(t, bob.Query(by(who(t, "bob"))))
 	require.True(t, bob.Publish(foreign).OK)
 }

@@ -52,7 +52,8 @@ func wildcardsShowNoNotifications(t *testing.T, c *e2e.Cluster) {
 			if event.ID == marker.ID {
 				return seen
 			}
-			if p, _ := event.Tags.First("p"); event.Kind == nostr.KindMemberAdded && p == nostrtest.PubKey(who(t, "agent")).String() {
+			if p, _ := event.Tags.First("p"); event.Kind == nostr.KindMemberAdded &&
+				p == nostrtest.PubKey(who(t, "agent")).String() {
 				seen = append(seen, event)
 			}
 		}

@@ -39,7 +39,8 @@ func rostersAreTheRelays(t *testing.T, c *e2e.Cluster) {
 	name := who(t, "alice")
 	c.PutMember(t, host, name)
 	alice := e2e.DialHost(t, c.Gateway(0), host, name)
-	roster := alice.Event(nostrtest.Kind(nostr.KindRelayMembers), nostrtest.Tag("-"), nostrtest.Tag("member", nostrtest.PubKey(name).String(), "owner"))
+	roster := alice.Event(nostrtest.Kind(nostr.KindRelayMembers), nostrtest.Tag("-"),
+		nostrtest.Tag("member", nostrtest.PubKey(name).String(), "owner"))
 	require.Equal(t, e2e.Verdict{Message: "restricted: relay-only kind"}, alice.Publish(roster))
 	answer := post(t, c.Gateway(1), host, name, roster)
 	require.GreaterOrEqual(t, answer.Status, http.StatusBadRequest)

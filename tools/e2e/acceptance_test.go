@@ -1,7 +1,7 @@
 package e2e_test
 
-// The cases that clients of this family were written against, under the names that they are known by: services/docs/acceptance.md
-// lists them all, with those that do not hold here and why.
+// The cases that clients of this family were written against, under the names that they are known
+// by: services/docs/acceptance.md lists them all, with those that do not hold here and why.
 var acceptance = []testCase{
 	{"connect_and_authenticate", connectAndAuthenticate},
 	{"client_submitted_nip43_membership_snapshots_are_rejected", rostersAreTheRelays},

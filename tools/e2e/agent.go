@@ -12,7 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// Attestation is the tag by which one nostrtest key attests that another one is its agent's (NIP-OA).
+// Attestation is the tag by which one nostrtest key attests that another one is its agent's
+// (NIP-OA).
 func Attestation(tb testing.TB, owner, agent, conditions string) nostr.Tag {
 	tb.Helper()
 	tag, err := auth.Attest(nostrtest.Key(owner), nostrtest.PubKey(agent), conditions)

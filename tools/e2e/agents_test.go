@@ -26,7 +26,8 @@ func attestedBy(t *testing.T, owner, agent, conditions string) nostrtest.Option 
 	return nostrtest.Tag(e2e.Attestation(t, owner, agent, conditions)...)
 }
 
-// agentsOfMembers are let into a closed community for as long as their owner is, and not a moment longer.
+// agentsOfMembers are let into a closed community for as long as their owner is, and not a moment
+// longer.
 func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob, bot := who(t, "alice"), who(t, "bob"), who(t, "bot")
@@ -36,13 +37,17 @@ func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 	now := time.Now().Unix()
 
 	for what, opts := range map[string][]nostrtest.Option{
-		"nothing":                   {},
-		"another agent's":           {attestedBy(t, bob, who(t, "other"), "")},
-		"two":                       {attestedBy(t, bob, bot, ""), attestedBy(t, bob, bot, "")},
-		"what has ended":            {attestedBy(t, bob, bot, "created_at<"+strconv.FormatInt(now, 10))},
-		"what has not begun":        {attestedBy(t, bob, bot, "created_at>"+strconv.FormatInt(now+3600, 10))},
-		"conditions that are none":  {nostrtest.Tag("auth", nostrtest.PubKey(bob).String(), "kind=01", e2e.Attestation(t, bob, bot, "")[3])},
-		"the signature of somebody": {nostrtest.Tag("auth", nostrtest.PubKey(alice).String(), "", e2e.Attestation(t, bob, bot, "")[3])},
+		"nothing":            {},
+		"another agent's":    {attestedBy(t, bob, who(t, "other"), "")},
+		"two":                {attestedBy(t, bob, bot, ""), attestedBy(t, bob, bot, "")},
+		"what has ended":     {attestedBy(t, bob, bot, "created_at<"+strconv.FormatInt(now, 10))},
+		"what has not begun": {attestedBy(t, bob, bot, "created_at>"+strconv.FormatInt(now+3600, 10))},
+		"conditions that are none": {
+			nostrtest.Tag("auth", nostrtest.PubKey(bob).String(), "kind=01", e2e.Attestation(t, bob, bot, "")[3]),
+		},
+		"the signature of somebody": {
+			nostrtest.Tag("auth", nostrtest.PubKey(alice).String(), "", e2e.Attestation(t, bob, bot, "")[3]),
+		},
 	} {
 		guest := e2e.ConnectHost(t, c.Gateway(0), host, bot)
 		require.True(t, guest.AuthenticateWith(url, opts...).OK, what)
@@ -91,14 +96,16 @@ func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 	}
 }
 
-// boundedAgents get nothing that is written after the end of their attestation, and lose their socket soon after it.
+// boundedAgents get nothing that is written after the end of their attestation, and lose their
+// socket soon after it.
 func boundedAgents(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bot := who(t, "alice"), who(t, "bot")
 	host := c.CreateCommunity(t, "bounded.example", alice)
 	end := time.Now().Add(4 * time.Second).Truncate(time.Second)
 	agent := e2e.ConnectHost(t, c.Gateway(0), host, bot)
-	require.True(t, agent.AuthenticateWith("ws://"+host, attestedBy(t, alice, bot, "created_at<"+strconv.FormatInt(end.Unix(), 10))).OK)
+	require.True(t, agent.AuthenticateWith("ws://"+host,
+		attestedBy(t, alice, bot, "created_at<"+strconv.FormatInt(end.Unix(), 10))).OK)
 	sub := agent.Subscribe(by(alice))
 	owner := e2e.DialHost(t, c.Gateway(1), host, alice)
 	require.Equal(t, owner.Accept(nostrtest.Content("while it holds")), sub.Next())
@@ -130,7 +137,8 @@ func boundedAgents(t *testing.T, c *e2e.Cluster) {
 	code, reason := agent.Ended()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 	require.Equal(t, notAMember, reason)
-	require.WithinRange(t, time.Now(), end, end.Add(10*time.Second), "not when ingest or the gateway would look at everything")
+	require.WithinRange(t, time.Now(), end, end.Add(10*time.Second),
+		"not when ingest or the gateway would look at everything")
 }
 
 // agentsOverHTTP show whose they are in the proof, or in a header.
@@ -158,7 +166,8 @@ func agentsOverHTTP(t *testing.T, c *e2e.Cluster) {
 		name := who(t, "bot"+strconv.Itoa(i))
 		header, tags := show(name)
 		require.Equal(t, http.StatusForbidden, query(0, name, nil))
-		require.Equal(t, http.StatusForbidden, query(0, name, append(header, header...), append(tags, tags...)...), "two are none")
+		require.Equal(t, http.StatusForbidden, query(0, name, append(header, header...), append(tags, tags...)...),
+			"two are none")
 		require.Equal(t, http.StatusForbidden, query(0, who(t, "thief"), header, tags...), "it is for one agent")
 		require.Equal(t, http.StatusOK, query(0, name, header, tags...))
 		require.Equal(t, http.StatusOK, query(1, name, nil), "and known from then on")
@@ -190,7 +199,8 @@ func frames(t *testing.T, c *e2e.Cluster) {
 	owner := e2e.Dial(t, c.Gateway(1), bob)
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
 	frame := func(by *e2e.Client, to, of, sort string) *nostr.Event {
-		return by.Event(nostrtest.Kind(nostr.KindAgentFrame), against(to), nostrtest.Tag("agent", nostrtest.PubKey(of).String()),
+		return by.Event(nostrtest.Kind(nostr.KindAgentFrame), against(to),
+			nostrtest.Tag("agent", nostrtest.PubKey(of).String()),
 			nostrtest.Tag("frame", sort), sealed(sort))
 	}
 	const gated = "restricted: p-gated events require #p matching your pubkey"
@@ -208,7 +218,9 @@ func frames(t *testing.T, c *e2e.Cluster) {
 		"about its owner":   frame(agent, bob, bob, "control"),
 		"of an agent's own": frame(agent, bot, bot, "control"),
 	} {
-		client := map[nostr.PubKey]*e2e.Client{agent.Event().PubKey: agent, owner.Event().PubKey: owner, mallory.Event().PubKey: mallory}[event.PubKey]
+		client := map[nostr.PubKey]*e2e.Client{
+			agent.Event().PubKey: agent, owner.Event().PubKey: owner, mallory.Event().PubKey: mallory,
+		}[event.PubKey]
 		verdict := client.Publish(event)
 		require.False(t, verdict.OK, what)
 		require.Equal(t, "restricted: observer frame is not authorized for this agent owner", verdict.Message, what)
@@ -239,7 +251,8 @@ func metrics(t *testing.T, c *e2e.Cluster) {
 	owner, mallory := e2e.Dial(t, c.Gateway(1), bob), e2e.Dial(t, c.Gateway(0), eve)
 	live, wide := owner.Subscribe(toP(nostr.KindTurnMetric, bob)), mallory.Subscribe(by(bot))
 	metric := func(to string) *nostr.Event {
-		return agent.Event(nostrtest.Kind(nostr.KindTurnMetric), against(to), nostrtest.Tag("agent", nostrtest.PubKey(bot).String()), sealed("metric"))
+		return agent.Event(nostrtest.Kind(nostr.KindTurnMetric), against(to),
+			nostrtest.Tag("agent", nostrtest.PubKey(bot).String()), sealed("metric"))
 	}
 	verdict := agent.Publish(metric(eve))
 	require.False(t, verdict.OK)
@@ -274,7 +287,8 @@ func metrics(t *testing.T, c *e2e.Cluster) {
 			status, answer := asks(t, c.Gateway(1), host, name, path, `[{"ids":["`+event.ID.String()+`"]}]`)
 			require.Equal(t, http.StatusOK, status)
 			require.Equal(t, want, answer)
-			status, _ = asks(t, c.Gateway(1), host, name, path, `[{"kinds":[44200],"#p":["`+nostrtest.PubKey(bob).String()+`"]}]`)
+			status, _ = asks(t, c.Gateway(1), host, name, path,
+				`[{"kinds":[44200],"#p":["`+nostrtest.PubKey(bob).String()+`"]}]`)
 			require.Equal(t, map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[reads], status)
 			status, _ = asks(t, c.Gateway(1), host, name, path, `[{"kinds":[44200],"ids":["`+event.ID.String()+`"]}]`)
 			require.Equal(t, http.StatusForbidden, status, "also by its id")
@@ -287,7 +301,8 @@ func metrics(t *testing.T, c *e2e.Cluster) {
 // asks posts a body to a path of host.
 func asks(t *testing.T, url, host, name, path, body string) (status int, answer string) {
 	t.Helper()
-	return e2e.HTTP(t, http.MethodPost, url, host, path, http.Header{"Authorization": {e2e.Token(t, host, name, path, body)}}, body)
+	return e2e.HTTP(t, http.MethodPost, url, host, path,
+		http.Header{"Authorization": {e2e.Token(t, host, name, path, body)}}, body)
 }
 
 // ownersAct on what their agents say and own.
@@ -300,7 +315,8 @@ func ownersAct(t *testing.T, c *e2e.Cluster) {
 	carol.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", "hall"))
 	message := agent.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("42"))
 	edit := []nostrtest.Option{
-		nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(h), nostrtest.Tag("e", message.ID.String()), nostrtest.Content("43"),
+		nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(h), nostrtest.Tag("e", message.ID.String()),
+		nostrtest.Content("43"),
 	}
 	verdict := carol.Publish(carol.Event(edit...))
 	require.Equal(t, "invalid: edit target not found or not editable by you", verdict.Message)
@@ -308,7 +324,8 @@ func ownersAct(t *testing.T, c *e2e.Cluster) {
 	edited := owner.Accept(edit...)
 	require.Equal(t, edited, sub.Next())
 
-	request := carol.Accept(nostrtest.Kind(nostr.KindJobRequest), nostrtest.Channel(h), against(bot), nostrtest.Content("sum up"))
+	request := carol.Accept(nostrtest.Kind(nostr.KindJobRequest), nostrtest.Channel(h), against(bot),
+		nostrtest.Content("sum up"))
 	about := nostrtest.Tag("e", request.ID.String())
 	agent.Accept(nostrtest.Kind(nostr.KindJobAccepted), nostrtest.Channel(h), about)
 	verdict = carol.Publish(carol.Event(nostrtest.Kind(nostr.KindJobResult), nostrtest.Channel(h), about))
@@ -318,7 +335,8 @@ func ownersAct(t *testing.T, c *e2e.Cluster) {
 	agent.Accept(nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"owner_only"}`))
 	verdict = carol.Publish(carol.Event(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(h), against(bot)))
 	require.False(t, verdict.OK)
-	require.Contains(t, verdict.Message, "policy:owner_only — only the agent owner ("+nostrtest.PubKey(bob).String()+") can add this agent")
+	require.Contains(t, verdict.Message,
+		"policy:owner_only — only the agent owner ("+nostrtest.PubKey(bob).String()+") can add this agent")
 	order(t, owner, nostr.KindPutUser, nostrtest.Channel(h), against(bot))
 	order(t, owner, nostr.KindDeleteEvent, nostrtest.Channel(h), nostrtest.Tag("e", message.ID.String()))
 	require.Empty(t, carol.Query(nostr.Filter{IDs: []nostr.ID{message.ID}}))
@@ -345,7 +363,8 @@ func quotas(t *testing.T, c *e2e.Cluster) {
 	}
 	require.Regexp(t, `^rate-limited: quota exceeded; retry in \d+s$`, verdict.Message)
 	require.GreaterOrEqual(t, sent, 120)
-	require.True(t, agents[0].Publish(agents[0].Event(nostrtest.Kind(nostr.KindTyping))).OK, "what is not kept is not counted")
+	require.True(t, agents[0].Publish(agents[0].Event(nostrtest.Kind(nostr.KindTyping))).OK,
+		"what is not kept is not counted")
 	owner := e2e.Dial(t, c.Gateway(0), bob)
 	owner.Accept(nostrtest.Content("people have no such quota"))
 }

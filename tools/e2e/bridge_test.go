@@ -36,12 +36,14 @@ func post(t *testing.T, url, host, name string, ev *nostr.Event) (p posted) {
 	return p
 }
 
-// bothDoors submits events by WebSocket and over HTTP: what one refuses the other refuses in the same words.
+// bothDoors submits events by WebSocket and over HTTP: what one refuses the other refuses in the
+// same words.
 func bothDoors(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	name := who(t, "alice")
 	alice, bob := e2e.Dial(t, c.Gateway(0), name), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
-	bob.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("doors-private"), nostrtest.Tag("name", "hidden"), nostrtest.Tag("private"))
+	bob.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("doors-private"), nostrtest.Tag("name", "hidden"),
+		nostrtest.Tag("private"))
 	secret := bob.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-private"))
 	deleted := alice.Accept(nostrtest.Content("to be deleted"))
 	alice.Accept(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", deleted.ID.String()))
@@ -53,20 +55,34 @@ func bothDoors(t *testing.T, c *e2e.Cluster) {
 		event  *nostr.Event
 		status int
 	}{
-		"of somebody else":         {bob.Event(), http.StatusBadRequest},
-		"forged":                   {forged, http.StatusBadRequest},
-		"changed":                  {changed, http.StatusBadRequest},
-		"old":                      {alice.Event(nostrtest.CreatedAt(time.Now().Add(-time.Hour).Unix())), http.StatusBadRequest},
-		"expired":                  {alice.Event(nostrtest.Tag("expiration", "1")), http.StatusBadRequest},
-		"a proof":                  {alice.Event(nostrtest.Kind(nostr.KindAuth)), http.StatusBadRequest},
-		"the relay's":              {alice.Event(nostrtest.Kind(nostr.KindThreadSummary)), http.StatusForbidden},
-		"no such channel":          {alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-none")), http.StatusForbidden},
-		"a hidden channel":         {alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-private")), http.StatusForbidden},
-		"no channel":               {alice.Event(nostrtest.Kind(nostr.KindChat)), http.StatusBadRequest},
-		"what was deleted":         {deleted, http.StatusForbidden},
-		"a hidden target":          {alice.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Channel("doors-private"), nostrtest.Tag("e", secret.ID.String())), http.StatusForbidden},
-		"a command for a stranger": {alice.Event(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel("doors-private"), nostrtest.Tag("p", alice.Event().PubKey.String())), 0},
-		"a command for owners":     {alice.Event(nostrtest.Kind(nostr.KindRelayAddMember), nostrtest.Tag("p", bob.Event().PubKey.String())), 0},
+		"of somebody else": {bob.Event(), http.StatusBadRequest},
+		"forged":           {forged, http.StatusBadRequest},
+		"changed":          {changed, http.StatusBadRequest},
+		"old": {
+			alice.Event(nostrtest.CreatedAt(time.Now().Add(-time.Hour).Unix())), http.StatusBadRequest,
+		},
+		"expired":     {alice.Event(nostrtest.Tag("expiration", "1")), http.StatusBadRequest},
+		"a proof":     {alice.Event(nostrtest.Kind(nostr.KindAuth)), http.StatusBadRequest},
+		"the relay's": {alice.Event(nostrtest.Kind(nostr.KindThreadSummary)), http.StatusForbidden},
+		"no such channel": {
+			alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-none")), http.StatusForbidden,
+		},
+		"a hidden channel": {
+			alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-private")), http.StatusForbidden,
+		},
+		"no channel":       {alice.Event(nostrtest.Kind(nostr.KindChat)), http.StatusBadRequest},
+		"what was deleted": {deleted, http.StatusForbidden},
+		"a hidden target": {
+			alice.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Channel("doors-private"),
+				nostrtest.Tag("e", secret.ID.String())), http.StatusForbidden,
+		},
+		"a command for a stranger": {
+			alice.Event(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel("doors-private"),
+				nostrtest.Tag("p", alice.Event().PubKey.String())), 0,
+		},
+		"a command for owners": {
+			alice.Event(nostrtest.Kind(nostr.KindRelayAddMember), nostrtest.Tag("p", bob.Event().PubKey.String())), 0,
+		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			verdict := alice.Publish(tt.event)
@@ -82,21 +98,27 @@ func bothDoors(t *testing.T, c *e2e.Cluster) {
 	}
 	wrap := alice.Event(nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Tag("p", bob.Event().PubKey.String()))
 	answer := post(t, c.Gateway(0), "localhost", name, wrap)
-	require.Equal(t, posted{Status: http.StatusBadRequest, Error: "invalid: kind 1059 is only accepted via WebSocket"}, answer)
+	require.Equal(t, posted{
+		Status: http.StatusBadRequest, Error: "invalid: kind 1059 is only accepted via WebSocket",
+	}, answer)
 }
 
-// overHTTP is a client without a WebSocket: what it submits is done, stored and live for the others.
+// overHTTP is a client without a WebSocket: what it submits is done, stored and live for the
+// others.
 func overHTTP(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	name := who(t, "alice")
 	accepted := func(ev *nostr.Event) {
 		t.Helper()
-		require.Equal(t, posted{Status: http.StatusOK, EventID: ev.ID.String(), Accepted: true}, post(t, c.Gateway(0), "localhost", name, ev))
+		require.Equal(t, posted{Status: http.StatusOK, EventID: ev.ID.String(), Accepted: true},
+			post(t, c.Gateway(0), "localhost", name, ev))
 	}
 	sign := func(opts ...nostrtest.Option) *nostr.Event {
 		return nostrtest.Event(t, name, append([]nostrtest.Option{nostrtest.CreatedAt(time.Now().Unix())}, opts...)...)
 	}
-	create := []nostrtest.Option{nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("over-http"), nostrtest.Tag("name", "HTTP")}
+	create := []nostrtest.Option{
+		nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("over-http"), nostrtest.Tag("name", "HTTP"),
+	}
 	accepted(sign(create...))
 	again := post(t, c.Gateway(1), "localhost", name, sign(append(create, nostrtest.Content("again"))...))
 	require.Equal(t, http.StatusOK, again.Status, again.Error)
@@ -115,10 +137,13 @@ func overHTTP(t *testing.T, c *e2e.Cluster) {
 	accepted(sign(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), nostrtest.Tag("e", message.ID.String())))
 	twice := post(t, c.Gateway(1), "localhost", name, sign(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"),
 		nostrtest.Tag("e", message.ID.String()), nostrtest.Tag("k", "9")))
-	require.Equal(t, posted{Status: http.StatusOK, EventID: twice.EventID, Message: "duplicate: reaction already exists"}, twice)
+	require.Equal(t, posted{
+		Status: http.StatusOK, EventID: twice.EventID, Message: "duplicate: reaction already exists",
+	}, twice)
 }
 
-// joiningOverHTTP is a key that becomes a member of a closed community by an event, without a WebSocket.
+// joiningOverHTTP is a key that becomes a member of a closed community by an event, without a
+// WebSocket.
 func joiningOverHTTP(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	host := c.CreateCommunity(t, "joining-over-http.example", who(t, "alice"))
@@ -139,7 +164,8 @@ func joiningOverHTTP(t *testing.T, c *e2e.Cluster) {
 // ask makes a signed request to the gateway at url.
 func ask(t *testing.T, url, host, name, path, body string) (status int, answer string) {
 	t.Helper()
-	return e2e.HTTP(t, http.MethodPost, url, host, path, http.Header{"Authorization": {e2e.Token(t, host, name, path, body)}}, body)
+	return e2e.HTTP(t, http.MethodPost, url, host, path,
+		http.Header{"Authorization": {e2e.Token(t, host, name, path, body)}}, body)
 }
 
 // query asks the gateway at url over HTTP.
@@ -195,8 +221,10 @@ func names(t *testing.T, c *e2e.Cluster) {
 	ask := func(name string) string { return named(t, c.Gateway(1), host, name) }
 	key := nostrtest.PubKey(who(t, "alice")).String()
 	want := `{"names":{"alice":"` + key + `"},"relays":{"` + key + `":["ws://names.example"]}}`
-	require.Eventually(t, func() bool { return ask("alice") == want }, time.Minute, 20*time.Millisecond, "profiles are indexed a moment later")
+	require.Eventually(t, func() bool { return ask("alice") == want }, time.Minute, 20*time.Millisecond,
+		"profiles are indexed a moment later")
 	require.JSONEq(t, `{"names":{},"relays":{}}`, ask("bob"))
-	alice.Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Alice"}`), nostrtest.CreatedAt(time.Now().Add(time.Minute).Unix()))
+	alice.Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Alice"}`),
+		nostrtest.CreatedAt(time.Now().Add(time.Minute).Unix()))
 	require.JSONEq(t, `{"names":{},"relays":{}}`, ask("alice"), "a profile that is no more has no name")
 }

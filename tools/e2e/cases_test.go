@@ -21,8 +21,8 @@ type testCase struct {
 	run  func(t *testing.T, c *e2e.Cluster)
 }
 
-// The cases run on every topology, and so do those in acceptance_test.go. Each uses its own authors and channels, so that
-// they share a cluster.
+// The cases run on every topology, and so do those in acceptance_test.go. Each uses its own authors
+// and channels, so that they share a cluster.
 var cases = []testCase{
 	{"an accepted event is stored and its repeat is a duplicate", publish},
 	{"what is wrong is refused", refusals},
@@ -167,7 +167,8 @@ func refusals(t *testing.T, c *e2e.Cluster) {
 	old := nostrtest.Event(t, who(t, "alice"), nostrtest.CreatedAt(time.Now().Add(-time.Hour).Unix()))
 	require.Regexp(t, "^invalid: ", alice.Publish(old).Message)
 
-	require.Regexp(t, "^restricted: ", alice.Publish(alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("no-such-channel"))).Message)
+	require.Regexp(t, "^restricted: ",
+		alice.Publish(alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("no-such-channel"))).Message)
 	require.Empty(t, alice.Query(by(who(t, "alice"), who(t, "bob"))))
 }
 
@@ -217,7 +218,8 @@ func stored(t *testing.T, c *e2e.Cluster) {
 	now := time.Now().Unix()
 	var events []*nostr.Event
 	for i := range 6 {
-		events = append(events, alice.Accept(nostrtest.CreatedAt(now-10+int64(i)), nostrtest.Tag("t", fmt.Sprint("tag", i%2)), nostrtest.Tag("t", who(t, "both"))))
+		events = append(events, alice.Accept(nostrtest.CreatedAt(now-10+int64(i)), nostrtest.Tag("t", fmt.Sprint("tag", i%2)),
+			nostrtest.Tag("t", who(t, "both"))))
 	}
 	newestFirst := func(indexes ...int) (list []string) {
 		for _, i := range indexes {
@@ -260,7 +262,8 @@ func replaceable(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	now := time.Now().Unix()
 	profile := func(name string, at int64) *nostr.Event {
-		return alice.Event(nostrtest.Kind(nostr.KindMetadata), nostrtest.CreatedAt(at), nostrtest.Content(`{"name":"`+name+`"}`))
+		return alice.Event(nostrtest.Kind(nostr.KindMetadata), nostrtest.CreatedAt(at),
+			nostrtest.Content(`{"name":"`+name+`"}`))
 	}
 	first, second, stale := profile("first", now-5), profile("second", now-3), profile("stale", now-4)
 	require.True(t, alice.Publish(first).OK)
@@ -276,7 +279,8 @@ func addressable(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	now := time.Now().Unix()
 	article := func(d, content string, at int64) *nostr.Event {
-		return alice.Event(nostrtest.Kind(nostr.KindArticle), nostrtest.CreatedAt(at), nostrtest.Tag("d", d), nostrtest.Content(content))
+		return alice.Event(nostrtest.Kind(nostr.KindArticle), nostrtest.CreatedAt(at), nostrtest.Tag("d", d),
+			nostrtest.Content(content))
 	}
 	one, two, newer := article("one", "a", now-5), article("two", "b", now-4), article("one", "c", now-3)
 	for _, event := range []*nostr.Event{one, two, newer} {
@@ -328,7 +332,8 @@ func topics(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, said, channel.Next())
 	require.Equal(t, noted, global.Next())
 	// A second event on each topic shows that nothing else came before it.
-	said, noted = alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("again")), alice.Accept(nostrtest.Content("again"))
+	said, noted = alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("again")),
+		alice.Accept(nostrtest.Content("again"))
 	require.Equal(t, said, channel.Next())
 	require.Equal(t, noted, global.Next())
 	require.Len(t, bob.Query(texts), 4, "a stored read without #h includes channel events")

@@ -68,7 +68,9 @@ func (h *hall) agent(name, policy string) *e2e.Client {
 // state returns what a client finds of the channel's relay-signed state, without #h.
 func (h *hall) state(by *e2e.Client, kind nostr.Kind) *nostr.Event {
 	h.Helper()
-	found := by.Query(nostr.Filter{Kinds: []nostr.Kind{kind}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.h}}}})
+	found := by.Query(nostr.Filter{
+		Kinds: []nostr.Kind{kind}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.h}}},
+	})
 	if len(found) == 0 {
 		return nil
 	}
@@ -93,7 +95,9 @@ func (h *hall) requireNotice(ev *nostr.Event, kind nostr.Kind, name, typ string)
 	require.Equal(h, []string{nostrtest.PubKey(name).String(), h.h}, []string{p, channel})
 	var content map[string]string
 	require.NoError(h, json.Unmarshal([]byte(ev.Content), &content))
-	require.Equal(h, map[string]string{"type": typ, "channel_id": h.h, "actor": nostrtest.PubKey(who(h.T, "owner")).String()}, content)
+	require.Equal(h, map[string]string{
+		"type": typ, "channel_id": h.h, "actor": nostrtest.PubKey(who(h.T, "owner")).String(),
+	}, content)
 }
 
 func putUserDefaultPolicy(t *testing.T, c *e2e.Cluster) {
@@ -146,8 +150,11 @@ func standardClient(t *testing.T, c *e2e.Cluster) {
 	require.NotNil(t, h.state(bob, nostr.KindGroupMembers))
 	require.NotNil(t, h.state(bob, nostr.KindGroupRoles))
 
-	// A channel's state has a d tag and no h tag: filters without #h see it, live as stored, and those with it do not.
-	everywhere := bob.Subscribe(nostr.Filter{Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.h}}}})
+	// A channel's state has a d tag and no h tag: filters without #h see it, live as stored, and those
+	// with it do not.
+	everywhere := bob.Subscribe(nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.h}}},
+	})
 	inside := in(h.h)
 	inside.Kinds = []nostr.Kind{nostr.KindGroupMetadata, nostr.KindChat}
 	require.Empty(t, bob.Query(inside))
@@ -161,7 +168,9 @@ func standardClient(t *testing.T, c *e2e.Cluster) {
 	bob.Accept(nostrtest.Kind(nostr.KindDeletion), to(like))
 	require.False(t, bob.Publish(bob.Event(nostrtest.Kind(nostr.KindChat))).OK, "a message without a channel")
 	h.must(bob, nostr.KindJoinRequest)
-	require.Regexp(t, "^duplicate: ", bob.Publish(bob.Event(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(h.h), nostrtest.Content("again"))).Message)
+	require.Regexp(t, "^duplicate: ",
+		bob.Publish(bob.Event(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(h.h),
+			nostrtest.Content("again"))).Message)
 	require.Equal(t, 2, h.state(bob, nostr.KindGroupMembers).Tags.Count("p"))
 	own := bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindPutUser, nostr.KindRemoveUser}, Tags: []nostr.TagCondition{
 		{Name: 'h', Values: []string{h.h}}, {Name: 'p', Values: []string{nostrtest.PubKey(who(t, "bob")).String()}},
@@ -244,7 +253,9 @@ func privateOutsiderCannotInvite(t *testing.T, c *e2e.Cluster) {
 		require.False(t, hidden.OK, "kind %d", kind)
 		require.Equal(t, missing, hidden, "kind %d", kind)
 	}
-	for _, kind := range []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles} {
+	for _, kind := range []nostr.Kind{
+		nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles,
+	} {
 		require.Nil(t, h.state(eve, kind))
 		require.NotNil(t, h.state(h.owner, kind))
 	}
@@ -252,7 +263,8 @@ func privateOutsiderCannotInvite(t *testing.T, c *e2e.Cluster) {
 
 const meaningless = "00000000000000000000000000000000000000000000000000000000000000ab"
 
-// lostChannels removes a member, makes a channel private and deletes one, and wants live delivery to end there, and to say so.
+// lostChannels removes a member, makes a channel private and deletes one, and wants live delivery
+// to end there, and to say so.
 func lostChannels(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	h := newHall(t, c, nostrtest.Tag("private"))
@@ -319,8 +331,8 @@ func channelsGetIDs(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, []*nostr.Event{create}, alice.Query(created), "it is in its channel, without an h tag")
 }
 
-// The list of a channel's members comes with each change while it is short, and then once for many; the newest version
-// says who is there, and who came is told at once.
+// The list of a channel's members comes with each change while it is short, and then once for many;
+// the newest version says who is there, and who came is told at once.
 func longLists(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	const short, crowd = 128, 150

@@ -17,15 +17,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// patience bounds every wait of a test. It is long because two busy cores are slow, not because anything
-// should take that long.
+// patience bounds every wait of a test. It is long because two busy cores are slow, not because
+// anything should take that long.
 const patience = 60 * time.Second
 
 // errGone is the end of a connection.
 var errGone = errors.New("connection is gone")
 
-// Client is a Nostr client over a real socket, authenticated as one key. Its reader goroutine routes
-// frames to whoever waits for them; the methods may be called by any goroutine.
+// Client is a Nostr client over a real socket, authenticated as one key. Its reader goroutine
+// routes frames to whoever waits for them; the methods may be called by any goroutine.
 type Client struct {
 	tb   testing.TB
 	name string
@@ -46,8 +46,8 @@ type Verdict struct {
 	Message string
 }
 
-// Dial connects to url and authenticates as the nostrtest key of this name; the test fails if it cannot.
-// The connection is closed at the end of the test.
+// Dial connects to url and authenticates as the nostrtest key of this name; the test fails if it
+// cannot. The connection is closed at the end of the test.
 func Dial(tb testing.TB, url, name string) *Client {
 	tb.Helper()
 	c := Connect(tb, url, name)
@@ -56,7 +56,8 @@ func Dial(tb testing.TB, url, name string) *Client {
 	return c
 }
 
-// DialHost is Dial for the community of another host: url says where to connect, host what to ask for.
+// DialHost is Dial for the community of another host: url says where to connect, host what to ask
+// for.
 func DialHost(tb testing.TB, url, host, name string) *Client {
 	tb.Helper()
 	c := ConnectHost(tb, url, host, name)
@@ -121,7 +122,8 @@ func connect(ctx context.Context, tb testing.TB, url, host, name string) (*Clien
 	tb.Helper()
 	dialing, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	ws, _, err := websocket.Dial(dialing, url, &websocket.DialOptions{Host: host}) //nolint:bodyclose // the library says that it needs no closing
+	//nolint:bodyclose // the library says that it needs no closing
+	ws, _, err := websocket.Dial(dialing, url, &websocket.DialOptions{Host: host})
 	if err != nil {
 		return nil, err
 	}
@@ -275,7 +277,8 @@ func (c *Client) Publish(event *nostr.Event) Verdict {
 	return verdict
 }
 
-// TryPublish is Publish for a relay that may go away; the error says that it did, without a verdict.
+// TryPublish is Publish for a relay that may go away; the error says that it did, without a
+// verdict.
 func (c *Client) TryPublish(event *nostr.Event) (Verdict, error) {
 	ctx, cancel := context.WithTimeout(c.tb.Context(), patience)
 	defer cancel()
@@ -291,9 +294,9 @@ func (c *Client) Accept(opts ...nostrtest.Option) *nostr.Event {
 	return event
 }
 
-// Persist publishes an event again and again while the relay has no verdict or says to try again, dialling
-// url anew when the connection is gone. It returns the connection to go on with. It may be called from any
-// goroutine.
+// Persist publishes an event again and again while the relay has no verdict or says to try again,
+// dialling url anew when the connection is gone. It returns the connection to go on with. It may be
+// called from any goroutine.
 func (c *Client) Persist(url func() string, event *nostr.Event) (*Client, error) {
 	ctx, cancel := context.WithTimeout(c.tb.Context(), patience)
 	defer cancel()

@@ -59,7 +59,8 @@ func Fanouts(n int) Option { return func(o *options) { o.fanouts = n } }
 // Searches sets the number of search replicas.
 func Searches(n int) Option { return func(o *options) { o.searches = n } }
 
-// Paired gives each gateway one ingest replica, in turn: what comes through the first is done by the first.
+// Paired gives each gateway one ingest replica, in turn: what comes through the first is done by
+// the first.
 func Paired() Option { return func(o *options) { o.paired = true } }
 
 // Traced samples every event's trace; see Traces.
@@ -68,8 +69,8 @@ func Traced() Option { return func(o *options) { o.traced = true } }
 // JoinTerms has whoever joins with an invite accept terms first, and confirm their age.
 func JoinTerms(markdown string) Option { return func(o *options) { o.joinTerms = markdown } }
 
-// New starts a split cluster, of one node of each service unless options say otherwise. Nodes are called
-// gateway-1, gateway-2, ingest-1 and so on.
+// New starts a split cluster, of one node of each service unless options say otherwise. Nodes are
+// called gateway-1, gateway-2, ingest-1 and so on.
 func New(tb testing.TB, opts ...Option) *Cluster {
 	tb.Helper()
 	o := options{gateways: 1, ingests: 1, fanouts: 1, searches: 1}
@@ -87,7 +88,9 @@ func New(tb testing.TB, opts ...Option) *Cluster {
 	for _, name := range fanouts {
 		c.add(name, c.fanout(name, searches))
 	}
-	c.dialDirectory = func() (*grpc.ClientConn, error) { return rpc.Dial("mem:///"+ingests[0], rpc.Deps{Memory: c.memory}) }
+	c.dialDirectory = func() (*grpc.ClientConn, error) {
+		return rpc.Dial("mem:///"+ingests[0], rpc.Deps{Memory: c.memory})
+	}
 	for i, name := range names("gateway", o.gateways) {
 		of := ingests
 		if o.paired {
@@ -99,7 +102,8 @@ func New(tb testing.TB, opts ...Option) *Cluster {
 	return c
 }
 
-// AllInOne starts the all-in-one as the only node, called apiary. Of the options it takes JoinTerms.
+// AllInOne starts the all-in-one as the only node, called apiary. Of the options it takes
+// JoinTerms.
 func AllInOne(tb testing.TB, opts ...Option) *Cluster {
 	tb.Helper()
 	var o options
@@ -148,10 +152,13 @@ func (c *Cluster) start(tb testing.TB) {
 	for _, n := range c.nodes {
 		n.start(tb)
 	}
-	c.createCommunity(tb, &ingestv1.CreateCommunityRequest{Host: "localhost", Name: "localhost", Access: ingestv1.Access_ACCESS_OPEN})
+	c.createCommunity(tb, &ingestv1.CreateCommunityRequest{
+		Host: "localhost", Name: "localhost", Access: ingestv1.Access_ACCESS_OPEN,
+	})
 }
 
-// CreateCommunity makes a closed community, owned by the nostrtest key of this name, and returns its host.
+// CreateCommunity makes a closed community, owned by the nostrtest key of this name, and returns
+// its host.
 func (c *Cluster) CreateCommunity(tb testing.TB, host, owner string) string {
 	tb.Helper()
 	key := nostrtest.PubKey(owner)
@@ -222,8 +229,8 @@ func (c *Cluster) withDirectory(tb testing.TB, do func(context.Context, ingestv1
 	require.NoError(tb, do(ctx, ingestv1.NewDirectoryServiceClient(conn)))
 }
 
-// Gateway returns the URL of a gateway, counted from 0 and around, so that a case that wants two gateways
-// also runs where there is one.
+// Gateway returns the URL of a gateway, counted from 0 and around, so that a case that wants two
+// gateways also runs where there is one.
 func (c *Cluster) Gateway(i int) string {
 	var urls []string
 	for _, n := range c.nodes {
@@ -261,7 +268,8 @@ func (c *Cluster) Kill(tb testing.TB, name string) {
 	c.find(tb, name).kill(tb)
 }
 
-// Restart starts a node that was killed. It has nothing of before but its configuration and addresses.
+// Restart starts a node that was killed. It has nothing of before but its configuration and
+// addresses.
 func (c *Cluster) Restart(tb testing.TB, name string) {
 	tb.Helper()
 	c.find(tb, name).start(tb)

@@ -26,17 +26,19 @@ func stage(t *testing.T, c *e2e.Cluster, request string) string {
 	return answer.Stage
 }
 
-// TestADeletionSurvivesItsReplicas has the replicas of ingest killed one after the other as soon as they have a deletion in
-// hand: it is finished all the same, and the request is still the same one.
+// TestADeletionSurvivesItsReplicas has the replicas of ingest killed one after the other as soon as
+// they have a deletion in hand: it is finished all the same, and the request is still the same one.
 func TestADeletionSurvivesItsReplicas(t *testing.T) {
 	c := e2e.New(t, e2e.Ingests(2))
-	host, other := c.CreateCommunity(t, "doomed.example", who(t, "alice")), c.CreateCommunity(t, "spared.example", who(t, "alice"))
+	host, other := c.CreateCommunity(t, "doomed.example", who(t, "alice")),
+		c.CreateCommunity(t, "spared.example", who(t, "alice"))
 	var spared []string
 	for _, at := range []string{host, other} {
 		alice := e2e.DialHost(t, c.Gateway(0), at, who(t, "alice"))
 		spared = nil
 		for n := range 300 { // rows for several steps
-			event := alice.Accept(nostrtest.Content(fmt.Sprint(at, " ", n)), nostrtest.Tag("t", "a"), nostrtest.Tag("t", strconv.Itoa(n)))
+			event := alice.Accept(nostrtest.Content(fmt.Sprint(at, " ", n)), nostrtest.Tag("t", "a"),
+				nostrtest.Tag("t", strconv.Itoa(n)))
 			spared = append(spared, event.ID.String())
 		}
 	}
@@ -54,7 +56,8 @@ func TestADeletionSurvivesItsReplicas(t *testing.T) {
 	require.ElementsMatch(t, spared, ids(alice.Query(by(who(t, "alice")))))
 }
 
-// TestAnArchivalWithoutNATS holds at once, and says that sockets may be open; they end when NATS is back.
+// TestAnArchivalWithoutNATS holds at once, and says that sockets may be open; they end when NATS is
+// back.
 func TestAnArchivalWithoutNATS(t *testing.T) {
 	c := e2e.New(t)
 	host := c.CreateCommunity(t, "quiet.example", who(t, "alice"))
@@ -63,7 +66,8 @@ func TestAnArchivalWithoutNATS(t *testing.T) {
 	c.NATS().Stop(t)
 	owner := fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, host, hexOf(t, "alice"))
 	answer := operate(t, c, 0, http.StatusServiceUnavailable, http.MethodPost, "/archive", owner)
-	require.Equal(t, []any{"pending", "archived", host, "unavailable"}, []any{answer["propagation"], answer["status"], answer["host"], answer["code"]})
+	require.Equal(t, []any{"pending", "archived", host, "unavailable"},
+		[]any{answer["propagation"], answer["status"], answer["host"], answer["code"]})
 	if verdict, err := alice.TryPublish(alice.Event(nostrtest.Content("after"))); err == nil {
 		require.False(t, verdict.OK)
 	}

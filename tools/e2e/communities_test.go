@@ -43,7 +43,9 @@ func unmappedHost(t *testing.T, c *e2e.Cluster) {
 	host := c.CreateCommunity(t, "mapped.example", who(t, "alice"))
 	const unmapped = "unmapped.example"
 	want := ""
-	for _, path := range []string{"/", "/query", "/invite/x", "/.well-known/nostr.json?name=alice", "/moderation/audit", "/operator/communities"} {
+	for _, path := range []string{
+		"/", "/query", "/invite/x", "/.well-known/nostr.json?name=alice", "/moderation/audit", "/operator/communities",
+	} {
 		status, body := plain(t, c.Gateway(0), unmapped, path)
 		require.Equal(t, http.StatusNotFound, status, path)
 		require.NotContains(t, body, unmapped)
@@ -63,7 +65,8 @@ func unmappedHost(t *testing.T, c *e2e.Cluster) {
 // handshake returns the status that an upgrade to WebSocket gets.
 func handshake(t *testing.T, url, host string) int {
 	t.Helper()
-	socket, response, err := websocket.Dial(t.Context(), url, &websocket.DialOptions{Host: host}) //nolint:bodyclose // the library says that it needs no closing
+	//nolint:bodyclose // the library says that it needs no closing
+	socket, response, err := websocket.Dial(t.Context(), url, &websocket.DialOptions{Host: host})
 	if err == nil {
 		require.NoError(t, socket.CloseNow())
 	}
@@ -91,7 +94,8 @@ func suppliedCommunity(t *testing.T, c *e2e.Cluster) {
 	// Nor by a header, or by a URL that is signed for the other host.
 	body := `[{"ids":["` + event.ID.String() + `"]}]`
 	status, answer := e2e.HTTP(t, http.MethodPost, c.Gateway(0), a, "/query?community="+b, http.Header{
-		"Authorization": {e2e.Token(t, a, who(t, "alice"), "/query?community="+b, body)}, "X-Forwarded-Host": {b}, "X-Community": {b},
+		"Authorization": {e2e.Token(t, a, who(t, "alice"), "/query?community="+b, body)}, "X-Forwarded-Host": {b},
+		"X-Community": {b},
 	}, body)
 	require.Equal(t, http.StatusOK, status, answer)
 	require.JSONEq(t, `[]`, answer)
@@ -106,7 +110,8 @@ func informationIsNoOracle(t *testing.T, c *e2e.Cluster) {
 	a := c.CreateCommunity(t, "oracle-a.example", who(t, "alice"))
 	b := c.CreateCommunity(t, "oracle-b.example", who(t, "bob"))
 	gone := c.CreateCommunity(t, "oracle-gone.example", who(t, "alice"))
-	operate(t, c, 0, http.StatusOK, http.MethodPost, "/archive", fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, gone, hexOf(t, "alice")))
+	operate(t, c, 0, http.StatusOK, http.MethodPost, "/archive",
+		fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, gone, hexOf(t, "alice")))
 	information := func(host, path string) (doc map[string]any) {
 		status, body := plain(t, c.Gateway(1), host, path, "application/nostr+json")
 		require.Equal(t, http.StatusOK, status, host)
@@ -126,11 +131,13 @@ func informationIsNoOracle(t *testing.T, c *e2e.Cluster) {
 		delete(limits, "restricted_writes")
 		return said
 	}
-	inA, inB, unknown, archived := information(a, "/"), information(b, "/"), information("oracle-nobody.example", "/"), information(gone, "/info")
+	inA, inB, unknown, archived := information(a, "/"), information(b, "/"), information("oracle-nobody.example", "/"),
+		information(gone, "/info")
 	saidA, saidB, saidNobody, saidGone := own(inA), own(inB), own(unknown), own(archived)
 	require.Equal(t, a, saidA["name"])
 	require.Equal(t, b, saidB["name"])
-	require.Equal(t, map[string]any{"name": "", "description": "", "icon": nil, "pubkey": saidNobody["pubkey"]}, saidNobody)
+	require.Equal(t, map[string]any{"name": "", "description": "", "icon": nil, "pubkey": saidNobody["pubkey"]},
+		saidNobody)
 	require.Equal(t, saidNobody, saidGone, "an archived community says nothing")
 	require.Equal(t, inA, inB)
 	require.Equal(t, inA, unknown)
@@ -140,17 +147,22 @@ func informationIsNoOracle(t *testing.T, c *e2e.Cluster) {
 func archiveInA(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	channel := channelID(t)
-	hosts := []string{c.CreateCommunity(t, "archive-a.example", who(t, "alice")), c.CreateCommunity(t, "archive-b.example", who(t, "alice"))}
+	hosts := []string{
+		c.CreateCommunity(t, "archive-a.example", who(t, "alice")),
+		c.CreateCommunity(t, "archive-b.example", who(t, "alice")),
+	}
 	var alice []*e2e.Client
 	var events []*nostr.Event
 	for i, host := range hosts {
 		client := e2e.DialHost(t, c.Gateway(i), host, who(t, "alice"))
 		client.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
-		events = append(events, client.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel), nostrtest.Content(host)))
+		events = append(events, client.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+			nostrtest.Content(host)))
 		alice = append(alice, client)
 	}
 	say := func(i int) e2e.Verdict {
-		return alice[i].Publish(alice[i].Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel), nostrtest.Content("more")))
+		return alice[i].Publish(alice[i].Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+			nostrtest.Content("more")))
 	}
 	// A channel of one id in both: archived in one, it is as before in the other.
 	alice[0].Accept(nostrtest.Kind(nostr.KindEditMetadata), nostrtest.Channel(channel), nostrtest.Tag("archived", "true"))
@@ -159,11 +171,13 @@ func archiveInA(t *testing.T, c *e2e.Cluster) {
 
 	// The whole community likewise.
 	live := alice[1].Subscribe(in(channel))
-	operate(t, c, 1, http.StatusOK, http.MethodPost, "/archive", fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, hosts[0], hexOf(t, "alice")))
+	operate(t, c, 1, http.StatusOK, http.MethodPost, "/archive",
+		fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, hosts[0], hexOf(t, "alice")))
 	code, reason := alice[0].Ended()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 	require.Equal(t, "error: this community is not served any more", reason)
-	require.Equal(t, alice[1].Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel), nostrtest.Content("still here")), live.Next())
+	require.Equal(t, alice[1].Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+		nostrtest.Content("still here")), live.Next())
 	require.Contains(t, ids(alice[1].Query(in(channel))), events[1].ID.String())
 	require.Equal(t, http.StatusSwitchingProtocols, handshake(t, c.Gateway(0), hosts[1]))
 	require.Equal(t, http.StatusNotFound, handshake(t, c.Gateway(0), hosts[0]))
@@ -178,11 +192,15 @@ func operators(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, map[string]any{
 		"host": "Operated.Example:443", "normalized_host": host, "available": true, "community_id": nil, "retired": false,
 	}, free)
-	// What a community is to be called has to be said as it will be found, so that nobody takes two spellings for two hosts.
+	// What a community is to be called has to be said as it will be found, so that nobody takes two
+	// spellings for two hosts.
 	for _, other := range []string{"Operated.example", "operated.example.", "operated.example:443", " operated.example"} {
-		operate(t, c, 0, http.StatusBadRequest, http.MethodPost, "", fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q}`, other, owner))
-		operate(t, c, 0, http.StatusBadRequest, http.MethodPost, "", fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q,"aliases":[%q]}`, host, owner, other))
-		operate(t, c, 0, http.StatusBadRequest, http.MethodPost, "/aliases", fmt.Sprintf(`{"host":%q,"alias":%q}`, host, other))
+		operate(t, c, 0, http.StatusBadRequest, http.MethodPost, "",
+			fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q}`, other, owner))
+		operate(t, c, 0, http.StatusBadRequest, http.MethodPost, "",
+			fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q,"aliases":[%q]}`, host, owner, other))
+		operate(t, c, 0, http.StatusBadRequest, http.MethodPost, "/aliases",
+			fmt.Sprintf(`{"host":%q,"alias":%q}`, host, other))
 	}
 	create := fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q,"create_only":true,"aliases":["www.operated.example"],"name":"Operated","description":"By hand."}`, host, owner)
 	made := operate(t, c, 0, http.StatusOK, http.MethodPost, "", create)
@@ -212,7 +230,8 @@ func operators(t *testing.T, c *e2e.Cluster) {
 
 	// Others may not, and a request is done once, for this origin only.
 	url := c.Gateway(0)
-	status, answer := e2e.OperateAs(t, url, who(t, "owner"), http.MethodGet, "/operator/communities?owner_pubkey="+owner, "")
+	status, answer := e2e.OperateAs(t, url, who(t, "owner"), http.MethodGet,
+		"/operator/communities?owner_pubkey="+owner, "")
 	require.Equal(t, http.StatusForbidden, status)
 	require.JSONEq(t, `{"error":"actor not authorized: not a relay operator","code":"forbidden"}`, answer)
 	status, answer = plain(t, url, e2e.OperatorHost, "/operator/communities?owner_pubkey="+owner)
@@ -224,7 +243,9 @@ func operators(t *testing.T, c *e2e.Cluster) {
 	elsewhere := http.Header{"Authorization": {e2e.Token(t, host, e2e.OperatorKey, "/operator/communities", create)}}
 	status, _ = e2e.HTTP(t, http.MethodPost, url, e2e.OperatorHost, "/operator/communities", elsewhere, create)
 	require.Equal(t, http.StatusUnauthorized, status, "signed for a community's host")
-	once := http.Header{"Authorization": {e2e.Token(t, e2e.OperatorHost, e2e.OperatorKey, "/operator/communities", create)}}
+	once := http.Header{
+		"Authorization": {e2e.Token(t, e2e.OperatorHost, e2e.OperatorKey, "/operator/communities", create)},
+	}
 	status, _ = e2e.HTTP(t, http.MethodPost, url, e2e.OperatorHost, "/operator/communities", once, create)
 	require.Equal(t, http.StatusConflict, status)
 	status, _ = e2e.HTTP(t, http.MethodPost, c.Gateway(1), e2e.OperatorHost, "/operator/communities", once, create)
@@ -234,17 +255,22 @@ func operators(t *testing.T, c *e2e.Cluster) {
 
 	transfer := fmt.Sprintf(`{"community_id":%q,"new_owner_pubkey":%q,"expected_owner_pubkey":%q}`, id, next, owner)
 	moved := operate(t, c, 0, http.StatusOK, http.MethodPost, "/transfer", transfer)
-	require.Equal(t, map[string]any{"community_id": id, "new_owner_pubkey": next, "status": "transferred", "previous_owner": owner}, moved)
+	require.Equal(t, map[string]any{
+		"community_id": id, "new_owner_pubkey": next, "status": "transferred", "previous_owner": owner,
+	}, moved)
 	require.Equal(t, "already_owner", operate(t, c, 1, http.StatusOK, http.MethodPost, "/transfer", transfer)["status"])
 	conflict := operate(t, c, 1, http.StatusConflict, http.MethodPost, "/transfer",
 		fmt.Sprintf(`{"community_id":%q,"new_owner_pubkey":%q,"expected_owner_pubkey":%q}`, id, hexOf(t, "third"), owner))
 	require.Equal(t, "owner_conflict", conflict["code"])
 	alice.Accept(nostrtest.Content("still a member"))
-	rotated := operate(t, c, 0, http.StatusOK, http.MethodPost, "", fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q}`, host, owner))
+	rotated := operate(t, c, 0, http.StatusOK, http.MethodPost, "",
+		fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q}`, host, owner))
 	require.Equal(t, []any{"existed", owner}, []any{rotated["status"], rotated["owner_pubkey"]})
 
-	require.Equal(t, "added", operate(t, c, 0, http.StatusOK, http.MethodPost, "/aliases", `{"host":"operated.example","alias":"w3.operated.example"}`)["status"])
-	require.Equal(t, "removed", operate(t, c, 0, http.StatusOK, http.MethodDelete, "/aliases", `{"host":"operated.example","alias":"w3.operated.example"}`)["status"])
+	require.Equal(t, "added", operate(t, c, 0, http.StatusOK, http.MethodPost, "/aliases",
+		`{"host":"operated.example","alias":"w3.operated.example"}`)["status"])
+	require.Equal(t, "removed", operate(t, c, 0, http.StatusOK, http.MethodDelete, "/aliases",
+		`{"host":"operated.example","alias":"w3.operated.example"}`)["status"])
 	for path, body := range map[string]string{
 		"/archive":  fmt.Sprintf(`{"host":"nobody.example","owner_pubkey":%q}`, owner),
 		"/transfer": fmt.Sprintf(`{"host":"nobody.example","new_owner_pubkey":%q,"expected_owner_pubkey":%q}`, next, owner),
@@ -256,8 +282,10 @@ func operators(t *testing.T, c *e2e.Cluster) {
 
 	// A word that is mistyped is not passed over: it would make an open community of a closed one.
 	mistyped := map[string]any{"error": `unknown field "acess"`, "code": "invalid"}
-	require.Equal(t, mistyped, operate(t, c, 0, http.StatusBadRequest, http.MethodPost, "", `{"host":"mistyped.example","acess":"closed"}`))
-	require.Equal(t, true, operate(t, c, 0, http.StatusOK, http.MethodGet, "/availability?host=mistyped.example", "")["available"])
+	require.Equal(t, mistyped, operate(t, c, 0, http.StatusBadRequest, http.MethodPost, "",
+		`{"host":"mistyped.example","acess":"closed"}`))
+	require.Equal(t, true, operate(t, c, 0, http.StatusOK, http.MethodGet, "/availability?host=mistyped.example",
+		"")["available"])
 	for _, path := range []string{"/archive", "/unarchive", "/transfer", "/delete", "/aliases", "/release"} {
 		require.Equal(t, mistyped, operate(t, c, 0, http.StatusBadRequest, http.MethodPost, path, `{"acess":1}`), path)
 	}
@@ -270,7 +298,8 @@ func archiving(t *testing.T, c *e2e.Cluster) {
 	owner := fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, host, hexOf(t, "alice"))
 	var clients []*e2e.Client
 	for i := range 2 {
-		clients = append(clients, e2e.DialHost(t, c.Gateway(i), host, who(t, "alice")), e2e.ConnectHost(t, c.Gateway(i), host, who(t, "stranger")))
+		clients = append(clients, e2e.DialHost(t, c.Gateway(i), host, who(t, "alice")),
+			e2e.ConnectHost(t, c.Gateway(i), host, who(t, "stranger")))
 	}
 	event := clients[0].Accept(nostrtest.Content("kept"))
 	mallory := fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, host, hexOf(t, "mallory"))
@@ -282,7 +311,8 @@ func archiving(t *testing.T, c *e2e.Cluster) {
 		code, _ := client.Ended()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
 	}
-	require.Equal(t, done, operate(t, c, 1, http.StatusOK, http.MethodPost, "/archive", owner), "to ask again changes nothing")
+	require.Equal(t, done, operate(t, c, 1, http.StatusOK, http.MethodPost, "/archive", owner),
+		"to ask again changes nothing")
 	for i := range 2 {
 		require.Equal(t, http.StatusNotFound, handshake(t, c.Gateway(i), host))
 		_, unknown := plain(t, c.Gateway(i), "never-there.example", "/")
@@ -292,14 +322,16 @@ func archiving(t *testing.T, c *e2e.Cluster) {
 	}
 	back := operate(t, c, 1, http.StatusOK, http.MethodPost, "/unarchive", owner)
 	require.Equal(t, []any{"unarchived", nil}, []any{back["status"], back["archived_at"]})
-	require.Eventually(t, func() bool { return handshake(t, c.Gateway(0), host) == http.StatusSwitchingProtocols }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return handshake(t, c.Gateway(0), host) == http.StatusSwitchingProtocols },
+		time.Minute, 100*time.Millisecond)
 	require.Len(t, e2e.DialHost(t, c.Gateway(0), host, who(t, "alice")).Query(nostr.Filter{IDs: []nostr.ID{event.ID}}), 1)
 }
 
 // deleting takes everything of one community, and leaves its host to nobody.
 func deleting(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host, other := c.CreateCommunity(t, "deleted.example", who(t, "alice")), c.CreateCommunity(t, "spared.example", who(t, "alice"))
+	host, other := c.CreateCommunity(t, "deleted.example", who(t, "alice")),
+		c.CreateCommunity(t, "spared.example", who(t, "alice"))
 	channel := channelID(t)
 	var spared []string
 	for _, at := range []string{host, other} {
@@ -307,7 +339,8 @@ func deleting(t *testing.T, c *e2e.Cluster) {
 		alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
 		spared = nil
 		for n := range 20 {
-			event := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel), nostrtest.Content(fmt.Sprint(at, " ", n)))
+			event := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+				nostrtest.Content(fmt.Sprint(at, " ", n)))
 			spared = append(spared, event.ID.String())
 		}
 	}
@@ -333,10 +366,12 @@ func deleting(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, []any{false, true, nil}, []any{state["available"], state["retired"], state["community_id"]})
 	again := fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q,"create_only":true}`, host, hexOf(t, "bob"))
 	require.Equal(t, "host_retired", operate(t, c, 0, http.StatusConflict, http.MethodPost, "", again)["code"])
-	require.Equal(t, "released", operate(t, c, 0, http.StatusOK, http.MethodPost, "/release", fmt.Sprintf(`{"host":%q}`, host))["status"])
+	require.Equal(t, "released", operate(t, c, 0, http.StatusOK, http.MethodPost, "/release",
+		fmt.Sprintf(`{"host":%q}`, host))["status"])
 	made := operate(t, c, 0, http.StatusOK, http.MethodPost, "", again)
 	require.NotEqual(t, first["community_id"], made["community_id"])
-	require.Eventually(t, func() bool { return handshake(t, c.Gateway(1), host) == http.StatusSwitchingProtocols }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return handshake(t, c.Gateway(1), host) == http.StatusSwitchingProtocols },
+		time.Minute, 100*time.Millisecond)
 	bob := e2e.DialHost(t, c.Gateway(1), host, who(t, "bob"))
 	require.Empty(t, bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}}), "nothing of the community before")
 	bob.Accept(nostrtest.Content("a new one"))

@@ -84,12 +84,14 @@ func conversationsAreFound(t *testing.T, c *e2e.Cluster) {
 		concerning.Values = append(concerning.Values, nostrtest.PubKey(who(t, name)).String())
 	}
 	told, outside := notices(bob, who(t, "bob")), eve.Subscribe(nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupMembers, nostr.KindOpenConversation}, Tags: []nostr.TagCondition{concerning},
+		Kinds: []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupMembers, nostr.KindOpenConversation},
+		Tags:  []nostr.TagCondition{concerning},
 	})
 	dm := openConversation(t, alice, "bob")
 	require.True(t, dm.Created)
 	require.Equal(t, conversation{Channel: dm.Channel}, openConversation(t, bob, "alice"))
-	byHTTP := post(t, c.Gateway(1), "localhost", who(t, "alice"), alice.Event(nostrtest.Kind(nostr.KindOpenConversation), pubkey(who(t, "bob")), unique()))
+	byHTTP := post(t, c.Gateway(1), "localhost", who(t, "alice"),
+		alice.Event(nostrtest.Kind(nostr.KindOpenConversation), pubkey(who(t, "bob")), unique()))
 	require.True(t, byHTTP.Accepted)
 	require.Equal(t, `response:{"channel_id":"`+dm.Channel+`","created":false}`, byHTTP.Message)
 
@@ -101,7 +103,9 @@ func conversationsAreFound(t *testing.T, c *e2e.Cluster) {
 		require.Len(t, s.Stored, 1)
 		h, _ := s.Stored[0].Tags.First("h")
 		require.Equal(t, dm.Channel, h)
-		found := client.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{dm.Channel}}}})
+		found := client.Query(nostr.Filter{
+			Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{dm.Channel}}},
+		})
 		require.Len(t, found, 1)
 		for flag, n := range map[string]int{"hidden": 1, "private": 1, "closed": 1, "p": 2} {
 			require.Equal(t, n, found[0].Tags.Count(flag), flag)
@@ -134,7 +138,9 @@ func conversationsAreFound(t *testing.T, c *e2e.Cluster) {
 	}
 	require.Empty(t, eve.Query(in(dm.Channel)))
 	require.Empty(t, eve.Query(by(who(t, "alice"), who(t, "bob"))), "not even that somebody talks to somebody")
-	require.Empty(t, bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindOpenConversation}, Authors: by(who(t, "alice")).Authors}))
+	require.Empty(t, bob.Query(nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindOpenConversation}, Authors: by(who(t, "alice")).Authors,
+	}))
 	verdict := bob.Publish(bob.Event(nostrtest.Kind(nostr.KindLeaveRequest), nostrtest.Channel(dm.Channel)))
 	require.Equal(t, "invalid: the members of a dm do not change", verdict.Message)
 	// What is eve's own comes after anything that could have leaked.
@@ -252,7 +258,8 @@ func snapshotByKindAndID(t *testing.T, c *e2e.Cluster) {
 	ev, bob := snapshot(t, c)
 	status, answer := queryStatus(t, c, "/query", "bob", `[{"kinds":[30622],"ids":["`+ev.ID.String()+`"]}]`)
 	require.Equal(t, http.StatusForbidden, status, answer)
-	require.Regexp(t, "^restricted: ", bob.Refused(nostr.Filter{Kinds: []nostr.Kind{nostr.KindHiddenConversations}, IDs: []nostr.ID{ev.ID}}))
+	require.Regexp(t, "^restricted: ",
+		bob.Refused(nostr.Filter{Kinds: []nostr.Kind{nostr.KindHiddenConversations}, IDs: []nostr.ID{ev.ID}}))
 }
 
 func snapshotBySearch(t *testing.T, c *e2e.Cluster) {
@@ -273,7 +280,8 @@ func conversationsStayInTheirCommunity(t *testing.T, c *e2e.Cluster) {
 	host := c.CreateCommunity(t, "talk.example", who(t, "alice"))
 	c.PutMember(t, host, who(t, "bob"))
 	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
-	aliceThere, bobThere := e2e.DialHost(t, c.Gateway(1), host, who(t, "alice")), e2e.DialHost(t, c.Gateway(0), host, who(t, "bob"))
+	aliceThere, bobThere := e2e.DialHost(t, c.Gateway(1), host, who(t, "alice")),
+		e2e.DialHost(t, c.Gateway(0), host, who(t, "bob"))
 	here, there := openConversation(t, alice, "bob"), openConversation(t, aliceThere, "bob")
 	require.True(t, there.Created)
 	require.NotEqual(t, here.Channel, there.Channel)
@@ -296,7 +304,8 @@ func conversationsStayInTheirCommunity(t *testing.T, c *e2e.Cluster) {
 	require.Len(t, alice.Query(hiding(t, "alice")), 1)
 	require.Empty(t, aliceThere.Query(hiding(t, "alice")))
 
-	// Whoever is removed from the community reads nothing of it any more, and reads on once it is back.
+	// Whoever is removed from the community reads nothing of it any more, and reads on once it is
+	// back.
 	c.RemoveMember(t, host, who(t, "bob"))
 	missed := say(aliceThere, there.Channel, "after")
 	if stored, err := bobThere.TryQuery(both); err == nil {
@@ -313,7 +322,8 @@ func conversationsStayInTheirCommunity(t *testing.T, c *e2e.Cluster) {
 	require.Contains(t, stored, missed)
 }
 
-// conversationsAreOpenedOnce has all who are in a conversation open it at the same time over all gateways.
+// conversationsAreOpenedOnce has all who are in a conversation open it at the same time over all
+// gateways.
 func conversationsAreOpenedOnce(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	names := []string{"alice", "bob", "carol"}

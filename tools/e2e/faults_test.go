@@ -14,8 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// stream publishes events one after the other, in a goroutine, until it has n that are accepted. It goes on
-// whatever dies. The ids come out as the events are accepted; the channel is closed at the end.
+// stream publishes events one after the other, in a goroutine, until it has n that are accepted. It
+// goes on whatever dies. The ids come out as the events are accepted; the channel is closed at the
+// end.
 func stream(t *testing.T, alice *e2e.Client, url func() string, n int) <-chan string {
 	t.Helper()
 	accepted := make(chan string, n)
@@ -35,8 +36,9 @@ func stream(t *testing.T, alice *e2e.Client, url func() string, n int) <-chan st
 	return accepted
 }
 
-// survive publishes all the while that fault and then repair are done. Everything that was acknowledged must
-// be stored, and the subscriber, whose own gateway lives, must get everything once.
+// survive publishes all the while that fault and then repair are done. Everything that was
+// acknowledged must be stored, and the subscriber, whose own gateway lives, must get everything
+// once.
 //
 // url is where the publisher connects, over and over.
 func survive(t *testing.T, c *e2e.Cluster, url func() string, subscriber int, fault, repair func()) {
@@ -76,7 +78,8 @@ func survive(t *testing.T, c *e2e.Cluster, url func() string, subscriber int, fa
 	require.ElementsMatch(t, accepted, ids(stored), "what is stored")
 }
 
-// surviveKill kills a node and starts it again; as long as others do its work, some is done without it.
+// surviveKill kills a node and starts it again; as long as others do its work, some is done without
+// it.
 func surviveKill(t *testing.T, c *e2e.Cluster, victim string) {
 	t.Helper()
 	publisher, subscriber := 0, 1
@@ -127,7 +130,9 @@ func TestNATSMayComeAndGo(t *testing.T) {
 
 func TestNATSMayLoseItsData(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
-	survive(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() { c.NATS().RestartEmpty(t) })
+	survive(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
+		c.NATS().RestartEmpty(t)
+	})
 }
 
 // What was published while no fan-out node ran is in no stream when one does again.

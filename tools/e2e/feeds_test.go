@@ -12,8 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// feeds are those of one key in two communities, in channels of the same name: each shows what is its own, and nothing of a channel that the
-// key may not read.
+// feeds are those of one key in two communities, in channels of the same name: each shows what is
+// its own, and nothing of a channel that the key may not read.
 func feeds(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	const h = "feeds"
@@ -32,7 +32,8 @@ func feeds(t *testing.T, c *e2e.Cluster) {
 			alice.Accept(opts...)
 		}
 		say := func(channel string, kind nostr.Kind, ago int64, opts ...nostrtest.Option) *nostr.Event {
-			return alice.Accept(append(opts, nostrtest.Kind(kind), nostrtest.Channel(channel), nostrtest.CreatedAt(now-ago), nostrtest.Content(host))...)
+			return alice.Accept(append(opts, nostrtest.Kind(kind), nostrtest.Channel(channel), nostrtest.CreatedAt(now-ago),
+				nostrtest.Content(host))...)
 		}
 		said[host] = []*nostr.Event{
 			say(h, nostr.KindChat, 0, toBob), say(h, nostr.KindForumComment, 1, toBob), // mentions

@@ -19,8 +19,11 @@ func forum(t *testing.T, c *e2e.Cluster) {
 	bob, mallory := h.dial("bob"), h.dial("mallory")
 	h.must(h.owner, nostr.KindPutUser, pubkey(who(t, "bob")))
 	live := bob.Subscribe(nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindForumPost, nostr.KindForumVote, nostr.KindForumComment, nostr.KindMessagePin, nostr.KindMessageBookmark, nostr.KindMessageReminder},
-		Tags:  in(h.h).Tags,
+		Kinds: []nostr.Kind{
+			nostr.KindForumPost, nostr.KindForumVote, nostr.KindForumComment, nostr.KindMessagePin, nostr.KindMessageBookmark,
+			nostr.KindMessageReminder,
+		},
+		Tags: in(h.h).Tags,
 	})
 	summaries := bob.Subscribe(nostr.Filter{Kinds: []nostr.Kind{nostr.KindThreadSummary}, Tags: in(h.h).Tags})
 
@@ -37,13 +40,16 @@ func forum(t *testing.T, c *e2e.Cluster) {
 	}
 	e, _ := summaries.Next().Tags.First("e")
 	require.Equal(t, post.ID.String(), e, "a comment is a reply of its post")
-	require.ElementsMatch(t, ids(all), ids(bob.Query(nostr.Filter{Kinds: []nostr.Kind{45001, 45002, 45003, 40004, 40005, 40007}, Tags: in(h.h).Tags})))
+	require.ElementsMatch(t, ids(all), ids(bob.Query(nostr.Filter{
+		Kinds: []nostr.Kind{45001, 45002, 45003, 40004, 40005, 40007}, Tags: in(h.h).Tags,
+	})))
 
 	chat := h.must(bob, nostr.KindChat, nostrtest.Content("no post"))
 	h.refuse("invalid: vote target must be a forum post or comment", bob, nostr.KindForumVote, to(chat))
 	h.refuse("invalid: vote target must be a forum post or comment", bob, nostr.KindForumVote, to(vote))
 	h.refuse("invalid: vote must reference a target event via e tag", bob, nostr.KindForumVote)
-	h.refuse("invalid: vote target event not found", bob, nostr.KindForumVote, nostrtest.Tag("e", strings.Repeat("ef", 32)))
+	h.refuse("invalid: vote target event not found", bob, nostr.KindForumVote,
+		nostrtest.Tag("e", strings.Repeat("ef", 32)))
 	for _, kind := range []nostr.Kind{45001, 45002, 45003, 40004, 40005, 40006, 40007} {
 		verdict := bob.Publish(bob.Event(nostrtest.Kind(kind), to(post)))
 		require.Equal(t, "invalid: channel-scoped events must include an h tag", verdict.Message)
@@ -60,7 +66,8 @@ func forum(t *testing.T, c *e2e.Cluster) {
 	h.refuse("invalid: channel is archived", bob, nostr.KindForumVote, to(post))
 }
 
-// readPositions has two devices of one key tell each other how far it has read (NIP-RS), each at its own address.
+// readPositions has two devices of one key tell each other how far it has read (NIP-RS), each at
+// its own address.
 func readPositions(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	phone, desktop := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "alice"))
@@ -73,7 +80,8 @@ func readPositions(t *testing.T, c *e2e.Cluster) {
 		return client.Event(nostrtest.Kind(nostr.KindReadState), nostrtest.Tag("d", slot), nostrtest.Tag("t", "read-state"),
 			nostrtest.Content("encrypted"), nostrtest.CreatedAt(at))
 	}
-	first, second, mine := position(phone, slot("a"), now), position(phone, slot("a"), now+1), position(desktop, slot("b"), now)
+	first, second, mine := position(phone, slot("a"), now), position(phone, slot("a"), now+1),
+		position(desktop, slot("b"), now)
 	for _, event := range []*nostr.Event{first, mine, second} {
 		require.Equal(t, e2e.Verdict{OK: true}, phone.Publish(event))
 		require.Equal(t, event, live.Next())

@@ -18,11 +18,12 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// The readers: who signs the events, whom p tags name, who moderates, and who has nothing to do with them. The stranger is no
-// member of the community.
+// The readers: who signs the events, whom p tags name, who moderates, and who has nothing to do
+// with them. The stranger is no member of the community.
 var gateReaders = []string{"author", "party", "owner", "other", "stranger"}
 
-// gates has an event of every kind that is not for everybody, and some that are, in every place that they can be in.
+// gates has an event of every kind that is not for everybody, and some that are, in every place
+// that they can be in.
 type gates struct {
 	*testing.T
 	c       *e2e.Cluster
@@ -41,9 +42,9 @@ type gated struct {
 	channel string
 }
 
-// gate compares what every reader finds at every door with what the table of kinds says. A kind that is new in the table is here as well;
-// one that does not come about by sending it needs a line in madeKinds. A door that is new needs one in storedDoors or in
-// modes.
+// gate compares what every reader finds at every door with what the table of kinds says. A kind
+// that is new in the table is here as well; one that does not come about by sending it needs a line
+// in madeKinds. A door that is new needs one in storedDoors or in modes.
 func gate(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	g := &gates{
@@ -82,7 +83,8 @@ func (g *gates) may(reader string, e *gated) bool {
 	return kind.AudienceOf(e.Event).Has(nostrtest.PubKey(who(g.T, reader)), reader == "owner")
 }
 
-// madeKinds are the kinds that do not come about by sending an event with a d and a p tag, and how they do.
+// madeKinds are the kinds that do not come about by sending an event with a d and a p tag, and how
+// they do.
 var madeKinds = map[nostr.Kind]func(g *gates) gated{
 	nostr.KindReminder: func(g *gates) gated {
 		return gated{Event: g.clients["author"].Accept(remindIn(3600, "gate", pubkey(who(g.T, "party")))...)}
@@ -139,7 +141,8 @@ func (g *gates) told(k nostr.Kind) gated {
 	return gated{}
 }
 
-// gateWord is in the content of what everybody may read, and gateName the d tag of everything: a name by any rule.
+// gateWord is in the content of what everybody may read, and gateName the d tag of everything: a
+// name by any rule.
 const gateWord = "gatekeeping"
 
 var gateName = strings.Repeat("0a", 32)
@@ -147,7 +150,8 @@ var gateName = strings.Repeat("0a", 32)
 // send publishes an event of a kind in a place, with everything that doors look at.
 func (g *gates) send(k nostr.Kind, channel string, opts ...nostrtest.Option) *nostr.Event {
 	g.Helper()
-	opts = append(opts, nostrtest.Kind(k), pubkey(who(g.T, "party")), nostrtest.Tag("d", gateName), nostrtest.Content(gateWord), unique(),
+	opts = append(opts, nostrtest.Kind(k), pubkey(who(g.T, "party")), nostrtest.Tag("d", gateName),
+		nostrtest.Content(gateWord), unique(),
 		nostrtest.Tag("agent", nostrtest.PubKey(who(g.T, "author")).String()), nostrtest.Tag("frame", "telemetry"))
 	if kind.Of(k).Form.Sealed {
 		opts = append(opts, sealed(gateWord))
@@ -159,7 +163,8 @@ func (g *gates) send(k nostr.Kind, channel string, opts ...nostrtest.Option) *no
 		opts = append(opts, nostrtest.Tag("e", root.ID.String(), "", "reply"))
 	}
 	ev := g.clients["author"].Event(opts...)
-	require.Equal(g, e2e.Verdict{OK: true}, g.clients["author"].Publish(ev), "kind %d: say in madeKinds how it comes about", k)
+	require.Equal(g, e2e.Verdict{OK: true}, g.clients["author"].Publish(ev),
+		"kind %d: say in madeKinds how it comes about", k)
 	g.events = append(g.events, gated{ev, channel})
 	return ev
 }
@@ -237,7 +242,8 @@ func (g *gates) heard(live map[string]map[string]*e2e.Sub) {
 	}
 }
 
-// same requires that of all events exactly those that are asked for, and that the reader may read, are in an answer.
+// same requires that of all events exactly those that are asked for, and that the reader may read,
+// are in an answer.
 func (g *gates) same(reader string, got []string, asked func(e *gated) bool, door string) {
 	g.Helper()
 	found := map[string]int{}
@@ -267,7 +273,8 @@ func (q *question) asks(e *gated) bool {
 	return kind.Of(e.Kind).Class != kind.Ephemeral && f.Match(e.Event) && (!scoped || slices.Contains(channels, e.channel))
 }
 
-// questions are filters of every sort; those that name a kind say what the table wants of the reader.
+// questions are filters of every sort; those that name a kind say what the table wants of the
+// reader.
 func (g *gates) questions(reader string) []question {
 	var all []nostr.ID
 	for i := range g.events {
@@ -285,7 +292,11 @@ func (g *gates) questions(reader string) []question {
 		{"d", nostr.Filter{Tags: tag('d', gateName)}},
 		{"e", nostr.Filter{Tags: tag('e', g.roots[g.open].ID.String(), g.roots[g.private].ID.String())}},
 		{"channels", nostr.Filter{Tags: tag('h', g.open, g.private, g.lobby)}},
-		{"kinds", nostr.Filter{Kinds: kind.List(func(r kind.Rules) bool { return r.Readers != kind.Everybody && r.Ask == kind.Nothing })}},
+		{
+			"kinds", nostr.Filter{
+				Kinds: kind.List(func(r kind.Rules) bool { return r.Readers != kind.Everybody && r.Ask == kind.Nothing }),
+			},
+		},
 	}
 	for _, k := range kind.List(func(r kind.Rules) bool { return r.Ask != kind.Nothing }) {
 		f := nostr.Filter{Kinds: []nostr.Kind{k}, Tags: tag('p', self.String())}
@@ -308,7 +319,8 @@ var storedDoors = map[string]func(g *gates, reader string, f nostr.Filter) []str
 	"/query":      func(g *gates, reader string, f nostr.Filter) []string { return g.ask(reader, f, "") },
 	"/query page": func(g *gates, reader string, f nostr.Filter) []string { return g.ask(reader, f, `,"page":1`) },
 	"/query before_id": func(g *gates, reader string, f nostr.Filter) []string {
-		return g.ask(reader, f, `,"until":`+strconv.FormatInt(time.Now().Unix()+60, 10)+`,"before_id":"`+nostr.ID{}.String()+`"`)
+		return g.ask(reader, f, `,"until":`+strconv.FormatInt(time.Now().Unix()+60, 10)+`,"before_id":"`+
+			nostr.ID{}.String()+`"`)
 	},
 }
 
@@ -376,7 +388,8 @@ func (g *gates) stored() {
 // counts requires that nothing is counted that is not shown.
 func (g *gates) counts(reader string, q question, stored int) {
 	g.Helper()
-	status, answer := ask(g.T, g.c.Gateway(0), g.host, who(g.T, reader), "/count", "["+string(q.filter.AppendJSON(nil))+"]")
+	status, answer := ask(g.T, g.c.Gateway(0), g.host, who(g.T, reader), "/count",
+		"["+string(q.filter.AppendJSON(nil))+"]")
 	if reader == "stranger" {
 		require.Equal(g, http.StatusForbidden, status)
 		return
@@ -387,7 +400,8 @@ func (g *gates) counts(reader string, q question, stored int) {
 	require.Equal(g, stored, counted.Count, "/count %s, %s", q.name, reader)
 }
 
-// mode is a filter with fields that are not of NIP-01, and what it certainly shows of what the reader may read.
+// mode is a filter with fields that are not of NIP-01, and what it certainly shows of what the
+// reader may read.
 type mode struct {
 	name, fields string
 	shows        func(e *gated) bool
@@ -402,8 +416,16 @@ func (g *gates) modesOf() []mode {
 	}
 	list := []mode{
 		{"search", `"search":"` + gateWord + `"`, func(e *gated) bool { return kind.Of(e.Kind).Searchable }},
-		{"search_mode", `"search":"` + gateWord[:5] + `","search_mode":"prefix"`, func(e *gated) bool { return kind.Of(e.Kind).Searchable }},
-		{"feed_types", `"feed_types":["activity"],"limit":100`, func(e *gated) bool { return kind.Of(e.Kind).Feeds&kind.Activity != 0 }},
+		{
+			"search_mode", `"search":"` + gateWord[:5] + `","search_mode":"prefix"`, func(e *gated) bool {
+				return kind.Of(e.Kind).Searchable
+			},
+		},
+		{
+			"feed_types", `"feed_types":["activity"],"limit":100`, func(e *gated) bool {
+				return kind.Of(e.Kind).Feeds&kind.Activity != 0
+			},
+		},
 		{"feed_types", `"feed_types":["needs_action","mentions"],"limit":100`, func(*gated) bool { return false }},
 	}
 	for channel, root := range g.roots {
@@ -415,7 +437,10 @@ func (g *gates) modesOf() []mode {
 		list = append(list,
 			mode{"depth_limit", e + `,"depth_limit":100`, replies},
 			mode{"depth_limit and include_aux", e + `,"depth_limit":100,"include_aux":true`, about},
-			mode{"thread_cursor", e + `,"depth_limit":100,"thread_cursor":0,"thread_cursor_id":"` + nostr.ID{}.String() + `"`, replies},
+			mode{
+				"thread_cursor", e + `,"depth_limit":100,"thread_cursor":0,"thread_cursor_id":"` + nostr.ID{}.String() + `"`,
+				replies,
+			},
 			mode{"thread_window", h + `,` + e + `,"thread_window":true`, replies},
 			mode{"thread_window and include_aux", h + `,` + e + `,"thread_window":true,"include_aux":true`, about},
 			mode{"top_level", h + `,"top_level":true,"limit":200`, rows},
@@ -436,7 +461,8 @@ func (g *gates) modes() {
 			for i := range g.events {
 				e := &g.events[i]
 				if may := g.may(reader, e); reader != "stranger" && (!may || m.shows(e)) {
-					require.Equal(g, may, slices.Contains(got, e.ID.String()), "%s, %s: kind %d in %q", m.name, reader, e.Kind, e.channel)
+					require.Equal(g, may, slices.Contains(got, e.ID.String()), "%s, %s: kind %d in %q", m.name, reader,
+						e.Kind, e.channel)
 				}
 			}
 		}

@@ -21,18 +21,21 @@ import (
 // tokens keeps two tokens for the same request in the same second apart.
 var tokens atomic.Int64
 
-// Token returns the Authorization header with which the nostrtest key of this name signs a POST of body to a
-// path of host (NIP-98), in an event that says more.
+// Token returns the Authorization header with which the nostrtest key of this name signs a POST of
+// body to a path of host (NIP-98), in an event that says more.
 func Token(tb testing.TB, host, name, path, body string, more ...nostrtest.Option) string {
 	tb.Helper()
 	sum := sha256.Sum256([]byte(body))
-	return token(tb, host, name, http.MethodPost, path, append(more, nostrtest.Tag("payload", hex.EncodeToString(sum[:])))...)
+	return token(tb, host, name, http.MethodPost, path,
+		append(more, nostrtest.Tag("payload", hex.EncodeToString(sum[:])))...)
 }
 
-// Get makes a GET of a path of host, signed by the nostrtest key of this name, to the gateway at url.
+// Get makes a GET of a path of host, signed by the nostrtest key of this name, to the gateway at
+// url.
 func Get(tb testing.TB, url, host, name, path string) (status int, answer string) {
 	tb.Helper()
-	return HTTP(tb, http.MethodGet, url, host, path, http.Header{"Authorization": {token(tb, host, name, http.MethodGet, path)}}, "")
+	return HTTP(tb, http.MethodGet, url, host, path,
+		http.Header{"Authorization": {token(tb, host, name, http.MethodGet, path)}}, "")
 }
 
 // Operate makes a request to the operators' API of the gateway at url, signed by the operator.
@@ -64,7 +67,8 @@ func token(tb testing.TB, host, name, method, path string, more ...nostrtest.Opt
 // HTTP makes a request to the gateway at url for the community of host.
 func HTTP(tb testing.TB, method, url, host, path string, header http.Header, body string) (status int, answer string) {
 	tb.Helper()
-	request, err := http.NewRequestWithContext(tb.Context(), method, strings.Replace(url, "ws://", "http://", 1)+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(tb.Context(), method, strings.Replace(url, "ws://", "http://", 1)+path,
+		strings.NewReader(body))
 	require.NoError(tb, err)
 	request.Host, request.Header = host, header
 	client := &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -76,7 +80,8 @@ func HTTP(tb testing.TB, method, url, host, path string, header http.Header, bod
 	return response.StatusCode, string(content)
 }
 
-// Manage calls the management API (NIP-86) of host as the nostrtest key of this name. params is a JSON array.
+// Manage calls the management API (NIP-86) of host as the nostrtest key of this name. params is a
+// JSON array.
 func Manage(tb testing.TB, url, host, name, method, params string) (status int, answer string) {
 	tb.Helper()
 	body := `{"method":"` + method + `","params":` + params + `}`

@@ -11,8 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// huddles has two talk in private: what they tell of it is in the conversation that it belongs to, stored and live, and
-// their reactions are live only. Nobody else learns of it.
+// huddles has two talk in private: what they tell of it is in the conversation that it belongs to,
+// stored and live, and their reactions are live only. Nobody else learns of it.
 func huddles(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
@@ -20,7 +20,8 @@ func huddles(t *testing.T, c *e2e.Cluster) {
 	h := openConversation(t, alice, "bob").Channel
 	life := in(h)
 	life.Kinds = []nostr.Kind{
-		nostr.KindHuddleStarted, nostr.KindHuddleJoined, nostr.KindHuddleLeft, nostr.KindHuddleEnded, nostr.KindHuddleGuidelines, nostr.KindHuddleReaction,
+		nostr.KindHuddleStarted, nostr.KindHuddleJoined, nostr.KindHuddleLeft, nostr.KindHuddleEnded,
+		nostr.KindHuddleGuidelines, nostr.KindHuddleReaction,
 	}
 	own, outside, outsideAll := bob.Subscribe(life), eve.Subscribe(life), eve.Subscribe(by(who(t, "alice"), who(t, "eve")))
 	tell := func(by *e2e.Client, kind nostr.Kind) *nostr.Event {
@@ -38,9 +39,11 @@ func huddles(t *testing.T, c *e2e.Cluster) {
 
 	for _, kind := range life.Kinds {
 		verdict := alice.Publish(alice.Event(nostrtest.Kind(kind)))
-		require.Equal(t, e2e.Verdict{Message: "invalid: channel-scoped events must include an h tag"}, verdict, "kind %d", kind)
+		require.Equal(t, e2e.Verdict{Message: "invalid: channel-scoped events must include an h tag"}, verdict,
+			"kind %d", kind)
 		hidden := eve.Publish(eve.Event(nostrtest.Kind(kind), nostrtest.Channel(h)))
-		require.Equal(t, eve.Publish(eve.Event(nostrtest.Kind(kind), nostrtest.Channel("no-such-channel"))), hidden, "kind %d", kind)
+		require.Equal(t, eve.Publish(eve.Event(nostrtest.Kind(kind), nostrtest.Channel("no-such-channel"))), hidden,
+			"kind %d", kind)
 		require.False(t, hidden.OK, "kind %d", kind)
 	}
 	answer := post(t, c.Gateway(0), "localhost", who(t, "alice"), reaction)

@@ -15,10 +15,12 @@ import (
 
 func crossModeration(t *testing.T, x *crossing) {
 	t.Helper()
-	report := x.bob[0].Accept(nostrtest.Kind(nostr.KindReport), against(x.name("alice")), nostrtest.Tag("e", x.same.ID.String(), "spam"))
+	report := x.bob[0].Accept(nostrtest.Kind(nostr.KindReport), against(x.name("alice")),
+		nostrtest.Tag("e", x.same.ID.String(), "spam"))
 	reports := func(side int) int {
 		var answer struct{ Reports []any }
-		require.Equal(t, http.StatusOK, get(t, x.c.Gateway(1), x.hosts[side], x.name("alice"), "/moderation/reports?status=open", &answer))
+		require.Equal(t, http.StatusOK,
+			get(t, x.c.Gateway(1), x.hosts[side], x.name("alice"), "/moderation/reports?status=open", &answer))
 		return len(answer.Reports)
 	}
 	require.Equal(t, []int{1, 0}, []int{reports(0), reports(1)})
@@ -27,7 +29,8 @@ func crossModeration(t *testing.T, x *crossing) {
 	require.Empty(t, x.alice[1].Query(filter))
 	resolve := func(id nostr.ID) []nostrtest.Option {
 		return []nostrtest.Option{
-			nostrtest.Kind(nostr.KindResolveReport), nostrtest.Tag("report", id.String()), nostrtest.Tag("status", "resolved"), nostrtest.Tag("action", "dismiss"),
+			nostrtest.Kind(nostr.KindResolveReport), nostrtest.Tag("report", id.String()), nostrtest.Tag("status", "resolved"),
+			nostrtest.Tag("action", "dismiss"),
 		}
 	}
 	missing := x.alice[1].Publish(x.alice[1].Event(resolve(nostr.ID{1})...))
@@ -65,7 +68,8 @@ func crossBans(t *testing.T, x *crossing) {
 	}{
 		{"erin", func(name string) { order(t, x.alice[0], nostr.KindBan, against(name)) }},
 		{"frank", func(name string) {
-			status, answer := e2e.Manage(t, x.c.Gateway(0), x.hosts[0], x.name("alice"), "banpubkey", `["`+nostrtest.PubKey(name).String()+`"]`)
+			status, answer := e2e.Manage(t, x.c.Gateway(0), x.hosts[0], x.name("alice"), "banpubkey",
+				`["`+nostrtest.PubKey(name).String()+`"]`)
 			require.Equal(t, http.StatusOK, status, answer)
 		}},
 	} {
@@ -117,7 +121,8 @@ func crossInvites(t *testing.T, x *crossing) {
 	x.c.PutMember(t, x.hosts[1], x.name("heidi"))
 	for side, want := range []bool{true, false} {
 		heidi := e2e.DialHost(t, x.c.Gateway(1), x.hosts[side], x.name("heidi"))
-		verdict := heidi.Publish(heidi.Event(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(x.h), nostrtest.Tag("code", "open sesame")))
+		verdict := heidi.Publish(heidi.Event(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(x.h),
+			nostrtest.Tag("code", "open sesame")))
 		require.Equal(t, want, verdict.OK, verdict.Message)
 		require.Equal(t, want, len(heidi.Query(x.messages())) > 0)
 	}
@@ -131,7 +136,8 @@ func crossNames(t *testing.T, x *crossing) {
 	x.alice[1].Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"alice@`+x.hosts[1]+`"}`))
 	const nobody = `{"names":{},"relays":{}}`
 	for side, name := range []string{"bob", "alice"} {
-		require.Eventually(t, func() bool { return named(t, x.c.Gateway(0), x.hosts[side], name) != nobody }, time.Minute, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return named(t, x.c.Gateway(0), x.hosts[side], name) != nobody }, time.Minute,
+			20*time.Millisecond)
 		require.JSONEq(t, nobody, named(t, x.c.Gateway(1), x.hosts[1-side], name))
 	}
 }

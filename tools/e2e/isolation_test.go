@@ -15,8 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// crossing is two communities that are as alike as can be: the same keys, channel, d tags and, where it is possible, the
-// same events.
+// crossing is two communities that are as alike as can be: the same keys, channel, d tags and,
+// where it is possible, the same events.
 type crossing struct {
 	*twins
 	h    string          // a private channel of both, made by the same event
@@ -25,8 +25,9 @@ type crossing struct {
 	tale [2]*nostr.Event // an article of the same d tag, of each its own, the first one newer
 }
 
-// doors are the ways in. Each is tried with what belongs to the other community, and with what belongs to its own,
-// so that a door that is closed for everybody is not taken for one that is guarded.
+// doors are the ways in. Each is tried with what belongs to the other community, and with what
+// belongs to its own, so that a door that is closed for everybody is not taken for one that is
+// guarded.
 var doors = []struct {
 	name string
 	try  func(t *testing.T, x *crossing)
@@ -52,13 +53,15 @@ var doors = []struct {
 func crossDoors(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	x := &crossing{twins: newTwins(t, c, "doors"), h: "f3b1c6de-3b6f-4c0f-8a51-5d8f0a0c7e11"}
-	x.both(x.alice, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(x.h), nostrtest.Tag("name", "Hall"), nostrtest.Tag("private"))
+	x.both(x.alice, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(x.h), nostrtest.Tag("name", "Hall"),
+		nostrtest.Tag("private"))
 	x.both(x.alice, nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(x.h), pubkey(x.name("bob")))
 	x.same = x.both(x.alice, x.chat("marmalade for everybody")...)
 	now := time.Now().Unix()
 	for i := range x.hosts {
 		x.said[i] = x.alice[i].Accept(x.chat("only at " + x.hosts[i])...)
-		x.tale[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "tale"), nostrtest.CreatedAt(now-int64(i)), nostrtest.Content(x.hosts[i]))
+		x.tale[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "tale"),
+			nostrtest.CreatedAt(now-int64(i)), nostrtest.Content(x.hosts[i]))
 	}
 	for _, door := range doors {
 		t.Run(door.name, func(t *testing.T) { door.try(t, x) })
@@ -112,7 +115,9 @@ func crossAuth(t *testing.T, x *crossing) {
 
 func crossStored(t *testing.T, x *crossing) {
 	t.Helper()
-	tale := nostr.Filter{Kinds: []nostr.Kind{nostr.KindArticle}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{"tale"}}}}
+	tale := nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindArticle}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{"tale"}}},
+	}
 	everything := by(x.name("alice"))
 	everything.Kinds = []nostr.Kind{nostr.KindChat, nostr.KindArticle}
 	for i, bob := range x.bob {
@@ -262,7 +267,8 @@ func crossSearch(t *testing.T, x *crossing) {
 func crossReactions(t *testing.T, x *crossing) {
 	t.Helper()
 	like := func(target nostr.ID, more ...nostrtest.Option) *nostr.Event {
-		return x.bob[0].Event(append(more, nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(x.h), nostrtest.Tag("e", target.String()), nostrtest.Content("+"))...)
+		return x.bob[0].Event(append(more, nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(x.h),
+			nostrtest.Tag("e", target.String()), nostrtest.Content("+"))...)
 	}
 	missing := x.bob[1].Publish(like(nostr.ID{1}))
 	require.False(t, missing.OK)
@@ -284,7 +290,10 @@ func crossReactions(t *testing.T, x *crossing) {
 	}
 	// One event that is a reaction in both, and is taken back in one.
 	loved := func(serial string) []nostrtest.Option {
-		return []nostrtest.Option{nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(x.h), to(x.same), nostrtest.Content("love"), nostrtest.Tag("serial", serial)}
+		return []nostrtest.Option{
+			nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(x.h), to(x.same), nostrtest.Content("love"),
+			nostrtest.Tag("serial", serial),
+		}
 	}
 	shared := x.both(x.bob, loved("1")...)
 	x.bob[0].Accept(nostrtest.Kind(nostr.KindDeletion), to(shared))
@@ -298,7 +307,8 @@ func crossThreads(t *testing.T, x *crossing) {
 	reply := func(parent *nostr.Event, text string) []nostrtest.Option {
 		return x.chat(text, nostrtest.Tag("e", parent.ID.String(), "", "reply"))
 	}
-	require.Equal(t, e2e.Verdict{Message: "invalid: reply parent not found"}, x.bob[1].Publish(x.bob[1].Event(reply(x.said[0], "astray")...)))
+	require.Equal(t, e2e.Verdict{Message: "invalid: reply parent not found"},
+		x.bob[1].Publish(x.bob[1].Event(reply(x.said[0], "astray")...)))
 	summaries := in(x.h)
 	summaries.Kinds = []nostr.Kind{nostr.KindThreadSummary}
 	subs := [2]*e2e.Sub{x.alice[0].Subscribe(summaries), x.alice[1].Subscribe(summaries)}
@@ -331,7 +341,8 @@ func crossThreads(t *testing.T, x *crossing) {
 	last := x.alice[1].Accept(reply(x.same, "one more")...)
 	summary(1, 3, "alice", "bob")
 	thread := func(side int, root *nostr.Event) []*nostr.Event {
-		return query(t, x.c.Gateway(1), x.hosts[side], x.name("alice"), `[{"#e":["`+root.ID.String()+`"],"#h":["`+x.h+`"],"depth_limit":3}]`)
+		return query(t, x.c.Gateway(1), x.hosts[side], x.name("alice"),
+			`[{"#e":["`+root.ID.String()+`"],"#h":["`+x.h+`"],"depth_limit":3}]`)
 	}
 	require.Equal(t, own[:1], thread(0, x.same))
 	require.ElementsMatch(t, []*nostr.Event{own[1], shared, last}, thread(1, x.same))
@@ -363,9 +374,11 @@ func crossDeletes(t *testing.T, x *crossing) {
 	// What exists on one side only cannot be taken from the other, by nobody.
 	lone := x.bob[1].Accept(x.chat("alone")...)
 	x.bob[0].Accept(nostrtest.Kind(nostr.KindDeletion), to(lone))
-	missing := x.alice[0].Publish(x.alice[0].Event(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(x.h), nostrtest.Tag("e", nostr.ID{1}.String())))
+	missing := x.alice[0].Publish(x.alice[0].Event(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(x.h),
+		nostrtest.Tag("e", nostr.ID{1}.String())))
 	require.False(t, missing.OK)
-	require.Equal(t, missing, x.alice[0].Publish(x.alice[0].Event(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(x.h), to(lone))))
+	require.Equal(t, missing, x.alice[0].Publish(x.alice[0].Event(nostrtest.Kind(nostr.KindDeleteEvent),
+		nostrtest.Channel(x.h), to(lone))))
 	require.Len(t, x.alice[1].Query(nostr.Filter{IDs: []nostr.ID{lone.ID}}), 1)
 }
 
@@ -400,7 +413,9 @@ func crossChannels(t *testing.T, x *crossing) {
 	said := x.alice[1].Accept(x.chat("to dave")...)
 	require.Equal(t, said, subs[1].Next())
 	state := func(by *e2e.Client, kind nostr.Kind) nostr.Tags {
-		found := by.Query(nostr.Filter{Kinds: []nostr.Kind{kind}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{x.h}}}})
+		found := by.Query(nostr.Filter{
+			Kinds: []nostr.Kind{kind}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{x.h}}},
+		})
 		require.Len(t, found, 1)
 		return found[0].Tags
 	}
@@ -414,7 +429,9 @@ func crossChannels(t *testing.T, x *crossing) {
 		require.Equal(t, topic, state(alice, nostr.KindGroupMetadata).Count("topic"))
 	}
 	// Rights are of one side: bob owns the channel there, and not here.
-	edit := []nostrtest.Option{nostrtest.Kind(nostr.KindEditMetadata), nostrtest.Channel(x.h), nostrtest.Tag("about", "bob's")}
+	edit := []nostrtest.Option{
+		nostrtest.Kind(nostr.KindEditMetadata), nostrtest.Channel(x.h), nostrtest.Tag("about", "bob's"),
+	}
 	require.True(t, x.bob[0].Publish(x.bob[0].Event(edit...)).OK)
 	require.False(t, x.bob[1].Publish(x.bob[1].Event(edit...)).OK)
 	x.alice[1].Accept(nostrtest.Kind(nostr.KindDeletion), to(said))

@@ -12,7 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// Whoever joins with an invite accepts the operator's terms first, over HTTP and over the WebSocket.
+// Whoever joins with an invite accepts the operator's terms first, over HTTP and over the
+// WebSocket.
 func TestJoinPolicy(t *testing.T) {
 	terms := e2e.JoinTerms("# Be <kind>")
 	t.Run("all in one", func(t *testing.T) { joinPolicy(t, e2e.AllInOne(t, terms)) })
@@ -21,7 +22,8 @@ func TestJoinPolicy(t *testing.T) {
 
 func joinPolicy(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host, other := c.CreateCommunity(t, "terms.example", who(t, "owner")), c.CreateCommunity(t, "elsewhere.example", who(t, "owner"))
+	host, other := c.CreateCommunity(t, "terms.example", who(t, "owner")),
+		c.CreateCommunity(t, "elsewhere.example", who(t, "owner"))
 	code := mint(t, c.Gateway(0), host, who(t, "owner"), `{"max_uses":2}`)
 	status, answer := claim(t, c.Gateway(1), host, who(t, "bob"), "garbage.code")
 	require.Equal(t, http.StatusForbidden, status)
@@ -77,7 +79,8 @@ func joinPolicy(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, http.StatusOK, status)
 
 	with := func(name, receipt string) (int, map[string]any) {
-		return callAPI(t, c.Gateway(0), host, who(t, name), "/api/invites/claim", `{"code":"`+code+`","policy_receipt":"`+receipt+`"}`)
+		return callAPI(t, c.Gateway(0), host, who(t, name), "/api/invites/claim",
+			`{"code":"`+code+`","policy_receipt":"`+receipt+`"}`)
 	}
 	status, answer = with("bob", elsewhere)
 	require.Equal(t, http.StatusForbidden, status)
@@ -90,9 +93,11 @@ func joinPolicy(t *testing.T, c *e2e.Cluster) {
 	carol := e2e.ConnectHost(t, c.Gateway(1), host, who(t, "carol"))
 	require.True(t, carol.Authenticate("ws://"+host).OK)
 	join := func(tags ...nostrtest.Option) e2e.Verdict {
-		return carol.Publish(carol.Event(append(tags, nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", code))...))
+		return carol.Publish(carol.Event(append(tags, nostrtest.Kind(nostr.KindRelayJoinRequest),
+			nostrtest.Tag("claim", code))...))
 	}
 	require.Equal(t, e2e.Verdict{Message: "restricted: join_policy_required"}, join())
-	require.Equal(t, e2e.Verdict{OK: true, Message: "info: welcome to this relay"}, join(nostrtest.Tag("policy_receipt", receipt)))
+	require.Equal(t, e2e.Verdict{OK: true, Message: "info: welcome to this relay"},
+		join(nostrtest.Tag("policy_receipt", receipt)))
 	carol.Accept(nostrtest.Content("so am I"))
 }

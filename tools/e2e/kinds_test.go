@@ -11,8 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// notForEverybody looks at kinds whose events are for some only, from the side of who may and who may not read them:
-// live, stored, by id, by a count, by filters as wide as can be.
+// notForEverybody looks at kinds whose events are for some only, from the side of who may and who
+// may not read them: live, stored, by id, by a count, by filters as wide as can be.
 func notForEverybody(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Connect(t, c.Gateway(0), who(t, "alice"))
@@ -20,7 +20,9 @@ func notForEverybody(t *testing.T, c *e2e.Cluster) {
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
 	wide := by(who(t, "alice"))
-	live := map[*e2e.Client]*e2e.Sub{alice: alice.Subscribe(wide), bob: bob.Subscribe(wide), mallory: mallory.Subscribe(wide)}
+	live := map[*e2e.Client]*e2e.Sub{
+		alice: alice.Subscribe(wide), bob: bob.Subscribe(wide), mallory: mallory.Subscribe(wide),
+	}
 	toBob := nostrtest.Tag("p", nostrtest.PubKey(who(t, "bob")).String())
 	all := []*e2e.Client{alice, bob, mallory}
 	for _, e := range []struct {
@@ -28,11 +30,23 @@ func notForEverybody(t *testing.T, c *e2e.Cluster) {
 		event   *nostr.Event
 		readers []*e2e.Client
 	}{
-		{"a reminder", alice.Event(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "tea"), toBob), []*e2e.Client{alice}},
+		{
+			"a reminder", alice.Event(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "tea"), toBob),
+			[]*e2e.Client{alice},
+		},
 		{"a persona", alice.Event(nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", "draft")), []*e2e.Client{alice}},
-		{"a shared persona", alice.Event(nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", "cook"), nostrtest.Tag("shared", "true")), all},
-		{"a memory", alice.Event(nostrtest.Kind(nostr.KindAgentMemory), nostrtest.Tag("d", strings.Repeat("0a", 32)), toBob, sealed("memory")), []*e2e.Client{alice, bob}},
-		{"a metric", alice.Event(nostrtest.Kind(nostr.KindTurnMetric), toBob, nostrtest.Tag("agent", nostrtest.PubKey(who(t, "alice")).String()), sealed("metric")), []*e2e.Client{bob}},
+		{
+			"a shared persona", alice.Event(nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", "cook"),
+				nostrtest.Tag("shared", "true")), all,
+		},
+		{
+			"a memory", alice.Event(nostrtest.Kind(nostr.KindAgentMemory), nostrtest.Tag("d", strings.Repeat("0a", 32)), toBob,
+				sealed("memory")), []*e2e.Client{alice, bob},
+		},
+		{
+			"a metric", alice.Event(nostrtest.Kind(nostr.KindTurnMetric), toBob,
+				nostrtest.Tag("agent", nostrtest.PubKey(who(t, "alice")).String()), sealed("metric")), []*e2e.Client{bob},
+		},
 	} {
 		require.True(t, alice.Publish(e.event).OK, e.what)
 		may := map[*e2e.Client]bool{}

@@ -32,18 +32,21 @@ func followTargets(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, e2e.Verdict{Message: "duplicate: reaction already exists"},
 		alice.Publish(alice.Event(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content(""))))
 	elsewhere := alice.Accept(nostrtest.Kind(nostr.KindReaction), to(note), nostrtest.Content("+"))
-	unknown := alice.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", strings.Repeat("ab", 32)), nostrtest.Content("+"))
+	unknown := alice.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", strings.Repeat("ab", 32)),
+		nostrtest.Content("+"))
 	taken := alice.Accept(nostrtest.Kind(nostr.KindDeletion), to(like))
 	require.Equal(t, taken, channel.Next())
 	// Nothing of the channel came on the global topic, and the other way round.
 	require.Equal(t, elsewhere, global.Next())
 	require.Equal(t, unknown, global.Next())
-	again := alice.Accept(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content("+"), nostrtest.Tag("x", "again"))
+	again := alice.Accept(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content("+"),
+		nostrtest.Tag("x", "again"))
 	require.Equal(t, again, channel.Next())
 	require.ElementsMatch(t, ids([]*nostr.Event{again, taken}), ids(bob.Query(follow)), "and stored")
 }
 
-// hiddenTargets sends commands about what is there and what is not, and wants one answer for whatever is not.
+// hiddenTargets sends commands about what is there and what is not, and wants one answer for
+// whatever is not.
 func hiddenTargets(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
@@ -76,22 +79,27 @@ func hiddenTargets(t *testing.T, c *e2e.Cluster) {
 		refusal string
 	}{
 		{"a reaction", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(open), nostrtest.Content("+"), nostrtest.Tag("e", id))
+			return bob.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(open), nostrtest.Content("+"),
+				nostrtest.Tag("e", id))
 		}, present.ID.String(), "invalid: reaction target event not found"},
 		{"a reply", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(open), nostrtest.Content("well"), nostrtest.Tag("e", id, "", "reply"))
+			return bob.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(open), nostrtest.Content("well"),
+				nostrtest.Tag("e", id, "", "reply"))
 		}, present.ID.String(), "invalid: reply parent not found"},
 		{"a reply in a thread", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindStreamMessageV2), nostrtest.Channel(open), nostrtest.Tag("e", present.ID.String(), "", "root"), nostrtest.Tag("e", id, "", "reply"))
+			return bob.Event(nostrtest.Kind(nostr.KindStreamMessageV2), nostrtest.Channel(open),
+				nostrtest.Tag("e", present.ID.String(), "", "root"), nostrtest.Tag("e", id, "", "reply"))
 		}, present.ID.String(), "invalid: reply parent not found"},
 		{"a pin", func(id string) *nostr.Event {
 			return bob.Event(nostrtest.Kind(nostr.KindMessagePin), nostrtest.Channel(open), nostrtest.Tag("e", id))
 		}, present.ID.String(), "invalid: target event not found"},
 		{"an edit", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(open), nostrtest.Content("better"), nostrtest.Tag("e", id))
+			return bob.Event(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(open), nostrtest.Content("better"),
+				nostrtest.Tag("e", id))
 		}, own.ID.String(), "invalid: edit target not found or not editable by you"},
 		{"a vote", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindForumVote), nostrtest.Channel(open), nostrtest.Content("+"), nostrtest.Tag("e", id))
+			return bob.Event(nostrtest.Kind(nostr.KindForumVote), nostrtest.Channel(open), nostrtest.Content("+"),
+				nostrtest.Tag("e", id))
 		}, post.ID.String(), "invalid: vote target event not found"},
 		{"a bookmark", func(id string) *nostr.Event {
 			return bob.Event(nostrtest.Kind(nostr.KindMessageBookmark), nostrtest.Channel(open), nostrtest.Tag("e", id))
@@ -105,25 +113,30 @@ func hiddenTargets(t *testing.T, c *e2e.Cluster) {
 	} {
 		require.Equal(t, e2e.Verdict{OK: true}, bob.Publish(command.about(command.present)), command.name)
 		for name, id := range absent {
-			require.Equal(t, e2e.Verdict{Message: command.refusal}, bob.Publish(command.about(id)), "%s to what is %s", command.name, name)
+			require.Equal(t, e2e.Verdict{Message: command.refusal}, bob.Publish(command.about(id)), "%s to what is %s",
+				command.name, name)
 		}
 		if command.present == own.ID.String() {
-			require.Equal(t, e2e.Verdict{Message: command.refusal}, bob.Publish(command.about(present.ID.String())), "%s to what is another's", command.name)
+			require.Equal(t, e2e.Verdict{Message: command.refusal}, bob.Publish(command.about(present.ID.String())),
+				"%s to what is another's", command.name)
 		}
 	}
 	// A deletion asks for nothing that could be refused, and takes nothing that is not the author's.
 	for name, id := range absent {
-		require.Equal(t, e2e.Verdict{OK: true}, bob.Publish(bob.Event(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", id))), name)
+		require.Equal(t, e2e.Verdict{OK: true},
+			bob.Publish(bob.Event(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", id))), name)
 	}
 	require.Equal(t, e2e.Verdict{OK: true}, bob.Publish(bob.Event(nostrtest.Kind(nostr.KindDeletion), to(present))))
 	require.Len(t, bob.Query(nostr.Filter{IDs: []nostr.ID{present.ID}}), 1)
-	// Without a channel a reaction is no reference that the relay vouches for: it is taken, twice if need be.
+	// Without a channel a reaction is no reference that the relay vouches for: it is taken, twice if
+	// need be.
 	for name, id := range absent {
 		if name == "in another channel" {
 			continue // which bob may read
 		}
 		for _, x := range []string{"1", "2"} {
-			verdict := bob.Publish(bob.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), nostrtest.Tag("e", id), nostrtest.Tag("x", x)))
+			verdict := bob.Publish(bob.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), nostrtest.Tag("e", id),
+				nostrtest.Tag("x", x)))
 			require.Equal(t, e2e.Verdict{OK: true}, verdict, name)
 		}
 	}

@@ -18,14 +18,17 @@ import (
 )
 
 // stateKinds are what the relay signs of a channel.
-var stateKinds = []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles}
+var stateKinds = []nostr.Kind{
+	nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles,
+}
 
 // actor is somebody who sends commands through any gateway, and watches a channel through one.
 type actor struct {
 	name, key string
 	by        []*e2e.Client // through each gateway
 	watch     *e2e.Client   // one of them
-	// state listens for the channel's state, as clients do without an h tag, messages for what is said in it.
+	// state listens for the channel's state, as clients do without an h tag, messages for what is said
+	// in it.
 	state, messages *e2e.Sub
 }
 
@@ -66,9 +69,11 @@ func (a *actor) leave() {
 	}
 }
 
-// requireLive checks what comes of a step, to who may read: what the relay has signed, and a message. Who could before
-// and cannot now is told.
-func (a *actor) requireLive(t *rapid.T, h string, before *channelmodel.Channel, s *channelmodel.Step, sent *nostr.Event) {
+// requireLive checks what comes of a step, to who may read: what the relay has signed, and a
+// message. Who could before and cannot now is told.
+func (a *actor) requireLive(
+	t *rapid.T, h string, before *channelmodel.Channel, s *channelmodel.Step, sent *nostr.Event,
+) {
 	if !s.After.Visible(a.key) {
 		if before.Visible(a.key) {
 			frame := a.messages.NextFrame()
@@ -108,9 +113,9 @@ func (a *actor) requireStored(t *rapid.T, h string, m *channelmodel.Channel) {
 	require.Equal(t, m.State(h), got)
 }
 
-// Random commands of four keys through two ingest replicas, one behind each gateway, do what the model says: after each
-// step everybody has got live, and one of them, at the end each, finds the state that the model has, or nothing if the
-// channel is not there for them.
+// Random commands of four keys through two ingest replicas, one behind each gateway, do what the
+// model says: after each step everybody has got live, and one of them, at the end each, finds the
+// state that the model has, or nothing if the channel is not there for them.
 func TestChannelsAreAsTheModelSays(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2), e2e.Paired())
@@ -132,7 +137,9 @@ func TestChannelsAreAsTheModelSays(t *testing.T) {
 			s := m.Draw(rt, keys)
 			a := actors[slices.Index(keys, s.Actor)]
 			serial++
-			opts := []nostrtest.Option{nostrtest.Kind(s.Kind), nostrtest.Channel(h), nostrtest.Tag("serial", strconv.Itoa(serial))}
+			opts := []nostrtest.Option{
+				nostrtest.Kind(s.Kind), nostrtest.Channel(h), nostrtest.Tag("serial", strconv.Itoa(serial)),
+			}
 			for _, tag := range s.Tags {
 				opts = append(opts, nostrtest.Tag(tag...))
 			}
@@ -153,7 +160,8 @@ func TestChannelsAreAsTheModelSays(t *testing.T) {
 	})
 }
 
-// However many owners leave, demote and remove each other at the same time through two ingest replicas, one of them stays.
+// However many owners leave, demote and remove each other at the same time through two ingest
+// replicas, one of them stays.
 func TestTheLastOwnerStays(t *testing.T) {
 	const owners, attempts, duels = 8, 64, 32
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Paired())
@@ -212,8 +220,11 @@ func TestTheLastOwnerStays(t *testing.T) {
 	}
 	for duel := range duels {
 		other := (last + 1 + duel%(owners-1)) % owners
-		h.must(clients[last][0], nostr.KindPutUser, pubkey(name(other)), nostrtest.Tag("role", "owner"), nostrtest.Tag("duel", strconv.Itoa(duel)))
-		tries := [2]func() bool{attempt(last, last, 0, "duel "+strconv.Itoa(duel)), attempt(other, other, 1, "duel "+strconv.Itoa(duel))}
+		h.must(clients[last][0], nostr.KindPutUser, pubkey(name(other)), nostrtest.Tag("role", "owner"),
+			nostrtest.Tag("duel", strconv.Itoa(duel)))
+		tries := [2]func() bool{
+			attempt(last, last, 0, "duel "+strconv.Itoa(duel)), attempt(other, other, 1, "duel "+strconv.Itoa(duel)),
+		}
 		var gone [2]bool
 		var both sync.WaitGroup
 		for i, try := range tries {

@@ -30,7 +30,8 @@ func order(t *testing.T, c *e2e.Client, kind nostr.Kind, opts ...nostrtest.Optio
 	require.True(t, verdict.OK, verdict.Message)
 }
 
-// revoked requires that the relay closes a connection for a reason, after it has closed its subscription.
+// revoked requires that the relay closes a connection for a reason, after it has closed its
+// subscription.
 func revoked(t *testing.T, c *e2e.Client, s *e2e.Sub, why string) {
 	t.Helper()
 	frame := s.NextFrame()
@@ -49,7 +50,8 @@ func get(t *testing.T, url, host, name, path string, answer any) int {
 	return status
 }
 
-// bans are by command and by NIP-86: both close what is open on every gateway, long before gateways would ask again.
+// bans are by command and by NIP-86: both close what is open on every gateway, long before gateways
+// would ask again.
 func bans(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	host := c.CreateCommunity(t, "bans.example", who(t, "alice"))
@@ -84,7 +86,8 @@ func bans(t *testing.T, c *e2e.Cluster) {
 	status, answer := e2e.Manage(t, c.Gateway(0), host, who(t, "alice"), "allowpubkey", target)
 	require.Equal(t, http.StatusOK, status, answer)
 	clients, subs = open()
-	require.Equal(t, "restricted: moderator access required", carol.Publish(carol.Event(nostrtest.Kind(nostr.KindBan), against(who(t, "bob")))).Message)
+	require.Equal(t, "restricted: moderator access required",
+		carol.Publish(carol.Event(nostrtest.Kind(nostr.KindBan), against(who(t, "bob")))).Message)
 	status, answer = e2e.Manage(t, c.Gateway(1), host, who(t, "alice"), "banpubkey", target)
 	require.Equal(t, http.StatusOK, status, answer)
 	for i := range clients {
@@ -116,7 +119,8 @@ func removals(t *testing.T, c *e2e.Cluster) {
 	}
 }
 
-// lostHosts takes a host from its community, and wants the sockets closed that were opened by it, and no others.
+// lostHosts takes a host from its community, and wants the sockets closed that were opened by it,
+// and no others.
 func lostHosts(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	host := c.CreateCommunity(t, "hosts.example", who(t, "alice"))
@@ -157,10 +161,13 @@ func timeouts(t *testing.T, c *e2e.Cluster) {
 
 	// The last decision stands: it is over in a moment.
 	soon := time.Now().Add(2 * time.Second)
-	order(t, alice, nostr.KindTimeout, against(who(t, "bob")), nostrtest.Tag("expiration", strconv.FormatInt(soon.Unix(), 10)))
-	require.Eventually(t, func() bool { return bob.Publish(bob.Event(nostrtest.Content(time.Now().String()))).OK }, // nobody tells that it is over
+	order(t, alice, nostr.KindTimeout, against(who(t, "bob")),
+		nostrtest.Tag("expiration", strconv.FormatInt(soon.Unix(), 10)))
+	// nobody tells that it is over
+	require.Eventually(t, func() bool { return bob.Publish(bob.Event(nostrtest.Content(time.Now().String()))).OK },
 		20*time.Second, 100*time.Millisecond)
-	order(t, alice, nostr.KindTimeout, against(who(t, "bob")), nostrtest.Tag("expiration", until), nostrtest.Tag("reason", "again"))
+	order(t, alice, nostr.KindTimeout, against(who(t, "bob")), nostrtest.Tag("expiration", until),
+		nostrtest.Tag("reason", "again"))
 	require.False(t, bob.Publish(bob.Event()).OK)
 	order(t, alice, nostr.KindUntimeout, against(who(t, "bob")))
 	bob.Accept(nostrtest.Content("better"))
@@ -177,8 +184,10 @@ func reports(t *testing.T, c *e2e.Cluster) {
 	bob := e2e.DialHost(t, c.Gateway(1), host, who(t, "bob"))
 	carol := e2e.DialHost(t, c.Gateway(1), host, who(t, "carol"))
 	bad := bob.Accept(nostrtest.Content("bad"))
-	first := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "bob")), nostrtest.Tag("e", bad.ID.String(), "spam"))
-	second := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "alice")), nostrtest.Content("bossy"), nostrtest.Tag("h", "nowhere"))
+	first := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "bob")),
+		nostrtest.Tag("e", bad.ID.String(), "spam"))
+	second := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "alice")), nostrtest.Content("bossy"),
+		nostrtest.Tag("h", "nowhere"))
 
 	var refused struct{ Error string }
 	for _, path := range []string{"/moderation/reports", "/moderation/audit", "/moderation/restricted"} {
@@ -212,10 +221,13 @@ func reports(t *testing.T, c *e2e.Cluster) {
 	order(t, alice, nostr.KindResolveReport, nostrtest.Tag("report", second.ID.String()),
 		nostrtest.Tag("status", "dismissed"), nostrtest.Tag("action", "dismiss"))
 	require.Empty(t, list("?status=open"))
-	require.Equal(t, map[string]string{first.ID.String(): "resolved ban", second.ID.String(): "dismissed dismiss"}, list(""))
+	require.Equal(t, map[string]string{first.ID.String(): "resolved ban", second.ID.String(): "dismissed dismiss"},
+		list(""))
 
-	// A decision is about what there was to report: who edits it later, or whoever reports it later, is not covered.
-	third := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "bob")), nostrtest.Tag("e", bad.ID.String(), "illegal"), nostrtest.CreatedAt(time.Now().Unix()+60))
+	// A decision is about what there was to report: who edits it later, or whoever reports it later,
+	// is not covered.
+	third := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "bob")),
+		nostrtest.Tag("e", bad.ID.String(), "illegal"), nostrtest.CreatedAt(time.Now().Unix()+60))
 	require.Equal(t, map[string]string{third.ID.String(): "open "}, list("?status=open"))
 	order(t, alice, nostr.KindResolveReport, nostrtest.Tag("report", third.ID.String()),
 		nostrtest.Tag("status", "dismissed"), nostrtest.Tag("action", "dismiss"))

@@ -54,7 +54,8 @@ func invitation(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "restricted: not a relay member", bob.Publish(bob.Event()).Message)
 	require.Equal(t, "restricted: not a relay member", bob.Refused(by(who(t, "alice"))))
 	join := func(claim string) e2e.Verdict {
-		return bob.Publish(bob.Event(nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("-"), nostrtest.Tag("claim", claim)))
+		return bob.Publish(bob.Event(nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("-"),
+			nostrtest.Tag("claim", claim)))
 	}
 	require.Equal(t, "restricted: that is an invalid invite code", join("garbage.code").Message)
 	verdict := join(code)
@@ -85,7 +86,8 @@ func invitation(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "only relay owners and admins can create invites", answer["error"])
 
 	// Once removed, bob is told, and gets nothing any more.
-	require.True(t, alice.Publish(alice.Event(nostrtest.Kind(nostr.KindRelayRemoveMember), nostrtest.Tag("p", nostrtest.PubKey(who(t, "bob")).String()))).OK)
+	require.True(t, alice.Publish(alice.Event(nostrtest.Kind(nostr.KindRelayRemoveMember),
+		nostrtest.Tag("p", nostrtest.PubKey(who(t, "bob")).String()))).OK)
 	require.NotContains(t, roster.Next().Tags, member)
 	alice.Accept(nostrtest.Content("among us"))
 	frame := s.NextFrame()
@@ -119,7 +121,8 @@ func inviteRequests(t *testing.T, c *e2e.Cluster) {
 	require.True(t, ok)
 	carol := e2e.ConnectHost(t, c.Gateway(1), host, who(t, "carol"))
 	require.True(t, carol.Authenticate("ws://"+host).OK)
-	require.True(t, carol.Publish(carol.Event(nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", code))).OK)
+	require.True(t, carol.Publish(carol.Event(nostrtest.Kind(nostr.KindRelayJoinRequest),
+		nostrtest.Tag("claim", code))).OK)
 	carol.Accept(nostrtest.Content("here I am"))
 
 	// To leave ends it.

@@ -23,9 +23,11 @@ func protectedEvents(t *testing.T, c *e2e.Cluster) {
 	event := alice.Event(nostrtest.Tag("-"), nostrtest.Content("for here only"))
 	require.False(t, mallory.Publish(event).OK, "by somebody else")
 	require.True(t, alice.Publish(event).OK)
-	wrap := nostrtest.Event(t, who(t, "throw-away"), nostrtest.Kind(nostr.KindGiftWrap), nostrtest.CreatedAt(time.Now().Unix()), nostrtest.Tag("-"))
+	wrap := nostrtest.Event(t, who(t, "throw-away"), nostrtest.Kind(nostr.KindGiftWrap),
+		nostrtest.CreatedAt(time.Now().Unix()), nostrtest.Tag("-"))
 	require.False(t, mallory.Publish(wrap).OK, "a gift wrap by somebody else")
-	require.False(t, mallory.Publish(mallory.Event(nostrtest.Kind(6), nostrtest.Content(string(nostrtest.Raw(event))))).OK, "a repost of it")
+	require.False(t, mallory.Publish(mallory.Event(nostrtest.Kind(6), nostrtest.Content(string(nostrtest.Raw(event))))).OK,
+		"a repost of it")
 	require.Equal(t, []*nostr.Event{event}, mallory.Query(by(who(t, "alice"))))
 }
 
@@ -78,7 +80,8 @@ func management(t *testing.T, c *e2e.Cluster) {
 	// Only some kinds.
 	do("allowkind", `[1]`)
 	require.JSONEq(t, `{"result":[1]}`, list("listallowedkinds"))
-	require.False(t, alice.Publish(alice.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", bad.ID.String()))).OK)
+	require.False(t, alice.Publish(alice.Event(nostrtest.Kind(nostr.KindReaction),
+		nostrtest.Tag("e", bad.ID.String()))).OK)
 	do("disallowkind", `[1]`)
 
 	do("changerelayname", `["Beehive"]`)
@@ -115,8 +118,10 @@ func textSearch(t *testing.T, c *e2e.Cluster) {
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	h := channelID(t)
 	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
-	said := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("what makes honey hexagonal?"))
-	found := alice.Accept(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "comb"), nostrtest.Content("the hexagonal comb is full of honey"))
+	said := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
+		nostrtest.Content("what makes honey hexagonal?"))
+	found := alice.Accept(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "comb"),
+		nostrtest.Content("the hexagonal comb is full of honey"))
 	alice.Accept(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "nothing"), nostrtest.Content("nothing to see"))
 	filter := by(who(t, "alice"))
 	filter.Search = "hexagonal honey"
@@ -165,7 +170,9 @@ func sketches(t *testing.T, c *e2e.Cluster) {
 	for _, client := range []*e2e.Client{alice, bob} {
 		client.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", note.ID.String()), nostrtest.Content("+"))
 	}
-	filter := nostr.Filter{Kinds: []nostr.Kind{nostr.KindReaction}, Tags: []nostr.TagCondition{{Name: 'e', Values: []string{note.ID.String()}}}}
+	filter := nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindReaction}, Tags: []nostr.TagCondition{{Name: 'e', Values: []string{note.ID.String()}}},
+	}
 	frame := bob.CountFrame(filter)
 	require.EqualValues(t, 2, frame.Count)
 	require.Len(t, frame.HLL, wire.Registers)

@@ -14,8 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
-// builder makes the parts of a node anew. address is where its clients found it before, empty the first
-// time.
+// builder makes the parts of a node anew. address is where its clients found it before, empty the
+// first time.
 type builder func(ctx context.Context, address string) (parts, error)
 
 // parts are what a node consists of.

@@ -54,8 +54,8 @@ func requireDeparture(t *testing.T, s *e2e.Sub, name string) {
 	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(name): "offline"}, said(t, []*nostr.Event{nextOf(s, name)}))
 }
 
-// nextOf returns the next live event that one of the users has signed, or the relay about them: users of other cases
-// leave whenever they like.
+// nextOf returns the next live event that one of the users has signed, or the relay about them:
+// users of other cases leave whenever they like.
 func nextOf(s *e2e.Sub, names ...string) *nostr.Event {
 	for {
 		event := s.Next()
@@ -90,8 +90,8 @@ func presence(t *testing.T, c *e2e.Cluster) {
 	all := watcher.Subscribe(everybody)
 	require.Empty(t, all.Stored)
 	first.Close()
-	// Another connection is there, although it has never announced anything: alice stays. What bob announces
-	// comes after anything that could have been said of her.
+	// Another connection is there, although it has never announced anything: alice stays. What bob
+	// announces comes after anything that could have been said of her.
 	marker := announce(watcher, "marker")
 	require.Equal(t, marker, nextOf(all, alice, bob))
 	require.Equal(t, online, said(t, watcher.Query(present(alice))))
@@ -184,7 +184,8 @@ func bulkPresence(t *testing.T, c *e2e.Cluster) {
 	}
 	require.Equal(t, "invalid: presence of more than 500 keys in one request", watcher.Refused(many))
 
-	body := fmt.Sprintf(`[{"kinds":[40902],"authors":["%s","%s"]}]`, nostrtest.PubKey(names[0]), nostrtest.PubKey(names[1]))
+	body := fmt.Sprintf(`[{"kinds":[40902],"authors":["%s","%s"]}]`, nostrtest.PubKey(names[0]),
+		nostrtest.PubKey(names[1]))
 	status, answer := e2e.HTTP(t, http.MethodPost, c.Gateway(0), "localhost", "/query",
 		http.Header{"Authorization": {e2e.Token(t, "localhost", who(t, "watcher"), "/query", body)}}, body)
 	require.Equal(t, http.StatusOK, status, answer)
@@ -253,7 +254,8 @@ func typing(t *testing.T, c *e2e.Cluster) {
 
 	marker := mallory.Accept(nostrtest.Content("marker"))
 	require.Equal(t, marker, global.Next(), "and nothing from the channel before it")
-	require.Equal(t, alice.Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content("again")).ID, member.Next().ID)
+	require.Equal(t, alice.Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content("again")).ID,
+		member.Next().ID)
 	outsider.Silent()
 
 	// Somebody who was removed neither sees who types nor is seen.
@@ -291,7 +293,8 @@ func TestUsersOfAKilledGatewayLeave(t *testing.T) {
 	c.Kill(t, "gateway-1")
 	require.Len(t, said(t, watcher.Query(present(alice, carol))), 2, "not before the time is over")
 	requireDeparture(t, s, alice)
-	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(carol): "online"}, said(t, watcher.Query(present(alice, carol))))
+	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(carol): "online"},
+		said(t, watcher.Query(present(alice, carol))))
 	// The other one's connection holds, over more than the time that what is not repeated lives.
 	c.Kill(t, "gateway-3")
 	requireDeparture(t, s, carol)
@@ -299,7 +302,8 @@ func TestUsersOfAKilledGatewayLeave(t *testing.T) {
 	s.Silent()
 }
 
-// What NATS has lost gateways report again; meanwhile an answer is an error, and never that nobody is there.
+// What NATS has lost gateways report again; meanwhile an answer is an error, and never that nobody
+// is there.
 func TestPresenceWithoutNATS(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	alice := who(t, "alice")

@@ -17,17 +17,20 @@ import (
 func remindIn(seconds int, d string, opts ...nostrtest.Option) []nostrtest.Option {
 	at := strconv.FormatInt(time.Now().Unix()+int64(seconds), 10)
 	return append([]nostrtest.Option{
-		nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", d), nostrtest.Tag("not_before", at), nostrtest.Content("encrypted"),
+		nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", d), nostrtest.Tag("not_before", at),
+		nostrtest.Content("encrypted"),
 	}, opts...)
 }
 
-// reminders looks at what comes when reminders are due, and to whom: the same event again, on every subscription of its author
-// that was there before, and to nobody else by whatever filter.
+// reminders looks at what comes when reminders are due, and to whom: the same event again, on every
+// subscription of its author that was there before, and to nobody else by whatever filter.
 func reminders(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, again := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "alice"))
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
-	own := nostr.Filter{Kinds: []nostr.Kind{nostr.KindReminder}, Authors: []nostr.PubKey{nostrtest.PubKey(who(t, "alice"))}}
+	own := nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindReminder}, Authors: []nostr.PubKey{nostrtest.PubKey(who(t, "alice"))},
+	}
 	subs := []*e2e.Sub{alice.Subscribe(own), again.Subscribe(own), alice.Subscribe(own, by(who(t, "alice")))}
 	bobs := bob.Subscribe(by(who(t, "alice")))
 	come := func(want *nostr.Event) {
@@ -51,7 +54,8 @@ func reminders(t *testing.T, c *e2e.Cluster) {
 	later := nostrtest.CreatedAt(time.Now().Unix() + 2)
 	come(alice.Accept(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "done"), later))
 	come(alice.Accept(remindIn(3600, "snoozed", later)...))
-	deletion := alice.Accept(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("a", "30300:"+nostrtest.PubKey(who(t, "alice")).String()+":deleted"), later)
+	deletion := alice.Accept(nostrtest.Kind(nostr.KindDeletion),
+		nostrtest.Tag("a", "30300:"+nostrtest.PubKey(who(t, "alice")).String()+":deleted"), later)
 	require.Equal(t, deletion, subs[2].Next())
 
 	come(tea)
@@ -87,8 +91,8 @@ func reminders(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "invalid: empty d tag", verdict.Message)
 }
 
-// Whichever replica of ingest dies, and while all are away, each reminder comes once: at its time, or as soon as there is
-// somebody to pass it on.
+// Whichever replica of ingest dies, and while all are away, each reminder comes once: at its time,
+// or as soon as there is somebody to pass it on.
 func TestRemindersOutliveWhoPassesThemOn(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))

@@ -26,21 +26,23 @@ import (
 const (
 	// poolConns is small, so that many nodes share one Postgres.
 	poolConns = 4
-	// presenceTTL is short, so that a test may wait for it, and long enough for gateways that are late.
+	// presenceTTL is short, so that a test may wait for it, and long enough for gateways that are
+	// late.
 	presenceTTL = 6 * time.Second
 )
 
 // RelayKey is the name of the nostrtest key that the relay signs with.
 const RelayKey = "relay"
 
-// OperatorHost is the host of the operators' API, OperatorKey the name of the nostrtest key of an operator.
+// OperatorHost is the host of the operators' API, OperatorKey the name of the nostrtest key of an
+// operator.
 const (
 	OperatorHost = "operator.example"
 	OperatorKey  = "operator"
 )
 
-// settings are the defaults, with timers that suit a test: what waits for a dead process waits less, what a
-// busy machine may be late for waits longer.
+// settings are the defaults, with timers that suit a test: what waits for a dead process waits
+// less, what a busy machine may be late for waits longer.
 func (c *Cluster) settings(address string) apiary.Config {
 	cfg := apiary.DefaultConfig()
 	cfg.Gateway.Listen = "127.0.0.1:0"
@@ -70,7 +72,9 @@ func (c *Cluster) rpcDeps(name string) rpc.Deps {
 
 // pool opens a pool of the role's own and has p close it.
 func (c *Cluster) pool(ctx context.Context, p *parts, role string) (*pgxpool.Pool, error) {
-	cfg := config.MustDefault(postgres.Config{URL: config.NewSecret(c.database), Role: role, MaxConns: poolConns, AppName: role})
+	cfg := config.MustDefault(postgres.Config{
+		URL: config.NewSecret(c.database), Role: role, MaxConns: poolConns, AppName: role,
+	})
 	pool, err := postgres.NewPool(ctx, cfg, postgres.PoolOptions{ReadOnly: role == search.Role})
 	if err != nil {
 		return nil, err
@@ -96,8 +100,8 @@ func (c *Cluster) serve(p *parts, name string, service lifecycle.Service, regist
 	p.services = append(p.services, service, server)
 }
 
-// peers adds a node's view of the nodes called names, and a part that is ready when it sees those that are
-// up: nodes are started after those that they call.
+// peers adds a node's view of the nodes called names, and a part that is ready when it sees those
+// that are up: nodes are started after those that they call.
 func (c *Cluster) peers(p *parts, names []string) (*rpc.Peers, error) {
 	var targets []string
 	for _, name := range names {
@@ -148,7 +152,8 @@ func (c *Cluster) ingest(name string) builder {
 		if err != nil {
 			return p, err
 		}
-		service, err := ingest.New(c.settings("").Ingest, ingest.Deps{ //nolint:contextcheck // the service gets its context in Run
+		//nolint:contextcheck // the service gets its context in Run
+		service, err := ingest.New(c.settings("").Ingest, ingest.Deps{
 			RPC: c.rpcDeps(name), MemoryName: name, DB: db, Bus: b,
 			Log: c.log(name), Meter: c.meter(), Tracer: c.tracers.Tracer("ingest"),
 		})

@@ -73,7 +73,8 @@ func (c *Client) TryQuery(filters ...nostr.Filter) ([]*nostr.Event, error) {
 	return s.Stored, nil
 }
 
-// QueryUntil queries until the answer comes and satisfies done: reads may fail while a service is away.
+// QueryUntil queries until the answer comes and satisfies done: reads may fail while a service is
+// away.
 func (c *Client) QueryUntil(done func([]*nostr.Event) bool, filters ...nostr.Filter) []*nostr.Event {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(c.tb.Context(), patience)

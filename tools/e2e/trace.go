@@ -19,8 +19,8 @@ func (c *Cluster) trace(tb testing.TB) {
 	tb.Cleanup(func() { require.NoError(tb, provider.Shutdown(context.WithoutCancel(tb.Context()))) })
 }
 
-// AwaitTrace waits for a trace that holds spans of all these names, and returns the names of all its spans,
-// sorted.
+// AwaitTrace waits for a trace that holds spans of all these names, and returns the names of all
+// its spans, sorted.
 func (c *Cluster) AwaitTrace(tb testing.TB, spans ...string) []string {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), patience)

@@ -34,7 +34,8 @@ func newTalk(t *testing.T, c *e2e.Cluster, opts ...nostrtest.Option) *talk {
 // say posts a message, so many seconds ago.
 func (a *talk) say(ago int64, opts ...nostrtest.Option) *nostr.Event {
 	a.Helper()
-	return a.author.Accept(append(opts, nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h), nostrtest.CreatedAt(a.now-ago))...)
+	return a.author.Accept(append(opts, nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
+		nostrtest.CreatedAt(a.now-ago))...)
 }
 
 // answers makes the marked e tag of a reply.
@@ -80,11 +81,13 @@ func windows(t *testing.T, c *e2e.Cluster) {
 		roots = append(roots, a.say(int64(i/2), nostrtest.Content(strconv.Itoa(i)))) // two in a second
 	}
 	slices.SortFunc(roots, func(x, y *nostr.Event) int {
-		return strings.Compare(strconv.FormatInt(a.now-x.CreatedAt, 10)+x.ID.String(), strconv.FormatInt(a.now-y.CreatedAt, 10)+y.ID.String())
+		return strings.Compare(strconv.FormatInt(a.now-x.CreatedAt, 10)+x.ID.String(),
+			strconv.FormatInt(a.now-y.CreatedAt, 10)+y.ID.String())
 	})
 	reply := a.say(-1, answers(roots[0]))
 	like := a.author.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), to(roots[0]))
-	edit := a.author.Accept(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(a.h), nostrtest.Content("better"), to(roots[1]))
+	edit := a.author.Accept(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(a.h),
+		nostrtest.Content("better"), to(roots[1]))
 
 	events, bounds := a.window(`"limit":2,"include_aux":true,"include_summaries":true`)
 	require.Equal(t, roots[:2], events[:2], "no reply is a row")
@@ -102,7 +105,9 @@ func windows(t *testing.T, c *e2e.Cluster) {
 	// The second page is full, and the last one all the same.
 	rest, bounds := a.window(`"limit":2,` + at(roots[1], "until", "before_id"))
 	require.Equal(t, roots[2:], rest)
-	require.Equal(t, nostr.Tags{{"d", a.h + ":" + strconv.FormatInt(roots[1].CreatedAt, 10) + ":" + roots[1].ID.String()}, {"h", a.h}}, bounds.Tags)
+	require.Equal(t, nostr.Tags{
+		{"d", a.h + ":" + strconv.FormatInt(roots[1].CreatedAt, 10) + ":" + roots[1].ID.String()}, {"h", a.h},
+	}, bounds.Tags)
 	require.JSONEq(t, `{"has_more":false,"next_cursor":null}`, bounds.Content)
 
 	for _, channel := range []string{a.h, a.h + "-none"} {
@@ -118,7 +123,8 @@ func badWindows(t *testing.T, c *e2e.Cluster) {
 	const half = `{"error":"top_level cursor requires both until and before_id, or neither"}`
 	require.JSONEq(t, half, a.refused(`"top_level":true,"until":1`))
 	require.JSONEq(t, half, a.refused(`"top_level":true,"before_id":"`+id+`"`))
-	require.JSONEq(t, `{"error":"top_level: before_id must be a 64-hex event id"}`, a.refused(`"top_level":true,"until":1,"before_id":"`+id[1:]+`"`))
+	require.JSONEq(t, `{"error":"top_level: before_id must be a 64-hex event id"}`,
+		a.refused(`"top_level":true,"until":1,"before_id":"`+id[1:]+`"`))
 	for _, kind := range []nostr.Kind{nostr.KindThreadSummary, nostr.KindWindowBounds} {
 		overlay := a.author.Event(nostrtest.Kind(kind), nostrtest.Channel(a.h), nostrtest.Tag("d", a.h+":head"))
 		require.Equal(t, e2e.Verdict{Message: "restricted: relay-only kind"}, a.author.Publish(overlay))
@@ -142,7 +148,8 @@ func threadReplies(t *testing.T, c *e2e.Cluster) {
 func unknownParent(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	a := newTalk(t, c)
-	orphan := a.author.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h), nostrtest.Tag("e", strings.Repeat("ab", 32), "", "reply"))
+	orphan := a.author.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
+		nostrtest.Tag("e", strings.Repeat("ab", 32), "", "reply"))
 	require.Equal(t, e2e.Verdict{Message: "invalid: reply parent not found"}, a.author.Publish(orphan))
 	require.Empty(t, a.read("alice", `"kinds":[9]`))
 }
@@ -151,7 +158,8 @@ func wrongRoot(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	a := newTalk(t, c)
 	root, other := a.say(2), a.say(1)
-	reply := a.author.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h), nostrtest.Tag("e", other.ID.String(), "", "root"), answers(root))
+	reply := a.author.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
+		nostrtest.Tag("e", other.ID.String(), "", "root"), answers(root))
 	require.Equal(t, e2e.Verdict{Message: "invalid: root tag does not match thread ancestry"}, a.author.Publish(reply))
 }
 
@@ -165,7 +173,8 @@ func topLevel(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, []*nostr.Event{low, aloud}, a.read("alice", `"#e":["`+root.ID.String()+`"],"depth_limit":1`))
 }
 
-// threadWindows pages along a thread from its end, also where many replies are of one second, and looks at it from where it cannot be seen.
+// threadWindows pages along a thread from its end, also where many replies are of one second, and
+// looks at it from where it cannot be seen.
 func threadWindows(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	a := newTalk(t, c, nostrtest.Tag("private"))
@@ -175,10 +184,12 @@ func threadWindows(t *testing.T, c *e2e.Cluster) {
 		replies = append(replies, a.say(int64(i/4), answers(root), nostrtest.Content(strconv.Itoa(i)))) // four in a second
 	}
 	slices.SortFunc(replies, func(x, y *nostr.Event) int {
-		return strings.Compare(strconv.FormatInt(a.now-x.CreatedAt, 10)+x.ID.String(), strconv.FormatInt(a.now-y.CreatedAt, 10)+y.ID.String())
+		return strings.Compare(strconv.FormatInt(a.now-x.CreatedAt, 10)+x.ID.String(),
+			strconv.FormatInt(a.now-y.CreatedAt, 10)+y.ID.String())
 	})
 	like := a.author.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), to(replies[0]))
-	edit := a.author.Accept(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(a.h), nostrtest.Content("better"), to(root))
+	edit := a.author.Accept(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(a.h),
+		nostrtest.Content("better"), to(root))
 	window := func(name, fields string) (events []*nostr.Event, bounds *nostr.Event) {
 		t.Helper()
 		events = a.read(name, `"thread_window":true,"kinds":[9],"#e":["`+root.ID.String()+`"]`+fields)
@@ -198,7 +209,8 @@ func threadWindows(t *testing.T, c *e2e.Cluster) {
 				require.JSONEq(t, `{"version":1,"direction":"older","has_more":false,"next_cursor":null}`, bounds.Content)
 				break
 			}
-			require.JSONEq(t, `{"version":1,"direction":"older","has_more":true,"next_cursor":{`+at(last, "created_at", "id")+`}}`, bounds.Content)
+			require.JSONEq(t, `{"version":1,"direction":"older","has_more":true,"next_cursor":{`+at(last, "created_at", "id")+
+				`}}`, bounds.Content)
 			cursor = "," + at(last, "until", "before_id")
 		}
 		require.Equal(t, replies, walked, "pages of %d", size)
@@ -210,7 +222,8 @@ func threadWindows(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, replies[4:], aux[:1], "from the other end")
 	require.Equal(t, []*nostr.Event{edit}, aux[1:])
 
-	// Who may not read the channel learns nothing; to who may, what is missing, deleted or hidden elsewhere is a thread without replies.
+	// Who may not read the channel learns nothing; to who may, what is missing, deleted or hidden
+	// elsewhere is a thread without replies.
 	require.Empty(t, a.read("mallory", `"thread_window":true,"#e":["`+root.ID.String()+`"]`))
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
 	own := channelID(t) + "-m"
@@ -218,7 +231,8 @@ func threadWindows(t *testing.T, c *e2e.Cluster) {
 	gone := mallory.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(own))
 	mallory.Accept(nostrtest.Kind(nostr.KindDeletion), to(gone))
 	for _, id := range []string{root.ID.String(), gone.ID.String(), strings.Repeat("ab", 32)} {
-		found := query(t, c.Gateway(0), "localhost", who(t, "mallory"), `[{"thread_window":true,"#h":["`+own+`"],"#e":["`+id+`"]}]`)
+		found := query(t, c.Gateway(0), "localhost", who(t, "mallory"),
+			`[{"thread_window":true,"#h":["`+own+`"],"#e":["`+id+`"]}]`)
 		require.Len(t, found, 1)
 		require.JSONEq(t, `{"version":1,"direction":"older","has_more":false,"next_cursor":null}`, found[0].Content)
 	}

@@ -1,5 +1,5 @@
-// Package importcheck holds the walls between services that Go's internal directories do not: it lists
-// what each command links and fails on packages that have no business there.
+// Package importcheck holds the walls between services that Go's internal directories do not: it
+// lists what each command links and fails on packages that have no business there.
 package importcheck
 
 import (
@@ -42,7 +42,8 @@ func TestCommandsLinkOnlyWhatTheyMay(t *testing.T) {
 			deps[rule.command] = list(t, rule.command)
 		}
 		for _, dep := range deps[rule.command] {
-			require.Falsef(t, dep == rule.prefix || strings.HasPrefix(dep, rule.prefix+"/"), "%s links %s: %s", rule.command, dep, rule.why)
+			require.Falsef(t, dep == rule.prefix || strings.HasPrefix(dep, rule.prefix+"/"), "%s links %s: %s",
+				rule.command, dep, rule.why)
 		}
 	}
 }

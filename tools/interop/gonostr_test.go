@@ -1,6 +1,6 @@
-// Package interop runs the clients people use against a running Apiary: go-nostr here, nostr-tools and
-// NDK beside it. It is a module of its own, outside the workspace, so that a client's dependencies never
-// move the product's.
+// Package interop runs the clients people use against a running Apiary: go-nostr here, nostr-tools
+// and NDK beside it. It is a module of its own, outside the workspace, so that a client's
+// dependencies never move the product's.
 package interop
 
 import (
@@ -13,7 +13,8 @@ import (
 	"github.com/nbd-wtf/go-nostr"
 )
 
-// relays are the gateways under test: events are published through the first and read from the last.
+// relays are the gateways under test: events are published through the first and read from the
+// last.
 func relays(t *testing.T) (write, read string) {
 	t.Helper()
 	urls := strings.Split(os.Getenv("APIARY_RELAYS"), ",")
@@ -32,7 +33,8 @@ func connect(t *testing.T, url, secret string) *nostr.Relay {
 	t.Cleanup(func() { _ = relay.Close() })
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	// go-nostr does not tell when it has the challenge, which comes before any answer: so ask, and be refused.
+	// go-nostr does not tell when it has the challenge, which comes before any answer: so ask, and be
+	// refused.
 	sub, err := relay.Subscribe(ctx, nostr.Filters{{Kinds: []int{1}, Limit: 1}})
 	if err != nil {
 		t.Fatalf("subscribe at %s: %v", url, err)

@@ -1,4 +1,5 @@
-// Command kinddoc writes the page of event kinds, services/docs/kinds.md, from the table of pkg/nostr/kind:
+// Command kinddoc writes the page of event kinds, services/docs/kinds.md, from the table of
+// pkg/nostr/kind:
 //
 //	kinddoc -o services/docs/kinds.md
 package main

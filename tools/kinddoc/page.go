@@ -78,16 +78,19 @@ func marks(r kind.Rules) string {
 // The words of the columns; what goes without saying is empty.
 var (
 	classes = map[kind.Class]string{
-		kind.Regular: "all", kind.Replaceable: "one an author", kind.Ephemeral: "no", kind.Addressable: "one a `d`", kind.Unstored: "never",
+		kind.Regular: "all", kind.Replaceable: "one an author", kind.Ephemeral: "no", kind.Addressable: "one a `d`",
+		kind.Unstored: "never",
 	}
 	scopes = map[kind.Scope]string{
 		kind.Optional: "", kind.Global: "none", kind.Channel: "needed", kind.Target: "its target's", kind.State: "of `d`",
 	}
 	senders = map[kind.Sender]string{
-		kind.Anybody: "", kind.Socket: "WebSocket", kind.Command: "command", kind.Relay: "relay", kind.Proof: "never", kind.Reserved: "nobody",
+		kind.Anybody: "", kind.Socket: "WebSocket", kind.Command: "command", kind.Relay: "relay", kind.Proof: "never",
+		kind.Reserved: "nobody",
 	}
 	readers = map[kind.Readers]string{
-		kind.Everybody: "", kind.Parties: "parties", kind.Author: "author", kind.Shared: "if shared", kind.Owner: "owner", kind.Moderators: "moderators",
+		kind.Everybody: "", kind.Parties: "parties", kind.Author: "author", kind.Shared: "if shared", kind.Owner: "owner",
+		kind.Moderators: "moderators",
 	}
 	namings = map[kind.Naming]string{
 		kind.AnyName: "", kind.OneName: "one `d`", kind.Slug: "`d` a slug", kind.Hash: "`d` a hash",

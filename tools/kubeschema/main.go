@@ -1,10 +1,10 @@
-// Command kubeschema writes the JSON schemas that kubeconform checks the chart's objects by, from the OpenAPI document of a
-// Kubernetes release, which is a file of the module k8s.io/kubernetes:
+// Command kubeschema writes the JSON schemas that kubeconform checks the chart's objects by, from
+// the OpenAPI document of a Kubernetes release, which is a file of the module k8s.io/kubernetes:
 //
 //	kubeschema -swagger api/openapi-spec/swagger.json -o tools/kubeschema/schemas Deployment Service …
 //
-// `make kube-schemas` gets the document and names the kinds. A schema refuses fields that the API does not know. Descriptions
-// are left out, and so is what no named kind needs.
+// `make kube-schemas` gets the document and names the kinds. A schema refuses fields that the API
+// does not know. Descriptions are left out, and so is what no named kind needs.
 package main
 
 import (
@@ -76,7 +76,8 @@ func write(swagger, out string, kinds []string) error {
 	return nil
 }
 
-// schemas returns a file for each version of each kind, which refers to the shared one, under kubeconform's names.
+// schemas returns a file for each version of each kind, which refers to the shared one, under
+// kubeconform's names.
 func schemas(swagger []byte, kinds []string) (map[string]definition, error) {
 	var document struct {
 		Definitions map[string]definition `json:"definitions"`
@@ -100,7 +101,9 @@ func schemas(swagger []byte, kinds []string) (map[string]definition, error) {
 			if group, _, _ = strings.Cut(group, "."); group != "" {
 				file = append(file, group)
 			}
-			files[strings.ToLower(strings.Join(append(file, version), "-"))+".json"] = definition{"$ref": shared + "#/definitions/" + name}
+			files[strings.ToLower(strings.Join(append(file, version), "-"))+".json"] = definition{
+				"$ref": shared + "#/definitions/" + name,
+			}
 			keep(kept, document.Definitions, name)
 		}
 	}

@@ -42,10 +42,13 @@ func TestSchemas(t *testing.T) {
 		"api.Spec": map[string]any{
 			"additionalProperties": false,
 			"properties": map[string]any{
-				"size": map[string]any{"$ref": "#/definitions/x.resource.Quantity"}, "self": map[string]any{"$ref": "#/definitions/api.Spec"},
+				"size": map[string]any{"$ref": "#/definitions/x.resource.Quantity"},
+				"self": map[string]any{"$ref": "#/definitions/api.Spec"},
 			},
 		},
-		"x.resource.Quantity": map[string]any{"oneOf": []any{map[string]any{"type": "string"}, map[string]any{"type": "number"}}},
+		"x.resource.Quantity": map[string]any{
+			"oneOf": []any{map[string]any{"type": "string"}, map[string]any{"type": "number"}},
+		},
 	}}, got)
 
 	require.Equal(t, exitFailure, run([]string{"-swagger", swagger, "-o", out, "Thing", "Thin"}, &stderr))

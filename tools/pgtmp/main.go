@@ -2,9 +2,10 @@
 //
 //	pgtmp [-v] [-- command arguments...]
 //
-// The command finds the server's URL in APIARY_TEST_POSTGRES; pgtmp stops the server when the command has
-// ended, or when it is told to end itself, and exits with the command's code. Without a command it prints
-// the URL and waits for a signal. The server is fast and forgets: never keep anything in it.
+// The command finds the server's URL in APIARY_TEST_POSTGRES; pgtmp stops the server when the
+// command has ended, or when it is told to end itself, and exits with the command's code. Without a
+// command it prints the URL and waits for a signal. The server is fast and forgets: never keep
+// anything in it.
 package main
 
 import (
@@ -63,7 +64,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 // withServer runs the command on a server that is gone, with its data, when it returns.
-func withServer(ctx context.Context, verbose bool, command []string, signals <-chan os.Signal, stdout, stderr io.Writer) (code int, err error) {
+func withServer(
+	ctx context.Context, verbose bool, command []string, signals <-chan os.Signal, stdout, stderr io.Writer,
+) (code int, err error) {
 	dir, err := os.MkdirTemp("", "pgtmp-")
 	if err != nil {
 		return 1, fmt.Errorf("make a place for postgres: %w", err)
@@ -119,9 +122,11 @@ func withServer(ctx context.Context, verbose bool, command []string, signals <-c
 	return runCommand(ctx, command, cluster.URL(), signals, stdout, stderr)
 }
 
-// runCommand runs the command to its end and returns its exit code. Signals are passed on; Ctrl-C in a
-// terminal reaches the command anyway, and hearing it twice does no harm to a test run.
-func runCommand(ctx context.Context, command []string, url string, signals <-chan os.Signal, stdout, stderr io.Writer) (int, error) {
+// runCommand runs the command to its end and returns its exit code. Signals are passed on; Ctrl-C
+// in a terminal reaches the command anyway, and hearing it twice does no harm to a test run.
+func runCommand(
+	ctx context.Context, command []string, url string, signals <-chan os.Signal, stdout, stderr io.Writer,
+) (int, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // running what it is given is its purpose
 	cmd.Env = append(os.Environ(), envURL+"="+url)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, stdout, stderr

@@ -2,22 +2,27 @@
 //
 //	walk --bin bin services/docs/walkthrough.md
 //
-// Fenced blocks of the language console are what somebody types at a terminal: lines that begin with "$ " are
-// commands, those after them that begin with "> " go on with one, and all others are what comes out, both streams
-// together. The blocks run in the order of the page.
+// Fenced blocks of the language console are what somebody types at a terminal: lines that begin
+// with "$ " are commands, those after them that begin with "> " go on with one, and all others are
+// what comes out, both streams together. The blocks run in the order of the page.
 //
-//   - A block that has a word after the language is at another terminal, of that name, and its last command may go on
+//   - A block that has a word after the language is at another terminal, of that name, and its last
+//     command may go on
 //     after the block: what it prints later is in blocks further down, which need no command.
-//   - <name> in what is shown stands for some characters, without blanks: the same ones wherever it stands; <name:8>
-//     for the first eight of them. <time> is a time of day, a different one each time, and with its date if
+//   - <name> in what is shown stands for some characters, without blanks: the same ones wherever it
+//     stands; <name:8>
+//     for the first eight of them. <time> is a time of day, a different one each time, and with its
+//     date if
 //     that is yesterday's. A line "..." is any number of lines.
 //   - A command fails if, and only if, a line of what it prints begins with "apiary: ".
-//   - localhost:3000 is replaced by an address that is free. Each run has a directory of its own, which is the home
+//   - localhost:3000 is replaced by an address that is free. Each run has a directory of its own,
+//     which is the home
 //     and the working directory of the terminals, and for all that apiary serve keeps.
 //   - Blocks with curl are passed over on machines without it.
 //
-// The commands are for bash, as they are for a person who tries the page: that is why this is no test script with a
-// language of its own. When the page is at its end, whatever still runs is stopped as by Ctrl-C, and has to end well.
+// The commands are for bash, as they are for a person who tries the page: that is why this is no
+// test script with a language of its own. When the page is at its end, whatever still runs is
+// stopped as by Ctrl-C, and has to end well.
 package main
 
 import (
@@ -83,12 +88,15 @@ func run(ctx context.Context, args, environ []string, stdout io.Writer) (err err
 	}
 
 	began := time.Now()
-	w := &walk{dir: dir, environ: environment(environ, programs, dir, address), names: names{}, terminals: map[string]*terminal{}}
+	w := &walk{
+		dir: dir, environ: environment(environ, programs, dir, address), names: names{}, terminals: map[string]*terminal{},
+	}
 	count, err := w.blocks(ctx, blocks, stdout)
 	if err = errors.Join(err, w.end(ctx)); err != nil {
 		return fmt.Errorf("%s:%w", flags.Arg(0), err)
 	}
-	fmt.Fprintf(stdout, "%s: %d commands print what it shows, in %s\n", flags.Arg(0), count, time.Since(began).Round(100*time.Millisecond))
+	fmt.Fprintf(stdout, "%s: %d commands print what it shows, in %s\n", flags.Arg(0), count,
+		time.Since(began).Round(100*time.Millisecond))
 	return nil
 }
 
@@ -115,7 +123,8 @@ func environment(environ []string, programs, dir, address string) []string {
 		switch {
 		case name == "PATH":
 			path = value
-		case name == "HOME" || name == "DATABASE_URL" || strings.HasPrefix(name, "APIARY_") || strings.HasPrefix(name, "XDG_"):
+		case name == "HOME" || name == "DATABASE_URL" || strings.HasPrefix(name, "APIARY_") ||
+			strings.HasPrefix(name, "XDG_"):
 		default:
 			env = append(env, variable)
 		}
@@ -173,7 +182,8 @@ func (w *walk) terminal(name string) (*terminal, error) {
 	return t, nil
 }
 
-// end closes the terminals, the last one first: what the first one runs may be what the others talk to.
+// end closes the terminals, the last one first: what the first one runs may be what the others talk
+// to.
 func (w *walk) end(ctx context.Context) (err error) {
 	for i := len(w.opened) - 1; i >= 0; i-- {
 		err = errors.Join(err, w.opened[i].close(context.WithoutCancel(ctx)))

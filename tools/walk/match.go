@@ -15,7 +15,8 @@ type names map[string]string
 
 var placeholder = regexp.MustCompile(`<([a-z][a-z0-9-]*)(?::(\d+))?>`)
 
-// line reports whether a printed line is the shown one, and remembers what its placeholders stand for.
+// line reports whether a printed line is the shown one, and remembers what its placeholders stand
+// for.
 func (n names) line(shown, printed string) bool {
 	var pattern strings.Builder
 	var found []string

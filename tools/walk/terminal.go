@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// patience bounds a command, and the wait for each line of one that goes on: a first start makes a database.
+	// patience bounds a command, and the wait for each line of one that goes on: a first start makes a
+	// database.
 	patience = time.Minute
 	// endPatience bounds how long what was stopped may take to end.
 	endPatience = 30 * time.Second
@@ -34,8 +35,8 @@ while IFS= read -r -d '' -u 3 command; do
 	printf '\x1e%d\n' "$?"
 done`
 
-// terminal is a shell, and what its commands have printed and nobody has looked at. One goroutine reads; everything
-// else is the caller's.
+// terminal is a shell, and what its commands have printed and nobody has looked at. One goroutine
+// reads; everything else is the caller's.
 type terminal struct {
 	name     string
 	shell    *exec.Cmd
@@ -163,8 +164,8 @@ func (t *terminal) follow(ctx context.Context, shown []string, names names) erro
 	return nil
 }
 
-// next returns the next line, and the exit code of the command if it has ended there, else -1. A line before the mark
-// is one that had no end.
+// next returns the next line, and the exit code of the command if it has ended there, else -1. A
+// line before the mark is one that had no end.
 func (t *terminal) next(ctx context.Context, patience time.Duration) (line string, code int, err error) {
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
@@ -191,8 +192,8 @@ func (t *terminal) next(ctx context.Context, patience time.Duration) (line strin
 	}
 }
 
-// close stops what runs, as Ctrl-C would, and the shell. What went on must end well, and must not have printed what no
-// block shows. ctx does not end: what was interrupted is stopped, too.
+// close stops what runs, as Ctrl-C would, and the shell. What went on must end well, and must not
+// have printed what no block shows. ctx does not end: what was interrupted is stopped, too.
 func (t *terminal) close(ctx context.Context) error {
 	command := t.running
 	if command != "" {

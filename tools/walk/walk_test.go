@@ -20,7 +20,8 @@ func page(t *testing.T, text string) string {
 	return path
 }
 
-// walked walks through a page and returns what is said of it, with line numbers but without the path.
+// walked walks through a page and returns what is said of it, with line numbers but without the
+// path.
 func walked(t *testing.T, text string) (string, error) {
 	t.Helper()
 	var out strings.Builder
@@ -84,22 +85,25 @@ it is <secret>
 
 func TestPagesThatAreWrong(t *testing.T) {
 	for text, want := range map[string]string{
-		"~~~console\n$ echo a\nb\n~~~":                         "page.md:2: the page shows\n    b\nand what is printed is\n    a",
-		"~~~console\n$ echo a\n~~~":                            "    (nothing)\nand what is printed is\n    a",
-		"~~~console\n$ true\na\n~~~":                           "    a\nand what is printed is\n    (nothing)",
-		"~~~console\n$ echo a b\n<x> <x>\n~~~":                 "    a b",
-		"~~~console\n$ echo a\n<x>\n$ echo b\n<x>\n~~~":        "page.md:4: ",
-		"~~~console\n$ echo a\n<x:1>\n~~~":                     "    a",
-		"~~~console\n$ false\n~~~":                             "it ends with code 1 and says nothing of why",
-		"~~~console\n$ echo apiary: no\napiary: no\n~~~":       "it says that something went wrong and ends with code 0",
-		"~~~console\n$ exit 3\n~~~":                            "the shell has ended",
-		"~~~console\na\n~~~":                                   "page.md:2: output of no command",
-		"~~~console a b\n~~~":                                  "page.md:1: a terminal has one name",
-		"~~~console\n$ true\n":                                 "the last block does not end",
-		"~~~console x\n$ seq 2\n1\n~~~":                        `terminal "x", "seq 2": it has printed what no block shows` + "\n    2",
+		"~~~console\n$ echo a\nb\n~~~": "page.md:2: the page shows\n    b\nand what is " +
+			"printed is\n    a",
+		"~~~console\n$ echo a\n~~~":                      "    (nothing)\nand what is printed is\n    a",
+		"~~~console\n$ true\na\n~~~":                     "    a\nand what is printed is\n    (nothing)",
+		"~~~console\n$ echo a b\n<x> <x>\n~~~":           "    a b",
+		"~~~console\n$ echo a\n<x>\n$ echo b\n<x>\n~~~":  "page.md:4: ",
+		"~~~console\n$ echo a\n<x:1>\n~~~":               "    a",
+		"~~~console\n$ false\n~~~":                       "it ends with code 1 and says nothing of why",
+		"~~~console\n$ echo apiary: no\napiary: no\n~~~": "it says that something went wrong and ends with code 0",
+		"~~~console\n$ exit 3\n~~~":                      "the shell has ended",
+		"~~~console\na\n~~~":                             "page.md:2: output of no command",
+		"~~~console a b\n~~~":                            "page.md:1: a terminal has one name",
+		"~~~console\n$ true\n":                           "the last block does not end",
+		"~~~console x\n$ seq 2\n1\n~~~": `terminal "x", "seq 2": it has printed what no block shows` +
+			"\n    2",
 		"~~~console x\n$ echo b; exec sleep 60\na\n~~~":        "    a\nand what is printed is\n    b",
 		"~~~console x\n$ echo a\na\n~~~\n~~~console x\nb\n~~~": "page.md:6: the page shows\n    b",
-		// The shell dies of a Ctrl-C that comes before it waits for its command, which says nothing of how that ends.
+		// The shell dies of a Ctrl-C that comes before it waits for its command, which says nothing of
+		// how that ends.
 		"~~~console x\n$ bash -c 'trap \"exit 7\" INT; sleep 0.1; echo a; while :; do sleep 0.02; done'\na\n~~~": "it ends with code 7 and says nothing of why",
 		"~~~console x\n$ seq 2\n1\n~~~\n~~~console x\n$ true\n~~~":                                               "has printed what no block shows: 2",
 	} {

@@ -1,8 +1,9 @@
-// Package stub is the body of a service that has its own database role and no feature yet: it keeps a
-// pool, checks in the background that the database lets it in as that role, and reports it. Its gRPC server
-// answers health checks and has no other method, so that nothing pretends to work.
+// Package stub is the body of a service that has its own database role and no feature yet: it keeps
+// a pool, checks in the background that the database lets it in as that role, and reports it. Its
+// gRPC server answers health checks and has no other method, so that nothing pretends to work.
 //
-// The database part's Run goroutine owns the pool. Neither start nor readiness waits for the database.
+// The database part's Run goroutine owns the pool. Neither start nor readiness waits for the
+// database.
 package stub
 
 import (

@@ -1,9 +1,9 @@
-// Package embedded owns a NATS server inside the process, with JetStream on disk. Only the all-in-one and
-// tests import it, and nothing else imports nats-server. By default it listens on no port: connections
-// come through InProcessConn.
+// Package embedded owns a NATS server inside the process, with JetStream on disk. Only the
+// all-in-one and tests import it, and nothing else imports nats-server. By default it listens on no
+// port: connections come through InProcessConn.
 //
-// It must never handle signals, exit the process or log anywhere but to the given logger; the server would
-// do all three by itself. A Server may be used by any goroutine.
+// It must never handle signals, exit the process or log anywhere but to the given logger; the
+// server would do all three by itself. A Server may be used by any goroutine.
 package embedded
 
 import (
@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// defaultMaxPayload is what one message may weigh: a batch of the largest events. NATS advises no more.
+	// defaultMaxPayload is what one message may weigh: a batch of the largest events. NATS advises no
+	// more.
 	defaultMaxPayload = 8 << 20
 	// maxPending is what may wait for one slow connection.
 	maxPending       = 64 << 20
@@ -41,8 +42,9 @@ type Config struct {
 	MaxStore  int64
 	// MaxPayload bounds one message in bytes; 8 MiB if 0.
 	MaxPayload int32
-	// Throwaway leaves it to the operating system when messages reach the disk, for tests. Otherwise each is there when
-	// it is acknowledged, so that a loss of power takes none that a publisher has let go.
+	// Throwaway leaves it to the operating system when messages reach the disk, for tests. Otherwise
+	// each is there when it is acknowledged, so that a loss of power takes none that a publisher has
+	// let go.
 	Throwaway bool
 	// Log receives the server's warnings and errors, and its notices at Debug.
 	Log *slog.Logger
@@ -55,7 +57,8 @@ type Server struct {
 	stop   sync.Once
 }
 
-// Start starts a server and waits until it takes connections, for which it first recovers its streams.
+// Start starts a server and waits until it takes connections, for which it first recovers its
+// streams.
 func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if cfg.StoreDir == "" {
 		return nil, errors.New("start embedded nats: no directory for its data")

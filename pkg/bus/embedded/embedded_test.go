@@ -95,9 +95,12 @@ func TestStartSaysWhatIsWrong(t *testing.T) {
 		"no directory": {t.Context(), embedded.Config{}, "no directory"},
 		"bad address":  {t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: "nonsense"}, "listen address"},
 		"bad port":     {t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:70000"}, "bad port"},
-		"port taken":   {t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: strings.TrimPrefix(taken.URL(), "nats://")}, "already in use"},
-		"no place":     {t.Context(), embedded.Config{StoreDir: "/dev/null/x"}, "nats"},
-		"aborted":      {aborted, embedded.Config{StoreDir: t.TempDir()}, "changed my mind"},
+		"port taken": {
+			t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: strings.TrimPrefix(taken.URL(), "nats://")},
+			"already in use",
+		},
+		"no place": {t.Context(), embedded.Config{StoreDir: "/dev/null/x"}, "nats"},
+		"aborted":  {aborted, embedded.Config{StoreDir: t.TempDir()}, "changed my mind"},
 	} {
 		c.cfg.Log = slog.New(slog.DiscardHandler)
 		s, err := embedded.Start(c.ctx, c.cfg)
@@ -127,7 +130,9 @@ func (l *lockedBuilder) String() string {
 func TestLogsToTheGivenLogger(t *testing.T) {
 	t.Parallel()
 	var out lockedBuilder
-	s := start(t, embedded.Config{StoreDir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	s := start(t, embedded.Config{
+		StoreDir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})),
+	})
 	stop(t, s)
 	require.Contains(t, out.String(), `level=DEBUG msg=nats text="Server is ready"`)
 }

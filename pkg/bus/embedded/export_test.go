@@ -1,4 +1,5 @@
 package embedded
 
-// SyncsAlways reports whether the running server writes each message to the disk before it acknowledges it.
+// SyncsAlways reports whether the running server writes each message to the disk before it
+// acknowledges it.
 func (s *Server) SyncsAlways() bool { return s.nats.JetStreamConfig().SyncAlways }

@@ -1,6 +1,6 @@
-// Package subject owns the names on the bus: streams, subjects and buckets. It is the only place where
-// such a name is built or taken apart, so that a rename is one change and a typing error cannot subscribe
-// to nothing. It is pure: no I/O, no state, safe for concurrent use.
+// Package subject owns the names on the bus: streams, subjects and buckets. It is the only place
+// where such a name is built or taken apart, so that a rename is one change and a typing error
+// cannot subscribe to nothing. It is pure: no I/O, no state, safe for concurrent use.
 //
 // The table of who publishes and who consumes each of them is services/docs/subjects.md.
 package subject
@@ -61,8 +61,8 @@ func Control(community int64) string {
 	return controlPrefix + strconv.FormatInt(community, 10)
 }
 
-// PresenceKey is the key of BucketPresence under which a gateway is recorded to have a connection of a public key.
-// gateway is an identifier of letters and digits.
+// PresenceKey is the key of BucketPresence under which a gateway is recorded to have a connection
+// of a public key. gateway is an identifier of letters and digits.
 func PresenceKey(community int64, pubkey [32]byte, gateway string) string {
 	return strconv.FormatInt(community, 10) + "." + hex.EncodeToString(pubkey[:]) + "." + gateway
 }
@@ -108,7 +108,8 @@ func ParseControl(s string) (int64, error) {
 // maxGateway is the length of a gateway's identifier in bytes.
 const maxGateway = 64
 
-// ParseGateway returns a gateway's identifier if it can be a part of PresenceKey, or an error that wraps ErrSubject.
+// ParseGateway returns a gateway's identifier if it can be a part of PresenceKey, or an error that
+// wraps ErrSubject.
 func ParseGateway(s string) (string, error) {
 	odd := func(r rune) bool { return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') }
 	if s == "" || len(s) > maxGateway || strings.ContainsFunc(s, odd) {

@@ -48,8 +48,10 @@ func TestPresenceKeysHaveOneSpelling(t *testing.T) {
 	key := strings.Repeat("0a", 32)
 	require.Equal(t, "7."+key+".G1", subject.PresenceKey(7, [32]byte(bytes.Repeat([]byte{10}, 32)), "G1"))
 	for _, s := range []string{
-		"", "7", "7." + key, "7." + key + ".", "0." + key + ".G1", "-7." + key + ".G1", "07." + key + ".G1", "7." + strings.ToUpper(key) + ".G1",
-		"7." + key[2:] + ".G1", "7." + key[1:] + "x.G1", "7." + key + ".G.1", "7." + key + ".*", "7." + key + "." + strings.Repeat("g", 65),
+		"", "7", "7." + key, "7." + key + ".", "0." + key + ".G1", "-7." + key + ".G1", "07." + key + ".G1",
+		"7." + strings.ToUpper(key) + ".G1",
+		"7." + key[2:] + ".G1", "7." + key[1:] + "x.G1", "7." + key + ".G.1", "7." + key + ".*",
+		"7." + key + "." + strings.Repeat("g", 65),
 	} {
 		_, _, _, err := subject.ParsePresenceKey(s)
 		require.ErrorIs(t, err, subject.ErrSubject, s)
@@ -60,7 +62,8 @@ func TestParseRefusesOtherSpellings(t *testing.T) {
 	t.Parallel()
 	for _, s := range []string{
 		"", "apiary.v1.ev.", "apiary.v1.ev.01", "apiary.v1.ev.+1", "apiary.v1.ev.-1", "apiary.v1.ev.1.2", "apiary.v1.ev.*",
-		"apiary.v1.ev.4294967296", "apiary.v2.ev.1", "apiary.v1.eph.1", " apiary.v1.ev.1", "apiary.v1.control.0", "apiary.v1.control.-1",
+		"apiary.v1.ev.4294967296", "apiary.v2.ev.1", "apiary.v1.eph.1", " apiary.v1.ev.1", "apiary.v1.control.0",
+		"apiary.v1.control.-1",
 	} {
 		_, err := subject.ParseEvents(s)
 		require.ErrorIs(t, err, subject.ErrSubject, s)
@@ -71,8 +74,8 @@ func TestParseRefusesOtherSpellings(t *testing.T) {
 	require.ErrorIs(t, err, subject.ErrSubject)
 }
 
-// FuzzParse: a subject has one reading, in one family, and it is the one that building makes; what is built for
-// any number is read back, and is one literal subject of its family's wildcard.
+// FuzzParse: a subject has one reading, in one family, and it is the one that building makes; what
+// is built for any number is read back, and is one literal subject of its family's wildcard.
 func FuzzParse(f *testing.F) {
 	f.Add("apiary.v1.ev.63", uint32(63), int64(1))
 	f.Add("apiary.v1.eph.0", uint32(0), int64(math.MinInt64))
@@ -101,7 +104,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// requireReading returns 1 for a subject that was read, and requires that it is what building makes.
+// requireReading returns 1 for a subject that was read, and requires that it is what building
+// makes.
 func requireReading(t *testing.T, err error, s string, build func() string, wildcard string) int {
 	t.Helper()
 	if err != nil {

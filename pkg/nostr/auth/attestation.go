@@ -13,23 +13,28 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// AttestationTag is the name of the tag by which an owner attests that a key is its agent's (NIP-OA).
+// AttestationTag is the name of the tag by which an owner attests that a key is its agent's
+// (NIP-OA).
 const AttestationTag = "auth"
 
-// maxConditions is the length of the longest conditions, in bytes. NIP-OA knows no bound; what is longer attests nothing.
+// maxConditions is the length of the longest conditions, in bytes. NIP-OA knows no bound; what is
+// longer attests nothing.
 const maxConditions = 1024
 
-// What an attestation can lack. Who is shown none, or more than one, has been told of no owner either: ErrNoAttestation.
+// What an attestation can lack. Who is shown none, or more than one, has been told of no owner
+// either: ErrNoAttestation.
 var (
 	ErrNoAttestation = errors.New("there must be exactly one auth tag")
-	ErrAttestation   = errors.New("the auth tag must have four elements: auth, the owner's key, the conditions, the owner's signature")
-	ErrConditions    = errors.New("the conditions of the auth tag are malformed")
-	ErrSelfAttested  = errors.New("nobody attests for itself")
-	ErrOwner         = errors.New("the signature of the auth tag is not the owner's, for this key and these conditions")
+	ErrAttestation   = errors.New("the auth tag must have four elements: auth, the owner's key, the " +
+		"conditions, the owner's signature")
+	ErrConditions   = errors.New("the conditions of the auth tag are malformed")
+	ErrSelfAttested = errors.New("nobody attests for itself")
+	ErrOwner        = errors.New("the signature of the auth tag is not the owner's, for this key and these conditions")
 )
 
-// Attestation is an owner's signed word that a key is its agent's (NIP-OA). It says nothing about who wrote an event, and
-// gives the agent nothing by itself: what an owner's agents may do is the relay's to say.
+// Attestation is an owner's signed word that a key is its agent's (NIP-OA). It says nothing about
+// who wrote an event, and gives the agent nothing by itself: what an owner's agents may do is the
+// relay's to say.
 type Attestation struct {
 	// Owner is the key that attests, and Agent the one that it attests for; they differ.
 	Owner, Agent nostr.PubKey
@@ -37,8 +42,8 @@ type Attestation struct {
 	after, before int64
 }
 
-// Attested returns what an event's auth tag attests of its author. It looks at the tag alone: the caller has verified
-// the event. The error is one of those above.
+// Attested returns what an event's auth tag attests of its author. It looks at the tag alone: the
+// caller has verified the event. The error is one of those above.
 func Attested(ev *nostr.Event) (Attestation, error) {
 	if ev.Tags.Count(AttestationTag) != 1 {
 		return Attestation{}, ErrNoAttestation
@@ -49,8 +54,8 @@ func Attested(ev *nostr.Event) (Attestation, error) {
 	return Attestation{}, ErrNoAttestation
 }
 
-// DecodeAttestation is ParseAttestation of a tag in the form of a JSON array, which HTTP requests carry in the header
-// X-Auth-Tag.
+// DecodeAttestation is ParseAttestation of a tag in the form of a JSON array, which HTTP requests
+// carry in the header X-Auth-Tag.
 func DecodeAttestation(text string, agent nostr.PubKey) (Attestation, error) {
 	var tag nostr.Tag
 	if len(text) > maxHTTPHeader || json.Unmarshal([]byte(text), &tag) != nil {
@@ -59,8 +64,9 @@ func DecodeAttestation(text string, agent nostr.PubKey) (Attestation, error) {
 	return ParseAttestation(tag, agent)
 }
 
-// ParseAttestation reads a tag that is shown by an agent, and verifies it: its form, its conditions and the owner's
-// signature over agent and conditions, byte by byte. The error is one of those above.
+// ParseAttestation reads a tag that is shown by an agent, and verifies it: its form, its conditions
+// and the owner's signature over agent and conditions, byte by byte. The error is one of those
+// above.
 func ParseAttestation(tag nostr.Tag, agent nostr.PubKey) (Attestation, error) {
 	if len(tag) != 4 || tag[0] != AttestationTag {
 		return Attestation{}, ErrAttestation
@@ -87,8 +93,8 @@ func ParseAttestation(tag nostr.Tag, agent nostr.PubKey) (Attestation, error) {
 	return a, nil
 }
 
-// Attest returns the tag by which an owner attests that a key is its agent's. The error is ErrConditions, saying
-// which part of them is wrong, or ErrSelfAttested.
+// Attest returns the tag by which an owner attests that a key is its agent's. The error is
+// ErrConditions, saying which part of them is wrong, or ErrSelfAttested.
 func Attest(owner *nostr.SecretKey, agent nostr.PubKey, conditions string) (nostr.Tag, error) {
 	if owner.PubKey() == agent {
 		return nil, ErrSelfAttested
@@ -97,7 +103,8 @@ func Attest(owner *nostr.SecretKey, agent nostr.PubKey, conditions string) (nost
 		return nil, fmt.Errorf("%w: longer than %d bytes", ErrConditions, maxConditions)
 	}
 	if bad, ok := new(Attestation).parseConditions(conditions); !ok {
-		return nil, fmt.Errorf("%w: %q is none of kind=NUMBER, created_at<UNIXTIME and created_at>UNIXTIME", ErrConditions, bad)
+		return nil, fmt.Errorf("%w: %q is none of kind=NUMBER, created_at<UNIXTIME and created_at>UNIXTIME",
+			ErrConditions, bad)
 	}
 	digest := attestationDigest(agent, conditions)
 	sig, err := owner.SignDigest(&digest)
@@ -112,9 +119,10 @@ func attestationDigest(agent nostr.PubKey, conditions string) [32]byte {
 	return sha256.Sum256([]byte("nostr:agent-auth:" + agent.String() + ":" + conditions))
 }
 
-// parseConditions reads clauses that are joined by &. All of them hold together, so of several bounds the narrowest
-// counts. Which kinds of events the agent may sign is read, and is none of a proof's concern: a proof is of another kind
-// than what the agent will send. It returns the first clause that is malformed, if one is.
+// parseConditions reads clauses that are joined by &. All of them hold together, so of several
+// bounds the narrowest counts. Which kinds of events the agent may sign is read, and is none of a
+// proof's concern: a proof is of another kind than what the agent will send. It returns the first
+// clause that is malformed, if one is.
 func (a *Attestation) parseConditions(text string) (bad string, ok bool) {
 	if len(text) > maxConditions {
 		return text, false
@@ -161,11 +169,13 @@ func canonical(s string, most uint64) (int64, bool) {
 	return int64(n), true
 }
 
-// Covers reports whether the attestation holds for an event with this created_at, in Unix seconds. NIP-OA leaves it
-// to the verifier to make sure that an event is not dated back: proofs are fresh (CheckAuthEvent, CheckHTTPAuth).
+// Covers reports whether the attestation holds for an event with this created_at, in Unix seconds.
+// NIP-OA leaves it to the verifier to make sure that an event is not dated back: proofs are fresh
+// (CheckAuthEvent, CheckHTTPAuth).
 func (a Attestation) Covers(createdAt int64) bool { return a.after < createdAt && createdAt < a.before }
 
-// Until returns from when on the attestation does not hold any more, the zero Time if it does for ever.
+// Until returns from when on the attestation does not hold any more, the zero Time if it does for
+// ever.
 func (a Attestation) Until() time.Time {
 	if a.before == math.MaxInt64 {
 		return time.Time{}

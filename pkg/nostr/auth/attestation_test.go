@@ -104,8 +104,10 @@ func TestAttestSaysWhichConditionIsMalformed(t *testing.T) {
 func TestAttestationConditions(t *testing.T) {
 	t.Parallel()
 	for _, conditions := range []string{
-		"kind=1&", "&kind=1", "kind=1&&kind=2", "&", "kind=01", "kind=-1", "kind=65536", "kind=", "kind", "Kind=1", "kind<1", "kind= 1",
-		" kind=1", "created_at=5", "created_at<4294967296", "created_at<01", "created_at>+1", "created_at>1.0", "created_at>0x1",
+		"kind=1&", "&kind=1", "kind=1&&kind=2", "&", "kind=01", "kind=-1", "kind=65536", "kind=", "kind", "Kind=1",
+		"kind<1", "kind= 1",
+		" kind=1", "created_at=5", "created_at<4294967296", "created_at<01", "created_at>+1", "created_at>1.0",
+		"created_at>0x1",
 		"expires<5", "=", strings.Repeat("kind=1&", 200) + "kind=1",
 	} {
 		_, err := auth.Attest(nostrtest.Key("alice"), nostrtest.PubKey("bot"), conditions)
@@ -160,15 +162,16 @@ func TestAttested(t *testing.T) {
 func TestDecodeAttestation(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
-		"", "null", "[]", "{}", `"auth"`, `["auth"]`, `["auth",1,"",""]`, `[["auth","","",""]]`, "[" + strings.Repeat(`"x",`, 1<<16) + `""]`,
+		"", "null", "[]", "{}", `"auth"`, `["auth"]`, `["auth",1,"",""]`, `[["auth","","",""]]`,
+		"[" + strings.Repeat(`"x",`, 1<<16) + `""]`,
 	} {
 		_, err := auth.DecodeAttestation(text, nostrtest.PubKey("bot"))
 		require.ErrorIs(t, err, auth.ErrAttestation, text[:min(len(text), 40)])
 	}
 }
 
-// FuzzAttestation: whatever the conditions, what an owner attests is read back for its agent and for nobody else, and
-// what was not signed attests nothing.
+// FuzzAttestation: whatever the conditions, what an owner attests is read back for its agent and
+// for nobody else, and what was not signed attests nothing.
 func FuzzAttestation(f *testing.F) {
 	f.Add("", "", int64(0))
 	f.Add(vectorConditions, "kind=1", int64(1713957000))
@@ -204,7 +207,8 @@ func FuzzAttestation(f *testing.F) {
 	})
 }
 
-// FuzzAttestationHeader: of whatever stands in the header, only what an owner has signed attests anything.
+// FuzzAttestationHeader: of whatever stands in the header, only what an owner has signed attests
+// anything.
 func FuzzAttestationHeader(f *testing.F) {
 	good, err := json.Marshal(attest(f, "alice", "bot", "kind=9"))
 	require.NoError(f, err)

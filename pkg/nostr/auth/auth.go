@@ -14,18 +14,19 @@ import (
 var (
 	ErrKind      = errors.New("wrong kind of authentication event")
 	ErrTime      = errors.New("authentication event is too old or from the future")
-	ErrChallenge = errors.New("authentication event must have exactly one challenge tag, with the challenge of this connection")
-	ErrRelay     = errors.New("authentication event must have exactly one relay tag, with the URL of this relay")
+	ErrChallenge = errors.New("authentication event must have exactly one challenge tag, with the challenge of " +
+		"this connection")
+	ErrRelay = errors.New("authentication event must have exactly one relay tag, with the URL of this relay")
 )
 
-// CheckAuthEvent checks a client's answer to a NIP-42 challenge: the kind, created_at within window of
-// now, exactly one challenge tag equal to challenge, exactly one relay tag that names one of hosts, the
-// id and the signature, in this order. An empty challenge is never met.
+// CheckAuthEvent checks a client's answer to a NIP-42 challenge: the kind, created_at within window
+// of now, exactly one challenge tag equal to challenge, exactly one relay tag that names one of
+// hosts, the id and the signature, in this order. An empty challenge is never met.
 //
-// hosts are the authorities that may stand in the relay tag: those of the community, and the one that
-// the client connected to. They are compared as tenant.NormalizeHost has them and must be exact, so that
-// an answer given to one relay is worth nothing at another. Besides, the URL is ws or wss, whichever,
-// since TLS may end before us, and has no path but a trailing slash.
+// hosts are the authorities that may stand in the relay tag: those of the community, and the one
+// that the client connected to. They are compared as tenant.NormalizeHost has them and must be
+// exact, so that an answer given to one relay is worth nothing at another. Besides, the URL is ws
+// or wss, whichever, since TLS may end before us, and has no path but a trailing slash.
 func CheckAuthEvent(ev *nostr.Event, challenge string, hosts []string, now time.Time, window time.Duration) error {
 	switch got, ok := one(ev, "challenge"); {
 	case ev.Kind != nostr.KindAuth:
@@ -46,8 +47,8 @@ func isRelay(relay string, hosts []string) bool {
 	return ok && isHost(host, hosts)
 }
 
-// RelayHost returns the authority that a relay URL names, as tenant.NormalizeHost has it; false for what is no
-// ws or wss URL of a host alone.
+// RelayHost returns the authority that a relay URL names, as tenant.NormalizeHost has it; false for
+// what is no ws or wss URL of a host alone.
 func RelayHost(relay string) (string, bool) {
 	u, ok := parseURL(relay, "ws", "wss")
 	if !ok || (u.Path != "" && u.Path != "/") || u.RawQuery != "" || u.ForceQuery {

@@ -29,7 +29,9 @@ func check(ev *nostr.Event) error { return auth.CheckAuthEvent(ev, challenge, ho
 func TestCheckAuthEvent(t *testing.T) {
 	t.Parallel()
 	good := func() []nostrtest.Option {
-		return []nostrtest.Option{nostrtest.Kind(nostr.KindAuth), nostrtest.Tag("relay", relayURL), nostrtest.Tag("challenge", challenge)}
+		return []nostrtest.Option{
+			nostrtest.Kind(nostr.KindAuth), nostrtest.Tag("relay", relayURL), nostrtest.Tag("challenge", challenge),
+		}
 	}
 	without := func(tags ...nostrtest.Option) []nostrtest.Option {
 		return append([]nostrtest.Option{nostrtest.Kind(nostr.KindAuth)}, tags...)

@@ -19,8 +19,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// FuzzAuthEvent: whatever the tags of an answer are, it is taken for one challenge of one relay at one time.
-// The answer is signed, so that the signature does not hide what comes before it.
+// FuzzAuthEvent: whatever the tags of an answer are, it is taken for one challenge of one relay at
+// one time. The answer is signed, so that the signature does not hide what comes before it.
 func FuzzAuthEvent(f *testing.F) {
 	f.Add("relay", relayURL, "challenge", challenge, int64(0), uint16(nostr.KindAuth), "")
 	f.Add("challenge", challenge, "relay", "ws://LOCALHOST.:3000", int64(-60), uint16(nostr.KindAuth), "hi")
@@ -53,14 +53,15 @@ func FuzzAuthEvent(f *testing.F) {
 	})
 }
 
-// FuzzHTTPAuth: whatever a signed event says, it is taken for one request: the method, the target, the body
-// and a host of the community.
+// FuzzHTTPAuth: whatever a signed event says, it is taken for one request: the method, the target,
+// the body and a host of the community.
 func FuzzHTTPAuth(f *testing.F) {
 	f.Add(requestURL, "POST", "", []byte(nil), target, "POST", int64(0))
 	f.Add("http://localhost:3000/query?", "post", "x", []byte("[{}]"), "/query?", "POST", int64(60))
 	f.Add("https://TEAM.example.com", "GET", "", []byte("a"), "/", "get", int64(-61))
 	f.Add("https://team.example.com/a%2Fb/../c", "GET", "", []byte(nil), "https://x/a%2Fb/../c", "GET", int64(1))
-	f.Add(requestURL+"?"+strings.Repeat("\x01", 3<<10), "GET", "", []byte(nil), "/", "GET", int64(0)) // does not fit a header
+	// does not fit a header
+	f.Add(requestURL+"?"+strings.Repeat("\x01", 3<<10), "GET", "", []byte(nil), "/", "GET", int64(0))
 	f.Fuzz(func(t *testing.T, u, signedMethod, payload string, body []byte, target, method string, age int64) {
 		opts := []nostrtest.Option{
 			nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.CreatedAt(nostrtest.Epoch + age),
@@ -108,10 +109,11 @@ func FuzzHTTPAuth(f *testing.F) {
 	})
 }
 
-// FuzzHTTPAuthHeader: of whatever stands in an Authorization header, only the base64 of an event is looked at,
-// and nothing unsigned passes.
+// FuzzHTTPAuthHeader: of whatever stands in an Authorization header, only the base64 of an event is
+// looked at, and nothing unsigned passes.
 func FuzzHTTPAuthHeader(f *testing.F) {
-	ev := nostrtest.Event(f, "alice", nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.Tag("u", requestURL), nostrtest.Tag("method", "GET"))
+	ev := nostrtest.Event(f, "alice", nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.Tag("u", requestURL),
+		nostrtest.Tag("method", "GET"))
 	f.Add(header(ev))
 	f.Add("nostr " + base64.RawStdEncoding.EncodeToString(nostrtest.Raw(ev)))
 	f.Add("Nostr ====")

@@ -28,19 +28,21 @@ const (
 	maxHTTPHeader = 16 << 10
 )
 
-// CheckHTTPAuth checks a NIP-98 Authorization header and returns its event: the kind, created_at within
-// HTTPWindow of now, exactly one u and one method tag for this request, the payload if there is one,
-// the id and the signature.
+// CheckHTTPAuth checks a NIP-98 Authorization header and returns its event: the kind, created_at
+// within HTTPWindow of now, exactly one u and one method tag for this request, the payload if there
+// is one, the id and the signature.
 //
 // target is the request's path and query as the client sent them (http.Request.RequestURI); it must
-// be equal byte by byte, except that an absent path is "/". hosts are the authorities that may stand in
-// the URL, as in CheckAuthEvent; http and https are the same here, since TLS may end before us. The
-// method is compared without case.
+// be equal byte by byte, except that an absent path is "/". hosts are the authorities that may
+// stand in the URL, as in CheckAuthEvent; http and https are the same here, since TLS may end
+// before us. The method is compared without case.
 //
-// bodyHash is the SHA-256 of the body, nil for a request without a body. A payload tag must equal it
-// when there is one. It need not be there (NIP-98 leaves that to the server): a caller that demands it
-// asks SignsBody.
-func CheckHTTPAuth(header, method, target string, bodyHash []byte, hosts []string, now time.Time) (*nostr.Event, error) {
+// bodyHash is the SHA-256 of the body, nil for a request without a body. A payload tag must equal
+// it when there is one. It need not be there (NIP-98 leaves that to the server): a caller that
+// demands it asks SignsBody.
+func CheckHTTPAuth(
+	header, method, target string, bodyHash []byte, hosts []string, now time.Time,
+) (*nostr.Event, error) {
 	ev, err := parseHeader(header)
 	if err != nil {
 		return nil, err

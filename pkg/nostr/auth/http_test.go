@@ -39,33 +39,54 @@ func TestCheckHTTPAuth(t *testing.T) {
 		body []byte
 		want error
 	}{
-		"good":                      {httpAuth(t, requestURL, "GET"), nil, nil},
-		"http instead of https":     {httpAuth(t, "http://team.example.com"+target, "GET"), nil, nil},
-		"host in another spelling":  {httpAuth(t, "https://TEAM.example.com:443"+target, "GET"), nil, nil},
-		"method in lower case":      {httpAuth(t, requestURL, "get"), nil, nil},
-		"body without payload":      {httpAuth(t, requestURL, "GET"), body[:], nil},
-		"payload":                   {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), body[:], nil},
-		"payload in upper case":     {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", strings.ToUpper(payload))), body[:], nil},
-		"payload of no body":        {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", hex.EncodeToString(empty[:]))), nil, nil},
-		"payload but no body":       {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), nil, auth.ErrPayload},
-		"payload of another body":   {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), empty[:], auth.ErrPayload},
-		"empty payload":             {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", "")), body[:], auth.ErrPayload},
-		"two payloads":              {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload), nostrtest.Tag("payload", payload)), body[:], auth.ErrPayload},
-		"wrong kind":                {httpAuth(t, requestURL, "GET", nostrtest.Kind(nostr.KindAuth)), nil, auth.ErrKind},
-		"too old":                   {httpAuth(t, requestURL, "GET", nostrtest.CreatedAt(nostrtest.Epoch-61)), nil, auth.ErrTime},
-		"too new":                   {httpAuth(t, requestURL, "GET", nostrtest.CreatedAt(nostrtest.Epoch+61)), nil, auth.ErrTime},
-		"other method":              {httpAuth(t, requestURL, "POST"), nil, auth.ErrMethod},
-		"two methods":               {httpAuth(t, requestURL, "GET", nostrtest.Tag("method", "GET")), nil, auth.ErrMethod},
-		"two URLs":                  {httpAuth(t, requestURL, "GET", nostrtest.Tag("u", requestURL)), nil, auth.ErrURL},
-		"other host":                {httpAuth(t, "https://other.example.com"+target, "GET"), nil, auth.ErrURL},
-		"other path":                {httpAuth(t, "https://team.example.com/api/event?limit=5&x=%2F", "GET"), nil, auth.ErrURL},
-		"other query":               {httpAuth(t, "https://team.example.com/api/events?limit=6&x=%2F", "GET"), nil, auth.ErrURL},
-		"query in another spelling": {httpAuth(t, "https://team.example.com/api/events?limit=5&x=/", "GET"), nil, auth.ErrURL},
-		"no query":                  {httpAuth(t, "https://team.example.com/api/events", "GET"), nil, auth.ErrURL},
-		"only a path":               {httpAuth(t, target, "GET"), nil, auth.ErrURL},
-		"with a fragment":           {httpAuth(t, requestURL+"#x", "GET"), nil, auth.ErrURL},
-		"with a user":               {httpAuth(t, "https://alice@team.example.com"+target, "GET"), nil, auth.ErrURL},
-		"URL of a relay":            {httpAuth(t, "wss://team.example.com"+target, "GET"), nil, auth.ErrURL},
+		"good":                     {httpAuth(t, requestURL, "GET"), nil, nil},
+		"http instead of https":    {httpAuth(t, "http://team.example.com"+target, "GET"), nil, nil},
+		"host in another spelling": {httpAuth(t, "https://TEAM.example.com:443"+target, "GET"), nil, nil},
+		"method in lower case":     {httpAuth(t, requestURL, "get"), nil, nil},
+		"body without payload":     {httpAuth(t, requestURL, "GET"), body[:], nil},
+		"payload":                  {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), body[:], nil},
+		"payload in upper case": {
+			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", strings.ToUpper(payload))), body[:], nil,
+		},
+		"payload of no body": {
+			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", hex.EncodeToString(empty[:]))), nil, nil,
+		},
+		"payload but no body": {
+			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), nil, auth.ErrPayload,
+		},
+		"payload of another body": {
+			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), empty[:], auth.ErrPayload,
+		},
+		"empty payload": {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", "")), body[:], auth.ErrPayload},
+		"two payloads": {
+			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload), nostrtest.Tag("payload", payload)), body[:],
+			auth.ErrPayload,
+		},
+		"wrong kind": {httpAuth(t, requestURL, "GET", nostrtest.Kind(nostr.KindAuth)), nil, auth.ErrKind},
+		"too old": {
+			httpAuth(t, requestURL, "GET", nostrtest.CreatedAt(nostrtest.Epoch-61)), nil, auth.ErrTime,
+		},
+		"too new": {
+			httpAuth(t, requestURL, "GET", nostrtest.CreatedAt(nostrtest.Epoch+61)), nil, auth.ErrTime,
+		},
+		"other method": {httpAuth(t, requestURL, "POST"), nil, auth.ErrMethod},
+		"two methods":  {httpAuth(t, requestURL, "GET", nostrtest.Tag("method", "GET")), nil, auth.ErrMethod},
+		"two URLs":     {httpAuth(t, requestURL, "GET", nostrtest.Tag("u", requestURL)), nil, auth.ErrURL},
+		"other host":   {httpAuth(t, "https://other.example.com"+target, "GET"), nil, auth.ErrURL},
+		"other path": {
+			httpAuth(t, "https://team.example.com/api/event?limit=5&x=%2F", "GET"), nil, auth.ErrURL,
+		},
+		"other query": {
+			httpAuth(t, "https://team.example.com/api/events?limit=6&x=%2F", "GET"), nil, auth.ErrURL,
+		},
+		"query in another spelling": {
+			httpAuth(t, "https://team.example.com/api/events?limit=5&x=/", "GET"), nil, auth.ErrURL,
+		},
+		"no query":        {httpAuth(t, "https://team.example.com/api/events", "GET"), nil, auth.ErrURL},
+		"only a path":     {httpAuth(t, target, "GET"), nil, auth.ErrURL},
+		"with a fragment": {httpAuth(t, requestURL+"#x", "GET"), nil, auth.ErrURL},
+		"with a user":     {httpAuth(t, "https://alice@team.example.com"+target, "GET"), nil, auth.ErrURL},
+		"URL of a relay":  {httpAuth(t, "wss://team.example.com"+target, "GET"), nil, auth.ErrURL},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,12 +1,14 @@
 package kind
 
-// Form is what an event has to be like to be accepted, beyond what NIP-01 says. The zero Form asks for nothing.
+// Form is what an event has to be like to be accepted, beyond what NIP-01 says. The zero Form asks
+// for nothing.
 type Form struct {
 	// D says what its d tag must be.
 	D Naming
 	// OneP is set when it must have exactly one p tag, with a key.
 	OneP bool
-	// Sealed is set when its content must be encrypted (NIP-44, version 2), as far as one can tell without the key.
+	// Sealed is set when its content must be encrypted (NIP-44, version 2), as far as one can tell
+	// without the key.
 	Sealed bool
 }
 
@@ -19,7 +21,8 @@ const (
 	AnyName Naming = iota
 	// OneName is one that is not empty.
 	OneName
-	// Slug is a short name that may stand in an address: a-z and 0-9, and after the first character also _ and -, at most 64.
+	// Slug is a short name that may stand in an address: a-z and 0-9, and after the first character
+	// also _ and -, at most 64.
 	Slug
 	// Hash is 64 lower-case hexadecimal digits.
 	Hash

@@ -20,8 +20,8 @@ const (
 	Ephemeral
 	// Addressable events are kept once for each author and d tag.
 	Addressable
-	// Unstored events are neither kept nor passed on: commands that leave an effect, proofs of who asks, and
-	// what the relay makes up for one answer.
+	// Unstored events are neither kept nor passed on: commands that leave an effect, proofs of who
+	// asks, and what the relay makes up for one answer.
 	Unstored
 )
 
@@ -36,10 +36,11 @@ const (
 	Global
 	// Channel events are not accepted without an h tag.
 	Channel
-	// Target events are in the channel of what they are about; their h tag names it where they have one.
+	// Target events are in the channel of what they are about; their h tag names it where they have
+	// one.
 	Target
-	// State is the state of the channel that the d tag names. It is delivered to those who ask for that
-	// channel, and to those who ask for no channel, of whoever may read it.
+	// State is the state of the channel that the d tag names. It is delivered to those who ask for
+	// that channel, and to those who ask for no channel, of whoever may read it.
 	State
 )
 
@@ -56,14 +57,15 @@ const (
 	Command
 	// Relay events are signed with the relay's own key. Clients take them for the relay's word.
 	Relay
-	// Proof events authorize a connection or a request that carries them, and must not be published: whoever
-	// gets one could use it.
+	// Proof events authorize a connection or a request that carries them, and must not be published:
+	// whoever gets one could use it.
 	Proof
 	// Reserved events may not be sent by anybody.
 	Reserved
 )
 
-// Feeds are the feeds of a reader that events are in: what somebody who was away wants to see first.
+// Feeds are the feeds of a reader that events are in: what somebody who was away wants to see
+// first.
 type Feeds uint8
 
 // The feeds.
@@ -88,7 +90,8 @@ type Rules struct {
 	Readers Readers
 	// Ask says what a filter has to say that names the kind.
 	Ask Ask
-	// Form is what they have to be like. Shared events have to say whether they are in no other than the one way.
+	// Form is what they have to be like. Shared events have to say whether they are in no other than
+	// the one way.
 	Form Form
 	// Searchable kinds hold text for people and are in the text index (NIP-50).
 	Searchable bool
@@ -106,7 +109,8 @@ type Rules struct {
 type Info struct {
 	// First and Last are the kinds; mostly they are one.
 	First, Last nostr.Kind
-	// Name is that of the constant in package nostr without "Kind", empty for numbers that are set aside.
+	// Name is that of the constant in package nostr without "Kind", empty for numbers that are set
+	// aside.
 	Name string
 	// Meaning is what the kind is for, in a few words.
 	Meaning string
@@ -155,8 +159,8 @@ var (
 	rules, index = build(rows)
 )
 
-// complete fills in what the table leaves out: a row is of one kind, its class is that of its numbers, and
-// what is kept, or done at a command, is audited.
+// complete fills in what the table leaves out: a row is of one kind, its class is that of its
+// numbers, and what is kept, or done at a command, is audited.
 func complete(table []Info) []Info {
 	all := slices.Clone(table)
 	for i := range all {

@@ -14,7 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Every constant of package nostr has its row, of the same name, and no row is of another's numbers.
+// Every constant of package nostr has its row, of the same name, and no row is of another's
+// numbers.
 func TestTheTableHasTheConstants(t *testing.T) {
 	file, err := parser.ParseFile(token.NewFileSet(), "../kind.go", nil, 0)
 	require.NoError(t, err)
@@ -65,7 +66,9 @@ func TestOf(t *testing.T) {
 		k := nostr.Kind(n)
 		got, want := kind.Of(k), known[k]
 		if !want.Known {
-			want.Class = map[bool]kind.Class{k.IsReplaceable(): kind.Replaceable, k.IsEphemeral(): kind.Ephemeral, k.IsAddressable(): kind.Addressable}[true]
+			want.Class = map[bool]kind.Class{
+				k.IsReplaceable(): kind.Replaceable, k.IsEphemeral(): kind.Ephemeral, k.IsAddressable(): kind.Addressable,
+			}[true]
 			want.Audited = want.Class != kind.Ephemeral
 		}
 		require.Equal(t, want, got, "kind %d", n)
@@ -75,13 +78,21 @@ func TestOf(t *testing.T) {
 func TestSetsOfKinds(t *testing.T) {
 	list := kind.List
 	require.Equal(t, []nostr.Kind{0, 9, 30023, 40002, 45001, 45003}, list(func(r kind.Rules) bool { return r.Searchable }))
-	require.Equal(t, []nostr.Kind{9021, 30179, 30300, 30350, 41010, 41011, 41012}, list(func(r kind.Rules) bool { return r.Readers == kind.Author }))
+	require.Equal(t, []nostr.Kind{9021, 30179, 30300, 30350, 41010, 41011, 41012}, list(func(r kind.Rules) bool {
+		return r.Readers == kind.Author
+	}))
 	require.Equal(t, []nostr.Kind{30175, 30178}, list(func(r kind.Rules) bool { return r.Readers == kind.Shared }))
 	require.Equal(t, []nostr.Kind{30622, 44200}, list(func(r kind.Rules) bool { return r.Readers == kind.Owner }))
-	require.Equal(t, []nostr.Kind{4, 1059, 21059, 24200, 30174, 44100, 44101}, list(func(r kind.Rules) bool { return r.Readers == kind.Parties }))
+	require.Equal(t, []nostr.Kind{4, 1059, 21059, 24200, 30174, 44100, 44101}, list(func(r kind.Rules) bool {
+		return r.Readers == kind.Parties
+	}))
 	require.Equal(t, []nostr.Kind{1984}, list(func(r kind.Rules) bool { return r.Readers == kind.Moderators }))
-	require.Equal(t, []nostr.Kind{1059, 24200, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool { return r.Ask == kind.OwnP }))
-	require.Equal(t, []nostr.Kind{22242, 24242, 24243, 27235}, list(func(r kind.Rules) bool { return r.Sender == kind.Proof }))
+	require.Equal(t, []nostr.Kind{1059, 24200, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool {
+		return r.Ask == kind.OwnP
+	}))
+	require.Equal(t, []nostr.Kind{22242, 24242, 24243, 27235}, list(func(r kind.Rules) bool {
+		return r.Sender == kind.Proof
+	}))
 	require.Equal(t, []nostr.Kind{7, 9, 40008}, list(func(r kind.Rules) bool { return r.Triggers }))
 	in := func(f kind.Feeds) []nostr.Kind { return list(func(r kind.Rules) bool { return r.Feeds&f != 0 }) }
 	require.Equal(t, []nostr.Kind{1, 9, 1618, 1619, 1621, 1630, 1631, 1632, 1633, 40002, 45001, 45003}, in(kind.Mentions))

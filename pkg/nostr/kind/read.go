@@ -17,9 +17,11 @@ const (
 	Parties
 	// Author is the author alone.
 	Author
-	// Shared is the author, and everybody once the event says so: exactly one shared tag, exactly ["shared","true"].
+	// Shared is the author, and everybody once the event says so: exactly one shared tag, exactly
+	// ["shared","true"].
 	Shared
-	// Owner is the one key that the p tags name, and not even the author. Where they name several it is nobody.
+	// Owner is the one key that the p tags name, and not even the author. Where they name several it
+	// is nobody.
 	Owner
 	// Moderators are the author and who moderates the community.
 	Moderators
@@ -62,21 +64,22 @@ func (a Audience) Has(key nostr.PubKey, moderates bool) bool {
 	return ok
 }
 
-// MayHave reports whether one of the keys is of the audience, or would be if it moderated the community.
+// MayHave reports whether one of the keys is of the audience, or would be if it moderated the
+// community.
 func (a Audience) MayHave(keys []nostr.PubKey) bool {
 	return a.everybody || slices.ContainsFunc(keys, func(k nostr.PubKey) bool { return a.Has(k, true) })
 }
 
-// MarkName is the name of the tag that Mark's value is stored under, next to an event's own tags. It is longer
-// than a letter, so that no filter can ask for it.
+// MarkName is the name of the tag that Mark's value is stored under, next to an event's own tags.
+// It is longer than a letter, so that no filter can ask for it.
 const MarkName = "audience"
 
 // MarkEverybody marks an event of a Shared kind that is everybody's.
 const MarkEverybody = "*"
 
-// Mark returns what has to be stored with an event to find out about its audience without reading it, where single
-// tags do not tell: that it is shared, or the key of its owner in hexadecimal. It is false for all
-// others, which need none.
+// Mark returns what has to be stored with an event to find out about its audience without reading
+// it, where single tags do not tell: that it is shared, or the key of its owner in hexadecimal. It
+// is false for all others, which need none.
 func Mark(e *nostr.Event) (string, bool) {
 	switch Of(e.Kind).Readers {
 	case Shared:
@@ -122,8 +125,8 @@ func ownerOf(e *nostr.Event) map[nostr.PubKey]struct{} {
 // sharedTag makes an event of a Shared kind everybody's.
 var sharedTag = nostr.Tag{"shared", "true"}
 
-// isShared reports whether there is one shared tag and it is exactly that: a form that only looks like it keeps
-// the event private.
+// isShared reports whether there is one shared tag and it is exactly that: a form that only looks
+// like it keeps the event private.
 func isShared(tags nostr.Tags) bool {
 	shared := false
 	for _, t := range tags {
@@ -160,13 +163,14 @@ const (
 	refusedEither = "agent-engram reads require authors=[self] or #p=[self]"
 )
 
-// Refusal returns why a filter of who reads with these keys is not accepted, empty if it is; the reason
-// is that of NIP-01's "restricted:".
+// Refusal returns why a filter of who reads with these keys is not accepted, empty if it is; the
+// reason is that of NIP-01's "restricted:".
 //
-// It concerns filters that name a kind whose events are not for everybody without saying whose they want, so
-// that a client learns of its mistake. It is no protection: what the reader may not see is left out of
-// every answer (AudienceOf), and so a filter without kinds is never refused. One with ids is refused only
-// if it names a kind of Owner. One that names author-only kinds and others as well is for the others.
+// It concerns filters that name a kind whose events are not for everybody without saying whose they
+// want, so that a client learns of its mistake. It is no protection: what the reader may not see is
+// left out of every answer (AudienceOf), and so a filter without kinds is never refused. One with
+// ids is refused only if it names a kind of Owner. One that names author-only kinds and others as
+// well is for the others.
 func Refusal(f *nostr.Filter, keys []nostr.PubKey) string {
 	ownP, ownAuthor := isOwnP(f, keys), isOwn(f.Authors, keys)
 	others := false

@@ -50,7 +50,9 @@ func TestAudience(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := kind.AudienceOf(&nostr.Event{PubKey: author, Kind: c.kind, Tags: c.tags})
-			require.Equal(t, c.want, may{a.Has(author, false), a.Has(alice, false), a.Has(bob, false), a.Has(nostr.PubKey{9}, true)})
+			require.Equal(t, c.want, may{
+				a.Has(author, false), a.Has(alice, false), a.Has(bob, false), a.Has(nostr.PubKey{9}, true),
+			})
 			require.Equal(t, c.want == all, a.IsEverybody())
 			require.Equal(t, c.want.alice || c.want.moderator, a.MayHave([]nostr.PubKey{alice}))
 			require.Equal(t, c.want.alice || c.want.bob || c.want.moderator, a.MayHave([]nostr.PubKey{alice, bob}))
@@ -91,7 +93,11 @@ func TestRefusal(t *testing.T) {
 		{"notices to another", nostr.Filter{Kinds: []nostr.Kind{44100}, Tags: ofP(bob.String())}, byP},
 		{"notices to both", nostr.Filter{Kinds: []nostr.Kind{44100}, Tags: ofP(alice.String(), bob.String())}, byP},
 		{"notices to what is no key", nostr.Filter{Kinds: []nostr.Kind{44100}, Tags: ofP("x")}, byP},
-		{"notices in a channel", nostr.Filter{Kinds: []nostr.Kind{44100}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"c"}}}}, byP},
+		{
+			"notices in a channel", nostr.Filter{
+				Kinds: []nostr.Kind{44100}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"c"}}},
+			}, byP,
+		},
 		{"gift wraps among others", nostr.Filter{Kinds: []nostr.Kind{1, 1059}}, byP},
 		{"gift wraps by id", nostr.Filter{Kinds: []nostr.Kind{1059}, IDs: ids}, ""},
 		{"a metric by id", nostr.Filter{Kinds: []nostr.Kind{44200}, IDs: ids}, byP},
@@ -112,5 +118,6 @@ func TestRefusal(t *testing.T) {
 			require.Equal(t, c.want, kind.Refusal(&c.filter, me))
 		})
 	}
-	require.Equal(t, byP, kind.Refusal(&nostr.Filter{Kinds: []nostr.Kind{44100}, Tags: ofP(alice.String())}, nil), "nobody")
+	require.Equal(t, byP, kind.Refusal(&nostr.Filter{Kinds: []nostr.Kind{44100}, Tags: ofP(alice.String())}, nil),
+		"nobody")
 }

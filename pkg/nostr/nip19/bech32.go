@@ -28,8 +28,8 @@ func encodeBech32(prefix string, data []byte) string {
 	return text.String()
 }
 
-// decodeBech32 returns the prefix, in lower case, and the data of a bech32 text, which is all lower or all upper
-// case. There is exactly one text of either case for a prefix and data.
+// decodeBech32 returns the prefix, in lower case, and the data of a bech32 text, which is all lower
+// or all upper case. There is exactly one text of either case for a prefix and data.
 func decodeBech32(text string) (prefix string, data []byte, ok bool) {
 	for _, c := range []byte(text) {
 		if c < 33 || c > 126 { // a Kelvin sign, too, is a k in lower case
@@ -65,7 +65,8 @@ func decodeBech32(text string) (prefix string, data []byte, ok bool) {
 	return prefix, regroup(five, 5, 8), true
 }
 
-// regroup takes a sequence of groups of from bits for one of to bits, without what is left over at the end.
+// regroup takes a sequence of groups of from bits for one of to bits, without what is left over at
+// the end.
 func regroup(groups []byte, from, to int) []byte {
 	out := make([]byte, 0, len(groups)*from/to+1+checksum)
 	acc, bits := 0, 0

@@ -25,7 +25,8 @@ func TestBech32(t *testing.T) {
 		require.Equal(t, strings.ToLower(text), nip19.EncodeBech32(got, data))
 	}
 	for _, text := range []string{
-		"\x201nwldj5", "\x7f1axkwrx", "\x801eym55h", "pzry9x0s0muk", "1pzry9x0s0muk", "x1b4n0q5v", "li1dgmt3", "de1lg7wt\xff", "A1G7SGD8",
+		"\x201nwldj5", "\x7f1axkwrx", "\x801eym55h", "pzry9x0s0muk", "1pzry9x0s0muk", "x1b4n0q5v", "li1dgmt3",
+		"de1lg7wt\xff", "A1G7SGD8",
 		"10a06t8", "1qzzfhee", "a12UEL5L",
 	} {
 		_, _, ok := nip19.DecodeBech32(text)

@@ -37,7 +37,8 @@ const (
 // Ref is what a name names. Which fields are set depends on the type.
 type Ref struct {
 	Type Type
-	// PubKey is the key of PubKey and Profile, the author of Address, and of Event where HasAuthor is set.
+	// PubKey is the key of PubKey and Profile, the author of Address, and of Event where HasAuthor is
+	// set.
 	PubKey    nostr.PubKey
 	HasAuthor bool
 	// ID is the event of Note and Event.
@@ -47,8 +48,8 @@ type Ref struct {
 	HasKind bool
 	// Identifier is the d tag of Address, at most 255 bytes.
 	Identifier string
-	// Relays are where Profile, Event and Address may be found, each at most 255 bytes. Nobody has checked
-	// that they are URLs.
+	// Relays are where Profile, Event and Address may be found, each at most 255 bytes. Nobody has
+	// checked that they are URLs.
 	Relays []string
 }
 
@@ -60,8 +61,8 @@ const (
 	tlvKind
 )
 
-// ParsePubKey takes a public key as people write it: 64 hexadecimal digits of either case, npub or nprofile. The
-// error is ErrPubKey.
+// ParsePubKey takes a public key as people write it: 64 hexadecimal digits of either case, npub or
+// nprofile. The error is ErrPubKey.
 func ParsePubKey(text string) (nostr.PubKey, error) {
 	if key, err := nostr.ParsePubKey(strings.ToLower(text)); err == nil {
 		return key, nil
@@ -73,8 +74,9 @@ func ParsePubKey(text string) (nostr.PubKey, error) {
 	return ref.PubKey, nil
 }
 
-// Decode reads a name of at most 5,000 characters. Entries that NIP-19 does not know are passed over; one that is
-// there twice, but relays, is refused, since readers differ in which counts. The error is ErrText.
+// Decode reads a name of at most 5,000 characters. Entries that NIP-19 does not know are passed
+// over; one that is there twice, but relays, is refused, since readers differ in which counts. The
+// error is ErrText.
 func Decode(text string) (Ref, error) {
 	if len(text) > maxText {
 		return Ref{}, ErrText
@@ -150,8 +152,8 @@ func (r *Ref) entry(kind byte, value []byte) bool {
 	}
 }
 
-// Encode writes the name, in lower case. The error is ErrRef: an unknown type, an identifier or relay of more than
-// 255 bytes, or more than 5,000 characters in all.
+// Encode writes the name, in lower case. The error is ErrRef: an unknown type, an identifier or
+// relay of more than 255 bytes, or more than 5,000 characters in all.
 func (r Ref) Encode() (string, error) {
 	var data []byte
 	ok := true

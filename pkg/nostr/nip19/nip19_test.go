@@ -32,7 +32,9 @@ func TestVectors(t *testing.T) {
 	require.NoError(t, err)
 	ref, err = nip19.Decode(profile)
 	require.NoError(t, err)
-	require.Equal(t, nip19.Ref{Type: nip19.Profile, PubKey: key, Relays: []string{"wss://r.x.com", "wss://djbas.sadkb.com"}}, ref)
+	require.Equal(t, nip19.Ref{
+		Type: nip19.Profile, PubKey: key, Relays: []string{"wss://r.x.com", "wss://djbas.sadkb.com"},
+	}, ref)
 	text, err = ref.Encode()
 	require.NoError(t, err)
 	require.Equal(t, profile, text)
@@ -50,7 +52,10 @@ func TestEveryTypeIsReadAsItIsWritten(t *testing.T) {
 		{Type: nip19.Event, ID: id},
 		{Type: nip19.Event, ID: id, Relays: relays, PubKey: key, HasAuthor: true, Kind: 65535, HasKind: true},
 		{Type: nip19.Address, PubKey: key, HasAuthor: true, Kind: 0, HasKind: true},
-		{Type: nip19.Address, PubKey: key, HasAuthor: true, Kind: 30023, HasKind: true, Relays: relays, Identifier: strings.Repeat("é", 127)},
+		{
+			Type: nip19.Address, PubKey: key, HasAuthor: true, Kind: 30023, HasKind: true, Relays: relays,
+			Identifier: strings.Repeat("é", 127),
+		},
 	} {
 		text, err := ref.Encode()
 		require.NoError(t, err)
@@ -75,7 +80,9 @@ func TestParsePubKey(t *testing.T) {
 	require.NoError(t, err)
 	note, err := nip19.Ref{Type: nip19.Note}.Encode()
 	require.NoError(t, err)
-	for _, text := range []string{"", keyHex[1:], npub[1:], note, "nsec1vl029mgpspedva04g90vltkh6fvh240zqtv9k0t9af8935ke9laqsnlfe5"} {
+	for _, text := range []string{
+		"", keyHex[1:], npub[1:], note, "nsec1vl029mgpspedva04g90vltkh6fvh240zqtv9k0t9af8935ke9laqsnlfe5",
+	} {
 		_, err := nip19.ParsePubKey(text)
 		require.ErrorIs(t, err, nip19.ErrPubKey, text)
 	}
@@ -155,8 +162,9 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzRef: whatever entries a name has, reading it after its checksum gives what a plain reading of the
-// entries says. Of random text hardly any has a checksum, so here the fuzzer chooses what is under it.
+// FuzzRef: whatever entries a name has, reading it after its checksum gives what a plain reading of
+// the entries says. Of random text hardly any has a checksum, so here the fuzzer chooses what is
+// under it.
 func FuzzRef(f *testing.F) {
 	f.Add("naddr", []byte("\x00\x01d\x02\x20"+strings.Repeat("k", 32)+"\x03\x04\x00\x00\x75\x47"))
 	f.Add("nevent", []byte("\x00\x20"+strings.Repeat("i", 32)+"\x01\x03wss\xff\x00"))

@@ -1,5 +1,6 @@
-// Package nostrpb converts between nostr filters and the cluster's protobuf messages, so that package
-// nostr need not know protobuf. It owns no state, starts no goroutines and is safe for concurrent use.
+// Package nostrpb converts between nostr filters and the cluster's protobuf messages, so that
+// package nostr need not know protobuf. It owns no state, starts no goroutines and is safe for
+// concurrent use.
 package nostrpb
 
 import (
@@ -19,7 +20,8 @@ var ErrBadFilter = errors.New("malformed filter message")
 const MaxSearch = 256
 
 // FilterToProto converts a filter. The message shares no memory with f. What the
-// message cannot say is left out: the caller drops a filter with MatchesNothing before. A limit above the uint32 range becomes its largest value.
+// message cannot say is left out: the caller drops a filter with MatchesNothing before. A limit
+// above the uint32 range becomes its largest value.
 func FilterToProto(f *nostr.Filter) *commonv1.Filter {
 	m := &commonv1.Filter{Since: clone(f.Since), Until: clone(f.Until), Search: f.Search}
 	for _, id := range f.IDs {
@@ -45,9 +47,10 @@ func FilterToProto(f *nostr.Filter) *commonv1.Filter {
 	return m
 }
 
-// FilterFromProto converts a message of another service. It never trusts it: keys of the wrong length,
-// kinds out of range, names that are no letter, a letter twice, a condition without values, values that
-// are not UTF-8 and a search longer than MaxSearch are errors that wrap ErrBadFilter. The filter shares no memory with m.
+// FilterFromProto converts a message of another service. It never trusts it: keys of the wrong
+// length, kinds out of range, names that are no letter, a letter twice, a condition without values,
+// values that are not UTF-8 and a search longer than MaxSearch are errors that wrap ErrBadFilter.
+// The filter shares no memory with m.
 func FilterFromProto(m *commonv1.Filter) (*nostr.Filter, error) {
 	if m == nil {
 		return nil, fmt.Errorf("%w: missing", ErrBadFilter)

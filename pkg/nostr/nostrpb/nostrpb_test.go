@@ -52,16 +52,18 @@ func TestRefused(t *testing.T) {
 		return &commonv1.Filter{Tags: []*commonv1.TagCondition{{Name: name, Values: values}}}
 	}
 	for name, m := range map[string]*commonv1.Filter{
-		"missing":       nil,
-		"short id":      {Ids: [][]byte{make([]byte, 31)}},
-		"long author":   {Authors: [][]byte{make([]byte, 33)}},
-		"large kind":    {Kinds: []uint32{65536}},
-		"no name":       cond("", []byte("x")),
-		"long name":     cond("ee", []byte("x")),
-		"not a letter":  cond("1", []byte("x")),
-		"no values":     cond("e"),
-		"not UTF-8":     cond("e", []byte{0xff}),
-		"twice":         {Tags: []*commonv1.TagCondition{{Name: "e", Values: [][]byte{{}}}, {Name: "e", Values: [][]byte{{}}}}},
+		"missing":      nil,
+		"short id":     {Ids: [][]byte{make([]byte, 31)}},
+		"long author":  {Authors: [][]byte{make([]byte, 33)}},
+		"large kind":   {Kinds: []uint32{65536}},
+		"no name":      cond("", []byte("x")),
+		"long name":    cond("ee", []byte("x")),
+		"not a letter": cond("1", []byte("x")),
+		"no values":    cond("e"),
+		"not UTF-8":    cond("e", []byte{0xff}),
+		"twice": {
+			Tags: []*commonv1.TagCondition{{Name: "e", Values: [][]byte{{}}}, {Name: "e", Values: [][]byte{{}}}},
+		},
 		"long search":   {Search: strings.Repeat("x", nostrpb.MaxSearch+1)},
 		"nil condition": {Tags: []*commonv1.TagCondition{nil}},
 	} {

@@ -18,8 +18,8 @@ func AppendOK(dst []byte, id nostr.ID, ok bool, msg string) []byte {
 	return append(dst, ']')
 }
 
-// AppendEvent appends ["EVENT",<subID>,<raw>] (NIP-01). raw is an event object that was decoded before;
-// its bytes go out as they are.
+// AppendEvent appends ["EVENT",<subID>,<raw>] (NIP-01). raw is an event object that was decoded
+// before; its bytes go out as they are.
 func AppendEvent(dst []byte, subID string, raw []byte) []byte {
 	dst = append(dst, `["EVENT",`...)
 	dst = nostr.AppendString(dst, subID)
@@ -56,8 +56,8 @@ func AppendCount(dst []byte, subID string, n uint64) []byte {
 	return append(strconv.AppendUint(dst, n, 10), "}]"...)
 }
 
-// AppendCountHLL appends ["COUNT",<subID>,{"count":<n>,"hll":"<hex>"}], with the registers of NIP-45's
-// HyperLogLog, one byte each; without registers it is AppendCount.
+// AppendCountHLL appends ["COUNT",<subID>,{"count":<n>,"hll":"<hex>"}], with the registers of
+// NIP-45's HyperLogLog, one byte each; without registers it is AppendCount.
 func AppendCountHLL(dst []byte, subID string, n uint64, registers []byte) []byte {
 	dst = AppendCount(dst, subID, n)
 	if len(registers) == 0 {

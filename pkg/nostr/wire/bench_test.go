@@ -12,16 +12,19 @@ import (
 
 func message(b *testing.B) []byte {
 	b.Helper()
-	return nostrtest.Raw(nostrtest.Event(b, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("3f0c9e52-8f0b-4f0e-9a53-0d1c6f0f9f51"),
+	return nostrtest.Raw(nostrtest.Event(b, "alice", nostrtest.Kind(nostr.KindChat),
+		nostrtest.Channel("3f0c9e52-8f0b-4f0e-9a53-0d1c6f0f9f51"),
 		nostrtest.Tag("p", nostrtest.PubKey("bob").String()), nostrtest.Tag("e", hexID, "", "reply"),
-		nostrtest.Content("A message of quite ordinary length, with a \"quote\" in it, a\nnew line, and some – not much – beyond ASCII.")))
+		nostrtest.Content("A message of quite ordinary length, with a \"quote\" in it, a\nnew line, and some – "+
+			"not much – beyond ASCII.")))
 }
 
 func BenchmarkDecode(b *testing.B) {
 	l := wire.DefaultLimits()
 	for name, frame := range map[string][]byte{
 		"EVENT": wire.AppendClientEvent(nil, message(b)),
-		"long":  wire.AppendClientEvent(nil, nostrtest.Raw(nostrtest.Event(b, "alice", nostrtest.Content(strings.Repeat("0123456789", 6000))))),
+		"long": wire.AppendClientEvent(nil,
+			nostrtest.Raw(nostrtest.Event(b, "alice", nostrtest.Content(strings.Repeat("0123456789", 6000))))),
 		"REQ": wire.AppendReq(nil, "subscription", nostr.Filter{
 			Kinds: []nostr.Kind{9, 7, 5}, Limit: ptr(50),
 			Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"3f0c9e52-8f0b-4f0e-9a53-0d1c6f0f9f51"}}},

@@ -7,8 +7,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Decode decodes a client's frame (NIP-01, NIP-42, NIP-45). Of an event it checks the syntax and finds
-// the id; DecodeEvent does the rest. The frame shares b only as RawEvent. An error is a *DecodeError.
+// Decode decodes a client's frame (NIP-01, NIP-42, NIP-45). Of an event it checks the syntax and
+// finds the id; DecodeEvent does the rest. The frame shares b only as RawEvent. An error is a
+// *DecodeError.
 func Decode(b []byte, l Limits) (Frame, error) {
 	d := frameDecoder{scanner: scanner{b: b, max: l.depth()}, limits: l}
 	if !d.decode() {
@@ -193,8 +194,8 @@ func DecodeFilter(b []byte, l Limits) (nostr.Filter, error) {
 	return nostr.Filter{}, s.refuse(DecodeError{})
 }
 
-// DecodeFilters decodes an array of filters, with nothing after it, by the rules of REQ: 1 to Filters of
-// them. An error is a *DecodeError.
+// DecodeFilters decodes an array of filters, with nothing after it, by the rules of REQ: 1 to
+// Filters of them. An error is a *DecodeError.
 func DecodeFilters(b []byte, l Limits) ([]nostr.Filter, error) {
 	s := scanner{b: b, max: l.depth()}
 	var filters []nostr.Filter
@@ -339,8 +340,8 @@ func (d *filterDecoder) kinds() bool {
 	})
 }
 
-// tag takes the values of a tag condition. NIP-01 wants ids and keys for #e and #p; other values are
-// taken too, they match what some event says.
+// tag takes the values of a tag condition. NIP-01 wants ids and keys for #e and #p; other values
+// are taken too, they match what some event says.
 func (d *filterDecoder) tag(letter byte) bool {
 	c := nostr.TagCondition{Name: letter}
 	ok := d.list("a tag condition", func() bool {

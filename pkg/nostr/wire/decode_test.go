@@ -231,16 +231,30 @@ func TestLimitsOfFrames(t *testing.T) {
 		tooMuch string
 		msg     string
 	}{
-		"frame":         {wire.Limits{Frame: len(event)}, event, event + " ", "frame is larger than"},
-		"frame of REQ":  {wire.Limits{Frame: 14}, `["REQ","s",{}]`, `["REQ","s",{}] `, "frame is larger than"},
-		"sub id":        {wire.Limits{SubID: 4}, `["CLOSE","éé"]`, `["CLOSE","éé."]`, "not be longer than 4 bytes"},
-		"escaped sub":   {wire.Limits{SubID: 4}, `["CLOSE","\ud83d\ude00"]`, `["CLOSE","\ud83d\ude00\n"]`, "not be longer than 4 bytes"},
-		"filters":       {wire.Limits{Filters: 2}, `["REQ","s",{},{}]`, `["REQ","s",{},{},{}]`, "more than 2 filters"},
-		"kinds":         {wire.Limits{ListValues: 2}, `["REQ","s",{"kinds":[1,2]}]`, `["REQ","s",{"kinds":[1,2,3]}]`, "more than 2 values"},
-		"tag values":    {wire.Limits{ListValues: 2}, `["REQ","s",{"#t":["",""]}]`, `["REQ","s",{"#t":["","",""]}]`, "more than 2 values"},
-		"lists apart":   {wire.Limits{ListValues: 2}, `["REQ","s",{"#t":["",""],"#e":["",""]}]`, `["REQ","s",{"#t":["",""],"#e":["","",""]}]`, "more than 2 values"},
-		"search":        {wire.Limits{Search: 2}, `["REQ","s",{"search":"é"}]`, `["REQ","s",{"search":"é."}]`, "search is longer than 2 bytes"},
-		"nesting":       {wire.Limits{Depth: 4}, `["EVENT",{"id":"` + hexID + `","x":[[],{}]}]`, `["EVENT",{"id":"` + hexID + `","x":[[],[{}]]}]`, "nested too deeply"},
+		"frame":        {wire.Limits{Frame: len(event)}, event, event + " ", "frame is larger than"},
+		"frame of REQ": {wire.Limits{Frame: 14}, `["REQ","s",{}]`, `["REQ","s",{}] `, "frame is larger than"},
+		"sub id":       {wire.Limits{SubID: 4}, `["CLOSE","éé"]`, `["CLOSE","éé."]`, "not be longer than 4 bytes"},
+		"escaped sub": {
+			wire.Limits{SubID: 4}, `["CLOSE","\ud83d\ude00"]`, `["CLOSE","\ud83d\ude00\n"]`, "not be longer than 4 bytes",
+		},
+		"filters": {wire.Limits{Filters: 2}, `["REQ","s",{},{}]`, `["REQ","s",{},{},{}]`, "more than 2 filters"},
+		"kinds": {
+			wire.Limits{ListValues: 2}, `["REQ","s",{"kinds":[1,2]}]`, `["REQ","s",{"kinds":[1,2,3]}]`, "more than 2 values",
+		},
+		"tag values": {
+			wire.Limits{ListValues: 2}, `["REQ","s",{"#t":["",""]}]`, `["REQ","s",{"#t":["","",""]}]`, "more than 2 values",
+		},
+		"lists apart": {
+			wire.Limits{ListValues: 2}, `["REQ","s",{"#t":["",""],"#e":["",""]}]`, `["REQ","s",{"#t":["",""],"#e":["","",""]}]`,
+			"more than 2 values",
+		},
+		"search": {
+			wire.Limits{Search: 2}, `["REQ","s",{"search":"é"}]`, `["REQ","s",{"search":"é."}]`, "search is longer than 2 bytes",
+		},
+		"nesting": {
+			wire.Limits{Depth: 4}, `["EVENT",{"id":"` + hexID + `","x":[[],{}]}]`,
+			`["EVENT",{"id":"` + hexID + `","x":[[],[{}]]}]`, "nested too deeply",
+		},
 		"filter nested": {wire.Limits{Depth: 3}, `["REQ","s",{"kinds":[]}]`, `["REQ","s",{"x":[[]]}]`, "nested too deeply"},
 	} {
 		t.Run(name, func(t *testing.T) {

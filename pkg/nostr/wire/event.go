@@ -31,16 +31,17 @@ func eventField(key []byte) int {
 	return 0
 }
 
-// DecodeEvent decodes an event object (NIP-01) strictly: the seven fields, each once and of its type,
-// nothing after it. It checks neither id nor signature. The event shares no memory with raw. An error
-// is a *DecodeError with label EVENT and the event's id if it could be read.
+// DecodeEvent decodes an event object (NIP-01) strictly: the seven fields, each once and of its
+// type, nothing after it. It checks neither id nor signature. The event shares no memory with raw.
+// An error is a *DecodeError with label EVENT and the event's id if it could be read.
 func DecodeEvent(raw []byte, l Limits) (*nostr.Event, error) {
 	ev, _, err := DecodeEventExtra(raw, l)
 	return ev, err
 }
 
-// DecodeEventExtra is DecodeEvent and besides reports whether the object has keys that NIP-01 does not
-// know. They are not signed: who passes raw on passes them on, who encodes the event drops them.
+// DecodeEventExtra is DecodeEvent and besides reports whether the object has keys that NIP-01 does
+// not know. They are not signed: who passes raw on passes them on, who encodes the event drops
+// them.
 func DecodeEventExtra(raw []byte, l Limits) (ev *nostr.Event, extra bool, err error) {
 	// In a frame the event is inside one array; count it here too, so that both decoders agree.
 	d := eventDecoder{scanner: scanner{b: raw, depth: 1, max: l.depth()}, limits: l}
@@ -52,8 +53,8 @@ func DecodeEventExtra(raw []byte, l Limits) (ev *nostr.Event, extra bool, err er
 	return d.ev, d.extra, nil
 }
 
-// eventDecoder decodes one event. src is a copy of the input as a string, of which the event's strings
-// without escapes are slices: one allocation instead of one per string.
+// eventDecoder decodes one event. src is a copy of the input as a string, of which the event's
+// strings without escapes are slices: one allocation instead of one per string.
 type eventDecoder struct {
 	scanner
 	limits  Limits
@@ -117,8 +118,8 @@ func (d *eventDecoder) member(key text) bool {
 	return ok
 }
 
-// tags takes the array of arrays of strings. The elements of all tags go into one slice, which is cut
-// up at the end, when it cannot move any more.
+// tags takes the array of arrays of strings. The elements of all tags go into one slice, which is
+// cut up at the end, when it cannot move any more.
 func (d *eventDecoder) tags() bool {
 	if d.peek() != '[' {
 		return d.fail("tags must be an array")

@@ -14,7 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// object returns an event object with some fields replaced, in their text form; "" leaves a field out.
+// object returns an event object with some fields replaced, in their text form; "" leaves a field
+// out.
 func object(replace map[string]string) string {
 	fields := []string{"id", "pubkey", "created_at", "kind", "tags", "content", "sig"}
 	values := map[string]string{
@@ -105,7 +106,9 @@ func TestDecodeEventRefuses(t *testing.T) {
 		require.Equal(t, wire.LabelEvent, de.Label)
 		require.Equal(t, c.field != "id", de.HaveID, "%s: %s", c.field, c.value)
 	}
-	for _, s := range []string{"", " ", "null", "[]", `""`, object(nil) + ",", object(nil) + object(nil), object(nil) + "\x00", object(nil)[:20]} {
+	for _, s := range []string{
+		"", " ", "null", "[]", `""`, object(nil) + ",", object(nil) + object(nil), object(nil) + "\x00", object(nil)[:20],
+	} {
 		_, err := decodeEvent(s)
 		require.Error(t, err, s)
 	}
@@ -132,7 +135,8 @@ func TestDecodeEventExtra(t *testing.T) {
 		`"":1`, `"seen":["wss://x",{"":{"":[]}}]`, `"Id":"x"`, `"id ":null`, `"x":1e400`, `"x":-0.0e-0`, `"x":true,"x":false`,
 		`"x":{}`, `"x":[]`, `"x":[{},[],"",0,null,{"a":1,"b":[2]}]`,
 	} {
-		ev, extra, err := wire.DecodeEventExtra([]byte(object(map[string]string{"content": `"",` + member})), wire.DefaultLimits())
+		ev, extra, err := wire.DecodeEventExtra([]byte(object(map[string]string{"content": `"",` + member})),
+			wire.DefaultLimits())
 		require.NoError(t, err, member)
 		require.True(t, extra, member)
 		require.Equal(t, want, ev, member)
@@ -159,12 +163,27 @@ func TestLimitsOfEvents(t *testing.T) {
 		fits, tooMuch map[string]string
 		msg           string
 	}{
-		"size":      {wire.Limits{Frame: size}, nil, map[string]string{"kind": "10"}, "larger than"},
-		"content":   {wire.Limits{Content: 3}, map[string]string{"content": `"aé"`}, map[string]string{"content": `"éé"`}, "content is longer than 3 bytes"},
-		"unescaped": {wire.Limits{Content: 3}, map[string]string{"content": `"\u2028"`}, map[string]string{"content": `"\u2028\n"`}, "content is longer than 3 bytes"},
-		"tags":      {wire.Limits{Tags: 2}, map[string]string{"tags": `[["a"],["b"]]`}, map[string]string{"tags": `[["a"],["b"],["c"]]`}, "more than 2 tags"},
-		"elements":  {wire.Limits{TagValues: 2}, map[string]string{"tags": `[["a","b"],["b"]]`}, map[string]string{"tags": `[["a"],["b","c","d"]]`}, "more than 2 elements"},
-		"nesting":   {wire.Limits{Depth: 4}, map[string]string{"tags": `[["a"]]`}, map[string]string{"content": `"","x":[[[]]]`}, "nested too deeply"},
+		"size": {wire.Limits{Frame: size}, nil, map[string]string{"kind": "10"}, "larger than"},
+		"content": {
+			wire.Limits{Content: 3}, map[string]string{"content": `"aé"`}, map[string]string{"content": `"éé"`},
+			"content is longer than 3 bytes",
+		},
+		"unescaped": {
+			wire.Limits{Content: 3}, map[string]string{"content": `"\u2028"`}, map[string]string{"content": `"\u2028\n"`},
+			"content is longer than 3 bytes",
+		},
+		"tags": {
+			wire.Limits{Tags: 2}, map[string]string{"tags": `[["a"],["b"]]`}, map[string]string{"tags": `[["a"],["b"],["c"]]`},
+			"more than 2 tags",
+		},
+		"elements": {
+			wire.Limits{TagValues: 2}, map[string]string{"tags": `[["a","b"],["b"]]`},
+			map[string]string{"tags": `[["a"],["b","c","d"]]`}, "more than 2 elements",
+		},
+		"nesting": {
+			wire.Limits{Depth: 4}, map[string]string{"tags": `[["a"]]`}, map[string]string{"content": `"","x":[[[]]]`},
+			"nested too deeply",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -208,8 +227,8 @@ func TestEventRoundTrip(t *testing.T) {
 	})
 }
 
-// TestIDIsStable: whatever whitespace, order of fields and escapes a client chooses, the event and its
-// id are the same.
+// TestIDIsStable: whatever whitespace, order of fields and escapes a client chooses, the event and
+// its id are the same.
 func TestIDIsStable(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -117,8 +117,8 @@ func (l Limits) depth() int {
 // over reports whether n exceeds limit, where 0 is no limit.
 func over(n, limit int) bool { return limit > 0 && n > limit }
 
-// DecodeError says why a frame was refused, and to whom the answer goes: an EVENT or AUTH gets an OK
-// if HaveID is set, a REQ or COUNT gets a CLOSED if SubID is set, anything else a NOTICE.
+// DecodeError says why a frame was refused, and to whom the answer goes: an EVENT or AUTH gets an
+// OK if HaveID is set, a REQ or COUNT gets a CLOSED if SubID is set, anything else a NOTICE.
 type DecodeError struct {
 	// Label is the frame's label if it could be read.
 	Label Label

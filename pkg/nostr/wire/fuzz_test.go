@@ -15,8 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-// FuzzDecode: whatever comes in, the decoder does not panic, what it takes is JSON that encoding/json reads the
-// same, and what it has understood can be said again.
+// FuzzDecode: whatever comes in, the decoder does not panic, what it takes is JSON that
+// encoding/json reads the same, and what it has understood can be said again.
 func FuzzDecode(f *testing.F) {
 	for _, s := range []string{
 		`["EVENT",` + object(nil) + `]`, `["AUTH",{"id":"` + hexID + `","":[{}]}]`, `["CLOSE","\ud83d\ude00"]`,
@@ -69,10 +69,12 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzSalvager: however a frame is cut, the same id is found in it, and of a frame that is valid it is the one that Decode finds.
+// FuzzSalvager: however a frame is cut, the same id is found in it, and of a frame that is valid it
+// is the one that Decode finds.
 func FuzzSalvager(f *testing.F) {
 	for _, s := range []string{
-		`["EVENT",` + object(nil) + `]`, `["EVENT",{"id":"` + hexID + `"`, `["EVENT",{"a":["\"}",{"id":"x"}],"id" : "` + hexID,
+		`["EVENT",` + object(nil) + `]`, `["EVENT",{"id":"` + hexID + `"`,
+		`["EVENT",{"a":["\"}",{"id":"x"}],"id" : "` + hexID,
 		`["EVENT",{"content":"\\","id":"` + hexID + `0"}]`, `{}{"id":"` + hexID + `"}`,
 	} {
 		f.Add([]byte(s), uint16(len(s)/2))
@@ -100,8 +102,10 @@ func FuzzSalvager(f *testing.F) {
 // FuzzDecodeRelay: the same of what a relay sends.
 func FuzzDecodeRelay(f *testing.F) {
 	for _, s := range []string{
-		`["EVENT","s",` + object(nil) + `]`, `["OK","` + hexID + `",true,""]`, `["EOSE","s"]`, `["CLOSED","s","error: \u00e9"]`,
-		`["NOTICE","x"]`, `["AUTH","challenge"]`, `["COUNT","s",{"approximate":true,"count":3,"hll":"00"}]`, `["COUNT","s",{"count":1,"count":2}]`,
+		`["EVENT","s",` + object(nil) + `]`, `["OK","` + hexID + `",true,""]`, `["EOSE","s"]`,
+		`["CLOSED","s","error: \u00e9"]`,
+		`["NOTICE","x"]`, `["AUTH","challenge"]`, `["COUNT","s",{"approximate":true,"count":3,"hll":"00"}]`,
+		`["COUNT","s",{"count":1,"count":2}]`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -148,11 +152,13 @@ func FuzzDecodeRelay(f *testing.F) {
 	})
 }
 
-// FuzzDecodeEvent: an event that is taken reads the same with encoding/json, survives encoding, and its
-// encoded form is a fixed point.
+// FuzzDecodeEvent: an event that is taken reads the same with encoding/json, survives encoding, and
+// its encoded form is a fixed point.
 func FuzzDecodeEvent(f *testing.F) {
 	f.Add([]byte(object(nil)))
-	f.Add([]byte(object(map[string]string{"tags": `[["e","\u0000"],["-"]]`, "content": `"\ud83d\ude00\/","x":{"":[1.5e3,null]}`})))
+	f.Add([]byte(object(map[string]string{
+		"tags": `[["e","\u0000"],["-"]]`, "content": `"\ud83d\ude00\/","x":{"":[1.5e3,null]}`,
+	})))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l := wire.DefaultLimits()
 		ev, extra, err := wire.DecodeEventExtra(b, l)
@@ -186,8 +192,8 @@ func FuzzDecodeEvent(f *testing.F) {
 	})
 }
 
-// FuzzFilter: a filter that is taken reads the same with encoding/json, and encoding what was decoded
-// gives the same filter.
+// FuzzFilter: a filter that is taken reads the same with encoding/json, and encoding what was
+// decoded gives the same filter.
 func FuzzFilter(f *testing.F) {
 	for _, s := range []string{
 		`{}`, `{"ids":["` + hexID + `"],"authors":["` + hexID + `"],"kinds":[1,-0]}`, `{"#e":["x","\u0000"],"#E":[]}`,
@@ -215,11 +221,13 @@ func FuzzFilter(f *testing.F) {
 	})
 }
 
-// FuzzLimits: a decoder with limits takes exactly what it takes without them and is within them, and
-// however the input asks for memory, no more is taken than a small multiple of its size.
+// FuzzLimits: a decoder with limits takes exactly what it takes without them and is within them,
+// and however the input asks for memory, no more is taken than a small multiple of its size.
 func FuzzLimits(f *testing.F) {
-	f.Add([]byte(`["REQ","sub",{"ids":["`+hexID+`"],"#e":["x","y"]},{"search":"some words"}]`), uint8(1), uint8(2), uint8(2), uint8(1), uint8(4), uint16(120))
-	f.Add([]byte(object(map[string]string{"tags": `[["e","x"],["p","y","z"]]`, "content": `"caf\u00e9"`})), uint8(4), uint8(3), uint8(2), uint8(5), uint8(4), uint16(500))
+	f.Add([]byte(`["REQ","sub",{"ids":["`+hexID+`"],"#e":["x","y"]},{"search":"some words"}]`), uint8(1), uint8(2),
+		uint8(2), uint8(1), uint8(4), uint16(120))
+	f.Add([]byte(object(map[string]string{"tags": `[["e","x"],["p","y","z"]]`, "content": `"caf\u00e9"`})), uint8(4),
+		uint8(3), uint8(2), uint8(5), uint8(4), uint16(500))
 	f.Fuzz(func(t *testing.T, b []byte, text, values, lists, small, depth uint8, frame uint16) {
 		l := wire.Limits{
 			Frame: int(frame), Content: int(text), SubID: int(small), Filters: int(lists), Tags: int(values),
@@ -297,8 +305,8 @@ func allocated() uint64 {
 	return stats.TotalAlloc
 }
 
-// requireBounded allows the densest input, an empty string in a list, its string header and the growth
-// of the slice, and besides what other goroutines of the test do meanwhile.
+// requireBounded allows the densest input, an empty string in a list, its string header and the
+// growth of the slice, and besides what other goroutines of the test do meanwhile.
 func requireBounded(t *testing.T, b []byte, before uint64) {
 	t.Helper()
 	require.Less(t, allocated()-before, uint64(256<<10+64*len(b)))
@@ -325,8 +333,8 @@ func requireDecodeError(t *testing.T, b []byte, err error) {
 	require.LessOrEqual(t, de.Offset, len(b))
 }
 
-// requireFrame requires that encoding/json reads an array that begins with the label, and returns its
-// elements.
+// requireFrame requires that encoding/json reads an array that begins with the label, and returns
+// its elements.
 func requireFrame(t *testing.T, b []byte, label wire.Label) []json.RawMessage {
 	t.Helper()
 	require.True(t, utf8.Valid(b))
@@ -390,7 +398,8 @@ func requireList[T comparable](t *testing.T, want, got []T) {
 	require.True(t, slices.Equal(want, got), "encoding/json has %d values, we %d, or in other order", len(want), len(got))
 }
 
-// members is an object as encoding/json reads it; with exact keys, which it does not compare in a struct.
+// members is an object as encoding/json reads it; with exact keys, which it does not compare in a
+// struct.
 func members(t *testing.T, b []byte) map[string]json.RawMessage {
 	t.Helper()
 	return read[map[string]json.RawMessage](t, b)

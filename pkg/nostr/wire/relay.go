@@ -30,12 +30,14 @@ type RelayFrame struct {
 // Registers is the number of registers of NIP-45's HyperLogLog.
 const Registers = 256
 
-// DecodeRelay decodes a relay's frame (NIP-01, NIP-42, NIP-45). It is for clients, which bound what they
-// read themselves: no limit but the nesting is applied. An error is a *DecodeError.
+// DecodeRelay decodes a relay's frame (NIP-01, NIP-42, NIP-45). It is for clients, which bound what
+// they read themselves: no limit but the nesting is applied. An error is a *DecodeError.
 func DecodeRelay(b []byte) (RelayFrame, error) {
 	d := relayDecoder{frameDecoder: frameDecoder{scanner: scanner{b: b, max: DefaultLimits().depth()}}}
 	if !d.decode() {
-		return RelayFrame{}, d.refuse(DecodeError{Label: d.f.Label, SubID: d.f.SubID, EventID: d.f.EventID, HaveID: d.f.HaveID})
+		return RelayFrame{}, d.refuse(DecodeError{
+			Label: d.f.Label, SubID: d.f.SubID, EventID: d.f.EventID, HaveID: d.f.HaveID,
+		})
 	}
 	d.r.Label, d.r.SubID, d.r.RawEvent, d.r.EventID = d.f.Label, d.f.SubID, d.f.RawEvent, d.f.EventID
 	return d.r, nil
@@ -103,8 +105,9 @@ func (d *relayDecoder) message() bool {
 	return ok
 }
 
-// count takes {"count":n,"hll":"…"}; other keys (approximate) are passed over, and so is an hll of another
-// size than NIP-45's. A key of these two twice is refused, because readers differ in which one counts.
+// count takes {"count":n,"hll":"…"}; other keys (approximate) are passed over, and so is an hll of
+// another size than NIP-45's. A key of these two twice is refused, because readers differ in which
+// one counts.
 func (d *relayDecoder) count() bool {
 	if d.peek() != '{' {
 		return d.fail("a count must be a JSON object")

@@ -33,8 +33,9 @@ func TestAppenders(t *testing.T) {
 		`x["EVENT",{"id":1}]`:                             wire.AppendClientEvent(x, raw),
 		`x["AUTH",{"id":1}]`:                              wire.AppendClientAuth(x, raw),
 		`x["CLOSE","s"]`:                                  wire.AppendClose(x, "s"),
-		`x["REQ","s",{"kinds":[1],"limit":0},{}]`:         wire.AppendReq(x, "s", nostr.Filter{Kinds: []nostr.Kind{1}, Limit: ptr(0)}, nostr.Filter{}),
-		`x["COUNT","s",{"ids":[]}]`:                       wire.AppendCountReq(x, "s", nostr.Filter{MatchesNothing: true}),
+		`x["REQ","s",{"kinds":[1],"limit":0},{}]`: wire.AppendReq(x, "s",
+			nostr.Filter{Kinds: []nostr.Kind{1}, Limit: ptr(0)}, nostr.Filter{}),
+		`x["COUNT","s",{"ids":[]}]`: wire.AppendCountReq(x, "s", nostr.Filter{MatchesNothing: true}),
 	} {
 		require.Equal(t, want, string(got))
 		require.True(t, json.Valid(got[1:]))
@@ -55,7 +56,9 @@ func TestRelayRoundTrip(t *testing.T) {
 			frame []byte
 			want  wire.RelayFrame
 		}{
-			{wire.AppendEvent(nil, sub, raw), wire.RelayFrame{Label: wire.LabelEvent, SubID: sub, RawEvent: raw, EventID: ev.ID}},
+			{
+				wire.AppendEvent(nil, sub, raw), wire.RelayFrame{Label: wire.LabelEvent, SubID: sub, RawEvent: raw, EventID: ev.ID},
+			},
 			{wire.AppendOK(nil, ev.ID, ok, msg), wire.RelayFrame{Label: wire.LabelOK, EventID: ev.ID, OK: ok, Message: msg}},
 			{wire.AppendEOSE(nil, sub), wire.RelayFrame{Label: wire.LabelEOSE, SubID: sub}},
 			{wire.AppendClosed(nil, sub, msg), wire.RelayFrame{Label: wire.LabelClosed, SubID: sub, Message: msg}},

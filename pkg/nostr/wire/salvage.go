@@ -6,10 +6,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Salvager looks for the id of an event in a frame that is not valid, or too large to be kept, which it is given in pieces: for
-// a key "id" directly in the frame's first object with a value of 64 lower-case hexadecimal digits. It only tracks strings and
-// nesting, so bad escapes, bad UTF-8, limits and a missing end do not stop it, and it takes the same memory whatever the frame's
-// size. The zero Salvager is at the beginning of a frame.
+// Salvager looks for the id of an event in a frame that is not valid, or too large to be kept,
+// which it is given in pieces: for a key "id" directly in the frame's first object with a value of
+// 64 lower-case hexadecimal digits. It only tracks strings and nesting, so bad escapes, bad UTF-8,
+// limits and a missing end do not stop it, and it takes the same memory whatever the frame's size.
+// The zero Salvager is at the beginning of a frame.
 type Salvager struct {
 	id    nostr.ID
 	found bool
@@ -28,7 +29,8 @@ type Salvager struct {
 // ID returns the id once it was found.
 func (s *Salvager) ID() (id nostr.ID, ok bool) { return s.id, s.found }
 
-// Feed takes the next piece and reports whether it needs no other: the id was found, or the object has ended without one.
+// Feed takes the next piece and reports whether it needs no other: the id was found, or the object
+// has ended without one.
 func (s *Salvager) Feed(b []byte) (done bool) {
 	for i := 0; i < len(b) && !s.ended; {
 		switch {
@@ -68,7 +70,8 @@ func (s *Salvager) structure(c byte) {
 	}
 }
 
-// string takes what of b belongs to the string that has begun, its closing quote included, and says how much that is.
+// string takes what of b belongs to the string that has begun, its closing quote included, and says
+// how much that is.
 func (s *Salvager) string(b []byte) (taken int) {
 	for taken < len(b) {
 		c := b[taken]

@@ -141,8 +141,8 @@ func (s *scanner) key() (text, bool) {
 	return t, ok && s.expect(':')
 }
 
-// skip takes any value. It keeps its own stack of one bit per level, so that no input can exhaust the
-// goroutine's.
+// skip takes any value. It keeps its own stack of one bit per level, so that no input can exhaust
+// the goroutine's.
 func (s *scanner) skip() bool {
 	var objects [MaxDepth / 64]uint64
 	isObject := func() bool { return objects[(s.depth-1)/64]>>((s.depth-1)%64)&1 == 1 }

@@ -47,10 +47,10 @@ func (s *scanner) str() (text, bool) {
 	}
 }
 
-// plain returns the first index from i on at which str has to look: at a quote, a backslash, a byte below
-// 0x20 or one above 0x7f. It goes eight bytes at a time while there is none of these among them: a
-// subtraction borrows into a byte's highest bit exactly when the byte is too small. A borrow may spill
-// into the bytes above, so a hit says that there is one, not where.
+// plain returns the first index from i on at which str has to look: at a quote, a backslash, a byte
+// below 0x20 or one above 0x7f. It goes eight bytes at a time while there is none of these among
+// them: a subtraction borrows into a byte's highest bit exactly when the byte is too small. A
+// borrow may spill into the bytes above, so a hit says that there is one, not where.
 func plain(b []byte, i int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for len(b)-i >= 8 {
@@ -68,8 +68,8 @@ func plain(b []byte, i int) int {
 	return i
 }
 
-// escape measures the escape at the start of b: n bytes that stand for size bytes of UTF-8; n is 0 if
-// it is malformed or half a surrogate pair.
+// escape measures the escape at the start of b: n bytes that stand for size bytes of UTF-8; n is 0
+// if it is malformed or half a surrogate pair.
 func escape(b []byte) (n, size int) {
 	if len(b) < 2 {
 		return 0, 0
@@ -107,8 +107,8 @@ func short(c byte) byte {
 	}
 }
 
-// unicodeEscape reads \uXXXX, or two of them that make a surrogate pair, and returns the code point and
-// how many bytes it took; 0 bytes if it is malformed or half a pair.
+// unicodeEscape reads \uXXXX, or two of them that make a surrogate pair, and returns the code point
+// and how many bytes it took; 0 bytes if it is malformed or half a pair.
 func unicodeEscape(b []byte) (r rune, n int) {
 	hi, ok := hex4(b)
 	if !ok {

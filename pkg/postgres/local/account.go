@@ -11,7 +11,8 @@ import (
 	"syscall"
 )
 
-// lastResort is the id of nobody on machines that have no list of users, such as minimal containers.
+// lastResort is the id of nobody on machines that have no list of users, such as minimal
+// containers.
 const lastResort = 65534
 
 // account is whom Postgres runs as.
@@ -22,8 +23,8 @@ type account struct {
 	drop bool
 }
 
-// chooseAccount returns this process's own user, or for root an unprivileged one: the owner of the data
-// if there is some already, otherwise postgres, otherwise nobody.
+// chooseAccount returns this process's own user, or for root an unprivileged one: the owner of the
+// data if there is some already, otherwise postgres, otherwise nobody.
 func chooseAccount(pgdata string) (account, error) {
 	euid, egid := os.Geteuid(), os.Getegid()
 	owner, haveData, err := ownerOf(pgdata)
@@ -32,13 +33,15 @@ func chooseAccount(pgdata string) (account, error) {
 	}
 	if euid != 0 {
 		if haveData && owner.uid != uint32(euid) {
-			return account{}, fmt.Errorf("%s belongs to %s: run as that user or choose another data directory", pgdata, owner.name)
+			return account{}, fmt.Errorf("%s belongs to %s: run as that user or choose another data directory",
+				pgdata, owner.name)
 		}
 		return account{name: userName(uint32(euid)), uid: uint32(euid), gid: uint32(egid)}, nil
 	}
 	if haveData {
 		if owner.uid == 0 {
-			return account{}, fmt.Errorf("%s belongs to root, as whom Postgres refuses to run: chown it to an ordinary user", pgdata)
+			return account{}, fmt.Errorf("%s belongs to root, as whom Postgres refuses to run: chown it to an ordinary user",
+				pgdata)
 		}
 		return owner, nil
 	}
@@ -102,8 +105,8 @@ func (a account) credential() *syscall.Credential {
 	return &syscall.Credential{Uid: a.uid, Gid: a.gid, Groups: []uint32{a.gid}}
 }
 
-// checkEnter returns an error that names the first directory on the way to path that the account may not
-// enter; Postgres would only say that a file cannot be opened.
+// checkEnter returns an error that names the first directory on the way to path that the account
+// may not enter; Postgres would only say that a file cannot be opened.
 func (a account) checkEnter(path string) error {
 	if !a.drop {
 		return nil
@@ -118,7 +121,8 @@ func (a account) checkEnter(path string) error {
 			return fmt.Errorf("look at data directory: %w", err)
 		}
 		if !a.mayEnter(info) {
-			return fmt.Errorf("%s, as whom Postgres is to run because it refuses root, may not enter %s: choose a data directory elsewhere, or run: chmod o+x %s", a.name, dir, dir)
+			return fmt.Errorf("%s, as whom Postgres is to run because it refuses root, may not enter %s: choose a "+
+				"data directory elsewhere, or run: chmod o+x %s", a.name, dir, dir)
 		}
 		if dir == filepath.Dir(dir) {
 			return nil

@@ -2,8 +2,8 @@ package local
 
 import "syscall"
 
-// serverAttr puts the server in a process group of its own and has it shut down fast when this process
-// dies.
+// serverAttr puts the server in a process group of its own and has it shut down fast when this
+// process dies.
 func serverAttr(c *syscall.Credential) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Credential: c, Setpgid: true, Pdeathsig: syscall.SIGINT}
 }

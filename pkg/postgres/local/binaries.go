@@ -46,15 +46,17 @@ type Binaries struct {
 // Command returns the path of one of its programs, such as pg_dump.
 func (b Binaries) Command(name string) string { return filepath.Join(b.Dir, name) }
 
-// Find returns the installations that can be used, the preferred one first: what the PATH leads to, then
-// what pg_config names, then the usual places, newest first. It returns ErrNoBinaries if there is none.
+// Find returns the installations that can be used, the preferred one first: what the PATH leads to,
+// then what pg_config names, then the usual places, newest first. It returns ErrNoBinaries if there
+// is none.
 func Find(ctx context.Context) ([]Binaries, error) {
 	var dirs []string
 	if path, err := exec.LookPath("postgres"); err == nil {
 		dirs = append(dirs, filepath.Dir(path))
 	}
 	if path, err := exec.LookPath("pg_config"); err == nil {
-		if out, err := exec.CommandContext(ctx, path, "--bindir").Output(); err == nil { //nolint:gosec // found on the PATH by its name
+		//nolint:gosec // found on the PATH by its name
+		if out, err := exec.CommandContext(ctx, path, "--bindir").Output(); err == nil {
 			dirs = append(dirs, strings.TrimSpace(string(out)))
 		}
 	}
@@ -142,6 +144,7 @@ func choose(installed []Binaries, dataMajor int, dataDir string) (Binaries, erro
 	for _, b := range installed {
 		have = append(have, strconv.Itoa(b.Major))
 	}
-	return Binaries{}, fmt.Errorf("%s holds data of PostgreSQL %d, and this machine has %s: install PostgreSQL %d, or convert the data with pg_upgrade",
+	return Binaries{}, fmt.Errorf("%s holds data of PostgreSQL %d, and this machine has %s: install PostgreSQL "+
+		"%d, or convert the data with pg_upgrade",
 		dataDir, dataMajor, strings.Join(have, ", "), dataMajor)
 }

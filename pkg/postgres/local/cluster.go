@@ -41,13 +41,14 @@ type Config struct {
 	MaxConns int
 	// Throwaway trades durability for speed: a crash of the machine loses the data.
 	Throwaway bool
-	// Restart starts Postgres again when it dies by itself, under the same URL. It is given up, and Done
-	// closed, when a start fails, or when Postgres dies again and again within moments of a start. One that
-	// somebody shut down cleanly stays down.
+	// Restart starts Postgres again when it dies by itself, under the same URL. It is given up, and
+	// Done closed, when a start fails, or when Postgres dies again and again within moments of a
+	// start. One that somebody shut down cleanly stays down.
 	Restart bool
 	// StartTimeout bounds each start, recovery after a crash included; 2 minutes if 0.
 	StartTimeout time.Duration
-	// Log receives what Postgres says: Warn for FATAL and WARNING, Error for PANIC, Debug for the rest.
+	// Log receives what Postgres says: Warn for FATAL and WARNING, Error for PANIC, Debug for the
+	// rest.
 	Log *slog.Logger
 }
 
@@ -165,8 +166,8 @@ func readMajor(pgdata string) (int, error) {
 	return major, nil
 }
 
-// initialise runs initdb beside the final place and moves the result there, so that a crash in between
-// leaves nothing that looks like data.
+// initialise runs initdb beside the final place and moves the result there, so that a crash in
+// between leaves nothing that looks like data.
 func initialise(ctx context.Context, cfg Config, bin Binaries, acct account, dir *datadir.Dir) error {
 	fresh := dir.Path("data.new")
 	var output string
@@ -306,7 +307,8 @@ func ensureDatabase(ctx context.Context, adminURL, name string) error {
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing depends on a clean goodbye
 	var exists bool
-	if err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)`, name).Scan(&exists); err != nil {
+	if err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)`,
+		name).Scan(&exists); err != nil {
 		return fmt.Errorf("look for database %s: %w", name, err)
 	}
 	if exists {
@@ -343,13 +345,14 @@ func (c *Cluster) Err() error {
 	}
 }
 
-// Kill kills the server with SIGKILL, as a crash would, and returns when it is gone. With Config.Restart it is
-// started again and recovers. It is for those who want to see what happens then.
+// Kill kills the server with SIGKILL, as a crash would, and returns when it is gone. With
+// Config.Restart it is started again and recovers. It is for those who want to see what happens
+// then.
 func (c *Cluster) Kill() error { return c.keeper.kill() }
 
-// Stop shuts Postgres down: fast, which ends its sessions, and when ctx ends first immediately, which
-// costs a recovery at the next start. It returns when Postgres has ended and lets the directory go. It is
-// to be called once.
+// Stop shuts Postgres down: fast, which ends its sessions, and when ctx ends first immediately,
+// which costs a recovery at the next start. It returns when Postgres has ended and lets the
+// directory go. It is to be called once.
 func (c *Cluster) Stop(ctx context.Context) error {
 	c.keeper.stop(ctx)
 	return errors.Join(c.removeRun(), c.dir.Close())

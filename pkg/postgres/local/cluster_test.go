@@ -109,7 +109,8 @@ func TestAsOrdinaryUser(t *testing.T) {
 	temp := filepath.Join(dir, "tmp")
 	require.NoError(t, os.Mkdir(temp, 0o700))
 	require.NoError(t, os.Chown(temp, lastResort, lastResort))
-	cmd := exec.CommandContext(t.Context(), copied, "-test.run", "^(TestStartStopStart|TestOrphanIsStopped|TestServerKilled|TestLongPath)$", "-test.v")
+	cmd := exec.CommandContext(t.Context(), copied, "-test.run",
+		"^(TestStartStopStart|TestOrphanIsStopped|TestServerKilled|TestLongPath)$", "-test.v")
 	cmd.Dir = temp
 	cmd.Env = []string{"PATH=/usr/local/bin:/usr/bin:/bin", "TMPDIR=" + temp}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: lastResort, Gid: lastResort}}
@@ -134,7 +135,8 @@ func TestOrphanIsStopped(t *testing.T) {
 	run := filepath.Join(dir, "run")
 	require.NoError(t, os.Mkdir(run, 0o700))
 	require.NoError(t, acct.own(run))
-	cmd := exec.CommandContext(t.Context(), installed[0].Command("postgres"), arguments(Config{MaxConns: 10}, pgdata, run)...)
+	cmd := exec.CommandContext(t.Context(), installed[0].Command("postgres"),
+		arguments(Config{MaxConns: 10}, pgdata, run)...)
 	cmd.Dir = pgdata
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: acct.credential(), Setpgid: true}
 	cmd.Stderr = io.Discard
@@ -184,7 +186,8 @@ func TestServerThatDiesIsStartedAgain(t *testing.T) {
 	for range 3 {
 		dead := c.keeper.current()
 		require.NoError(t, c.Kill())
-		require.Eventually(t, func() bool { return c.keeper.current() != dead }, time.Minute, 5*time.Millisecond, "it starts by itself")
+		require.Eventually(t, func() bool { return c.keeper.current() != dead }, time.Minute, 5*time.Millisecond,
+			"it starts by itself")
 		exec1(t, c.URL(), `INSERT INTO kept VALUES (1)`) // under the same URL
 		require.NoError(t, c.Err())
 	}
@@ -382,7 +385,9 @@ func TestLogWriter(t *testing.T) {
 		Level:       slog.LevelWarn,
 		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr { return map[bool]slog.Attr{false: a}[a.Key == slog.TimeKey] },
 	}))}
-	for _, part := range []string{"LOG:  all is w", "ell\nWARNING:  oh", " dear\nPANIC:  ", strings.Repeat("x", 2*maxLine), "\n\nFATAL:  last words"} {
+	for _, part := range []string{
+		"LOG:  all is w", "ell\nWARNING:  oh", " dear\nPANIC:  ", strings.Repeat("x", 2*maxLine), "\n\nFATAL:  last words",
+	} {
 		n, err := w.Write([]byte(part))
 		require.NoError(t, err)
 		require.Equal(t, len(part), n)

@@ -37,7 +37,9 @@ type keeper struct {
 	stopped bool     // guarded by mu
 }
 
-func keep(ctx context.Context, server *process, again func(context.Context) (*process, error), log *slog.Logger) *keeper {
+func keep(
+	ctx context.Context, server *process, again func(context.Context) (*process, error), log *slog.Logger,
+) *keeper {
 	k := &keeper{again: again, log: log, done: make(chan struct{}), server: server}
 	k.ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go k.run(server)

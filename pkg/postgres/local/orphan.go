@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// orphanWait is how long a server that was left behind may take to shut down fast, before it is told to do so
-	// immediately; for that it has as long as the start has.
+	// orphanWait is how long a server that was left behind may take to shut down fast, before it is
+	// told to do so immediately; for that it has as long as the start has.
 	orphanWait = 30 * time.Second
 	// immediateWait is how long an immediate shutdown may take.
 	immediateWait = 10 * time.Second
@@ -47,9 +47,10 @@ func readPIDFile(pgdata string) (pidFile, error) {
 	return f, nil
 }
 
-// clearOrphan makes sure that no server runs on pgdata. The caller holds the directory's lock, so a server
-// that runs there has lost its process to a crash, and a postmaster.pid without one is stale. (Postgres
-// itself would refuse to start when another process of the same user has got the number meanwhile.)
+// clearOrphan makes sure that no server runs on pgdata. The caller holds the directory's lock, so a
+// server that runs there has lost its process to a crash, and a postmaster.pid without one is
+// stale. (Postgres itself would refuse to start when another process of the same user has got the
+// number meanwhile.)
 func clearOrphan(ctx context.Context, pgdata string, log *slog.Logger) error {
 	f, err := readPIDFile(pgdata)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,8 +62,8 @@ func clearOrphan(ctx context.Context, pgdata string, log *slog.Logger) error {
 			return err
 		}
 	}
-	// A server that was killed leaves the file behind, and the next one would take it for alive for as long as nobody
-	// has reaped its process.
+	// A server that was killed leaves the file behind, and the next one would take it for alive for as
+	// long as nobody has reaped its process.
 	if err := os.Remove(filepath.Join(pgdata, "postmaster.pid")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove stale postmaster.pid: %w", err)
 	}
@@ -93,8 +94,8 @@ func stopOrphan(ctx context.Context, pid int, pgdata string) error {
 	return err
 }
 
-// isServer reports whether the process is a Postgres server that runs on pgdata: its working directory is
-// pgdata. Without /proc the command line has to do, which has it after -D.
+// isServer reports whether the process is a Postgres server that runs on pgdata: its working
+// directory is pgdata. Without /proc the command line has to do, which has it after -D.
 func isServer(ctx context.Context, pid int, pgdata string) bool {
 	if err := syscall.Kill(pid, 0); err != nil && !errors.Is(err, syscall.EPERM) {
 		return false
@@ -107,6 +108,7 @@ func isServer(ctx context.Context, pid int, pgdata string) bool {
 		resolved, err := filepath.EvalSymlinks(pgdata)
 		return err == nil && cwd == resolved
 	}
-	out, err := exec.CommandContext(ctx, "ps", "-o", "command=", "-p", strconv.Itoa(pid)).Output() //nolint:gosec // a number
+	//nolint:gosec // a number
+	out, err := exec.CommandContext(ctx, "ps", "-o", "command=", "-p", strconv.Itoa(pid)).Output()
 	return err == nil && strings.Contains(string(out), "postgres") && strings.Contains(string(out), "-D "+pgdata)
 }

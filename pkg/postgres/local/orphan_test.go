@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What a killed server leaves must not look alive to the next one, also while its process is a zombie: nobody reaps it
-// here before the end, as in a container whose first process does not.
+// What a killed server leaves must not look alive to the next one, also while its process is a
+// zombie: nobody reaps it here before the end, as in a container whose first process does not.
 func TestAnOrphansFileGoesWithIt(t *testing.T) {
 	pgdata, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)

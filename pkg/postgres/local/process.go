@@ -37,7 +37,9 @@ type process struct {
 }
 
 // startProcess starts the server and returns at once.
-func startProcess(ctx context.Context, b Binaries, a account, dir string, args []string, log *slog.Logger) (*process, error) {
+func startProcess(
+	ctx context.Context, b Binaries, a account, dir string, args []string, log *slog.Logger,
+) (*process, error) {
 	//nolint:gosec // The arguments are this package's own.
 	cmd := exec.Command(b.Command("postgres"), args...) //nolint:noctx // the server is stopped by signals, in Stop
 	cmd.Dir = dir
@@ -69,8 +71,8 @@ func startProcess(ctx context.Context, b Binaries, a account, dir string, args [
 	return p, nil
 }
 
-// stop asks for a fast shutdown, and for an immediate one when ctx ends first; it returns when the server
-// has ended.
+// stop asks for a fast shutdown, and for an immediate one when ctx ends first; it returns when the
+// server has ended.
 func (p *process) stop(ctx context.Context) {
 	if p.signalled(ctx, syscall.SIGINT) {
 		return
@@ -95,8 +97,8 @@ func (p *process) signalled(ctx context.Context, s syscall.Signal) bool {
 	}
 }
 
-// logWriter passes Postgres's lines on to slog and keeps the last ones. Used by one copying goroutine;
-// tail may be called by any.
+// logWriter passes Postgres's lines on to slog and keeps the last ones. Used by one copying
+// goroutine; tail may be called by any.
 type logWriter struct {
 	log *slog.Logger
 	ctx context.Context // another process's lines have none of their own

@@ -1,9 +1,10 @@
 // Package migrations owns the schema: plain SQL files in one ordered sequence, each named after the
-// service that owns the tables (00012_audit_chain.sql), run by pkg/postgres. A file that has been released
-// is never edited; schema.golden.sql shows what all of them together make.
+// service that owns the tables (00012_audit_chain.sql), run by pkg/postgres. A file that has been
+// released is never edited; schema.golden.sql shows what all of them together make.
 //
-// An index of a table that may be large by then is built beside those who write to it, which no transaction can do and, of a partitioned
-// table, no list of statements: a file of Go in the same sequence names such indexes (00020_ingest_indexes.go, Online).
+// An index of a table that may be large by then is built beside those who write to it, which no
+// transaction can do and, of a partitioned table, no list of statements: a file of Go in the same
+// sequence names such indexes (00020_ingest_indexes.go, Online).
 package migrations
 
 import (
@@ -26,8 +27,9 @@ func FS() fs.FS {
 	return files
 }
 
-// Online returns the migrations that are Go: they build indexes of large tables without keeping others from writing, in no
-// transaction. What a run that was interrupted has left is finished by the next one.
+// Online returns the migrations that are Go: they build indexes of large tables without keeping
+// others from writing, in no transaction. What a run that was interrupted has left is finished by
+// the next one.
 func Online() []*goose.Migration {
 	return []*goose.Migration{indexesOfLargeTables()}
 }

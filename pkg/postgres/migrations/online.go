@@ -13,11 +13,12 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-// index is one of a table of schema ingest that may be large, and is built while others write to it. Postgres builds none of a
-// partitioned table that way: its own is made first, which costs nothing and has every partition get its part that is made from then on;
-// then those of the partitions are built one by one, and given to it. It is good when all of them are. Whatever ends that in between, the
-// next run goes on where it was: an index that is not valid is half built, and is built anew. What is there already, however it was
-// made, is left as it is.
+// index is one of a table of schema ingest that may be large, and is built while others write to
+// it. Postgres builds none of a partitioned table that way: its own is made first, which costs
+// nothing and has every partition get its part that is made from then on; then those of the
+// partitions are built one by one, and given to it. It is good when all of them are. Whatever ends
+// that in between, the next run goes on where it was: an index that is not valid is half built, and
+// is built anew. What is there already, however it was made, is left as it is.
 type index struct {
 	name, table string
 	// on is what CREATE INDEX says behind the table.
@@ -68,7 +69,8 @@ func (i index) build(ctx context.Context, conn *sql.Conn) error {
 		return err
 	}
 	if !exists {
-		if err := briefly(ctx, conn, fmt.Sprintf("CREATE INDEX %s ON ONLY %s %s", quoted(i.name), table.Sanitize(), i.on)); err != nil {
+		if err := briefly(ctx, conn, fmt.Sprintf("CREATE INDEX %s ON ONLY %s %s", quoted(i.name), table.Sanitize(),
+			i.on)); err != nil {
 			return fmt.Errorf("create: %w", err)
 		}
 	}
@@ -81,7 +83,8 @@ func (i index) build(ctx context.Context, conn *sql.Conn) error {
 		if err := i.concurrently(ctx, conn, partition, part); err != nil {
 			return fmt.Errorf("%s: %w", partition[1], err)
 		}
-		if err := briefly(ctx, conn, fmt.Sprintf("ALTER INDEX %s ATTACH PARTITION %s", name.Sanitize(), part.Sanitize())); err != nil {
+		if err := briefly(ctx, conn, fmt.Sprintf("ALTER INDEX %s ATTACH PARTITION %s", name.Sanitize(),
+			part.Sanitize())); err != nil {
 			return fmt.Errorf("attach that of %s: %w", partition[1], err)
 		}
 	}
@@ -122,7 +125,9 @@ func state(ctx context.Context, conn *sql.Conn, name pgx.Identifier) (exists, va
 }
 
 // partitionsWithout lists the partitions of a table that have no part of an index of it yet.
-func partitionsWithout(ctx context.Context, conn *sql.Conn, table, name pgx.Identifier) (list []pgx.Identifier, err error) {
+func partitionsWithout(
+	ctx context.Context, conn *sql.Conn, table, name pgx.Identifier,
+) (list []pgx.Identifier, err error) {
 	rows, err := conn.QueryContext(ctx, `
 SELECT n.nspname, c.relname FROM pg_catalog.pg_inherits p
 JOIN pg_catalog.pg_class c ON c.oid = p.inhrelid
@@ -153,8 +158,8 @@ func (i index) drop(ctx context.Context, conn *sql.Conn) error {
 	return briefly(ctx, conn, "DROP INDEX IF EXISTS "+inIngest(i.name).Sanitize())
 }
 
-// Bounds of a lock before which others wait: for how long one statement may hold them up, how long they are let pass then, and
-// how often it is tried.
+// Bounds of a lock before which others wait: for how long one statement may hold them up, how long
+// they are let pass then, and how often it is tried.
 const (
 	lockWait  = 500 * time.Millisecond
 	lockPause = 500 * time.Millisecond
@@ -163,8 +168,9 @@ const (
 	notLocked = "55P03"
 )
 
-// briefly runs a statement that is done at once when it has its lock, but may wait for transactions that are open, and then has all
-// others wait behind it. It gives up soon, lets them pass and tries again.
+// briefly runs a statement that is done at once when it has its lock, but may wait for transactions
+// that are open, and then has all others wait behind it. It gives up soon, lets them pass and tries
+// again.
 func briefly(ctx context.Context, conn *sql.Conn, statement string) error {
 	if _, err := conn.ExecContext(ctx, fmt.Sprintf("SET lock_timeout = %d", lockWait.Milliseconds())); err != nil {
 		return err

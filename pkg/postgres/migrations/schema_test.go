@@ -40,13 +40,15 @@ func dump(t *testing.T, url string) string {
 	t.Helper()
 	installed, err := local.Find(t.Context())
 	require.NoError(t, err)
-	out, err := exec.CommandContext(t.Context(), installed[0].Command("pg_dump"), "--schema-only", "--no-owner", "--dbname", url).Output()
+	out, err := exec.CommandContext(t.Context(), installed[0].Command("pg_dump"), "--schema-only", "--no-owner",
+		"--dbname", url).Output()
 	require.NoError(t, err)
 	var b strings.Builder
 	blank := true
 	for line := range strings.Lines(string(out)) {
 		switch {
-		case strings.HasPrefix(line, "--"), strings.HasPrefix(line, "SET "), strings.HasPrefix(line, "SELECT pg_catalog.set_config"),
+		case strings.HasPrefix(line, "--"), strings.HasPrefix(line, "SET "),
+			strings.HasPrefix(line, "SELECT pg_catalog.set_config"),
 			strings.HasPrefix(line, `\`): // \restrict has a random word
 			continue
 		case strings.TrimSpace(line) == "":

@@ -1,8 +1,8 @@
-// Package bustest gives a test its own NATS server with JetStream, in process and, unless asked for,
-// without a port, and connections to it. Everything ends with the test.
+// Package bustest gives a test its own NATS server with JetStream, in process and, unless asked
+// for, without a port, and connections to it. Everything ends with the test.
 //
-// Methods that take a testing.TB fail that test, and are to be called from its goroutine; a Server's other
-// methods may be called from any.
+// Methods that take a testing.TB fail that test, and are to be called from its goroutine; a
+// Server's other methods may be called from any.
 package bustest
 
 import (
@@ -64,8 +64,8 @@ func (s *Server) Connect(tb testing.TB) *bus.Bus {
 	return s.ConnectWith(tb, Config())
 }
 
-// ConnectWith is Connect with a configuration of the test's; its URL is used only when it is not empty,
-// for instance to go through a proxy.
+// ConnectWith is Connect with a configuration of the test's; its URL is used only when it is not
+// empty, for instance to go through a proxy.
 func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 	tb.Helper()
 	opts := bus.Options{Name: tb.Name(), Log: slog.New(slog.DiscardHandler)}
@@ -80,7 +80,8 @@ func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 	return b
 }
 
-// Config is how Connect configures a connection: like a service's, but it notices and gives up sooner.
+// Config is how Connect configures a connection: like a service's, but it notices and gives up
+// sooner.
 func Config() bus.Config {
 	return bus.Config{PingInterval: 500 * time.Millisecond, MaxInFlight: 256, AckTimeout: 2 * time.Second}
 }
@@ -158,8 +159,8 @@ func NewBus(tb testing.TB) *bus.Bus {
 	return b
 }
 
-// EnsureStreams makes the streams, small ones. It tries for a while: a connection may not have noticed a
-// restart yet, and a server may still be clearing away a stream of the same name.
+// EnsureStreams makes the streams, small ones. It tries for a while: a connection may not have
+// noticed a restart yet, and a server may still be clearing away a stream of the same name.
 func EnsureStreams(tb testing.TB, b *bus.Bus) {
 	tb.Helper()
 	deadline := time.After(ensureTimeout)

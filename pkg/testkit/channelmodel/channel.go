@@ -42,8 +42,8 @@ func (c *Channel) Owners() int {
 	return n
 }
 
-// State returns the tags of what the relay has signed of the channel h, by kind, each list sorted. Tags about roles
-// (kind 39003) are left out: they are the same for all channels.
+// State returns the tags of what the relay has signed of the channel h, by kind, each list sorted.
+// Tags about roles (kind 39003) are left out: they are the same for all channels.
 func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
 	meta := nostr.Tags{{"d", h}, {"name", c.Name}, {"t", "stream"}}
 	for _, text := range []nostr.Tag{{"about", c.About}, {"topic", c.Topic}, {"purpose", c.Purpose}} {
@@ -72,7 +72,8 @@ func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
 	}
 }
 
-// Sorted returns the tags in an order of their own, for comparison with State; those about roles are left out.
+// Sorted returns the tags in an order of their own, for comparison with State; those about roles
+// are left out.
 func Sorted(tags nostr.Tags) nostr.Tags {
 	list := slices.DeleteFunc(slices.Clone(tags), func(t nostr.Tag) bool { return t[0] == "role" })
 	slices.SortFunc(list, slices.Compare[nostr.Tag])
@@ -91,7 +92,8 @@ func (c *Channel) manages(key string) bool { return c.Roles[key] == owner || c.R
 // opens reports whether a code is good: as long as who has made it manages the channel.
 func (c *Channel) opens(code string) bool { return c.manages(c.codes[code]) }
 
-// settle forgets the codes of who no longer manages the channel: to be an admin again does not make them good again.
+// settle forgets the codes of who no longer manages the channel: to be an admin again does not make
+// them good again.
 func (c *Channel) settle() {
 	maps.DeleteFunc(c.codes, func(_, maker string) bool { return !c.manages(maker) })
 }

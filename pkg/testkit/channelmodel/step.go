@@ -19,18 +19,21 @@ type Step struct {
 	Allowed bool
 	// After is the channel afterwards: as before if the command is not allowed.
 	After Channel
-	// Signed are the kinds of the channel's state that the relay signs anew because of it, in ascending order.
+	// Signed are the kinds of the channel's state that the relay signs anew because of it, in
+	// ascending order.
 	Signed []nostr.Kind
 }
 
 var (
 	signsMetadata = []nostr.Kind{nostr.KindGroupMetadata}
 	signsMembers  = []nostr.Kind{nostr.KindGroupAdmins, nostr.KindGroupMembers}
-	signsAll      = []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles}
+	signsAll      = []nostr.Kind{
+		nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles,
+	}
 )
 
-// Pick draws one of a list, each as likely as the others: rapid's own choice prefers the first ones so much that
-// the last ones hardly come.
+// Pick draws one of a list, each as likely as the others: rapid's own choice prefers the first ones
+// so much that the last ones hardly come.
 func Pick[T any](t *rapid.T, label string, list ...T) T {
 	const bits = 10
 	n := 0
@@ -73,8 +76,9 @@ var commands = []struct {
 
 func pickCode(t *rapid.T) string { return Pick(t, "code", "open sesame", "open barley") }
 
-// Draw draws what one of the keys may try with the channel, about another where that makes sense. Often it is somebody
-// who manages the channel, and about a member: otherwise most would come to nothing.
+// Draw draws what one of the keys may try with the channel, about another where that makes sense.
+// Often it is somebody who manages the channel, and about a member: otherwise most would come to
+// nothing.
 func (c *Channel) Draw(t *rapid.T, keys []string) Step {
 	choose := func(label string, first func(key string) bool) string {
 		some := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !first(key) })
@@ -101,7 +105,9 @@ func (c *Channel) Draw(t *rapid.T, keys []string) Step {
 }
 
 // step makes a step of which do is the effect.
-func (c *Channel) step(actor string, kind nostr.Kind, tags nostr.Tags, allowed bool, signed []nostr.Kind, do func(*Channel)) Step {
+func (c *Channel) step(
+	actor string, kind nostr.Kind, tags nostr.Tags, allowed bool, signed []nostr.Kind, do func(*Channel),
+) Step {
 	s := Step{Actor: actor, Kind: kind, Tags: tags, Allowed: allowed, After: c.clone()}
 	if allowed {
 		s.Signed = signed
@@ -118,11 +124,14 @@ func (c *Channel) Create(actor string, private bool) Step {
 		tags = append(tags, nostr.Tag{"private"})
 	}
 	return c.step(actor, nostr.KindCreateGroup, tags, !c.Exists, signsAll, func(after *Channel) {
-		*after = Channel{Exists: true, Private: private, Name: "Hall", Roles: map[string]string{actor: owner}, codes: map[string]string{}}
+		*after = Channel{
+			Exists: true, Private: private, Name: "Hall", Roles: map[string]string{actor: owner}, codes: map[string]string{},
+		}
 	})
 }
 
-// Put makes the target a member, or changes its role (kind 9000). Without a role it stays what it is.
+// Put makes the target a member, or changes its role (kind 9000). Without a role it stays what it
+// is.
 func (c *Channel) Put(actor, target, role string) Step {
 	tags := nostr.Tags{{"p", target}}
 	if role != "" {
@@ -176,13 +185,17 @@ func (c *Channel) without(kind nostr.Kind, tags nostr.Tags, actor, target string
 // Join makes the actor a member (kind 9021): of what is open, or with a code.
 func (c *Channel) Join(actor, code string) Step {
 	allowed := c.Exists && (!c.Private || c.opens(code)) && !c.Archived && c.Roles[actor] == ""
-	return c.step(actor, nostr.KindJoinRequest, nostr.Tags{{"code", code}}, allowed, signsMembers, func(after *Channel) { after.Roles[actor] = member })
+	return c.step(actor, nostr.KindJoinRequest, nostr.Tags{{"code", code}}, allowed, signsMembers, func(after *Channel) {
+		after.Roles[actor] = member
+	})
 }
 
 // Invite makes a code (kind 9009).
 func (c *Channel) Invite(actor, code string) Step {
 	allowed := c.Exists && !c.Archived && c.manages(actor)
-	return c.step(actor, nostr.KindCreateInvite, nostr.Tags{{"code", code}}, allowed, nil, func(after *Channel) { after.codes[code] = actor })
+	return c.step(actor, nostr.KindCreateInvite, nostr.Tags{{"code", code}}, allowed, nil, func(after *Channel) {
+		after.codes[code] = actor
+	})
 }
 
 // Edit changes what the tag says (kind 9002): topic, purpose, about, visibility or archived.

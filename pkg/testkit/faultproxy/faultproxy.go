@@ -1,8 +1,9 @@
-// Package faultproxy gives a test, or a tool that breaks things, a TCP proxy whose connections it can delay, cut,
-// hold and heal.
+// Package faultproxy gives a test, or a tool that breaks things, a TCP proxy whose connections it
+// can delay, cut, hold and heal.
 //
-// Two goroutines per direction and connection move the bytes; all of them end with the test, or with Close. The
-// methods of Proxy may be called by any goroutine and act on connections that exist as well as on new ones.
+// Two goroutines per direction and connection move the bytes; all of them end with the test, or
+// with Close. The methods of Proxy may be called by any goroutine and act on connections that exist
+// as well as on new ones.
 package faultproxy
 
 import (
@@ -56,8 +57,8 @@ func New(tb testing.TB, target string) *Proxy {
 	return p
 }
 
-// Listen starts a proxy on a free loopback port; Close ends it, the end of ctx does not. target is host:port, or
-// the absolute path of a unix socket; nobody need listen there yet.
+// Listen starts a proxy on a free loopback port; Close ends it, the end of ctx does not. target is
+// host:port, or the absolute path of a unix socket; nobody need listen there yet.
 func Listen(ctx context.Context, target string) (*Proxy, error) {
 	p := &Proxy{network: "tcp", target: target, changed: make(chan struct{}), links: make(map[*link]func())}
 	if filepath.IsAbs(target) {
@@ -73,7 +74,8 @@ func Listen(ctx context.Context, target string) (*Proxy, error) {
 	return p, nil
 }
 
-// Close resets all connections, takes no new ones, and returns when nothing of the proxy runs any more.
+// Close resets all connections, takes no new ones, and returns when nothing of the proxy runs any
+// more.
 func (p *Proxy) Close() {
 	p.cancel()
 	p.listener.Close() //nolint:errcheck // it is only to stop accepting
@@ -84,7 +86,8 @@ func (p *Proxy) Close() {
 // Addr is where to connect, host:port.
 func (p *Proxy) Addr() string { return p.listener.Addr().String() }
 
-// Delay makes every chunk arrive d later, in each direction, without changing the bandwidth; 0 ends it.
+// Delay makes every chunk arrive d later, in each direction, without changing the bandwidth; 0 ends
+// it.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -106,8 +109,8 @@ func (p *Proxy) Reset() {
 	}
 }
 
-// Blackhole moves no byte and closes nothing until Heal, as when packets are lost. Bytes sent meanwhile
-// arrive after it; a connection made meanwhile is accepted and hears nothing.
+// Blackhole moves no byte and closes nothing until Heal, as when packets are lost. Bytes sent
+// meanwhile arrive after it; a connection made meanwhile is accepted and hears nothing.
 func (p *Proxy) Blackhole() { p.set(blackholed) }
 
 // Heal ends Cut, Blackhole and Delay.

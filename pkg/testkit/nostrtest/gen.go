@@ -8,8 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// The pools that generators draw from. They are small on purpose: with a handful of authors, kinds and
-// tag values, a filter of a few conditions matches a drawn event about as often as not.
+// The pools that generators draw from. They are small on purpose: with a handful of authors, kinds
+// and tag values, a filter of a few conditions matches a drawn event about as often as not.
 var (
 	authors = []string{"alice", "bob", "carol"}
 	kinds   = []nostr.Kind{0, 1, 3, 5, 7, 9, 1059, 10002, 20001, 30023}
@@ -34,8 +34,8 @@ func Text() *rapid.Generator[string] {
 	)
 }
 
-// Tags generates up to six tags: most can be asked for by a filter, some lack a value, some repeat a
-// name, some have further elements.
+// Tags generates up to six tags: most can be asked for by a filter, some lack a value, some repeat
+// a name, some have further elements.
 func Tags() *rapid.Generator[nostr.Tags] {
 	tag := rapid.Custom(func(t *rapid.T) nostr.Tag {
 		name := rapid.OneOf(rapid.SampledFrom(letters), rapid.SampledFrom(letters), rapid.SampledFrom(names)).Draw(t, "name")
@@ -47,8 +47,8 @@ func Tags() *rapid.Generator[nostr.Tags] {
 	})
 }
 
-// UnsignedEvent generates events with their right id and no signature: quick, for what does not verify
-// any.
+// UnsignedEvent generates events with their right id and no signature: quick, for what does not
+// verify any.
 func UnsignedEvent() *rapid.Generator[*nostr.Event] {
 	return rapid.Custom(func(t *rapid.T) *nostr.Event {
 		e, author := draw(t)
@@ -86,8 +86,8 @@ func draw(t *rapid.T) (e *nostr.Event, author string) {
 
 func moment(t *rapid.T) int64 { return Epoch + rapid.Int64Range(0, moments-1).Draw(t, "moment") }
 
-// Filter generates filters over the pools of the event generators. About one in twenty matches nothing.
-// Ids are drawn from events, which may be empty.
+// Filter generates filters over the pools of the event generators. About one in twenty matches
+// nothing. Ids are drawn from events, which may be empty.
 func Filter(events ...*nostr.Event) *rapid.Generator[nostr.Filter] {
 	return rapid.Custom(func(t *rapid.T) nostr.Filter {
 		var f nostr.Filter

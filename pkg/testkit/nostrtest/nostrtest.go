@@ -1,6 +1,6 @@
-// Package nostrtest makes Nostr material for tests: keys that are the same in every run, signed events,
-// and rapid generators whose events and filters are drawn from small pools, so that they collide and
-// filters match often. It must not be imported by production code.
+// Package nostrtest makes Nostr material for tests: keys that are the same in every run, signed
+// events, and rapid generators whose events and filters are drawn from small pools, so that they
+// collide and filters match often. It must not be imported by production code.
 //
 // Keys are made once per process and are safe for concurrent use; everything else is a new value of
 // the caller.
@@ -89,7 +89,8 @@ func Sign(tb testing.TB, author string, e *nostr.Event) {
 // Raw returns the event's JSON object.
 func Raw(e *nostr.Event) []byte { return e.AppendJSON(nil) }
 
-// Auth returns a NIP-42 answer of author to a challenge, for a relay URL, made at the Unix second at; opts make it say more.
+// Auth returns a NIP-42 answer of author to a challenge, for a relay URL, made at the Unix second
+// at; opts make it say more.
 func Auth(tb testing.TB, author, challenge, relayURL string, at int64, opts ...Option) *nostr.Event {
 	tb.Helper()
 	all := []Option{Kind(nostr.KindAuth), CreatedAt(at), Tag("relay", relayURL), Tag("challenge", challenge)}

@@ -1,8 +1,9 @@
-// Package pgtest gives each test a fresh, migrated database on the Postgres that APIARY_TEST_POSTGRES
-// names (`make test` starts a throw-away one with tools/pgtmp).
+// Package pgtest gives each test a fresh, migrated database on the Postgres that
+// APIARY_TEST_POSTGRES names (`make test` starts a throw-away one with tools/pgtmp).
 //
-// A template database, named after the migrations' hash, is made once under an advisory lock, because
-// test packages are separate processes; each test's database is a copy of it and is dropped with the test.
+// A template database, named after the migrations' hash, is made once under an advisory lock,
+// because test packages are separate processes; each test's database is a copy of it and is dropped
+// with the test.
 package pgtest
 
 import (
@@ -60,12 +61,14 @@ func NewAs(tb testing.TB, role string) *pgxpool.Pool {
 func Config(tb testing.TB) postgres.Config {
 	tb.Helper()
 	return postgres.Config{
-		URL: config.NewSecret(URL(tb)), MaxConns: poolConns, StatementTimeout: 30 * time.Second, LockTimeout: 30 * time.Second,
+		URL: config.NewSecret(URL(tb)), MaxConns: poolConns, StatementTimeout: 30 * time.Second,
+		LockTimeout:   30 * time.Second,
 		IdleTxTimeout: 30 * time.Second, ConnectTimeout: 10 * time.Second, AppName: "pgtest",
 	}
 }
 
-// URL returns the URL of the test's database, which is made when New, URL or Config is first called.
+// URL returns the URL of the test's database, which is made when New, URL or Config is first
+// called.
 func URL(tb testing.TB) string {
 	tb.Helper()
 	return database(tb, template)
@@ -145,8 +148,8 @@ func template(ctx context.Context, conn *pgx.Conn, server *url.URL) (string, err
 	return name, exec(ctx, conn, "ALTER DATABASE %s RENAME TO %s", building, name)
 }
 
-// admin runs fn on a connection to the server's own database. It has a context of its own, because it is
-// used in clean-up too, when the test's has ended.
+// admin runs fn on a connection to the server's own database. It has a context of its own, because
+// it is used in clean-up too, when the test's has ended.
 func admin(tb testing.TB, server *url.URL, fn func(context.Context, *pgx.Conn) error) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(tb.Context()), adminTimeout)

@@ -34,7 +34,8 @@ func TestOneDatabasePerTest(t *testing.T) {
 	_, err := writer.Exec(t.Context(), `INSERT INTO ingest.communities (name) VALUES ('seen')`)
 	require.NoError(t, err)
 	var name, role string
-	require.NoError(t, reader.QueryRow(t.Context(), `SELECT name, current_user FROM ingest.communities`).Scan(&name, &role))
+	require.NoError(t, reader.QueryRow(t.Context(), `SELECT name, current_user FROM ingest.communities`).Scan(&name,
+		&role))
 	require.Equal(t, "seen", name)
 	require.Equal(t, "apiary_search", role)
 }

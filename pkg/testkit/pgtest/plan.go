@@ -17,19 +17,22 @@ type Session interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// Scan is how a statement reads one table, in one place of its plan. A partition, and its index, count as those of the whole table.
+// Scan is how a statement reads one table, in one place of its plan. A partition, and its index,
+// count as those of the whole table.
 type Scan struct {
 	// Node is the sort of scan, as EXPLAIN has it; Table and Index are what is read.
 	Node, Table, Index string
-	// Whole is set when nothing bounds what is read: neither a condition of the index, nor a limit that ends the scan.
+	// Whole is set when nothing bounds what is read: neither a condition of the index, nor a limit
+	// that ends the scan.
 	Whole bool
 }
 
 // String names the scan for people.
 func (s Scan) String() string { return strings.TrimSuffix(s.Node+" "+s.Table+" "+s.Index, " ") }
 
-// Scans returns how a statement reads tables when it is executed as one that was prepared, whatever its parameters are, under the
-// settings of the session. It fails the test if the statement cannot be prepared.
+// Scans returns how a statement reads tables when it is executed as one that was prepared, whatever
+// its parameters are, under the settings of the session. It fails the test if the statement cannot
+// be prepared.
 func Scans(tb testing.TB, session Session, statement string) []Scan {
 	tb.Helper()
 	ctx := tb.Context()
@@ -69,8 +72,10 @@ func Scans(tb testing.TB, session Session, statement string) []Scan {
 
 // samples are values of the types that statements take.
 var samples = map[string]string{
-	"bigint": "1", "integer": "1", "smallint": "1", "double precision": "1", "numeric": "1", "xid8": "1", "boolean": "true", "text": "a",
-	"bytea": `\x01`, "uuid": "00000000-0000-0000-0000-000000000000", "cidr": "10.0.0.0/8", "inet": "10.0.0.1", "interval": "1 second",
+	"bigint": "1", "integer": "1", "smallint": "1", "double precision": "1", "numeric": "1", "xid8": "1",
+	"boolean": "true", "text": "a",
+	"bytea": `\x01`, "uuid": "00000000-0000-0000-0000-000000000000", "cidr": "10.0.0.0/8", "inet": "10.0.0.1",
+	"interval":                 "1 second",
 	"timestamp with time zone": "2026-01-01 00:00:00Z",
 }
 
@@ -132,7 +137,9 @@ func (n *scanNode) collect(wholes map[string]string, limited bool, scans *[]Scan
 	case n.Type == "Bitmap Heap Scan": // the index below it says what is read
 	case n.Relation != "" || n.Index != "":
 		node := strings.Replace(n.Type, "Index Only Scan", "Index Scan", 1) // that depends on vacuum
-		*scans = append(*scans, Scan{Node: node, Table: whole(n.Relation), Index: whole(n.Index), Whole: n.Cond == "" && !limited})
+		*scans = append(*scans, Scan{
+			Node: node, Table: whole(n.Relation), Index: whole(n.Index), Whole: n.Cond == "" && !limited,
+		})
 	}
 	for i := range n.Plans {
 		n.Plans[i].collect(wholes, limited, scans)

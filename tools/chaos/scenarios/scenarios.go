@@ -1,5 +1,5 @@
-// Package scenarios holds the scenarios that `make chaos` runs, one file each; package scenario says what is in
-// them. Times suit runs of a minute: a shorter run does what comes before its end.
+// Package scenarios holds the scenarios that `make chaos` runs, one file each; package scenario
+// says what is in them. Times suit runs of a minute: a shorter run does what comes before its end.
 package scenarios
 
 import "embed"

@@ -1,10 +1,11 @@
-// Package balance owns a plain TCP balancer: connections go round robin to the backends that accept.
+// Package balance owns a plain TCP balancer: connections go round robin to the backends that
+// accept.
 //
-// It knows nothing of what it carries and must never look at it: a WebSocket upgrade, its Host header
-// and its frames pass through as bytes. One goroutine accepts; each connection has a goroutine per
-// direction, both waited for. When a backend ends a connection, so does the balancer, at once, because
-// that is what a client of the backend itself would see; a client that only half-closes still gets the
-// rest of its answer.
+// It knows nothing of what it carries and must never look at it: a WebSocket upgrade, its Host
+// header and its frames pass through as bytes. One goroutine accepts; each connection has a
+// goroutine per direction, both waited for. When a backend ends a connection, so does the balancer,
+// at once, because that is what a client of the backend itself would see; a client that only
+// half-closes still gets the rest of its answer.
 package balance
 
 import (
@@ -25,7 +26,8 @@ const (
 	dialTimeout = 2 * time.Second
 	// quarantine is how long a backend that did not accept is tried only after all others.
 	quarantine = 500 * time.Millisecond
-	// acceptPause is the wait after a failed accept, which is nearly always a lack of file descriptors.
+	// acceptPause is the wait after a failed accept, which is nearly always a lack of file
+	// descriptors.
 	acceptPause = 50 * time.Millisecond
 )
 
@@ -42,7 +44,8 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Balancer spreads connections over backends. It implements lifecycle.Service and lifecycle.Drainer.
+// Balancer spreads connections over backends. It implements lifecycle.Service and
+// lifecycle.Drainer.
 type Balancer struct {
 	cfg      Config
 	backends []*backend
@@ -97,7 +100,8 @@ func (b *Balancer) Run(ctx context.Context, ready func()) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", b.cfg.Listen)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("another program listens on %s: stop it, or choose another port (make cluster PORT=3001, bin/cluster --port 3001)", b.cfg.Listen)
+		return fmt.Errorf("another program listens on %s: stop it, or choose another port (make cluster "+
+			"PORT=3001, bin/cluster --port 3001)", b.cfg.Listen)
 	case err != nil:
 		return fmt.Errorf("listen for clients: %w", err)
 	}
@@ -224,8 +228,8 @@ func (b *Balancer) dial(ctx context.Context) (net.Conn, error) {
 	return nil, errors.Join(errs...)
 }
 
-// track remembers conn so that the end of Run closes it; it says false, and closes it, when that end has
-// come already.
+// track remembers conn so that the end of Run closes it; it says false, and closes it, when that
+// end has come already.
 func (b *Balancer) track(ctx context.Context, conn net.Conn) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -22,8 +22,8 @@ const leaveTime = 5 * time.Second
 // ErrNoPrivatePostgres says that the database is not the cluster's to kill.
 var ErrNoPrivatePostgres = errors.New("this Postgres belongs to somebody else")
 
-// Kill kills a process, or Postgres, with SIGKILL and returns when it is gone. With Config.Restart it comes
-// back by itself.
+// Kill kills a process, or Postgres, with SIGKILL and returns when it is gone. With Config.Restart
+// it comes back by itself.
 func (c *Cluster) Kill(name string) error {
 	if name != Postgres {
 		return c.supervisor.Kill(name)
@@ -34,7 +34,8 @@ func (c *Cluster) Kill(name string) error {
 	return c.postgres.Kill()
 }
 
-// WipeNATS kills NATS and takes its data, as the loss of its machine does. It is frozen first, so that it notices nothing of that.
+// WipeNATS kills NATS and takes its data, as the loss of its machine does. It is frozen first, so
+// that it notices nothing of that.
 func (c *Cluster) WipeNATS() error {
 	name := c.Plan.NATS.Spec.Name
 	if err := c.Pause(name); err != nil {
@@ -51,8 +52,8 @@ func (c *Cluster) Pause(name string) error { return c.supervisor.Signal(name, sy
 // Resume lets a process go on that was paused; others do not notice.
 func (c *Cluster) Resume(name string) error { return c.supervisor.Signal(name, syscall.SIGCONT) }
 
-// Leave stops a process as an orchestrator does, with SIGTERM, and returns when it is gone. It stays away until
-// Join.
+// Leave stops a process as an orchestrator does, with SIGTERM, and returns when it is gone. It
+// stays away until Join.
 func (c *Cluster) Leave(ctx context.Context, name string) error {
 	process, err := c.process(name)
 	if err != nil {
@@ -71,8 +72,8 @@ func (c *Cluster) Join(ctx context.Context, name string) error {
 	return c.startAll(ctx, []topology.Process{process})
 }
 
-// Running returns the names of a service's processes that have been ready and have not left, in order. NATS
-// is a service of one process.
+// Running returns the names of a service's processes that have been ready and have not left, in
+// order. NATS is a service of one process.
 func (c *Cluster) Running(service string) []string {
 	statuses := c.supervisor.Statuses()
 	var names []string
@@ -89,7 +90,8 @@ func (c *Cluster) Running(service string) []string {
 	return names
 }
 
-// Ready reports whether everything that was started, and has not left, runs and has said that it is ready.
+// Ready reports whether everything that was started, and has not left, runs and has said that it is
+// ready.
 func (c *Cluster) Ready() bool {
 	return !slices.ContainsFunc(c.supervisor.Statuses(), func(s supervise.Status) bool {
 		return s.State == supervise.Starting || s.State == supervise.Waiting

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// readyTimeout bounds the start of one process. It is long because a machine may be busy compiling.
+	// readyTimeout bounds the start of one process. It is long because a machine may be busy
+	// compiling.
 	readyTimeout = time.Minute
 	// The times to stop, together less than ten seconds.
 	gatewayStop  = 4 * time.Second
@@ -36,7 +37,8 @@ type Config struct {
 	Bin, NATSServer string
 	// Data is the directory for data, logs and cluster.json. One cluster runs in it at a time.
 	Data string
-	// Gateways, Ingests, Fanouts and Searches are how many of each, 1 to 64; SpareFanouts are not started.
+	// Gateways, Ingests, Fanouts and Searches are how many of each, 1 to 64; SpareFanouts are not
+	// started.
 	Gateways, Ingests, Fanouts, Searches, SpareFanouts int
 	// Port is where clients are to connect; nobody listens there until the caller does.
 	Port int
@@ -48,8 +50,8 @@ type Config struct {
 	Restart bool
 	// Via, when set, is topology.Config.Via.
 	Via func(from, to, address string) (string, error)
-	// Log receives a line for each death and each return; required. PostgresLog is for what the private Postgres says, if
-	// that is to be elsewhere.
+	// Log receives a line for each death and each return; required. PostgresLog is for what the
+	// private Postgres says, if that is to be elsewhere.
 	Log, PostgresLog *slog.Logger
 }
 
@@ -64,9 +66,9 @@ type Cluster struct {
 	supervisor *supervise.Supervisor
 }
 
-// Start starts everything and returns when it is ready: NATS and the schema, then the inner services all at
-// once, then the community that clients on this machine use, then the gateways. What was started before an
-// error is stopped.
+// Start starts everything and returns when it is ready: NATS and the schema, then the inner
+// services all at once, then the community that clients on this machine use, then the gateways.
+// What was started before an error is stopped.
 func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	c := &Cluster{cfg: cfg}
 	if c.dir, err = datadir.Open(cfg.Data); err != nil {
@@ -93,7 +95,8 @@ func (c *Cluster) prepare(ctx context.Context) error {
 		if log == nil {
 			log = c.cfg.Log
 		}
-		server, err := local.Start(ctx, local.Config{DataDir: c.dir.Path("postgres"), MaxConns: postgresConns, Restart: true, Log: log})
+		server, err := local.Start(ctx,
+			local.Config{DataDir: c.dir.Path("postgres"), MaxConns: postgresConns, Restart: true, Log: log})
 		if err != nil {
 			return err
 		}
@@ -155,7 +158,8 @@ func (c *Cluster) startAll(ctx context.Context, processes []topology.Process) er
 	return errors.Join(errs...)
 }
 
-// Lost is closed when the private Postgres has ended by itself and cannot be started again; nil without one.
+// Lost is closed when the private Postgres has ended by itself and cannot be started again; nil
+// without one.
 func (c *Cluster) Lost() <-chan struct{} {
 	if c.postgres == nil {
 		return nil
@@ -163,12 +167,12 @@ func (c *Cluster) Lost() <-chan struct{} {
 	return c.postgres.Done()
 }
 
-// StopGateways stops the gateways, which tell their clients. Close does it too; who has to outlive them, such
-// as a balancer, asks for it first.
+// StopGateways stops the gateways, which tell their clients. Close does it too; who has to outlive
+// them, such as a balancer, asks for it first.
 func (c *Cluster) StopGateways(ctx context.Context) { c.stopAll(ctx, gatewayStop, c.Plan.Gateways) }
 
-// Close stops everything, within ten seconds even if ctx has ended: gateways, so that clients are told, then
-// what they call, then NATS, then Postgres. It is to be called once.
+// Close stops everything, within ten seconds even if ctx has ended: gateways, so that clients are
+// told, then what they call, then NATS, then Postgres. It is to be called once.
 func (c *Cluster) Close(ctx context.Context) error {
 	if c.supervisor != nil {
 		c.StopGateways(ctx)
@@ -205,7 +209,8 @@ func (c *Cluster) Announce(w io.Writer) error {
 	if err := state.Table(w); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\nready   %s\nstate   %s\nlogs    %s\n\n", c.Plan.URL, c.dir.Path("cluster.json"), c.dir.Path("logs"))
+	_, err := fmt.Fprintf(w, "\nready   %s\nstate   %s\nlogs    %s\n\n", c.Plan.URL, c.dir.Path("cluster.json"),
+		c.dir.Path("logs"))
 	if err != nil {
 		return err
 	}

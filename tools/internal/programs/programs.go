@@ -1,5 +1,5 @@
-// Package programs gives tests the programs that they run as processes: those that `make build` puts into bin/, brought up to
-// date, so that nothing is built twice.
+// Package programs gives tests the programs that they run as processes: those that `make build`
+// puts into bin/, brought up to date, so that nothing is built twice.
 package programs
 
 import (
@@ -29,8 +29,9 @@ func Root(tb testing.TB) string {
 	}
 }
 
-// Bin brings the programs of all services in bin/ up to date and returns its path. Nobody may write there: tests of several
-// packages run them at once. The go command replaces a program whole, and only if it has changed.
+// Bin brings the programs of all services in bin/ up to date and returns its path. Nobody may write
+// there: tests of several packages run them at once. The go command replaces a program whole, and
+// only if it has changed.
 func Bin(tb testing.TB) string {
 	tb.Helper()
 	bin := filepath.Join(Root(tb), "bin")
@@ -51,7 +52,8 @@ func Build(tb testing.TB, dir string, programs []string, flags ...string) {
 	require.NoError(tb, err, string(output))
 }
 
-// NATSServer returns the path of the NATS server that `make nats-server` builds, or of one on the PATH.
+// NATSServer returns the path of the NATS server that `make nats-server` builds, or of one on the
+// PATH.
 func NATSServer(tb testing.TB) string {
 	tb.Helper()
 	path := filepath.Join(Root(tb), ".bin", "nats-server")

@@ -31,8 +31,9 @@ func (c *child) fork() (<-chan struct{}, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = output.Close() }()            // the child has its own
-	cmd := exec.Command(c.spec.Path, c.spec.Args...) //nolint:gosec,noctx // the caller's own programs; Stop ends them, politely first
+	defer func() { _ = output.Close() }() // the child has its own
+	//nolint:gosec,noctx // the caller's own programs; Stop ends them, politely first
+	cmd := exec.Command(c.spec.Path, c.spec.Args...)
 	cmd.Env = c.spec.Env
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.SysProcAttr = attributes()
@@ -95,8 +96,8 @@ func (c *child) keep(exited <-chan struct{}) {
 	}
 }
 
-// restart starts the process again after the pause, which it doubles, as often as it takes to get it
-// started; it returns nil when the child is to stop.
+// restart starts the process again after the pause, which it doubles, as often as it takes to get
+// it started; it returns nil when the child is to stop.
 func (c *child) restart(pause *time.Duration) <-chan struct{} {
 	for {
 		c.set(Waiting)
@@ -110,7 +111,8 @@ func (c *child) restart(pause *time.Duration) <-chan struct{} {
 		}
 		exited, err := c.fork()
 		if err != nil {
-			c.supervisor.cfg.Log.Error("process cannot be started", slog.String("name", c.spec.Name), slog.String("error", err.Error()))
+			c.supervisor.cfg.Log.Error("process cannot be started", slog.String("name", c.spec.Name),
+				slog.String("error", err.Error()))
 			continue
 		}
 		c.supervisor.mu.Lock()
@@ -170,7 +172,8 @@ func (c *child) signal(signal os.Signal) {
 	}
 }
 
-// tail returns the last lines of a log file for an error message, indented, with a line break before.
+// tail returns the last lines of a log file for an error message, indented, with a line break
+// before.
 func tail(path string) string {
 	const size, lines = 8 << 10, 12
 	file, err := os.Open(path) //nolint:gosec // a log that this package made

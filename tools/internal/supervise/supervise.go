@@ -26,9 +26,9 @@ const (
 // State is what a child is doing.
 type State string
 
-// The states: a child is Starting until it is ready, Running until it dies or is told to stop, Waiting
-// for its next start after a death, Stopped for good after Stop, Dead for good when it died and is not
-// to be restarted.
+// The states: a child is Starting until it is ready, Running until it dies or is told to stop,
+// Waiting for its next start after a death, Stopped for good after Stop, Dead for good when it died
+// and is not to be restarted.
 const (
 	Starting State = "starting"
 	Running  State = "running"
@@ -62,8 +62,8 @@ type Status struct {
 	Restarts int
 }
 
-// Up reports whether the child has been ready and is to be again by itself if it dies: not while it starts for the first time,
-// when to kill it would be to refuse its start.
+// Up reports whether the child has been ready and is to be again by itself if it dies: not while it
+// starts for the first time, when to kill it would be to refuse its start.
 func (s Status) Up() bool {
 	return s.State == Running || s.State == Waiting || s.State == Starting && s.Restarts > 0
 }
@@ -115,9 +115,9 @@ func (s *Supervisor) Close() {
 	<-s.done
 }
 
-// Start starts a child and waits until it is ready. When it cannot be started, dies or is not ready by
-// the end of ctx, it is stopped and the error holds the last lines of its output. A child that has ended for
-// good makes room for one of its name.
+// Start starts a child and waits until it is ready. When it cannot be started, dies or is not ready
+// by the end of ctx, it is stopped and the error holds the last lines of its output. A child that
+// has ended for good makes room for one of its name.
 func (s *Supervisor) Start(ctx context.Context, spec Spec) error {
 	c := &child{spec: spec, supervisor: s, stop: make(chan struct{}), ended: make(chan struct{})}
 	s.mu.Lock()
@@ -149,7 +149,8 @@ func (s *Supervisor) Start(ctx context.Context, spec Spec) error {
 	return nil
 }
 
-// Run runs a program to its end and returns its output; the error of one that fails holds what it said.
+// Run runs a program to its end and returns its output; the error of one that fails holds what it
+// said.
 func (s *Supervisor) Run(ctx context.Context, spec Spec) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, spec.Path, spec.Args...) //nolint:gosec // the caller's own programs
 	cmd.Env = spec.Env
@@ -166,8 +167,8 @@ func (s *Supervisor) Run(ctx context.Context, spec Spec) ([]byte, error) {
 	return output.Bytes(), nil
 }
 
-// Stop asks the named children, or all of them when none is named, to end, and kills those that have
-// not by the end of ctx. It returns when they are gone.
+// Stop asks the named children, or all of them when none is named, to end, and kills those that
+// have not by the end of ctx. It returns when they are gone.
 func (s *Supervisor) Stop(ctx context.Context, names ...string) {
 	s.mu.Lock()
 	var stopping []*child
@@ -191,8 +192,8 @@ func (s *Supervisor) Stop(ctx context.Context, names ...string) {
 	}
 }
 
-// Signal sends a signal to a child, and nothing if it does not run at the moment. The error says that there is
-// no child of this name.
+// Signal sends a signal to a child, and nothing if it does not run at the moment. The error says
+// that there is no child of this name.
 func (s *Supervisor) Signal(name string, signal os.Signal) error {
 	c, err := s.child(name)
 	if err != nil {
@@ -202,9 +203,9 @@ func (s *Supervisor) Signal(name string, signal os.Signal) error {
 	return nil
 }
 
-// Kill kills a child with SIGKILL, as kill -9 does, and returns when its process is gone; the supervisor starts
-// it again if that is what it does. A child that does not run at the moment stays as it is. The error says that
-// there is no child of this name.
+// Kill kills a child with SIGKILL, as kill -9 does, and returns when its process is gone; the
+// supervisor starts it again if that is what it does. A child that does not run at the moment stays
+// as it is. The error says that there is no child of this name.
 func (s *Supervisor) Kill(name string) error {
 	c, err := s.child(name)
 	if err != nil {

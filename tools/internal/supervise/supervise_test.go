@@ -126,7 +126,9 @@ func await(t *testing.T, changes chan []supervise.Status, want supervise.State) 
 func TestKilledChildComesBack(t *testing.T) {
 	p := listen(t)
 	s, changes := open(t, true)
-	spec := supervise.Spec{Name: "a", Path: os.Args[0], Args: []string{"live", p.Addr().String()}, Log: filepath.Join(t.TempDir(), "log")}
+	spec := supervise.Spec{
+		Name: "a", Path: os.Args[0], Args: []string{"live", p.Addr().String()}, Log: filepath.Join(t.TempDir(), "log"),
+	}
 	require.NoError(t, s.Start(t.Context(), spec))
 	first, _ := p.next()
 	await(t, changes, supervise.Running)
@@ -148,7 +150,8 @@ func TestKilledChildComesBack(t *testing.T) {
 func TestKillWaitsUntilTheProcessIsGone(t *testing.T) {
 	p := listen(t)
 	s, changes := open(t, true)
-	require.NoError(t, s.Start(t.Context(), supervise.Spec{Name: "a", Path: os.Args[0], Args: []string{"live", p.Addr().String()}, Log: os.DevNull}))
+	require.NoError(t, s.Start(t.Context(),
+		supervise.Spec{Name: "a", Path: os.Args[0], Args: []string{"live", p.Addr().String()}, Log: os.DevNull}))
 	first, conn := p.next()
 	await(t, changes, supervise.Running)
 	require.NoError(t, s.Signal("a", syscall.SIGSTOP))
@@ -213,7 +216,9 @@ func TestStartWaitsUntilReady(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	spec := supervise.Spec{Name: "a", Path: os.Args[0], Args: []string{"live", p.Addr().String()}, Log: os.DevNull, ReadyURL: server.URL}
+	spec := supervise.Spec{
+		Name: "a", Path: os.Args[0], Args: []string{"live", p.Addr().String()}, Log: os.DevNull, ReadyURL: server.URL,
+	}
 	started := make(chan error, 1)
 	go func() { started <- s.Start(t.Context(), spec) }()
 	await(t, changes, supervise.Starting)

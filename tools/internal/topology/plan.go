@@ -24,7 +24,8 @@ type Config struct {
 	Data string
 	// Gateways, Ingests, Fanouts and Searches are how many of each, 1 to 64.
 	Gateways, Ingests, Fanouts, Searches int
-	// SpareFanouts are planned besides, 0 to 64: everybody knows their addresses, nobody need start them.
+	// SpareFanouts are planned besides, 0 to 64: everybody knows their addresses, nobody need start
+	// them.
 	SpareFanouts int
 	// Port is where clients connect.
 	Port int
@@ -33,8 +34,9 @@ type Config struct {
 	PrivateDatabase bool
 	// Environment is that of every process, before what the plan adds.
 	Environment []string
-	// Via, when set, is asked for each connection that a process will make to another, both by name, such as from
-	// gateway-1 to fanout-2 or to nats: it returns the address to connect to instead of the other's own.
+	// Via, when set, is asked for each connection that a process will make to another, both by name,
+	// such as from gateway-1 to fanout-2 or to nats: it returns the address to connect to instead of
+	// the other's own.
 	Via func(from, to, address string) (string, error)
 }
 
@@ -103,7 +105,8 @@ func New(ctx context.Context, cfg Config) (*Plan, error) {
 			p.env = append(p.env, variable)
 		}
 	}
-	// The URL may hold a password: in the environment others cannot read it, in the arguments they could.
+	// The URL may hold a password: in the environment others cannot read it, in the arguments they
+	// could.
 	p.env = append(p.env, databaseVariable+"="+cfg.DatabaseURL)
 
 	plan := &Plan{
@@ -193,7 +196,10 @@ func (p *planner) services(ctx context.Context, plan *Plan) error {
 	plan.Migrate = supervise.Spec{Name: "migrate", Path: apiary, Args: []string{"migrate", "up"}, Env: p.env}
 	plan.Community = supervise.Spec{
 		Name: "community", Path: apiary, Env: p.env,
-		Args: []string{"community", "create", "localhost", "--name", "localhost", "--access", "open", "--if-missing", "--ingest", ingests[0].Address},
+		Args: []string{
+			"community", "create", "localhost", "--name", "localhost", "--access", "open", "--if-missing", "--ingest",
+			ingests[0].Address,
+		},
 	}
 	return nil
 }
@@ -223,8 +229,11 @@ func (p *planner) flags(links ...link) func(from string) ([]string, error) {
 	}
 }
 
-// replicas plans n processes of a service; args returns what a process, by name, gets besides its addresses.
-func (p *planner) replicas(ctx context.Context, service string, n int, args func(name string) ([]string, error)) ([]Process, error) {
+// replicas plans n processes of a service; args returns what a process, by name, gets besides its
+// addresses.
+func (p *planner) replicas(
+	ctx context.Context, service string, n int, args func(name string) ([]string, error),
+) ([]Process, error) {
 	path, err := p.program(service)
 	if err != nil {
 		return nil, err
@@ -252,7 +261,8 @@ func (p *planner) replicas(ctx context.Context, service string, n int, args func
 			Service: service, Address: address, Admin: admin,
 			Spec: supervise.Spec{
 				Name: name, Path: path, Env: p.env, Log: p.log(name), ReadyURL: "http://" + admin + "/readyz",
-				Args: append([]string{listen + address, "--admin.listen=" + admin, "--drain.delay=0s", "--drain.timeout=3s"}, more...),
+				Args: append([]string{listen + address, "--admin.listen=" + admin, "--drain.delay=0s", "--drain.timeout=3s"},
+					more...),
 			},
 		})
 	}

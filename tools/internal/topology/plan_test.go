@@ -18,7 +18,9 @@ import (
 func programs(t *testing.T) string {
 	t.Helper()
 	bin := t.TempDir()
-	for _, name := range []string{"gateway", "ingest", "fanout", "search", "audit", "workflow", "media", "apiary", "nats-server"} {
+	for _, name := range []string{
+		"gateway", "ingest", "fanout", "search", "audit", "workflow", "media", "apiary", "nats-server",
+	} {
 		require.NoError(t, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"), 0o700))
 	}
 	return bin
@@ -55,14 +57,16 @@ func TestEveryoneKnowsWhereTheOthersAre(t *testing.T) {
 			seen[address] = true
 		}
 	}
-	ingests := named(t, p, "ingest-1").Address + "," + named(t, p, "ingest-2").Address + "," + named(t, p, "ingest-3").Address
+	ingests := named(t, p, "ingest-1").Address + "," + named(t, p, "ingest-2").Address + "," +
+		named(t, p, "ingest-3").Address
 	searches := named(t, p, "search-1").Address + "," + named(t, p, "search-2").Address
 	require.Contains(t, named(t, p, "gateway-2").Spec.Args, "--ingest.targets="+ingests)
 	require.Contains(t, named(t, p, "gateway-2").Spec.Args, "--search.targets="+searches)
 	require.Contains(t, named(t, p, "fanout-1").Spec.Args, "--search.targets="+searches)
 	require.Contains(t, named(t, p, "ingest-2").Spec.Args, "--nats.url="+p.NATSURL)
 	require.Contains(t, strings.Join(named(t, p, "gateway-1").Spec.Args, " "), "--self=")
-	require.Contains(t, strings.Join(named(t, p, "ingest-1").Spec.Env, " "), "APIARY_RELAY_KEY_FILE=", "the key itself is in a file")
+	require.Contains(t, strings.Join(named(t, p, "ingest-1").Spec.Env, " "), "APIARY_RELAY_KEY_FILE=",
+		"the key itself is in a file")
 	require.Equal(t, []string{named(t, p, "gateway-1").Address, named(t, p, "gateway-2").Address}, p.Backends)
 }
 
@@ -80,7 +84,8 @@ func TestConnectionsMayTakeAnotherWay(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, p.Spares, 1)
 	require.Equal(t, "fanout-3", named(t, p, "fanout-3").Spec.Name)
-	require.Contains(t, named(t, p, "gateway-1").Spec.Args, "--fanout.targets=gateway-1-to-fanout-1,gateway-1-to-fanout-2,gateway-1-to-fanout-3")
+	require.Contains(t, named(t, p, "gateway-1").Spec.Args,
+		"--fanout.targets=gateway-1-to-fanout-1,gateway-1-to-fanout-2,gateway-1-to-fanout-3")
 	require.Contains(t, named(t, p, "fanout-2").Spec.Args, "--nats.url=nats://fanout-2-to-nats")
 	require.Contains(t, named(t, p, "fanout-2").Spec.Args, "--search.targets=fanout-2-to-search-1")
 	require.Equal(t, named(t, p, "ingest-1").Address, ways["gateway-1 ingest-1"])
@@ -138,7 +143,9 @@ func TestHintsNameTheServices(t *testing.T) {
 
 func TestMistakes(t *testing.T) {
 	bin := programs(t)
-	cfg := topology.Config{Bin: bin, NATSServer: filepath.Join(bin, "nats-server"), Data: t.TempDir(), Gateways: 1, Ingests: 1, Fanouts: 1}
+	cfg := topology.Config{
+		Bin: bin, NATSServer: filepath.Join(bin, "nats-server"), Data: t.TempDir(), Gateways: 1, Ingests: 1, Fanouts: 1,
+	}
 	_, err := topology.New(t.Context(), cfg)
 	require.ErrorContains(t, err, "1 to 64 of each service, not 0")
 

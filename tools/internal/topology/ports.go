@@ -10,14 +10,15 @@ import (
 )
 
 // The ports that are handed out lie below the range from which systems take the ports of outgoing
-// connections: otherwise one of those could sit on the port of a process that is about to be restarted.
+// connections: otherwise one of those could sit on the port of a process that is about to be
+// restarted.
 const (
 	firstPort = 15_000
 	lastPort  = 32_000
 )
 
-// ports hands out free loopback ports, each once. A port is free when it can be listened on; between that
-// and its use somebody else may take it, which the process that wanted it reports.
+// ports hands out free loopback ports, each once. A port is free when it can be listened on;
+// between that and its use somebody else may take it, which the process that wanted it reports.
 type ports struct {
 	taken map[int]bool
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
-// State is what cluster.json holds: enough for a test or a chaos tool to reach and to kill every process.
+// State is what cluster.json holds: enough for a test or a chaos tool to reach and to kill every
+// process.
 type State struct {
 	// URL is where clients connect, through the balancer.
 	URL string `json:"url"`
 	// Supervisor is the process id of the cluster program.
 	Supervisor int `json:"supervisor"`
-	// DatabaseURL is set when the cluster runs a Postgres of its own. A URL that the user gave may hold a
-	// password and is not written down.
+	// DatabaseURL is set when the cluster runs a Postgres of its own. A URL that the user gave may
+	// hold a password and is not written down.
 	DatabaseURL string `json:"database_url,omitempty"`
 	// NATSURL is where the services find NATS.
 	NATSURL string `json:"nats_url"`
@@ -79,7 +80,8 @@ func (s State) Table(w io.Writer) error {
 
 // Hints writes what to try with apiary, the program of that path.
 func (s State) Hints(w io.Writer, apiary string) error {
-	_, err := fmt.Fprintf(w, "Try, in two terminals:\n    %[1]s client listen --relay %[2]s\n    %[1]s client publish --relay %[2]s \"hello, hive\"\n", apiary, s.URL)
+	_, err := fmt.Fprintf(w, "Try, in two terminals:\n    %[1]s client listen --relay %[2]s\n    %[1]s client "+
+		"publish --relay %[2]s \"hello, hive\"\n", apiary, s.URL)
 	if err != nil {
 		return err
 	}
@@ -91,7 +93,8 @@ func (s State) Hints(w io.Writer, apiary string) error {
 		if i < 0 {
 			continue
 		}
-		if _, err := fmt.Fprintf(w, "    %s community %s --%s %s\n", apiary, command.text, command.service, s.Processes[i].Address); err != nil {
+		if _, err := fmt.Fprintf(w, "    %s community %s --%s %s\n", apiary, command.text, command.service,
+			s.Processes[i].Address); err != nil {
 			return err
 		}
 	}

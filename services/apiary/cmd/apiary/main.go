@@ -1,4 +1,5 @@
-// Command apiary is the all-in-one relay, a small client for any relay, and the operator's commands.
+// Command apiary is the all-in-one relay, a small client for any relay, and the operator's
+// commands.
 package main
 
 import (
@@ -10,5 +11,6 @@ import (
 
 func main() {
 	commands := cli.New(os.Args[0], os.Stdin)
-	boot.Command("apiary", "A Nostr relay for team workspaces: runs it, talks to it, looks after it.", commands, commands.Run)
+	boot.Command("apiary", "A Nostr relay for team workspaces: runs it, talks to it, looks after it.",
+		commands, commands.Run)
 }

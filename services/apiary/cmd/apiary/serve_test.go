@@ -22,8 +22,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// startPatience bounds the start of a process: Postgres makes its files first, on a machine that may be
-// busy with other tests.
+// startPatience bounds the start of a process: Postgres makes its files first, on a machine that
+// may be busy with other tests.
 const startPatience = 3 * time.Minute
 
 // home is a directory that an unprivileged Postgres may enter, with the program in it.
@@ -78,10 +78,12 @@ type server struct {
 
 var readyLine = regexp.MustCompile(`^ready +(ws://localhost:\d+)$`)
 
-// serve starts apiary serve and waits until it says that it is ready. settings are further arguments.
+// serve starts apiary serve and waits until it says that it is ready. settings are further
+// arguments.
 func serve(t *testing.T, dir string, settings ...string) *server {
 	t.Helper()
-	args := append([]string{"serve", "--listen", "127.0.0.1:0", "--admin.listen", "127.0.0.1:0", "--data", "data"}, settings...)
+	args := append([]string{"serve", "--listen", "127.0.0.1:0", "--admin.listen", "127.0.0.1:0", "--data", "data"},
+		settings...)
 	s := &server{t: t, cmd: command(context.WithoutCancel(t.Context()), dir, args...)}
 	stdout, err := s.cmd.StdoutPipe()
 	require.NoError(t, err)
@@ -168,7 +170,8 @@ func TestServe(t *testing.T) {
 	pong, stderr, code := apiary(t, dir, "client", "ping", "--relay", first.url)
 	require.Zero(t, code, stderr)
 	require.Regexp(t, `^sent and received: OK after \S+, delivered after \S+\n$`, pong)
-	_, stderr, code = apiary(t, dir, "client", "ping", "--relay", "ws://nobody.example", "--connect", strings.TrimPrefix(first.url, "ws://"), "--timeout", "5s")
+	_, stderr, code = apiary(t, dir, "client", "ping", "--relay", "ws://nobody.example", "--connect",
+		strings.TrimPrefix(first.url, "ws://"), "--timeout", "5s")
 	require.Equal(t, 1, code, "a host without a community")
 	require.Contains(t, stderr, "no relay for this host")
 	closeCommunity(t, dir, first.url)
@@ -218,7 +221,8 @@ func stored(t *testing.T, dir, url string) {
 // requireTerms requires that whoever joins is asked to accept these.
 func requireTerms(t *testing.T, url, terms string) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http"+strings.TrimPrefix(url, "ws")+"/api/join-policy", http.NoBody)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+		"http"+strings.TrimPrefix(url, "ws")+"/api/join-policy", http.NoBody)
 	require.NoError(t, err)
 	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
 	require.NoError(t, err)
@@ -228,15 +232,18 @@ func requireTerms(t *testing.T, url, terms string) {
 	require.Contains(t, string(body), terms)
 }
 
-// operate makes the community team.example by the operators' API, with the header that the client makes for curl.
+// operate makes the community team.example by the operators' API, with the header that the client
+// makes for curl.
 func operate(t *testing.T, dir, url string) {
 	t.Helper()
 	body := `{"host":"team.example","initial_owner_pubkey":"` + publicKey(t, dir) + `"}`
-	header, stderr, code := apiary(t, dir, "client", "authorize", "http://operator.example/operator/communities", "--data", body)
+	header, stderr, code := apiary(t, dir, "client", "authorize", "http://operator.example/operator/communities",
+		"--data", body)
 	require.Zero(t, code, stderr)
 	name, value, found := strings.Cut(strings.TrimSpace(header), ": ")
 	require.True(t, found, header)
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http"+strings.TrimPrefix(url, "ws")+"/operator/communities", strings.NewReader(body))
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
+		"http"+strings.TrimPrefix(url, "ws")+"/operator/communities", strings.NewReader(body))
 	require.NoError(t, err)
 	request.Host = "operator.example"
 	request.Header.Set(name, value)
@@ -251,21 +258,24 @@ func operate(t *testing.T, dir, url string) {
 
 var acceptLine = regexp.MustCompile(`(?m)^Who has read that and accepts it adds: (--accept-policy [0-9a-f]+ --confirm-age)$`)
 
-// joinByPolicy has keys join team.example, which first say nothing to the policy, then something else, and then what they
-// were told to.
+// joinByPolicy has keys join team.example, which first say nothing to the policy, then something
+// else, and then what they were told to.
 func joinByPolicy(t *testing.T, dir, url string) {
 	t.Helper()
 	for _, scheme := range []string{"ws", "http"} {
 		where := []string{"--relay", scheme + "://team.example", "--connect", strings.TrimPrefix(url, "ws://")}
-		invite, stderr, code := apiary(t, dir, append([]string{"client", "invite", "--uses", "1", "--for", "1h"}, where...)...)
+		invite, stderr, code := apiary(t, dir,
+			append([]string{"client", "invite", "--uses", "1", "--for", "1h"}, where...)...)
 		require.Zero(t, code, stderr)
 		join := func(name string, flags ...string) (stdout, stderr string, code int) {
-			args := append([]string{"client", "join", strings.TrimSpace(invite), "--key", scheme + "-" + name + ".key"}, where...)
+			args := append([]string{"client", "join", strings.TrimSpace(invite), "--key", scheme + "-" + name + ".key"},
+				where...)
 			return apiary(t, dir, append(args, flags...)...)
 		}
 		_, stderr, code = join("bob")
 		require.Equal(t, 1, code)
-		require.Contains(t, stderr, "apiary: the relay has a policy that whoever joins accepts first\n    terms    http://team.example/terms\n    age ")
+		require.Contains(t, stderr, "apiary: the relay has a policy that whoever joins accepts first\n    terms   "+
+			" http://team.example/terms\n    age ")
 		told := acceptLine.FindStringSubmatch(stderr)
 		require.NotNil(t, told, stderr)
 		_, stderr, code = join("bob", "--accept-policy", "0000", "--confirm-age")

@@ -16,8 +16,8 @@ type attestCmd struct {
 	Conditions string `help:"When it holds and of which kinds: kind=1, created_at<1893456000, created_at>1577836800; joined by &." env:"-" placeholder:"TEXT"`
 }
 
-// run prints the tag by which the key attests that another one is its agent's (NIP-OA), as JSON. The agent shows it with
-// --attestation.
+// run prints the tag by which the key attests that another one is its agent's (NIP-OA), as JSON.
+// The agent shows it with --attestation.
 func (c *attestCmd) run(_ context.Context, env env) error {
 	agent, err := nip19.ParsePubKey(c.Agent)
 	if err != nil {

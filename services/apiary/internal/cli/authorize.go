@@ -16,7 +16,8 @@ type authorizeCmd struct {
 	Method  string `help:"Method. Default: POST with a body, GET without." env:"-"`
 }
 
-// run prints the header with which curl makes a request that a relay takes: -H "$(apiary client authorize URL)".
+// run prints the header with which curl makes a request that a relay takes: -H "$(apiary client
+// authorize URL)".
 func (c *authorizeCmd) run(_ context.Context, env env) error {
 	if u, err := url.Parse(c.URL); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return usageError{fmt.Sprintf("%q is not an http:// or https:// URL", c.URL)}

@@ -45,7 +45,9 @@ type channelFlags struct {
 }
 
 // inside sends a command about the channel.
-func (f *channelFlags) inside(ctx context.Context, env env, kind nostr.Kind, tags nostr.Tags, format string, args ...any) error {
+func (f *channelFlags) inside(
+	ctx context.Context, env env, kind nostr.Kind, tags nostr.Tags, format string, args ...any,
+) error {
 	return f.do(ctx, env, kind, append(nostr.Tags{{"h", f.Channel}}, tags...), format, args...)
 }
 
@@ -60,7 +62,8 @@ func (c *channelAddCmd) run(ctx context.Context, env env) error {
 	if err != nil {
 		return err
 	}
-	return c.inside(ctx, env, nostr.KindPutUser, nostr.Tags{{"p", key.String()}, {"role", c.Role}}, "%s is now %s of %s", c.Pubkey, c.Role, c.Channel)
+	return c.inside(ctx, env, nostr.KindPutUser, nostr.Tags{{"p", key.String()}, {"role", c.Role}}, "%s is now %s of %s",
+		c.Pubkey, c.Role, c.Channel)
 }
 
 type channelRemoveCmd struct {
@@ -73,7 +76,8 @@ func (c *channelRemoveCmd) run(ctx context.Context, env env) error {
 	if err != nil {
 		return err
 	}
-	return c.inside(ctx, env, nostr.KindRemoveUser, nostr.Tags{{"p", key.String()}}, "%s is not a member of %s any more", c.Pubkey, c.Channel)
+	return c.inside(ctx, env, nostr.KindRemoveUser, nostr.Tags{{"p", key.String()}}, "%s is not a member of %s any more",
+		c.Pubkey, c.Channel)
 }
 
 type channelJoinCmd struct {

@@ -1,9 +1,9 @@
-// Package cli is the command line of the apiary program: it names the commands and their settings, and runs
-// the one that was asked for.
+// Package cli is the command line of the apiary program: it names the commands and their settings,
+// and runs the one that was asked for.
 //
 // It owns no work of its own: serving is package serve, talking to a relay package client, and the
-// operator's commands package operator. Signals, streams and exit codes are package boot's. Everything
-// happens on the caller's goroutine.
+// operator's commands package operator. Signals, streams and exit codes are package boot's.
+// Everything happens on the caller's goroutine.
 package cli
 
 import (
@@ -88,8 +88,8 @@ type Commands struct {
 	program string
 }
 
-// New returns the grammar with its defaults. program is how the user called the program, in its standard
-// input.
+// New returns the grammar with its defaults. program is how the user called the program, in its
+// standard input.
 func New(program string, in io.Reader) *Commands {
 	c := &Commands{program: program, in: in}
 	for _, settings := range []*serve.Config{

@@ -15,7 +15,8 @@ type localFlags struct {
 	DataHome string `help:"Where the user's data are." env:"XDG_DATA_HOME" hidden:""`
 }
 
-// with calls do with the address of a service: remote, which a flag named service gives, or that of the all-in-one.
+// with calls do with the address of a service: remote, which a flag named service gives, or that of
+// the all-in-one.
 func (f *localFlags) with(service, remote string, do func(target string) error) error {
 	if remote != "" {
 		return do(remote)
@@ -137,7 +138,8 @@ type communitySetCmd struct {
 func (c *communitySetCmd) run(ctx context.Context, env env) error {
 	return c.with(env, func(d *operator.Directory) error {
 		return d.UpdateCommunity(ctx, operator.Update{
-			Host: c.Host, Access: c.Access, Name: c.Name, Description: c.Description, UnknownKinds: c.UnknownKinds, Agents: c.Agents,
+			Host: c.Host, Access: c.Access, Name: c.Name, Description: c.Description, UnknownKinds: c.UnknownKinds,
+			Agents: c.Agents,
 		})
 	})
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// dmCommands are about conversations (direct messages): channels that have the same members for ever, of which there
-// is one for each set of keys. What is said in one is published like in any other channel.
+// dmCommands are about conversations (direct messages): channels that have the same members for
+// ever, of which there is one for each set of keys. What is said in one is published like in any
+// other channel.
 type dmCommands struct {
 	Open dmOpenCmd `cmd:"" help:"Open the conversation with these keys, and print its channel."`
 	Add  dmAddCmd  `cmd:"" help:"Open the conversation of all who are in another one and these keys, and print its channel."`
@@ -37,7 +38,9 @@ func (c *dmAddCmd) run(ctx context.Context, env env) error {
 	if err != nil {
 		return err
 	}
-	return c.create(ctx, env, &nostr.Event{Kind: nostr.KindAddToConversation, Tags: append(nostr.Tags{{"h", c.Channel}}, more...)})
+	return c.create(ctx, env, &nostr.Event{
+		Kind: nostr.KindAddToConversation, Tags: append(nostr.Tags{{"h", c.Channel}}, more...),
+	})
 }
 
 type dmHideCmd struct {

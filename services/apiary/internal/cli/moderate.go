@@ -34,7 +34,8 @@ type measureFlags struct {
 	Reason    string `help:"Why, for the other moderators." env:"-" placeholder:"TEXT"`
 }
 
-// measure sends a command about the key that lasts for a time, 0 for ever, and says what is done now.
+// measure sends a command about the key that lasts for a time, 0 for ever, and says what is done
+// now.
 func (f *measureFlags) measure(ctx context.Context, env env, kind nostr.Kind, lasts span, done string) error {
 	key, err := parsePubKey(f.Pubkey)
 	if err != nil {

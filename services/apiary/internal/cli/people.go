@@ -44,7 +44,9 @@ type joinCmd struct {
 
 func (c *joinCmd) run(ctx context.Context, env env) error {
 	if c.ConfirmAge && c.AcceptPolicy == "" {
-		return usageError{"--confirm-age goes with --accept-policy: run the command without either to see what the relay asks for"}
+		return usageError{
+			"--confirm-age goes with --accept-policy: run the command without either to see what the relay asks for",
+		}
 	}
 	cfg, err := c.config(env)
 	if err != nil {

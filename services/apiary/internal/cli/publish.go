@@ -55,7 +55,9 @@ func (f *sendFlags) publish(ctx context.Context, env env, build build) error {
 }
 
 // do sends a command to the relay and says what is done now.
-func (f *sendFlags) do(ctx context.Context, env env, kind nostr.Kind, tags nostr.Tags, format string, args ...any) error {
+func (f *sendFlags) do(
+	ctx context.Context, env env, kind nostr.Kind, tags nostr.Tags, format string, args ...any,
+) error {
 	_, _, err := f.send(ctx, env, func(context.Context, client.Config) (*nostr.Event, error) {
 		return &nostr.Event{Kind: kind, Tags: tags}, nil
 	})
@@ -66,7 +68,8 @@ func (f *sendFlags) do(ctx context.Context, env env, kind nostr.Kind, tags nostr
 	return err
 }
 
-// create publishes a command that makes a channel, and prints which: the one that the relay names, or that the command did.
+// create publishes a command that makes a channel, and prints which: the one that the relay names,
+// or that the command did.
 func (f *sendFlags) create(ctx context.Context, env env, event *nostr.Event) error {
 	_, remark, err := f.send(ctx, env, func(context.Context, client.Config) (*nostr.Event, error) { return event, nil })
 	if err != nil {
@@ -177,7 +180,9 @@ type aboutFlags struct {
 }
 
 // about publishes what build makes of the event.
-func (f *aboutFlags) about(ctx context.Context, env env, build func(event *nostr.Event, by nostr.PubKey) (*nostr.Event, error)) error {
+func (f *aboutFlags) about(
+	ctx context.Context, env env, build func(event *nostr.Event, by nostr.PubKey) (*nostr.Event, error),
+) error {
 	id, err := parseID(f.ID)
 	if err != nil {
 		return err

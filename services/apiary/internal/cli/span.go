@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// span is a length of time as a flag has it: a time.Duration, which may begin with whole days, such as 7d or 1d12h. It is
-// more than nothing: the zero span is that of a flag which was not given.
+// span is a length of time as a flag has it: a time.Duration, which may begin with whole days, such
+// as 7d or 1d12h. It is more than nothing: the zero span is that of a flag which was not given.
 type span time.Duration
 
 var errSpan = errors.New("must be a length of time, such as 30m, 12h, 7d or 1d12h")

@@ -10,8 +10,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 )
 
-// parseTag reads a tag as people give it: NAME=VALUE, NAME alone, or a JSON array of strings for a tag with more
-// values. A value that is a key, an event or an address may be written as NIP-19 has it.
+// parseTag reads a tag as people give it: NAME=VALUE, NAME alone, or a JSON array of strings for a
+// tag with more values. A value that is a key, an event or an address may be written as NIP-19 has
+// it.
 func parseTag(text string) (nostr.Tag, error) {
 	var tag nostr.Tag
 	if strings.HasPrefix(text, "[") {
@@ -43,7 +44,8 @@ var (
 	addressTags = []string{"a", "A", "q"}
 )
 
-// plainValue returns a tag's value as it stands in events. NIP-19 is for people: in a tag it would name nothing.
+// plainValue returns a tag's value as it stands in events. NIP-19 is for people: in a tag it would
+// name nothing.
 func plainValue(name, value string) (string, error) {
 	if !slices.Contains(slices.Concat(pubkeyTags, eventTags, addressTags), name) || !looksNamed(value) {
 		return value, nil
@@ -67,10 +69,12 @@ func plainValue(name, value string) (string, error) {
 	return "", fmt.Errorf("%s is not for a tag %s", ref.Type, name)
 }
 
-// looksNamed reports whether a value is one of NIP-19, if perhaps mistyped: no key, id or address looks so.
+// looksNamed reports whether a value is one of NIP-19, if perhaps mistyped: no key, id or address
+// looks so.
 func looksNamed(value string) bool {
 	prefix, _, found := strings.Cut(strings.TrimPrefix(value, "nostr:"), "1")
-	return found && slices.Contains([]string{"npub", "nprofile", "note", "nevent", "naddr", "nsec"}, strings.ToLower(prefix))
+	return found && slices.Contains([]string{"npub", "nprofile", "note", "nevent", "naddr", "nsec"},
+		strings.ToLower(prefix))
 }
 
 // parseID reads an event's id: 64 hexadecimal digits, note or nevent.

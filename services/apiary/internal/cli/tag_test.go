@@ -43,7 +43,10 @@ func TestTagsAreWrittenAsPeopleHaveThem(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, want, tag, text)
 	}
-	for _, text := range []string{"p=" + note, "e=" + npub, "e=" + address, "a=" + event, "p=" + npub[:len(npub)-1], "p=nsec1whatever", `["p"`, "[]", "=x"} {
+	for _, text := range []string{
+		"p=" + note, "e=" + npub, "e=" + address, "a=" + event, "p=" + npub[:len(npub)-1], "p=nsec1whatever",
+		`["p"`, "[]", "=x",
+	} {
 		_, err := parseTag(text)
 		require.ErrorContains(t, err, "--tag", text)
 	}
@@ -59,7 +62,8 @@ func TestConditionsOnOneTagAreAlternatives(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []nostr.ID{{7}, {8}}, filter.IDs)
 	require.Equal(t, []nostr.TagCondition{
-		{Name: 'h', Values: []string{"den"}}, {Name: 'p', Values: []string{alice.String(), "x"}}, {Name: 't', Values: []string{"bees"}},
+		{Name: 'h', Values: []string{"den"}}, {Name: 'p', Values: []string{alice.String(), "x"}},
+		{Name: 't', Values: []string{"bees"}},
 	}, filter.Tags)
 }
 

@@ -19,13 +19,15 @@ import (
 )
 
 const (
-	// maxAnswerBytes bounds an answer over HTTP: what one filter may return, of events of a usual size.
+	// maxAnswerBytes bounds an answer over HTTP: what one filter may return, of events of a usual
+	// size.
 	maxAnswerBytes = 64 << 20
 	// requestTimeout bounds one HTTP request. The relay itself gives up earlier.
 	requestTimeout = 30 * time.Second
 )
 
-// bridge asks a relay by signed HTTP requests, as services/docs/http.md says: each is a connection of its own.
+// bridge asks a relay by signed HTTP requests, as services/docs/http.md says: each is a connection
+// of its own.
 type bridge struct {
 	cfg  Config
 	http *http.Client
@@ -129,8 +131,11 @@ func (b *bridge) post(ctx context.Context, path string, body []byte) (status int
 	return b.request(ctx, http.MethodPost, path, body, authorization)
 }
 
-// request makes a request, of JSON if it has a body, and returns the answer. It is unsigned if authorization is empty.
-func (b *bridge) request(ctx context.Context, method, path string, body []byte, authorization string) (status int, answer []byte, err error) {
+// request makes a request, of JSON if it has a body, and returns the answer. It is unsigned if
+// authorization is empty.
+func (b *bridge) request(
+	ctx context.Context, method, path string, body []byte, authorization string,
+) (status int, answer []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, b.url(path), bytes.NewReader(body))
@@ -158,8 +163,8 @@ func (b *bridge) request(ctx context.Context, method, path string, body []byte, 
 	return response.StatusCode, answer, nil
 }
 
-// refusal returns the relay's reason for an answer that is no success. The error is ErrAuth when it does not accept the
-// key or the signature, and another one when there is no reason.
+// refusal returns the relay's reason for an answer that is no success. The error is ErrAuth when it
+// does not accept the key or the signature, and another one when there is no reason.
 func refusal(status int, body []byte) (string, error) {
 	var answer struct {
 		Error string `json:"error"`
@@ -175,8 +180,8 @@ func refusal(status int, body []byte) (string, error) {
 	return answer.Error, nil
 }
 
-// Authorize returns the Authorization header of one HTTP request, signed as NIP-98 says: good for a minute, for this
-// method, URL and body. A nil body is that of a request without one.
+// Authorize returns the Authorization header of one HTTP request, signed as NIP-98 says: good for a
+// minute, for this method, URL and body. A nil body is that of a request without one.
 func Authorize(key *nostr.SecretKey, method, url string, body []byte) (string, error) {
 	return authorize(key, method, url, body, nil)
 }

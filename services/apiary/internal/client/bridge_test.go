@@ -18,8 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// hive is a relay behind HTTP, of the host team.example. Each request is answered with the next of the answers, after
-// its signature was checked.
+// hive is a relay behind HTTP, of the host team.example. Each request is answered with the next of
+// the answers, after its signature was checked.
 type hive struct {
 	owner   nostr.PubKey // whom the last request attested
 	t       *testing.T
@@ -38,7 +38,9 @@ func newHive(t *testing.T, answers ...answer) (*hive, Config) {
 	h := &hive{t: t, answers: answers, seen: map[nostr.ID]bool{}}
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
-	return h, Config{URL: "http://team.example/", Connect: strings.TrimPrefix(server.URL, "http://"), Key: nostrtest.Key("alice")}
+	return h, Config{
+		URL: "http://team.example/", Connect: strings.TrimPrefix(server.URL, "http://"), Key: nostrtest.Key("alice"),
+	}
 }
 
 func (h *hive) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -47,7 +49,8 @@ func (h *hive) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.t.Error(err)
 	}
 	sum := sha256.Sum256(body)
-	token, err := auth.CheckHTTPAuth(r.Header.Get("Authorization"), r.Method, r.RequestURI, sum[:], []string{"team.example"}, time.Now())
+	token, err := auth.CheckHTTPAuth(r.Header.Get("Authorization"), r.Method, r.RequestURI, sum[:],
+		[]string{"team.example"}, time.Now())
 	if err != nil || !auth.SignsBody(token) || h.seen[token.ID] {
 		h.t.Errorf("authorization of %s: %v", r.RequestURI, err)
 		return
@@ -93,9 +96,15 @@ func TestRefusalsOverHTTP(t *testing.T) {
 		answer
 		publish, query string
 	}{
-		{answer{403, `{"error":"restricted: not a relay member"}`}, "restricted: not a relay member", "the relay refuses the query: restricted: not a relay member"},
+		{
+			answer{403, `{"error":"restricted: not a relay member"}`}, "restricted: not a relay member",
+			"the relay refuses the query: restricted: not a relay member",
+		},
 		{answer{401, `{"error":"no"}`}, "the relay does not accept the key: no", "the relay does not accept the key: no"},
-		{answer{200, `{"accepted":false,"message":"duplicate: reaction already exists"}`}, "duplicate: reaction already exists", "read the answer"},
+		{
+			answer{200, `{"accepted":false,"message":"duplicate: reaction already exists"}`},
+			"duplicate: reaction already exists", "read the answer",
+		},
 	} {
 		_, cfg := newHive(t, c.answer)
 		_, err := Publish(t.Context(), cfg, &nostr.Event{Kind: nostr.KindText}, io.Discard)
@@ -108,11 +117,14 @@ func TestRefusalsOverHTTP(t *testing.T) {
 	require.ErrorContains(t, err, "the server has no relay for this host")
 	cfg.Connect = "127.0.0.1:1"
 	_, err = Stored(t.Context(), cfg, nostr.Filter{})
-	require.EqualError(t, err, "connect to http://team.example/ at 127.0.0.1:1: nothing listens there: does the relay run, and at this port?")
+	require.EqualError(t, err, "connect to http://team.example/ at 127.0.0.1:1: nothing listens there: does "+
+		"the relay run, and at this port?")
 }
 
 func TestUnknownNames(t *testing.T) {
-	err := dialError(nil, &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "team.example", IsNotFound: true}})
+	err := dialError(nil, &net.OpError{
+		Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "team.example", IsNotFound: true},
+	})
 	require.EqualError(t, err, "nobody knows a host team.example: --connect says where it is before it is in DNS")
 }
 
@@ -133,7 +145,9 @@ func TestQueryOverHTTP(t *testing.T) {
 	require.NoError(t, err)
 	h, cfg := newHive(t, answer{200, string(body)}, answer{200, "[]"})
 	var out, notes strings.Builder
-	query := QueryConfig{Config: cfg, Filter: nostr.Filter{Kinds: []nostr.Kind{1}, Limit: new(2)}, Out: &out, Notes: &notes}
+	query := QueryConfig{
+		Config: cfg, Filter: nostr.Filter{Kinds: []nostr.Kind{1}, Limit: new(2)}, Out: &out, Notes: &notes,
+	}
 	require.NoError(t, Query(t.Context(), query))
 	require.Regexp(t, `(?s)^[^\n]*older\n[^\n]*newer\n$`, out.String())
 	require.Empty(t, notes.String())
@@ -145,7 +159,8 @@ func TestQueryOverHTTP(t *testing.T) {
 	require.ErrorContains(t, err, "there is no event 01000000")
 }
 
-// A name that is not in DNS yet is reached at an address, and is still the one that is authenticated for.
+// A name that is not in DNS yet is reached at an address, and is still the one that is
+// authenticated for.
 func TestConnectElsewhere(t *testing.T) {
 	url := relay(t, func(r relaySide) {
 		r.authenticate("ws://team.example")

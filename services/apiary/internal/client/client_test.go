@@ -85,7 +85,8 @@ func (r relaySide) authenticate(url string) {
 		r.t.Errorf("no auth event: %v", err)
 		return
 	}
-	if err := auth.CheckAuthEvent(event, "a challenge", []string{strings.TrimPrefix(url, "ws://")}, time.Now(), time.Minute); err != nil {
+	if err := auth.CheckAuthEvent(event, "a challenge", []string{strings.TrimPrefix(url, "ws://")}, time.Now(),
+		time.Minute); err != nil {
 		r.t.Errorf("auth: %v", err)
 	}
 	r.send(wire.AppendOK(nil, event.ID, true, ""))
@@ -156,7 +157,8 @@ func listen(t *testing.T, cfg ListenConfig) {
 
 func TestListenPrintsEachEventOnceAcrossConnections(t *testing.T) {
 	now := time.Now().Unix()
-	old, one, two, missed, last := text(t, "old", now-3), text(t, "one", now-2), text(t, "two", now-1), text(t, "missed", now-1), text(t, "last", now)
+	old, one, two, missed, last := text(t, "old", now-3), text(t, "one", now-2), text(t, "two", now-1),
+		text(t, "missed", now-1), text(t, "last", now)
 	released := make(chan struct{})
 	var url string
 	url = relay(t,
@@ -205,9 +207,12 @@ func TestListenStopsWhenRefused(t *testing.T) {
 		}
 		r.read()
 	})
-	err := Listen(t.Context(), ListenConfig{Config: Config{URL: url, Key: nostrtest.Key("bob")}, Out: io.Discard, Notes: io.Discard})
+	err := Listen(t.Context(), ListenConfig{
+		Config: Config{URL: url, Key: nostrtest.Key("bob")}, Out: io.Discard, Notes: io.Discard,
+	})
 	require.ErrorIs(t, err, ErrAuth)
-	require.EqualError(t, err, "the relay does not accept the key "+nostrtest.PubKey("bob").String()+": restricted: not a member",
+	require.EqualError(t, err, "the relay does not accept the key "+nostrtest.PubKey("bob").String()+
+		": restricted: not a member",
 		"the operator is told this key")
 }
 
@@ -258,11 +263,13 @@ func TestPublishSaysWhyItWasRefused(t *testing.T) {
 		r.send(wire.AppendOK(nil, r.read().EventID, false, "restricted: not a channel member"))
 		r.read()
 	})
-	_, err := Publish(t.Context(), Config{URL: url, Key: nostrtest.Key("alice")}, &nostr.Event{Kind: nostr.KindChat}, io.Discard)
+	_, err := Publish(t.Context(), Config{URL: url, Key: nostrtest.Key("alice")},
+		&nostr.Event{Kind: nostr.KindChat}, io.Discard)
 	var refused *RefusedError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, "restricted: not a channel member", refused.Message)
-	require.EqualError(t, err, "the relay refuses the event of "+nostrtest.PubKey("alice").String()+": restricted: not a channel member")
+	require.EqualError(t, err, "the relay refuses the event of "+nostrtest.PubKey("alice").String()+
+		": restricted: not a channel member")
 }
 
 func TestQuery(t *testing.T) {
@@ -288,7 +295,8 @@ func TestQuery(t *testing.T) {
 
 func TestABrokenConnectionIsSaidPlainly(t *testing.T) {
 	for _, err := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
-		require.EqualError(t, readable(fmt.Errorf("failed to get reader: failed to read frame header: %w", err)), "the connection broke")
+		require.EqualError(t, readable(fmt.Errorf("failed to get reader: failed to read frame header: %w", err)),
+			"the connection broke")
 	}
 	other := errors.New("other")
 	require.Equal(t, other, readable(other))
@@ -306,7 +314,8 @@ func TestRecentForgetsTheOldest(t *testing.T) {
 	require.Len(t, r.ids, 2)
 }
 
-// A reminder is printed when it is written and when it is due, each once; other events have no time.
+// A reminder is printed when it is written and when it is due, each once; other events have no
+// time.
 func TestRemindersAreSeenAgainWhenTheyAreDue(t *testing.T) {
 	due := time.Unix(1_800_000_000, 0)
 	reminder := &nostr.Event{Kind: nostr.KindReminder, Tags: nostr.Tags{{"not_before", "1800000000"}}}
@@ -314,7 +323,10 @@ func TestRemindersAreSeenAgainWhenTheyAreDue(t *testing.T) {
 	for _, c := range []struct {
 		at  time.Time
 		new bool
-	}{{due.Add(-time.Hour), true}, {due.Add(-time.Minute), false}, {due.Add(-time.Second), true}, {due.Add(time.Hour), false}} {
+	}{
+		{due.Add(-time.Hour), true}, {due.Add(-time.Minute), false}, {due.Add(-time.Second), true},
+		{due.Add(time.Hour), false},
+	} {
 		require.Equal(t, c.new, r.add(sightingOf(reminder, c.at)), c.at)
 	}
 	for _, other := range []*nostr.Event{

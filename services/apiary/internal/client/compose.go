@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// The functions below make events that are about another one, which their caller has found. None is signed.
+// The functions below make events that are about another one, which their caller has found. None is
+// signed.
 
 // Reply answers a message: in its channel and its thread (NIP-10, marked e tags), or as a note.
 func Reply(to *nostr.Event, text string) *nostr.Event {
@@ -40,16 +41,20 @@ func React(to *nostr.Event, reaction string) *nostr.Event {
 	}
 }
 
-// Edit replaces the text of a message of a channel (kind 40003). The relay takes it from the message's author.
+// Edit replaces the text of a message of a channel (kind 40003). The relay takes it from the
+// message's author.
 func Edit(message *nostr.Event, text string) (*nostr.Event, error) {
 	tags := inChannelOf(message)
 	if len(tags) == 0 {
 		return nil, errors.New("only what is in a channel can be edited: delete it and publish another")
 	}
-	return &nostr.Event{Kind: nostr.KindMessageEdit, Tags: append(tags, nostr.Tag{"e", message.ID.String()}), Content: text}, nil
+	return &nostr.Event{
+		Kind: nostr.KindMessageEdit, Tags: append(tags, nostr.Tag{"e", message.ID.String()}), Content: text,
+	}, nil
 }
 
-// Delete deletes an event: an author's own (NIP-09), or, in a channel, another's, which is for its admins (NIP-29).
+// Delete deletes an event: an author's own (NIP-09), or, in a channel, another's, which is for its
+// admins (NIP-29).
 func Delete(event *nostr.Event, by nostr.PubKey, reason string) *nostr.Event {
 	request := &nostr.Event{
 		Kind: nostr.KindDeletion, Tags: append(inChannelOf(event), nostr.Tag{"e", event.ID.String()}), Content: reason,
@@ -62,7 +67,8 @@ func Delete(event *nostr.Event, by nostr.PubKey, reason string) *nostr.Event {
 	return request
 }
 
-// Report complains to moderators of an event and of its author (NIP-56); why is one of that NIP's words.
+// Report complains to moderators of an event and of its author (NIP-56); why is one of that NIP's
+// words.
 func Report(event *nostr.Event, why, text string) *nostr.Event {
 	return &nostr.Event{
 		Kind: nostr.KindReport,
@@ -91,7 +97,8 @@ func marked(tags nostr.Tags, marker string) (string, bool) {
 	return "", false
 }
 
-// ChannelMade returns the channel that the relay's remark names: it has chosen the id of a channel or a conversation.
+// ChannelMade returns the channel that the relay's remark names: it has chosen the id of a channel
+// or a conversation.
 func ChannelMade(remark string) (string, error) {
 	var made struct {
 		Channel string `json:"channel_id"`

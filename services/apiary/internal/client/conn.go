@@ -1,10 +1,10 @@
-// Package client is a small client for a relay: it publishes, queries and listens from a terminal, by WebSocket, or
-// but for listening by signed HTTP requests.
+// Package client is a small client for a relay: it publishes, queries and listens from a terminal,
+// by WebSocket, or but for listening by signed HTTP requests.
 //
-// It authenticates with one key as NIP-42 says, and it trusts the relay with nothing else: what comes
-// back is printed only after control characters are taken out, because a message must not drive the
-// reader's terminal. It must never hold a result without a bound. A Conn belongs to one goroutine;
-// Listen adds one that pings.
+// It authenticates with one key as NIP-42 says, and it trusts the relay with nothing else: what
+// comes back is printed only after control characters are taken out, because a message must not
+// drive the reader's terminal. It must never hold a result without a bound. A Conn belongs to one
+// goroutine; Listen adds one that pings.
 package client
 
 import (
@@ -25,10 +25,11 @@ import (
 )
 
 const (
-	// readLimit bounds one frame from the relay: the largest event that the relay takes, and its label.
+	// readLimit bounds one frame from the relay: the largest event that the relay takes, and its
+	// label.
 	readLimit = 1 << 20
-	// challengeWait is how long a relay has to ask for authentication. One that does not ask in time is
-	// used without.
+	// challengeWait is how long a relay has to ask for authentication. One that does not ask in time
+	// is used without.
 	challengeWait = 3 * time.Second
 	// writeTimeout bounds one frame to the relay.
 	writeTimeout = 10 * time.Second
@@ -39,7 +40,8 @@ var ErrAuth = errors.New("the relay does not accept the key")
 
 // Config says how to reach a relay.
 type Config struct {
-	// URL is ws:// or wss://, or http:// or https:// to make signed HTTP requests instead of a connection.
+	// URL is ws:// or wss://, or http:// or https:// to make signed HTTP requests instead of a
+	// connection.
 	URL string
 	// Connect is the address, host:port, to connect to; empty takes that of the URL.
 	Connect string
@@ -56,10 +58,11 @@ type Conn struct {
 	buf []byte
 }
 
-// Dial connects and authenticates, all before ctx ends. The error is ErrAuth when the relay refuses the
-// key.
+// Dial connects and authenticates, all before ctx ends. The error is ErrAuth when the relay refuses
+// the key.
 func Dial(ctx context.Context, cfg Config) (*Conn, error) {
-	ws, response, err := websocket.Dial(ctx, cfg.URL, &websocket.DialOptions{HTTPClient: cfg.httpClient()}) //nolint:bodyclose // the library says that it does that itself
+	//nolint:bodyclose // the library says that it does that itself
+	ws, response, err := websocket.Dial(ctx, cfg.URL, &websocket.DialOptions{HTTPClient: cfg.httpClient()})
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", cfg.where(), dialError(response, err))
 	}
@@ -132,8 +135,8 @@ func (c *Conn) authenticate(ctx context.Context) error {
 
 // challenge waits for the relay's challenge; "" when it does not send one in time.
 //
-// A read that is cancelled ends a WebSocket, so the wait cannot be a deadline on the read: a relay that
-// sends nothing is asked something that it must answer.
+// A read that is cancelled ends a WebSocket, so the wait cannot be a deadline on the read: a relay
+// that sends nothing is asked something that it must answer.
 func (c *Conn) challenge(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -160,8 +163,8 @@ func (c *Conn) challenge(ctx context.Context) (string, error) {
 	}
 }
 
-// Next returns the relay's next frame, whose memory is the caller's. Frames that make no sense and binary
-// ones are passed over. When ctx ends, so does the connection.
+// Next returns the relay's next frame, whose memory is the caller's. Frames that make no sense and
+// binary ones are passed over. When ctx ends, so does the connection.
 func (c *Conn) Next(ctx context.Context) (wire.RelayFrame, error) {
 	for {
 		kind, data, err := c.ws.Read(ctx)
@@ -183,8 +186,8 @@ func (c *Conn) Request(ctx context.Context, subID string, filters ...nostr.Filte
 	return c.write(ctx, c.buf)
 }
 
-// Publish sends a signed event and waits for its OK. ok and message are the relay's verdict; an error
-// means that there is none, so that the event may or may not be stored.
+// Publish sends a signed event and waits for its OK. ok and message are the relay's verdict; an
+// error means that there is none, so that the event may or may not be stored.
 func (c *Conn) Publish(ctx context.Context, event *nostr.Event) (ok bool, message string, err error) {
 	c.buf = wire.AppendClientEvent(c.buf[:0], event.AppendJSON(nil))
 	if err := c.write(ctx, c.buf); err != nil {
@@ -237,7 +240,8 @@ func readable(err error) error {
 	if errors.As(err, &closed) {
 		return closedError{closed}
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE) {
 		return errBroken
 	}
 	return err

@@ -35,8 +35,9 @@ func (w Wish) terms() terms {
 	return t
 }
 
-// Invite has an invite code for the community made (NIP-43), which relays do for its owners and admins. With a wish it is
-// made by a signed HTTP request, also by a relay that is reached by WebSocket.
+// Invite has an invite code for the community made (NIP-43), which relays do for its owners and
+// admins. With a wish it is made by a signed HTTP request, also by a relay that is reached by
+// WebSocket.
 func Invite(ctx context.Context, cfg Config, wish Wish) (string, error) {
 	if wish != (Wish{}) {
 		cfg = cfg.web()
@@ -51,14 +52,16 @@ func Invite(ctx context.Context, cfg Config, wish Wish) (string, error) {
 	case err != nil:
 		return "", describe(ctx, "invite", err)
 	case code == "":
-		return "", fmt.Errorf("the relay makes no invite for %s: it does for owners and admins of the community, ten in a minute", cfg.Key.PubKey())
+		return "", fmt.Errorf("the relay makes no invite for %s: it does for owners and admins of the community, "+
+			"ten in a minute", cfg.Key.PubKey())
 	}
 	return Printable(code), nil
 }
 
 // Policy is what a relay has whoever joins with an invite accept first.
 type Policy struct {
-	// Version names what the policy says, and changes with it: one word of letters, digits, dots, dashes and underscores.
+	// Version names what the policy says, and changes with it: one word of letters, digits, dots,
+	// dashes and underscores.
 	Version string
 	// Terms and Privacy are the URLs of the pages to read, empty for one that there is not.
 	Terms, Privacy string
@@ -74,7 +77,8 @@ type Acceptance struct {
 	Age bool
 }
 
-// PolicyError says that a relay takes an invite from those only who accept its policy, and that what was said does not.
+// PolicyError says that a relay takes an invite from those only who accept its policy, and that
+// what was said does not.
 type PolicyError struct {
 	// Policy is the relay's, as it is now.
 	Policy Policy
@@ -103,9 +107,9 @@ const (
 // errPolicyChanged is a policy that changed between two requests.
 var errPolicyChanged = errors.New("the relay's policy has changed in this moment: ask in some seconds what it says now")
 
-// Join makes the key a member of the community with an invite code (NIP-43). The error is a *PolicyError when the relay
-// asks for a policy to be accepted, and what was said does not accept it as it is now. notes receives why something is tried
-// again.
+// Join makes the key a member of the community with an invite code (NIP-43). The error is a
+// *PolicyError when the relay asks for a policy to be accepted, and what was said does not accept
+// it as it is now. notes receives why something is tried again.
 func Join(ctx context.Context, cfg Config, code string, said Acceptance, notes io.Writer) error {
 	request := &nostr.Event{Kind: nostr.KindRelayJoinRequest, Tags: nostr.Tags{{"-"}, {"claim", code}}}
 	web := newBridge(cfg.web())
@@ -177,15 +181,17 @@ func (b *bridge) policy(ctx context.Context) (*Policy, error) {
 // maxVersion is how long the version of a policy may be in bytes.
 const maxVersion = 128
 
-// isVersion reports whether text can be the version of a policy: one word, to a shell too, and no flag.
+// isVersion reports whether text can be the version of a policy: one word, to a shell too, and no
+// flag.
 func isVersion(text string) bool {
 	return text != "" && len(text) <= maxVersion && text[0] != '-' && !strings.ContainsFunc(text, func(r rune) bool {
 		return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') && r != '.' && r != '-' && r != '_'
 	})
 }
 
-// accept says to the relay what was said to its policy, and returns the receipt that is shown with the code: none if there is
-// nothing to be accepted. The error is a *PolicyError if that is not what the policy asks for.
+// accept says to the relay what was said to its policy, and returns the receipt that is shown with
+// the code: none if there is nothing to be accepted. The error is a *PolicyError if that is not
+// what the policy asks for.
 func (b *bridge) accept(ctx context.Context, code string, said Acceptance) (receipt string, err error) {
 	policy, err := b.policy(ctx)
 	switch {

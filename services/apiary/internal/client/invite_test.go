@@ -18,7 +18,8 @@ import (
 )
 
 func TestInvites(t *testing.T) {
-	h, cfg := newHive(t, answer{200, `{"code":"v2.abc","max_uses":null}`}, answer{403, `{"error":"only relay owners and admins can create invites"}`})
+	h, cfg := newHive(t, answer{200, `{"code":"v2.abc","max_uses":null}`},
+		answer{403, `{"error":"only relay owners and admins can create invites"}`})
 	code, err := Invite(t.Context(), cfg, Wish{})
 	require.NoError(t, err)
 	require.Equal(t, "v2.abc", code)
@@ -153,7 +154,8 @@ func (h *hall) socket(w http.ResponseWriter, r *http.Request) {
 
 const version = "5f3a"
 
-// Whoever joins is told what there is to accept, and accepts what they were told of, over WebSocket and over HTTP.
+// Whoever joins is told what there is to accept, and accepts what they were told of, over WebSocket
+// and over HTTP.
 func TestJoinByAPolicy(t *testing.T) {
 	for _, scheme := range []string{"ws", "http"} {
 		t.Run(scheme, func(t *testing.T) {
@@ -184,7 +186,8 @@ func TestJoinByAPolicy(t *testing.T) {
 	}
 }
 
-// A relay that asks for nothing, or in no way that is known, is given nothing to read by the client.
+// A relay that asks for nothing, or in no way that is known, is given nothing to read by the
+// client.
 func TestJoinWithoutAPolicy(t *testing.T) {
 	for body, text := range map[string]string{
 		`{}`: "restricted: join_policy_required",
@@ -210,5 +213,6 @@ func TestJoinWithoutAPolicy(t *testing.T) {
 	receipt, err := newBridge(Config{URL: nothing.URL}).accept(t.Context(), "v2.abc", Acceptance{Version: version})
 	require.NoError(t, err)
 	require.Empty(t, receipt)
-	require.NoError(t, Join(t.Context(), Config{URL: url, Key: nostrtest.Key("alice")}, "v2.abc", Acceptance{}, io.Discard))
+	require.NoError(t, Join(t.Context(), Config{URL: url, Key: nostrtest.Key("alice")}, "v2.abc",
+		Acceptance{}, io.Discard))
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// LoadKey reads the secret key in the file at path: 64 lower-case hexadecimal digits. When there is no
-// such file it makes a key and the file, which only the user may read, and created is true.
+// LoadKey reads the secret key in the file at path: 64 lower-case hexadecimal digits. When there is
+// no such file it makes a key and the file, which only the user may read, and created is true.
 func LoadKey(path string) (key *nostr.SecretKey, created bool, err error) {
 	text, created, err := datadir.LoadOrCreate(path, func() ([]byte, error) {
 		fresh, err := nostr.GenerateSecretKey()

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// overlap is how far before the newest event seen a new subscription asks again: relays take events
-	// whose created_at is this much off, so a late one may be older than an early one.
+	// overlap is how far before the newest event seen a new subscription asks again: relays take
+	// events whose created_at is this much off, so a late one may be older than an early one.
 	overlap = 15 * time.Minute
 	// remembered bounds the ids kept to leave out what the overlap repeats.
 	remembered = 16_384
@@ -48,9 +48,10 @@ type ListenConfig struct {
 	Out, Notes io.Writer
 }
 
-// Listen prints events as they come until ctx ends, which is not an error. When the connection is lost,
-// or the relay closes the subscription for a reason that passes (it lagged), Listen subscribes again and
-// prints what it has missed, everything once, and a reminder once more when it is due. It returns an error when trying again is useless.
+// Listen prints events as they come until ctx ends, which is not an error. When the connection is
+// lost, or the relay closes the subscription for a reason that passes (it lagged), Listen
+// subscribes again and prints what it has missed, everything once, and a reminder once more when it
+// is due. It returns an error when trying again is useless.
 func Listen(ctx context.Context, cfg ListenConfig) error {
 	l := &listener{
 		cfg:     cfg,
@@ -148,8 +149,8 @@ func keepAlive(ctx context.Context, conn *Conn) error {
 	}
 }
 
-// subscription is one REQ: stored events are collected until EOSE and printed oldest first, then live
-// ones are printed as they come.
+// subscription is one REQ: stored events are collected until EOSE and printed oldest first, then
+// live ones are printed as they come.
 func (l *listener) subscription(ctx context.Context, conn *Conn) error {
 	if err := conn.Request(ctx, subID, l.filters()...); err != nil {
 		return err

@@ -2,10 +2,11 @@ package client
 
 import "github.com/apiary-relay/apiary/pkg/nostr"
 
-// answers reports whether an event is what a filter asks for, so that a relay's answer shows nothing else. Besides what
-// matches, that is the presence of an author, which the relay signs in its own name: kind 20001 with the user in its p tag, also
-// where a snapshot (40902) was asked for. All other conditions hold for it as for any event. Which key is the relay's
-// only the relay could say, so that it is not asked: the line shows who has signed.
+// answers reports whether an event is what a filter asks for, so that a relay's answer shows
+// nothing else. Besides what matches, that is the presence of an author, which the relay signs in
+// its own name: kind 20001 with the user in its p tag, also where a snapshot (40902) was asked for.
+// All other conditions hold for it as for any event. Which key is the relay's only the relay could
+// say, so that it is not asked: the line shows who has signed.
 func answers(f *nostr.Filter, e *nostr.Event) bool {
 	if f.Match(e) {
 		return true

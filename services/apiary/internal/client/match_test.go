@@ -40,12 +40,15 @@ func TestPresenceIsShown(t *testing.T) {
 			r.authenticate(url)
 			r.stored(other, event, text(t, "unasked for", 1))
 		})
-		require.NoError(t, Query(t.Context(), QueryConfig{Config: Config{URL: url, Key: nostrtest.Key("alice")}, Filter: filter, JSON: true, Out: &out, Notes: io.Discard}))
+		require.NoError(t, Query(t.Context(), QueryConfig{
+			Config: Config{URL: url, Key: nostrtest.Key("alice")}, Filter: filter, JSON: true, Out: &out, Notes: io.Discard,
+		}))
 		require.Equal(t, want, out.String())
 
 		out.Reset()
 		_, cfg := newHive(t, answer{200, "[" + string(other.AppendJSON(nil)) + "," + string(event.AppendJSON(nil)) + "]"})
-		require.NoError(t, Query(t.Context(), QueryConfig{Config: cfg, Filter: filter, JSON: true, Out: &out, Notes: io.Discard}))
+		require.NoError(t, Query(t.Context(),
+			QueryConfig{Config: cfg, Filter: filter, JSON: true, Out: &out, Notes: io.Discard}))
 		require.Equal(t, want, out.String())
 	}
 }
@@ -64,7 +67,8 @@ func TestPresenceIsHeard(t *testing.T) {
 	})
 	out := newLines()
 	listen(t, ListenConfig{
-		Config: Config{URL: url, Key: nostrtest.Key("alice")}, Filter: presenceOf(nostr.KindPresence, "alice"), History: 1, JSON: true, Out: out, Notes: io.Discard,
+		Config: Config{URL: url, Key: nostrtest.Key("alice")}, Filter: presenceOf(nostr.KindPresence, "alice"), History: 1,
+		JSON: true, Out: out, Notes: io.Discard,
 	})
 	require.Equal(t, string(online.AppendJSON(nil)), out.next(t))
 	require.Equal(t, string(offline.AppendJSON(nil)), out.next(t))

@@ -10,8 +10,9 @@ import (
 // maxSteps bounds how far answers to answers are followed.
 const maxSteps = 100
 
-// inOrder sorts messages as a conversation goes: the oldest first, and of one second an answer, a reaction or an edit
-// after what it is about. Relays give those of one second in the order of their ids, which says nothing to people.
+// inOrder sorts messages as a conversation goes: the oldest first, and of one second an answer, a
+// reaction or an edit after what it is about. Relays give those of one second in the order of their
+// ids, which says nothing to people.
 func inOrder(messages []message) {
 	byID := make(map[nostr.ID]*nostr.Event, len(messages))
 	for _, m := range messages {
@@ -26,8 +27,8 @@ func inOrder(messages []message) {
 	})
 }
 
-// stepsFrom counts the events of one second that lead to an event, each about the one before. An id is a hash of what
-// it is about, so there is no circle.
+// stepsFrom counts the events of one second that lead to an event, each about the one before. An id
+// is a hash of what it is about, so there is no circle.
 func stepsFrom(event *nostr.Event, byID map[nostr.ID]*nostr.Event) (steps int) {
 	for steps < maxSteps {
 		var about *nostr.Event

@@ -21,9 +21,10 @@ type RoundTrip struct {
 	OK, Live time.Duration
 }
 
-// Ping publishes an event that soon expires and waits for it on a second connection. While the relay says that it cannot yet,
-// as one does that has just been installed, it tries again until ctx ends; notes receives why. The way of the event is that
-// of any other: nothing in the relay knows of pings.
+// Ping publishes an event that soon expires and waits for it on a second connection. While the
+// relay says that it cannot yet, as one does that has just been installed, it tries again until ctx
+// ends; notes receives why. The way of the event is that of any other: nothing in the relay knows
+// of pings.
 func Ping(ctx context.Context, cfg Config, notes io.Writer) (RoundTrip, error) {
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
 		trip, err := pingOnce(ctx, cfg)

@@ -11,8 +11,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Printable returns text as it may be shown on a terminal: everything that could move the cursor, change
-// colours or reverse the direction of writing is replaced, and line breaks are kept as blanks.
+// Printable returns text as it may be shown on a terminal: everything that could move the cursor,
+// change colours or reverse the direction of writing is replaced, and line breaks are kept as
+// blanks.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -39,8 +40,8 @@ type printer struct {
 	now       func() time.Time
 }
 
-// event writes one event: its JSON as it came, or a line that a person reads at a glance (further lines
-// of its content are indented).
+// event writes one event: its JSON as it came, or a line that a person reads at a glance (further
+// lines of its content are indented).
 func (p *printer) event(event *nostr.Event, raw []byte) error {
 	if p.json {
 		_, err := fmt.Fprintf(p.out, "%s\n", raw)

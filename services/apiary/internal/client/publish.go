@@ -24,9 +24,9 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("the relay refuses the event of %s: %s", e.Author, Printable(e.Message))
 }
 
-// Publish signs event and publishes it. It returns the relay's remark on an accepted event, which is
-// mostly empty. While there is no verdict, or one that asks to try again, it tries again until ctx ends;
-// that is safe, because a relay stores an event once. notes receives why.
+// Publish signs event and publishes it. It returns the relay's remark on an accepted event, which
+// is mostly empty. While there is no verdict, or one that asks to try again, it tries again until
+// ctx ends; that is safe, because a relay stores an event once. notes receives why.
 func Publish(ctx context.Context, cfg Config, event *nostr.Event, notes io.Writer) (remark string, err error) {
 	if event.CreatedAt == 0 {
 		event.CreatedAt = time.Now().Unix()

@@ -24,8 +24,8 @@ func sightingOf(event *nostr.Event, now time.Time) sighting {
 	return s
 }
 
-// recent remembers the last sightings, so that nothing is printed twice after a reconnect. Its memory is
-// bounded: the oldest is forgotten first.
+// recent remembers the last sightings, so that nothing is printed twice after a reconnect. Its
+// memory is bounded: the oldest is forgotten first.
 type recent struct {
 	ids  map[sighting]struct{}
 	ring []sighting

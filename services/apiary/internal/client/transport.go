@@ -13,18 +13,20 @@ import (
 
 // transport is a way to a relay: a WebSocket, or signed HTTP requests. Both answer alike.
 type transport interface {
-	// Publish hands over a signed event. ok and message are the relay's verdict; an error means that there is none,
-	// so that the event may or may not be stored.
+	// Publish hands over a signed event. ok and message are the relay's verdict; an error means that
+	// there is none, so that the event may or may not be stored.
 	Publish(ctx context.Context, event *nostr.Event) (ok bool, message string, err error)
 	// stored returns the stored events that match, in the relay's order.
 	stored(ctx context.Context, filter nostr.Filter) ([]message, error)
-	// invite has an invite code made; empty when the relay makes none for this key. A WebSocket has no words for a wish.
+	// invite has an invite code made; empty when the relay makes none for this key. A WebSocket has no
+	// words for a wish.
 	invite(ctx context.Context, wish Wish) (code string, err error)
 	// Close ends it.
 	Close()
 }
 
-// open returns the way that the URL's scheme asks for. The error is ErrAuth when the relay refuses the key.
+// open returns the way that the URL's scheme asks for. The error is ErrAuth when the relay refuses
+// the key.
 func open(ctx context.Context, cfg Config) (transport, error) {
 	if cfg.overHTTP() {
 		return newBridge(cfg), nil
@@ -37,7 +39,8 @@ func (c Config) overHTTP() bool {
 	return strings.HasPrefix(c.URL, "http://") || strings.HasPrefix(c.URL, "https://")
 }
 
-// web is the configuration to make signed requests to the same relay, which answers both at one address.
+// web is the configuration to make signed requests to the same relay, which answers both at one
+// address.
 func (c Config) web() Config {
 	if rest, ok := strings.CutPrefix(c.URL, "ws"); ok {
 		c.URL = "http" + rest
@@ -45,7 +48,8 @@ func (c Config) web() Config {
 	return c
 }
 
-// httpClient connects to where the configuration says, whatever the URL's host is. Deadlines come with contexts.
+// httpClient connects to where the configuration says, whatever the URL's host is. Deadlines come
+// with contexts.
 func (c Config) httpClient() *http.Client {
 	// Nothing is kept: each command has one connection or few, and ends.
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
@@ -66,7 +70,8 @@ func (c Config) where() string {
 	return c.URL
 }
 
-// Find returns the event with this id. That there is none, and that the key may not read it, is the same.
+// Find returns the event with this id. That there is none, and that the key may not read it, is the
+// same.
 func Find(ctx context.Context, cfg Config, id nostr.ID) (*nostr.Event, error) {
 	found, err := Stored(ctx, cfg, nostr.Filter{IDs: []nostr.ID{id}})
 	if err != nil {

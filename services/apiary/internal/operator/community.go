@@ -27,7 +27,8 @@ func (d *Directory) Archive(ctx context.Context, host string) error {
 	host = cmp.Or(response.GetHost(), canonical(host))
 	since := response.GetArchiveTime().AsTime().UTC().Format(time.RFC3339)
 	if !response.GetAnnounced() {
-		return d.say("%s is archived since %s; NATS cannot be reached, so open connections end within 30 seconds", host, since)
+		return d.say("%s is archived since %s; NATS cannot be reached, so open connections end within 30 seconds", host,
+			since)
 	}
 	return d.say("%s is archived since %s", host, since)
 }
@@ -43,7 +44,8 @@ func (d *Directory) Unarchive(ctx context.Context, host string) error {
 	return d.say("%s is served again, %s", cmp.Or(response.GetHost(), canonical(host)), soon)
 }
 
-// Transfer gives a community to another owner. from may be empty: whoever has owned it longest, or nobody.
+// Transfer gives a community to another owner. from may be empty: whoever has owned it longest, or
+// nobody.
 func (d *Directory) Transfer(ctx context.Context, host, to, from string) error {
 	request := &ingestv1.TransferCommunityRequest{Community: byHost(host)}
 	var err error
@@ -69,7 +71,8 @@ func (d *Directory) Transfer(ctx context.Context, host, to, from string) error {
 	return d.say("%x owns %s now; %x is a member", request.GetNewOwner(), canonical(host), response.GetPreviousOwner())
 }
 
-// Delete has everything of an archived community removed, or says how far that is: requestID names the deletion.
+// Delete has everything of an archived community removed, or says how far that is: requestID names
+// the deletion.
 func (d *Directory) Delete(ctx context.Context, host, owner, requestID string) error {
 	key, err := parsePubKey(owner)
 	if err != nil {
@@ -77,13 +80,15 @@ func (d *Directory) Delete(ctx context.Context, host, owner, requestID string) e
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	response, err := d.client.DeleteCommunity(ctx, &ingestv1.DeleteCommunityRequest{Community: byHost(host), Owner: key, RequestId: requestID})
+	response, err := d.client.DeleteCommunity(ctx,
+		&ingestv1.DeleteCommunityRequest{Community: byHost(host), Owner: key, RequestId: requestID})
 	if err != nil {
 		return explainWhole("delete "+host, err)
 	}
 	switch response.GetStage() {
 	case ingestv1.DeletionStage_DELETION_STAGE_DELETED:
-		return d.say("%s is deleted (%d rows); its hosts stay taken until they are released", canonical(host), response.GetRemoved())
+		return d.say("%s is deleted (%d rows); its hosts stay taken until they are released", canonical(host),
+			response.GetRemoved())
 	case ingestv1.DeletionStage_DELETION_STAGE_DRAINING:
 		return d.say("%s is being deleted (%d rows so far)", canonical(host), response.GetRemoved())
 	default:
@@ -129,12 +134,13 @@ func (d *Directory) Release(ctx context.Context, host string) error {
 	return d.say("%s is free", canonical(host))
 }
 
-// explainWhole explains why nothing was done with a community as a whole. That there is none is said, too, of one that belongs to
-// somebody else than was named.
+// explainWhole explains why nothing was done with a community as a whole. That there is none is
+// said, too, of one that belongs to somebody else than was named.
 func explainWhole(what string, err error) error {
 	explained := explain(what, "ingest", err)
 	if status.Code(err) == codes.NotFound {
-		return fmt.Errorf("%w (apiary community list shows which there are, and members HOST whose it is; one that nobody owns is given to a key by transfer; one that is being deleted is gone)", explained)
+		return fmt.Errorf("%w (apiary community list shows which there are, and members HOST whose it is; one "+
+			"that nobody owns is given to a key by transfer; one that is being deleted is gone)", explained)
 	}
 	return explained
 }

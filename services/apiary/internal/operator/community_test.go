@@ -16,7 +16,9 @@ import (
 // errMissing is the answer for every host but localhost.
 var errMissing = fault.New(fault.NotFound, "community not found")
 
-func (d *directory) ArchiveCommunity(_ context.Context, r *ingestv1.ArchiveCommunityRequest) (*ingestv1.ArchiveCommunityResponse, error) {
+func (d *directory) ArchiveCommunity(
+	_ context.Context, r *ingestv1.ArchiveCommunityRequest,
+) (*ingestv1.ArchiveCommunityResponse, error) {
 	if host := r.GetCommunity().GetHost(); host != "localhost" && host != "alias.example" {
 		return nil, errMissing
 	}
@@ -26,7 +28,9 @@ func (d *directory) ArchiveCommunity(_ context.Context, r *ingestv1.ArchiveCommu
 	}, nil
 }
 
-func (d *directory) UnarchiveCommunity(_ context.Context, r *ingestv1.UnarchiveCommunityRequest) (*ingestv1.UnarchiveCommunityResponse, error) {
+func (d *directory) UnarchiveCommunity(
+	_ context.Context, r *ingestv1.UnarchiveCommunityRequest,
+) (*ingestv1.UnarchiveCommunityResponse, error) {
 	if host := r.GetCommunity().GetHost(); host != "localhost" && host != "alias.example" {
 		return nil, errMissing
 	}
@@ -34,7 +38,9 @@ func (d *directory) UnarchiveCommunity(_ context.Context, r *ingestv1.UnarchiveC
 	return &ingestv1.UnarchiveCommunityResponse{Host: "localhost"}, nil
 }
 
-func (d *directory) TransferCommunity(_ context.Context, r *ingestv1.TransferCommunityRequest) (*ingestv1.TransferCommunityResponse, error) {
+func (d *directory) TransferCommunity(
+	_ context.Context, r *ingestv1.TransferCommunityRequest,
+) (*ingestv1.TransferCommunityResponse, error) {
 	if string(r.GetNewOwner()) == d.owner {
 		return &ingestv1.TransferCommunityResponse{}, nil
 	}
@@ -46,7 +52,9 @@ func (d *directory) TransferCommunity(_ context.Context, r *ingestv1.TransferCom
 	return &ingestv1.TransferCommunityResponse{Transferred: true, PreviousOwner: []byte(previous)}, nil
 }
 
-func (d *directory) DeleteCommunity(_ context.Context, r *ingestv1.DeleteCommunityRequest) (*ingestv1.DeleteCommunityResponse, error) {
+func (d *directory) DeleteCommunity(
+	_ context.Context, r *ingestv1.DeleteCommunityRequest,
+) (*ingestv1.DeleteCommunityResponse, error) {
 	if string(r.GetOwner()) != d.owner || r.GetRequestId() != "localhost" {
 		return nil, errMissing
 	}
@@ -65,7 +73,9 @@ func (d *directory) RemoveHost(_ context.Context, r *ingestv1.RemoveHostRequest)
 	return &ingestv1.RemoveHostResponse{}, nil
 }
 
-func (d *directory) ReleaseHost(_ context.Context, r *ingestv1.ReleaseHostRequest) (*ingestv1.ReleaseHostResponse, error) {
+func (d *directory) ReleaseHost(
+	_ context.Context, r *ingestv1.ReleaseHostRequest,
+) (*ingestv1.ReleaseHostResponse, error) {
 	return &ingestv1.ReleaseHostResponse{Released: r.GetHost() == "old.example"}, nil
 }
 
@@ -88,8 +98,10 @@ func TestTheEndOfACommunity(t *testing.T) {
 	require.NoError(t, client.Transfer(t.Context(), "LOCALHOST", bob.String(), ""))
 	said(bob.String() + " owns localhost now; nobody did before")
 
-	require.EqualError(t, client.Archive(t.Context(), "elsewhere"), "archive elsewhere: community not found (apiary community list shows which there are, "+
-		"and members HOST whose it is; one that nobody owns is given to a key by transfer; one that is being deleted is gone)")
+	require.EqualError(t, client.Archive(t.Context(), "elsewhere"),
+		"archive elsewhere: community not found (apiary community list shows which there are, "+
+			"and members HOST whose it is; one that nobody owns is given to a key by transfer; one that is being "+
+			"deleted is gone)")
 	require.NoError(t, client.Archive(t.Context(), "localhost"))
 	require.True(t, d.archived)
 	said("localhost is archived since")
@@ -126,5 +138,6 @@ func TestAliases(t *testing.T) {
 		"old.example is a host of localhost already; nothing was changed",
 		"new.example is no host of localhost any more; who is connected by it is disconnected",
 	}, strings.Split(strings.TrimSpace(out.String()), "\n"))
-	require.ErrorContains(t, client.RemoveAlias(t.Context(), "localhost", "other.example"), "take the host other.example from localhost: community not found")
+	require.ErrorContains(t, client.RemoveAlias(t.Context(), "localhost", "other.example"),
+		"take the host other.example from localhost: community not found")
 }

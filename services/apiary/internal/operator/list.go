@@ -78,28 +78,33 @@ func (c community) row() string {
 	if c.Members >= maxCounted {
 		counted += "+"
 	}
-	return strings.Join([]string{strings.Join(c.Hosts, ","), c.Access, c.State, counted, date(c.Created), client.Printable(c.Name)}, "\t")
+	return strings.Join([]string{
+		strings.Join(c.Hosts, ","), c.Access, c.State, counted, date(c.Created), client.Printable(c.Name),
+	}, "\t")
 }
 
-// Communities prints all communities, the oldest first: hosts, access, state, how many members, since when, name.
+// Communities prints all communities, the oldest first: hosts, access, state, how many members,
+// since when, name.
 func (r *Reader) Communities(ctx context.Context) error {
-	return list(ctx, r, "HOSTS\tACCESS\tSTATE\tMEMBERS\tCREATED\tNAME", func(ctx context.Context, token string, size uint32) ([]community, string, error) {
-		page, err := r.client.ListCommunities(ctx, &searchv1.ListCommunitiesRequest{PageToken: token, PageSize: size})
-		if err != nil {
-			return nil, "", explain("list the communities", "search", err)
-		}
-		entries := make([]community, len(page.GetCommunities()))
-		for i, c := range page.GetCommunities() {
-			entries[i] = community{
-				Hosts: append([]string{}, c.GetHosts()...), Name: c.GetName(), Access: "open", Members: c.GetMembers(), Created: c.GetCreateTime().AsTime(),
-				State: stateOf(c), UUID: c.GetUuid(),
+	return list(ctx, r, "HOSTS\tACCESS\tSTATE\tMEMBERS\tCREATED\tNAME",
+		func(ctx context.Context, token string, size uint32) ([]community, string, error) {
+			page, err := r.client.ListCommunities(ctx, &searchv1.ListCommunitiesRequest{PageToken: token, PageSize: size})
+			if err != nil {
+				return nil, "", explain("list the communities", "search", err)
 			}
-			if c.GetClosed() {
-				entries[i].Access = "closed"
+			entries := make([]community, len(page.GetCommunities()))
+			for i, c := range page.GetCommunities() {
+				entries[i] = community{
+					Hosts: append([]string{}, c.GetHosts()...), Name: c.GetName(), Access: "open", Members: c.GetMembers(),
+					Created: c.GetCreateTime().AsTime(),
+					State:   stateOf(c), UUID: c.GetUuid(),
+				}
+				if c.GetClosed() {
+					entries[i].Access = "closed"
+				}
 			}
-		}
-		return entries, page.GetNextPageToken(), nil
-	})
+			return entries, page.GetNextPageToken(), nil
+		})
 }
 
 // member is one line of the list of members.
@@ -113,21 +118,26 @@ func (m member) row() string { return strings.Join([]string{m.PubKey, m.Role, da
 
 // Members prints the members of a host's community in the order of their keys.
 func (r *Reader) Members(ctx context.Context, host string) error {
-	return list(ctx, r, "PUBKEY\tROLE\tSINCE", func(ctx context.Context, token string, size uint32) ([]member, string, error) {
-		page, err := r.client.ListMembers(ctx, &searchv1.ListMembersRequest{Host: host, PageToken: token, PageSize: size})
-		if err != nil {
-			return nil, "", explain("list the members of "+host, "search", err)
-		}
-		entries := make([]member, len(page.GetMembers()))
-		for i, m := range page.GetMembers() {
-			entries[i] = member{PubKey: hex.EncodeToString(m.GetPubkey()), Role: m.GetRole(), Since: m.GetAddTime().AsTime()}
-		}
-		return entries, page.GetNextPageToken(), nil
-	})
+	return list(ctx, r, "PUBKEY\tROLE\tSINCE",
+		func(ctx context.Context, token string, size uint32) ([]member, string, error) {
+			page, err := r.client.ListMembers(ctx, &searchv1.ListMembersRequest{Host: host, PageToken: token, PageSize: size})
+			if err != nil {
+				return nil, "", explain("list the members of "+host, "search", err)
+			}
+			entries := make([]member, len(page.GetMembers()))
+			for i, m := range page.GetMembers() {
+				entries[i] = member{PubKey: hex.EncodeToString(m.GetPubkey()), Role: m.GetRole(), Since: m.GetAddTime().AsTime()}
+			}
+			return entries, page.GetNextPageToken(), nil
+		})
 }
 
-// list prints page after page until there is none or the limit is reached; no more than a page is held.
-func list[E interface{ row() string }](ctx context.Context, r *Reader, heading string, read func(ctx context.Context, token string, size uint32) ([]E, string, error)) error {
+// list prints page after page until there is none or the limit is reached; no more than a page is
+// held.
+func list[E interface{ row() string }](
+	ctx context.Context, r *Reader, heading string,
+	read func(ctx context.Context, token string, size uint32) ([]E, string, error),
+) error {
 	encoder := json.NewEncoder(r.list.Out)
 	token, left := "", r.list.Limit
 	for first := true; first || (token != "" && left > 0); first = false {

@@ -25,7 +25,9 @@ type lists struct {
 	searchv1.UnimplementedDirectoryServiceServer
 }
 
-func (lists) ListCommunities(_ context.Context, r *searchv1.ListCommunitiesRequest) (*searchv1.ListCommunitiesResponse, error) {
+func (lists) ListCommunities(
+	_ context.Context, r *searchv1.ListCommunitiesRequest,
+) (*searchv1.ListCommunitiesResponse, error) {
 	var page searchv1.ListCommunitiesResponse
 	first, _ := strconv.Atoi(r.GetPageToken())
 	for i := first; i < 5; i++ {
@@ -34,7 +36,8 @@ func (lists) ListCommunities(_ context.Context, r *searchv1.ListCommunitiesReque
 			break
 		}
 		page.Communities = append(page.Communities, &searchv1.CommunityEntry{
-			Hosts: []string{"c" + strconv.Itoa(i) + ".example", "alias"}, Name: "Team\n\x1b[31m" + strconv.Itoa(i), Closed: i == 0, Uuid: "u" + strconv.Itoa(i),
+			Hosts: []string{"c" + strconv.Itoa(i) + ".example", "alias"}, Name: "Team\n\x1b[31m" + strconv.Itoa(i),
+			Closed: i == 0, Uuid: "u" + strconv.Itoa(i),
 			Members: uint32(i) * 25_000, CreateTime: someDay, Deleting: i == 4,
 		})
 		if i > 2 {
@@ -49,7 +52,9 @@ func (lists) ListMembers(_ context.Context, r *searchv1.ListMembersRequest) (*se
 		return nil, fault.New(fault.NotFound, "no such community")
 	}
 	alice := nostrtest.PubKey("alice")
-	return &searchv1.ListMembersResponse{Members: []*searchv1.MemberEntry{{Pubkey: alice[:], Role: "owner", AddTime: someDay}}}, nil
+	return &searchv1.ListMembersResponse{
+		Members: []*searchv1.MemberEntry{{Pubkey: alice[:], Role: "owner", AddTime: someDay}},
+	}, nil
 }
 
 func reader(t *testing.T, limit int, asJSON bool) (r *operator.Reader, out, notes *strings.Builder) {
@@ -87,14 +92,17 @@ func TestListsStopAtTheLimit(t *testing.T) {
 func TestListMembers(t *testing.T) {
 	r, out, _ := reader(t, 10, false)
 	require.NoError(t, r.Members(t.Context(), "c0.example"))
-	require.Regexp(t, `^PUBKEY +ROLE +SINCE\n`+nostrtest.PubKey("alice").String()+` +owner +2026-01-02 03:04\n$`, out.String())
+	require.Regexp(t, `^PUBKEY +ROLE +SINCE\n`+nostrtest.PubKey("alice").String()+` +owner +2026-01-02 03:04\n$`,
+		out.String())
 	require.EqualError(t, r.Members(t.Context(), "elsewhere"), "list the members of elsewhere: no such community")
 
 	r, out, _ = reader(t, 10, true)
 	require.NoError(t, r.Members(t.Context(), "c0.example"))
-	require.JSONEq(t, `{"pubkey":"`+nostrtest.PubKey("alice").String()+`","role":"owner","since":"2026-01-02T03:04:05Z"}`, out.String())
+	require.JSONEq(t, `{"pubkey":"`+nostrtest.PubKey("alice").String()+`","role":"owner","since":"2026-01-02T03:04:05Z"}`,
+		out.String())
 
-	nobody, err := operator.DialReader("unix://"+filepath.Join(t.TempDir(), "nobody"), operator.List{Out: out, Notes: out, Limit: 1})
+	nobody, err := operator.DialReader("unix://"+filepath.Join(t.TempDir(), "nobody"),
+		operator.List{Out: out, Notes: out, Limit: 1})
 	require.NoError(t, err)
 	defer nobody.Close()
 	require.ErrorContains(t, nobody.Communities(t.Context()), "list the communities: cannot reach search (dial unix ")

@@ -1,9 +1,10 @@
-// Package operator is the operator's command line: communities and their members, and the migrations.
+// Package operator is the operator's command line: communities and their members, and the
+// migrations.
 //
-// It changes them through ingest's DirectoryService and lists them through that of search, over the unix sockets
-// in the all-in-one's data directory, which only that user may open, or over the cluster's network. It must
-// never read or write Postgres itself except for the migrations: ingest is the only writer, search the only
-// reader. There are no goroutines.
+// It changes them through ingest's DirectoryService and lists them through that of search, over the
+// unix sockets in the all-in-one's data directory, which only that user may open, or over the
+// cluster's network. It must never read or write Postgres itself except for the migrations: ingest
+// is the only writer, search the only reader. There are no goroutines.
 package operator
 
 import (
@@ -34,8 +35,8 @@ type Directory struct {
 	out    io.Writer
 }
 
-// Dial prepares a connection to target (host:port or unix:///path); the first call connects. What the
-// commands have to say goes to out.
+// Dial prepares a connection to target (host:port or unix:///path); the first call connects. What
+// the commands have to say goes to out.
 func Dial(target string, out io.Writer) (*Directory, error) {
 	conn, err := rpc.Dial(target, rpc.Deps{})
 	if err != nil {
@@ -60,8 +61,8 @@ type Create struct {
 	IfMissing bool
 }
 
-// CreateCommunity creates a community. If its host has one that is as it was asked for, nothing is done; if it is otherwise,
-// that is an error.
+// CreateCommunity creates a community. If its host has one that is as it was asked for, nothing is
+// done; if it is otherwise, that is an error.
 func (d *Directory) CreateCommunity(ctx context.Context, c Create) error {
 	access, err := parseAccess(c.Access)
 	if err != nil {
@@ -88,7 +89,8 @@ func (d *Directory) CreateCommunity(ctx context.Context, c Create) error {
 	case response.GetCreated():
 		return d.say("created the %s community %s, served %s", c.Access, canonical(c.Host), soon)
 	case len(differences) > 0 && !c.IfMissing:
-		return fmt.Errorf("create a community for %s: it has one already, and not as asked for: %s; nothing was changed (apiary community set, alias, "+
+		return fmt.Errorf("create a community for %s: it has one already, and not as asked for: %s; nothing was "+
+			"changed (apiary community set, alias, "+
 			"transfer and unarchive change it)", c.Host, strings.Join(differences, ", "))
 	}
 	return d.say("%s has a community already; nothing was changed", canonical(c.Host))
@@ -164,7 +166,8 @@ func (d *Directory) PutMember(ctx context.Context, host, pubkey, role string) er
 	return d.say("%s is now %s of %s", pubkey, role, canonical(host))
 }
 
-// RemoveMember removes a member, and says of an agent that its owner admits it all the same. Who is no member is an error.
+// RemoveMember removes a member, and says of an agent that its owner admits it all the same. Who is
+// no member is an error.
 func (d *Directory) RemoveMember(ctx context.Context, host, pubkey string) error {
 	key, err := parsePubKey(pubkey)
 	if err != nil {
@@ -178,15 +181,18 @@ func (d *Directory) RemoveMember(ctx context.Context, host, pubkey string) error
 	}
 	admitted := ""
 	if owner := response.GetAdmittedBy(); len(owner) > 0 {
-		admitted = fmt.Sprintf(", but its owner %x admits it as its agent: to keep it out takes a ban, or the removal of the owner", owner)
+		admitted = fmt.Sprintf(", but its owner %x admits it as its agent: to keep it out takes a ban, or the "+
+			"removal of the owner", owner)
 	}
 	if !response.GetRemoved() {
-		return fmt.Errorf("remove a member from %s: %s is none%s; apiary community members %s lists them", host, pubkey, admitted, host)
+		return fmt.Errorf("remove a member from %s: %s is none%s; apiary community members %s lists them", host, pubkey,
+			admitted, host)
 	}
 	return d.say("%s is not a member of %s any more%s", pubkey, canonical(host), admitted)
 }
 
-// soon is how long a gateway that was asked for a host before may not know what has become of it (gateway's host-ttl).
+// soon is how long a gateway that was asked for a host before may not know what has become of it
+// (gateway's host-ttl).
 const soon = "within 5 seconds"
 
 // canonical is the one form of a host, in which services know it.
@@ -206,7 +212,8 @@ func (d *Directory) say(format string, args ...any) error {
 type UnreachableError struct {
 	// What was to be done, and by which service.
 	What, Service string
-	// Reason is the system's, such as "dial unix /data/control/ingest.sock: connect: no such file or directory".
+	// Reason is the system's, such as "dial unix /data/control/ingest.sock: connect: no such file or
+	// directory".
 	Reason string
 }
 
@@ -228,7 +235,8 @@ func explain(what, service string, err error) error {
 			reason = strings.TrimSuffix(dial, `"`)
 		}
 		if strings.Contains(reason, "server preface") {
-			return fmt.Errorf("%s: who answers there does not speak gRPC, and so is not %s (make cluster prints the addresses; the usual ports are 7401 of ingest, 7403 of search)", what, service)
+			return fmt.Errorf("%s: who answers there does not speak gRPC, and so is not %s (make cluster prints the "+
+				"addresses; the usual ports are 7401 of ingest, 7403 of search)", what, service)
 		}
 		return &UnreachableError{What: what, Service: service, Reason: reason}
 	}
@@ -242,7 +250,8 @@ func wayOn(message string) string {
 		return ""
 	}
 	host, _, _ := strings.Cut(rest, " ")
-	return fmt.Sprintf(" (when everything of that is removed, apiary community release %s lets the host go)", canonical(host))
+	return fmt.Sprintf(" (when everything of that is removed, apiary community release %s lets the host go)",
+		canonical(host))
 }
 
 func parseAccess(text string) (ingestv1.Access, error) {

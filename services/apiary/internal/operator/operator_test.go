@@ -40,7 +40,9 @@ type directory struct {
 	stage           ingestv1.DeletionStage
 }
 
-func (d *directory) CreateCommunity(_ context.Context, r *ingestv1.CreateCommunityRequest) (*ingestv1.CreateCommunityResponse, error) {
+func (d *directory) CreateCommunity(
+	_ context.Context, r *ingestv1.CreateCommunityRequest,
+) (*ingestv1.CreateCommunityResponse, error) {
 	switch r.GetHost() {
 	case "old.example":
 		return nil, fault.New(fault.Exists, "host_retired: old.example was the host of a community that was deleted")
@@ -54,7 +56,9 @@ func (d *directory) CreateCommunity(_ context.Context, r *ingestv1.CreateCommuni
 	return &ingestv1.CreateCommunityResponse{Community: 2, Created: true}, nil
 }
 
-func (d *directory) UpdateCommunity(_ context.Context, r *ingestv1.UpdateCommunityRequest) (*ingestv1.UpdateCommunityResponse, error) {
+func (d *directory) UpdateCommunity(
+	_ context.Context, r *ingestv1.UpdateCommunityRequest,
+) (*ingestv1.UpdateCommunityResponse, error) {
 	if r.GetHost() != "localhost" {
 		return nil, fault.New(fault.NotFound, "no community has this host")
 	}
@@ -67,7 +71,9 @@ func (d *directory) PutMember(_ context.Context, r *ingestv1.PutMemberRequest) (
 	return &ingestv1.PutMemberResponse{}, nil
 }
 
-func (d *directory) RemoveMember(_ context.Context, r *ingestv1.RemoveMemberRequest) (*ingestv1.RemoveMemberResponse, error) {
+func (d *directory) RemoveMember(
+	_ context.Context, r *ingestv1.RemoveMemberRequest,
+) (*ingestv1.RemoveMemberResponse, error) {
 	_, was := d.members[string(r.GetPubkey())]
 	delete(d.members, string(r.GetPubkey()))
 	return &ingestv1.RemoveMemberResponse{Removed: was, AdmittedBy: d.admittedBy}, nil
@@ -106,24 +112,31 @@ func TestCommunity(t *testing.T) {
 	client, out := serve(t, d)
 	alice := nostrtest.PubKey("alice")
 
-	require.NoError(t, client.CreateCommunity(t.Context(), operator.Create{Host: "Team.Example.:443", Access: "closed", Owner: alice.String()}))
+	require.NoError(t, client.CreateCommunity(t.Context(),
+		operator.Create{Host: "Team.Example.:443", Access: "closed", Owner: alice.String()}))
 	require.Equal(t, "created the closed community team.example, served within 5 seconds\n", out.String())
 	require.NoError(t, client.CreateCommunity(t.Context(), operator.Create{Host: "localhost", Access: "open"}))
 	require.Contains(t, out.String(), "localhost has a community already")
-	require.NoError(t, client.CreateCommunity(t.Context(), operator.Create{Host: "localhost", Aliases: []string{"other.example"}, Access: "open", IfMissing: true}))
-	require.EqualError(t, client.CreateCommunity(t.Context(), operator.Create{Host: "localhost", Aliases: []string{"other.example"}, Access: "open"}),
-		"create a community for localhost: it has one already, and not as asked for: description, aliases; nothing was changed "+
+	require.NoError(t, client.CreateCommunity(t.Context(),
+		operator.Create{Host: "localhost", Aliases: []string{"other.example"}, Access: "open", IfMissing: true}))
+	require.EqualError(t, client.CreateCommunity(t.Context(),
+		operator.Create{Host: "localhost", Aliases: []string{"other.example"}, Access: "open"}),
+		"create a community for localhost: it has one already, and not as asked for: description, aliases; "+
+			"nothing was changed "+
 			"(apiary community set, alias, transfer and unarchive change it)")
 	retired := operator.Create{Host: "old.example", Access: "open"}
-	require.EqualError(t, client.CreateCommunity(t.Context(), retired), "create a community for old.example: host_retired: old.example was the host of "+
-		"a community that was deleted (when everything of that is removed, apiary community release old.example lets the host go)")
+	require.EqualError(t, client.CreateCommunity(t.Context(), retired),
+		"create a community for old.example: host_retired: old.example was the host of "+
+			"a community that was deleted (when everything of that is removed, apiary community release old.example "+
+			"lets the host go)")
 	retired.IfMissing = true
 	require.NoError(t, client.CreateCommunity(t.Context(), retired))
 
 	require.NoError(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Access: "closed"}))
 	require.Contains(t, out.String(), "changed the community localhost\n")
 	require.Equal(t, ingestv1.Access_ACCESS_CLOSED, d.access)
-	require.NoError(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", UnknownKinds: "registry-only"}))
+	require.NoError(t, client.UpdateCommunity(t.Context(),
+		operator.Update{Host: "localhost", UnknownKinds: "registry-only"}))
 	require.Equal(t, ingestv1.UnknownKinds_UNKNOWN_KINDS_REGISTRY_ONLY, d.unknown)
 	require.NoError(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Agents: "refuse"}))
 	require.Equal(t, ingestv1.Agents_AGENTS_REFUSE, d.agents)
@@ -135,7 +148,8 @@ func TestCommunity(t *testing.T) {
 	require.NoError(t, client.RemoveMember(t.Context(), "127.0.0.1", npub))
 	require.Contains(t, out.String(), npub+" is not a member of localhost any more\n")
 	require.Empty(t, d.members)
-	require.ErrorContains(t, client.RemoveMember(t.Context(), "localhost", npub), "is none; apiary community members localhost lists them")
+	require.ErrorContains(t, client.RemoveMember(t.Context(), "localhost", npub),
+		"is none; apiary community members localhost lists them")
 
 	// An agent's owner may admit it all the same, whether it was a member itself or not.
 	require.NotContains(t, out.String(), "admits it")
@@ -153,9 +167,13 @@ func TestMistakes(t *testing.T) {
 	err := client.UpdateCommunity(t.Context(), operator.Update{Host: "elsewhere", Access: "open"})
 	require.EqualError(t, err, "change the community of elsewhere: no community has this host")
 	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost"}), "nothing to change")
-	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", UnknownKinds: "some"}), "allow or registry-only")
-	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Agents: "some"}), "admit or refuse")
-	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Access: "ajar"}), "open or closed")
+	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{
+		Host: "localhost", UnknownKinds: "some",
+	}), "allow or registry-only")
+	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Agents: "some"}),
+		"admit or refuse")
+	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Access: "ajar"}),
+		"open or closed")
 	require.ErrorContains(t, client.PutMember(t.Context(), "localhost", "npub1", "member"), "public key")
 
 	nobody, err := operator.Dial("unix://"+filepath.Join(t.TempDir(), "nobody"), &strings.Builder{})
@@ -175,24 +193,28 @@ func TestAnotherServiceAnswers(t *testing.T) {
 	require.NoError(t, err)
 	defer client.Close()
 	err = client.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
-	require.EqualError(t, err, "add a member to localhost: search answers there, not ingest: --ingest wants an address of ingest (make cluster prints them; the usual ports are 7401 of ingest, 7403 of search)")
+	require.EqualError(t, err, "add a member to localhost: search answers there, not ingest: --ingest wants an "+
+		"address of ingest (make cluster prints them; the usual ports are 7401 of ingest, 7403 of search)")
 
 	ingest := listen(t, func(r grpc.ServiceRegistrar) { ingestv1.RegisterDirectoryServiceServer(r, &directory{}) })
 	reader, err := operator.DialReader(ingest, operator.List{Out: &strings.Builder{}, Notes: &strings.Builder{}, Limit: 1})
 	require.NoError(t, err)
 	defer reader.Close()
-	require.ErrorContains(t, reader.Communities(t.Context()), "list the communities: ingest answers there, not search: --search wants")
+	require.ErrorContains(t, reader.Communities(t.Context()),
+		"list the communities: ingest answers there, not search: --search wants")
 
 	nobody := listen(t, func(grpc.ServiceRegistrar) {})
 	other, err := operator.Dial(nobody, &strings.Builder{})
 	require.NoError(t, err)
 	defer other.Close()
-	require.ErrorContains(t, other.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()), "another service answers there, not ingest")
+	require.ErrorContains(t, other.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()),
+		"another service answers there, not ingest")
 
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
 	clients, err := operator.Dial(strings.TrimPrefix(web.URL, "http://"), &strings.Builder{})
 	require.NoError(t, err)
 	defer clients.Close()
-	require.ErrorContains(t, clients.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()), "does not speak gRPC")
+	require.ErrorContains(t, clients.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()),
+		"does not speak gRPC")
 }

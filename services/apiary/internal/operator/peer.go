@@ -36,8 +36,8 @@ func (e *wrongServiceError) Error() string {
 	return e.Answered + " answers there"
 }
 
-// peer is a connection that finds out who is at its end if that does not offer what it is asked for: the address of
-// one service is easily given for another's.
+// peer is a connection that finds out who is at its end if that does not offer what it is asked
+// for: the address of one service is easily given for another's.
 type peer struct{ *grpc.ClientConn }
 
 // Invoke calls a method.
@@ -57,5 +57,6 @@ func (p peer) Invoke(ctx context.Context, method string, args, reply any, opts .
 
 // misdirected is what a person is told who gave one service's address for another's.
 func misdirected(what, service string, wrong *wrongServiceError) error {
-	return fmt.Errorf("%s: %w, not %s: --%s wants an address of %s (make cluster prints them; the usual ports are 7401 of ingest, 7403 of search)", what, wrong, service, service, service)
+	return fmt.Errorf("%s: %w, not %s: --%s wants an address of %s (make cluster prints them; the usual ports "+
+		"are 7401 of ingest, 7403 of search)", what, wrong, service, service, service)
 }

@@ -22,13 +22,13 @@ const claimName = "apiary serve "
 const claimKey = 0x7365727665
 
 const (
-	// claimPatience is how long a start waits for the claim, so that a restart after a crash does not meet what is
-	// left of the session before.
+	// claimPatience is how long a start waits for the claim, so that a restart after a crash does not
+	// meet what is left of the session before.
 	claimPatience = 3 * time.Second
 	// claimPause lies between two tries to get the claim.
 	claimPause = 200 * time.Millisecond
-	// claimCheck is how often a quiet session is asked whether it is still there; one that the server ends is
-	// noticed at once.
+	// claimCheck is how often a quiet session is asked whether it is still there; one that the server
+	// ends is noticed at once.
 	claimCheck = 2 * time.Second
 	// claimAnswer bounds every statement and every connect.
 	claimAnswer = 5 * time.Second
@@ -36,7 +36,8 @@ const (
 
 // claimedError says that another process has the database.
 type claimedError struct {
-	// by names the holder as far as this user may know, such as "process 17 on hive"; since is when it came.
+	// by names the holder as far as this user may know, such as "process 17 on hive"; since is when it
+	// came.
 	by      string
 	session session // the holder's
 }
@@ -57,8 +58,9 @@ func (e *claimedError) Error() string {
 		"or run the services apart, as a cluster with one NATS"
 }
 
-// claim keeps other all-in-ones off a database: a session of its own in Postgres that holds an advisory lock.
-// The goroutine that runs watch owns it; before and after that, whoever has taken it.
+// claim keeps other all-in-ones off a database: a session of its own in Postgres that holds an
+// advisory lock. The goroutine that runs watch owns it; before and after that, whoever has taken
+// it.
 type claim struct {
 	url  config.Secret
 	log  *slog.Logger
@@ -112,8 +114,8 @@ func (c *claim) try(ctx context.Context) error {
 	return nil
 }
 
-// The holder of the lock, by the way in which pg_locks shows an advisory lock of 64 bits. What another user's session
-// is called is hidden from users without rights.
+// The holder of the lock, by the way in which pg_locks shows an advisory lock of 64 bits. What
+// another user's session is called is hidden from users without rights.
 const sqlHolder = `SELECT l.pid, coalesce(a.application_name, ''), coalesce(a.backend_start, 'epoch')
 FROM pg_locks l LEFT JOIN pg_stat_activity a ON a.pid = l.pid
 WHERE l.locktype = 'advisory' AND l.granted AND l.objsubid = 1
@@ -142,9 +144,9 @@ func lock(ctx context.Context, conn *pgx.Conn) (own session, err error) {
 	return own, &claimedError{by: by, session: holder}
 }
 
-// watch keeps the claim until ctx is done: should the session end, it gets another one. It fails with a
-// *claimedError when somebody else has claimed the database meanwhile. While Postgres cannot be reached nobody can,
-// and this goes on.
+// watch keeps the claim until ctx is done: should the session end, it gets another one. It fails
+// with a *claimedError when somebody else has claimed the database meanwhile. While Postgres cannot
+// be reached nobody can, and this goes on.
 func (c *claim) watch(ctx context.Context) error {
 	for {
 		err := c.wait(ctx)

@@ -26,7 +26,8 @@ func (m messages) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// take claims the database and watches over it; what it logs and how the watching ends come in the channels.
+// take claims the database and watches over it; what it logs and how the watching ends come in the
+// channels.
 func take(t *testing.T, url string) (c *claim, logged chan string, ended chan error) {
 	t.Helper()
 	logged, ended = make(chan string, 100), make(chan error, 1)
@@ -76,7 +77,8 @@ func TestADatabaseIsClaimedByOne(t *testing.T) {
 func TestALostClaimIsTakenAgain(t *testing.T) {
 	url := pgtest.Empty(t)
 	_, logged, _ := take(t, url)
-	_, err := connect(t, url).Exec(t.Context(), `SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory'`)
+	_, err := connect(t, url).Exec(t.Context(),
+		`SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory'`)
 	require.NoError(t, err)
 	require.Equal(t, "claim on the database lost, trying to get it again", <-logged)
 	next := <-logged
@@ -113,7 +115,8 @@ func TestAClaimThatAnotherHasTakenEndsTheWatching(t *testing.T) {
 	}()
 	admin := connect(t, url)
 	for queued := false; !queued; { // who waits in the queue gets it before anybody who comes later
-		require.NoError(t, admin.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND NOT granted)`).Scan(&queued))
+		require.NoError(t, admin.QueryRow(t.Context(),
+			`SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND NOT granted)`).Scan(&queued))
 	}
 	_, err := admin.Exec(t.Context(), `SELECT pg_terminate_backend($1)`, c.session.pid)
 	require.NoError(t, err)

@@ -20,9 +20,9 @@ const (
 	Search = "search"
 )
 
-// ControlSocket returns the path of the socket that the operator's commands use for a service (Ingest or Search) of
-// the all-in-one on this data directory. A path that is too long for a socket is replaced by one under /tmp that
-// both sides derive from it.
+// ControlSocket returns the path of the socket that the operator's commands use for a service
+// (Ingest or Search) of the all-in-one on this data directory. A path that is too long for a socket
+// is replaced by one under /tmp that both sides derive from it.
 func ControlSocket(data, service string) (string, error) {
 	data, err := filepath.Abs(data)
 	if err != nil {
@@ -36,9 +36,10 @@ func ControlSocket(data, service string) (string, error) {
 	return filepath.Join("/tmp", "apiary-control-"+hex.EncodeToString(sum[:8]), service+".sock"), nil
 }
 
-// makeControlDir makes the socket's directory, which only this user may enter: that, and not the mode of
-// the socket, keeps others away from the moment it is there. Under /tmp anybody may have made the
-// directory first, so one that is not ours is refused. made is false when it was there already.
+// makeControlDir makes the socket's directory, which only this user may enter: that, and not the
+// mode of the socket, keeps others away from the moment it is there. Under /tmp anybody may have
+// made the directory first, so one that is not ours is refused. made is false when it was there
+// already.
 func makeControlDir(socket string) (made bool, err error) {
 	dir := filepath.Dir(socket)
 	if err = os.Mkdir(dir, 0o700); err == nil {
@@ -56,14 +57,17 @@ func makeControlDir(socket string) (made bool, err error) {
 	case !ok || !info.IsDir():
 		return false, fmt.Errorf("make control directory: %s is there and is no directory", dir)
 	case int(stat.Uid) != os.Geteuid():
-		return false, fmt.Errorf("make control directory: %s belongs to another user (id %d): run as that one, or choose another data directory", dir, stat.Uid)
+		return false, fmt.Errorf("make control directory: %s belongs to another user (id %d): run as that one, or "+
+			"choose another data directory", dir, stat.Uid)
 	case info.Mode().Perm() != 0o700:
-		return false, fmt.Errorf("make control directory: others may enter %s (mode %04o): chmod 700 it", dir, info.Mode().Perm())
+		return false, fmt.Errorf("make control directory: others may enter %s (mode %04o): chmod 700 it", dir,
+			info.Mode().Perm())
 	}
 	return false, nil
 }
 
-// removeControlDir removes the socket's directory when it is not in the data directory, where it may stay.
+// removeControlDir removes the socket's directory when it is not in the data directory, where it
+// may stay.
 func removeControlDir(data, socket string) error {
 	dir := filepath.Dir(socket)
 	if filepath.Dir(dir) == data {

@@ -46,8 +46,8 @@ type process struct {
 	control  string // the socket at which search answers the operator's commands; that of ingest is beside it
 	// made is set when the directory of control was not there.
 	made bool
-	// begun is set when nothing refuses the start any more: the database is this process's. Run sets it, and whoever has
-	// waited for Run reads it.
+	// begun is set when nothing refuses the start any more: the database is this process's. Run sets
+	// it, and whoever has waited for Run reads it.
 	begun bool
 
 	mu      sync.Mutex
@@ -69,7 +69,8 @@ func newProcess(cfg Config, dir *datadir.Dir, env *boot.Env, program string, out
 		p.cfg.Services.Gateway.Contact = p.operator.key.PubKey().String()
 	}
 	if p.cfg.Services.Gateway.MaxNewQueries == 0 && !p.cfg.Postgres.URL.IsSet() {
-		// All of a query is computed on the processors of this machine: one of them is left to those who ask little.
+		// All of a query is computed on the processors of this machine: one of them is left to those who
+		// ask little.
 		p.cfg.Services.Gateway.MaxNewQueries = int64(max(runtime.GOMAXPROCS(0)-1, 1))
 	}
 	if !p.cfg.Services.Ingest.RelayKey.IsSet() {
@@ -94,8 +95,8 @@ func newProcess(cfg Config, dir *datadir.Dir, env *boot.Env, program string, out
 	return p, nil
 }
 
-// discard removes what newProcess has made: a start that is refused leaves nothing behind. Nobody has seen the keys, and nothing
-// was signed with them.
+// discard removes what newProcess has made: a start that is refused leaves nothing behind. Nobody
+// has seen the keys, and nothing was signed with them.
 func (p *process) discard() error {
 	var errs []error
 	for _, id := range []identity{p.operator, p.relay} {
@@ -146,7 +147,8 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 		return err
 	}
 	nats, err := embedded.Start(ctx, embedded.Config{
-		StoreDir: p.dir.Path("nats"), MaxStore: p.cfg.NATS.MaxStore, MaxMemory: p.cfg.NATS.MaxMemory, Log: logPart(p.env, "nats"),
+		StoreDir: p.dir.Path("nats"), MaxStore: p.cfg.NATS.MaxStore, MaxMemory: p.cfg.NATS.MaxMemory,
+		Log: logPart(p.env, "nats"),
 	})
 	if err != nil {
 		return err
@@ -159,12 +161,14 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 	return p.services(ctx, ready, database, nats, lost)
 }
 
-// database returns the database to use and what stops it. Should it end by itself, lost gets the reason.
+// database returns the database to use and what stops it. Should it end by itself, lost gets the
+// reason.
 func (p *process) database(ctx context.Context, lost chan<- error) (url config.Secret, stop func() error, err error) {
 	if p.cfg.Postgres.URL.IsSet() {
 		return p.cfg.Postgres.URL, func() error { return nil }, nil
 	}
-	cluster, err := local.Start(ctx, local.Config{DataDir: p.dir.Path("postgres"), Restart: true, Log: logPart(p.env, "postgres")})
+	cluster, err := local.Start(ctx,
+		local.Config{DataDir: p.dir.Path("postgres"), Restart: true, Log: logPart(p.env, "postgres")})
 	if err != nil {
 		return url, nil, err
 	}
@@ -180,9 +184,11 @@ func (p *process) database(ctx context.Context, lost chan<- error) (url config.S
 	return config.NewSecret(cluster.URL()), stop, nil
 }
 
-// claim keeps other all-in-ones off the database until it is released. Should one have it nevertheless, lost gets the
-// reason.
-func (p *process) claim(ctx context.Context, database config.Secret, lost chan<- error) (release func() error, err error) {
+// claim keeps other all-in-ones off the database until it is released. Should one have it
+// nevertheless, lost gets the reason.
+func (p *process) claim(
+	ctx context.Context, database config.Secret, lost chan<- error,
+) (release func() error, err error) {
 	claim, err := takeClaim(ctx, database, logPart(p.env, "postgres"))
 	if err != nil {
 		return nil, err
@@ -202,7 +208,9 @@ func (p *process) claim(ctx context.Context, database config.Secret, lost chan<-
 }
 
 // services runs the services on a database and a bus that are there.
-func (p *process) services(ctx context.Context, ready func(), database config.Secret, nats *embedded.Server, lost <-chan error) error {
+func (p *process) services(
+	ctx context.Context, ready func(), database config.Secret, nats *embedded.Server, lost <-chan error,
+) error {
 	deps := apiary.Deps{
 		SearchListen: "unix://" + p.control, Version: buildinfo.Read().Version, Log: p.env.Log,
 		MeterProvider: p.env.Telemetry.MeterProvider, TracerProvider: p.env.Telemetry.TracerProvider,
@@ -236,7 +244,8 @@ func (p *process) services(ctx context.Context, ready func(), database config.Se
 	return p.supervise(ctx, ready, services, lost)
 }
 
-// supervise runs the services, says when they are ready, and ends them when the database has ended or is another's.
+// supervise runs the services, says when they are ready, and ends them when the database has ended
+// or is another's.
 func (p *process) supervise(ctx context.Context, ready func(), services *apiary.Service, lost <-chan error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

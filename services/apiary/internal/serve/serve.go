@@ -21,8 +21,8 @@ import (
 // adminFile holds the address of the admin listener while the process runs.
 const adminFile = "admin.addr"
 
-// Run runs the all-in-one until ctx is done. program is how the user called us; what a person should read
-// goes to out, logs to logs.
+// Run runs the all-in-one until ctx is done. program is how the user called us; what a person
+// should read goes to out, logs to logs.
 func Run(ctx context.Context, cfg Config, loaded *config.Loaded, program string, out, logs io.Writer) (err error) {
 	path, err := DataDir(cfg.Data, cfg.DataHome)
 	if err != nil {
@@ -50,7 +50,8 @@ func Run(ctx context.Context, cfg Config, loaded *config.Loaded, program string,
 	})
 }
 
-// leave lets the directory go, with what a start has made in it that was refused. p is nil if it was refused early.
+// leave lets the directory go, with what a start has made in it that was refused. p is nil if it
+// was refused early.
 func leave(dir *datadir.Dir, p *process) error {
 	switch {
 	case p == nil:
@@ -75,7 +76,8 @@ func checkListen(ctx context.Context, address string) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("another program listens on %s: stop it, or choose another port (make up PORT=3001, apiary serve --listen 127.0.0.1:3001)", address)
+		return fmt.Errorf("another program listens on %s: stop it, or choose another port (make up PORT=3001, "+
+			"apiary serve --listen 127.0.0.1:3001)", address)
 	case err != nil:
 		return fmt.Errorf("listen for clients: %w", err)
 	}
@@ -85,8 +87,8 @@ func checkListen(ctx context.Context, address string) error {
 // usualAdmin is where the admin listener is unless something else has that port.
 var usualAdmin = config.Loopback(config.PortAdmin)
 
-// adminAddress resolves autoAdmin. Somebody may take the address before it is used; then the start fails
-// and says so.
+// adminAddress resolves autoAdmin. Somebody may take the address before it is used; then the start
+// fails and says so.
 func adminAddress(ctx context.Context, listen string) (string, error) {
 	if listen != autoAdmin {
 		return listen, nil
@@ -111,7 +113,8 @@ func writeAdminAddress(dir *datadir.Dir, addr net.Addr) (remove func() error, er
 	return func() error { return os.Remove(path) }, datadir.Replace(path, []byte(text+"\n"))
 }
 
-// AdminAddress returns the address of the admin listener of the all-in-one that runs on the directory.
+// AdminAddress returns the address of the admin listener of the all-in-one that runs on the
+// directory.
 func AdminAddress(data string) (string, error) {
 	content, err := os.ReadFile(data + "/" + adminFile) //nolint:gosec // the operator's directory
 	if errors.Is(err, fs.ErrNotExist) {

@@ -122,8 +122,8 @@ func TestARefusedStartLeavesWhatItFound(t *testing.T) {
 	require.FileExists(t, filepath.Join(path, "operator.key"), "it may have signed something")
 }
 
-// The all-in-one computes fewer queries of newcomers at a time than it has processors, unless it is told to, or they are computed
-// elsewhere.
+// The all-in-one computes fewer queries of newcomers at a time than it has processors, unless it is
+// told to, or they are computed elsewhere.
 func TestNewcomersLeaveAProcessor(t *testing.T) {
 	for _, tt := range []struct {
 		database  string
@@ -209,7 +209,9 @@ func TestText(t *testing.T) {
 	require.NoError(t, err)
 	operator, err := loadIdentity(dir, "operator")
 	require.NoError(t, err)
-	p := &process{cfg: config.MustDefault(DefaultConfig()), dir: dir, program: "bin/apiary", relay: relay, operator: operator}
+	p := &process{
+		cfg: config.MustDefault(DefaultConfig()), dir: dir, program: "bin/apiary", relay: relay, operator: operator,
+	}
 
 	admin := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9090}
 	first := p.text(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 3000}, admin, true)

@@ -12,7 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 
-// localHost is the community that exists without asking. Clients that connect to 127.0.0.1 ask for it too.
+// localHost is the community that exists without asking. Clients that connect to 127.0.0.1 ask for
+// it too.
 const localHost = "localhost"
 
 // welcome creates the community and tells the person at the terminal what to do next.
@@ -25,8 +26,8 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	return err
 }
 
-// createCommunity makes the open community for localhost, owned by the operator, unless there is one, or was one that the
-// operator has deleted.
+// createCommunity makes the open community for localhost, owned by the operator, unless there is
+// one, or was one that the operator has deleted.
 func createCommunity(ctx context.Context, services *apiary.Service, operator identity) (created bool, err error) {
 	conn, err := services.Dial()
 	if err != nil {
@@ -68,7 +69,8 @@ func (p *process) text(addr, admin net.Addr, created bool) string {
 		}
 	}
 	if created {
-		fmt.Fprintf(&b, "made the community %q, open to any key; to close it to its members (%s client whoami prints your PUBKEY):\n", localHost, p.program)
+		fmt.Fprintf(&b, "made the community %q, open to any key; to close it to its members (%s client whoami "+
+			"prints your PUBKEY):\n", localHost, p.program)
 		fmt.Fprintf(&b, "    %s community member-add %s PUBKEY%s\n", p.program, localHost, dataFlag)
 		fmt.Fprintf(&b, "    %s community set %s --access closed%s\n", p.program, localHost, dataFlag)
 	}

@@ -22,7 +22,10 @@ func TestVerdictsAgeWithTheVersions(t *testing.T) {
 	require.False(t, g.Fresh(Versions{}), "nothing known is never fresh")
 	require.False(t, g.Allowed())
 
-	topic.Apply(Answer{Keys: []nostr.PubKey{alice, bob}, Allowed: []bool{true, true}, Moderator: []bool{true, false}, Until: []int64{0, 0}, At: Versions{Community: 2, Channel: 5}})
+	topic.Apply(Answer{
+		Keys: []nostr.PubKey{alice, bob}, Allowed: []bool{true, true}, Moderator: []bool{true, false}, Until: []int64{0, 0},
+		At: Versions{Community: 2, Channel: 5},
+	})
 	require.False(t, topic.Unsure())
 	require.True(t, g.Allowed())
 	require.True(t, g.Moderates())
@@ -30,12 +33,19 @@ func TestVerdictsAgeWithTheVersions(t *testing.T) {
 	require.False(t, g.Fresh(Versions{Community: 3, Channel: 5}))
 	require.False(t, g.Fresh(Versions{Community: 2, Channel: 6}))
 
-	topic.Apply(Answer{Keys: []nostr.PubKey{alice}, Allowed: []bool{false}, Moderator: []bool{false}, Until: []int64{0}, At: Versions{Community: 2, Channel: 6}})
+	topic.Apply(Answer{
+		Keys: []nostr.PubKey{alice}, Allowed: []bool{false}, Moderator: []bool{false}, Until: []int64{0},
+		At: Versions{Community: 2, Channel: 6},
+	})
 	require.False(t, g.Allowed())
 	require.False(t, g.Moderates())
-	topic.Apply(Answer{Keys: []nostr.PubKey{alice}, Allowed: []bool{true}, Moderator: []bool{false}, Until: []int64{0}, At: Versions{Community: 2, Channel: 1}})
+	topic.Apply(Answer{
+		Keys: []nostr.PubKey{alice}, Allowed: []bool{true}, Moderator: []bool{false}, Until: []int64{0},
+		At: Versions{Community: 2, Channel: 1},
+	})
 	require.True(t, g.Allowed())
-	require.False(t, g.Fresh(Versions{Community: 2, Channel: 6}), "the channel was made anew: it counts from the beginning")
+	require.False(t, g.Fresh(Versions{Community: 2, Channel: 6}),
+		"the channel was made anew: it counts from the beginning")
 	require.Equal(t, 1, topic.Len(), "bob was never subscribed")
 }
 
@@ -44,8 +54,9 @@ func TestVerdictsEndAtATime(t *testing.T) {
 	topic := NewTopic(1, "hive")
 	a, b := topic.Acquire(alice), topic.Acquire(bob)
 	topic.Apply(Answer{
-		Keys: []nostr.PubKey{alice, bob}, Allowed: []bool{true, false}, Moderator: []bool{false, false}, Until: []int64{1000, 2000},
-		At: Versions{Channel: 5}, Min: Versions{Channel: 5},
+		Keys: []nostr.PubKey{alice, bob}, Allowed: []bool{true, false}, Moderator: []bool{false, false},
+		Until: []int64{1000, 2000},
+		At:    Versions{Channel: 5}, Min: Versions{Channel: 5},
 	})
 	at := func(time int64) Versions { return Versions{Channel: 5, Time: time} }
 	require.True(t, a.Fresh(at(999)))
@@ -55,7 +66,8 @@ func TestVerdictsEndAtATime(t *testing.T) {
 	require.Empty(t, topic.Stale(at(999), nil, 10))
 	require.Equal(t, []nostr.PubKey{alice}, topic.Stale(at(1000), nil, 10), "also if it was asked about before")
 	require.True(t, topic.Apply(Answer{
-		Keys: []nostr.PubKey{alice}, Allowed: []bool{false}, Moderator: []bool{false}, Until: []int64{0}, At: Versions{Channel: 5}, Min: at(1000),
+		Keys: []nostr.PubKey{alice}, Allowed: []bool{false}, Moderator: []bool{false}, Until: []int64{0},
+		At: Versions{Channel: 5}, Min: at(1000),
 	}), "revoked")
 	require.True(t, a.Fresh(at(1<<60)))
 }
@@ -80,20 +92,27 @@ func TestStaleAsksForWhatIsNeededFirst(t *testing.T) {
 	topic.Acquire(carol)
 	require.Equal(t, []nostr.PubKey{bob, alice}, topic.Stale(Versions{}, []*Grant{b, b, a}, 2))
 	require.ElementsMatch(t, []nostr.PubKey{alice, bob, carol}, topic.Stale(Versions{}, []*Grant{b}, 10))
-	topic.Apply(Answer{Keys: []nostr.PubKey{alice, carol}, Allowed: []bool{true, false}, Moderator: []bool{false, false}, Until: []int64{0, 0}, At: Versions{Community: 1, Channel: 1}})
+	topic.Apply(Answer{
+		Keys: []nostr.PubKey{alice, carol}, Allowed: []bool{true, false}, Moderator: []bool{false, false},
+		Until: []int64{0, 0}, At: Versions{Community: 1, Channel: 1},
+	})
 	require.Equal(t, []nostr.PubKey{bob}, topic.Stale(Versions{Community: 1, Channel: 1}, []*Grant{a}, 10))
 }
 
 type checker func(*searchv1.CheckAccessRequest) (*searchv1.CheckAccessResponse, error)
 
-func (c checker) CheckAccess(_ context.Context, in *searchv1.CheckAccessRequest, _ ...grpc.CallOption) (*searchv1.CheckAccessResponse, error) {
+func (c checker) CheckAccess(
+	_ context.Context, in *searchv1.CheckAccessRequest, _ ...grpc.CallOption,
+) (*searchv1.CheckAccessResponse, error) {
 	return c(in)
 }
 
 func TestAsk(t *testing.T) {
 	t.Parallel()
 	down := errors.New("down")
-	q := Question{Community: 1, Channel: "hive", Keys: []nostr.PubKey{alice, bob}, Min: Versions{Community: 2, Channel: 3, Time: 100}}
+	q := Question{
+		Community: 1, Channel: "hive", Keys: []nostr.PubKey{alice, bob}, Min: Versions{Community: 2, Channel: 3, Time: 100},
+	}
 	tests := []struct {
 		name string
 		out  *searchv1.CheckAccessResponse
@@ -101,13 +120,38 @@ func TestAsk(t *testing.T) {
 		want error
 		at   Versions
 	}{
-		{"newer state", &searchv1.CheckAccessResponse{Allowed: []bool{true, false}, CommunityAclVersion: 2, ChannelAclVersion: 4}, nil, nil, Versions{Community: 2, Channel: 4}},
-		{"no such channel", &searchv1.CheckAccessResponse{Allowed: []bool{false, false}, CommunityAclVersion: 2}, nil, nil, Versions{Community: 2}},
-		{"half an answer", &searchv1.CheckAccessResponse{Allowed: []bool{true}, CommunityAclVersion: 2, ChannelAclVersion: 3}, nil, ErrUndecided, Versions{}},
-		{"half an answer about moderators", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, Moderator: []bool{true}}, nil, ErrUndecided, Versions{}},
-		{"one that holds for longer", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, Until: []int64{0, 101}, ChannelAclVersion: 3}, nil, nil, Versions{Channel: 3}},
-		{"one that has ended", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, Until: []int64{0, 100}}, nil, ErrUndecided, Versions{}},
-		{"half an answer about ends", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, Until: []int64{0}}, nil, ErrUndecided, Versions{}},
+		{
+			"newer state", &searchv1.CheckAccessResponse{
+				Allowed: []bool{true, false}, CommunityAclVersion: 2, ChannelAclVersion: 4,
+			}, nil, nil, Versions{Community: 2, Channel: 4},
+		},
+		{
+			"no such channel", &searchv1.CheckAccessResponse{Allowed: []bool{false, false}, CommunityAclVersion: 2}, nil, nil,
+			Versions{Community: 2},
+		},
+		{
+			"half an answer", &searchv1.CheckAccessResponse{
+				Allowed: []bool{true}, CommunityAclVersion: 2, ChannelAclVersion: 3,
+			}, nil, ErrUndecided, Versions{},
+		},
+		{
+			"half an answer about moderators", &searchv1.CheckAccessResponse{
+				Allowed: []bool{true, true}, Moderator: []bool{true},
+			}, nil, ErrUndecided, Versions{},
+		},
+		{
+			"one that holds for longer", &searchv1.CheckAccessResponse{
+				Allowed: []bool{true, true}, Until: []int64{0, 101}, ChannelAclVersion: 3,
+			}, nil, nil, Versions{Channel: 3},
+		},
+		{
+			"one that has ended", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, Until: []int64{0, 100}}, nil,
+			ErrUndecided, Versions{},
+		},
+		{
+			"half an answer about ends", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, Until: []int64{0}}, nil,
+			ErrUndecided, Versions{},
+		},
 		{"no answer", nil, down, down, Versions{}},
 	}
 	for _, tt := range tests {

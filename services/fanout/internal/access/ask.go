@@ -20,7 +20,8 @@ var ErrUndecided = errors.New("access is undecided")
 
 // Checker is the one call of search that access needs; the generated client satisfies it.
 type Checker interface {
-	CheckAccess(ctx context.Context, in *searchv1.CheckAccessRequest, opts ...grpc.CallOption) (*searchv1.CheckAccessResponse, error)
+	CheckAccess(ctx context.Context, in *searchv1.CheckAccessRequest,
+		opts ...grpc.CallOption) (*searchv1.CheckAccessResponse, error)
 }
 
 // Question asks which keys may read a topic, from a state at least as new as Min.
@@ -31,13 +32,15 @@ type Question struct {
 	Min       Versions
 }
 
-// Answer says for each key whether it may, and whether it moderates the community, from a state of versions At. The state is at least as new as
-// asked for, that is search's promise; At may still be lower than Question.Min, because a channel that was
-// deleted has no version. One that is made anew under its id begins above all that it had.
+// Answer says for each key whether it may, and whether it moderates the community, from a state of
+// versions At. The state is at least as new as asked for, that is search's promise; At may still be
+// lower than Question.Min, because a channel that was deleted has no version. One that is made anew
+// under its id begins above all that it had.
 type Answer struct {
 	Keys    []nostr.PubKey
 	Allowed []bool
-	// Moderator and Until are as long as Allowed. Until is when the verdict ends by itself, 0 for never, and later than Min.Time.
+	// Moderator and Until are as long as Allowed. Until is when the verdict ends by itself, 0 for
+	// never, and later than Min.Time.
 	Moderator []bool
 	Until     []int64
 	At        Versions
@@ -71,7 +74,8 @@ func Ask(ctx context.Context, c Checker, q Question) (Answer, error) {
 		until = make([]int64, len(q.Keys)) // likewise: ingest raises the version once it notices that something has ended
 	}
 	ended := func(at int64) bool { return !q.Min.precede(at) }
-	if len(out.GetAllowed()) != len(q.Keys) || len(moderator) != len(q.Keys) || len(until) != len(q.Keys) || slices.ContainsFunc(until, ended) {
+	if len(out.GetAllowed()) != len(q.Keys) || len(moderator) != len(q.Keys) || len(until) != len(q.Keys) ||
+		slices.ContainsFunc(until, ended) {
 		return Answer{}, fmt.Errorf("check access of %d keys: %w", len(q.Keys), ErrUndecided)
 	}
 	at := Versions{Community: out.GetCommunityAclVersion(), Channel: out.GetChannelAclVersion()}

@@ -4,17 +4,18 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Versions are the access versions of a community and one of its channels; Channel is 0 on the global
-// topic.
+// Versions are the access versions of a community and one of its channels; Channel is 0 on the
+// global topic.
 type Versions struct {
 	Community uint64
 	Channel   uint64
-	// Time is when they were read, in microseconds since the Unix epoch by the database's clock; 0 if that is not known. What
-	// ends at a time takes no new version with it.
+	// Time is when they were read, in microseconds since the Unix epoch by the database's clock; 0 if
+	// that is not known. What ends at a time takes no new version with it.
 	Time int64
 }
 
-// Covers reports whether a state of versions v is at least as new as one of versions w, but for what ends at a time.
+// Covers reports whether a state of versions v is at least as new as one of versions w, but for
+// what ends at a time.
 func (v Versions) Covers(w Versions) bool {
 	return v.Community >= w.Community && v.Channel >= w.Channel
 }
@@ -98,9 +99,9 @@ func (t *Topic) Len() int { return len(t.grants) }
 // Unsure reports whether there are keys on which there is no verdict at all.
 func (t *Topic) Unsure() bool { return t.unsure > 0 }
 
-// Stale returns up to limit keys whose verdicts are not good for versions v: those of must first, then
-// others of the topic that would have to be asked for next, unless they were: of a channel that was deleted there is no
-// newer verdict.
+// Stale returns up to limit keys whose verdicts are not good for versions v: those of must first,
+// then others of the topic that would have to be asked for next, unless they were: of a channel
+// that was deleted there is no newer verdict.
 func (t *Topic) Stale(v Versions, must []*Grant, limit int) []nostr.PubKey {
 	var keys []nostr.PubKey
 	taken := make(map[nostr.PubKey]struct{}, len(must))
@@ -127,10 +128,10 @@ func (t *Topic) Stale(v Versions, must []*Grant, limit int) []nostr.PubKey {
 	return keys
 }
 
-// Apply takes over an answer to a question about keys that Stale returned. Keys that left meanwhile are
-// skipped. The verdicts are as old as the answer says, also when that is older than asked for (see
-// Answer): they are then good for nothing but what the question was about. It reports whether a key that could
-// read the topic may not any more.
+// Apply takes over an answer to a question about keys that Stale returned. Keys that left meanwhile
+// are skipped. The verdicts are as old as the answer says, also when that is older than asked for
+// (see Answer): they are then good for nothing but what the question was about. It reports whether
+// a key that could read the topic may not any more.
 func (t *Topic) Apply(a Answer) (revoked bool) {
 	for i, key := range a.Keys {
 		g := t.grants[key]

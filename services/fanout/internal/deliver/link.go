@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// batchBytes bounds one message to a gateway, and rpc.BatchBytes what is in it besides handles: a gateway delivers together what
-	// comes in one message, so that an event for thousands of handles is not to be alone there. A message holds at least one item,
-	// whatever its size.
+	// batchBytes bounds one message to a gateway, and rpc.BatchBytes what is in it besides handles: a
+	// gateway delivers together what comes in one message, so that an event for thousands of handles
+	// is not to be alone there. A message holds at least one item, whatever its size.
 	batchBytes = 1 << 20
 	// lostHandles is how many handles one Lost names before a further one is begun.
 	lostHandles = 2048
@@ -41,8 +41,8 @@ type Limits struct {
 	Handles int
 }
 
-// Handle is one subscription of a gateway: the identity of an incarnation, so that a handle number that
-// is replaced cannot be mistaken for its predecessor.
+// Handle is one subscription of a gateway: the identity of an incarnation, so that a handle number
+// that is replaced cannot be mistaken for its predecessor.
 type Handle struct {
 	link      *Link
 	id        uint64
@@ -75,8 +75,8 @@ type Link struct {
 	closed  bool
 }
 
-// element is a queued item. Only deliveries and watermarks count against the limits; the number of the
-// others is bounded by the handles and by Admit.
+// element is a queued item. Only deliveries and watermarks count against the limits; the number of
+// the others is bounded by the handles and by Admit.
 type element struct {
 	item    *fanoutv1.Item
 	size    int // without its handles, of which a Lost gets more while it is queued
@@ -98,8 +98,8 @@ func NewLink(limits Limits) *Link {
 	}
 }
 
-// Register makes a handle for a partition. A handle that has the number already is dead from now on and
-// returned as replaced, for its partition to forget.
+// Register makes a handle for a partition. A handle that has the number already is dead from now on
+// and returned as replaced, for its partition to forget.
 func (l *Link) Register(id uint64, partition uint32) (h, replaced *Handle, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,8 +166,9 @@ type Delivery struct {
 	Size int
 }
 
-// Deliver queues an event for those of the handles that are alive and returns how many they are. When
-// there is no room it loses them instead and returns false: the caller forgets all handles it passed.
+// Deliver queues an event for those of the handles that are alive and returns how many they are.
+// When there is no room it loses them instead and returns false: the caller forgets all handles it
+// passed.
 func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -203,8 +204,8 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 	return len(ids), true
 }
 
-// Watermark queues word of how far a partition has come and returns true. Without room it does nothing:
-// the next watermark says more.
+// Watermark queues word of how far a partition has come and returns true. Without room it does
+// nothing: the next watermark says more.
 func (l *Link) Watermark(partition uint32, cursor position.Cursor) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -219,7 +220,8 @@ func (l *Link) Watermark(partition uint32, cursor position.Cursor) bool {
 	return true
 }
 
-// Bus queues word of whether the node reaches the streams. At most one such word is queued: a later one replaces it.
+// Bus queues word of whether the node reaches the streams. At most one such word is queued: a later
+// one replaces it.
 func (l *Link) Bus(away bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -266,9 +268,10 @@ func (l *Link) tellLostLocked(id uint64, reason fault.Reason, message string) {
 			return
 		}
 	}
-	l.pushLocked(element{size: itemBytes + len(message), item: &fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{
-		Handles: []uint64{id}, Reason: reason, Message: message,
-	}}}})
+	l.pushLocked(element{size: itemBytes + len(message),
+		item: &fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{
+			Handles: []uint64{id}, Reason: reason, Message: message,
+		}}}})
 }
 
 func (l *Link) pushLocked(e element) {
@@ -280,8 +283,8 @@ func (l *Link) pushLocked(e element) {
 	signal(l.ready)
 }
 
-// Admit blocks while the queue holds as many items as it may, control items included: a gateway that
-// does not take answers is not asked for more commands. It returns ctx's error.
+// Admit blocks while the queue holds as many items as it may, control items included: a gateway
+// that does not take answers is not asked for more commands. It returns ctx's error.
 func (l *Link) Admit(ctx context.Context) error {
 	for {
 		l.mu.Lock()
@@ -298,8 +301,8 @@ func (l *Link) Admit(ctx context.Context) error {
 	}
 }
 
-// Next blocks until there is something to send and returns a batch in order. After Close it returns what
-// is left, then io.EOF. Only one goroutine may call it.
+// Next blocks until there is something to send and returns a batch in order. After Close it returns
+// what is left, then io.EOF. Only one goroutine may call it.
 func (l *Link) Next(ctx context.Context) ([]*fanoutv1.Item, error) {
 	for {
 		batch, closed := l.take()

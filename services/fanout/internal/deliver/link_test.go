@@ -223,7 +223,8 @@ func TestBatchesAreBounded(t *testing.T) {
 	require.Greater(t, len(items), deliveries/4)
 }
 
-// An event that many get shares its message with others, as long as there is room for all their handles.
+// An event that many get shares its message with others, as long as there is room for all their
+// handles.
 func TestManyHandlesShareAMessage(t *testing.T) {
 	t.Parallel()
 	const subscribers, deliveries = 2000, 40

@@ -18,8 +18,8 @@ func numbered(n int) nostr.PubKey {
 	return k
 }
 
-// BenchmarkMatch shows that the cost follows the matches: 10,000 subscriptions on one topic, of which
-// few or all match.
+// BenchmarkMatch shows that the cost follows the matches: 10,000 subscriptions on one topic, of
+// which few or all match.
 func BenchmarkMatch(b *testing.B) {
 	event := &nostr.Event{
 		PubKey: numbered(7), Kind: nostr.KindChat, CreatedAt: 1,
@@ -83,10 +83,13 @@ func others(n int) *Index[int] {
 const matching = 10
 
 func ordinary() *nostr.Event {
-	return &nostr.Event{PubKey: numbered(7), Kind: nostr.KindChat, CreatedAt: 1, Tags: nostr.Tags{{"h", "hive"}, {"p", numbered(7).String()}}}
+	return &nostr.Event{
+		PubKey: numbered(7), Kind: nostr.KindChat, CreatedAt: 1, Tags: nostr.Tags{{"h", "hive"}, {"p", numbered(7).String()}},
+	}
 }
 
-// BenchmarkNotMatching shows that those who do not match cost nothing: ten match, among a thousand or a hundred thousand.
+// BenchmarkNotMatching shows that those who do not match cost nothing: ten match, among a thousand
+// or a hundred thousand.
 func BenchmarkNotMatching(b *testing.B) {
 	event := ordinary()
 	for _, c := range []struct {
@@ -128,7 +131,8 @@ func BenchmarkChurn(b *testing.B) {
 	}
 }
 
-// BenchmarkLargest compares what the largest filter costs whoever files it with what it costs whoever plans it.
+// BenchmarkLargest compares what the largest filter costs whoever files it with what it costs
+// whoever plans it.
 func BenchmarkLargest(b *testing.B) {
 	f := []nostr.Filter{{Authors: make([]nostr.PubKey, 5000)}}
 	for i := range f[0].Authors {

@@ -6,8 +6,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// maxPairs bounds the keys one filter is filed under for being more precise: when values times kinds
-// are more, the filter is filed under its values alone and the kinds are verified.
+// maxPairs bounds the keys one filter is filed under for being more precise: when values times
+// kinds are more, the filter is filed under its values alone and the kinds are verified.
 const maxPairs = 64
 
 // anyKind is the kind of a key that holds for all kinds.
@@ -37,8 +37,8 @@ type key struct {
 	value string // 32 bytes for dimID and dimAuthor, the tag's first value for dimTag
 }
 
-// Index files the filters of the subscriptions of one topic. V identifies a subscription to the owner.
-// The zero value is not usable: New makes one.
+// Index files the filters of the subscriptions of one topic. V identifies a subscription to the
+// owner. The zero value is not usable: New makes one.
 type Index[V any] struct {
 	postings map[key]*posting[V]
 	// dims and tags count the postings there are, so that an event is not looked up by what no filter
@@ -129,15 +129,15 @@ func (x *Index[V]) Remove(e *Entry[V]) {
 // removed is the generation of an entry that is in no index.
 const removed = ^uint64(0)
 
-// Match appends the value of every entry that the event matches to dst, each once and in no order, and
-// returns the extended slice.
+// Match appends the value of every entry that the event matches to dst, each once and in no order,
+// and returns the extended slice.
 func (x *Index[V]) Match(e *nostr.Event, dst []V) []V {
 	x.generation++
 	return x.match(e, x.generation, dst)
 }
 
-// MatchAbout is Match for an event that tells something about subject, who has not signed it: it matches too what it
-// would match as an event of subject.
+// MatchAbout is Match for an event that tells something about subject, who has not signed it: it
+// matches too what it would match as an event of subject.
 func (x *Index[V]) MatchAbout(e *nostr.Event, subject nostr.PubKey, dst []V) []V {
 	x.generation++
 	first := x.generation

@@ -82,8 +82,8 @@ func genFilter() *rapid.Generator[nostr.Filter] {
 }
 
 // TestMatchEqualsBruteForce keeps an index and a plain list side by side through additions and
-// removals: candidates hold every match, the result is exactly what Filter.Match says, and an emptied
-// index holds nothing.
+// removals: candidates hold every match, the result is exactly what Filter.Match says, and an
+// emptied index holds nothing.
 func TestMatchEqualsBruteForce(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -180,11 +180,27 @@ func TestPlanPicksTheMostSelectiveCondition(t *testing.T) {
 		proven bool
 	}{
 		{"ids first", nostr.Filter{IDs: []nostr.ID{id}, Kinds: []nostr.Kind{1, 2}}, dimID, 0, 1, false},
-		{"#p before other tags", nostr.Filter{Tags: []nostr.TagCondition{tag('e', "x"), tag('p', "y", "z")}}, dimTag, 'p', 2, false},
-		{"tag with fewest values", nostr.Filter{Tags: []nostr.TagCondition{tag('e', "x", "y"), tag('t', "z")}}, dimTag, 't', 1, false},
-		{"tag before authors", nostr.Filter{Authors: []nostr.PubKey{author}, Tags: []nostr.TagCondition{tag('e', "x")}}, dimTag, 'e', 1, false},
-		{"the group selects nothing", nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c")}}, dimKind, 0, 1, false},
-		{"authors with their kinds", nostr.Filter{Authors: []nostr.PubKey{author}, Kinds: []nostr.Kind{1, 7}}, dimAuthor, 0, 2, true},
+		{
+			"#p before other tags", nostr.Filter{Tags: []nostr.TagCondition{tag('e', "x"), tag('p', "y", "z")}},
+			dimTag, 'p', 2, false,
+		},
+		{
+			"tag with fewest values", nostr.Filter{Tags: []nostr.TagCondition{tag('e', "x", "y"), tag('t', "z")}},
+			dimTag, 't', 1, false,
+		},
+		{
+			"tag before authors", nostr.Filter{
+				Authors: []nostr.PubKey{author}, Tags: []nostr.TagCondition{tag('e', "x")},
+			}, dimTag, 'e', 1, false,
+		},
+		{
+			"the group selects nothing", nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c")}},
+			dimKind, 0, 1, false,
+		},
+		{
+			"authors with their kinds", nostr.Filter{Authors: []nostr.PubKey{author}, Kinds: []nostr.Kind{1, 7}},
+			dimAuthor, 0, 2, true,
+		},
 		{"kinds", nostr.Filter{Kinds: []nostr.Kind{1, 7, 7}}, dimKind, 0, 2, true},
 		{"everything", nostr.Filter{}, dimAll, 0, 1, true},
 	}

@@ -6,8 +6,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Plan is what filters are filed under. To make one costs about half of what a large filter costs, and needs no index: whoever
-// has many subscriptions to file makes the plans elsewhere. It is not changed by Add and may be filed in several indexes.
+// Plan is what filters are filed under. To make one costs about half of what a large filter costs,
+// and needs no index: whoever has many subscriptions to file makes the plans elsewhere. It is not
+// changed by Add and may be filed in several indexes.
 type Plan struct{ filters []planned }
 
 // planned is one filter of a Plan.
@@ -16,7 +17,8 @@ type planned struct {
 	rest nostr.Filter // without what the keys prove
 }
 
-// NewPlan plans filters, which are OR-ed. They must not change afterwards. Filters that match nothing cost nothing.
+// NewPlan plans filters, which are OR-ed. They must not change afterwards. Filters that match
+// nothing cost nothing.
 func NewPlan(filters []nostr.Filter) Plan {
 	p := Plan{filters: make([]planned, 0, len(filters))}
 	for i := range filters {
@@ -28,8 +30,9 @@ func NewPlan(filters []nostr.Filter) Plan {
 	return p
 }
 
-// plan returns the keys a filter is filed under, without repeats, and what is left of the filter for an
-// event that was found by one of them. Whatever the filter matches is found by at least one key.
+// plan returns the keys a filter is filed under, without repeats, and what is left of the filter
+// for an event that was found by one of them. Whatever the filter matches is found by at least one
+// key.
 func plan(f *nostr.Filter) ([]key, nostr.Filter) {
 	rest := *f
 	rest.Limit, rest.Search = nil, ""
@@ -62,8 +65,9 @@ func plan(f *nostr.Filter) ([]key, nostr.Filter) {
 	return keysOf(proto, values, nil), rest
 }
 
-// selectiveTag returns the index of the condition to file a filter under, -1 for none: #p, which names
-// somebody, else the one with the fewest values. The group tag is none, because a whole channel has it.
+// selectiveTag returns the index of the condition to file a filter under, -1 for none: #p, which
+// names somebody, else the one with the fewest values. The group tag is none, because a whole
+// channel has it.
 func selectiveTag(tags []nostr.TagCondition) int {
 	best := -1
 	for i := range tags {

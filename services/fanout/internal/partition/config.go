@@ -23,7 +23,8 @@ type Config struct {
 	OpenTimeout time.Duration
 	// RecentIDs is how many event ids are remembered to drop what the outbox published again.
 	RecentIDs int
-	// AccessTimeout bounds one question to search, AccessHold how long an envelope waits for an answer.
+	// AccessTimeout bounds one question to search, AccessHold how long an envelope waits for an
+	// answer.
 	AccessTimeout time.Duration
 	AccessHold    time.Duration
 	// HoldItems and HoldBytes bound what is held for one gateway's replay.
@@ -36,8 +37,10 @@ type Config struct {
 // Bus is what a partition needs of the bus; *bus.Bus satisfies it.
 type Bus interface {
 	StreamState(ctx context.Context, stream string) (bus.State, error)
-	ConsumeOrdered(ctx context.Context, stream, subject string, startSeq uint64, handle func(context.Context, bus.Msg) error, opts ...bus.OrderedOption) error
-	Replay(ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error, opts ...bus.OrderedOption) error
+	ConsumeOrdered(ctx context.Context, stream, subject string, startSeq uint64,
+		handle func(context.Context, bus.Msg) error, opts ...bus.OrderedOption) error
+	Replay(ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error,
+		opts ...bus.OrderedOption) error
 }
 
 // Deps is what a partition uses. All fields are required.

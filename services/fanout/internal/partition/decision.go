@@ -33,27 +33,31 @@ type part struct {
 	subs     []*subscription
 	// grants are those of subs, in order; nil when they are the subscriptions' own.
 	grants [][]*access.Grant
-	// settled are verdicts that hold for this envelope only: search has answered from a state that is new
-	// enough although its versions are lower.
+	// settled are verdicts that hold for this envelope only: search has answered from a state that is
+	// new enough although its versions are lower.
 	settled map[nostr.PubKey]settlement
 	// audience is whom the event is for: only their keys count.
 	audience kind.Audience
-	// community is set for what is in no channel, so that whoever may not have it may not use the community.
+	// community is set for what is in no channel, so that whoever may not have it may not use the
+	// community.
 	community bool
 }
 
 // settlement is what search said of a key.
 type settlement struct{ allowed, moderates bool }
 
-// channelPart is for global subscriptions that match a channel's state: they need access to the channel.
-// That is asked for each time, because it is rare and the channel may belong to another partition.
+// channelPart is for global subscriptions that match a channel's state: they need access to the
+// channel. That is asked for each time, because it is rare and the channel may belong to another
+// partition.
 func channelPart(key topicKey, e *nostr.Event, versions access.Versions, subs []*subscription) part {
 	channel := key.channel
 	if channel == "" {
 		channel = e.DTag()
 	}
 	t := access.NewTopic(key.community, channel)
-	pt := part{topic: t, versions: versions, subs: subs, audience: kind.AudienceOf(e), grants: make([][]*access.Grant, len(subs))}
+	pt := part{
+		topic: t, versions: versions, subs: subs, audience: kind.AudienceOf(e), grants: make([][]*access.Grant, len(subs)),
+	}
 	for i, s := range subs {
 		pt.grants[i] = make([]*access.Grant, len(s.Keys))
 		for j, k := range s.Keys {
@@ -70,12 +74,13 @@ func (pt *part) grantsOf(i int) []*access.Grant {
 	return pt.subs[i].grants
 }
 
-// counts reports whether it matters what a key may: only if the event is for it, or is if it moderates.
+// counts reports whether it matters what a key may: only if the event is for it, or is if it
+// moderates.
 func (pt *part) counts(g *access.Grant) bool { return pt.audience.Has(g.Key(), true) }
 
-// verdict says whether the i-th recipient may get the envelope, and whether that is known. Who acts with
-// several keys may read what one of them may; that one must by itself be of the event's audience, because another
-// that is may be banned by now.
+// verdict says whether the i-th recipient may get the envelope, and whether that is known. Who acts
+// with several keys may read what one of them may; that one must by itself be of the event's
+// audience, because another that is may be banned by now.
 func (pt *part) verdict(i int) (allowed, known bool) {
 	if grants := pt.grantsOf(i); len(grants) == 1 && pt.audience.IsEverybody() && grants[0].Fresh(pt.versions) {
 		return grants[0].Allowed(), true // nearly every delivery
@@ -97,8 +102,8 @@ func (pt *part) verdict(i int) (allowed, known bool) {
 	return false, known
 }
 
-// revoked reports whether the i-th recipient is known to have no key that may use the community any more. Nothing is
-// said of channels: who asks for one that is hidden must not learn that it exists.
+// revoked reports whether the i-th recipient is known to have no key that may use the community any
+// more. Nothing is said of channels: who asks for one that is hidden must not learn that it exists.
 func (pt *part) revoked(i int) bool {
 	if !pt.community {
 		return false
@@ -138,7 +143,8 @@ func (pt *part) undecided() (must []*access.Grant, open []*subscription) {
 func (d *decision) settle(l landing) {
 	for i := range d.parts {
 		pt := &d.parts[i]
-		if pt.topic != l.topic || !l.question.Min.Covers(pt.versions) || l.question.Min.Time < pt.versions.Time || l.answer.At.Covers(pt.versions) {
+		if pt.topic != l.topic || !l.question.Min.Covers(pt.versions) || l.question.Min.Time < pt.versions.Time ||
+			l.answer.At.Covers(pt.versions) {
 			continue
 		}
 		if pt.settled == nil {
@@ -150,8 +156,8 @@ func (d *decision) settle(l landing) {
 	}
 }
 
-// decide reports whether it is known for every recipient whether it is allowed. If not, search is asked;
-// when the hold is over, those for whom it is not known are lost.
+// decide reports whether it is known for every recipient whether it is allowed. If not, search is
+// asked; when the hold is over, those for whom it is not known are lost.
 func (p *Partition) decide(ctx context.Context, d *decision) bool {
 	for i := range d.parts {
 		pt := &d.parts[i]

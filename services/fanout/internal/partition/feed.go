@@ -27,8 +27,8 @@ const (
 	maxOpenBackoff = 2 * time.Second
 )
 
-// feed is one incarnation of the partition's consumption. Its helpers send to its own channels, so that
-// what an abandoned feed still had is never taken for the next one's.
+// feed is one incarnation of the partition's consumption. Its helpers send to its own channels, so
+// that what an abandoned feed still had is never taken for the next one's.
 type feed struct {
 	cancel context.CancelFunc
 	opened chan heads
@@ -168,8 +168,8 @@ func (p *Partition) consume(ctx context.Context, f *feed, stream position.Stream
 	}
 }
 
-// decode reads a message. One that cannot be read is a fault of the publisher: it is logged, and its
-// position passes.
+// decode reads a message. One that cannot be read is a fault of the publisher: it is logged, and
+// its position passes.
 func (p *Partition) decode(ctx context.Context, m bus.Msg) *message {
 	out := &message{epoch: m.Epoch, sequence: m.Sequence, pending: m.Pending}
 	var batch busv1.EnvelopeBatch

@@ -23,9 +23,9 @@ type flights struct {
 	retry      *time.Timer
 	backingOff bool
 	pause      time.Duration
-	// unsure are topics with keys that search has not said anything about, and channels of which an envelope has a newer
-	// access version than what it said: they are asked about ahead of the envelopes that need it, when there is nothing
-	// more urgent, until it is known of every key.
+	// unsure are topics with keys that search has not said anything about, and channels of which an
+	// envelope has a newer access version than what it said: they are asked about ahead of the
+	// envelopes that need it, when there is nothing more urgent, until it is known of every key.
 	unsure map[*topic]struct{}
 }
 
@@ -83,10 +83,10 @@ func (p *Partition) land(ctx context.Context, l landing) {
 	}
 }
 
-// askAhead asks about keys that are new, so that the first envelope need not wait for it, and about those of a channel
-// whose members have changed, so that who was removed is told although nothing comes that it asked for. It goes on
-// after a failure, and after an answer about as many keys as one question holds: of a channel that was deleted nothing
-// comes that would ask again.
+// askAhead asks about keys that are new, so that the first envelope need not wait for it, and about
+// those of a channel whose members have changed, so that who was removed is told although nothing
+// comes that it asked for. It goes on after a failure, and after an answer about as many keys as
+// one question holds: of a channel that was deleted nothing comes that would ask again.
 func (p *Partition) askAhead(ctx context.Context) {
 	for t := range p.access.unsure {
 		if p.access.aloft || p.access.backingOff {
@@ -104,12 +104,15 @@ func (p *Partition) noteVersions(t *topic, v access.Versions) {
 	if t == nil || t.key.channel == "" || t.newest.Covers(v) {
 		return
 	}
-	t.newest = access.Versions{Community: max(t.newest.Community, v.Community), Channel: max(t.newest.Channel, v.Channel), Time: max(t.newest.Time, v.Time)}
+	t.newest = access.Versions{
+		Community: max(t.newest.Community, v.Community), Channel: max(t.newest.Channel, v.Channel),
+		Time: max(t.newest.Time, v.Time),
+	}
 	p.access.unsure[t] = struct{}{}
 }
 
-// revoke loses the subscriptions of a channel that could read it and may not any more. One that never could is left
-// alone: it must not learn that there is a channel.
+// revoke loses the subscriptions of a channel that could read it and may not any more. One that
+// never could is left alone: it must not learn that there is a channel.
 func (p *Partition) revoke(ctx context.Context, of *access.Topic) {
 	t := p.topics[topicKey{of.Community, of.Channel}]
 	if t == nil || t.access != of || t.key.channel == "" || failpoint.Build {

@@ -16,22 +16,28 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// Journal has from Postgres what the stream of committed events no longer holds (ADR 0023); search's generated client does.
+// Journal has from Postgres what the stream of committed events no longer holds (ADR 0023);
+// search's generated client does.
 type Journal interface {
-	ReadJournal(ctx context.Context, in *searchv1.ReadJournalRequest, opts ...grpc.CallOption) (*searchv1.ReadJournalResponse, error)
+	ReadJournal(ctx context.Context, in *searchv1.ReadJournalRequest,
+		opts ...grpc.CallOption) (*searchv1.ReadJournalResponse, error)
 }
 
 // errGone says that committed events can be had neither from the stream nor from the journal.
 var errGone = errors.New("messages were lost from the stream and cannot be recovered")
 
-// readJournal hands over the partition's messages after one and up to another. While the journal cannot answer yet it is asked
-// again, for as long as a replay may take; then the error is errGone, as when it never can. Called by helpers.
-func (p *Partition) readJournal(ctx context.Context, from, upto position.Position, handle func(context.Context, bus.Msg) error) error {
+// readJournal hands over the partition's messages after one and up to another. While the journal
+// cannot answer yet it is asked again, for as long as a replay may take; then the error is errGone,
+// as when it never can. Called by helpers.
+func (p *Partition) readJournal(
+	ctx context.Context, from, upto position.Position, handle func(context.Context, bus.Msg) error,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.ReplayTimeout)
 	defer cancel()
 	for next, pause := from.Proto(), askBackoff; next != nil; {
 		asking, cancel := context.WithTimeout(ctx, stateTimeout)
-		page, err := p.deps.Journal.ReadJournal(asking, &searchv1.ReadJournalRequest{Partition: p.number, After: next, Upto: upto.Proto()})
+		page, err := p.deps.Journal.ReadJournal(asking,
+			&searchv1.ReadJournalRequest{Partition: p.number, After: next, Upto: upto.Proto()})
 		cancel()
 		if err != nil {
 			if fault.ReasonOf(err) == fault.NotFound || !lifecycle.Pause(ctx, pause) {
@@ -51,13 +57,16 @@ func (p *Partition) readJournal(ctx context.Context, from, upto position.Positio
 	return nil
 }
 
-// rememberedMessages is more than a partition has in the two seconds by which the bus may tell a gap late.
+// rememberedMessages is more than a partition has in the two seconds by which the bus may tell a
+// gap late.
 const rememberedMessages = 4096
 
-// doubtTimeout is how long it may stay open whether a message was passed over: who goes to another node meanwhile would never hear of it.
+// doubtTimeout is how long it may stay open whether a message was passed over: who goes to another
+// node meanwhile would never hear of it.
 const doubtTimeout = time.Second
 
-// reader passes on the messages of one consumption of a stream, and fills its gaps. It belongs to one helper.
+// reader passes on the messages of one consumption of a stream, and fills its gaps. It belongs to
+// one helper.
 type reader struct {
 	p    *Partition
 	send func(context.Context, *message) error
@@ -73,8 +82,9 @@ func (r *reader) handle(ctx context.Context, m bus.Msg) error {
 	return r.send(ctx, r.p.decode(ctx, m))
 }
 
-// fill passes on from the journal what was missed of a gap in the committed events. A gap may be told when later messages have been
-// passed on already: if one before those is missing it cannot be delivered any more, since gateways go by positions.
+// fill passes on from the journal what was missed of a gap in the committed events. A gap may be
+// told when later messages have been passed on already: if one before those is missing it cannot be
+// delivered any more, since gateways go by positions.
 func (r *reader) fill(ctx context.Context, g bus.Gap) error {
 	if g.From > g.To {
 		return nil
@@ -84,13 +94,14 @@ func (r *reader) fill(ctx context.Context, g bus.Gap) error {
 		ctx, cancel = context.WithTimeout(ctx, doubtTimeout)
 		defer cancel()
 	}
-	return r.p.readJournal(ctx, position.After(g.Epoch, g.From-1), position.After(g.Epoch, g.To), func(ctx context.Context, m bus.Msg) error {
-		switch i, had := slices.BinarySearch(r.had, m.Sequence); {
-		case had:
-			return nil
-		case i < len(r.had):
-			return fmt.Errorf("%w: message %d was passed over", errGone, m.Sequence)
-		}
-		return r.handle(ctx, m)
-	})
+	return r.p.readJournal(ctx, position.After(g.Epoch, g.From-1), position.After(g.Epoch, g.To),
+		func(ctx context.Context, m bus.Msg) error {
+			switch i, had := slices.BinarySearch(r.had, m.Sequence); {
+			case had:
+				return nil
+			case i < len(r.had):
+				return fmt.Errorf("%w: message %d was passed over", errGone, m.Sequence)
+			}
+			return r.handle(ctx, m)
+		})
 }

@@ -62,15 +62,18 @@ func NewMetrics(m metric.Meter) (*Metrics, error) {
 		delivered: counter("apiary_fanout_delivered", "", "Subscriptions that an envelope was queued for."),
 		messages:  counter("apiary_fanout_messages", "", "Deliveries queued, one per envelope and gateway."),
 		replayed:  counter("apiary_fanout_replayed", "", "Subscriptions that were resumed by a replay."),
-		recovered: counter("apiary_fanout_recovered", "", "Messages read from Postgres because the stream no longer held them."),
-		asked:     counter("apiary_fanout_access_checks", "", "Questions to search about access."),
-		dropped:   counter("apiary_fanout_dropped", "", "Deliveries or subscriptions not served, by reason."),
-		match:     histogram("apiary_fanout_match", "Time to match one envelope.", matchBuckets),
-		hold:      histogram("apiary_fanout_access_hold", "Time an envelope waited for an access decision.", telemetry.ServiceBuckets),
-		reasons:   make(map[string]metric.MeasurementOption),
+		recovered: counter("apiary_fanout_recovered", "",
+			"Messages read from Postgres because the stream no longer held them."),
+		asked:   counter("apiary_fanout_access_checks", "", "Questions to search about access."),
+		dropped: counter("apiary_fanout_dropped", "", "Deliveries or subscriptions not served, by reason."),
+		match:   histogram("apiary_fanout_match", "Time to match one envelope.", matchBuckets),
+		hold: histogram("apiary_fanout_access_hold", "Time an envelope waited for an access decision.",
+			telemetry.ServiceBuckets),
+		reasons: make(map[string]metric.MeasurementOption),
 	}
 	for _, r := range []string{
-		dropOverflow, dropHold, dropUndecided, dropDenied, dropRepeat, dropMalformed, dropGap, dropBus, dropUnopened, dropReplay,
+		dropOverflow, dropHold, dropUndecided, dropDenied, dropRepeat, dropMalformed, dropGap, dropBus,
+		dropUnopened, dropReplay,
 	} {
 		x.reasons[r] = metric.WithAttributeSet(attribute.NewSet(attribute.String(telemetry.KeyReason, r)))
 	}

@@ -92,8 +92,8 @@ type stats struct {
 	lag  [position.Streams]atomic.Uint64
 }
 
-// inboxBatches is how many batches of commands may wait. A sender beyond that waits for Run, which never
-// blocks.
+// inboxBatches is how many batches of commands may wait. A sender beyond that waits for Run, which
+// never blocks.
 const inboxBatches = 64
 
 // New returns the partition of that number.
@@ -111,8 +111,8 @@ func New(number uint32, cfg Config, deps Deps) *Partition {
 	}
 }
 
-// Send hands over commands, to be executed in order. It waits while Run is busy and returns ctx's error,
-// or ErrStopped. Safe for concurrent use.
+// Send hands over commands, to be executed in order. It waits while Run is busy and returns ctx's
+// error, or ErrStopped. Safe for concurrent use.
 func (p *Partition) Send(ctx context.Context, commands ...Command) error {
 	select {
 	case p.inbox <- commands:
@@ -124,8 +124,8 @@ func (p *Partition) Send(ctx context.Context, commands ...Command) error {
 	}
 }
 
-// Detach drops every subscription of a link that has ended. It waits while Run is busy; after Run has
-// ended there is nothing to drop. Safe for concurrent use.
+// Detach drops every subscription of a link that has ended. It waits while Run is busy; after Run
+// has ended there is nothing to drop. Safe for concurrent use.
 func (p *Partition) Detach(link *deliver.Link) {
 	select {
 	case p.inbox <- []Command{{detach: link}}:
@@ -200,8 +200,8 @@ func (p *Partition) execute(ctx context.Context, commands []Command) {
 	}
 }
 
-// tick does what need not be done at once: watermarks, subscriptions that waited too long for the feed,
-// and closing an idle feed.
+// tick does what need not be done at once: watermarks, subscriptions that waited too long for the
+// feed, and closing an idle feed.
 func (p *Partition) tick(ctx context.Context, now time.Time) {
 	for _, q := range p.peers {
 		if q.cursor != p.cursor && q.replay == nil && q.queued == nil && len(q.subs) > 0 && p.isOpen() {

@@ -15,8 +15,8 @@ import (
 )
 
 // replay brings subscriptions of one gateway from where they were to where the partition is. It is
-// collected while it waits for its turn, then begun: its members are filed, and what is live for them is
-// held until the streams have been read again up to where that was.
+// collected while it waits for its turn, then begun: its members are filed, and what is live for
+// them is held until the streams have been read again up to where that was.
 type replay struct {
 	peer   *peer
 	ctx    context.Context // of its helper; ends when nobody is left
@@ -97,7 +97,9 @@ func (p *Partition) replay(r *replay) {
 }
 
 // read sends every message between the bounds, stream after stream.
-func (p *Partition) read(ctx context.Context, deadline time.Time, b bounds, send func(context.Context, input) error) error {
+func (p *Partition) read(
+	ctx context.Context, deadline time.Time, b bounds, send func(context.Context, input) error,
+) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for stream := range position.Streams {
@@ -105,7 +107,9 @@ func (p *Partition) read(ctx context.Context, deadline time.Time, b bounds, send
 		if !upto.IsAfter(from) {
 			continue
 		}
-		r := &reader{p: p, send: func(ctx context.Context, m *message) error { return send(ctx, input{message: m, stream: stream}) }}
+		r := &reader{
+			p: p, send: func(ctx context.Context, m *message) error { return send(ctx, input{message: m, stream: stream}) },
+		}
 		if from.Epoch < upto.Epoch {
 			begin := position.After(upto.Epoch, 0)
 			if stream == position.Events {
@@ -138,7 +142,8 @@ func (p *Partition) read(ctx context.Context, deadline time.Time, b bounds, send
 	return nil
 }
 
-// takeReplayed handles what a replay has to say. One that has no members any more is not listened to.
+// takeReplayed handles what a replay has to say. One that has no members any more is not listened
+// to.
 func (p *Partition) takeReplayed(ctx context.Context, in input) {
 	r := in.replay
 	switch {
@@ -191,7 +196,8 @@ func (p *Partition) endReplay(ctx context.Context, r *replay) {
 
 func (p *Partition) failReplay(ctx context.Context, r *replay, err error) {
 	if anew, ok := errors.AsType[*bus.RecreatedError](err); ok && anew.Recreated.NewEpoch > anew.Recreated.OldEpoch {
-		p.recreated(ctx, position.Events, anew.Recreated) // the feed has yet to notice, and every replay would fail until then
+		// the feed has yet to notice, and every replay would fail until then
+		p.recreated(ctx, position.Events, anew.Recreated)
 		return
 	}
 	reason, message := fault.Overloaded, "the replay did not succeed"
@@ -205,7 +211,8 @@ func (p *Partition) failReplay(ctx context.Context, r *replay, err error) {
 	}
 }
 
-// leaveReplay takes a subscription that is removed out of its replay, which ends with its last member.
+// leaveReplay takes a subscription that is removed out of its replay, which ends with its last
+// member.
 func (p *Partition) leaveReplay(s *subscription) {
 	r := s.replay
 	if e := r.subs[s]; e != nil {
@@ -232,8 +239,8 @@ func (p *Partition) dropReplay(r *replay) {
 	}
 }
 
-// hold keeps a live delivery for members of a replay. When it is too much they are lost: the gateway
-// resumes them from what the replay has brought by then.
+// hold keeps a live delivery for members of a replay. When it is too much they are lost: the
+// gateway resumes them from what the replay has brought by then.
 func (p *Partition) hold(ctx context.Context, r *replay, d *deliver.Delivery, b batch) {
 	r.bytes += d.Size
 	if len(r.held) >= p.cfg.HoldItems || r.bytes > p.cfg.HoldBytes {

@@ -75,7 +75,8 @@ func (p *Partition) subscribe(ctx context.Context, c *Subscribe) {
 	}
 }
 
-// place gives a subscription its position and files it, or queues it for a replay. Called while open.
+// place gives a subscription its position and files it, or queues it for a replay. Called while
+// open.
 func (p *Partition) place(ctx context.Context, s *subscription) {
 	here := p.begun()
 	s.from = here
@@ -116,7 +117,8 @@ func (p *Partition) file(s *subscription) {
 	}
 }
 
-// remove forgets a subscription; afterwards nothing refers to it but what is in hand, which checks gone.
+// remove forgets a subscription; afterwards nothing refers to it but what is in hand, which checks
+// gone.
 func (p *Partition) remove(s *subscription) {
 	if s.gone {
 		return

@@ -49,7 +49,8 @@ func (b *batch) add(s *subscription) {
 	b.subs = append(b.subs, s)
 }
 
-// begun returns the position after the last envelope begun: a subscription filed now gets what follows.
+// begun returns the position after the last envelope begun: a subscription filed now gets what
+// follows.
 func (p *Partition) begun() position.Cursor {
 	c := p.cursor
 	if w := p.work; w != nil && w.replay == nil && w.open != nil {
@@ -107,15 +108,17 @@ func (p *Partition) pass(w *work, at position.Position) {
 	}
 }
 
-// isDue reports whether an envelope is to be matched: it is readable, and not one seen before that was
-// published again.
+// isDue reports whether an envelope is to be matched: it is readable, and not one seen before that
+// was published again.
 func (p *Partition) isDue(ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position) bool {
 	raw := envelope.GetHeader().GetId()
 	if len(raw) != len(nostr.ID{}) {
 		p.malformed(ctx, at, "no id")
 		return false
 	}
-	key := position.Key{Community: envelope.GetHeader().GetCommunity(), ID: nostr.ID(raw), DueAt: envelope.GetHeader().GetDueAt()}
+	key := position.Key{
+		Community: envelope.GetHeader().GetCommunity(), ID: nostr.ID(raw), DueAt: envelope.GetHeader().GetDueAt(),
+	}
 	if p.recent.Add(key, at) {
 		return true
 	}
@@ -137,7 +140,9 @@ func (p *Partition) malformed(ctx context.Context, at position.Position, why str
 func (p *Partition) match(ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position) *decision {
 	h := envelope.GetHeader()
 	key := topicKey{h.GetCommunity(), h.GetChannel()}
-	versions := access.Versions{Community: h.GetCommunityAclVersion(), Channel: h.GetChannelAclVersion(), Time: h.GetJudgedAt()}
+	versions := access.Versions{
+		Community: h.GetCommunityAclVersion(), Channel: h.GetChannelAclVersion(), Time: h.GetJudgedAt(),
+	}
 	if w.replay == nil {
 		p.noteVersions(p.topics[key], versions)
 	}
@@ -183,7 +188,8 @@ func (p *Partition) startSpan(ctx context.Context, h *commonv1.Header) trace.Spa
 	if h.GetTraceparent() == "" {
 		return nil
 	}
-	_, span := p.deps.Tracer.Start(telemetry.WithTraceParent(ctx, h.GetTraceparent()), "fanout.match", //nolint:spancheck // decision.end ends it
+	//nolint:spancheck // decision.end ends it
+	_, span := p.deps.Tracer.Start(telemetry.WithTraceParent(ctx, h.GetTraceparent()), "fanout.match",
 		trace.WithAttributes(attribute.Int64(telemetry.KeyPartition, int64(p.number)),
 			attribute.String(telemetry.KeyEventID, hex.EncodeToString(h.GetId()))))
 	return span //nolint:spancheck // decision.end ends it
@@ -200,10 +206,11 @@ func (p *Partition) indexOf(w *work, key topicKey) *index.Index[*subscription] {
 	return nil
 }
 
-// find returns the subscriptions that an event matches, that have not got it yet, and that can be of its
-// audience.
+// find returns the subscriptions that an event matches, that have not got it yet, and that can be
+// of its audience.
 func (p *Partition) find(
-	ctx context.Context, w *work, x *index.Index[*subscription], e *nostr.Event, h *commonv1.Header, audience kind.Audience,
+	ctx context.Context, w *work, x *index.Index[*subscription], e *nostr.Event, h *commonv1.Header,
+	audience kind.Audience,
 	at position.Position,
 ) []*subscription {
 	if x == nil {
@@ -244,7 +251,8 @@ func (p *Partition) dispatch(ctx context.Context, w *work) {
 		recipients += len(b.subs)
 		s := b.subs[0]
 		if w.replay == nil && s.replay != nil {
-			p.hold(ctx, s.replay, delivery, batch{handles: append([]*deliver.Handle(nil), b.handles...), subs: append([]*subscription(nil), b.subs...)})
+			p.hold(ctx, s.replay, delivery,
+				batch{handles: append([]*deliver.Handle(nil), b.handles...), subs: append([]*subscription(nil), b.subs...)})
 		} else {
 			p.push(ctx, s.peer.link, delivery, b)
 		}
@@ -258,8 +266,8 @@ func (p *Partition) dispatch(ctx context.Context, w *work) {
 	d.end(recipients)
 }
 
-// collect sorts those who may get the envelope into the batches of their gateways, or of the replay that
-// holds them.
+// collect sorts those who may get the envelope into the batches of their gateways, or of the replay
+// that holds them.
 func (p *Partition) collect(ctx context.Context, w *work, d *decision) {
 	denied := 0
 	for i := range d.parts {

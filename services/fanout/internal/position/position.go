@@ -45,8 +45,8 @@ func (s Stream) Proto() commonv1.Stream {
 // Whole is the Index of a position after the whole message, however many envelopes it holds.
 const Whole = math.MaxUint32
 
-// Position is a place in one stream: after envelope Index of message Sequence in the incarnation Epoch
-// of the stream. The zero value is before everything.
+// Position is a place in one stream: after envelope Index of message Sequence in the incarnation
+// Epoch of the stream. The zero value is before everything.
 type Position struct {
 	Epoch    uint64
 	Sequence uint64
@@ -58,8 +58,8 @@ func After(epoch, sequence uint64) Position {
 	return Position{Epoch: epoch, Sequence: sequence, Index: Whole}
 }
 
-// Compare orders positions as the stream delivers. Epochs are creation times, so a later incarnation of
-// the stream is after every position of an earlier one.
+// Compare orders positions as the stream delivers. Epochs are creation times, so a later
+// incarnation of the stream is after every position of an earlier one.
 func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Sequence, q.Sequence), cmp.Compare(p.Index, q.Index))
 }

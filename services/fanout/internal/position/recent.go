@@ -2,12 +2,13 @@ package position
 
 import "github.com/apiary-relay/apiary/pkg/nostr"
 
-// Key names an event: an id is one event's only inside a community, because a client may give the same
-// event to several.
+// Key names an event: an id is one event's only inside a community, because a client may give the
+// same event to several.
 type Key struct {
 	Community int64
 	ID        nostr.ID
-	// DueAt is the header's due_at: a reminder comes once when it is written and once when it is due, and both count.
+	// DueAt is the header's due_at: a reminder comes once when it is written and once when it is due,
+	// and both count.
 	DueAt int64
 }
 
@@ -25,8 +26,8 @@ func NewRecent(limit int) *Recent {
 	return &Recent{first: make(map[Key]Position), ring: make([]Key, 0, limit)}
 }
 
-// Add remembers that an event was seen at p and returns true, or returns false if it is remembered already.
-// The oldest is forgotten when there is no room.
+// Add remembers that an event was seen at p and returns true, or returns false if it is remembered
+// already. The oldest is forgotten when there is no room.
 func (r *Recent) Add(key Key, p Position) bool {
 	if _, seen := r.first[key]; seen {
 		return false

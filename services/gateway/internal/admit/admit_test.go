@@ -62,7 +62,8 @@ func TestBytesAreHeldBack(t *testing.T) {
 	require.Equal(t, 500*time.Millisecond, c.Read(1<<30, epoch), "no debt is longer than the burst")
 }
 
-// What connections of an address send beyond little is one flood, however many they are; who sends little is none of it.
+// What connections of an address send beyond little is one flood, however many they are; who sends
+// little is none of it.
 func TestFloodsOfAnAddressShareARate(t *testing.T) {
 	t.Parallel()
 	const burst, little = 1_000_000, 256 << 10
@@ -78,7 +79,8 @@ func TestFloodsOfAnAddressShareARate(t *testing.T) {
 	require.Zero(t, second.Read(1<<10, epoch.Add(time.Second)), "little again")
 }
 
-// To connect anew is worth no more than to wait: a connection begins with what it earns in a second, and then earns it.
+// To connect anew is worth no more than to wait: a connection begins with what it earns in a
+// second, and then earns it.
 func TestAConnectionBeginsWithLittle(t *testing.T) {
 	t.Parallel()
 	const second, rate = 32 << 10, 1 << 20

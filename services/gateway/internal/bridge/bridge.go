@@ -37,8 +37,8 @@ type Lists interface {
 type Config struct {
 	// Wire bounds the filters of a query or count; its Frame bounds their body.
 	Wire wire.Limits
-	// Calls is how many calls are in hand at a time; further ones are refused. As many times readersPerCall
-	// may be sending their bodies.
+	// Calls is how many calls are in hand at a time; further ones are refused. As many times
+	// readersPerCall may be sending their bodies.
 	Calls int
 	// ReadTimeout is how long a client may take to send a body.
 	ReadTimeout time.Duration
@@ -48,7 +48,8 @@ type Config struct {
 	Limit int
 	// Answer is the size of the largest answer in bytes.
 	Answer int
-	// OperatorHosts are the authorities of the operators' origin (normalised), and Operators the keys that may use it.
+	// OperatorHosts are the authorities of the operators' origin (normalised), and Operators the keys
+	// that may use it.
 	OperatorHosts []string
 	Operators     map[nostr.PubKey]bool
 }
@@ -72,8 +73,8 @@ type Deps struct {
 	Addr func(*http.Request) netip.Addr
 }
 
-// readersPerCall is how many clients may be sending a body for each call in hand. Who sends slowly takes no
-// place from those who are done.
+// readersPerCall is how many clients may be sending a body for each call in hand. Who sends slowly
+// takes no place from those who are done.
 const readersPerCall = 8
 
 // Bridge serves calls.
@@ -105,8 +106,8 @@ type call struct {
 	body        []byte
 }
 
-// serve reads and authenticates a request of a key that may use the community, does what it asks for, and answers in
-// JSON.
+// serve reads and authenticates a request of a key that may use the community, does what it asks
+// for, and answers in JSON.
 func (b *Bridge) serve(
 	w http.ResponseWriter, r *http.Request, c session.Community, limit int, do func(context.Context, call) ([]byte, error),
 ) {
@@ -131,7 +132,8 @@ func (b *Bridge) member(ctx context.Context, call *call) error {
 	if err != nil || owner.IsZero() {
 		return err
 	}
-	if wait, ok := b.Gate.AgentCall(admit.Agent{Community: call.community.ID, Key: call.key, Owner: owner}, time.Now()); !ok {
+	if wait, ok := b.Gate.AgentCall(admit.Agent{Community: call.community.ID, Key: call.key, Owner: owner},
+		time.Now()); !ok {
 		return session.QuotaExceeded(wait)
 	}
 	return nil
@@ -142,14 +144,16 @@ func (c *call) caller() admit.Caller { return admit.Caller{Community: c.communit
 
 // serveIf is serve with another gate.
 func (b *Bridge) serveIf(
-	w http.ResponseWriter, r *http.Request, c session.Community, limit int, may gate, do func(context.Context, call) ([]byte, error),
+	w http.ResponseWriter, r *http.Request, c session.Community, limit int, may gate,
+	do func(context.Context, call) ([]byte, error),
 ) {
 	b.serveAt(w, r, c, limit, door{may, b.refuse}, do)
 }
 
 // serveAt is serve with another gate and other refusals.
 func (b *Bridge) serveAt(
-	w http.ResponseWriter, r *http.Request, c session.Community, limit int, at door, do func(context.Context, call) ([]byte, error),
+	w http.ResponseWriter, r *http.Request, c session.Community, limit int, at door,
+	do func(context.Context, call) ([]byte, error),
 ) {
 	if r.Header.Get("Authorization") == "" {
 		at.refuse(w, r, fault.New(fault.AuthRequired, "this needs an Authorization header (NIP-98)"))

@@ -40,8 +40,8 @@ type created struct {
 	Differences    []string `json:"differences,omitempty"`
 }
 
-// createCommunity makes a community, or, unless it is to be created only, has the one that the host has already owned by
-// who is named.
+// createCommunity makes a community, or, unless it is to be created only, has the one that the host
+// has already owned by who is named.
 func createCommunity(ctx context.Context, b *Bridge, _ *http.Request, body []byte) (any, error) {
 	var asked struct {
 		Host        string   `json:"host"`
@@ -95,7 +95,8 @@ func createCommunity(ctx context.Context, b *Bridge, _ *http.Request, body []byt
 	return answer, nil
 }
 
-// parseAccess reads who may use a community: if nothing is said, its members where it has an owner who can make some.
+// parseAccess reads who may use a community: if nothing is said, its members where it has an owner
+// who can make some.
 func parseAccess(text string, owned bool) (ingestv1.Access, error) {
 	switch {
 	case text == "closed" && !owned:
@@ -161,7 +162,10 @@ func availability(ctx context.Context, b *Bridge, r *http.Request, _ []byte) (an
 		Available   bool    `json:"available"`
 		CommunityID *string `json:"community_id"`
 		Retired     bool    `json:"retired"`
-	}{Host: asked, Normalized: resp.GetHost(), Available: resp.GetAvailable() && !b.isReserved(asked), Retired: resp.GetRetired()}
+	}{
+		Host: asked, Normalized: resp.GetHost(), Available: resp.GetAvailable() && !b.isReserved(asked),
+		Retired: resp.GetRetired(),
+	}
 	if id := resp.GetUuid(); id != "" {
 		answer.CommunityID = &id
 	}
@@ -186,14 +190,15 @@ type owned struct {
 // parse returns the community and its owner, who must be named.
 func (o *owned) parse() (*ingestv1.CommunityRef, []byte, error) {
 	if o.Owner == "" {
-		return nil, nil, fault.New(fault.Invalid, "owner_pubkey is needed; to create a community that nobody owns again, with initial_owner_pubkey, gives it an owner")
+		return nil, nil, fault.New(fault.Invalid,
+			"owner_pubkey is needed; to create a community that nobody owns again, with initial_owner_pubkey, gives it an owner")
 	}
 	owner, err := parseOwner(o.Owner, "owner_pubkey")
 	return refOf(o.CommunityID, o.Host), owner, err
 }
 
-// archiveCommunity ends all use of a community. While gateways cannot be told the answer is an error, since sockets may be
-// open for another half a minute; to ask again tells them again.
+// archiveCommunity ends all use of a community. While gateways cannot be told the answer is an
+// error, since sockets may be open for another half a minute; to ask again tells them again.
 func archiveCommunity(ctx context.Context, b *Bridge, _ *http.Request, body []byte) (any, error) {
 	var asked owned
 	if err := decode(body, &asked); err != nil {
@@ -291,7 +296,8 @@ func deleteCommunity(ctx context.Context, b *Bridge, _ *http.Request, body []byt
 	if err != nil {
 		return nil, err
 	}
-	resp, err := b.Directory.DeleteCommunity(ctx, &ingestv1.DeleteCommunityRequest{Community: ref, Owner: owner, RequestId: asked.RequestID})
+	resp, err := b.Directory.DeleteCommunity(ctx,
+		&ingestv1.DeleteCommunityRequest{Community: ref, Owner: owner, RequestId: asked.RequestID})
 	if err != nil {
 		return nil, err
 	}
@@ -302,7 +308,10 @@ func deleteCommunity(ctx context.Context, b *Bridge, _ *http.Request, body []byt
 		Stage       string `json:"stage"`
 		RequestedAt *int64 `json:"requested_at"`
 		Removed     uint64 `json:"removed"`
-	}{resp.GetUuid(), resp.GetHost(), asked.RequestID, stages[resp.GetStage()], moment(resp.GetRequestTime()), resp.GetRemoved()}, nil
+	}{
+		resp.GetUuid(), resp.GetHost(), asked.RequestID, stages[resp.GetStage()], moment(resp.GetRequestTime()),
+		resp.GetRemoved(),
+	}, nil
 }
 
 // alias is a further host, as requests name it.
@@ -327,7 +336,8 @@ func addAlias(ctx context.Context, b *Bridge, _ *http.Request, body []byte) (any
 	if err := b.mayHave(asked.Alias); err != nil {
 		return nil, err
 	}
-	resp, err := b.Directory.PutHost(ctx, &ingestv1.PutHostRequest{Community: refOf(asked.CommunityID, asked.Host), Alias: asked.Alias})
+	resp, err := b.Directory.PutHost(ctx,
+		&ingestv1.PutHostRequest{Community: refOf(asked.CommunityID, asked.Host), Alias: asked.Alias})
 	if err != nil {
 		return nil, err
 	}

@@ -10,12 +10,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
-// maxShownField is the length of the longest name of a field, quotes included, that a refusal repeats.
+// maxShownField is the length of the longest name of a field, quotes included, that a refusal
+// repeats.
 const maxShownField = 64
 
-// decode reads a body, which must be one JSON object of fields that into has. Another field is refused by its name: who
-// mistypes access or max_uses would otherwise be given what nobody asked for. Calls of NIP-86 and filters have forms of
-// their own.
+// decode reads a body, which must be one JSON object of fields that into has. Another field is
+// refused by its name: who mistypes access or max_uses would otherwise be given what nobody asked
+// for. Calls of NIP-86 and filters have forms of their own.
 func decode(body []byte, into any) error {
 	if !bytes.HasPrefix(bytes.TrimLeft(body, " \t\r\n"), []byte{'{'}) {
 		return fault.New(fault.Invalid, "the body must be a JSON object")

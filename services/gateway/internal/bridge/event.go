@@ -13,8 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 )
 
-// Submit answers a POST of one event with its verdict: {"event_id", "accepted", "message"}, where the message is that of
-// the OK. What an OK would refuse is an error with the same words, except that something exists already: that is a verdict.
+// Submit answers a POST of one event with its verdict: {"event_id", "accepted", "message"}, where
+// the message is that of the OK. What an OK would refuse is an error with the same words, except
+// that something exists already: that is a verdict.
 func (b *Bridge) Submit(w http.ResponseWriter, r *http.Request, c session.Community) {
 	var ev *nostr.Event
 	may := func(ctx context.Context, call *call) (err error) {

@@ -18,7 +18,8 @@ import (
 // maxThreadWindows is how many of them may be windows of threads, by the contract of such windows.
 const maxThreadWindows = 4
 
-// maxExtended is how many filters of one request may have extensions: each is several questions to search.
+// maxExtended is how many filters of one request may have extensions: each is several questions to
+// search.
 const maxExtended = 5
 
 // maxPaged is how many events a page by number may pass over and return, by search's contract.
@@ -51,11 +52,13 @@ var aliases = map[string]string{
 
 // extensions are the names of the fields, those of aliases included.
 var extensions = slices.AppendSeq([]string{
-	"before_id", "page", "top_level", "include_aux", "include_summaries", "depth_limit", "thread_cursor", "thread_cursor_id", "search_mode", "feed_types", "thread_window",
+	"before_id", "page", "top_level", "include_aux", "include_summaries", "depth_limit", "thread_cursor",
+	"thread_cursor_id", "search_mode", "feed_types", "thread_window",
 }, maps.Keys(aliases))
 
-// extend takes the extensions out of an array of filters: rest has the filters without them, in order, and list what
-// each had, nil where it had none. What is no array of objects is left as it is, for who reads the filters to refuse.
+// extend takes the extensions out of an array of filters: rest has the filters without them, in
+// order, and list what each had, nil where it had none. What is no array of objects is left as it
+// is, for who reads the filters to refuse.
 func extend(body []byte) (rest []byte, list []*extension, err error) {
 	if !slices.ContainsFunc(extensions, func(name string) bool { return bytes.Contains(body, []byte(`"`+name+`"`)) }) {
 		return body, nil, nil
@@ -77,7 +80,8 @@ func extend(body []byte) (rest []byte, list []*extension, err error) {
 	return append(rest, ']'), list, nil
 }
 
-// takeOut appends an object without the extensions to rest, field by field, so that one that comes twice still does.
+// takeOut appends an object without the extensions to rest, field by field, so that one that comes
+// twice still does.
 func takeOut(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
 	d := json.NewDecoder(bytes.NewReader(object))
 	if open, err := d.Token(); err != nil || open != json.Delim('{') {
@@ -114,7 +118,8 @@ func takeOut(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
 	}
 	var e extension
 	if err := json.Unmarshal(slices.Concat([]byte{'{'}, taken.text, []byte{'}'}), &e); err != nil {
-		return nil, nil, fault.Wrap(fault.Invalid, "invalid filters: "+strings.Join(taken.names, " or ")+" is of another type", err)
+		return nil, nil, fault.Wrap(fault.Invalid,
+			"invalid filters: "+strings.Join(taken.names, " or ")+" is of another type", err)
 	}
 	return rest, &e, nil
 }
@@ -138,7 +143,8 @@ func (f *fields) add(name string, value json.RawMessage) error {
 	return nil
 }
 
-// paging is where a filter's page begins; most is the largest limit of a filter, and that of one without.
+// paging is where a filter's page begins; most is the largest limit of a filter, and that of one
+// without.
 func (e *extension) paging(f *nostr.Filter, most int) (*searchv1.Paging, error) {
 	p := &searchv1.Paging{Prefix: e.SearchMode != ""}
 	if p.GetPrefix() && (e.SearchMode != "prefix" || f.Search == "") {
@@ -165,7 +171,8 @@ func (e *extension) paging(f *nostr.Filter, most int) (*searchv1.Paging, error) 
 		case *e.Page < 1:
 			return nil, fault.New(fault.Invalid, "page must be at least 1")
 		case *e.Page > maxPaged || *e.Page*limit > maxPaged:
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("page times limit is more than %d: page with until and before_id", maxPaged))
+			return nil, fault.New(fault.Invalid,
+				fmt.Sprintf("page times limit is more than %d: page with until and before_id", maxPaged))
 		}
 		p.Offset = uint32((*e.Page - 1) * limit)
 	}
@@ -195,7 +202,8 @@ func (e *extension) window(f *nostr.Filter) (w session.Window, err error) {
 
 // feeds are the types of feeds by name.
 var feeds = map[string]kind.Feeds{
-	"mentions": kind.Mentions, "needs_action": kind.NeedsAction, "activity": kind.Activity, "agent_activity": kind.Activity,
+	"mentions": kind.Mentions, "needs_action": kind.NeedsAction, "activity": kind.Activity,
+	"agent_activity": kind.Activity,
 }
 
 // feed is what a filter asks for with feed_types.
@@ -209,8 +217,10 @@ func (e *extension) feed(f *nostr.Filter) (feed session.Feed, err error) {
 		feed.Types = append(feed.Types, t)
 	}
 	channels, _ := f.Tag('h')
-	if len(f.IDs) > 0 || len(f.Tags) > min(len(channels), 1) || f.Search != "" || e.Page != nil || e.BeforeID != nil || e.DepthLimit != nil {
-		return feed, fault.New(fault.Invalid, "feed_types goes with kinds, authors, #h, since, until and limit, and with nothing else")
+	if len(f.IDs) > 0 || len(f.Tags) > min(len(channels), 1) || f.Search != "" || e.Page != nil || e.BeforeID != nil ||
+		e.DepthLimit != nil {
+		return feed, fault.New(fault.Invalid,
+			"feed_types goes with kinds, authors, #h, since, until and limit, and with nothing else")
 	}
 	return feed, nil
 }
@@ -223,7 +233,8 @@ func (e *extension) thread(f *nostr.Filter) (t session.Thread, err error) {
 	switch {
 	case len(roots) != 1:
 		return t, fault.New(fault.Invalid, "depth_limit requires exactly one #e")
-	case len(channels) > 1 || len(f.Tags) > 1+len(channels) || len(f.IDs) > 0 || len(f.Authors) > 0 || f.Since != nil || f.Until != nil ||
+	case len(channels) > 1 || len(f.Tags) > 1+len(channels) || len(f.IDs) > 0 || len(f.Authors) > 0 || f.Since != nil ||
+		f.Until != nil ||
 		f.Search != "" || e.Page != nil || e.BeforeID != nil:
 		return t, fault.New(fault.Invalid, "depth_limit goes with kinds, limit and one #h, and with nothing else")
 	case e.Cursor == nil && e.CursorID != nil:
@@ -240,7 +251,8 @@ func (e *extension) thread(f *nostr.Filter) (t session.Thread, err error) {
 
 func (e *extension) isThreadWindow() bool { return e != nil && e.ThreadWindow }
 
-// Bounds of a window of a thread. What is beyond is refused and not brought within: the bounds that the relay signs name what was asked for.
+// Bounds of a window of a thread. What is beyond is refused and not brought within: the bounds that
+// the relay signs name what was asked for.
 const (
 	windowReplies    = 50 // unless the filter says
 	maxWindowReplies = 200
@@ -265,9 +277,11 @@ func (e *extension) threadWindow(f *nostr.Filter) (w session.ThreadWindow, err e
 		w.Depth = *e.DepthLimit
 	}
 	switch {
-	case len(f.Tags) > 2 || len(f.IDs) > 0 || len(f.Authors) > 0 || f.Since != nil || f.Search != "" || e.TopLevel || e.Summaries ||
+	case len(f.Tags) > 2 || len(f.IDs) > 0 || len(f.Authors) > 0 || f.Since != nil || f.Search != "" ||
+		e.TopLevel || e.Summaries ||
 		e.FeedTypes != nil || e.Page != nil || e.SearchMode != "" || e.Cursor != nil || e.CursorID != nil:
-		return w, fault.New(fault.Invalid, "thread_window goes with kinds, limit, depth_limit, include_aux, until and before_id, and with nothing else")
+		return w, fault.New(fault.Invalid,
+			"thread_window goes with kinds, limit, depth_limit, include_aux, until and before_id, and with nothing else")
 	case w.Limit < 1 || w.Limit > maxWindowReplies:
 		return w, fault.New(fault.Invalid, fmt.Sprintf("thread_window: limit must be 1 to %d", maxWindowReplies))
 	case w.Depth < 1 || w.Depth > maxWindowDepth:

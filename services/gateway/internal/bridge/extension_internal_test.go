@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A field that a filter may have is another way to events. The case that tries every gate at every door knows all of them.
+// A field that a filter may have is another way to events. The case that tries every gate at every
+// door knows all of them.
 func TestEveryExtensionIsADoor(t *testing.T) {
 	doors, err := os.ReadFile("../../../internal/cluster/gates_test.go")
 	require.NoError(t, err)

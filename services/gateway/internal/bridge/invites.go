@@ -17,9 +17,9 @@ import (
 // maxInviteBody is the size of the largest body about invites.
 const maxInviteBody = 4 << 10
 
-// MintInvite answers a POST of {"ttl_secs"?, "max_uses"?} with a code by which others may become members:
-// {"code", "expires_at", "max_uses", "uses_remaining", "url"}, times in Unix seconds, the uses null where they are
-// not counted.
+// MintInvite answers a POST of {"ttl_secs"?, "max_uses"?} with a code by which others may become
+// members: {"code", "expires_at", "max_uses", "uses_remaining", "url"}, times in Unix seconds, the
+// uses null where they are not counted.
 func (b *Bridge) MintInvite(w http.ResponseWriter, r *http.Request, c session.Community) {
 	b.serve(w, r, c, maxInviteBody, func(ctx context.Context, call call) ([]byte, error) {
 		var wish struct {
@@ -59,8 +59,8 @@ func (b *Bridge) MintInvite(w http.ResponseWriter, r *http.Request, c session.Co
 	})
 }
 
-// ClaimInvite answers a POST of {"code", "policy_receipt"?} by whoever has a key: {"status", "community_id", "host", "role"}, where
-// status is joined or already_member.
+// ClaimInvite answers a POST of {"code", "policy_receipt"?} by whoever has a key: {"status",
+// "community_id", "host", "role"}, where status is joined or already_member.
 func (b *Bridge) ClaimInvite(w http.ResponseWriter, r *http.Request, c session.Community) {
 	anybody := func(_ context.Context, call *call) error { return b.Sessions.Claim(call.key, call.client) }
 	b.serveIf(w, r, c, maxInviteBody, anybody, func(ctx context.Context, call call) ([]byte, error) {

@@ -17,14 +17,15 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 )
 
-// policyKept is for how long what ingest said of the join policy is given out again: strangers ask for it.
+// policyKept is for how long what ingest said of the join policy is given out again: strangers ask
+// for it.
 const policyKept = 10 * time.Second
 
 // noJoinPolicy answers who asks for a page of a policy, or accepts one, where there is none.
 const noJoinPolicy = "join_policy_not_configured"
 
-// notAccepted answers who accepts another policy, or does not confirm their age where that is asked for. Ingest says after it
-// which of the two.
+// notAccepted answers who accepts another policy, or does not confirm their age where that is asked
+// for. Ingest says after it which of the two.
 const notAccepted = "join_policy_not_accepted"
 
 // joinPolicies keeps the join policy for a moment, and asks for it once at a time.
@@ -73,8 +74,9 @@ func (b *Bridge) joinPolicy(r *http.Request) (*ingestv1.JoinPolicy, error) {
 	return b.joins.get(ctx, b.Invites)
 }
 
-// JoinPolicy answers a GET with what whoever joins with an invite has to accept first: {"policy": {"terms_markdown",
-// "privacy_markdown", "age_attestation_required", "version"}}, or {} where that is nothing. Anybody may ask.
+// JoinPolicy answers a GET with what whoever joins with an invite has to accept first: {"policy":
+// {"terms_markdown", "privacy_markdown", "age_attestation_required", "version"}}, or {} where that
+// is nothing. Anybody may ask.
 func (b *Bridge) JoinPolicy(w http.ResponseWriter, r *http.Request) {
 	type policy struct {
 		Terms   string `json:"terms_markdown"`
@@ -106,7 +108,8 @@ func (b *Bridge) reply(w http.ResponseWriter, r *http.Request, answer any, err e
 	write(w, http.StatusOK, body)
 }
 
-// Terms and Privacy answer a GET with the page of a text of the join policy, for people: its Markdown as it was written.
+// Terms and Privacy answer a GET with the page of a text of the join policy, for people: its
+// Markdown as it was written.
 func (b *Bridge) Terms(w http.ResponseWriter, r *http.Request) {
 	b.page(w, r, "Terms", (*ingestv1.JoinPolicy).GetTermsMarkdown)
 }
@@ -139,9 +142,9 @@ func (b *Bridge) page(w http.ResponseWriter, r *http.Request, title string, text
 `, title, html.EscapeString(text(p)))
 }
 
-// AcceptPolicy answers a POST of {"code", "policy_version", "age_confirmed"} with {"receipt"}, which is shown with the claim of
-// the code. It needs no signature, and does not say whether the code is good. What is wrong with an acceptance is a field of
-// its own: {"error", "reason"}.
+// AcceptPolicy answers a POST of {"code", "policy_version", "age_confirmed"} with {"receipt"},
+// which is shown with the claim of the code. It needs no signature, and does not say whether the
+// code is good. What is wrong with an acceptance is a field of its own: {"error", "reason"}.
 func (b *Bridge) AcceptPolicy(w http.ResponseWriter, r *http.Request, c session.Community) {
 	receipt, err := b.accept(w, r, c)
 	if why, ok := strings.CutPrefix(fault.Message(err), notAccepted+": "); ok {

@@ -47,7 +47,8 @@ func (b *Bridge) Manage(w http.ResponseWriter, r *http.Request, c session.Commun
 // managed is what a call has come to.
 type managed struct {
 	Result any `json:"result"`
-	// AdmittedBy is our own: who has removed an agent learns that its owner admits it all the same (NIP-OA), as from kind 9031.
+	// AdmittedBy is our own: who has removed an agent learns that its owner admits it all the same
+	// (NIP-OA), as from kind 9031.
 	AdmittedBy string `json:"admitted_by,omitempty"`
 }
 
@@ -90,9 +91,9 @@ func (b *Bridge) command(ctx context.Context, call call, method string, params [
 	return managed{Result: true, AdmittedBy: hex.EncodeToString(done.GetAdmittedBy())}, nil
 }
 
-// changes are the methods that change something: how the first parameter becomes the change. The second
-// parameter is always the reason, if there is one. changerelayminpow is our own: NIP-86 has none for what
-// NIP-11 calls min_pow_difficulty.
+// changes are the methods that change something: how the first parameter becomes the change. The
+// second parameter is always the reason, if there is one. changerelayminpow is our own: NIP-86 has
+// none for what NIP-11 calls min_pow_difficulty.
 var changes = map[string]func(*ingestv1.ModerateRequest, param) error{
 	"banpubkey": func(r *ingestv1.ModerateRequest, p param) error {
 		key, err := p.key()

@@ -16,7 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 )
 
-// defaultQueue is how many entries of a moderators' list one answer has unless it is asked for another number.
+// defaultQueue is how many entries of a moderators' list one answer has unless it is asked for
+// another number.
 const defaultQueue = 100
 
 // reportStatuses are the words of the status parameter.
@@ -61,8 +62,8 @@ type restriction struct {
 	ExpiresAt   int64  `json:"expires_at,omitempty"`
 }
 
-// Reports answers a GET of a moderator with the newest reports: {"reports": [...]}, those with a status if the
-// parameter status says which.
+// Reports answers a GET of a moderator with the newest reports: {"reports": [...]}, those with a
+// status if the parameter status says which.
 func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c session.Community) {
 	b.list(w, r, c, func(ctx context.Context, call call, params url.Values, limit uint32) (any, error) {
 		status, known := reportStatuses[params.Get("status")]
@@ -78,7 +79,8 @@ func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c session.Commu
 		list := make([]report, len(resp.GetReports()))
 		for i, e := range resp.GetReports() {
 			list[i] = report{
-				Event: e.GetEvent(), Action: e.GetAction(), DecidedBy: hex.EncodeToString(e.GetDecidedBy()), DecidedAt: unix(e.GetDecideTime()),
+				Event: e.GetEvent(), Action: e.GetAction(), DecidedBy: hex.EncodeToString(e.GetDecidedBy()),
+				DecidedAt: unix(e.GetDecideTime()),
 			}
 			for word, status := range reportStatuses {
 				if status == e.GetStatus() {
@@ -92,7 +94,8 @@ func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c session.Commu
 	})
 }
 
-// Audit answers a GET of a moderator with what moderators have done, the latest first: {"actions": [...]}.
+// Audit answers a GET of a moderator with what moderators have done, the latest first: {"actions":
+// [...]}.
 func (b *Bridge) Audit(w http.ResponseWriter, r *http.Request, c session.Community) {
 	b.list(w, r, c, func(ctx context.Context, call call, _ url.Values, limit uint32) (any, error) {
 		resp, err := b.Queue.ListActions(ctx, &searchv1.ListActionsRequest{Community: c.ID, Actor: call.key[:], Limit: limit})
@@ -114,10 +117,12 @@ func (b *Bridge) Audit(w http.ResponseWriter, r *http.Request, c session.Communi
 	})
 }
 
-// Restricted answers a GET of a moderator with who is banned or timed out, the latest first: {"restricted": [...]}.
+// Restricted answers a GET of a moderator with who is banned or timed out, the latest first:
+// {"restricted": [...]}.
 func (b *Bridge) Restricted(w http.ResponseWriter, r *http.Request, c session.Community) {
 	b.list(w, r, c, func(ctx context.Context, call call, _ url.Values, limit uint32) (any, error) {
-		resp, err := b.Queue.ListRestrictions(ctx, &searchv1.ListRestrictionsRequest{Community: c.ID, Actor: call.key[:], Limit: limit})
+		resp, err := b.Queue.ListRestrictions(ctx,
+			&searchv1.ListRestrictionsRequest{Community: c.ID, Actor: call.key[:], Limit: limit})
 		if err != nil {
 			return nil, err
 		}
@@ -125,7 +130,8 @@ func (b *Bridge) Restricted(w http.ResponseWriter, r *http.Request, c session.Co
 		for i, e := range resp.GetRestrictions() {
 			list[i] = restriction{
 				PubKey: hex.EncodeToString(e.GetPubkey()), Restriction: "timeout", Reason: e.GetReason(),
-				DecidedBy: hex.EncodeToString(e.GetDecidedBy()), DecidedAt: unix(e.GetDecideTime()), ExpiresAt: unix(e.GetExpireTime()),
+				DecidedBy: hex.EncodeToString(e.GetDecidedBy()), DecidedAt: unix(e.GetDecideTime()),
+				ExpiresAt: unix(e.GetExpireTime()),
 			}
 			if e.GetBanned() {
 				list[i].Restriction = "ban"

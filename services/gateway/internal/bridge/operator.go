@@ -19,7 +19,8 @@ import (
 // operatorRoot is where the operators' API is.
 const operatorRoot = "/operator/communities"
 
-// maxOperatorBody is the size of the largest body in bytes: 63 aliases of 261 bytes, and a description.
+// maxOperatorBody is the size of the largest body in bytes: 63 aliases of 261 bytes, and a
+// description.
 const maxOperatorBody = 64 << 10
 
 // errNotOperator refuses a key that is not an operator's.
@@ -43,8 +44,9 @@ var operations = map[string]map[string]operation{
 // OperatorHosts are the authorities (normalised) at which Operate is to be called.
 func (b *Bridge) OperatorHosts() []string { return b.cfg.OperatorHosts }
 
-// Operate answers a request at the operators' origin, signed by an operator's key (NIP-98), in JSON; errors are
-// {"error", "code"}. It reports false, and answers nothing, when there is no such path.
+// Operate answers a request at the operators' origin, signed by an operator's key (NIP-98), in
+// JSON; errors are {"error", "code"}. It reports false, and answers nothing, when there is no such
+// path.
 func (b *Bridge) Operate(w http.ResponseWriter, r *http.Request) bool {
 	path, ok := strings.CutPrefix(r.URL.Path, operatorRoot)
 	methods, known := operations[path]
@@ -62,15 +64,17 @@ func (b *Bridge) Operate(w http.ResponseWriter, r *http.Request) bool {
 		writeJSON(w, http.StatusMethodNotAllowed, problem{Error: "method not allowed", Code: "method_not_allowed"})
 		return true
 	}
-	// The proof names this origin, never the host of a community, and is used up apart from those of communities.
+	// The proof names this origin, never the host of a community, and is used up apart from those of
+	// communities.
 	origin := session.Community{Hosts: b.cfg.OperatorHosts}
-	b.serveAt(w, r, origin, maxOperatorBody, door{b.operator, b.refuseOperator}, func(ctx context.Context, call call) ([]byte, error) {
-		answer, err := do(ctx, b, r, call.body)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(answer)
-	})
+	b.serveAt(w, r, origin, maxOperatorBody, door{b.operator, b.refuseOperator},
+		func(ctx context.Context, call call) ([]byte, error) {
+			answer, err := do(ctx, b, r, call.body)
+			if err != nil {
+				return nil, err
+			}
+			return json.Marshal(answer)
+		})
 	return true
 }
 
@@ -109,7 +113,8 @@ func (e *problemError) Error() string { return e.cause.Error() }
 // Unwrap lets the reason be found.
 func (e *problemError) Unwrap() error { return e.cause }
 
-// refuseOperator answers with what went wrong. Operators may know every community, so they are told what it was.
+// refuseOperator answers with what went wrong. Operators may know every community, so they are told
+// what it was.
 func (b *Bridge) refuseOperator(w http.ResponseWriter, r *http.Request, err error) {
 	b.refuseWith(w, r, err, func(message string) any {
 		p := problem{}
@@ -177,8 +182,8 @@ func (b *Bridge) isReserved(host string) bool {
 	})
 }
 
-// mayHave refuses hosts that no community can have, and those that are written otherwise than they would be found: what is
-// answered names hosts as they were asked for.
+// mayHave refuses hosts that no community can have, and those that are written otherwise than they
+// would be found: what is answered names hosts as they were asked for.
 func (b *Bridge) mayHave(hosts ...string) error {
 	for _, host := range hosts {
 		if b.isReserved(host) {

@@ -23,8 +23,9 @@ const searchResults = 100
 // windowsTime bounds a query with windows of threads.
 const windowsTime = 8 * time.Second
 
-// Query answers a POST with an array of filters: the stored events as an array. Filters without extensions are answered
-// as the history of a REQ with them, and then each of the others by itself, in order.
+// Query answers a POST with an array of filters: the stored events as an array. Filters without
+// extensions are answered as the history of a REQ with them, and then each of the others by itself,
+// in order.
 func (b *Bridge) Query(w http.ResponseWriter, r *http.Request, c session.Community) {
 	b.serve(w, r, c, b.cfg.Wire.Frame, func(ctx context.Context, call call) ([]byte, error) {
 		body, extended, err := extend(call.body)
@@ -51,8 +52,8 @@ func (b *Bridge) Query(w http.ResponseWriter, r *http.Request, c session.Communi
 	})
 }
 
-// part asks for what is answered by itself: filters as in a REQ, one with its page, the window of a channel or of a thread, a feed, or a page of a
-// thread.
+// part asks for what is answered by itself: filters as in a REQ, one with its page, the window of a
+// channel or of a thread, a feed, or a page of a thread.
 type part func(ctx context.Context, each func(raw []byte) error) error
 
 // answer is an array of events that is not complete.
@@ -61,7 +62,8 @@ type answer struct {
 	most int // bytes
 }
 
-// take adds what a part asks for. Where it changes meanwhile who may read, it is asked for once more.
+// take adds what a part asks for. Where it changes meanwhile who may read, it is asked for once
+// more.
 func (a *answer) take(ctx context.Context, ask part) error {
 	before := len(a.text)
 	err := ask(ctx, a.add)
@@ -74,7 +76,8 @@ func (a *answer) take(ctx context.Context, ask part) error {
 
 func (a *answer) add(raw []byte) error {
 	if len(a.text)+len(raw)+len(",]") > a.most {
-		return fault.New(fault.Invalid, fmt.Sprintf("the answer is larger than %d bytes: ask for less with limit, since or until", a.most))
+		return fault.New(fault.Invalid,
+			fmt.Sprintf("the answer is larger than %d bytes: ask for less with limit, since or until", a.most))
 	}
 	if len(a.text) > 1 {
 		a.text = append(a.text, ',')
@@ -83,12 +86,14 @@ func (a *answer) add(raw []byte) error {
 	return nil
 }
 
-// limitWindows bounds the time of a query with windows of threads, as clients that page along one expect.
+// limitWindows bounds the time of a query with windows of threads, as clients that page along one
+// expect.
 func (b *Bridge) limitWindows(ctx context.Context, extended []*extension) (context.Context, context.CancelFunc) {
 	if !slices.ContainsFunc(extended, (*extension).isThreadWindow) {
 		return ctx, func() {}
 	}
-	return context.WithTimeoutCause(ctx, windowsTime, fault.New(fault.Overloaded, "thread windows took too long; ask for less"))
+	return context.WithTimeoutCause(ctx, windowsTime,
+		fault.New(fault.Overloaded, "thread windows took too long; ask for less"))
 }
 
 // split makes parts of filters; extended is empty or has what each of them says besides.
@@ -110,7 +115,8 @@ func (b *Bridge) split(call *call, filters []nostr.Filter, extended []*extension
 			}
 		}
 		if len(parts) == maxExtended {
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("invalid filters: more than %d with fields that are not of NIP-01", maxExtended))
+			return nil, fault.New(fault.Invalid,
+				fmt.Sprintf("invalid filters: more than %d with fields that are not of NIP-01", maxExtended))
 		}
 		ask, err := b.extended(call, &f, extended[i])
 		if err != nil {
@@ -159,7 +165,8 @@ func (b *Bridge) extended(call *call, f *nostr.Filter, e *extension) (part, erro
 	}
 }
 
-// Count answers a POST with an array of filters: {"count":n}, with "hll" as in the answer to a COUNT.
+// Count answers a POST with an array of filters: {"count":n}, with "hll" as in the answer to a
+// COUNT.
 func (b *Bridge) Count(w http.ResponseWriter, r *http.Request, c session.Community) {
 	b.serve(w, r, c, b.cfg.Wire.Frame, func(ctx context.Context, call call) ([]byte, error) {
 		filters, err := b.filters(&call, call.body)
@@ -185,7 +192,8 @@ func (c *call) principal() *commonv1.Principal {
 	return &commonv1.Principal{Pubkeys: [][]byte{c.key[:]}}
 }
 
-// filters decodes a body by the rules of REQ, and judges all that it holds before anything is asked.
+// filters decodes a body by the rules of REQ, and judges all that it holds before anything is
+// asked.
 func (b *Bridge) filters(call *call, body []byte) ([]nostr.Filter, error) {
 	filters, err := wire.DecodeFilters(body, b.cfg.Wire)
 	if err != nil {

@@ -18,13 +18,16 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 )
 
-// clockMargin is by how much longer than it is accepted a token is remembered, because the clocks of
-// gateways and of the database differ.
+// clockMargin is by how much longer than it is accepted a token is remembered, because the clocks
+// of gateways and of the database differ.
 const clockMargin = 60 * time.Second
 
-// authenticate returns the call that a key has signed (NIP-98) and may make, and uses its proof up. The proof must cover
-// the body, as NIP-86 demands: else whoever sees it could put another body under it.
-func (b *Bridge) authenticate(ctx context.Context, r *http.Request, c session.Community, body []byte, may gate) (call, error) {
+// authenticate returns the call that a key has signed (NIP-98) and may make, and uses its proof up.
+// The proof must cover the body, as NIP-86 demands: else whoever sees it could put another body
+// under it.
+func (b *Bridge) authenticate(
+	ctx context.Context, r *http.Request, c session.Community, body []byte, may gate,
+) (call, error) {
 	sum := sha256.Sum256(body)
 	ev, err := auth.CheckHTTPAuth(r.Header.Get("Authorization"), r.Method, r.RequestURI, sum[:], c.Hosts, time.Now())
 	if err == nil && !auth.SignsBody(ev) && (r.Method != http.MethodGet || len(body) > 0) {
@@ -34,7 +37,8 @@ func (b *Bridge) authenticate(ctx context.Context, r *http.Request, c session.Co
 		return call{}, fault.Wrap(fault.AuthRequired, publicCause(err), err)
 	}
 	made := call{
-		community: c, key: ev.PubKey, attestation: attested(r, ev), client: b.Gate.Client(b.Addr(r), time.Now()), origin: originOf(ev), body: body,
+		community: c, key: ev.PubKey, attestation: attested(r, ev), client: b.Gate.Client(b.Addr(r), time.Now()),
+		origin: originOf(ev), body: body,
 	}
 	if err := may(ctx, &made); err != nil {
 		return call{}, err
@@ -45,12 +49,13 @@ func (b *Bridge) authenticate(ctx context.Context, r *http.Request, c session.Co
 	return made, nil
 }
 
-// attestationHeader carries an attestation for a proof that does not (NIP-OA): the tag as a JSON array. The proof does not
-// cover it, and need not: it holds for the key that signs the proof, whoever has put it there.
+// attestationHeader carries an attestation for a proof that does not (NIP-OA): the tag as a JSON
+// array. The proof does not cover it, and need not: it holds for the key that signs the proof,
+// whoever has put it there.
 const attestationHeader = "X-Auth-Tag"
 
-// attested returns what a request attests of the key that signs it, nil if that is nothing, or does not hold now.
-// An attestation that is not valid counts as none.
+// attested returns what a request attests of the key that signs it, nil if that is nothing, or does
+// not hold now. An attestation that is not valid counts as none.
 func attested(r *http.Request, proof *nostr.Event) *auth.Attestation {
 	a, err := auth.Attested(proof)
 	if headers := r.Header.Values(attestationHeader); proof.Tags.Count(auth.AttestationTag) == 0 && len(headers) == 1 {
@@ -62,8 +67,8 @@ func attested(r *http.Request, proof *nostr.Event) *auth.Attestation {
 	return &a
 }
 
-// originOf returns the scheme and the host of the URL that a proof names, by which the client knows this relay. They
-// were compared with those of the community.
+// originOf returns the scheme and the host of the URL that a proof names, by which the client knows
+// this relay. They were compared with those of the community.
 func originOf(proof *nostr.Event) string {
 	text, _ := proof.Tags.First("u")
 	u, err := url.Parse(text)
@@ -90,7 +95,8 @@ func (b *Bridge) consume(ctx context.Context, community int64, ev *nostr.Event) 
 	}
 }
 
-// publicCause returns what may be said of a proof that fails; the errors of wire and auth are public texts.
+// publicCause returns what may be said of a proof that fails; the errors of wire and auth are
+// public texts.
 func publicCause(err error) string {
 	var de *wire.DecodeError
 	if errors.As(err, &de) {

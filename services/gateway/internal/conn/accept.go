@@ -12,16 +12,18 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// Sizes of the library's buffers, which live as long as the connection: the least that bufio has for what is read, since
-// source has the bytes already, and the longest control frame for what is written.
+// Sizes of the library's buffers, which live as long as the connection: the least that bufio has
+// for what is read, since source has the bytes already, and the longest control frame for what is
+// written.
 const (
 	readBuffer  = 16
 	writeBuffer = 2 + cork.MaxControlPayload
 )
 
-// Accept answers a request to become a WebSocket and returns the connection, to be served with Start; with an error the
-// request has been answered. nc carries the request. cfg is not changed any more. ctx carries the trace and log attributes
-// of the connection's root and is not used to end it.
+// Accept answers a request to become a WebSocket and returns the connection, to be served with
+// Start; with an error the request has been answered. nc carries the request. cfg is not changed
+// any more. ctx carries the trace and log attributes of the connection's root and is not used to
+// end it.
 func Accept(
 	ctx context.Context, cfg *Config, nc *cork.Conn, m *metrics.Metrics, w http.ResponseWriter, r *http.Request,
 ) (*Conn, error) {
@@ -49,8 +51,8 @@ func Accept(
 	return c, nil
 }
 
-// lean is a ResponseWriter whose Hijack gives the connection as a source, with small buffers instead of the HTTP server's
-// 4 KiB each.
+// lean is a ResponseWriter whose Hijack gives the connection as a source, with small buffers
+// instead of the HTTP server's 4 KiB each.
 type lean struct {
 	http.ResponseWriter
 	source *source

@@ -9,8 +9,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// Close sends what is queued and then closes with code and reason (at most 123 bytes). Frames queued
-// later vanish. It does not wait.
+// Close sends what is queued and then closes with code and reason (at most 123 bytes). Frames
+// queued later vanish. It does not wait.
 func (c *Conn) Close(code websocket.StatusCode, reason, cause string) {
 	c.shut(&closing{code: code, reason: reason, cause: cause})
 }
@@ -28,7 +28,8 @@ func (c *Conn) Kill() {
 	c.hangUp()
 }
 
-// beforeFailure is called before the library tells the peer that it has violated the protocol: what is owed goes out first.
+// beforeFailure is called before the library tells the peer that it has violated the protocol: what
+// is owed goes out first.
 func (c *Conn) beforeFailure() {
 	if c.queue.closing() == nil {
 		c.handler.Settle()
@@ -71,8 +72,9 @@ func (c *Conn) startLast() {
 	}
 }
 
-// carryOut performs the closing handshake; it returns after the peer's answer or the library's own timeout of 5 s, or when
-// the last resort has closed the TCP connection. Nothing that comes until then is passed on.
+// carryOut performs the closing handshake; it returns after the peer's answer or the library's own
+// timeout of 5 s, or when the last resort has closed the TCP connection. Nothing that comes until
+// then is passed on.
 func (c *Conn) carryOut(cl *closing) {
 	c.net.Part()
 	close(cl.flushed)
@@ -84,8 +86,9 @@ func (c *Conn) carryOut(cl *closing) {
 	c.hangUp()
 }
 
-// finish is the last of a connection, on the goroutine that has read last; err is why it reads no more. When it calls
-// ended nothing of the connection is left: no other goroutine, no timer, no socket.
+// finish is the last of a connection, on the goroutine that has read last; err is why it reads no
+// more. When it calls ended nothing of the connection is left: no other goroutine, no timer, no
+// socket.
 func (c *Conn) finish(err error) {
 	switch {
 	case errors.Is(err, errLeft):

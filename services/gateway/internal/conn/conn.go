@@ -24,7 +24,8 @@ type Config struct {
 	Pressure *Pressure
 	// ControlFrames and ControlBytes bound the control frames that wait.
 	ControlFrames, ControlBytes int
-	// FlushFrames and FlushBytes bound one vectored write; frames that are queued in one piece count as one.
+	// FlushFrames and FlushBytes bound one vectored write; frames that are queued in one piece count
+	// as one.
 	FlushFrames, FlushBytes int
 	// PingInterval is the time between pings; 0 sends none.
 	PingInterval time.Duration
@@ -41,7 +42,8 @@ type Config struct {
 	CloseTimeout time.Duration
 }
 
-// frameCost is what a message or a ping costs besides its bytes, in bytes: reading it takes about as long.
+// frameCost is what a message or a ping costs besides its bytes, in bytes: reading it takes about
+// as long.
 const frameCost = 1 << 10
 
 // Handler is what a connection serves.
@@ -49,12 +51,13 @@ type Handler interface {
 	// Message is one complete message. msg is valid during the call only. It may block: then the
 	// socket is not read, and TCP holds the peer back.
 	Message(text bool, msg []byte)
-	// TooBig is called with the beginning of a message that exceeds the limit, before the connection is closed with 1009. If it
-	// returns a function, that is called with what follows, in pieces, until it says that it is done, or with none when no more is
-	// read. begin and piece are valid during the call only.
+	// TooBig is called with the beginning of a message that exceeds the limit, before the connection
+	// is closed with 1009. If it returns a function, that is called with what follows, in pieces,
+	// until it says that it is done, or with none when no more is read. begin and piece are valid
+	// during the call only.
 	TooBig(begin []byte) (rest func(piece []byte) (done bool))
-	// Settle is called before the connection is closed because of what its peer has sent. It waits, within bounds, until what came
-	// before is answered; nothing that comes later is taken up.
+	// Settle is called before the connection is closed because of what its peer has sent. It waits,
+	// within bounds, until what came before is answered; nothing that comes later is taken up.
 	Settle()
 	// Room says that event frames fit again after one was refused.
 	Room()
@@ -86,8 +89,8 @@ type Conn struct {
 	}
 }
 
-// Start begins to read and returns. ended is called when nothing of the connection is left: no goroutine but the one that
-// calls it, no timer, no socket. Start must be called exactly once.
+// Start begins to read and returns. ended is called when nothing of the connection is left: no
+// goroutine but the one that calls it, no timer, no socket. Start must be called exactly once.
 func (c *Conn) Start(h Handler, ended func()) {
 	c.handler, c.ended = h, ended
 	c.startHeartbeat()
@@ -117,9 +120,10 @@ func (c *Conn) Control(f cork.Frame) {
 	}
 }
 
-// Event queues event frames in order, once Start was called, and reports false if there was no room for all of
-// them: then those from the first on that did not fit are not queued, and the caller says WantRoom if it has
-// something to do once there is. On a closing connection frames vanish and the result is true.
+// Event queues event frames in order, once Start was called, and reports false if there was no room
+// for all of them: then those from the first on that did not fit are not queued, and the caller
+// says WantRoom if it has something to do once there is. On a closing connection frames vanish and
+// the result is true.
 func (c *Conn) Event(frames ...cork.Frame) bool {
 	v, start := c.queue.push(event, frames...)
 	if start {
@@ -194,7 +198,8 @@ func (c *Conn) flush() {
 			return
 		}
 		if err := c.net.WriteFrames(frames, &s.parts); err != nil {
-			// The peer is gone or does not take a byte; or the library has answered its close, after which nothing is sent.
+			// The peer is gone or does not take a byte; or the library has answered its close, after which
+			// nothing is sent.
 			cause := metrics.OutcomeStuck
 			if errors.Is(err, cork.ErrClosing) {
 				cause = metrics.OutcomePeer

@@ -80,7 +80,8 @@ type peer struct {
 	served chan struct{} // closed when nothing is left of the connection
 }
 
-// hijacked is a response whose connection is the test's; behind is what the client has sent already.
+// hijacked is a response whose connection is the test's; behind is what the client has sent
+// already.
 type hijacked struct {
 	*httptest.ResponseRecorder
 	c      net.Conn
@@ -98,7 +99,8 @@ func accept(t *testing.T, cfg *conn.Config, nc *cork.Conn, m *metrics.Metrics, b
 	t.Helper()
 	req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 	for k, v := range map[string]string{
-		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
+		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
+		"Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
 	} {
 		req.Header.Set(k, v)
 	}
@@ -192,7 +194,8 @@ func TestWhatIsNoHandshakeIsRefused(t *testing.T) {
 	defer b.Close()
 	cfg := config()
 	w := httptest.NewRecorder()
-	_, err := conn.Accept(t.Context(), &cfg, cork.New(a, time.Minute), nil, w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
+	_, err := conn.Accept(t.Context(), &cfg, cork.New(a, time.Minute), nil, w,
+		httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
 	require.Error(t, err)
 	require.Equal(t, http.StatusUpgradeRequired, w.Code)
 }
@@ -332,8 +335,8 @@ func TestHistoryWaitsForHalfOfTheQueue(t *testing.T) {
 	})
 }
 
-// What many slow clients leave unread does not add up without end: beyond the limit of them all each may
-// have a small part of its own, and those who read are not concerned.
+// What many slow clients leave unread does not add up without end: beyond the limit of them all
+// each may have a small part of its own, and those who read are not concerned.
 func TestSlowClientsTogetherAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config()
@@ -348,7 +351,8 @@ func TestSlowClientsTogetherAreBounded(t *testing.T) {
 				taken[i]++
 			}
 		}
-		// The first three have all they may, together 93,000 bytes beyond their parts; the fourth exceeds it.
+		// The first three have all they may, together 93,000 bytes beyond their parts; the fourth exceeds
+		// it.
 		require.Equal(t, []int{64, 64, 64, 17, 2, 2, 2, 2, 2, 2}, taken)
 		require.Equal(t, int64(100_500), cfg.Pressure.Bytes())
 		require.False(t, slow[4].conn.HasHistoryRoom())

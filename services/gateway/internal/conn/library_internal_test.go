@@ -48,9 +48,9 @@ func (h taken) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return h.c, bufio.NewReadWriter(h.r, bufio.NewWriterSize(h.c, writeBuffer)), nil
 }
 
-// What reading rests on and the library does not promise: it reads through the buffer that it was given, takes no more of it
-// than the frame before it calls the hook of a control frame, returns an error of the connection as it is, and may be asked
-// again after one between frames.
+// What reading rests on and the library does not promise: it reads through the buffer that it was
+// given, takes no more of it than the frame before it calls the hook of a control frame, returns an
+// error of the connection as it is, and may be asked again after one between frames.
 func TestTheLibraryMayBeAskedAgain(t *testing.T) {
 	pong, ping, text := "\x8a\x80\x00\x00\x00\x00", "\x89\x82\x00\x00\x00\x00hi", "\x81\x83\x00\x00\x00\x00abc"
 	c := &script{reads: []any{
@@ -63,7 +63,8 @@ func TestTheLibraryMayBeAskedAgain(t *testing.T) {
 	}}
 	req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 	for k, v := range map[string]string{
-		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
+		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
+		"Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
 	} {
 		req.Header.Set(k, v)
 	}

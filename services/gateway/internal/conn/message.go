@@ -6,17 +6,19 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 )
 
-// Sizes of the buffers of messages that are kept for later ones: they double from what two reads off the socket bring to 1 MiB.
+// Sizes of the buffers of messages that are kept for later ones: they double from what two reads
+// off the socket bring to 1 MiB.
 const (
 	leastMessage = 2 * cork.BufferSize
 	keptSizes    = 8
 )
 
-// messagePools hold empty buffers, one pool for each size: so the long ones, which take the most time to make, to clear and to
-// collect, are used again, and none of them for a short message.
+// messagePools hold empty buffers, one pool for each size: so the long ones, which take the most
+// time to make, to clear and to collect, are used again, and none of them for a short message.
 var messagePools [keptSizes]sync.Pool
 
-// message is what of a message has been read. Its memory is lent: at most twice as much as has been read, or the least.
+// message is what of a message has been read. Its memory is lent: at most twice as much as has been
+// read, or the least.
 type message struct {
 	buffer *[]byte
 	size   int // the buffer has room for leastMessage<<size bytes, and one
@@ -40,8 +42,8 @@ func (m *message) take() {
 	m.buffer = &b
 }
 
-// room returns the part of the buffer that is free, but none of it beyond most bytes altogether. There is some unless so much
-// has been read.
+// room returns the part of the buffer that is free, but none of it beyond most bytes altogether.
+// There is some unless so much has been read.
 func (m *message) room(most int) []byte {
 	if n := len(*m.buffer); n == cap(*m.buffer) {
 		full := *m

@@ -9,11 +9,13 @@ import (
 	"syscall"
 )
 
-// Poller waits for the silent peers of many connections on one goroutine, by epoll(7), so that a connection on which nothing
-// is said needs neither a goroutine nor its stack. A nil Poller waits for none; each connection then has a goroutine of its own.
+// Poller waits for the silent peers of many connections on one goroutine, by epoll(7), so that a
+// connection on which nothing is said needs neither a goroutine nor its stack. A nil Poller waits
+// for none; each connection then has a goroutine of its own.
 //
-// It knows a connection for as long as it waits, under a number that is used once: what the system says of an earlier wait,
-// or of a descriptor that was closed and is somebody else's by now, finds nobody.
+// It knows a connection for as long as it waits, under a number that is used once: what the system
+// says of an earlier wait, or of a descriptor that was closed and is somebody else's by now, finds
+// nobody.
 type Poller struct {
 	file *os.File // the epoll instance
 	raw  syscall.RawConn
@@ -25,7 +27,8 @@ type Poller struct {
 	free  []uint32 // guarded by mu; of seats
 }
 
-// seat is where a connection waits. The number of a wait is that of the seat, in its low half, and how often it was taken.
+// seat is where a connection waits. The number of a wait is that of the seat, in its low half, and
+// how often it was taken.
 type seat struct {
 	guest guest // nil: it is free
 	taken uint32
@@ -34,8 +37,8 @@ type seat struct {
 // guest is a connection that waits; rest has it go on, on the goroutine that calls it.
 type guest interface{ rest() }
 
-// NewPoller returns a poller, to be closed when no connection uses it any more. The error is that the system has no descriptor
-// or no memory left.
+// NewPoller returns a poller, to be closed when no connection uses it any more. The error is that
+// the system has no descriptor or no memory left.
 func NewPoller() (*Poller, error) {
 	fd, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
@@ -69,7 +72,8 @@ const atOnce = 128
 func (p *Poller) run() {
 	defer close(p.done)
 	events := make([]syscall.EpollEvent, atOnce)
-	// An error means that the poller is closed. It is a service to the connections, which can do without.
+	// An error means that the poller is closed. It is a service to the connections, which can do
+	// without.
 	_ = p.raw.Read(func(fd uintptr) (done bool) {
 		for {
 			n, err := syscall.EpollWait(int(fd), events, 0)
@@ -115,8 +119,8 @@ func (p *Poller) Len() int {
 	return len(p.seats) - len(p.free)
 }
 
-// seat makes c wait, of which no goroutine reads then, until the peer says something or rouse is called: rest goes on after
-// that, on a new goroutine. It reports false if c has to wait by itself.
+// seat makes c wait, of which no goroutine reads then, until the peer says something or rouse is
+// called: rest goes on after that, on a new goroutine. It reports false if c has to wait by itself.
 func (p *Poller) seat(c *Conn) bool {
 	if p == nil {
 		return false
@@ -169,7 +173,8 @@ func (p *Poller) place(g guest) uint64 {
 	return uint64(s.taken)<<32 | uint64(i)
 }
 
-// leave ends the wait with the number and returns who has waited, nil if it was over before. Called with mu held.
+// leave ends the wait with the number and returns who has waited, nil if it was over before. Called
+// with mu held.
 func (p *Poller) leave(number uint64) guest {
 	i := uint32(number)
 	if uint64(i) >= uint64(len(p.seats)) || uint64(p.seats[i].taken) != number>>32 {

@@ -73,8 +73,10 @@ func TestWhatEndsAWait(t *testing.T) {
 		end   func(p *peer)
 		cause string
 	}{
-		"the peer leaves":      {func(p *peer) { p.net.Close() }, metrics.OutcomePeer},
-		"the peer sends a FIN": {func(p *peer) { require.NoError(t, p.net.(*net.TCPConn).CloseWrite()) }, metrics.OutcomePeer},
+		"the peer leaves": {func(p *peer) { p.net.Close() }, metrics.OutcomePeer},
+		"the peer sends a FIN": {
+			func(p *peer) { require.NoError(t, p.net.(*net.TCPConn).CloseWrite()) }, metrics.OutcomePeer,
+		},
 		"the peer resets": {func(p *peer) {
 			require.NoError(t, p.net.(*net.TCPConn).SetLinger(0))
 			p.net.Close()

@@ -34,9 +34,9 @@ type item struct {
 	class class
 }
 
-// Pressure is what waits for all clients of a process, besides a small part that each may have anyway. Beyond
-// its limit that part is all that a client may have, so that many slow clients do not add up. Clients that
-// keep up never touch it. Safe for concurrent use.
+// Pressure is what waits for all clients of a process, besides a small part that each may have
+// anyway. Beyond its limit that part is all that a client may have, so that many slow clients do
+// not add up. Clients that keep up never touch it. Safe for concurrent use.
 type Pressure struct {
 	limit int64
 	bytes atomic.Int64
@@ -71,8 +71,8 @@ func (b *budget) most() int {
 	return b.maxBytes
 }
 
-// fits reports whether so many frames of n bytes together may be added. What is queued in one piece always fits
-// an empty queue, whatever its size.
+// fits reports whether so many frames of n bytes together may be added. What is queued in one piece
+// always fits an empty queue, whatever its size.
 func (b *budget) fits(frames, n int) bool {
 	return b.frames == 0 || (b.frames+frames <= b.maxFrames && b.bytes+n <= b.most())
 }
@@ -123,8 +123,8 @@ type closing struct {
 
 var itemPool = sync.Pool{New: func() any { s := make([]item, 0, 64); return &s }}
 
-// push appends frames, at least one, as far as their budget allows and reports whether the caller must start a
-// flushing goroutine, whatever the verdict.
+// push appends frames, at least one, as far as their budget allows and reports whether the caller
+// must start a flushing goroutine, whatever the verdict.
 func (q *queue) push(c class, frames ...cork.Frame) (v verdict, start bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -160,8 +160,8 @@ func (q *queue) budget(c class) *budget {
 }
 
 // take copies up to max items, and no more than maxBytes after the first, into dst. It returns no
-// frames when the queue is empty, and then the flushing goroutine counts as stopped unless a close is
-// due, which it returns.
+// frames when the queue is empty, and then the flushing goroutine counts as stopped unless a close
+// is due, which it returns.
 func (q *queue) take(dst []cork.Frame, maxFrames, maxBytes int) ([]cork.Frame, *closing) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -199,8 +199,8 @@ func (q *queue) restLocked() {
 	}
 }
 
-// awaitRest waits until no flushing goroutine exists. It is called by one goroutine, after shut: so none
-// begins later.
+// awaitRest waits until no flushing goroutine exists. It is called by one goroutine, after shut: so
+// none begins later.
 func (q *queue) awaitRest() {
 	q.mu.Lock()
 	if !q.running {
@@ -213,8 +213,8 @@ func (q *queue) awaitRest() {
 	<-rested
 }
 
-// written removes the n items that take returned, says how much that was, and reports whether a refused event
-// would find room again.
+// written removes the n items that take returned, says how much that was, and reports whether a
+// refused event would find room again.
 func (q *queue) written(n int) (frames, bytes int, room bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -13,11 +13,12 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// grace is how long a connection waits for the next frame with the stack that handling the last one needed. Who is
-// silent for longer waits on a small one.
+// grace is how long a connection waits for the next frame with the stack that handling the last one
+// needed. Who is silent for longer waits on a small one.
 const grace = 2 * time.Second
 
-// restLimit is how much of a message that exceeds the limit is read besides its beginning, in limits.
+// restLimit is how much of a message that exceeds the limit is read besides its beginning, in
+// limits.
 const restLimit = 7
 
 // errTooBig ends the reading of a message that exceeds the limit.
@@ -38,8 +39,8 @@ func (c *Conn) settle() {
 	}
 }
 
-// rest waits for a peer that is silent, or takes what has come since. It does nothing else, so that such a goroutine keeps the
-// smallest stack there is; what comes is handled by another one.
+// rest waits for a peer that is silent, or takes what has come since. It does nothing else, so that
+// such a goroutine keeps the smallest stack there is; what comes is handled by another one.
 func (c *Conn) rest() {
 	taken, err := 0, c.source.enter()
 	if err == nil {
@@ -48,8 +49,8 @@ func (c *Conn) rest() {
 	go c.work(taken, err)
 }
 
-// work reads until the peer is silent or the connection ends. taken is how much was taken off the socket for it, and err why
-// nothing was.
+// work reads until the peer is silent or the connection ends. taken is how much was taken off the
+// socket for it, and err why nothing was.
 func (c *Conn) work(taken int, err error) {
 	for err == nil {
 		c.net.Pace(taken)
@@ -71,7 +72,8 @@ func (c *Conn) work(taken int, err error) {
 	c.finish(err)
 }
 
-// awaitControl waits until at most half of the control frames' budget is in use, or the connection is closing.
+// awaitControl waits until at most half of the control frames' budget is in use, or the connection
+// is closing.
 func (c *Conn) awaitControl() {
 	for wake := c.queue.waitRoom(control); wake != nil; wake = c.queue.waitRoom(control) {
 		select {
@@ -84,7 +86,8 @@ func (c *Conn) awaitControl() {
 
 // read lets the library read a message, and passes it on, or the control frames that there are.
 func (c *Conn) read() error {
-	// A context that can be cancelled costs the library a timer per frame; closing the connection is how reading ends.
+	// A context that can be cancelled costs the library a timer per frame; closing the connection is
+	// how reading ends.
 	ctx := context.WithoutCancel(c.ctx)
 	typ, r, err := c.ws.Reader(ctx)
 	if errors.Is(err, errBoundary) {
@@ -121,7 +124,8 @@ func (c *Conn) read() error {
 		c.readRest(r, rest)
 	}
 	c.handler.Settle()
-	// Most of the message may still be on the wire. The closing handshake reads past it, so it has the reading side to itself now.
+	// Most of the message may still be on the wire. The closing handshake reads past it, so it has the
+	// reading side to itself now.
 	c.Close(websocket.StatusMessageTooBig, "frame too large", metrics.OutcomeTooBig)
 	return errLeft
 }
@@ -144,8 +148,8 @@ func (c *Conn) readRest(r io.Reader, pass func(piece []byte) (done bool)) {
 	}
 }
 
-// readLimited reads one message to its end into msg. When there are more bytes than the limit it stops at errTooBig with one
-// more than that.
+// readLimited reads one message to its end into msg. When there are more bytes than the limit it
+// stops at errTooBig with one more than that.
 func (c *Conn) readLimited(r io.Reader, msg *message) error {
 	limit := c.cfg.FrameLimit
 	c.net.Charge(frameCost)
@@ -183,7 +187,8 @@ func (c *Conn) onPong(context.Context, []byte) {
 	}
 }
 
-// onControl notes a control frame, which the library has read to its end. It reports false if the closing handshake did.
+// onControl notes a control frame, which the library has read to its end. It reports false if the
+// closing handshake did.
 func (c *Conn) onControl() bool {
 	if c.source.parting.Load() {
 		return false
@@ -195,7 +200,8 @@ func (c *Conn) onControl() bool {
 	return true
 }
 
-// isViolation reports whether reading has ended with err because the peer does not speak the protocol.
+// isViolation reports whether reading has ended with err because the peer does not speak the
+// protocol.
 func (c *Conn) isViolation(err error) bool {
 	return !c.source.failed.Load() && websocket.CloseStatus(err) == -1 && !errors.Is(err, net.ErrClosed)
 }

@@ -41,8 +41,8 @@ func frame(first byte, payload string) []byte {
 	return out
 }
 
-// However a client cuts its messages into frames, and the network those into reads, the same messages arrive, with pings
-// answered in between.
+// However a client cuts its messages into frames, and the network those into reads, the same
+// messages arrive, with pings answered in between.
 func TestMessagesOfAnyShape(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config()
@@ -95,7 +95,8 @@ func TestMessagesOfAnyShape(t *testing.T) {
 	})
 }
 
-// Whatever the sizes of messages before it, of buffers that are used again, a message is whole, up to the limit.
+// Whatever the sizes of messages before it, of buffers that are used again, a message is whole, up
+// to the limit.
 func TestMessagesOfAnySize(t *testing.T) {
 	const limit = 3 << 20
 	sizes := []int{0, limit, limit - 1}
@@ -217,7 +218,8 @@ func TestNobodyIsHeardWhileClosing(t *testing.T) {
 	})
 }
 
-// Wherever the reading side is when the relay closes, the peer's answer is found, and that is the end.
+// Wherever the reading side is when the relay closes, the peer's answer is found, and that is the
+// end.
 func TestAnAnswerToACloseIsFound(t *testing.T) {
 	half := frame(0x81, "half a message")
 	for name, test := range map[string]struct {
@@ -283,7 +285,8 @@ func TestAnAnswerIsFoundWhileAMessageIsWorkedOn(t *testing.T) {
 	})
 }
 
-// What a silent connection takes over TCP without a poller: no buffer, and the smallest stack there is.
+// What a silent connection takes over TCP without a poller: no buffer, and the smallest stack there
+// is.
 func TestASilentConnectionTakesLittle(t *testing.T) {
 	takesLittle(t, nil, 9<<10, func() int {
 		all := make([]byte, 8<<20)
@@ -328,7 +331,8 @@ func takesLittle(t *testing.T, poller *conn.Poller, most uint64, resting func() 
 		_, err = clients[i].Write(frame(0x80|opPong, ""))
 		require.NoError(t, err)
 	}
-	require.Eventually(t, func() bool { return resting() == conns }, time.Minute, 100*time.Millisecond, "connections do not come to rest")
+	require.Eventually(t, func() bool { return resting() == conns }, time.Minute, 100*time.Millisecond,
+		"connections do not come to rest")
 	require.Less(t, (used()-before)/conns, most)
 	_, err = clients[0].Write(frame(0x81, "again"))
 	require.NoError(t, err)

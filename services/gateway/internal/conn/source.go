@@ -22,11 +22,12 @@ var (
 	errLeft = errors.New("left to the closing handshake")
 )
 
-// source is the connection that the WebSocket library reads. It has what the reading goroutine took off the socket between
-// messages, where the library would wait with a deep stack; within a message it waits itself.
+// source is the connection that the WebSocket library reads. It has what the reading goroutine took
+// off the socket between messages, where the library would wait with a deep stack; within a message
+// it waits itself.
 //
-// The library reads it under a lock of its own, on the reading goroutine and at last on the one that closes. The lock turn is
-// for what the reading goroutine does outside the library.
+// The library reads it under a lock of its own, on the reading goroutine and at last on the one
+// that closes. The lock turn is for what the reading goroutine does outside the library.
 type source struct {
 	*cork.Conn
 	owner   *Conn
@@ -47,8 +48,8 @@ type wait struct {
 	known  bool   // the system has the descriptor in its list
 }
 
-// begin makes the library's buffer. behind is what the client has sent right behind its handshake, at most
-// cork.BufferSize; it is copied.
+// begin makes the library's buffer. behind is what the client has sent right behind its handshake,
+// at most cork.BufferSize; it is copied.
 func (s *source) begin(behind []byte) {
 	s.library = bufio.NewReaderSize(s, readBuffer)
 	if len(behind) > 0 {
@@ -77,7 +78,8 @@ func (s *source) enter() error {
 	return nil
 }
 
-// leave gives the turn up, after a Take that has returned b and err, and says how much was taken, which the caller paces.
+// leave gives the turn up, after a Take that has returned b and err, and says how much was taken,
+// which the caller paces.
 func (s *source) leave(b *[]byte, err error) (taken int, _ error) {
 	defer s.turn.Unlock()
 	switch {
@@ -95,8 +97,9 @@ func (s *source) leave(b *[]byte, err error) (taken int, _ error) {
 	return 0, err
 }
 
-// await returns once something is unread, or with errQuiet after the grace, if there is any, and says how much was taken off
-// the socket for it, which the caller paces. It holds no buffer while it waits.
+// await returns once something is unread, or with errQuiet after the grace, if there is any, and
+// says how much was taken off the socket for it, which the caller paces. It holds no buffer while
+// it waits.
 func (s *source) await(grace time.Duration) (taken int, err error) {
 	if err := s.enter(); err != nil {
 		return 0, err
@@ -124,14 +127,15 @@ func (s *source) part() {
 	defer s.turn.Unlock()
 }
 
-// Close implements net.Conn for the library, which closes what it has no hope for: nobody else would tell who waits for it.
+// Close implements net.Conn for the library, which closes what it has no hope for: nobody else
+// would tell who waits for it.
 func (s *source) Close() error {
 	s.owner.hangUp()
 	return nil
 }
 
-// between says that the library has read a control frame to its end and that no message has begun. It is called under the
-// library's lock.
+// between says that the library has read a control frame to its end and that no message has begun.
+// It is called under the library's lock.
 func (s *source) between() {
 	// Of a frame that has begun the library may have some bytes already, which an error would lose.
 	s.boundary = s.library.Buffered() == 0

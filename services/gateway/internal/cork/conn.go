@@ -15,8 +15,8 @@ import (
 // stream has ended, whatever the state of the TCP connection.
 var ErrClosing = errors.New("websocket stream has ended")
 
-// Listener wraps every accepted connection in a Conn, so that the WebSocket library gets a connection that shares its
-// writes with us.
+// Listener wraps every accepted connection in a Conn, so that the WebSocket library gets a
+// connection that shares its writes with us.
 type Listener struct {
 	net.Listener
 	timeout time.Duration
@@ -62,8 +62,8 @@ func (l *Listener) Close() error {
 	return l.Listener.Close()
 }
 
-// Conn serialises whole-frame writes of two writers: the WebSocket library through Write, and the gateway's writer
-// through WriteFrames.
+// Conn serialises whole-frame writes of two writers: the WebSocket library through Write, and the
+// gateway's writer through WriteFrames.
 type Conn struct {
 	net.Conn
 	timeout time.Duration
@@ -98,13 +98,14 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// Meter has every later Read tell how many bytes were read, with what was charged besides, and then wait as long as
-// meter says: so a client is held back, by TCP in the end, however it cuts its bytes into frames. It is called
-// before the reader of frames begins.
+// Meter has every later Read tell how many bytes were read, with what was charged besides, and then
+// wait as long as meter says: so a client is held back, by TCP in the end, however it cuts its
+// bytes into frames. It is called before the reader of frames begins.
 func (c *Conn) Meter(meter func(read int) time.Duration) { c.meter = meter }
 
-// Part ends the metering, for a connection that is about to be closed: what a peer that was held back has sent is
-// not worth the wait for its answer to the close, or for its end. A wait that has begun ends by itself.
+// Part ends the metering, for a connection that is about to be closed: what a peer that was held
+// back has sent is not worth the wait for its answer to the close, or for its end. A wait that has
+// begun ends by itself.
 func (c *Conn) Part() { c.parting.Store(true) }
 
 // Charge adds to what the next Read tells. Only the reader may call it.
@@ -117,8 +118,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Pace tells the meter of n bytes read, with what was charged besides, and waits as long as it says. Only the reader
-// may call it.
+// Pace tells the meter of n bytes read, with what was charged besides, and waits as long as it
+// says. Only the reader may call it.
 func (c *Conn) Pace(n int) {
 	if c.meter == nil || c.parting.Load() {
 		return
@@ -136,19 +137,20 @@ func (c *Conn) Pace(n int) {
 	}
 }
 
-// BeforeFailure has every later Write of a close frame for a violation of the protocol (1002) call do first, without any lock: the
-// library writes it as soon as it has seen one, when something of what came before may still be owed. It is called before the reader
-// of frames begins.
+// BeforeFailure has every later Write of a close frame for a violation of the protocol (1002) call
+// do first, without any lock: the library writes it as soon as it has seen one, when something of
+// what came before may still be owed. It is called before the reader of frames begins.
 func (c *Conn) BeforeFailure(do func()) { c.failing = do }
 
-// isFailure reports whether p is a close frame that says that the peer has violated the protocol (RFC 6455 §7.4.1).
+// isFailure reports whether p is a close frame that says that the peer has violated the protocol
+// (RFC 6455 §7.4.1).
 func isFailure(p []byte) bool {
 	const code = 1002
 	return len(p) >= 4 && p[0]&opcodeMask == opcodeClose && binary.BigEndian.Uint16(p[2:]) == code
 }
 
-// BeginFrames says that the HTTP handshake has been written. From here on each Write must be exactly
-// one frame, which holds for the library: it flushes its buffer once per control frame.
+// BeginFrames says that the HTTP handshake has been written. From here on each Write must be
+// exactly one frame, which holds for the library: it flushes its buffer once per control frame.
 func (c *Conn) BeginFrames() {
 	c.mu.Lock()
 	c.framing = true
@@ -182,14 +184,15 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// patience is how many write timeouts a peer may take for one batch while it keeps taking bytes. Without a
-// bound, one byte now and then would keep a full queue in memory for ever.
+// patience is how many write timeouts a peer may take for one batch while it keeps taking bytes.
+// Without a bound, one byte now and then would keep a full queue in memory for ever.
 const patience = 12
 
 // WriteFrames writes the frames in order with one vectored write if the system takes them at once.
-// scratch is reused for the list of parts and may be nil. It blocks as long as the peer keeps taking
-// bytes, and fails when it takes none for the write timeout, or not all in twelve of them; after a failure
-// part of a frame may be on the wire, so the stream has ended and the caller should close the connection.
+// scratch is reused for the list of parts and may be nil. It blocks as long as the peer keeps
+// taking bytes, and fails when it takes none for the write timeout, or not all in twelve of them;
+// after a failure part of a frame may be on the wire, so the stream has ended and the caller should
+// close the connection.
 func (c *Conn) WriteFrames(frames []Frame, scratch *net.Buffers) error {
 	if scratch == nil {
 		scratch = new(net.Buffers)
@@ -239,8 +242,9 @@ func (c *Conn) WriteFrames(frames []Frame, scratch *net.Buffers) error {
 	}
 }
 
-// offer writes what the system takes at once, which for a peer that keeps up is everything, and returns the rest. That needs no
-// deadline, and so neither the clock nor a timer. Called with mu held.
+// offer writes what the system takes at once, which for a peer that keeps up is everything, and
+// returns the rest. That needs no deadline, and so neither the clock nor a timer. Called with mu
+// held.
 func (c *Conn) offer(parts [][]byte) [][]byte {
 	tcp, ok := c.Conn.(*net.TCPConn)
 	if !ok {

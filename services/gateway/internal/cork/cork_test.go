@@ -99,8 +99,8 @@ func TestHeaders(t *testing.T) {
 	require.Len(t, payload, cork.MaxControlPayload)
 }
 
-// Two writers, frames from one byte to many segments, a reader that takes little at a time: every frame
-// arrives whole, and each writer's in its order.
+// Two writers, frames from one byte to many segments, a reader that takes little at a time: every
+// frame arrives whole, and each writer's in its order.
 func TestFramesNeverInterleave(t *testing.T) {
 	const batches, pings = 300, 300
 	server, client := tcpPair(t, time.Minute)

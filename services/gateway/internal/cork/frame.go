@@ -18,8 +18,9 @@ const maxHeader = 10
 // MaxControlPayload is the longest payload of a ping or a pong (RFC 6455 §5.5).
 const MaxControlPayload = 125
 
-// Frame is one complete server frame in up to two parts, or several that follow each other in one part. Its
-// bytes are immutable once built, so one frame (or one Body) may be queued on any number of connections at once.
+// Frame is one complete server frame in up to two parts, or several that follow each other in one
+// part. Its bytes are immutable once built, so one frame (or one Body) may be queued on any number
+// of connections at once.
 type Frame struct {
 	// Head begins with the WebSocket header.
 	Head []byte

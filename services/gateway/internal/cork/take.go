@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// BufferSize is how much one Take reads at most, in bytes: several events, or the beginning of a large one.
+// BufferSize is how much one Take reads at most, in bytes: several events, or the beginning of a
+// large one.
 const BufferSize = 4 << 10
 
 var buffers = sync.Pool{New: func() any { b := make([]byte, 0, BufferSize); return &b }}
@@ -23,9 +24,10 @@ func Release(b *[]byte) {
 	}
 }
 
-// Take waits until the peer has sent something and returns it in a buffer, which the caller releases; with an error there is
-// none. While it waits there is no buffer, so that a silent connection costs none, and the stack is shallow. What it
-// reads is not metered: the caller says Pace. Only the reader may call it.
+// Take waits until the peer has sent something and returns it in a buffer, which the caller
+// releases; with an error there is none. While it waits there is no buffer, so that a silent
+// connection costs none, and the stack is shallow. What it reads is not metered: the caller says
+// Pace. Only the reader may call it.
 func (c *Conn) Take() (*[]byte, error) {
 	if raw, ok := c.Raw(); ok && rawReads {
 		t := taking{}
@@ -44,7 +46,8 @@ func (c *Conn) Take() (*[]byte, error) {
 	return b, nil
 }
 
-// Raw is the socket itself, past the buffer that a Read needs while it waits. A pipe in memory has none.
+// Raw is the socket itself, past the buffer that a Read needs while it waits. A pipe in memory has
+// none.
 func (c *Conn) Raw() (syscall.RawConn, bool) {
 	sys, ok := c.Conn.(*net.TCPConn)
 	if !ok {

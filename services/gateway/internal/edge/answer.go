@@ -11,8 +11,8 @@ func text(w http.ResponseWriter, status int, body string) {
 	write(w, status, "text/plain; charset=utf-8", body)
 }
 
-// refuse answers with an error in the form that those of the bridge have. The message is plain words without quotes: it
-// says nothing of the request.
+// refuse answers with an error in the form that those of the bridge have. The message is plain
+// words without quotes: it says nothing of the request.
 func refuse(w http.ResponseWriter, status int, message string) {
 	write(w, status, "application/json", `{"error":"`+message+`"}`)
 }

@@ -7,8 +7,8 @@ func (c *Community) Refuses(addr netip.Addr) bool {
 	return len(c.Blocked) > 0 && within(addr, c.Blocked)
 }
 
-// Forget has a community asked about again, since it has changed. An answer that is under way is not remembered, and whoever
-// asks from now on does not wait for it.
+// Forget has a community asked about again, since it has changed. An answer that is under way is
+// not remembered, and whoever asks from now on does not wait for it.
 func (d *Directory) Forget(community int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -37,8 +37,8 @@ var ErrNoCommunity = errors.New("no community has this host")
 // Community is what the edge knows of a host's community; immutable.
 type Community struct {
 	session.Community
-	// Name, Description and Icon are shown in NIP-11, and so is Owner, a public key in hexadecimal, which may
-	// be empty.
+	// Name, Description and Icon are shown in NIP-11, and so is Owner, a public key in hexadecimal,
+	// which may be empty.
 	Name, Description, Icon, Owner string
 	// MinPow is the least difficulty of an event in bits (NIP-13), 0 for none.
 	MinPow int
@@ -56,8 +56,8 @@ type DirectoryConfig struct {
 	CallTimeout time.Duration
 }
 
-// maxStrangers is how many hosts that are not known to have a community are asked about at a time. Anybody can
-// make such hosts up, and search has other questions to answer.
+// maxStrangers is how many hosts that are not known to have a community are asked about at a time.
+// Anybody can make such hosts up, and search has other questions to answer.
 const maxStrangers = 8
 
 // Directory remembers which community a host has. Safe for concurrent use.
@@ -71,7 +71,8 @@ type Directory struct {
 
 	mu    sync.Mutex
 	hosts map[string]entry // also what has expired, until the room is needed
-	// changes is how often something was forgotten: an answer from before the last one is not remembered.
+	// changes is how often something was forgotten: an answer from before the last one is not
+	// remembered.
 	changes uint64
 }
 
@@ -80,17 +81,19 @@ type entry struct {
 	until     time.Time
 }
 
-// NewDirectory returns an empty directory, which believes no answer that is older than what was told of a community.
+// NewDirectory returns an empty directory, which believes no answer that is older than what was
+// told of a community.
 func NewDirectory(cfg DirectoryConfig, r Resolver, heard *told.Log) *Directory {
 	return &Directory{
-		cfg: cfg, resolver: r, told: heard, strangers: semaphore.NewWeighted(maxStrangers), names: semaphore.NewWeighted(maxNames),
+		cfg: cfg, resolver: r, told: heard, strangers: semaphore.NewWeighted(maxStrangers),
+		names: semaphore.NewWeighted(maxNames),
 		hosts: make(map[string]entry),
 	}
 }
 
-// Resolve returns the community of a normalised host, ErrNoCommunity if there is none, or another error
-// when that cannot be found out now. Concurrent questions about one host are asked once; those about hosts
-// that had no community so far wait for each other.
+// Resolve returns the community of a normalised host, ErrNoCommunity if there is none, or another
+// error when that cannot be found out now. Concurrent questions about one host are asked once;
+// those about hosts that had no community so far wait for each other.
 func (d *Directory) Resolve(ctx context.Context, host string) (*Community, error) {
 	e, fresh, changes := d.cached(host)
 	if fresh {
@@ -131,8 +134,8 @@ func (e entry) result() (*Community, error) {
 	return e.community, nil
 }
 
-// ask returns nil when there is no community. known is the one that the host had, nil if that is not known: mostly it still has
-// it, and then the first answer is new enough.
+// ask returns nil when there is no community. known is the one that the host had, nil if that is
+// not known: mostly it still has it, and then the first answer is new enough.
 func (d *Directory) ask(ctx context.Context, host string, known *Community) (*Community, error) {
 	r, err := d.current(ctx, host, known)
 	if fault.ReasonOf(err) == fault.NotFound {
@@ -150,15 +153,20 @@ func (d *Directory) ask(ctx context.Context, host string, known *Community) (*Co
 		return nil, fmt.Errorf("parse blocked networks: %w", err)
 	}
 	return &Community{
-		Community: session.Community{ID: r.GetCommunity(), UUID: r.GetUuid(), Host: host, Hosts: hosts, Closed: r.GetClosed()},
-		Name:      r.GetName(), Description: r.GetDescription(), Icon: r.GetIcon(), Owner: hex.EncodeToString(r.GetOwner()),
+		Community: session.Community{
+			ID: r.GetCommunity(), UUID: r.GetUuid(), Host: host, Hosts: hosts, Closed: r.GetClosed(),
+		},
+		Name: r.GetName(), Description: r.GetDescription(), Icon: r.GetIcon(), Owner: hex.EncodeToString(r.GetOwner()),
 		MinPow: int(r.GetMinPow()), Blocked: blocked,
 	}, nil
 }
 
-// current asks until the answer is at least as new as what was told of the community that it names, or search vouches for it:
-// what was told may be of a database whose last commits were lost. Every round asks for more than the one before, until ctx ends.
-func (d *Directory) current(ctx context.Context, host string, known *Community) (*searchv1.ResolveCommunityResponse, error) {
+// current asks until the answer is at least as new as what was told of the community that it names,
+// or search vouches for it: what was told may be of a database whose last commits were lost. Every
+// round asks for more than the one before, until ctx ends.
+func (d *Directory) current(
+	ctx context.Context, host string, known *Community,
+) (*searchv1.ResolveCommunityResponse, error) {
 	req := &searchv1.ResolveCommunityRequest{Host: host}
 	if known != nil {
 		req.Community, req.MinAclVersion = known.ID, d.told.Version(known.ID)
@@ -176,7 +184,8 @@ func (d *Directory) current(ctx context.Context, host string, known *Community) 
 	}
 }
 
-// cached returns what is remembered of a host, whether that is still good, and how often something was forgotten.
+// cached returns what is remembered of a host, whether that is still good, and how often something
+// was forgotten.
 func (d *Directory) cached(host string) (e entry, fresh bool, changes uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -184,9 +193,9 @@ func (d *Directory) cached(host string) (e entry, fresh bool, changes uint64) {
 	return e, time.Now().Before(e.until), d.changes
 }
 
-// remember adds an answer, unless something was forgotten since it was asked for, and returns it. At the bound all hosts without
-// a community go, and if there are none any other. Who has asked before holds the old answer, so one that says the same is not
-// kept beside it.
+// remember adds an answer, unless something was forgotten since it was asked for, and returns it.
+// At the bound all hosts without a community go, and if there are none any other. Who has asked
+// before holds the old answer, so one that says the same is not kept beside it.
 func (d *Directory) remember(host string, c *Community, changes uint64) entry {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -57,7 +57,8 @@ func directory(r *resolver, hosts int) *edge.Directory { return hearing(r, hosts
 
 // hearing returns a directory that knows what was told.
 func hearing(r *resolver, hosts int, heard *told.Log) *edge.Directory {
-	return edge.NewDirectory(edge.DirectoryConfig{TTL: 5 * time.Second, Hosts: hosts, CallTimeout: 2 * time.Second}, r, heard)
+	return edge.NewDirectory(edge.DirectoryConfig{TTL: 5 * time.Second, Hosts: hosts, CallTimeout: 2 * time.Second}, r,
+		heard)
 }
 
 func TestAnswersExpire(t *testing.T) {
@@ -88,8 +89,8 @@ func TestAnswersExpire(t *testing.T) {
 	}
 }
 
-// TestWhatIsBehindIsNotBelieved has replicas of which some still see a host with a community that has lost it, or that was
-// archived, which the gateway has been told.
+// TestWhatIsBehindIsNotBelieved has replicas of which some still see a host with a community that
+// has lost it, or that was archived, which the gateway has been told.
 func TestWhatIsBehindIsNotBelieved(t *testing.T) {
 	const host, lost, other = "a.example", 1, 2
 	at := func(community int64, version uint64) *searchv1.ResolveCommunityResponse {
@@ -218,8 +219,8 @@ func TestTheDirectoryIsBounded(t *testing.T) {
 	}
 }
 
-// Hosts that somebody makes up wait for each other; those that have a community wait for none of them, also
-// when it is time to ask again.
+// Hosts that somebody makes up wait for each other; those that have a community wait for none of
+// them, also when it is time to ask again.
 func TestInventedHostsDelayOnlyEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &resolver{}

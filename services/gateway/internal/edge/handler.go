@@ -28,7 +28,8 @@ import (
 
 // Config is how the edge behaves.
 type Config struct {
-	// TrustForwardedHost takes the host from the last X-Forwarded-Host, which a proxy in front has set.
+	// TrustForwardedHost takes the host from the last X-Forwarded-Host, which a proxy in front has
+	// set.
 	TrustForwardedHost bool
 	// TrustedProxies are networks whose X-Forwarded-For is believed.
 	TrustedProxies []netip.Prefix
@@ -63,7 +64,8 @@ func NewHandler(
 	directory *Directory, conns *hub.Conns, sessions *session.Server, calls *bridge.Bridge, heard *told.Log,
 ) *Handler {
 	return &Handler{
-		cfg: cfg, root: root, log: log, m: m, directory: directory, conns: conns, sessions: sessions, bridge: calls, told: heard,
+		cfg: cfg, root: root, log: log, m: m, directory: directory, conns: conns, sessions: sessions,
+		bridge: calls, told: heard,
 	}
 }
 
@@ -73,8 +75,8 @@ func (h *Handler) Wait() { h.running.Wait() }
 // connKey is the context key of a request's connection.
 type connKey struct{}
 
-// ConnContext is the http.Server's ConnContext: it lets the handler find the connection that carries a
-// request, which the listener has made a *cork.Conn.
+// ConnContext is the http.Server's ConnContext: it lets the handler find the connection that
+// carries a request, which the listener has made a *cork.Conn.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
@@ -199,8 +201,8 @@ func getOnly(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// ignoreBody has the connection closed after the answer. The HTTP server would otherwise wait for the body
-// first, as long as the client likes.
+// ignoreBody has the connection closed after the answer. The HTTP server would otherwise wait for
+// the body first, as long as the client likes.
 func ignoreBody(w http.ResponseWriter) {
 	w.Header().Set("Connection", "close")
 	// An error means that the connection is gone.
@@ -245,7 +247,8 @@ func signed(
 	}
 }
 
-// isOperators reports whether a host is the operators' own: an exact authority, or the name without its port.
+// isOperators reports whether a host is the operators' own: an exact authority, or the name without
+// its port.
 func (h *Handler) isOperators(host string) bool {
 	return len(h.cfg.OperatorHosts) > 0 && slices.ContainsFunc(tenant.Candidates(host), func(name string) bool {
 		return slices.Contains(h.cfg.OperatorHosts, name)
@@ -265,8 +268,8 @@ func (h *Handler) host(r *http.Request) (string, error) {
 	return tenant.NormalizeHost(host)
 }
 
-// cors lets pages of any origin ask, and read what is answered (NIP-11). The wildcard does not cover
-// Authorization. Nothing depends on cookies, so no origin is worth more than another.
+// cors lets pages of any origin ask, and read what is answered (NIP-11). The wildcard does not
+// cover Authorization. Nothing depends on cookies, so no origin is worth more than another.
 func cors(h http.Header) {
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Access-Control-Allow-Headers", "*, Authorization")
@@ -310,8 +313,8 @@ func (h *Handler) info(w http.ResponseWriter, r *http.Request, c *Community) {
 		refuse(w, http.StatusInternalServerError, "internal error")
 		return
 	}
-	// no-cache lets it be kept and asks for it again each time, which costs a 304: a moderator's change of the
-	// name is seen at once.
+	// no-cache lets it be kept and asks for it again each time, which costs a 304: a moderator's
+	// change of the name is seen at once.
 	tag := etag(doc)
 	head := w.Header()
 	head.Set("Cache-Control", "no-cache")
@@ -350,7 +353,8 @@ func (h *Handler) upgrade(w http.ResponseWriter, r *http.Request, c *Community, 
 		return
 	}
 	client := h.cfg.Gate.Client(clientAddr(r, h.cfg.TrustedProxies), time.Now())
-	// The connection has goroutines of its own, so that the server's per-request state does not live as long as it.
+	// The connection has goroutines of its own, so that the server's per-request state does not live
+	// as long as it.
 	socket, err := conn.Accept(tenant.With(h.root, tenant.ID(c.ID)), &h.cfg.Conn, nc, h.m, w, r)
 	if err != nil {
 		h.conns.Release()

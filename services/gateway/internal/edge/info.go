@@ -13,13 +13,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-// Info is what the NIP-11 document says besides the community's own words. The limits are the ones that
-// are enforced; a limit that is off (0) is not mentioned.
+// Info is what the NIP-11 document says besides the community's own words. The limits are the ones
+// that are enforced; a limit that is off (0) is not mentioned.
 type Info struct {
 	// Software is the URL of the project, Version the version that runs.
 	Software, Version string
-	// PubKey is the operator's public key in hexadecimal, for communities without an owner; Self is the
-	// relay's own. Both may be empty.
+	// PubKey is the operator's public key in hexadecimal, for communities without an owner; Self is
+	// the relay's own. Both may be empty.
 	PubKey, Self string
 	// Wire are the limits on frames.
 	Wire wire.Limits
@@ -31,8 +31,8 @@ type Info struct {
 	CreatedAtWindow time.Duration
 }
 
-// document is the NIP-11 relay information document. There is no retention in it, because nothing is
-// dropped by age or number.
+// document is the NIP-11 relay information document. There is no retention in it, because nothing
+// is dropped by age or number.
 type document struct {
 	Name          string     `json:"name"`
 	Description   string     `json:"description"`
@@ -61,8 +61,8 @@ type limitation struct {
 	RestrictedWrites    bool  `json:"restricted_writes"`
 	CreatedAtLowerLimit int64 `json:"created_at_lower_limit,omitempty"`
 	CreatedAtUpperLimit int64 `json:"created_at_upper_limit,omitempty"`
-	// DueDeliveryMode and MaxNotBeforeDelta are about reminders (NIP-ER): they are pushed when they are due, which may be so
-	// many seconds ahead.
+	// DueDeliveryMode and MaxNotBeforeDelta are about reminders (NIP-ER): they are pushed when they
+	// are due, which may be so many seconds ahead.
 	DueDeliveryMode   string `json:"due_delivery_mode"`
 	MaxNotBeforeDelta int64  `json:"max_not_before_delta"`
 }
@@ -100,7 +100,8 @@ func (i *Info) render(c *Community) ([]byte, error) {
 	})
 }
 
-// nips are the NIPs that are advertised: channels and membership (29, 43) only where the relay can sign who is a member.
+// nips are the NIPs that are advertised: channels and membership (29, 43) only where the relay can
+// sign who is a member.
 func (i *Info) nips() []int {
 	if i.Self != "" {
 		return supportedNIPs
@@ -114,8 +115,8 @@ func etag(doc []byte) string {
 	return `"` + hex.EncodeToString(sum[:16]) + `"`
 }
 
-// matchesTag reports whether an If-None-Match header has a tag, compared weakly (RFC 9110). Our tags hold
-// no comma.
+// matchesTag reports whether an If-None-Match header has a tag, compared weakly (RFC 9110). Our
+// tags hold no comma.
 func matchesTag(header []string, tag string) bool {
 	return slices.ContainsFunc(strings.Split(strings.Join(header, ","), ","), func(one string) bool {
 		one = strings.TrimSpace(one)

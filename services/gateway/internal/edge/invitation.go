@@ -9,17 +9,17 @@ import (
 // maxCode is how long a code in a link may be in bytes.
 const maxCode = 128
 
-// isCode reports whether text can be an invite code: letters, digits, dots, dashes and underscores, so that nothing
-// else gets from a link to a page.
+// isCode reports whether text can be an invite code: letters, digits, dots, dashes and underscores,
+// so that nothing else gets from a link to a page.
 func isCode(text string) bool {
 	return text != "" && len(text) <= maxCode && !strings.ContainsFunc(text, func(r rune) bool {
 		return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') && r != '.' && r != '-' && r != '_'
 	})
 }
 
-// invitation serves the link of an invite to who follows it in a browser: what to do with the code. It does not say
-// whether the code is good; that is known to who claims it. Nor does it ask whether there is a policy to accept: the page says how
-// that is found out.
+// invitation serves the link of an invite to who follows it in a browser: what to do with the code.
+// It does not say whether the code is good; that is known to who claims it. Nor does it ask whether
+// there is a policy to accept: the page says how that is found out.
 func (h *Handler) invitation(w http.ResponseWriter, r *http.Request, c *Community, code string) {
 	if !getOnly(w, r) {
 		return

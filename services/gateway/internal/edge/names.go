@@ -17,7 +17,8 @@ import (
 // maxNames is how many names search is asked about at a time. Anybody may ask.
 const maxNames = 8
 
-// names answers who has a name at this host (NIP-05), nobody included, which is an answer like the others.
+// names answers who has a name at this host (NIP-05), nobody included, which is an answer like the
+// others.
 type names struct {
 	Names  map[string]string   `json:"names"`
 	Relays map[string][]string `json:"relays"`
@@ -54,8 +55,8 @@ func (h *Handler) name(w http.ResponseWriter, r *http.Request, c *Community) {
 	_, _ = w.Write(body) // an error means that the client has left
 }
 
-// webSocket is the URL of the relay under the host that was asked: with TLS unless the request came without, here or, as a
-// proxy says, there.
+// webSocket is the URL of the relay under the host that was asked: with TLS unless the request came
+// without, here or, as a proxy says, there.
 func (h *Handler) webSocket(r *http.Request, c *Community) string {
 	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
 		return "wss://" + c.Host
@@ -63,8 +64,8 @@ func (h *Handler) webSocket(r *http.Request, c *Community) string {
 	return "ws://" + c.Host
 }
 
-// name returns the key, in hexadecimal, that has a name (in lower case) at the host by which the community was found;
-// empty if there is none.
+// name returns the key, in hexadecimal, that has a name (in lower case) at the host by which the
+// community was found; empty if there is none.
 func (d *Directory) name(ctx context.Context, c *Community, name string) (string, error) {
 	if !isName(name) {
 		return "", nil

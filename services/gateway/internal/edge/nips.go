@@ -2,9 +2,9 @@ package edge
 
 import "slices"
 
-// nips are the NIPs that the relay keeps, this code together with ingest, fan-out and search, and what of
-// each. Client-side NIPs are not among them, nor is what is kept in part. Whoever makes another one
-// work adds it here, and to services/docs/nips.md, which says where it is tested.
+// nips are the NIPs that the relay keeps, this code together with ingest, fan-out and search, and
+// what of each. Client-side NIPs are not among them, nor is what is kept in part. Whoever makes
+// another one work adds it here, and to services/docs/nips.md, which says where it is tested.
 var nips = map[int]string{
 	1:  "events, filters, kinds",
 	9:  "deletion",

@@ -52,13 +52,16 @@ func (h hijacked) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return h.c, bufio.NewReadWriter(bufio.NewReader(h.c), bufio.NewWriter(h.c)), nil
 }
 
-// BenchmarkBroadcast delivers 500-byte events, in runs as they come from fan-out, to n connections through their
-// writers. The clients' reading is part of what is measured: the timer stops when the last byte has been read.
+// BenchmarkBroadcast delivers 500-byte events, in runs as they come from fan-out, to n connections
+// through their writers. The clients' reading is part of what is measured: the timer stops when the
+// last byte has been read.
 func BenchmarkBroadcast(b *testing.B) {
 	for _, n := range []int{1, 100, 1000} {
 		for _, ids := range []string{"one id", "own ids"} {
 			for _, run := range []int{1, 8, 64} {
-				b.Run(fmt.Sprintf("%d connections/%s/runs of %d", n, ids, run), func(b *testing.B) { broadcast(b, n, run, ids == "own ids") })
+				b.Run(fmt.Sprintf("%d connections/%s/runs of %d", n, ids, run), func(b *testing.B) {
+					broadcast(b, n, run, ids == "own ids")
+				})
 			}
 		}
 	}
@@ -128,18 +131,21 @@ func (r *recipient) accept(b *testing.B, l net.Listener, m *metrics.Metrics) {
 	nc := c.(*cork.Conn)
 	req := httptest.NewRequestWithContext(b.Context(), http.MethodGet, "/", nil)
 	for k, v := range map[string]string{
-		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
+		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
+		"Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
 	} {
 		req.Header.Set(k, v)
 	}
 	r.conn, err = conn.Accept(b.Context(), &conn.Config{
 		FrameLimit: 1 << 20, QueueFrames: 1000, QueueBytes: 8 << 20, ControlFrames: 100, ControlBytes: 1 << 20,
-		FlushFrames: 64, FlushBytes: 1 << 20, MissedPongs: 3, SlowStrikes: 1 << 20, SlowInterval: time.Second, CloseTimeout: time.Second,
+		FlushFrames: 64, FlushBytes: 1 << 20, MissedPongs: 3, SlowStrikes: 1 << 20, SlowInterval: time.Second,
+		CloseTimeout: time.Second,
 	}, nc, m, hijacked{httptest.NewRecorder(), nc}, req)
 	require.NoError(b, err)
 }
 
-// counter counts bytes. Nobody waits before the last was sent, so to wake the waiter costs the measurement nothing.
+// counter counts bytes. Nobody waits before the last was sent, so to wake the waiter costs the
+// measurement nothing.
 type counter struct {
 	n    atomic.Int64
 	want atomic.Int64 // 0 while nobody waits

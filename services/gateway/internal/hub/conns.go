@@ -9,8 +9,8 @@ import (
 
 // Member is an open connection.
 type Member interface {
-	// Restart closes the connection with 1012, once what it has in hand is answered, but by a time if that is not zero; what is queued
-	// is flushed. It does not wait.
+	// Restart closes the connection with 1012, once what it has in hand is answered, but by a time if
+	// that is not zero; what is queued is flushed. It does not wait.
 	Restart(by time.Time)
 	// Kill ends the connection at once.
 	Kill()
@@ -131,9 +131,10 @@ func (c *Conns) Empty() <-chan struct{} { return c.empty }
 // one wave.
 const minPause = 50 * time.Millisecond
 
-// Drain refuses newcomers and restarts the members in random order, in waves spread over window with
-// jitter, so that clients do not all come back in the same second; then it waits until the last one
-// has left or ctx ends, which is no error: the owner closes what is left. by is as in Member.Restart.
+// Drain refuses newcomers and restarts the members in random order, in waves spread over window
+// with jitter, so that clients do not all come back in the same second; then it waits until the
+// last one has left or ctx ends, which is no error: the owner closes what is left. by is as in
+// Member.Restart.
 func (c *Conns) Drain(ctx context.Context, window time.Duration, by time.Time) {
 	c.Refuse()
 	all := c.Members()

@@ -3,6 +3,6 @@
 // its limit and its drain.
 //
 // It must never do I/O and never wait for a connection, except in Drain. Registry and Conns may be
-// used by any goroutine; an Event belongs to the goroutine that delivers it, while the frames it has
-// made are immutable and go anywhere.
+// used by any goroutine; an Event belongs to the goroutine that delivers it, while the frames it
+// has made are immutable and go anywhere.
 package hub

@@ -30,8 +30,8 @@ func (e *Event) Raw() []byte { return e.body[:len(e.body)-1] }
 // Fresh builds a frame of the event for one recipient; any goroutine may call it.
 func (e *Event) Fresh(prefix []byte) cork.Frame { return cork.Text(prefix, e.body) }
 
-// Body returns the part of an EVENT frame that does not depend on the subscription: the raw event and
-// the closing bracket.
+// Body returns the part of an EVENT frame that does not depend on the subscription: the raw event
+// and the closing bracket.
 func Body(raw []byte) []byte {
 	return append(append(make([]byte, 0, len(raw)+1), raw...), ']')
 }

@@ -62,7 +62,8 @@ func TestFramesAreShared(t *testing.T) {
 		many[i] = 10 * i
 	}
 	for name, sizes := range map[string][]int{
-		"small": {10}, "of two bytes' length": {300}, "large": {100_000}, "several": {10, 300, 20}, "with a large one": {10, 100_000, 20}, "many": many,
+		"small": {10}, "of two bytes' length": {300}, "large": {100_000}, "several": {10, 300, 20},
+		"with a large one": {10, 100_000, 20}, "many": many,
 	} {
 		t.Run(name, func(t *testing.T) {
 			run, want := hub.NewRun(), map[string]string{}

@@ -2,17 +2,17 @@ package hub
 
 import "github.com/apiary-relay/apiary/services/gateway/internal/cork"
 
-// Bounds of a piece, several frames in one. A frame over flatLimit is never part of one: its recipients share
-// its body instead, which is one copy less.
+// Bounds of a piece, several frames in one. A frame over flatLimit is never part of one: its
+// recipients share its body instead, which is one copy less.
 const (
 	flatLimit   = 4 << 10
 	pieceBytes  = 32 << 10
 	pieceFrames = 64
 )
 
-// Run is events that follow each other on their way to the same subscriptions, one at least. Under load that is
-// what a fan-out node's message consists of, and then a subscription costs little more for all of them than for one. A Run
-// belongs to the goroutine that delivers it.
+// Run is events that follow each other on their way to the same subscriptions, one at least. Under
+// load that is what a fan-out node's message consists of, and then a subscription costs little more
+// for all of them than for one. A Run belongs to the goroutine that delivers it.
 type Run struct {
 	events []*Event
 	oldest uint64 // the lowest transaction id of an event that has one; 0 if none has
@@ -23,7 +23,8 @@ type Run struct {
 	known  map[string]*shared
 }
 
-// shared is the frames for one subscription id. They are put into pieces once a second recipient asks for them.
+// shared is the frames for one subscription id. They are put into pieces once a second recipient
+// asks for them.
 type shared struct {
 	frames []cork.Frame
 	joined bool
@@ -56,8 +57,8 @@ func (r *Run) Oldest() uint64 { return r.oldest }
 // HasChannelState reports whether one of the events is a channel's state.
 func (r *Run) HasChannelState() bool { return r.state }
 
-// Frames returns the EVENT frames of the run for a subscription id, built once per distinct id; not to be
-// changed. prefix is Prefix(subID).
+// Frames returns the EVENT frames of the run for a subscription id, built once per distinct id; not
+// to be changed. prefix is Prefix(subID).
 func (r *Run) Frames(subID string, prefix []byte) []cork.Frame {
 	if r.last != nil && subID == r.lastID {
 		return r.last

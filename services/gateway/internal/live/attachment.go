@@ -19,8 +19,9 @@ type Target interface {
 	Attached()
 	// Deliver takes events; calls for one attachment do not overlap.
 	Deliver(run *hub.Run)
-	// Lost says that the attachment has ended: fault.Invalid when the node refused it, fault.Blocked when no key may
-	// read the channel any more, otherwise because it could not be kept complete. Nothing is delivered afterwards.
+	// Lost says that the attachment has ended: fault.Invalid when the node refused it, fault.Blocked
+	// when no key may read the channel any more, otherwise because it could not be kept complete.
+	// Nothing is delivered afterwards.
 	Lost(reason fault.Reason)
 }
 
@@ -63,11 +64,12 @@ type Attachment struct {
 	attempts int       // refusals for overload in a row
 }
 
-// packBytes is up to how many bytes of filters are packed. Larger ones consist of their values, which the topics of a subscription share.
+// packBytes is up to how many bytes of filters are packed. Larger ones consist of their values,
+// which the topics of a subscription share.
 const packBytes = 256
 
-// pack replaces small filters by their encoding, a tenth of what they take as messages: they are kept for as long as the
-// subscription lives, and needed only when it is placed.
+// pack replaces small filters by their encoding, a tenth of what they take as messages: they are
+// kept for as long as the subscription lives, and needed only when it is placed.
 func (a *Attachment) pack() {
 	filters := &fanoutv1.Subscribe{Filters: a.spec.Filters}
 	if proto.Size(filters) > packBytes {
@@ -80,7 +82,9 @@ func (a *Attachment) pack() {
 
 // command returns what asks a node for the attachment, but for handle and position.
 func (a *Attachment) command() *fanoutv1.Subscribe {
-	cmd := &fanoutv1.Subscribe{Community: a.spec.Community, Channel: a.spec.Channel, Filters: a.spec.Filters, Principal: a.spec.Principal}
+	cmd := &fanoutv1.Subscribe{
+		Community: a.spec.Community, Channel: a.spec.Channel, Filters: a.spec.Filters, Principal: a.spec.Principal,
+	}
 	_ = proto.UnmarshalOptions{Merge: true}.Unmarshal(a.packed, cmd) // what pack has encoded
 	return cmd
 }
@@ -98,7 +102,8 @@ type seat struct {
 	answered uint64 // the link's item count at that answer
 }
 
-// deliver passes on those events of a run that have not been delivered before, and returns how many they are. whole is all of them.
+// deliver passes on those events of a run that have not been delivered before, and returns how many
+// they are. whole is all of them.
 func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -121,9 +126,10 @@ func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
 	return len(at) - known
 }
 
-// enter is called, with mu held, before the position in the committed events moves to some epoch. What is recovered has holes, so
-// it notes how far the stream itself was had. It reports false for what a node that is being left still brings of a stream whose end is
-// noted: the journal or the next stream brings that.
+// enter is called, with mu held, before the position in the committed events moves to some epoch.
+// What is recovered has holes, so it notes how far the stream itself was had. It reports false for
+// what a node that is being left still brings of a stream whose end is noted: the journal or the
+// next stream brings that.
 func (a *Attachment) enter(epoch uint64, recovered bool) bool {
 	if recovered || epoch > a.last[events].epoch {
 		a.noteEnd(a.last[events])
@@ -141,7 +147,8 @@ func (a *Attachment) noteEnd(p position) {
 	}
 }
 
-// hasHad reports whether p is in a stream that was lost, and not after where that ended here. Called with mu held.
+// hasHad reports whether p is in a stream that was lost, and not after where that ended here.
+// Called with mu held.
 func (a *Attachment) hasHad(p position) bool {
 	return slices.ContainsFunc(a.ends, func(end position) bool { return p.epoch == end.epoch && p.compare(end) <= 0 })
 }
@@ -157,8 +164,8 @@ func (s *seat) confirm(from cursor, items uint64) {
 	}
 }
 
-// settle takes over what the link knows about the attachment's partition, if it holds for this seat, so
-// that it is resumed from there.
+// settle takes over what the link knows about the attachment's partition, if it holds for this
+// seat, so that it is resumed from there.
 func (s *seat) settle() {
 	done, watermark := s.link.progress(s.att.partition)
 	a := s.att
@@ -172,7 +179,8 @@ func (s *seat) settle() {
 	}
 }
 
-// vacate notes that the node does not serve the seat any more, so that nothing more is taken over from the link.
+// vacate notes that the node does not serve the seat any more, so that nothing more is taken over
+// from the link.
 func (s *seat) vacate() {
 	s.att.mu.Lock()
 	defer s.att.mu.Unlock()

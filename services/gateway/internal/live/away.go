@@ -10,19 +10,22 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// awayGrace is how long a node must have been without the bus before what it serves is moved: when it is the bus that
-// has gone, the others say so within that time, and nobody moves in vain.
+// awayGrace is how long a node must have been without the bus before what it serves is moved: when
+// it is the bus that has gone, the others say so within that time, and nobody moves in vain.
 const awayGrace = 100 * time.Millisecond
 
 const (
-	// maxSilence is how long a node that has begun to say that it lives may say nothing. Then it is frozen, or cut off from
-	// here, and its subscriptions go on elsewhere, long before the connection is found to be dead.
+	// maxSilence is how long a node that has begun to say that it lives may say nothing. Then it is
+	// frozen, or cut off from here, and its subscriptions go on elsewhere, long before the connection
+	// is found to be dead.
 	maxSilence = 1500 * time.Millisecond
-	// maxDoze is how long the loop may have been held up without doubting what it has not heard meanwhile.
+	// maxDoze is how long the loop may have been held up without doubting what it has not heard
+	// meanwhile.
 	maxDoze = 500 * time.Millisecond
 )
 
-// endSilent ends the links to nodes that have been silent for too long. Who was frozen itself listens first.
+// endSilent ends the links to nodes that have been silent for too long. Who was frozen itself
+// listens first.
 func (lv *Live) endSilent(now time.Time) {
 	if now.Sub(lv.book.ticked) > maxDoze {
 		lv.book.awake = now
@@ -36,8 +39,8 @@ func (lv *Live) endSilent(now time.Time) {
 	}
 }
 
-// rename makes the list of nodes to choose from: those that reach the bus; all of them when none does, because one that
-// will is as good as another.
+// rename makes the list of nodes to choose from: those that reach the bus; all of them when none
+// does, because one that will is as good as another.
 func (lv *Live) rename() {
 	lv.book.names = lv.book.names[:0]
 	every := len(lv.book.away) == len(lv.book.links)
@@ -50,7 +53,8 @@ func (lv *Live) rename() {
 	clear(lv.book.ranks)
 }
 
-// onBus notes whether a node reaches the bus. One that does again has what it had before moved back once it has settled.
+// onBus notes whether a node reaches the bus. One that does again has what it had before moved back
+// once it has settled.
 func (lv *Live) onBus(ctx context.Context, l *link, away bool) {
 	if lv.book.links[l.name] != l {
 		return // it leaves anyhow
@@ -58,7 +62,8 @@ func (lv *Live) onBus(ctx context.Context, l *link, away bool) {
 	if _, was := lv.book.away[l]; was == away {
 		return
 	}
-	lv.log.LogAttrs(ctx, slog.LevelInfo, "fan-out node and the bus", slog.String(telemetry.KeyPeer, l.name), slog.Bool("away", away))
+	lv.log.LogAttrs(ctx, slog.LevelInfo, "fan-out node and the bus", slog.String(telemetry.KeyPeer, l.name),
+		slog.Bool("away", away))
 	if away {
 		lv.book.away[l] = time.Now()
 		lv.rename()
@@ -69,8 +74,9 @@ func (lv *Live) onBus(ctx context.Context, l *link, away bool) {
 	lv.book.settle[l] = time.Now().Add(lv.cfg.SettleTime)
 }
 
-// evacuate resumes elsewhere what nodes without the bus serve, all at once and make before break: they may still have
-// something to say, and go on when nobody else answers. It does nothing while no node reaches the bus.
+// evacuate resumes elsewhere what nodes without the bus serve, all at once and make before break:
+// they may still have something to say, and go on when nobody else answers. It does nothing while
+// no node reaches the bus.
 func (lv *Live) evacuate(ctx context.Context, now time.Time) {
 	if len(lv.book.away) == len(lv.book.links) {
 		return

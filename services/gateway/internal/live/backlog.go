@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// maxBacklog is how many words to the loop and commands to nodes may wait before new attachments do.
+// maxBacklog is how many words to the loop and commands to nodes may wait before new attachments
+// do.
 const maxBacklog = 1 << 14
 
 // backlog counts what waits on its way to the loop and to nodes.

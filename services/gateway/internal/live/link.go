@@ -16,12 +16,14 @@ import (
 const (
 	// maxCommands is how many commands one message carries, by contract.
 	maxCommands = 1024
-	// maxCommandBytes bounds the commands of one message, unless a single one is larger: what a client may ask
-	// for fits a message, a thousand of them do not, and a message that is refused ends the link for everybody.
-	// It is more than rpc.BatchBytes, since who resumes in one message is replayed together.
+	// maxCommandBytes bounds the commands of one message, unless a single one is larger: what a client
+	// may ask for fits a message, a thousand of them do not, and a message that is refused ends the
+	// link for everybody. It is more than rpc.BatchBytes, since who resumes in one message is replayed
+	// together.
 	maxCommandBytes = 1 << 20
-	// maxQueued bounds the commands that wait for a node, besides those of subscriptions that are placed there
-	// all at once because they lost their node. A node that does not take them is as good as lost.
+	// maxQueued bounds the commands that wait for a node, besides those of subscriptions that are
+	// placed there all at once because they lost their node. A node that does not take them is as good
+	// as lost.
 	maxQueued = 1 << 17
 )
 
@@ -49,7 +51,8 @@ type link struct {
 	mute bool // the loop has not been told of the link: nothing has come yet
 	away bool // what the loop was told of the node and the bus
 
-	// heard is when something came last, in Unix nanoseconds; 0 while the node has not said that it says so all the time.
+	// heard is when something came last, in Unix nanoseconds; 0 while the node has not said that it
+	// says so all the time.
 	heard atomic.Int64
 
 	mu    sync.Mutex
@@ -153,7 +156,8 @@ func (l *link) advance(partition uint32, to cursor, watermark uint64) {
 	}
 }
 
-// standsAt notes where the node is in a partition, which is before what it has delivered if the stream has gone back.
+// standsAt notes where the node is in a partition, which is before what it has delivered if the
+// stream has gone back.
 func (l *link) standsAt(partition uint32, at cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -233,7 +237,8 @@ func (l *link) attached(lv *Live, a *fanoutv1.Attached, item uint64) {
 	lv.tell(op{kind: opAttached, seat: s})
 }
 
-// bus takes what a node says at the beginning and then all the time: that it is there, and whether it reaches the bus.
+// bus takes what a node says at the beginning and then all the time: that it is there, and whether
+// it reaches the bus.
 func (l *link) bus(lv *Live, away bool) {
 	l.heard.Store(time.Now().UnixNano())
 	if away != l.away {

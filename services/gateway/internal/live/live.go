@@ -64,9 +64,9 @@ func New(cfg Config, nodes replica.Set[Client], log *slog.Logger, m *metrics.Met
 	}
 }
 
-// Admit blocks while the loop, or a node, is far behind with what it was told. Who is about to attach waits here
-// first, so that clients that open and close subscriptions faster than nodes take them are held back. The
-// error is the cause of ctx's end.
+// Admit blocks while the loop, or a node, is far behind with what it was told. Who is about to
+// attach waits here first, so that clients that open and close subscriptions faster than nodes take
+// them are held back. The error is the cause of ctx's end.
 func (lv *Live) Admit(ctx context.Context) error { return lv.backlog.await(ctx) }
 
 // Attach begins to attach a spec and returns at once. The Target hears Attached, or Lost.
@@ -77,8 +77,8 @@ func (lv *Live) Attach(spec Spec) *Attachment {
 	return a
 }
 
-// Detach ends an attachment. An event being delivered at this moment may still reach the Target, and a
-// Lost may cross it. It never blocks and may be called from a Target's methods.
+// Detach ends an attachment. An event being delivered at this moment may still reach the Target,
+// and a Lost may cross it. It never blocks and may be called from a Target's methods.
 func (lv *Live) Detach(a *Attachment) { lv.tell(op{kind: opDetach, att: a}) }
 
 // opKind is what the loop is told.
@@ -107,8 +107,8 @@ type op struct {
 	done    chan struct{} // closed by the loop when it has handled opLinkDown
 }
 
-// inbox is the way to the loop. It is not bounded by itself, because nobody who tells may wait: it holds what
-// those who passed Admit do at once, and one word for the end of each attachment.
+// inbox is the way to the loop. It is not bounded by itself, because nobody who tells may wait: it
+// holds what those who passed Admit do at once, and one word for the end of each attachment.
 type inbox struct {
 	mu     sync.Mutex
 	closed bool
@@ -196,8 +196,8 @@ func (lv *Live) serve(ctx context.Context, n replica.Node[Client], left <-chan s
 	})
 }
 
-// link opens one stream and uses it until it ends. When it returns, the loop has placed the seats of
-// the link elsewhere. A node that was silent gets nothing to serve before it has said something.
+// link opens one stream and uses it until it ends. When it returns, the loop has placed the seats
+// of the link elsewhere. A node that was silent gets nothing to serve before it has said something.
 func (lv *Live) link(ctx context.Context, n replica.Node[Client], left <-chan struct{}, silent bool) error {
 	linkCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -233,8 +233,8 @@ func (lv *Live) retry(a *Attachment, refused *link) {
 	a.attempts++
 	a.avoid, a.holdOff = refused, time.Now().Add(wait)
 	lv.await(a)
-	// A second refusal in a row waits for the hold-off wherever it came from, so that a does not bounce
-	// between nodes that are all full.
+	// A second refusal in a row waits for the hold-off wherever it came from, so that a does not
+	// bounce between nodes that are all full.
 	if a.attempts <= 1 {
 		lv.place(a)
 	}

@@ -33,7 +33,8 @@ type streamed struct {
 	journaled bool
 }
 
-// drawStreams makes incarnations of a stream. What one had is in the journal, or in the next one again, or both.
+// drawStreams makes incarnations of a stream. What one had is in the journal, or in the next one
+// again, or both.
 func drawStreams(t *rapid.T) (incarnations [][]streamed, all []byte) {
 	var again []byte
 	for epoch := range uint64(rapid.IntRange(2, rememberedEpochs+1).Draw(t, "incarnations")) {
@@ -55,7 +56,8 @@ func drawStreams(t *rapid.T) (incarnations [][]streamed, all []byte) {
 	return incarnations, all
 }
 
-// Subscriptions of one gateway have come to different places when a stream is lost, and catch up at different times.
+// Subscriptions of one gateway have come to different places when a stream is lost, and catch up at
+// different times.
 func TestExactlyOnceOverLostStreams(t *testing.T) {
 	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)

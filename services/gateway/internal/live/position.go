@@ -6,8 +6,8 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// position is a place in a stream; the zero value is before everything. Epochs are creation times, so a
-// later incarnation of a stream comes after every position of an earlier one.
+// position is a place in a stream; the zero value is before everything. Epochs are creation times,
+// so a later incarnation of a stream comes after every position of an earlier one.
 type position struct {
 	epoch, sequence uint64
 	index           uint32

@@ -9,26 +9,28 @@ import (
 )
 
 const (
-	// rememberedEvents is how many events of a partition and source are remembered: what may come again is the last few commits of
-	// a replica of ingest that has died, or the last few before a stream was lost.
+	// rememberedEvents is how many events of a partition and source are remembered: what may come
+	// again is the last few commits of a replica of ingest that has died, or the last few before a
+	// stream was lost.
 	rememberedEvents = 4096
 	// rememberedEpochs is of how many lost incarnations of the stream something is remembered.
 	rememberedEpochs = 3
 )
 
-// eventKey names an event; an id is one event's only inside a community. A reminder comes once more when it is due, which is
-// no repeat.
+// eventKey names an event; an id is one event's only inside a community. A reminder comes once more
+// when it is due, which is no repeat.
 type eventKey struct {
 	community int64
 	id        [32]byte
 	dueAt     int64
 }
 
-// repeats remembers where each partition's last events were first delivered, by whatever node. A stream
-// may hold an event twice: an ephemeral one whose replica died before it answered was sent again, and the
-// outbox may publish after the stream has forgotten the message id. Each node drops the second copy of
-// what it has seen, but a node that took over in between has not seen the first one. And what was published just before a
-// stream was lost is published again in the next one, for those who have missed it (ADR 0023). Safe for concurrent use.
+// repeats remembers where each partition's last events were first delivered, by whatever node. A
+// stream may hold an event twice: an ephemeral one whose replica died before it answered was sent
+// again, and the outbox may publish after the stream has forgotten the message id. Each node drops
+// the second copy of what it has seen, but a node that took over in between has not seen the first
+// one. And what was published just before a stream was lost is published again in the next one, for
+// those who have missed it (ADR 0023). Safe for concurrent use.
 type repeats struct {
 	// seed makes the 64 bits by which an event is remembered; nobody outside can make two the same.
 	seed       maphash.Seed
@@ -55,9 +57,10 @@ func newRepeats(partitions uint32) repeats {
 	return repeats{seed: maphash.MakeSeed(), partitions: make([]partitionRepeats, partitions)}
 }
 
-// note notes that an event is delivered at p. repeat says that it is a copy of one that everybody gets. The earliest copy never is,
-// however late it comes: somebody who is brought up to date gets just that one. Otherwise earlier is where it was in streams that
-// were lost since, in which some have come so far and others have not.
+// note notes that an event is delivered at p. repeat says that it is a copy of one that everybody
+// gets. The earliest copy never is, however late it comes: somebody who is brought up to date gets
+// just that one. Otherwise earlier is where it was in streams that were lost since, in which some
+// have come so far and others have not.
 func (r repeats) note(from origin, h *commonv1.Header, p position) (repeat bool, earlier []position) {
 	if from.partition >= uint32(len(r.partitions)) || len(h.GetId()) != len(eventKey{}.id) {
 		return false, nil

@@ -16,9 +16,9 @@ type origin struct {
 	recovered bool // from the journal of a stream that was lost
 }
 
-// run is deliveries of one message that follow each other, are of one origin and epoch, and name the same handles: each
-// subscription gets all of them at once. It never outlives the message, so nothing waits for company. Owned by the
-// receiver of a link.
+// run is deliveries of one message that follow each other, are of one origin and epoch, and name
+// the same handles: each subscription gets all of them at once. It never outlives the message, so
+// nothing waits for company. Owned by the receiver of a link.
 type run struct {
 	origin
 	handles   []uint64
@@ -32,7 +32,8 @@ type run struct {
 
 // takes reports whether a delivery continues the run. A broken build goes wrong event by event.
 func (r *run) takes(d *fanoutv1.Delivery, from origin, at position) bool {
-	return r.items > 0 && !failpoint.Build && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch && at.compare(r.at) > 0 &&
+	return r.items > 0 && !failpoint.Build && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch &&
+		at.compare(r.at) > 0 &&
 		slices.Equal(r.handles, d.GetHandles())
 }
 

@@ -13,14 +13,15 @@ import (
 const (
 	// measureEvery is the time between two looks at how hot topics are.
 	measureEvery = time.Second
-	// calmMeasures is how many looks in a row must find that fewer nodes would do, with as much again to spare, before a
-	// topic goes back to them: moving costs a replay.
+	// calmMeasures is how many looks in a row must find that fewer nodes would do, with as much again
+	// to spare, before a topic goes back to them: moving costs a replay.
 	calmMeasures = 30
 )
 
 // Spread says when a topic is too much for one fan-out node.
 type Spread struct {
-	// Subscriptions is how many attachments of this gateway to one topic a node is given; 0 is no limit.
+	// Subscriptions is how many attachments of this gateway to one topic a node is given; 0 is no
+	// limit.
 	Subscriptions int
 	// Deliveries is how many deliveries a second to them; 0 is no limit.
 	Deliveries int
@@ -32,8 +33,9 @@ type topicKey struct {
 	channel   string
 }
 
-// topic is what this gateway's attachments to one topic have in common: how many there are, how much comes, and over how
-// many nodes they are spread. Gateways need not agree on that: any node can serve any partition.
+// topic is what this gateway's attachments to one topic have in common: how many there are, how
+// much comes, and over how many nodes they are spread. Gateways need not agree on that: any node
+// can serve any partition.
 type topic struct {
 	// delivered counts deliveries; receivers add to it.
 	delivered atomic.Int64
@@ -57,8 +59,8 @@ func (s Spread) needs(attachments, rate int) int {
 	return nodes
 }
 
-// measure takes what a look at a topic has found and reports whether its width has changed. It grows at once and shrinks
-// when it has been calm for long.
+// measure takes what a look at a topic has found and reports whether its width has changed. It
+// grows at once and shrinks when it has been calm for long.
 func (t *topic) measure(s Spread, rate, nodes int) bool {
 	if needs := min(s.needs(t.attachments, rate), nodes); needs > t.width {
 		t.width, t.calm = needs, 0
@@ -96,7 +98,8 @@ func (lv *Live) part(a *Attachment) {
 	}
 }
 
-// measure looks at all topics, when it is time, and has those looked through whose attachments belong elsewhere.
+// measure looks at all topics, when it is time, and has those looked through whose attachments
+// belong elsewhere.
 func (lv *Live) measure(ctx context.Context, now time.Time) {
 	passed := now.Sub(lv.book.measured)
 	if passed < measureEvery {
@@ -119,8 +122,9 @@ func (lv *Live) measure(ctx context.Context, now time.Time) {
 	}
 }
 
-// best returns the link to the node that is to serve an attachment, other than avoid; nil if there is none. That is the first
-// of its partition's rank, or one of the first few when its topic is spread, always the same for an attachment.
+// best returns the link to the node that is to serve an attachment, other than avoid; nil if there
+// is none. That is the first of its partition's rank, or one of the first few when its topic is
+// spread, always the same for an attachment.
 func (lv *Live) best(a *Attachment, avoid *link) *link {
 	names := lv.book.names
 	if a.topic.width <= 1 && (avoid == nil || lv.book.links[avoid.name] != avoid) {

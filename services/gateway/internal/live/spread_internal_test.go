@@ -19,8 +19,8 @@ func TestNeeds(t *testing.T) {
 	require.Equal(t, 1, Spread{}.needs(1_000_000, 1_000_000), "no limits")
 }
 
-// A topic is spread at once by what it needs, over as many nodes as there are, and is taken together again only when it has
-// been calm for long.
+// A topic is spread at once by what it needs, over as many nodes as there are, and is taken
+// together again only when it has been calm for long.
 func TestATopicIsSpreadAtOnceAndTakenTogetherSlowly(t *testing.T) {
 	t.Parallel()
 	s := Spread{Deliveries: 1000}
@@ -44,7 +44,8 @@ func TestATopicIsSpreadAtOnceAndTakenTogetherSlowly(t *testing.T) {
 	require.Equal(t, 1, x.width)
 }
 
-// Attachments of a spread topic go to the first nodes of the rank in equal parts, each always to the same.
+// Attachments of a spread topic go to the first nodes of the rank in equal parts, each always to
+// the same.
 func TestSpreadAttachmentsGoByTheRank(t *testing.T) {
 	t.Parallel()
 	lv := New(Config{Partitions: 1}, nil, slog.New(slog.DiscardHandler), nil)

@@ -83,7 +83,8 @@ const (
 var outcomes = []string{
 	OutcomeAccepted, OutcomeFull, OutcomeDraining, OutcomeUnknownHost, OutcomeUnavailable, OutcomeHandshake,
 	OutcomePeer, OutcomeSlow, OutcomeStuck, OutcomeNoPong, OutcomeAuth, OutcomePolicy, OutcomeTooBig,
-	OutcomeRestart, OutcomeQueue, OutcomeHeld, OutcomeNodeLost, OutcomeNodeAway, OutcomeOverloaded, OutcomeMoved, OutcomeGone,
+	OutcomeRestart, OutcomeQueue, OutcomeHeld, OutcomeNodeLost, OutcomeNodeAway, OutcomeOverloaded,
+	OutcomeMoved, OutcomeGone,
 	OutcomeBlocked, OutcomeInvalid,
 }
 
@@ -136,8 +137,8 @@ func reasonLabel(r fault.Reason) string {
 	return r.String()
 }
 
-// labelled returns the label of k. What has none, such as a reason that a newer ingest knows, is counted without:
-// a nil option would be the end of the process.
+// labelled returns the label of k. What has none, such as a reason that a newer ingest knows, is
+// counted without: a nil option would be the end of the process.
 func labelled[K comparable](labels map[K]metric.AddOption, k K) metric.AddOption {
 	if l, ok := labels[k]; ok {
 		return l
@@ -202,8 +203,8 @@ func (x *Metrics) Lagged(ctx context.Context, outcome string) {
 	x.lagged.Add(ctx, 1, labelled(x.outcomes, outcome))
 }
 
-// Delivery counts deliveries from a fan-out node: handed n times to a subscription, stale times known already
-// to one.
+// Delivery counts deliveries from a fan-out node: handed n times to a subscription, stale times
+// known already to one.
 func (x *Metrics) Delivery(deliveries, n, stale int64) {
 	x.deliveries.Add(deliveries)
 	x.delivered.Add(n)
@@ -238,8 +239,9 @@ func (b *builder) counter(name, desc string) metric.Int64Counter {
 	return c
 }
 
-// tally is a counter without labels for what happens at every write: an instrument's Add looks for a span in its context
-// and for its series first, which costs as much as a small write's share of everything else.
+// tally is a counter without labels for what happens at every write: an instrument's Add looks for
+// a span in its context and for its series first, which costs as much as a small write's share of
+// everything else.
 type tally struct{ atomic.Int64 }
 
 func (b *builder) tally(name, desc string) *tally {

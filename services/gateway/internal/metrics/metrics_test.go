@@ -26,7 +26,8 @@ func TestWhatIsNotKnownIsCounted(t *testing.T) {
 	x.FrameIn(t.Context(), wire.Label(200))
 }
 
-// What is counted without an instrument is exported like one: a total, and nothing is lost between many who count.
+// What is counted without an instrument is exported like one: a total, and nothing is lost between
+// many who count.
 func TestTalliesAreExported(t *testing.T) {
 	reader := sdkmetric.NewManualReader()
 	x, err := metrics.New(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("gateway"))

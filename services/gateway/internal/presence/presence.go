@@ -1,12 +1,14 @@
-// Package presence tells ingest which public keys are connected to this gateway, so that the cluster knows who is
-// online. It owns the number of connections of each key; what a key announces goes another way, as an event.
+// Package presence tells ingest which public keys are connected to this gateway, so that the
+// cluster knows who is online. It owns the number of connections of each key; what a key announces
+// goes another way, as an event.
 //
-// What is reported expires unless it is reported again, so a gateway that dies needs nobody to clear up after it. One
-// that leaves on purpose reports no departures any more: its clients come back through another gateway, where they
-// are present before the records here expire.
+// What is reported expires unless it is reported again, so a gateway that dies needs nobody to
+// clear up after it. One that leaves on purpose reports no departures any more: its clients come
+// back through another gateway, where they are present before the records here expire.
 //
-// Join and Leave are called by sessions and do not block. Run is one goroutine, which makes one call at a time, with
-// a pause after each: however many clients come and go, ingest gets no more than that.
+// Join and Leave are called by sessions and do not block. Run is one goroutine, which makes one
+// call at a time, with a pause after each: however many clients come and go, ingest gets no more
+// than that.
 package presence
 
 import (
@@ -38,8 +40,8 @@ type Config struct {
 	Pause time.Duration
 	// Retry is the time after a report that failed, Timeout how long one may take.
 	Retry, Timeout time.Duration
-	// Refresh is when a key is reported again, until ingest has said for how long it remembers: then it is a third
-	// of that.
+	// Refresh is when a key is reported again, until ingest has said for how long it remembers: then
+	// it is a third of that.
 	Refresh time.Duration
 }
 
@@ -88,7 +90,8 @@ type Roster struct {
 // New returns an empty roster; Run makes it report.
 func New(cfg Config, client Client, log *slog.Logger) *Roster {
 	return &Roster{
-		cfg: cfg, client: client, log: log, users: make(map[userKey]*user), refresh: cfg.Refresh, wake: make(chan struct{}, 1),
+		cfg: cfg, client: client, log: log, users: make(map[userKey]*user), refresh: cfg.Refresh,
+		wake: make(chan struct{}, 1),
 	}
 }
 
@@ -169,7 +172,8 @@ func (r *Roster) Run(ctx context.Context) {
 	}
 }
 
-// report makes one report, if there is something to report, and returns when it is time for the next one.
+// report makes one report, if there is something to report, and returns when it is time for the
+// next one.
 func (r *Roster) report(ctx context.Context) time.Duration {
 	page, next := r.take(time.Now())
 	if len(page) == 0 {
@@ -183,7 +187,8 @@ func (r *Roster) report(ctx context.Context) time.Duration {
 	defer cancel()
 	resp, err := r.client.ReportSessions(call, &ingestv1.ReportSessionsRequest{Gateway: r.cfg.Gateway, Sessions: sessions})
 	if err != nil && ctx.Err() == nil {
-		r.log.LogAttrs(ctx, slog.LevelWarn, "connected keys not reported", slog.Int("keys", len(page)), slog.Any(telemetry.KeyError, err))
+		r.log.LogAttrs(ctx, slog.LevelWarn, "connected keys not reported", slog.Int("keys", len(page)),
+			slog.Any(telemetry.KeyError, err))
 	}
 	r.settle(page, err == nil, time.Now(), resp.GetTtl().AsDuration())
 	pause := r.cfg.Pause
@@ -203,8 +208,8 @@ type entry struct {
 	gone bool
 }
 
-// take takes the users for the next report out of their lists: those that have changed, and those whose last report
-// is long ago. Without any, next is when there will be some.
+// take takes the users for the next report out of their lists: those that have changed, and those
+// whose last report is long ago. Without any, next is when there will be some.
 func (r *Roster) take(now time.Time) (page []entry, next time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

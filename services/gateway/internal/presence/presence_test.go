@@ -80,7 +80,8 @@ func run(t *testing.T, test func(r *Roster, i *ingest)) {
 	synctest.Test(t, func(t *testing.T) {
 		i := &ingest{present: make(map[nostr.PubKey]bool)}
 		r := New(Config{
-			Gateway: "G", Page: 10, Pause: 100 * time.Millisecond, Retry: time.Second, Timeout: time.Second, Refresh: time.Minute,
+			Gateway: "G", Page: 10, Pause: 100 * time.Millisecond, Retry: time.Second, Timeout: time.Second,
+			Refresh: time.Minute,
 		}, i, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup

@@ -12,10 +12,10 @@ const (
 	lastBackoff  = 2 * time.Second
 )
 
-// Keep calls attempt again and again, for a run function of Each: attempt opens something to the replica and
-// uses it until it breaks. Between two attempts it waits with a backoff that starts anew after one that lasted.
-// It returns when ctx ends, when the replica has left during such a wait, or when attempt says that it is done.
-// broke is told why each other attempt ended.
+// Keep calls attempt again and again, for a run function of Each: attempt opens something to the
+// replica and uses it until it breaks. Between two attempts it waits with a backoff that starts
+// anew after one that lasted. It returns when ctx ends, when the replica has left during such a
+// wait, or when attempt says that it is done. broke is told why each other attempt ended.
 func Keep(ctx context.Context, left <-chan struct{}, attempt func() (done bool, err error), broke func(error)) {
 	backoff := firstBackoff
 	for {

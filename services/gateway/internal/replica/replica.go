@@ -27,10 +27,10 @@ type Set[C any] interface {
 	Subscribe() <-chan struct{}
 }
 
-// Each runs one goroutine per replica, for as long as ctx lives, and returns when all have returned.
-// run gets a channel that is closed when its replica leaves the set; it decides itself how long it
-// goes on, and when it returns while the replica is in the set it is called again: so run must not
-// return at once when it cannot reach the replica.
+// Each runs one goroutine per replica, for as long as ctx lives, and returns when all have
+// returned. run gets a channel that is closed when its replica leaves the set; it decides itself
+// how long it goes on, and when it returns while the replica is in the set it is called again: so
+// run must not return at once when it cannot reach the replica.
 func Each[C any](ctx context.Context, set Set[C], run func(ctx context.Context, n Node[C], left <-chan struct{})) {
 	changed := set.Subscribe()
 	returned := make(chan struct{}, 1)

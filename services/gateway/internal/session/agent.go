@@ -22,9 +22,10 @@ type Agents interface {
 	Attest(ctx context.Context, in *ingestv1.AttestRequest, opts ...grpc.CallOption) (*ingestv1.AttestResponse, error)
 }
 
-// AdmitAttested is Admit for a key that may have shown whose agent it is: a is nil if it has not, and holds at this moment
-// if it has. An attestation that is news is remembered first, since it may be what lets the key in. One that is refused
-// takes nothing from a key that may use the community without it, unless its owner is banned.
+// AdmitAttested is Admit for a key that may have shown whose agent it is: a is nil if it has not,
+// and holds at this moment if it has. An attestation that is news is remembered first, since it may
+// be what lets the key in. One that is refused takes nothing from a key that may use the community
+// without it, unless its owner is banned.
 func (srv *Server) AdmitAttested(
 	ctx context.Context, c Community, client *admit.Client, key nostr.PubKey, a *auth.Attestation,
 ) (owner nostr.PubKey, err error) {
@@ -69,8 +70,8 @@ func (srv *Server) attest(ctx context.Context, c Community, a auth.Attestation) 
 	return resp.GetAclVersion(), err
 }
 
-// attested returns what a proof attests of its author, nil if that is nothing, or does not hold now: an attestation
-// that is not valid counts as none (NIP-OA).
+// attested returns what a proof attests of its author, nil if that is nothing, or does not hold
+// now: an attestation that is not valid counts as none (NIP-OA).
 func attested(proof *nostr.Event) *auth.Attestation {
 	a, err := auth.Attested(proof)
 	if err != nil || !a.Covers(proof.CreatedAt) {
@@ -91,8 +92,9 @@ func (s *Session) owned(agent, owner nostr.PubKey) {
 	s.auth.agents.Store(&agents)
 }
 
-// agentMay asks for an EVENT of an agent, which has a quota over all its connections. A gift wrap is signed by a key that is
-// thrown away (NIP-59), so it is counted to who sends it: the first key of the connection.
+// agentMay asks for an EVENT of an agent, which has a quota over all its connections. A gift wrap
+// is signed by a key that is thrown away (NIP-59), so it is counted to who sends it: the first key
+// of the connection.
 func (s *Session) agentMay(f *wire.Frame, now time.Time) (wait time.Duration, ok bool) {
 	agents := s.auth.agents.Load()
 	if agents == nil {
@@ -113,8 +115,8 @@ func (s *Session) agentMay(f *wire.Frame, now time.Time) (wait time.Duration, ok
 	return publishAsAgent(s.client, admit.Agent{Community: s.community.ID, Key: agent, Owner: owner}, ev.Kind, now)
 }
 
-// publishAsAgent asks for an event by an agent. What is not kept is not counted: the rate of the connection bounds it, and
-// ingest that of frames (NIP-AO).
+// publishAsAgent asks for an event by an agent. What is not kept is not counted: the rate of the
+// connection bounds it, and ingest that of frames (NIP-AO).
 func publishAsAgent(client *admit.Client, a admit.Agent, k nostr.Kind, now time.Time) (time.Duration, bool) {
 	if kind.Of(k).Class == kind.Ephemeral {
 		return 0, true

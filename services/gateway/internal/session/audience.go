@@ -7,8 +7,9 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// planFor is plan for who reads: it also refuses filters that name a kind that is not for everybody without saying
-// that the reader's own are wanted. What the reader may not see is kept back elsewhere, whatever the filters say.
+// planFor is plan for who reads: it also refuses filters that name a kind that is not for everybody
+// without saying that the reader's own are wanted. What the reader may not see is kept back
+// elsewhere, whatever the filters say.
 func (srv *Server) planFor(p *commonv1.Principal, filters []nostr.Filter) (query, error) {
 	q, err := srv.plan(filters)
 	if err != nil {

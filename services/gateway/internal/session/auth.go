@@ -20,13 +20,15 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// What is told who has no principal; after a failure that is final, and the client had better not be invited to try again.
+// What is told who has no principal; after a failure that is final, and the client had better not
+// be invited to try again.
 const (
 	notAuthenticated = "not authenticated"
 	alreadyFailed    = "authentication already failed; connect anew to try again"
 )
 
-// maxFailures is how many attempts may fail on a connection on which some key has succeeded. On any other the first is final.
+// maxFailures is how many attempts may fail on a connection on which some key has succeeded. On any
+// other the first is final.
 const maxFailures = 8
 
 // newChallenge returns 32 random bytes in hexadecimal.
@@ -46,10 +48,12 @@ func (s *Session) startAuthTimer() {
 	s.auth.timer = time.AfterFunc(s.srv.cfg.AuthTimeout, s.authTimeIsUp)
 }
 
-// authAgain is when an answer to the challenge that search is asked about is looked at again, once the time is up.
+// authAgain is when an answer to the challenge that search is asked about is looked at again, once
+// the time is up.
 const authAgain = 200 * time.Millisecond
 
-// authTimeIsUp closes a connection on which nobody has authenticated. Who has answered in time is not to pay for a slow search.
+// authTimeIsUp closes a connection on which nobody has authenticated. Who has answered in time is
+// not to pay for a slow search.
 func (s *Session) authTimeIsUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,13 +62,16 @@ func (s *Session) authTimeIsUp() {
 	case s.auth.asking.Load():
 		s.auth.timer.Reset(authAgain)
 	case s.auth.failed.Load() > 0:
-		s.depart(SettleTime, websocket.StatusPolicyViolation, fault.FrameText(fault.Restricted, alreadyFailed), metrics.OutcomeAuth)
+		s.depart(SettleTime, websocket.StatusPolicyViolation, fault.FrameText(fault.Restricted, alreadyFailed),
+			metrics.OutcomeAuth)
 	default:
-		s.depart(SettleTime, websocket.StatusPolicyViolation, "auth-required: no answer to the challenge", metrics.OutcomeAuth)
+		s.depart(SettleTime, websocket.StatusPolicyViolation, "auth-required: no answer to the challenge",
+			metrics.OutcomeAuth)
 	}
 }
 
-// stopAuthTimer is called when somebody has authenticated, or nobody can any more. Called with mu held.
+// stopAuthTimer is called when somebody has authenticated, or nobody can any more. Called with mu
+// held.
 func (s *Session) stopAuthTimer() {
 	if s.auth.timer != nil {
 		s.auth.timer.Stop()
@@ -72,9 +79,10 @@ func (s *Session) stopAuthTimer() {
 	}
 }
 
-// authenticate handles AUTH. Several keys may authenticate one after the other; subscriptions keep the
-// principal they were opened with. A failed attempt is final for a connection that has nobody yet: it gets no second guess. A key that
-// is no member of a closed community is a guest, and may authenticate again when it has become one.
+// authenticate handles AUTH. Several keys may authenticate one after the other; subscriptions keep
+// the principal they were opened with. A failed attempt is final for a connection that has nobody
+// yet: it gets no second guess. A key that is no member of a closed community is a guest, and may
+// authenticate again when it has become one.
 func (s *Session) authenticate(f *wire.Frame) {
 	start := time.Now()
 	refuse := func(reason fault.Reason, msg string) { s.answer(f.EventID, reason, msg, start) }
@@ -110,7 +118,8 @@ func (s *Session) authenticate(f *wire.Frame) {
 	case known:
 		refuse(fault.Accepted, "")
 		return
-	case len(keys)+len(s.guests()) >= s.srv.cfg.MaxKeys && !slices.Contains(s.guests(), ev.PubKey), s.auth.asked >= maxGuestQuestions:
+	case len(keys)+len(s.guests()) >= s.srv.cfg.MaxKeys && !slices.Contains(s.guests(), ev.PubKey),
+		s.auth.asked >= maxGuestQuestions:
 		refuse(fault.Restricted, "too many keys on this connection")
 		return
 	}
@@ -141,16 +150,17 @@ func (s *Session) authenticate(f *wire.Frame) {
 	s.ok(f.EventID, fault.Accepted, "")
 }
 
-// admitAttested is Server.AdmitAttested, in the time of one call: it does not end with the connection, which would keep the room
-// for a context of its own as long as it lives.
+// admitAttested is Server.AdmitAttested, in the time of one call: it does not end with the
+// connection, which would keep the room for a context of its own as long as it lives.
 func (s *Session) admitAttested(key nostr.PubKey, attestation *auth.Attestation) (owner nostr.PubKey, err error) {
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(s.ctx), s.srv.cfg.CallTimeout, fault.New(fault.Overloaded, ""))
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(s.ctx), s.srv.cfg.CallTimeout,
+		fault.New(fault.Overloaded, ""))
 	defer cancel()
 	return s.srv.AdmitAttested(ctx, *s.community, s.client, key, attestation)
 }
 
-// DoubtSince has the session looked at again if something was told of its community since a mark (package told): it may
-// be about who was let in meanwhile.
+// DoubtSince has the session looked at again if something was told of its community since a mark
+// (package told): it may be about who was let in meanwhile.
 func (s *Session) DoubtSince(mark uint64) {
 	if s.srv.Told.Since(s.community.ID, mark) {
 		s.srv.Doubt(s)
@@ -167,19 +177,23 @@ func publicCause(err error) string {
 	return err.Error()
 }
 
-// maxAdmissions is how many keys are asked about at a time. When everybody comes back at once the others wait
-// for a moment; search would refuse what is too much for it, and live delivery asks it too.
+// maxAdmissions is how many keys are asked about at a time. When everybody comes back at once the
+// others wait for a moment; search would refuse what is too much for it, and live delivery asks it
+// too.
 const maxAdmissions = 8
 
-// Admit asks whether a key may use the community: in a closed one it must be that of a member or a member's agent, in any
-// it must not be banned. The error is Restricted if it may not and ErrBanned if it is banned; any other says that this is not
-// known now. owner is whose agent the key is, as far as that is known, and zero if it is nobody's.
+// Admit asks whether a key may use the community: in a closed one it must be that of a member or a
+// member's agent, in any it must not be banned. The error is Restricted if it may not and ErrBanned
+// if it is banned; any other says that this is not known now. owner is whose agent the key is, as
+// far as that is known, and zero if it is nobody's.
 func (srv *Server) Admit(ctx context.Context, c Community, key nostr.PubKey) (owner nostr.PubKey, err error) {
 	return srv.admitSince(ctx, c, key, srv.Told.Version(c.ID))
 }
 
 // admitSince is Admit by a state that is at least as new as a version.
-func (srv *Server) admitSince(ctx context.Context, c Community, key nostr.PubKey, version uint64) (owner nostr.PubKey, err error) {
+func (srv *Server) admitSince(
+	ctx context.Context, c Community, key nostr.PubKey, version uint64,
+) (owner nostr.PubKey, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, srv.cfg.CallTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	if err := srv.admissions.Acquire(ctx, 1); err != nil {
@@ -204,8 +218,9 @@ func (srv *Server) admitSince(ctx context.Context, c Community, key nostr.PubKey
 	return owner, nil
 }
 
-// What a key is told that may not use the community: it is banned from it, or no member of one that is closed. Whether
-// it is closed is not asked: what the gateway remembers of that may be a few seconds old.
+// What a key is told that may not use the community: it is banned from it, or no member of one that
+// is closed. Whether it is closed is not asked: what the gateway remembers of that may be a few
+// seconds old.
 var (
 	ErrBanned    = fault.New(fault.Blocked, "you are banned from this community")
 	ErrNotMember = fault.New(fault.Restricted, "not a relay member")

@@ -58,13 +58,14 @@ func (s *Session) event(f *wire.Frame, start time.Time) {
 	}
 }
 
-// submit passes an event on to ingest once there is room for it in the process; an error says that ctx ended before.
-// raw is copied. done is called exactly once unless there is an error, and must not block. Submissions with the same
-// affinity stay in order.
+// submit passes an event on to ingest once there is room for it in the process; an error says that
+// ctx ended before. raw is copied. done is called exactly once unless there is an error, and must
+// not block. Submissions with the same affinity stay in order.
 //
 //nolint:spancheck // done is called exactly once and ends the span
 func (srv *Server) submit(
-	ctx context.Context, affinity uint64, community int64, p *commonv1.Principal, id nostr.ID, raw []byte, done func(submit.Verdict),
+	ctx context.Context, affinity uint64, community int64, p *commonv1.Principal, id nostr.ID, raw []byte,
+	done func(submit.Verdict),
 ) error {
 	size := min(int64(len(raw)), srv.cfg.MaxEventBytes)
 	if err := srv.bytes.Acquire(ctx, size); err != nil {

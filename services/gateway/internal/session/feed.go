@@ -23,9 +23,11 @@ type Feed struct {
 	Types []kind.Feeds
 }
 
-// Feed passes the events of a reader's feeds to each: those of the first type, newest first, then of those that come after it what is
-// not among them already, as far as the limit goes.
-func (srv *Server) Feed(ctx context.Context, community int64, p *commonv1.Principal, f Feed, each func(raw []byte) error) error {
+// Feed passes the events of a reader's feeds to each: those of the first type, newest first, then
+// of those that come after it what is not among them already, as far as the limit goes.
+func (srv *Server) Feed(
+	ctx context.Context, community int64, p *commonv1.Principal, f Feed, each func(raw []byte) error,
+) error {
 	if err := srv.Judge(p, []nostr.Filter{f.Filter}); err != nil || f.Filter.MatchesNothing {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// Guests are keys that have authenticated and are not members of their closed community. They are no part of the
-// principal: they may ask to join with an invite code (NIP-43), and nothing else.
+// Guests are keys that have authenticated and are not members of their closed community. They are
+// no part of the principal: they may ask to join with an invite code (NIP-43), and nothing else.
 
 const (
 	// guestTime is how long a connection may stay on which nobody but guests has authenticated.
@@ -29,7 +29,8 @@ func (c *Community) hasGuests(err error) bool {
 	return c.Closed && fault.ReasonOf(err) == fault.Restricted
 }
 
-// addGuest remembers a key that may not use the community. The first one starts the time of the connection.
+// addGuest remembers a key that may not use the community. The first one starts the time of the
+// connection.
 func (s *Session) addGuest(key nostr.PubKey) {
 	s.mu.Lock()
 	first := len(s.auth.guests) == 0
@@ -54,8 +55,8 @@ func (s *Session) guests() []nostr.PubKey {
 	return slices.Clone(s.auth.guests)
 }
 
-// admit makes a key part of the principal, unless it is; owner is whose agent it is, zero if it is nobody's.
-// Subscriptions keep the principal they were opened with.
+// admit makes a key part of the principal, unless it is; owner is whose agent it is, zero if it is
+// nobody's. Subscriptions keep the principal they were opened with.
 func (s *Session) admit(key, owner nostr.PubKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,8 +84,8 @@ func (s *Session) stranger() *fault.Error {
 	return fault.New(fault.AuthRequired, notAuthenticated)
 }
 
-// joining returns the principal for a guest's request to join, and what to do when it was granted: the key is a
-// member then. Of other events it returns the principal as it is.
+// joining returns the principal for a guest's request to join, and what to do when it was granted:
+// the key is a member then. Of other events it returns the principal as it is.
 func (s *Session) joining(f *wire.Frame) (p *commonv1.Principal, joined func(fault.Reason)) {
 	p, guests := s.Principal(), s.guests()
 	if len(guests) == 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/coder/websocket"
 )
 
-// hand counts what a session has in hand: the frame that it handles, EVENTs without a verdict, REQs without an EOSE and COUNTs
-// without an answer.
+// hand counts what a session has in hand: the frame that it handles, EVENTs without a verdict, REQs
+// without an EOSE and COUNTs without an answer.
 type hand struct {
 	mu    sync.Mutex
 	held  int
@@ -59,8 +59,8 @@ func (h *hand) close() <-chan struct{} {
 	return h.empty
 }
 
-// SettleTime is how long a connection that is to be closed waits for what it has in hand. It is less than the library gives an
-// error of the protocol to be told.
+// SettleTime is how long a connection that is to be closed waits for what it has in hand. It is
+// less than the library gives an error of the protocol to be told.
 const SettleTime = 1500 * time.Millisecond
 
 // Settle implements conn.Handler.
@@ -77,7 +77,8 @@ func (s *Session) settle(within time.Duration) {
 	}
 }
 
-// depart closes the connection once it has settled, without waiting for that. What comes meanwhile is discarded.
+// depart closes the connection once it has settled, without waiting for that. What comes meanwhile
+// is discarded.
 func (s *Session) depart(within time.Duration, code websocket.StatusCode, reason, cause string) {
 	select {
 	case <-s.hand.close():
@@ -117,8 +118,9 @@ func (j *jobs) init(running, total int) {
 	j.max, j.slots = running, make(chan struct{}, total)
 }
 
-// add starts or queues a job. It blocks while as many wait as may, which only happens to a client that
-// replaces subscriptions faster than they open. It reports false when ctx has ended before: then the job is not done.
+// add starts or queues a job. It blocks while as many wait as may, which only happens to a client
+// that replaces subscriptions faster than they open. It reports false when ctx has ended before:
+// then the job is not done.
 func (j *jobs) add(ctx context.Context, do func()) bool {
 	select {
 	case j.slots <- struct{}{}:

@@ -12,8 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 )
 
-// slotPatience is how long one query may wait for its client, in all, while it holds one of the process's
-// queries and there is no memory left for what the client does not take.
+// slotPatience is how long one query may wait for its client, in all, while it holds one of the
+// process's queries and there is no memory left for what the client does not take.
 const slotPatience = time.Second
 
 // A session may use one part in parkingShare of the memory for what clients have not taken yet.
@@ -29,9 +29,10 @@ func newParking(bytes int64) parking {
 	return parking{bytes: semaphore.NewWeighted(bytes), share: max(bytes/parkingShare, 1)}
 }
 
-// history sends the stored events of a subscription in order. Search is asked at its own pace and not at the
-// client's: what the client does not take at once is parked, so that a slow one gives the query back, which
-// others wait for, as soon as search has answered. A client that has enough to read asks nothing yet.
+// history sends the stored events of a subscription in order. Search is asked at its own pace and
+// not at the client's: what the client does not take at once is parked, so that a slow one gives
+// the query back, which others wait for, as soon as search has answered. A client that has enough
+// to read asks nothing yet.
 type history struct {
 	s        *Session
 	sub      *subscription
@@ -53,7 +54,8 @@ func (s *Session) history(ctx context.Context, sub *subscription, q query, p *co
 		if err := s.srv.presence(ctx, who, s.community.ID, q, p, h.add); err != nil || !q.stored {
 			return err
 		}
-		return s.srv.stored(ctx, who, s.community.ID, q, p, func(first *searchv1.QueryResponse) { sub.setSnapshot(first.GetSnapshot()) }, h.add)
+		return s.srv.stored(ctx, who, s.community.ID, q, p,
+			func(first *searchv1.QueryResponse) { sub.setSnapshot(first.GetSnapshot()) }, h.add)
 	})
 	if err != nil {
 		return callError(ctx, err)
@@ -69,8 +71,8 @@ func (s *Session) history(ctx context.Context, sub *subscription, q query, p *co
 	return nil
 }
 
-// inTurn asks search something when the connection's other questions leave room for it: what one client asks
-// may be hard to answer, and must leave most of search to the others.
+// inTurn asks search something when the connection's other questions leave room for it: what one
+// client asks may be hard to answer, and must leave most of search to the others.
 func (s *Session) inTurn(ctx context.Context, ask func() error) error {
 	if err := s.queries.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)
@@ -102,7 +104,8 @@ func (h *history) add(ctx context.Context, raw []byte) error {
 // awaitRoom waits for the client while others may be waiting for the query.
 func (h *history) awaitRoom(ctx context.Context) error {
 	began := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, h.patience, fault.New(fault.Overloaded, "too slow for so many stored events"))
+	ctx, cancel := context.WithTimeoutCause(ctx, h.patience,
+		fault.New(fault.Overloaded, "too slow for so many stored events"))
 	defer cancel()
 	err := h.s.conn.HistoryRoom(ctx)
 	h.patience -= time.Since(began)

@@ -20,12 +20,17 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 )
 
-// Invites makes and takes invite codes (NIP-43), and knows what whoever shows one has to accept; the generated client of ingest has it.
+// Invites makes and takes invite codes (NIP-43), and knows what whoever shows one has to accept;
+// the generated client of ingest has it.
 type Invites interface {
-	MintInvite(ctx context.Context, in *ingestv1.MintInviteRequest, opts ...grpc.CallOption) (*ingestv1.MintInviteResponse, error)
-	ClaimInvite(ctx context.Context, in *ingestv1.ClaimInviteRequest, opts ...grpc.CallOption) (*ingestv1.ClaimInviteResponse, error)
-	GetJoinPolicy(ctx context.Context, in *ingestv1.GetJoinPolicyRequest, opts ...grpc.CallOption) (*ingestv1.GetJoinPolicyResponse, error)
-	AcceptJoinPolicy(ctx context.Context, in *ingestv1.AcceptJoinPolicyRequest, opts ...grpc.CallOption) (*ingestv1.AcceptJoinPolicyResponse, error)
+	MintInvite(ctx context.Context, in *ingestv1.MintInviteRequest, opts ...grpc.CallOption) (*ingestv1.MintInviteResponse,
+		error)
+	ClaimInvite(ctx context.Context, in *ingestv1.ClaimInviteRequest,
+		opts ...grpc.CallOption) (*ingestv1.ClaimInviteResponse, error)
+	GetJoinPolicy(ctx context.Context, in *ingestv1.GetJoinPolicyRequest,
+		opts ...grpc.CallOption) (*ingestv1.GetJoinPolicyResponse, error)
+	AcceptJoinPolicy(ctx context.Context, in *ingestv1.AcceptJoinPolicyRequest,
+		opts ...grpc.CallOption) (*ingestv1.AcceptJoinPolicyResponse, error)
 }
 
 // What one key may try in a minute at one gateway: to join with a code, or to have one made.
@@ -41,7 +46,9 @@ const TooManyAttempts = "too many attempts with invites, try again in a minute"
 type attempts struct{ keys *limit.Keyed[nostr.PubKey] }
 
 func newAttempts() *attempts {
-	return &attempts{limit.NewKeyed[nostr.PubKey](attemptsPerMinute/time.Minute.Seconds(), attemptsPerMinute, maxAttemptKeys)}
+	return &attempts{
+		limit.NewKeyed[nostr.PubKey](attemptsPerMinute/time.Minute.Seconds(), attemptsPerMinute, maxAttemptKeys),
+	}
 }
 
 func (a *attempts) allow(key nostr.PubKey) bool {
@@ -49,7 +56,8 @@ func (a *attempts) allow(key nostr.PubKey) bool {
 	return ok
 }
 
-// Claim reports whether a key may try to join now with an invite code, from a client's address, as a fault if not.
+// Claim reports whether a key may try to join now with an invite code, from a client's address, as
+// a fault if not.
 func (srv *Server) Claim(key nostr.PubKey, client *admit.Client) error {
 	if !client.Claim(time.Now()) {
 		return fault.New(fault.RateLimited, TooManyAttempts)
@@ -65,14 +73,15 @@ func (srv *Server) Attempt(key nostr.PubKey) error {
 	return nil
 }
 
-// asksInvite reports whether a filter asks for an invite: it names the kind, and nothing that no invite can have.
+// asksInvite reports whether a filter asks for an invite: it names the kind, and nothing that no
+// invite can have.
 func asksInvite(f *nostr.Filter) bool {
 	return slices.Contains(f.Kinds, nostr.KindRelayInvite) && len(f.IDs) == 0 && len(f.Tags) == 0 && f.Search == "" &&
 		(f.Limit == nil || *f.Limit > 0)
 }
 
-// invite sends an invite that was made for this request, if its filters ask for one and one of the keys may invite.
-// Nobody else is told anything, and whatever goes wrong there is none.
+// invite sends an invite that was made for this request, if its filters ask for one and one of the
+// keys may invite. Nobody else is told anything, and whatever goes wrong there is none.
 func (s *Session) invite(ctx context.Context, sub *subscription, filters []*commonv1.Filter, p *commonv1.Principal) {
 	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.CallTimeout)
 	defer cancel()

@@ -21,14 +21,17 @@ type Presence interface {
 		*ingestv1.GetPresenceResponse, error)
 }
 
-// maxPresences is how many keys one request may ask about, by ingest's contract; as many as events of one filter.
+// maxPresences is how many keys one request may ask about, by ingest's contract; as many as events
+// of one filter.
 const maxPresences = 500
 
-// asksPresence reports whether a filter asks who of its authors is online, and for nothing else: presence is never
-// stored, so a stored read of it is answered by what the relay knows.
+// asksPresence reports whether a filter asks who of its authors is online, and for nothing else:
+// presence is never stored, so a stored read of it is answered by what the relay knows.
 func asksPresence(f *nostr.Filter) bool {
 	return len(f.Kinds) > 0 && len(f.Authors) > 0 && len(f.IDs) == 0 && len(f.Tags) == 0 && f.Search == "" &&
-		!slices.ContainsFunc(f.Kinds, func(k nostr.Kind) bool { return k != nostr.KindPresence && k != nostr.KindPresenceSnapshot })
+		!slices.ContainsFunc(f.Kinds, func(k nostr.Kind) bool {
+			return k != nostr.KindPresence && k != nostr.KindPresenceSnapshot
+		})
 }
 
 // askPresence adds what a filter asks about to the query.
@@ -62,7 +65,8 @@ type presences struct {
 
 // presence passes an event for each key that the query asks about and that is online to each.
 func (srv *Server) presence(
-	ctx context.Context, who turn, community int64, q query, p *commonv1.Principal, each func(ctx context.Context, raw []byte) error,
+	ctx context.Context, who turn, community int64, q query, p *commonv1.Principal,
+	each func(ctx context.Context, raw []byte) error,
 ) error {
 	if len(q.presences) == 0 {
 		return nil
@@ -91,7 +95,8 @@ func (srv *Server) presence(
 	return nil
 }
 
-// presences asks about the keys of a query. To a principal that may not use the community any more nobody is online.
+// presences asks about the keys of a query. To a principal that may not use the community any more
+// nobody is online.
 func (srv *Server) presences(
 	ctx context.Context, who turn, community int64, q query, p *commonv1.Principal,
 ) ([]*ingestv1.PresenceStatus, error) {

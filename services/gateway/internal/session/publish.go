@@ -15,9 +15,10 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// MayPublish reports whether a key may submit an event over HTTP, as a fault if not: what an EVENT on a connection is
-// answered on which the key has authenticated, and besides that there are kinds for connections only. Whether the event
-// itself is acceptable is for ingest to say. a is as in AdmitAttested.
+// MayPublish reports whether a key may submit an event over HTTP, as a fault if not: what an EVENT
+// on a connection is answered on which the key has authenticated, and besides that there are kinds
+// for connections only. Whether the event itself is acceptable is for ingest to say. a is as in
+// AdmitAttested.
 func (srv *Server) MayPublish(
 	ctx context.Context, c Community, client *admit.Client, key nostr.PubKey, a *auth.Attestation, ev *nostr.Event,
 ) error {
@@ -32,15 +33,16 @@ func (srv *Server) MayPublish(
 		return fault.New(fault.Invalid, fmt.Sprintf("kind %d is only accepted via WebSocket", ev.Kind))
 	}
 	if !owner.IsZero() && ev.PubKey == key {
-		if wait, ok := publishAsAgent(client, admit.Agent{Community: c.ID, Key: key, Owner: owner}, ev.Kind, time.Now()); !ok {
+		if wait, ok := publishAsAgent(client, admit.Agent{Community: c.ID, Key: key, Owner: owner}, ev.Kind,
+			time.Now()); !ok {
 			return QuotaExceeded(wait)
 		}
 	}
 	return nil
 }
 
-// Publish submits an event over HTTP for a key that may (MayPublish), the same way as an EVENT, and waits for the verdict.
-// When ctx ends before, the event may be accepted all the same.
+// Publish submits an event over HTTP for a key that may (MayPublish), the same way as an EVENT, and
+// waits for the verdict. When ctx ends before, the event may be accepted all the same.
 func (srv *Server) Publish(ctx context.Context, c Community, key nostr.PubKey, id nostr.ID, raw []byte) submit.Verdict {
 	start := time.Now()
 	verdicts := make(chan submit.Verdict, 1)

@@ -8,8 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-// exceeds answers a command that comes too soon after the others of its client, and reports whether it did. To
-// the client a REQ has replaced the subscription of its id, which ends too.
+// exceeds answers a command that comes too soon after the others of its client, and reports whether
+// it did. To the client a REQ has replaced the subscription of its id, which ends too.
 func (s *Session) exceeds(f *wire.Frame, now time.Time) bool {
 	switch f.Label {
 	case wire.LabelEvent:
@@ -41,11 +41,13 @@ func QuotaExceeded(wait time.Duration) error {
 	return fault.New(fault.RateLimited, quota(wait)).After(wait)
 }
 
-// trialEvents is how many EVENTs may wait for their verdict of a client that has sent no good one yet, or an invalid
-// one since. Clients take turns in being verified, but keys cost nothing: what is forged is to cost nobody much time there.
+// trialEvents is how many EVENTs may wait for their verdict of a client that has sent no good one
+// yet, or an invalid one since. Clients take turns in being verified, but keys cost nothing: what
+// is forged is to cost nobody much time there.
 const trialEvents = 16
 
-// slot waits for a place for one EVENT in flight, which only the reading goroutine does; free gives it back. It is not ok when the connection has ended.
+// slot waits for a place for one EVENT in flight, which only the reading goroutine does; free gives
+// it back. It is not ok when the connection has ended.
 func (s *Session) slot() (free func(), ok bool) {
 	if s.slots == nil {
 		s.slots, s.trial = make(chan struct{}, s.srv.cfg.MaxEvents), make(chan struct{}, trialEvents)

@@ -14,18 +14,20 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// ErrMoved is the cause of the error of an answer of several reads between which it changed who may read: part of it would be what the key
-// might not read, or was not shown, and the whole would not say so. To ask again is safe.
+// ErrMoved is the cause of the error of an answer of several reads between which it changed who may
+// read: part of it would be what the key might not read, or was not shown, and the whole would not
+// say so. To ask again is safe.
 var ErrMoved = errors.New("who may read changed between two reads")
 
-// about are the kinds of events that change how another one is shown: deletions, reactions and edits. unmade are those
-// of them that undo.
+// about are the kinds of events that change how another one is shown: deletions, reactions and
+// edits. unmade are those of them that undo.
 var (
 	about  = []nostr.Kind{nostr.KindDeletion, nostr.KindReaction, nostr.KindDeleteEvent, nostr.KindMessageEdit}
 	unmade = []nostr.Kind{nostr.KindDeletion, nostr.KindDeleteEvent}
 )
 
-// maxAuxPages is how many times the largest limit of a filter is read, each of the two times that events about others are looked for.
+// maxAuxPages is how many times the largest limit of a filter is read, each of the two times that
+// events about others are looked for.
 const maxAuxPages = 4
 
 // place is where an event stands in the order of stored events.
@@ -65,11 +67,14 @@ func (r *reader) enter(ctx context.Context, channel string) (standing, error) {
 	if err != nil {
 		return standing{}, callError(ctx, err)
 	}
-	return standing{slices.Contains(resp.GetAllowed(), true), resp.GetCommunityAclVersion(), resp.GetChannelAclVersion()}, nil
+	return standing{
+		slices.Contains(resp.GetAllowed(), true), resp.GetCommunityAclVersion(), resp.GetChannelAclVersion(),
+	}, nil
 }
 
-// leave fails with ErrMoved if it is not as when the reader entered: each read decided for itself who may read, and the relay is about to
-// sign something about all of them. what names what was read.
+// leave fails with ErrMoved if it is not as when the reader entered: each read decided for itself
+// who may read, and the relay is about to sign something about all of them. what names what was
+// read.
 func (r *reader) leave(ctx context.Context, before standing, what string) error {
 	now, err := r.enter(ctx, r.channel)
 	if err == nil && now != before {
@@ -78,7 +83,8 @@ func (r *reader) leave(ctx context.Context, before standing, what string) error 
 	return err
 }
 
-// inTurn asks search something that is as much work as a stored query, when it is the key's turn to.
+// inTurn asks search something that is as much work as a stored query, when it is the key's turn
+// to.
 func (r *reader) inTurn(ctx context.Context, ask func(ctx context.Context) error) error {
 	release, err := r.srv.queries.Acquire(ctx, asker(r.community, r.principal))
 	if err != nil {
@@ -109,7 +115,8 @@ func (r *reader) sign(ctx context.Context, overlays []*ingestv1.Overlay) error {
 	return nil
 }
 
-// cursorOf is what bounds say of a page, as fields of a JSON object: whether there is more behind its rows, and where.
+// cursorOf is what bounds say of a page, as fields of a JSON object: whether there is more behind
+// its rows, and where.
 func cursorOf(rows []place, more bool) string {
 	next := "null"
 	if more {
@@ -143,7 +150,8 @@ func (r *reader) aux(ctx context.Context, rows []place) error {
 	return err
 }
 
-// references passes the newest events of the kinds, in the channel if there is one, that refer to others by an e tag.
+// references passes the newest events of the kinds, in the channel if there is one, that refer to
+// others by an e tag.
 func (r *reader) references(ctx context.Context, kinds []nostr.Kind, to []place) (found []place, err error) {
 	if len(to) == 0 {
 		return nil, nil

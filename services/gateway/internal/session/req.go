@@ -27,7 +27,8 @@ type query struct {
 	topics  []topic            // in order of appearance
 	stored  bool               // some filter wants stored events
 	invites []*commonv1.Filter // those that ask for an invite
-	// presences and present are who it asks about, by filter and altogether; the filters are not among filters.
+	// presences and present are who it asks about, by filter and altogether; the filters are not among
+	// filters.
 	presences []presences
 	present   [][]byte
 	paging    []*searchv1.Paging // of filters; empty for the first page of each
@@ -37,13 +38,13 @@ type query struct {
 const (
 	// maxValues is how many values the filters of one request may hold, by search's contract.
 	maxValues = 10_000
-	// topicCost is what a topic costs besides the values of the filters there: about as much memory as so many
-	// of them take, here and in fan-out.
+	// topicCost is what a topic costs besides the values of the filters there: about as much memory as
+	// so many of them take, here and in fan-out.
 	topicCost = 16
 )
 
-// cost is what a subscription is charged for, in values of filters: those that it listens with, once for
-// each topic.
+// cost is what a subscription is charged for, in values of filters: those that it listens with,
+// once for each topic.
 func (q *query) cost() int64 {
 	n := 0
 	for _, t := range q.topics {
@@ -63,12 +64,14 @@ func countValues(f *commonv1.Filter) int {
 	return n
 }
 
-// plan judges filters and derives the topics. A filter with a search (NIP-50) is for stored events only, so
-// it listens nowhere; its answer has an order of its own, so the others of the request have a search as well. An error is a
-// *fault.Error.
+// plan judges filters and derives the topics. A filter with a search (NIP-50) is for stored events
+// only, so it listens nowhere; its answer has an order of its own, so the others of the request
+// have a search as well. An error is a *fault.Error.
 func (srv *Server) plan(filters []nostr.Filter) (query, error) {
 	var q query
-	if slices.ContainsFunc(filters, isSearch) && slices.ContainsFunc(filters, func(f nostr.Filter) bool { return !isSearch(f) }) {
+	if slices.ContainsFunc(filters, isSearch) && slices.ContainsFunc(filters, func(f nostr.Filter) bool {
+		return !isSearch(f)
+	}) {
 		return q, fault.New(fault.Invalid, "mixed search and non-search filters not supported")
 	}
 	channels, total := 0, 0
@@ -134,9 +137,9 @@ func (q *query) listen(channel string, f *commonv1.Filter) {
 	q.topics[i].filters = append(q.topics[i].filters, f)
 }
 
-// inChannel returns the filter as it is used on the topic of one of its channels: without the other values of
-// #h, which would be carried to each of them and match nothing there that this one does not. It shares the
-// other lists.
+// inChannel returns the filter as it is used on the topic of one of its channels: without the other
+// values of #h, which would be carried to each of them and match nothing there that this one does
+// not. It shares the other lists.
 func inChannel(f *commonv1.Filter, channel string) *commonv1.Filter {
 	one := &commonv1.Filter{
 		Ids: f.GetIds(), Authors: f.GetAuthors(), Kinds: f.GetKinds(),
@@ -173,7 +176,8 @@ func (s *Session) req(f *wire.Frame, start time.Time) {
 		s.closed(f.SubID, fault.FrameText(fault.Overloaded, why))
 		return
 	}
-	// The job may queue for long: what it needs is kept by the subscription, which lets go of it when it ends.
+	// The job may queue for long: what it needs is kept by the subscription, which lets go of it when
+	// it ends.
 	s.work(func() {
 		if text := s.run(sub, p); text != "" {
 			sub.fail(text)
@@ -182,15 +186,15 @@ func (s *Session) req(f *wire.Frame, start time.Time) {
 	})
 }
 
-// refuse answers a REQ that is not accepted: a subscription with its id ends too, because for the client
-// it has been replaced.
+// refuse answers a REQ that is not accepted: a subscription with its id ends too, because for the
+// client it has been replaced.
 func (s *Session) refuse(subID, text string) {
 	s.close(subID)
 	s.closed(subID, text)
 }
 
-// open enters sub into the books; what it replaces is closed first, so that its frames cannot follow. It returns
-// why that is not possible, if so; what was to be replaced is closed then too.
+// open enters sub into the books; what it replaces is closed first, so that its frames cannot
+// follow. It returns why that is not possible, if so; what was to be replaced is closed then too.
 func (s *Session) open(sub *subscription) (why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -236,11 +240,12 @@ func (s *Session) closeAll() {
 // errEnded is the cause of a context whose subscription has ended.
 var errEnded = fault.New(fault.Cancelled, "")
 
-// run takes a subscription from opening to live. It returns the text to close it with, empty when it is
-// live or has ended by itself.
+// run takes a subscription from opening to live. It returns the text to close it with, empty when
+// it is live or has ended by itself.
 func (s *Session) run(sub *subscription, p *commonv1.Principal) string {
-	// Not a child that the connection would know, since it would keep the room for children as long as it lives: the end of
-	// the subscription, which that of the connection brings with it, ends the job.
+	// Not a child that the connection would know, since it would keep the room for children as long as
+	// it lives: the end of the subscription, which that of the connection brings with it, ends the
+	// job.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(s.ctx))
 	defer cancel(nil)
 	q, ok := sub.begin(func() { cancel(errEnded) })
@@ -281,9 +286,10 @@ func (s *Session) run(sub *subscription, p *commonv1.Principal) string {
 	return ""
 }
 
-// What subscriptions cost that are being attached, in values of filters. Fan-out files them one after the other, between
-// events, and the longest filter takes a thousand times as long as an ordinary one: so those of less than largeUnit are not
-// made to wait for more than largePlaces times that of larger ones, whose turns depend on what their keys have used.
+// What subscriptions cost that are being attached, in values of filters. Fan-out files them one
+// after the other, between events, and the longest filter takes a thousand times as long as an
+// ordinary one: so those of less than largeUnit are not made to wait for more than largePlaces
+// times that of larger ones, whose turns depend on what their keys have used.
 const (
 	largeUnit   = 512
 	largePlaces = 16

@@ -12,7 +12,8 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// sees is the definition of pg_visible_in_snapshot, with an oracle that counts transactions one by one.
+// sees is the definition of pg_visible_in_snapshot, with an oracle that counts transactions one by
+// one.
 func TestSeesIsVisibility(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		xmax := rapid.Uint64Range(1, 60).Draw(t, "xmax")
@@ -34,8 +35,9 @@ func TestSeesIsVisibility(t *testing.T) {
 	})
 }
 
-// A crash of Postgres takes back ids of transactions that left nothing in its log: those that failed, and
-// those that did not wait for the disk. The next ones get them, and are not what the snapshot saw.
+// A crash of Postgres takes back ids of transactions that left nothing in its log: those that
+// failed, and those that did not wait for the disk. The next ones get them, and are not what the
+// snapshot saw.
 func TestIdsThatAreGivenAgainAreNotSeen(t *testing.T) {
 	snap := &commonv1.Snapshot{DatabaseId: 1, Xmin: 100, Xmax: 100, TakenAt: 5000}
 	before := &commonv1.Header{CommitXid: 99, DatabaseId: 1, BegunAt: 4999}

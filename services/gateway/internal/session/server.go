@@ -47,8 +47,9 @@ type Config struct {
 	MaxKeys int
 	// MaxSubs is how many subscriptions one connection may have open.
 	MaxSubs int
-	// MaxSubValues bounds the filters of the open subscriptions of one connection together, in values: those in
-	// the lists of each filter, once for each topic that it listens on, and some for each topic. 0 is no limit.
+	// MaxSubValues bounds the filters of the open subscriptions of one connection together, in values:
+	// those in the lists of each filter, once for each topic that it listens on, and some for each
+	// topic. 0 is no limit.
 	MaxSubValues int64
 	// MaxChannels is how many #h values one REQ may have, over all filters.
 	MaxChannels int
@@ -64,12 +65,13 @@ type Config struct {
 	Workers int
 	// MaxQueries is how many stored queries of the process run at a time; the others queue.
 	MaxQueries int64
-	// MaxNewQueries is how many of them may be those of connections in their first second; three quarters at most, which 0 means.
+	// MaxNewQueries is how many of them may be those of connections in their first second; three
+	// quarters at most, which 0 means.
 	MaxNewQueries int64
 	// ConnQueries is how many of them one connection may have.
 	ConnQueries int64
-	// HistoryBytes is the size of the stored events of the process that wait for clients which are slower than
-	// search; one connection may use an eighth of it.
+	// HistoryBytes is the size of the stored events of the process that wait for clients which are
+	// slower than search; one connection may use an eighth of it.
 	HistoryBytes int64
 	// HeldEvents and HeldBytes bound the live events that one subscription holds back while it reads
 	// its history.
@@ -87,8 +89,8 @@ type Community struct {
 	// ID is the surrogate key, UUID the name by which clients know the community apart from its hosts.
 	ID   int64
 	UUID string
-	// Host is the authority by which it was found, normalised, and Hosts are those that an AUTH event may name, Host included; a
-	// session hears when they change (Session.Rehost).
+	// Host is the authority by which it was found, normalised, and Hosts are those that an AUTH event
+	// may name, Host included; a session hears when they change (Session.Rehost).
 	Host  string
 	Hosts []string
 	// Closed is set when only members may use the community, and nobody else's key is admitted.
@@ -110,7 +112,8 @@ type Deps struct {
 	Invites Invites
 	// Agents is told whose agents keys are.
 	Agents Agents
-	// Told is what was heard of revocations, and Doubt has a session looked at again; it must not block.
+	// Told is what was heard of revocations, and Doubt has a session looked at again; it must not
+	// block.
 	Told   *told.Log
 	Doubt  func(*Session)
 	Submit *submit.Submitter
@@ -150,12 +153,13 @@ func NewServer(cfg Config, deps Deps) *Server {
 	}
 }
 
-// largeFrame is how many bytes make a frame a large one. A smaller one is decoded in some ten microseconds.
+// largeFrame is how many bytes make a frame a large one. A smaller one is decoded in some ten
+// microseconds.
 const largeFrame = 16 << 10
 
-// mayDecode waits until so many bytes of a frame may be decoded, and done says that they are. Large frames take at most half of the
-// processors at a time, but one at least: what takes milliseconds is not to keep those waiting who send what takes microseconds.
-// It is not ok when ctx has ended.
+// mayDecode waits until so many bytes of a frame may be decoded, and done says that they are. Large
+// frames take at most half of the processors at a time, but one at least: what takes milliseconds
+// is not to keep those waiting who send what takes microseconds. It is not ok when ctx has ended.
 func (srv *Server) mayDecode(ctx context.Context, size int) (done func(), ok bool) {
 	if size <= largeFrame {
 		return func() {}, true

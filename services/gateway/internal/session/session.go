@@ -51,8 +51,9 @@ type Session struct {
 	left   bool // the connection has ended, or must
 }
 
-// Start begins a session on c. join is called once frames may be sent; when it reports false the process is draining and
-// the session ends at once. ended is called when the connection has ended and nothing of the session is left.
+// Start begins a session on c. join is called once frames may be sent; when it reports false the
+// process is draining and the session ends at once. ended is called when the connection has ended
+// and nothing of the session is left.
 func (srv *Server) Start(
 	c *conn.Conn, client *admit.Client, community *Community, join func(hub.Member) bool, ended func(*Session),
 ) {
@@ -85,7 +86,8 @@ func (s *Session) end() {
 		slog.Uint64(telemetry.KeyConn, s.id), slog.String("cause", s.conn.Cause()))
 }
 
-// leave takes the session's keys off the roster, and those that are admitted later are not put on it.
+// leave takes the session's keys off the roster, and those that are admitted later are not put on
+// it.
 func (s *Session) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,18 +106,19 @@ func (s *Session) leaveLocked() {
 	}
 }
 
-// Community returns the surrogate key of the session's tenant and whether it was closed at connection.
+// Community returns the surrogate key of the session's tenant and whether it was closed at
+// connection.
 func (s *Session) Community() Community { return *s.community }
 
-// Rehost sets which hosts an AUTH event may name from now on: those of the community change, and whoever gets a host that it had could show
-// what is signed there.
+// Rehost sets which hosts an AUTH event may name from now on: those of the community change, and
+// whoever gets a host that it had could show what is signed there.
 func (s *Session) Rehost(hosts []string) { s.hosts.Store(&hosts) }
 
 // Principal returns the authenticated keys, nil if there are none. It must not be changed.
 func (s *Session) Principal() *commonv1.Principal { return s.auth.principal.Load() }
 
-// Restart closes the connection with 1012 after what it has in hand is answered, but by a time, which is SettleTime from now if it is
-// zero or later.
+// Restart closes the connection with 1012 after what it has in hand is answered, but by a time,
+// which is SettleTime from now if it is zero or later.
 func (s *Session) Restart(by time.Time) {
 	within := SettleTime
 	if !by.IsZero() {
@@ -130,8 +133,9 @@ func (s *Session) Kill() { s.conn.Kill() }
 // Addr returns the client's address, which is not valid if it could not be told.
 func (s *Session) Addr() netip.Addr { return s.client.Addr() }
 
-// Revoke closes the connection because its client may not use the community any more, and its subscriptions first, so
-// that the client knows what it will not get. Its keys are not present any more, however long the client takes to go.
+// Revoke closes the connection because its client may not use the community any more, and its
+// subscriptions first, so that the client knows what it will not get. Its keys are not present any
+// more, however long the client takes to go.
 func (s *Session) Revoke(reason string) {
 	s.mu.Lock()
 	if s.left {
@@ -191,7 +195,8 @@ func (s *Session) Message(text bool, msg []byte) {
 	}
 }
 
-// decodeEvent decodes the event of a frame that has been decoded. The error is about the event, or the cause of the connection's end.
+// decodeEvent decodes the event of a frame that has been decoded. The error is about the event, or
+// the cause of the connection's end.
 func (s *Session) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
 	decoded, ok := s.srv.mayDecode(s.ctx, len(f.RawEvent))
 	if !ok {
@@ -201,8 +206,9 @@ func (s *Session) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
 	return wire.DecodeEvent(f.RawEvent, s.srv.cfg.Wire)
 }
 
-// TooBig answers a frame that exceeds the limit, as far as its beginning, or for an event the rest of it, says to whom the answer
-// goes. It implements conn.Handler; the connection is closed after it.
+// TooBig answers a frame that exceeds the limit, as far as its beginning, or for an event the rest
+// of it, says to whom the answer goes. It implements conn.Handler; the connection is closed after
+// it.
 func (s *Session) TooBig(begin []byte) (rest func(piece []byte) (done bool)) {
 	if !s.hand.take() {
 		return nil // the connection is about to be closed
@@ -243,8 +249,8 @@ func (s *Session) tooBig(err error) {
 	s.malformed(err, time.Now())
 }
 
-// malformed answers a frame that could not be decoded: to the event or the subscription if it could be
-// read, else as a NOTICE.
+// malformed answers a frame that could not be decoded: to the event or the subscription if it could
+// be read, else as a NOTICE.
 func (s *Session) malformed(err error, start time.Time) {
 	reason, de := fault.Invalid, new(wire.DecodeError)
 	if !errors.As(err, &de) || !de.Unsupported {
@@ -269,7 +275,8 @@ func (s *Session) malformed(err error, start time.Time) {
 	}
 }
 
-// Room closes the subscriptions that lagged, now that the client has read. It implements conn.Handler.
+// Room closes the subscriptions that lagged, now that the client has read. It implements
+// conn.Handler.
 func (s *Session) Room() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -309,8 +316,8 @@ func (s *Session) ok(id nostr.ID, reason fault.Reason, msg string) {
 type authState struct {
 	challenge string
 	principal atomic.Pointer[commonv1.Principal] // stored with Session.mu held
-	// agents are the keys of the principal that are agents, with their owners; nil without any. It is replaced, never
-	// changed, with Session.mu held.
+	// agents are the keys of the principal that are agents, with their owners; nil without any. It is
+	// replaced, never changed, with Session.mu held.
 	agents atomic.Pointer[map[nostr.PubKey]nostr.PubKey]
 	guests []nostr.PubKey // guarded by Session.mu
 	timer  *time.Timer    // guarded by Session.mu; of the first authentication, nil without one or after it

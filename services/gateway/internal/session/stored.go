@@ -14,15 +14,17 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// Judge refuses filters that a REQ or COUNT with all of them would be refused for, with the same *fault.Error.
+// Judge refuses filters that a REQ or COUNT with all of them would be refused for, with the same
+// *fault.Error.
 func (srv *Server) Judge(p *commonv1.Principal, filters []nostr.Filter) error {
 	_, err := srv.planFor(p, filters)
 	return err
 }
 
-// Stored passes each stored event that matches to each, and what the relay knows of who is online, as a REQ would
-// get them before its EOSE: the same judgement of the filters, the same bounds, the same access. An error of each
-// ends it and is returned; any other is a *fault.Error, or one that pkg/fault understands.
+// Stored passes each stored event that matches to each, and what the relay knows of who is online,
+// as a REQ would get them before its EOSE: the same judgement of the filters, the same bounds, the
+// same access. An error of each ends it and is returned; any other is a *fault.Error, or one that
+// pkg/fault understands.
 func (srv *Server) Stored(
 	ctx context.Context, community int64, p *commonv1.Principal, filters []nostr.Filter, each func(raw []byte) error,
 ) error {
@@ -35,24 +37,27 @@ func (srv *Server) Stored(
 	if err != nil || !q.stored {
 		return err
 	}
-	return srv.stored(ctx, who, community, q, p, func(*searchv1.QueryResponse) {}, func(_ context.Context, raw []byte) error {
-		return each(raw)
-	})
+	return srv.stored(ctx, who, community, q, p, func(*searchv1.QueryResponse) {},
+		func(_ context.Context, raw []byte) error {
+			return each(raw)
+		})
 }
 
-// StoredPage is Stored for a page of what one filter matches; paging is not changed. It reports whether the page may have been cut short,
-// before its limit, because of its size.
+// StoredPage is Stored for a page of what one filter matches; paging is not changed. It reports
+// whether the page may have been cut short, before its limit, because of its size.
 func (srv *Server) StoredPage(
-	ctx context.Context, community int64, p *commonv1.Principal, f nostr.Filter, paging *searchv1.Paging, each func(raw []byte) error,
+	ctx context.Context, community int64, p *commonv1.Principal, f nostr.Filter, paging *searchv1.Paging,
+	each func(raw []byte) error,
 ) (cut bool, err error) {
 	q, err := srv.planFor(p, []nostr.Filter{f})
 	if err != nil || !q.stored {
 		return false, err
 	}
 	q.paging = []*searchv1.Paging{paging}
-	err = srv.stored(ctx, asker(community, p), community, q, p, func(first *searchv1.QueryResponse) { cut = first.GetCut() }, func(_ context.Context, raw []byte) error {
-		return each(raw)
-	})
+	err = srv.stored(ctx, asker(community, p), community, q, p,
+		func(first *searchv1.QueryResponse) { cut = first.GetCut() }, func(_ context.Context, raw []byte) error {
+			return each(raw)
+		})
 	return cut, err
 }
 
@@ -68,13 +73,14 @@ func (srv *Server) Count(
 	return srv.count(ctx, asker(community, p), community, q, p)
 }
 
-// What stored queries of one key may use of the process's places before they go after those of others, and how much
-// of the places is left to all that use more: a client that asks much, or what is hard to answer, is served
-// from what others leave. New keys cost nothing, so what all connections of an address use is counted as well; once it
-// is more than its share, those of them that have more in hand than may run at a time go after others too, whatever
-// their keys have used.
+// What stored queries of one key may use of the process's places before they go after those of
+// others, and how much of the places is left to all that use more: a client that asks much, or what
+// is hard to answer, is served from what others leave. New keys cost nothing, so what all
+// connections of an address use is counted as well; once it is more than its share, those of them
+// that have more in hand than may run at a time go after others too, whatever their keys have used.
 const (
-	queryShare   = time.Second // of a second: who asks one thing after the other is within it, however slow the answers are
+	// of a second: who asks one thing after the other is within it, however slow the answers are
+	queryShare   = time.Second
 	queryBurst   = 250 * time.Millisecond
 	addressShare = 500 * time.Millisecond // of a second
 	addressBurst = 2 * time.Second
@@ -82,16 +88,18 @@ const (
 	askers       = 1 << 14
 )
 
-// What a connection uses counts to its address once more for each surchargeEvery requests that it has in hand. Clients ask a dozen
-// things when they connect, some a hundred; a flood would otherwise have the processors for as long as the address's burst lasts.
+// What a connection uses counts to its address once more for each surchargeEvery requests that it
+// has in hand. Clients ask a dozen things when they connect, some a hundred; a flood would
+// otherwise have the processors for as long as the address's burst lasts.
 const (
 	surchargeEvery = 32
 	mostSurcharge  = 7
 )
 
-// A connection is a newcomer for so long, and one in keptPart of the places are kept from newcomers: many that come at once, each
-// with all that it may ask for at once, are not to keep those waiting that were there. Who sends a burst later on is one again, for
-// hurryGrace with each query: otherwise it would be enough to wait a second before a burst.
+// A connection is a newcomer for so long, and one in keptPart of the places are kept from
+// newcomers: many that come at once, each with all that it may ask for at once, are not to keep
+// those waiting that were there. Who sends a burst later on is one again, for hurryGrace with each
+// query: otherwise it would be enough to wait a second before a burst.
 const (
 	newGrace   = time.Second
 	hurryGrace = 200 * time.Millisecond
@@ -106,7 +114,8 @@ func fairConfig(places int) limit.FairConfig {
 	}
 }
 
-// queryPlaces is fairConfig for stored queries, of which newcomers may have so many, if that is not 0.
+// queryPlaces is fairConfig for stored queries, of which newcomers may have so many, if that is not
+// 0.
 func queryPlaces(places, newcomers int) limit.FairConfig {
 	cfg := fairConfig(places)
 	cfg.Grace, cfg.Newcomers = newGrace, places-max(places/keptPart, 1)
@@ -134,8 +143,8 @@ func asker(community int64, p *commonv1.Principal) turn {
 	return turn{Key: a}
 }
 
-// asker is a principal of the connection, as of now, that asks for filters of so many values. Large ones are hundreds of
-// questions at once, each a look into an index: who asks them hurries.
+// asker is a principal of the connection, as of now, that asks for filters of so many values. Large
+// ones are hundreds of questions at once, each a look into an index: who asks them hurries.
 func (s *Session) asker(p *commonv1.Principal, values int64) turn {
 	who := asker(s.community.ID, p)
 	inHand := s.jobs.inHand()
@@ -149,8 +158,8 @@ func (s *Session) asker(p *commonv1.Principal, values int64) turn {
 	return who
 }
 
-// stored runs a stored query: begin is called first, with the first response, each with every event. The context of each ends
-// with the query's.
+// stored runs a stored query: begin is called first, with the first response, each with every
+// event. The context of each ends with the query's.
 func (srv *Server) stored(
 	ctx context.Context, who turn, community int64, q query, p *commonv1.Principal,
 	begin func(first *searchv1.QueryResponse), each func(ctx context.Context, raw []byte) error,
@@ -195,9 +204,9 @@ func (srv *Server) stored(
 	}
 }
 
-// count asks search how many events match, and adds who is online of those that the query asks about. The
-// registers are only passed on when the client asked with one filter: with another one besides, even one that
-// matches nothing, it could not tell the offset.
+// count asks search how many events match, and adds who is online of those that the query asks
+// about. The registers are only passed on when the client asked with one filter: with another one
+// besides, even one that matches nothing, it could not tell the offset.
 func (srv *Server) count(
 	ctx context.Context, who turn, community int64, q query, p *commonv1.Principal,
 ) (n uint64, hll []byte, err error) {

@@ -37,7 +37,8 @@ func TestWhoAsksMoreThanMayRunHurries(t *testing.T) {
 		s.jobs.add(t.Context(), func() { close(done) })
 		require.True(t, s.asker(p, 1).Hurries)
 		require.Equal(t, limit.Asker[askerKey, netip.Prefix]{
-			Key: askerKey{community: 7, pubkey: key}, Crowd: netip.MustParsePrefix("2001:db8::/64"), Hurries: true, Came: time.Now().Add(hurryGrace - newGrace),
+			Key: askerKey{community: 7, pubkey: key}, Crowd: netip.MustParsePrefix("2001:db8::/64"), Hurries: true,
+			Came: time.Now().Add(hurryGrace - newGrace),
 		}, s.asker(p, 1))
 		close(work)
 		<-done
@@ -48,7 +49,8 @@ func TestWhoAsksMoreThanMayRunHurries(t *testing.T) {
 	})
 }
 
-// A connection's first queries leave a quarter of the places to others, and no more than that unless it is said how many.
+// A connection's first queries leave a quarter of the places to others, and no more than that
+// unless it is said how many.
 func TestNewcomersAreLeftMostPlaces(t *testing.T) {
 	for said, most := range map[int]int{0: 6, 8: 6, 2: 2} {
 		t.Run(strconv.Itoa(said), func(t *testing.T) { checkNewcomers(t, said, most) })
@@ -85,7 +87,8 @@ func checkNewcomers(t *testing.T, said, most int) {
 	})
 }
 
-// crowd asks for places for clients of one address: each as many queries at once, as often as may run of a connection.
+// crowd asks for places for clients of one address: each as many queries at once, as often as may
+// run of a connection.
 type crowd struct {
 	queries *limit.Fair[askerKey, netip.Prefix]
 	network netip.Prefix
@@ -95,7 +98,8 @@ type crowd struct {
 func (c *crowd) ask(t *testing.T, client int, hurries bool, takes time.Duration) time.Duration {
 	t.Helper()
 	began := time.Now()
-	release, err := c.queries.Acquire(t.Context(), turn{Key: askerKey{community: int64(client)}, Crowd: c.network, Hurries: hurries})
+	release, err := c.queries.Acquire(t.Context(),
+		turn{Key: askerKey{community: int64(client)}, Crowd: c.network, Hurries: hurries})
 	if err != nil {
 		if t.Context().Err() == nil { // else the test has ended already
 			t.Error(err)
@@ -107,7 +111,8 @@ func (c *crowd) ask(t *testing.T, client int, hurries bool, takes time.Duration)
 	return time.Since(began)
 }
 
-// flood has clients ask that many queries each, running four at a time. It does not outlive the test, also if that fails before it waits.
+// flood has clients ask that many queries each, running four at a time. It does not outlive the
+// test, also if that fails before it waits.
 func (c *crowd) flood(t *testing.T, clients, queries int, takes time.Duration) (wait func()) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -129,8 +134,9 @@ func (c *crowd) flood(t *testing.T, clients, queries int, takes time.Duration) (
 	return wg.Wait
 }
 
-// Two hundred people behind one address who all come back at the same time, and open a dozen subscriptions each, are
-// served about as soon as Postgres can, and who comes then and asks one thing does not wait for them.
+// Two hundred people behind one address who all come back at the same time, and open a dozen
+// subscriptions each, are served about as soon as Postgres can, and who comes then and asks one
+// thing does not wait for them.
 func TestAnOfficeIsNoFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &crowd{limit.NewFair[askerKey, netip.Prefix](fairConfig(16)), netip.MustParsePrefix("192.0.2.1/32")}
@@ -144,8 +150,9 @@ func TestAnOfficeIsNoFlood(t *testing.T) {
 	})
 }
 
-// A flood from one address has, once the address has used what it may use at once, a part of the places, which rest
-// most of the time, whatever keys it comes with; its neighbours at the address and everybody else go first.
+// A flood from one address has, once the address has used what it may use at once, a part of the
+// places, which rest most of the time, whatever keys it comes with; its neighbours at the address
+// and everybody else go first.
 func TestAFloodOfNewKeysHasWhatOthersLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &crowd{limit.NewFair[askerKey, netip.Prefix](fairConfig(16)), netip.MustParsePrefix("192.0.2.1/32")}
@@ -164,8 +171,8 @@ func TestAFloodOfNewKeysHasWhatOthersLeave(t *testing.T) {
 	})
 }
 
-// Who asks one thing after the other goes first however slow the answers are: that a busy machine takes longer for
-// each makes nobody a flood.
+// Who asks one thing after the other goes first however slow the answers are: that a busy machine
+// takes longer for each makes nobody a flood.
 func TestOneAtATimeIsNoFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &crowd{limit.NewFair[askerKey, netip.Prefix](fairConfig(16)), netip.MustParsePrefix("192.0.2.1/32")}

@@ -60,8 +60,8 @@ func newSubscription(s *Session, id string, q query) *subscription {
 	return sub
 }
 
-// begin notes how to stop the job that works on the subscription and returns what it asks for, false when it
-// has ended.
+// begin notes how to stop the job that works on the subscription and returns what it asks for,
+// false when it has ended.
 func (sub *subscription) begin(cancel func()) (query, bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -103,7 +103,8 @@ func (sub *subscription) Attached() {
 	}
 }
 
-// Deliver implements live.Target. It never blocks: what finds no room ends the subscription as lagged.
+// Deliver implements live.Target. It never blocks: what finds no room ends the subscription as
+// lagged.
 func (sub *subscription) Deliver(run *hub.Run) {
 	if outcome := sub.take(run); outcome != "" {
 		sub.s.srv.Metrics.Dropped(sub.s.ctx, outcome, 1)
@@ -151,8 +152,8 @@ func (sub *subscription) takeOne(ev *hub.Event) string {
 	return ""
 }
 
-// lag ends the subscription because an event was dropped. The client is told when it has read enough to
-// have room.
+// lag ends the subscription because an event was dropped. The client is told when it has read
+// enough to have room.
 func (sub *subscription) lag(outcome string) {
 	if !sub.end() {
 		return
@@ -202,8 +203,8 @@ func (sub *subscription) fail(text string) {
 	}
 }
 
-// end closes the subscription: no frame of it is queued after end returns. It reports whether this call
-// did it.
+// end closes the subscription: no frame of it is queued after end returns. It reports whether this
+// call did it.
 func (sub *subscription) end() bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -274,8 +275,8 @@ func (sub *subscription) eose() bool {
 	return true
 }
 
-// release takes out what is held, or turns the subscription live when nothing is. more is false when it
-// is live or has ended.
+// release takes out what is held, or turns the subscription live when nothing is. more is false
+// when it is live or has ended.
 func (sub *subscription) release() (held []*hub.Event, more bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -290,10 +291,10 @@ func (sub *subscription) release() (held []*hub.Event, more bool) {
 	return held, true
 }
 
-// sees reports whether a snapshot could see the transaction that stored an event, so that the stored
-// query has had its chance to return it. Ephemeral events have no transaction, and ids of another
-// database mean nothing. Nor could it see what began after it, whatever the id: when Postgres crashes, it
-// gives the last ids again if their transactions had left nothing in the log.
+// sees reports whether a snapshot could see the transaction that stored an event, so that the
+// stored query has had its chance to return it. Ephemeral events have no transaction, and ids of
+// another database mean nothing. Nor could it see what began after it, whatever the id: when
+// Postgres crashes, it gives the last ids again if their transactions had left nothing in the log.
 func sees(snap *commonv1.Snapshot, h *commonv1.Header) bool {
 	xid := h.GetCommitXid()
 	if snap == nil || xid == 0 || snap.GetDatabaseId() != h.GetDatabaseId() {
@@ -312,14 +313,14 @@ func sees(snap *commonv1.Snapshot, h *commonv1.Header) bool {
 	return !running
 }
 
-// isAfter reports that a snapshot sees no event of a run, without a look at each; false means that one may be
-// seen.
+// isAfter reports that a snapshot sees no event of a run, without a look at each; false means that
+// one may be seen.
 func isAfter(snap *commonv1.Snapshot, run *hub.Run) bool {
 	return snap == nil || run.Oldest() == 0 || run.Oldest() >= snap.GetXmax()
 }
 
-// recent remembers the ids of the last channel states delivered, which come on two topics at about the
-// same time.
+// recent remembers the ids of the last channel states delivered, which come on two topics at about
+// the same time.
 type recent struct {
 	ids  [64][32]byte
 	next int

@@ -25,20 +25,24 @@ const (
 
 // Thread is a page of the replies of a thread, the oldest first.
 type Thread struct {
-	// Filter has the thread's first event (#e), and may have kinds, one channel (#h) and a limit: 100 unless it says, 1 to 500.
+	// Filter has the thread's first event (#e), and may have kinds, one channel (#h) and a limit: 100
+	// unless it says, 1 to 500.
 	Filter nostr.Filter
 	// Depth is how deep replies are at most; those to the first event are at 1.
 	Depth uint32
-	// After is the created_at of the last reply of the page before, nil for the first page, and AfterID its id. Without that all of its
-	// second are on this page.
+	// After is the created_at of the last reply of the page before, nil for the first page, and
+	// AfterID its id. Without that all of its second are on this page.
 	After   *int64
 	AfterID []byte
 	// Aux is set to have the events with the replies that say how they and the first event are shown.
 	Aux bool
 }
 
-// Thread passes replies of a thread to each, the oldest first, and then what is about them, if wanted.
-func (srv *Server) Thread(ctx context.Context, community int64, p *commonv1.Principal, t Thread, each func(raw []byte) error) error {
+// Thread passes replies of a thread to each, the oldest first, and then what is about them, if
+// wanted.
+func (srv *Server) Thread(
+	ctx context.Context, community int64, p *commonv1.Principal, t Thread, each func(raw []byte) error,
+) error {
 	if err := srv.Judge(p, []nostr.Filter{t.Filter}); err != nil || t.Filter.MatchesNothing {
 		return err
 	}
@@ -83,8 +87,8 @@ func kindsOf(f *nostr.Filter) []uint32 {
 	return slices.Compact(kinds)
 }
 
-// replies passes a page of a thread, and returns the places of the replies and whether there are more behind them. It completes
-// the request by who reads, and in which channel.
+// replies passes a page of a thread, and returns the places of the replies and whether there are
+// more behind them. It completes the request by who reads, and in which channel.
 func (r *reader) replies(ctx context.Context, req *searchv1.QueryThreadRequest) (found []place, more bool, err error) {
 	req.Community, req.Principal, req.Channel = r.community, r.principal, r.channel
 	var resp *searchv1.QueryThreadResponse
@@ -105,10 +109,11 @@ func (r *reader) replies(ctx context.Context, req *searchv1.QueryThreadRequest) 
 	return found, resp.GetMore() && len(found) > 0, nil
 }
 
-// ThreadWindow is a page of the replies of a thread, the newest first, with bounds that the relay signs.
+// ThreadWindow is a page of the replies of a thread, the newest first, with bounds that the relay
+// signs.
 type ThreadWindow struct {
-	// Filter has one channel (#h) and the thread's first event (#e), and may have kinds. Its until is the created_at of the cursor, nil for
-	// the newest page.
+	// Filter has one channel (#h) and the thread's first event (#e), and may have kinds. Its until is
+	// the created_at of the cursor, nil for the newest page.
 	Filter nostr.Filter
 	// Root is the first event, that of the filter.
 	Root nostr.ID
@@ -120,10 +125,14 @@ type ThreadWindow struct {
 	Aux bool
 }
 
-// ThreadWindow passes the replies of a window to each, newest first, then what is about them and the first event, if wanted, and at last what the relay signs about
-// the page (kind 39007). Of a channel that may not be read, or is not there, nothing is passed; a first event that is
-// missing, or may not be read, is one without replies. The error is ErrMoved, after some was passed, if who may read changed meanwhile.
-func (srv *Server) ThreadWindow(ctx context.Context, c Community, p *commonv1.Principal, w ThreadWindow, each func(raw []byte) error) error {
+// ThreadWindow passes the replies of a window to each, newest first, then what is about them and
+// the first event, if wanted, and at last what the relay signs about the page (kind 39007). Of a
+// channel that may not be read, or is not there, nothing is passed; a first event that is missing,
+// or may not be read, is one without replies. The error is ErrMoved, after some was passed, if who
+// may read changed meanwhile.
+func (srv *Server) ThreadWindow(
+	ctx context.Context, c Community, p *commonv1.Principal, w ThreadWindow, each func(raw []byte) error,
+) error {
 	channels, _ := w.Filter.Tag('h')
 	if len(channels) != 1 || len(p.GetPubkeys()) == 0 {
 		return fault.New(fault.Invalid, "thread_window requires exactly one #h channel")
@@ -164,13 +173,15 @@ func (srv *Server) ThreadWindow(ctx context.Context, c Community, p *commonv1.Pr
 		Kind:    uint32(nostr.KindThreadBounds),
 		Content: `{"version":1,"direction":"older",` + cursorOf(rows, more) + "}",
 		Tags: []*ingestv1.OverlayTag{
-			{Values: []string{"d", w.binding(c.Host, nostr.PubKey(p.GetPubkeys()[0]), channels[0])}}, {Values: []string{"h", channels[0]}}, {Values: []string{"e", w.Root.String()}},
+			{Values: []string{"d", w.binding(c.Host, nostr.PubKey(p.GetPubkeys()[0]), channels[0])}},
+			{Values: []string{"h", channels[0]}}, {Values: []string{"e", w.Root.String()}},
 		},
 	}})
 }
 
-// binding names everything that the window was asked for with, so that its bounds are not taken for those of another: tw:1: and the SHA-256 of a JSON
-// array, which clients make as well. No text in it needs escapes: hosts and channels have letters, digits and a few signs.
+// binding names everything that the window was asked for with, so that its bounds are not taken for
+// those of another: tw:1: and the SHA-256 of a JSON array, which clients make as well. No text in
+// it needs escapes: hosts and channels have letters, digits and a few signs.
 func (w *ThreadWindow) binding(host string, reader nostr.PubKey, channel string) string {
 	cursor := "null"
 	if w.Filter.Until != nil {

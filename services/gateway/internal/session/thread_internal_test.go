@@ -17,7 +17,8 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// The binding is what clients of this family compute: the first one is a vector that they test themselves with.
+// The binding is what clients of this family compute: the first one is a vector that they test
+// themselves with.
 func TestBindingOfAThreadWindow(t *testing.T) {
 	id, key := nostr.ID{}, nostr.PubKey{}
 	for i := range id {
@@ -61,12 +62,16 @@ type asked struct {
 	t *testing.T
 }
 
-func (s asked) QueryThread(context.Context, *searchv1.QueryThreadRequest, ...grpc.CallOption) (*searchv1.QueryThreadResponse, error) {
+func (s asked) QueryThread(
+	context.Context, *searchv1.QueryThreadRequest, ...grpc.CallOption,
+) (*searchv1.QueryThreadResponse, error) {
 	require.FailNow(s.t, "asked out of turn")
 	return nil, nil
 }
 
-func (s asked) DescribeThreads(context.Context, *searchv1.DescribeThreadsRequest, ...grpc.CallOption) (*searchv1.DescribeThreadsResponse, error) {
+func (s asked) DescribeThreads(
+	context.Context, *searchv1.DescribeThreadsRequest, ...grpc.CallOption,
+) (*searchv1.DescribeThreadsResponse, error) {
 	require.FailNow(s.t, "asked out of turn")
 	return nil, nil
 }
@@ -74,7 +79,9 @@ func (s asked) DescribeThreads(context.Context, *searchv1.DescribeThreadsRequest
 // Threads are read in turn with stored queries, of which the process has so many at a time.
 func TestThreadsWaitForTheirTurn(t *testing.T) {
 	srv := &Server{
-		cfg: Config{CallTimeout: time.Minute}, queries: limit.NewFair[askerKey, netip.Prefix](limit.FairConfig{Places: 1, Greedy: 1, Share: time.Second, Burst: time.Second, Keys: 8}), Deps: Deps{Search: asked{t: t}},
+		cfg: Config{CallTimeout: time.Minute}, queries: limit.NewFair[askerKey, netip.Prefix](limit.FairConfig{
+			Places: 1, Greedy: 1, Share: time.Second, Burst: time.Second, Keys: 8,
+		}), Deps: Deps{Search: asked{t: t}},
 	}
 	release, err := srv.queries.Acquire(t.Context(), turn{})
 	require.NoError(t, err)

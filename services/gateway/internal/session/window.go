@@ -30,9 +30,11 @@ const (
 
 // Window is a page of what a channel shows when no thread is open.
 type Window struct {
-	// Filter says what is shown. It has one channel (#h) and no search; its limit is 50 unless it says, and 1 to 200.
+	// Filter says what is shown. It has one channel (#h) and no search; its limit is 50 unless it
+	// says, and 1 to 200.
 	Filter nostr.Filter
-	// After is the id of the last row of the page before, which is at the filter's until; empty for the newest page.
+	// After is the id of the last row of the page before, which is at the filter's until; empty for
+	// the newest page.
 	After []byte
 	// Aux is set to have the events with the rows that say how they are shown.
 	Aux bool
@@ -40,10 +42,13 @@ type Window struct {
 	Summaries bool
 }
 
-// Window passes the rows of a window to each, newest first, then what is about them and their threads, if wanted, and at last what the relay
-// signs about the page: whether there is more, and where (kind 39006). Of a channel that may not be read, or
-// is not there, nothing is passed. The error is ErrMoved, after some was passed, if who may read changed meanwhile.
-func (srv *Server) Window(ctx context.Context, community int64, p *commonv1.Principal, w Window, each func(raw []byte) error) error {
+// Window passes the rows of a window to each, newest first, then what is about them and their
+// threads, if wanted, and at last what the relay signs about the page: whether there is more, and
+// where (kind 39006). Of a channel that may not be read, or is not there, nothing is passed. The
+// error is ErrMoved, after some was passed, if who may read changed meanwhile.
+func (srv *Server) Window(
+	ctx context.Context, community int64, p *commonv1.Principal, w Window, each func(raw []byte) error,
+) error {
 	channels, _ := w.Filter.Tag('h')
 	if len(channels) != 1 {
 		return fault.New(fault.Invalid, "top_level requires exactly one #h channel")
@@ -94,7 +99,9 @@ func (r *reader) rows(ctx context.Context, w Window) (rows []place, more bool, e
 		rows = append(rows, row)
 		return err
 	}
-	cut, err := r.srv.StoredPage(ctx, r.community, r.principal, f, &searchv1.Paging{AfterId: w.After, TopLevel: true}, func(raw []byte) (err error) {
+	cut, err := r.srv.StoredPage(ctx, r.community, r.principal, f, &searchv1.Paging{
+		AfterId: w.After, TopLevel: true,
+	}, func(raw []byte) (err error) {
 		if found > 0 {
 			err = pass()
 		}
@@ -146,7 +153,9 @@ func (r *reader) summaries(ctx context.Context, rows []place) ([]*ingestv1.Overl
 			t.GetReplies(), t.GetDescendants(), t.GetLastReplyAt(), strings.Join(participants, ","))
 		overlays = append(overlays, &ingestv1.Overlay{
 			Kind: uint32(nostr.KindThreadSummary), Content: content, LeastCreatedAt: t.GetSummaryAt(),
-			Tags: []*ingestv1.OverlayTag{{Values: []string{"e", root}}, {Values: []string{"d", root}}, {Values: []string{"h", r.channel}}},
+			Tags: []*ingestv1.OverlayTag{
+				{Values: []string{"e", root}}, {Values: []string{"d", root}}, {Values: []string{"h", r.channel}},
+			},
 		})
 	}
 	return overlays, nil
@@ -158,7 +167,8 @@ func boundsOf(channel string, w Window, rows []place, more bool) *ingestv1.Overl
 	if w.Filter.Until != nil && len(w.After) > 0 {
 		name = channel + ":" + strconv.FormatInt(*w.Filter.Until, 10) + ":" + nostr.ID(w.After).String()
 	}
-	return &ingestv1.Overlay{Kind: uint32(nostr.KindWindowBounds), Content: "{" + cursorOf(rows, more) + "}", Tags: []*ingestv1.OverlayTag{
-		{Values: []string{"d", name}}, {Values: []string{"h", channel}},
-	}}
+	return &ingestv1.Overlay{Kind: uint32(nostr.KindWindowBounds), Content: "{" + cursorOf(rows, more) + "}",
+		Tags: []*ingestv1.OverlayTag{
+			{Values: []string{"d", name}}, {Values: []string{"h", channel}},
+		}}
 }

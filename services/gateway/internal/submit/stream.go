@@ -49,8 +49,8 @@ func (st *stream) notify() {
 	}
 }
 
-// take moves the next batch from the queue to pending. The message is nil when nothing waits, or the replica has
-// not answered enough of what it was sent.
+// take moves the next batch from the queue to pending. The message is nil when nothing waits, or
+// the replica has not answered enough of what it was sent.
 func (st *stream) take(cfg Config) *ingestv1.PublishRequest {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -171,7 +171,8 @@ func (s *Submitter) stream(ctx context.Context, n replica.Node[Client], left <-c
 	return context.Cause(ctx)
 }
 
-// send sends whatever waits until the stream breaks, or until the replica has left and owes nothing.
+// send sends whatever waits until the stream breaks, or until the replica has left and owes
+// nothing.
 func (s *Submitter) send(ctx context.Context, st *stream, left <-chan struct{}) error {
 	leaving := false
 	for {

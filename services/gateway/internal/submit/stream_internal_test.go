@@ -39,7 +39,8 @@ func TestAStreamHasAWindow(t *testing.T) {
 	require.True(t, st.idle())
 }
 
-// What was on a stream that broke goes on before what came later, whether that waits for a stream or finds another one.
+// What was on a stream that broke goes on before what came later, whether that waits for a stream
+// or finds another one.
 func TestABrokenStreamKeepsTheOrder(t *testing.T) {
 	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)

@@ -140,8 +140,8 @@ func (s *Submitter) add(st *stream) {
 	}
 }
 
-// forget drops a stream that broke and passes on what was left on it, before anything that comes later: what was sent, each at
-// most once more, and what was not.
+// forget drops a stream that broke and passes on what was left on it, before anything that comes
+// later: what was sent, each at most once more, and what was not.
 func (s *Submitter) forget(ctx context.Context, st *stream) {
 	patience := time.Now().Add(s.cfg.Patience)
 	var failed []*job

@@ -1,18 +1,20 @@
-// Package told remembers what the gateway has heard of revocations, for whoever is being let in meanwhile.
+// Package told remembers what the gateway has heard of revocations, for whoever is being let in
+// meanwhile.
 //
-// A key that authenticates, or a client that connects, is asked about first and is found among the sessions only
-// afterwards. What is heard in between finds no session yet, and came too late to be in the answer. So whoever lets in takes a mark
-// (Log.Now) before it asks, enters the session, and looks then whether something was told since (Log.Since); whoever
-// hears notes it first (Log.Note) and looks at the sessions then. One of the two sees the other. Sessions that are in doubt
-// are looked at again (Doubts).
+// A key that authenticates, or a client that connects, is asked about first and is found among the
+// sessions only afterwards. What is heard in between finds no session yet, and came too late to be
+// in the answer. So whoever lets in takes a mark (Log.Now) before it asks, enters the session, and
+// looks then whether something was told since (Log.Since); whoever hears notes it first (Log.Note)
+// and looks at the sessions then. One of the two sees the other. Sessions that are in doubt are
+// looked at again (Doubts).
 //
 // All of it is safe for concurrent use, and does not block.
 package told
 
 import "sync"
 
-// maxCommunities is of how many communities a Log remembers at least what was told last, and twice as many at most. When
-// older ones are forgotten everybody who is being let in is in doubt.
+// maxCommunities is of how many communities a Log remembers at least what was told last, and twice
+// as many at most. When older ones are forgotten everybody who is being let in is in doubt.
 const maxCommunities = 16 << 10
 
 // Log is what was told of each community.
@@ -23,7 +25,8 @@ type Log struct {
 	recent, older map[int64]word
 }
 
-// word is the last message about a community, and the greatest access version that one of them named.
+// word is the last message about a community, and the greatest access version that one of them
+// named.
 type word struct{ seq, version uint64 }
 
 // NewLog returns an empty log.
@@ -66,8 +69,8 @@ func (l *Log) Since(community int64, mark uint64) bool {
 	return max(l.lastLocked(community).seq, l.floor) > mark
 }
 
-// Version returns the greatest access version of a community that was told, 0 if none is remembered. A state that is older
-// does not answer who may use it.
+// Version returns the greatest access version of a community that was told, 0 if none is
+// remembered. A state that is older does not answer who may use it.
 func (l *Log) Version(community int64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

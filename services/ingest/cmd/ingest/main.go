@@ -21,7 +21,8 @@ type settings struct {
 	NATS          bus.Config      `embed:"" prefix:"nats."`
 }
 
-// Validate reports what ingest cannot do without a key: nobody makes one here. What it embeds validates itself.
+// Validate reports what ingest cannot do without a key: nobody makes one here. What it embeds
+// validates itself.
 func (s *settings) Validate() error { return s.CheckKey() }
 
 func main() {

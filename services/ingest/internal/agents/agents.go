@@ -1,5 +1,6 @@
-// Package agents serves what gateways have to say of agents: whose they are (NIP-OA). It owns the checks of what it is
-// told; that the agent and its owner have signed it the gateway has verified, and what follows from it the store owns.
+// Package agents serves what gateways have to say of agents: whose they are (NIP-OA). It owns the
+// checks of what it is told; that the agent and its owner have signed it the gateway has verified,
+// and what follows from it the store owns.
 //
 // A Service has no state and is safe for concurrent use.
 package agents
@@ -59,7 +60,8 @@ func (s *Service) Attest(ctx context.Context, req *ingestv1.AttestRequest) (*ing
 	return &ingestv1.AttestResponse{AclVersion: version}, nil
 }
 
-// failed gives an error of the store its reason. An owner that is no member is told like any other key that is none.
+// failed gives an error of the store its reason. An owner that is no member is told like any other
+// key that is none.
 func (s *Service) failed(err error) error {
 	switch {
 	case errors.Is(err, store.ErrBanned):

@@ -81,7 +81,8 @@ func TestRefusalsHaveTheirReasons(t *testing.T) {
 		{context.DeadlineExceeded, fault.Timeout, ""},
 		{errors.New("broken"), fault.InternalFault, ""},
 	} {
-		_, err := agents.New(&fake{err: c.err}, 5).Attest(t.Context(), request(nostrtest.PubKey("bot"), nostrtest.PubKey("bob")))
+		_, err := agents.New(&fake{err: c.err}, 5).Attest(t.Context(),
+			request(nostrtest.PubKey("bot"), nostrtest.PubKey("bob")))
 		require.Equal(t, c.reason, fault.ReasonOf(err), c.err)
 		if c.message != "" {
 			require.Equal(t, c.message, fault.Message(err))

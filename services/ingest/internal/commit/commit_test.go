@@ -104,50 +104,118 @@ func TestPick(t *testing.T) {
 		waiting []*item
 		batch   []int
 	}{
-		{"what is independent goes together", wide, []*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1, 2}},
-		{"up to so many", Limits{Events: 2, Bytes: 1 << 20, Topics: 9}, []*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1}},
-		{"up to so many bytes", Limits{Events: 9, Bytes: 1000, Topics: 9}, []*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1}},
-		{"one always", Limits{Events: 9, Bytes: 1, Topics: 1}, []*item{makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, note)}, []int{0}},
+		{
+			"what is independent goes together", wide,
+			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1, 2},
+		},
+		{
+			"up to so many", Limits{Events: 2, Bytes: 1 << 20, Topics: 9},
+			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1},
+		},
+		{
+			"up to so many bytes", Limits{Events: 9, Bytes: 1000, Topics: 9},
+			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1},
+		},
+		{
+			"one always", Limits{Events: 9, Bytes: 1, Topics: 1},
+			[]*item{makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, note)}, []int{0},
+		},
 		{"up to so many topics", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
-			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, in(9, "a")), makeItem(2, 2, 2, in(9, "b")), makeItem(3, 3, 3, in(9, "c")), makeItem(4, 4, 4, in(9, "a")),
+			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, in(9, "a")), makeItem(2, 2, 2, in(9, "b")),
+			makeItem(3, 3, 3, in(9, "c")), makeItem(4, 4, 4, in(9, "a")),
 		}, []int{0, 1, 2, 4}},
 		{"up to so many erasures", Limits{Events: 9, Bytes: 1 << 20, Erasures: 2, Topics: 9}, []*item{
-			makeItem(0, 1, 1, profile), makeItem(1, 2, 2, note), makeItem(2, 3, 3, profile), makeItem(3, 4, 4, profile), makeItem(4, 5, 5, note),
+			makeItem(0, 1, 1, profile), makeItem(1, 2, 2, note), makeItem(2, 3, 3, profile), makeItem(3, 4, 4, profile),
+			makeItem(4, 5, 5, note),
 		}, []int{0, 1, 2, 4}},
-		{"a gift wrap waits for deletions, which may be its recipient's", wide, []*item{makeItem(0, 1, 1, deletion), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, note)}, []int{0, 2}},
-		{"and a deletion for gift wraps", wide, []*item{makeItem(0, 1, 1, wrap), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, deletion)}, []int{0, 1}},
-		{"what an event is about comes before it", wide, []*item{makeItem(0, 1, 1, same), makeItem(1, 2, 2, to(same.ID)), makeItem(2, 2, 2, note), makeItem(3, 3, 3, to(nostr.ID{8}))}, []int{0, 3}},
+		{
+			"a gift wrap waits for deletions, which may be its recipient's", wide,
+			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, note)}, []int{0, 2},
+		},
+		{
+			"and a deletion for gift wraps", wide,
+			[]*item{makeItem(0, 1, 1, wrap), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, deletion)}, []int{0, 1},
+		},
+		{
+			"what an event is about comes before it", wide, []*item{
+				makeItem(0, 1, 1, same), makeItem(1, 2, 2, to(same.ID)), makeItem(2, 2, 2, note),
+				makeItem(3, 3, 3, to(nostr.ID{8})),
+			}, []int{0, 3},
+		},
 		{"the unknown channel of a target is a topic", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
-			makeItem(0, 1, 1, to(nostr.ID{7})), makeItem(1, 2, 2, to(nostr.ID{7})), makeItem(2, 3, 3, to(nostr.ID{8})), makeItem(3, 4, 4, to(nostr.ID{9})),
+			makeItem(0, 1, 1, to(nostr.ID{7})), makeItem(1, 2, 2, to(nostr.ID{7})), makeItem(2, 3, 3, to(nostr.ID{8})),
+			makeItem(3, 4, 4, to(nostr.ID{9})),
 		}, []int{0, 1, 2}},
-		{"one of each id", wide, []*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)}, []int{0, 2}},
+		{
+			"one of each id", wide, []*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)},
+			[]int{0, 2},
+		},
 		{"one of each address, and what its client sent later waits with it", wide, []*item{
 			makeItem(0, 1, 1, profile), makeItem(1, 1, 1, profile), makeItem(2, 1, 1, note), makeItem(3, 2, 2, profile),
 		}, []int{0, 3}},
-		{"a deletion ends its client's part", wide, []*item{makeItem(0, 1, 1, deletion), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 2}},
-		{"a deletion waits for its author's events", wide, []*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, deletion), makeItem(2, 2, 2, note)}, []int{0, 2}},
-		{"also those of another client", wide, []*item{makeItem(0, 1, 7, note), makeItem(1, 2, 7, deletion), makeItem(2, 2, 2, note)}, []int{0}},
-		{"and its author's events wait for it", wide, []*item{makeItem(0, 1, 7, deletion), makeItem(1, 2, 7, note), makeItem(2, 3, 3, note)}, []int{0, 2}},
-		{"a request to vanish is alone with its community", wide, []*item{makeItem(0, 1, 1, vanish), makeItem(1, 2, 2, note), elsewhere(makeItem(2, 3, 3, note))}, []int{0, 2}},
-		{"and waits for it", wide, []*item{elsewhere(makeItem(0, 1, 1, vanish)), makeItem(1, 2, 2, note), makeItem(2, 1, 1, vanish), makeItem(3, 3, 3, note)}, []int{0, 1, 3}},
-		{"a command is alone with its community", ample, []*item{makeItem(0, 1, 1, in(9030, "")), makeItem(1, 2, 2, note), elsewhere(makeItem(2, 1, 1, note)), elsewhere(makeItem(3, 3, 3, in(9030, "")))}, []int{0, 2}},
-		{"and waits for it", ample, []*item{makeItem(0, 2, 2, in(9, "a")), makeItem(1, 1, 1, in(9030, "")), makeItem(2, 1, 1, note), makeItem(3, 3, 3, note)}, []int{0, 3}},
+		{
+			"a deletion ends its client's part", wide,
+			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 2},
+		},
+		{
+			"a deletion waits for its author's events", wide,
+			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, deletion), makeItem(2, 2, 2, note)}, []int{0, 2},
+		},
+		{
+			"also those of another client", wide,
+			[]*item{makeItem(0, 1, 7, note), makeItem(1, 2, 7, deletion), makeItem(2, 2, 2, note)}, []int{0},
+		},
+		{
+			"and its author's events wait for it", wide,
+			[]*item{makeItem(0, 1, 7, deletion), makeItem(1, 2, 7, note), makeItem(2, 3, 3, note)}, []int{0, 2},
+		},
+		{
+			"a request to vanish is alone with its community", wide,
+			[]*item{makeItem(0, 1, 1, vanish), makeItem(1, 2, 2, note), elsewhere(makeItem(2, 3, 3, note))}, []int{0, 2},
+		},
+		{
+			"and waits for it", wide, []*item{
+				elsewhere(makeItem(0, 1, 1, vanish)), makeItem(1, 2, 2, note), makeItem(2, 1, 1, vanish), makeItem(3, 3, 3, note),
+			}, []int{0, 1, 3},
+		},
+		{
+			"a command is alone with its community", ample, []*item{
+				makeItem(0, 1, 1, in(9030, "")), makeItem(1, 2, 2, note), elsewhere(makeItem(2, 1, 1, note)),
+				elsewhere(makeItem(3, 3, 3, in(9030, ""))),
+			}, []int{0, 2},
+		},
+		{
+			"and waits for it", ample, []*item{
+				makeItem(0, 2, 2, in(9, "a")), makeItem(1, 1, 1, in(9030, "")), makeItem(2, 1, 1, note), makeItem(3, 3, 3, note),
+			}, []int{0, 3},
+		},
 		{"a command in a channel is alone with the channel", ample, []*item{
-			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 1, 1, in(9, "b")), makeItem(2, 2, 2, in(9, "a")), makeItem(3, 3, 3, in(9, "b")), makeItem(4, 4, 4, in(9000, "b")), makeItem(5, 5, 5, in(9000, "c")),
+			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 1, 1, in(9, "b")), makeItem(2, 2, 2, in(9, "a")),
+			makeItem(3, 3, 3, in(9, "b")), makeItem(4, 4, 4, in(9000, "b")), makeItem(5, 5, 5, in(9000, "c")),
 		}, []int{0, 3, 5}},
 		{"one about conversations is alone with those of its community", ample, []*item{
-			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 2, 2, nostr.Event{Kind: 41010}), makeItem(2, 3, 3, nostr.Event{Kind: 41010}), makeItem(3, 2, 2, note),
-			makeItem(4, 4, 4, in(9000, "a")), makeItem(5, 5, 5, in(9000, "b")), elsewhere(makeItem(6, 6, 6, nostr.Event{Kind: 41010})), makeItem(7, 7, 7, note),
+			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 2, 2, nostr.Event{Kind: 41010}),
+			makeItem(2, 3, 3, nostr.Event{Kind: 41010}), makeItem(3, 2, 2, note),
+			makeItem(4, 4, 4, in(9000, "a")), makeItem(5, 5, 5, in(9000, "b")),
+			elsewhere(makeItem(6, 6, 6, nostr.Event{Kind: 41010})), makeItem(7, 7, 7, note),
 		}, []int{0, 1, 5, 6, 7}},
-		{"what follows from a command needs room", wide, []*item{makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")), makeItem(3, 4, 4, in(9000, "d"))}, []int{0, 1}},
+		{
+			"what follows from a command needs room", wide, []*item{
+				makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")),
+				makeItem(3, 4, 4, in(9000, "d")),
+			}, []int{0, 1},
+		},
 		{"and what has no room holds up its client and its channel, not others", wide, []*item{
-			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")), makeItem(3, 3, 3, note), makeItem(4, 4, 4, in(9, "c")), makeItem(5, 4, 4, note), makeItem(6, 5, 5, in(9, "d")),
+			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")),
+			makeItem(3, 3, 3, note), makeItem(4, 4, 4, in(9, "c")), makeItem(5, 4, 4, note), makeItem(6, 5, 5, in(9, "d")),
 		}, []int{0, 1, 6}},
 		{"nor another community", Limits{Events: 9, Bytes: 1000, Topics: 9}, []*item{
-			makeItem(0, 1, 1, note), elsewhere(makeItem(1, 2, 2, in(9030, ""))), elsewhere(makeItem(2, 3, 3, note)), makeItem(3, 4, 4, note),
+			makeItem(0, 1, 1, note), elsewhere(makeItem(1, 2, 2, in(9030, ""))), elsewhere(makeItem(2, 3, 3, note)),
+			makeItem(3, 4, 4, note),
 		}, []int{0, 3}},
 		{"a creation ends its client's part, and others' use of the channel", wide, []*item{
-			makeItem(0, 1, 1, in(9007, "a")), makeItem(1, 1, 1, in(9, "b")), makeItem(2, 2, 2, in(9, "a")), makeItem(3, 3, 3, in(9007, "a")), makeItem(4, 4, 4, in(9, "b")),
+			makeItem(0, 1, 1, in(9007, "a")), makeItem(1, 1, 1, in(9, "b")), makeItem(2, 2, 2, in(9, "a")),
+			makeItem(3, 3, 3, in(9007, "a")), makeItem(4, 4, 4, in(9, "b")),
 		}, []int{0, 4}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -166,11 +234,15 @@ func TestPick(t *testing.T) {
 	}
 }
 
-// TestPickProperties forms batches from random lines until nothing waits, and checks what must hold of all
-// of them.
+// TestPickProperties forms batches from random lines until nothing waits, and checks what must hold
+// of all of them.
 func TestPickProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		limits := Limits{Events: rapid.IntRange(1, 12).Draw(t, "events"), Bytes: rapid.OneOf(rapid.IntRange(1, 4000), rapid.Just(1<<20)).Draw(t, "bytes"), Topics: rapid.IntRange(2, 5).Draw(t, "topics")}
+		limits := Limits{
+			Events: rapid.IntRange(1, 12).Draw(t, "events"),
+			Bytes:  rapid.OneOf(rapid.IntRange(1, 4000), rapid.Just(1<<20)).Draw(t, "bytes"),
+			Topics: rapid.IntRange(2, 5).Draw(t, "topics"),
+		}
 		kinds := []nostr.Kind{0, 1, 5, 7, 9, 62, 9000, 9007, 9030, 30023, 41010}
 		var waiting []Item
 		for n := range rapid.IntRange(1, 60).Draw(t, "n") {
@@ -189,7 +261,8 @@ func TestPickProperties(t *testing.T) {
 			if rapid.IntRange(0, 9).Draw(t, "repeat") == 0 && n > 0 {
 				ev.ID = waiting[0].Candidate().Event.ID
 			}
-			waiting = append(waiting, makeItem(n, byte(rapid.IntRange(1, 4).Draw(t, "client")), byte(rapid.IntRange(1, 4).Draw(t, "author")), ev))
+			waiting = append(waiting, makeItem(n, byte(rapid.IntRange(1, 4).Draw(t, "client")),
+				byte(rapid.IntRange(1, 4).Draw(t, "author")), ev))
 		}
 		total, last := len(waiting), map[policy.Client]int{}
 		for round := 0; len(waiting) > 0; round++ {
@@ -235,8 +308,9 @@ func requireApart(t *rapid.T, a, b *policy.Candidate) {
 	}
 }
 
-// Behind as many commands as a connection may have in flight, of many clients, an event of another community is in the
-// first transaction; each of the commands has its turn, in the order of sending.
+// Behind as many commands as a connection may have in flight, of many clients, an event of another
+// community is in the first transaction; each of the commands has its turn, in the order of
+// sending.
 func TestCommandsHoldUpOnlyTheirCommunity(t *testing.T) {
 	limits := Limits{Events: 1024, Bytes: 917504, Erasures: 10000, Topics: 1000}
 	const n = 2048
@@ -413,7 +487,8 @@ func TestOutageIsNotBisected(t *testing.T) {
 	}
 }
 
-// What fails for a reason of its own does not take its neighbours along, be it a fault or a refusal.
+// What fails for a reason of its own does not take its neighbours along, be it a fault or a
+// refusal.
 func TestFailuresAreIsolated(t *testing.T) {
 	tooMuch := &store.RefusedError{Verdict: policy.TooMuchFollows}
 	items, _, published := flushWith(t, 8, func(n int) error {
@@ -441,7 +516,8 @@ func TestFailuresAreIsolated(t *testing.T) {
 func BenchmarkPick(b *testing.B) {
 	var waiting []Item
 	for n := range 1024 {
-		waiting = append(waiting, makeItem(n, byte(n), byte(n), nostr.Event{Kind: 9, Tags: nostr.Tags{{"h", strconv.Itoa(n % 50)}}}))
+		waiting = append(waiting, makeItem(n, byte(n), byte(n),
+			nostr.Event{Kind: 9, Tags: nostr.Tags{{"h", strconv.Itoa(n % 50)}}}))
 	}
 	for b.Loop() {
 		pick(waiting, Limits{Events: 1024, Bytes: 1 << 20, Topics: 256})

@@ -26,11 +26,13 @@ type Committer struct {
 	Store Store
 	// Publish takes the outbox row of each commit. It must not block.
 	Publish func(ctx context.Context, row *store.Row)
-	// Left is told when a commit left something to Store's SweepVanished. It must not block; may be nil.
+	// Left is told when a commit left something to Store's SweepVanished. It must not block; may be
+	// nil.
 	Left func()
 	// Timeout bounds one batch, retries included.
 	Timeout time.Duration
-	// Observe is told of each transaction: how many events, how long, and whether it failed; may be nil.
+	// Observe is told of each transaction: how many events, how long, and whether it failed; may be
+	// nil.
 	Observe func(ctx context.Context, events int, took time.Duration, failed bool)
 	// Tracer makes a span of a batch that holds sampled events, linked to theirs.
 	Tracer trace.Tracer
@@ -41,9 +43,9 @@ type Committer struct {
 // maxLinks bounds the links of one span.
 const maxLinks = 32
 
-// Flush commits a batch and answers its items, each only when its outcome is known. If one event makes the transaction
-// fail, whatever the reason, the batch is split until that event is alone, and only it is refused. A batch that may
-// succeed later is not split.
+// Flush commits a batch and answers its items, each only when its outcome is known. If one event
+// makes the transaction fail, whatever the reason, the batch is split until that event is alone,
+// and only it is refused. A batch that may succeed later is not split.
 func (c *Committer) Flush(ctx context.Context, batch []Item) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()

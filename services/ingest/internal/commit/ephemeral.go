@@ -28,13 +28,13 @@ type Bus interface {
 
 // Presence records who is online; *presence.Service does.
 type Presence interface {
-	// Announce records accepted presence events before they are answered, so that whoever asks afterwards gets what
-	// they say.
+	// Announce records accepted presence events before they are answered, so that whoever asks
+	// afterwards gets what they say.
 	Announce(ctx context.Context, announcements []*policy.Candidate)
 }
 
-// Ephemeral is the flush function of the queue of events that are never stored: they are judged on a short
-// read and passed on to the memory stream, whose acknowledgement is what accepts them.
+// Ephemeral is the flush function of the queue of events that are never stored: they are judged on
+// a short read and passed on to the memory stream, whose acknowledgement is what accepts them.
 type Ephemeral struct {
 	// Store answers who may write.
 	Store StateReader
@@ -72,7 +72,8 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 	}
 	state, err := e.Store.ReadState(ctx, candidates)
 	if err != nil {
-		e.Log.LogAttrs(ctx, slog.LevelWarn, "ephemeral batch not judged", slog.Int("events", len(batch)), slog.Any("error", err))
+		e.Log.LogAttrs(ctx, slog.LevelWarn, "ephemeral batch not judged", slog.Int("events", len(batch)),
+			slog.Any("error", err))
 		answer(batch, policy.Overloaded)
 		return
 	}
@@ -107,7 +108,9 @@ func (e *Ephemeral) header(c *policy.Candidate, state *policy.State) *commonv1.H
 }
 
 // publish sends all messages before it waits for the first.
-func (e *Ephemeral) publish(ctx context.Context, admitted map[uint32][]Item, envelopes map[uint32]*busv1.EnvelopeBatch) {
+func (e *Ephemeral) publish(
+	ctx context.Context, admitted map[uint32][]Item, envelopes map[uint32]*busv1.EnvelopeBatch,
+) {
 	payload, err := store.EncodePartitions(envelopes)
 	if err != nil {
 		internal := fault.Internal(err)
@@ -124,7 +127,8 @@ func (e *Ephemeral) publish(ctx context.Context, admitted map[uint32][]Item, env
 	list := make([]sending, 0, len(admitted))
 	for _, p := range payload.GetPartitions() {
 		s := sending{items: admitted[p.GetPartition()]}
-		// Nobody sends the same batch again, so the id only guards against the client library's own retries.
+		// Nobody sends the same batch again, so the id only guards against the client library's own
+		// retries.
 		id := fmt.Sprintf("%s.%d.%d", e.instance, e.batches, p.GetPartition())
 		s.future, s.err = e.Bus.PublishAsync(ctx, subject.Ephemeral(p.GetPartition()), id, p.GetBatch())
 		list = append(list, s)
@@ -134,7 +138,8 @@ func (e *Ephemeral) publish(ctx context.Context, admitted map[uint32][]Item, env
 			_, s.err = s.future.Wait(ctx)
 		}
 		if s.err != nil {
-			e.Log.LogAttrs(ctx, slog.LevelWarn, "ephemeral batch not published", slog.Int("events", len(s.items)), slog.Any("error", s.err))
+			e.Log.LogAttrs(ctx, slog.LevelWarn, "ephemeral batch not published", slog.Int("events", len(s.items)),
+				slog.Any("error", s.err))
 			answer(s.items, policy.Undelivered)
 			continue
 		}

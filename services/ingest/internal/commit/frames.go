@@ -7,11 +7,13 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// frameAgents is of how many agents the frames are counted; the one that has sent none for longest is forgotten.
+// frameAgents is of how many agents the frames are counted; the one that has sent none for longest
+// is forgotten.
 const frameAgents = 1 << 16
 
-// Frames bounds how often agents send observer frames (NIP-AO), each in its community. What owners send to them is
-// not counted: it must get through when an agent talks too much. It is safe for concurrent use.
+// Frames bounds how often agents send observer frames (NIP-AO), each in its community. What owners
+// send to them is not counted: it must get through when an agent talks too much. It is safe for
+// concurrent use.
 type Frames struct {
 	perSecond int
 	now       func() time.Time

@@ -34,6 +34,7 @@ func TestFramesOfAnAgentAreBounded(t *testing.T) {
 
 	unbounded := NewFrames(0, time.Now)
 	for range 1000 {
-		require.Equal(t, policy.Verdict{}, unbounded.admit(&policy.Candidate{Event: &nostr.Event{}, Agency: &policy.Agency{Frame: true}}))
+		require.Equal(t, policy.Verdict{},
+			unbounded.admit(&policy.Candidate{Event: &nostr.Event{}, Agency: &policy.Agency{Frame: true}}))
 	}
 }

@@ -14,8 +14,8 @@ type Limits struct {
 	// Bytes bounds the envelopes together, so that also a batch that is all in one partition makes one
 	// message that the bus takes. One event always fits.
 	Bytes int
-	// Erasures bounds the stored events that the batch may replace or delete; they are read. One event always
-	// fits. 0 is no limit.
+	// Erasures bounds the stored events that the batch may replace or delete; they are read. One event
+	// always fits. 0 is no limit.
 	Erasures int
 	// Topics bounds the distinct communities and channels, and with them the locks of the transaction:
 	// Postgres has one lock table for all.
@@ -48,19 +48,23 @@ type picker struct {
 	blocked   map[policy.Client]bool   // clients that have an event held back
 }
 
-// pick takes from waiting, in order, what may go into one transaction, and returns the rest in order.
+// pick takes from waiting, in order, what may go into one transaction, and returns the rest in
+// order.
 //
-// Inside a transaction the events are judged against the same State, so none may depend on another: a batch holds
-// one event of an id or an address, a deletion is alone with its author and without gift wraps, which it may be
-// meant for, a request to vanish is alone with its community (it takes gift wraps of others along), a command alone
-// with its channel, or its community if it is in no channel, and what an event is about comes before it. What follows
-// a target into its channel may be in any, so it is not together with a command in some channel of the community. What
-// conflicts is held back for the next batch, and so is everything that the same client sent after it, as well as after
-// a deletion or a command: what one client sends takes effect in the order of sending. Other clients are not held up by it.
+// Inside a transaction the events are judged against the same State, so none may depend on another:
+// a batch holds one event of an id or an address, a deletion is alone with its author and without
+// gift wraps, which it may be meant for, a request to vanish is alone with its community (it takes
+// gift wraps of others along), a command alone with its channel, or its community if it is in no
+// channel, and what an event is about comes before it. What follows a target into its channel may
+// be in any, so it is not together with a command in some channel of the community. What conflicts
+// is held back for the next batch, and so is everything that the same client sent after it, as well
+// as after a deletion or a command: what one client sends takes effect in the order of sending.
+// Other clients are not held up by it.
 //
-// What there is no room for waits as well, and with a command what is in its channel or community: the rest of the line
-// goes on without it, so that the large ones of some do not make the batches of all small. Nothing waits for ever, since
-// nothing comes before what waits but what was before it, and the first one always goes.
+// What there is no room for waits as well, and with a command what is in its channel or community:
+// the rest of the line goes on without it, so that the large ones of some do not make the batches
+// of all small. Nothing waits for ever, since nothing comes before what waits but what was before
+// it, and the first one always goes.
 func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 	p := &picker{
 		limits: limits, ids: map[policy.EventKey]bool{}, addresses: map[address]bool{},
@@ -127,7 +131,8 @@ func erasures(c *policy.Candidate) int {
 	return 0
 }
 
-// topics are what the candidate locks: its community, its channel, and what it holds as if it were one.
+// topics are what the candidate locks: its community, its channel, and what it holds as if it were
+// one.
 func topics(c *policy.Candidate) []policy.ChannelKey {
 	list := make([]policy.ChannelKey, 1, 4)
 	list[0].Community = c.Community

@@ -106,7 +106,8 @@ func failed(err error) error {
 	case errors.Is(err, store.ErrNoOwner):
 		return fault.Wrap(fault.NotFound, "the community has no owner", err)
 	case errors.Is(err, store.ErrNoMembers):
-		return fault.Wrap(fault.Invalid, "no_members: nobody could use the community if it were closed: add an owner first", err)
+		return fault.Wrap(fault.Invalid, "no_members: nobody could use the community if it were closed: add an owner first",
+			err)
 	case errors.Is(err, store.ErrCommunityExists):
 		return fault.Wrap(fault.Exists, "community already exists", err)
 	case errors.Is(err, store.ErrOwnerConflict):
@@ -114,7 +115,8 @@ func failed(err error) error {
 	case errors.Is(err, store.ErrNotArchived):
 		return fault.Wrap(fault.Exists, "not_archived: archive the community first", err)
 	case errors.Is(err, store.ErrDeletionConflict):
-		return fault.Wrap(fault.Exists, "deletion_conflict: the deletion has another request id, or the id is that of another deletion", err)
+		return fault.Wrap(fault.Exists,
+			"deletion_conflict: the deletion has another request id, or the id is that of another deletion", err)
 	case errors.As(err, &host) && host.Retired:
 		return fault.Wrap(fault.Exists, "host_retired: "+host.Error(), err)
 	case errors.As(err, &host):

@@ -62,7 +62,9 @@ func archiveTime(c *store.Community) *timestamppb.Timestamp {
 }
 
 // ArchiveCommunity ends all use of a community.
-func (s *Service) ArchiveCommunity(ctx context.Context, req *ingestv1.ArchiveCommunityRequest) (*ingestv1.ArchiveCommunityResponse, error) {
+func (s *Service) ArchiveCommunity(
+	ctx context.Context, req *ingestv1.ArchiveCommunityRequest,
+) (*ingestv1.ArchiveCommunityResponse, error) {
 	owner, err := optionalKey(req.GetOwner(), "owner")
 	if err != nil {
 		return nil, err
@@ -83,7 +85,9 @@ func (s *Service) ArchiveCommunity(ctx context.Context, req *ingestv1.ArchiveCom
 }
 
 // UnarchiveCommunity undoes ArchiveCommunity.
-func (s *Service) UnarchiveCommunity(ctx context.Context, req *ingestv1.UnarchiveCommunityRequest) (*ingestv1.UnarchiveCommunityResponse, error) {
+func (s *Service) UnarchiveCommunity(
+	ctx context.Context, req *ingestv1.UnarchiveCommunityRequest,
+) (*ingestv1.UnarchiveCommunityResponse, error) {
 	owner, err := optionalKey(req.GetOwner(), "owner")
 	if err != nil {
 		return nil, err
@@ -100,7 +104,9 @@ func (s *Service) UnarchiveCommunity(ctx context.Context, req *ingestv1.Unarchiv
 }
 
 // TransferCommunity gives a community to another owner.
-func (s *Service) TransferCommunity(ctx context.Context, req *ingestv1.TransferCommunityRequest) (*ingestv1.TransferCommunityResponse, error) {
+func (s *Service) TransferCommunity(
+	ctx context.Context, req *ingestv1.TransferCommunityRequest,
+) (*ingestv1.TransferCommunityResponse, error) {
 	to, err := nostrpb.Fixed[nostr.PubKey](req.GetNewOwner(), "new_owner")
 	if err != nil {
 		return nil, err
@@ -117,11 +123,15 @@ func (s *Service) TransferCommunity(ctx context.Context, req *ingestv1.TransferC
 	if err != nil {
 		return nil, failed(err)
 	}
-	return &ingestv1.TransferCommunityResponse{Uuid: done.UUID, Transferred: done.Changed, PreviousOwner: keyOf(done.Previous)}, nil
+	return &ingestv1.TransferCommunityResponse{
+		Uuid: done.UUID, Transferred: done.Changed, PreviousOwner: keyOf(done.Previous),
+	}, nil
 }
 
 // DeleteCommunity has everything of an archived community removed.
-func (s *Service) DeleteCommunity(ctx context.Context, req *ingestv1.DeleteCommunityRequest) (*ingestv1.DeleteCommunityResponse, error) {
+func (s *Service) DeleteCommunity(
+	ctx context.Context, req *ingestv1.DeleteCommunityRequest,
+) (*ingestv1.DeleteCommunityResponse, error) {
 	owner, err := nostrpb.Fixed[nostr.PubKey](req.GetOwner(), "owner")
 	if err != nil {
 		return nil, err
@@ -173,7 +183,9 @@ func (s *Service) PutHost(ctx context.Context, req *ingestv1.PutHostRequest) (*i
 }
 
 // RemoveHost takes a host from its community.
-func (s *Service) RemoveHost(ctx context.Context, req *ingestv1.RemoveHostRequest) (*ingestv1.RemoveHostResponse, error) {
+func (s *Service) RemoveHost(
+	ctx context.Context, req *ingestv1.RemoveHostRequest,
+) (*ingestv1.RemoveHostResponse, error) {
 	alias, err := normalize(req.GetAlias())
 	if err != nil {
 		return nil, err
@@ -189,7 +201,9 @@ func (s *Service) RemoveHost(ctx context.Context, req *ingestv1.RemoveHostReques
 }
 
 // ReleaseHost lets a host go that a deleted community had.
-func (s *Service) ReleaseHost(ctx context.Context, req *ingestv1.ReleaseHostRequest) (*ingestv1.ReleaseHostResponse, error) {
+func (s *Service) ReleaseHost(
+	ctx context.Context, req *ingestv1.ReleaseHostRequest,
+) (*ingestv1.ReleaseHostResponse, error) {
 	host, err := normalize(req.GetHost())
 	if err != nil {
 		return nil, err

@@ -1,6 +1,6 @@
-// Package directory serves the operator's calls about communities, their hosts and their members. It owns the checks
-// of what they ask for, and the words in which they are refused; the store owns what is done, and the order of a change of
-// access against the batches that are being committed.
+// Package directory serves the operator's calls about communities, their hosts and their members.
+// It owns the checks of what they ask for, and the words in which they are refused; the store owns
+// what is done, and the order of a change of access against the batches that are being committed.
 //
 // A Service has no state and is safe for concurrent use.
 package directory
@@ -32,8 +32,10 @@ type Store interface {
 	ListOwned(ctx context.Context, owner nostr.PubKey) ([]store.Community, error)
 	ArchiveCommunity(ctx context.Context, community int64, owner *nostr.PubKey) (store.Community, uint64, error)
 	UnarchiveCommunity(ctx context.Context, community int64, owner *nostr.PubKey) (store.Community, error)
-	TransferCommunity(ctx context.Context, community int64, to nostr.PubKey, expected *nostr.PubKey) (store.Transfer, error)
-	DeleteCommunity(ctx context.Context, ref store.CommunityRef, owner nostr.PubKey, requestID string) (store.Deletion, error)
+	TransferCommunity(ctx context.Context, community int64, to nostr.PubKey,
+		expected *nostr.PubKey) (store.Transfer, error)
+	DeleteCommunity(ctx context.Context, ref store.CommunityRef, owner nostr.PubKey,
+		requestID string) (store.Deletion, error)
 	AddHost(ctx context.Context, community int64, host string) (bool, error)
 	RemoveHost(ctx context.Context, community int64, host string) error
 	ReleaseHost(ctx context.Context, host string) (bool, error)
@@ -63,7 +65,9 @@ type Service struct {
 func New(d Deps) *Service { return &Service{Deps: d} }
 
 // CreateCommunity makes a community for a host, or finds the one that it has.
-func (s *Service) CreateCommunity(ctx context.Context, req *ingestv1.CreateCommunityRequest) (*ingestv1.CreateCommunityResponse, error) {
+func (s *Service) CreateCommunity(
+	ctx context.Context, req *ingestv1.CreateCommunityRequest,
+) (*ingestv1.CreateCommunityResponse, error) {
 	c, err := newCommunity(req)
 	if err != nil {
 		return nil, err
@@ -94,7 +98,8 @@ func newCommunity(req *ingestv1.CreateCommunityRequest) (c store.NewCommunity, e
 		}
 		c.Aliases = append(c.Aliases, host)
 	}
-	if err := errors.Join(checkText("name", c.Name, maxName), checkText("description", c.Description, maxDescription)); err != nil {
+	if err := errors.Join(checkText("name", c.Name, maxName),
+		checkText("description", c.Description, maxDescription)); err != nil {
 		return c, err
 	}
 	switch req.GetAccess() {
@@ -125,12 +130,15 @@ func newCommunity(req *ingestv1.CreateCommunityRequest) (c store.NewCommunity, e
 }
 
 // UpdateCommunity changes what is set in the request.
-func (s *Service) UpdateCommunity(ctx context.Context, req *ingestv1.UpdateCommunityRequest) (*ingestv1.UpdateCommunityResponse, error) {
+func (s *Service) UpdateCommunity(
+	ctx context.Context, req *ingestv1.UpdateCommunityRequest,
+) (*ingestv1.UpdateCommunityResponse, error) {
 	community, err := s.community(ctx, req.GetHost())
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(checkText("name", req.GetName(), maxName), checkText("description", req.GetDescription(), maxDescription)); err != nil {
+	if err := errors.Join(checkText("name", req.GetName(), maxName),
+		checkText("description", req.GetDescription(), maxDescription)); err != nil {
 		return nil, err
 	}
 	change := store.CommunityChange{Name: req.Name, Description: req.Description}
@@ -188,7 +196,9 @@ func (s *Service) PutMember(ctx context.Context, req *ingestv1.PutMemberRequest)
 }
 
 // RemoveMember removes a member from the community and its channels.
-func (s *Service) RemoveMember(ctx context.Context, req *ingestv1.RemoveMemberRequest) (*ingestv1.RemoveMemberResponse, error) {
+func (s *Service) RemoveMember(
+	ctx context.Context, req *ingestv1.RemoveMemberRequest,
+) (*ingestv1.RemoveMemberResponse, error) {
 	community, pubkey, err := s.member(ctx, req.GetHost(), req.GetPubkey())
 	if err != nil {
 		return nil, err

@@ -1,5 +1,6 @@
-// Package invites serves the codes with which keys become members (NIP-43). It owns the checks of what is asked
-// for; the store owns who may make a code, how often one is good, and what the relay signs when somebody joins.
+// Package invites serves the codes with which keys become members (NIP-43). It owns the checks of
+// what is asked for; the store owns who may make a code, how often one is good, and what the relay
+// signs when somebody joins.
 //
 // A Service has no state and is safe for concurrent use.
 package invites
@@ -31,7 +32,8 @@ const (
 
 // Store is what invites are kept in; *store.Store does.
 type Store interface {
-	MintInvite(ctx context.Context, community int64, actor nostr.PubKey, life time.Duration, uses int) (store.Invite, error)
+	MintInvite(ctx context.Context, community int64, actor nostr.PubKey, life time.Duration,
+		uses int) (store.Invite, error)
 	ClaimInvite(ctx context.Context, c store.Claim) (policy.Role, error)
 }
 
@@ -42,11 +44,14 @@ type Service struct {
 	joins *policy.JoinPolicy
 }
 
-// New returns a service on the store. joins is what whoever joins has to accept, nil for nothing; the store asks for it.
+// New returns a service on the store. joins is what whoever joins has to accept, nil for nothing;
+// the store asks for it.
 func New(s Store, joins *policy.JoinPolicy) *Service { return &Service{store: s, joins: joins} }
 
 // MintInvite makes a code.
-func (s *Service) MintInvite(ctx context.Context, req *ingestv1.MintInviteRequest) (*ingestv1.MintInviteResponse, error) {
+func (s *Service) MintInvite(
+	ctx context.Context, req *ingestv1.MintInviteRequest,
+) (*ingestv1.MintInviteResponse, error) {
 	actor, err := nostrpb.Fixed[nostr.PubKey](req.GetActor(), "actor")
 	if err != nil {
 		return nil, err
@@ -55,7 +60,8 @@ func (s *Service) MintInvite(ctx context.Context, req *ingestv1.MintInviteReques
 	if d := req.GetLife(); d != nil {
 		life = d.AsDuration()
 		if !d.IsValid() || life < minLife || life > maxLife {
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("an invite lives %d to %d seconds", minLife/time.Second, maxLife/time.Second))
+			return nil, fault.New(fault.Invalid,
+				fmt.Sprintf("an invite lives %d to %d seconds", minLife/time.Second, maxLife/time.Second))
 		}
 	}
 	if req.GetMaxUses() > maxUses {
@@ -73,7 +79,9 @@ func (s *Service) MintInvite(ctx context.Context, req *ingestv1.MintInviteReques
 }
 
 // ClaimInvite makes a key a member.
-func (s *Service) ClaimInvite(ctx context.Context, req *ingestv1.ClaimInviteRequest) (*ingestv1.ClaimInviteResponse, error) {
+func (s *Service) ClaimInvite(
+	ctx context.Context, req *ingestv1.ClaimInviteRequest,
+) (*ingestv1.ClaimInviteResponse, error) {
 	pubkey, err := nostrpb.Fixed[nostr.PubKey](req.GetPubkey(), "pubkey")
 	if err != nil {
 		return nil, err
@@ -105,18 +113,23 @@ func (s *Service) ClaimInvite(ctx context.Context, req *ingestv1.ClaimInviteRequ
 }
 
 // GetJoinPolicy returns what whoever joins has to accept.
-func (s *Service) GetJoinPolicy(context.Context, *ingestv1.GetJoinPolicyRequest) (*ingestv1.GetJoinPolicyResponse, error) {
+func (s *Service) GetJoinPolicy(
+	context.Context, *ingestv1.GetJoinPolicyRequest,
+) (*ingestv1.GetJoinPolicyResponse, error) {
 	if s.joins == nil {
 		return &ingestv1.GetJoinPolicyResponse{}, nil
 	}
 	return &ingestv1.GetJoinPolicyResponse{Policy: &ingestv1.JoinPolicy{
-		TermsMarkdown: s.joins.Terms, PrivacyMarkdown: s.joins.Privacy, AgeAttestationRequired: s.joins.Age, Version: s.joins.Version(),
+		TermsMarkdown: s.joins.Terms, PrivacyMarkdown: s.joins.Privacy, AgeAttestationRequired: s.joins.Age,
+		Version: s.joins.Version(),
 	}}, nil
 }
 
-// AcceptJoinPolicy returns a receipt. It does not look at the code: whoever asks has shown no key, and could find out by
-// asking which codes are good.
-func (s *Service) AcceptJoinPolicy(_ context.Context, req *ingestv1.AcceptJoinPolicyRequest) (*ingestv1.AcceptJoinPolicyResponse, error) {
+// AcceptJoinPolicy returns a receipt. It does not look at the code: whoever asks has shown no key,
+// and could find out by asking which codes are good.
+func (s *Service) AcceptJoinPolicy(
+	_ context.Context, req *ingestv1.AcceptJoinPolicyRequest,
+) (*ingestv1.AcceptJoinPolicyResponse, error) {
 	switch {
 	case s.joins == nil:
 		return nil, fault.New(fault.NotFound, "join_policy_not_configured")

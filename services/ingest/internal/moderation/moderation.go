@@ -1,6 +1,6 @@
-// Package moderation serves what owners and admins change in their community (NIP-86), and guards HTTP
-// authentication against replay (NIP-98). It owns the checks of what is asked for; the store owns what is done,
-// who may do it, and the order against the batches that are being committed.
+// Package moderation serves what owners and admins change in their community (NIP-86), and guards
+// HTTP authentication against replay (NIP-98). It owns the checks of what is asked for; the store
+// owns what is done, who may do it, and the order against the batches that are being committed.
 //
 // A Service has no state and is safe for concurrent use.
 package moderation
@@ -76,7 +76,9 @@ func (s *Service) Moderate(ctx context.Context, req *ingestv1.ModerateRequest) (
 }
 
 // ConsumeToken remembers a token until it expires.
-func (s *Service) ConsumeToken(ctx context.Context, req *ingestv1.ConsumeTokenRequest) (*ingestv1.ConsumeTokenResponse, error) {
+func (s *Service) ConsumeToken(
+	ctx context.Context, req *ingestv1.ConsumeTokenRequest,
+) (*ingestv1.ConsumeTokenResponse, error) {
 	id, err := nostrpb.Fixed[nostr.ID](req.GetEventId(), "event_id")
 	if err != nil {
 		return nil, err
@@ -164,9 +166,9 @@ func ofNetwork(text string, change func(netip.Prefix) store.Change) (store.Chang
 	return change(network), nil
 }
 
-// ParseNetwork reads an address or a network in CIDR form into the one form under which it is kept: without host
-// bits, and IPv4 as such also when it came mapped into IPv6. All of the Internet is refused, for nobody could
-// take that back.
+// ParseNetwork reads an address or a network in CIDR form into the one form under which it is kept:
+// without host bits, and IPv4 as such also when it came mapped into IPv6. All of the Internet is
+// refused, for nobody could take that back.
 func ParseNetwork(text string) (netip.Prefix, error) {
 	malformed := fault.New(fault.Invalid, "ip must be an address or a network in CIDR form")
 	network, err := netip.ParsePrefix(text)

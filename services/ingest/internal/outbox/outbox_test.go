@@ -105,17 +105,18 @@ func TestPublisherKeepsOrderAndDeletes(t *testing.T) {
 	require.Zero(t, p.Pending())
 
 	var got []byte
-	err := b.ConsumeOrdered(t.Context(), subject.StreamEvents, subject.Events(7), 1, func(_ context.Context, m bus.Msg) error {
-		var batch busv1.EnvelopeBatch
-		if err := proto.Unmarshal(m.Data, &batch); err != nil {
-			return err
-		}
-		got = append(got, batch.GetEnvelopes()[0].GetRaw()...)
-		if len(got) == 100 {
-			return bus.ErrStop
-		}
-		return nil
-	})
+	err := b.ConsumeOrdered(t.Context(), subject.StreamEvents, subject.Events(7), 1,
+		func(_ context.Context, m bus.Msg) error {
+			var batch busv1.EnvelopeBatch
+			if err := proto.Unmarshal(m.Data, &batch); err != nil {
+				return err
+			}
+			got = append(got, batch.GetEnvelopes()[0].GetRaw()...)
+			if len(got) == 100 {
+				return bus.ErrStop
+			}
+			return nil
+		})
 	require.NoError(t, err)
 	for i, id := range got {
 		require.EqualValues(t, i+1, id)
@@ -197,7 +198,9 @@ func TestDeletesWaitForTheDatabase(t *testing.T) {
 // outage is an Outbox that fails.
 type outage struct{ looks, sweeps int }
 
-func (o *outage) SweepOutbox(context.Context, time.Duration, int64, int, func([]*store.Row) store.Published) (int, error) {
+func (o *outage) SweepOutbox(
+	context.Context, time.Duration, int64, int, func([]*store.Row) store.Published,
+) (int, error) {
 	o.sweeps++
 	return 0, errors.New("away")
 }
@@ -215,7 +218,9 @@ type full struct {
 	emptied func() // called when the last of the others was published; may be nil
 }
 
-func (f *full) SweepOutbox(_ context.Context, _ time.Duration, after int64, limit int, publish func([]*store.Row) store.Published) (int, error) {
+func (f *full) SweepOutbox(
+	_ context.Context, _ time.Duration, after int64, limit int, publish func([]*store.Row) store.Published,
+) (int, error) {
 	f.pages++
 	page := slices.DeleteFunc(slices.Clone(f.rows), func(r *store.Row) bool { return r.ID <= after })
 	if page = page[:min(limit, len(page))]; len(page) == 0 {
@@ -244,7 +249,8 @@ func sweep(t *testing.T, s *Sweeper, d time.Duration) {
 func TestSweeperGoesOnAfterFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := &outage{}
-		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, on(connected{}), quiet), 5500*time.Millisecond)
+		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, on(connected{}), quiet),
+			5500*time.Millisecond)
 		require.Equal(t, 5, o.looks)
 		require.Equal(t, 5, o.sweeps)
 	})
@@ -253,7 +259,8 @@ func TestSweeperGoesOnAfterFailures(t *testing.T) {
 func TestSweeperWaitsForTheBus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := &outage{}
-		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, on(&away{}), quiet), 5500*time.Millisecond)
+		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, on(&away{}), quiet),
+			5500*time.Millisecond)
 		require.Equal(t, 5, o.looks)
 		require.Zero(t, o.sweeps)
 	})
@@ -304,7 +311,8 @@ func TestSweeperTakesAllPages(t *testing.T) {
 	require.EqualValues(t, 100, state.LastSeq)
 }
 
-// Rows that cannot be published, more than a page of them and in front, hold up nobody: they stay, and are counted.
+// Rows that cannot be published, more than a page of them and in front, hold up nobody: they stay,
+// and are counted.
 func TestUnpublishableRowsHoldUpNobody(t *testing.T) {
 	const maxPayload = 64 << 10
 	b := bustest.New(t, bustest.MaxPayload(maxPayload)).Connect(t)

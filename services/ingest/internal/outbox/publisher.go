@@ -1,14 +1,15 @@
 // Package outbox passes committed events on to JetStream. It owns the way from an outbox row to its
-// acknowledgement: the Publisher for rows that were just committed here, the Sweeper for rows that nobody
-// has published yet, whoever committed them. It must never change what is in a row, and never make a commit
-// wait.
+// acknowledgement: the Publisher for rows that were just committed here, the Sweeper for rows that
+// nobody has published yet, whoever committed them. It must never change what is in a row, and
+// never make a commit wait.
 //
-// A row is retired to the journal only after JetStream has acknowledged all of its messages. Until then it may be
-// published any number of times, by any replica, always under the same message ids, so that JetStream stores each
-// message once.
+// A row is retired to the journal only after JetStream has acknowledged all of its messages. Until
+// then it may be published any number of times, by any replica, always under the same message ids,
+// so that JetStream stores each message once.
 //
-// Order: the messages of the rows that one Publisher takes are sent in the order of the commits, so each
-// partition sees them in that order. When something fails the row is left to the Sweeper, and comes late.
+// Order: the messages of the rows that one Publisher takes are sent in the order of the commits, so
+// each partition sees them in that order. When something fails the row is left to the Sweeper, and
+// comes late.
 package outbox
 
 import (
@@ -46,15 +47,16 @@ const (
 	// retireRows and retireBytes are enough for one transaction.
 	retireRows  = 1024
 	retireBytes = 4 << 20
-	// retireDelay is how long a row waits for company. Right after its acknowledgement its events are being delivered, which should
-	// not share processor and disk with a transaction that nobody waits for.
+	// retireDelay is how long a row waits for company. Right after its acknowledgement its events are
+	// being delivered, which should not share processor and disk with a transaction that nobody waits
+	// for.
 	retireDelay   = 50 * time.Millisecond
 	retireTimeout = 5 * time.Second
 	retirePause   = 500 * time.Millisecond
 )
 
-// Publisher publishes rows as soon as they are committed. Three goroutines pass a row on: one sends, one
-// waits for acknowledgements, one retires.
+// Publisher publishes rows as soon as they are committed. Three goroutines pass a row on: one
+// sends, one waits for acknowledgements, one retires.
 type Publisher struct {
 	stream  *Stream
 	rows    Rows
@@ -84,9 +86,11 @@ type sent struct {
 	sequences []uint64 // once they are acknowledged
 }
 
-// NewPublisher allocates a publisher. observe is told how long each row took from its commit to its last
-// acknowledgement, or that it was left to the sweeper; it may be nil.
-func NewPublisher(stream *Stream, rows Rows, log *slog.Logger, observe func(ctx context.Context, took time.Duration, ok bool)) *Publisher {
+// NewPublisher allocates a publisher. observe is told how long each row took from its commit to its
+// last acknowledgement, or that it was left to the sweeper; it may be nil.
+func NewPublisher(
+	stream *Stream, rows Rows, log *slog.Logger, observe func(ctx context.Context, took time.Duration, ok bool),
+) *Publisher {
 	if observe == nil {
 		observe = func(context.Context, time.Duration, bool) {}
 	}
@@ -98,7 +102,8 @@ func NewPublisher(stream *Stream, rows Rows, log *slog.Logger, observe func(ctx 
 	}
 }
 
-// Publish takes a committed row. It never blocks: when there is no room the row is left to the sweeper.
+// Publish takes a committed row. It never blocks: when there is no room the row is left to the
+// sweeper.
 func (p *Publisher) Publish(ctx context.Context, row *store.Row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -124,8 +129,8 @@ func (p *Publisher) Pending() int {
 	return p.pending
 }
 
-// Run publishes until ctx is done; rows that are not finished by then are left to the sweeper. It implements
-// lifecycle.Service.
+// Run publishes until ctx is done; rows that are not finished by then are left to the sweeper. It
+// implements lifecycle.Service.
 func (p *Publisher) Run(ctx context.Context, ready func()) error {
 	var parts sync.WaitGroup
 	parts.Go(func() { p.send(ctx) })
@@ -136,7 +141,8 @@ func (p *Publisher) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// Drain waits until every row that was taken is finished, by ctx's deadline. It implements lifecycle.Drainer.
+// Drain waits until every row that was taken is finished, by ctx's deadline. It implements
+// lifecycle.Drainer.
 func (p *Publisher) Drain(ctx context.Context) error {
 	p.mu.Lock()
 	idle := p.idle
@@ -191,8 +197,8 @@ func (p *Publisher) await(ctx context.Context) {
 	}
 }
 
-// retire takes published rows out of the outbox, many at once. While the database is away they wait: to forget them would mean to
-// publish them all again.
+// retire takes published rows out of the outbox, many at once. While the database is away they
+// wait: to forget them would mean to publish them all again.
 func (p *Publisher) retire(ctx context.Context) {
 	for behind := false; ; behind = len(p.acked) >= retireRows || p.held() >= retireBytes {
 		var batch []*sent
@@ -220,8 +226,8 @@ func (p *Publisher) retire(ctx context.Context) {
 	}
 }
 
-// retireOnce reports whether the rows are dealt with. Those of which it is not certain that the stream has them are left to the
-// sweeper.
+// retireOnce reports whether the rows are dealt with. Those of which it is not certain that the
+// stream has them are left to the sweeper.
 func (p *Publisher) retireOnce(ctx context.Context, batch []*sent) bool {
 	within, cancel := context.WithTimeout(ctx, retireTimeout)
 	defer cancel()
@@ -240,7 +246,8 @@ func (p *Publisher) retireOnce(ctx context.Context, batch []*sent) bool {
 		p.stream.doubt()
 	}
 	if err != nil && ctx.Err() == nil {
-		p.log.LogAttrs(ctx, slog.LevelWarn, "published outbox rows not retired", slog.Int("rows", len(batch)), slog.Any("error", err))
+		p.log.LogAttrs(ctx, slog.LevelWarn, "published outbox rows not retired", slog.Int("rows", len(batch)),
+			slog.Any("error", err))
 	}
 	return err == nil
 }
@@ -289,8 +296,9 @@ func publish(ctx context.Context, b Bus, row *store.Row) ([]*bus.Future, error) 
 	return futures, nil
 }
 
-// messageID is the same whenever a row is published. It ends in the time of the commit, because a database
-// that is restored to an earlier moment gives ids again that JetStream still remembers, for other events.
+// messageID is the same whenever a row is published. It ends in the time of the commit, because a
+// database that is restored to an earlier moment gives ids again that JetStream still remembers,
+// for other events.
 func messageID(row *store.Row, p *busv1.PartitionBatch) string {
 	id := make([]byte, 0, 48)
 	id = strconv.AppendInt(id, row.ID, 10)

@@ -24,8 +24,9 @@ type Journal interface {
 	FollowStream(ctx context.Context, head func(context.Context) (bus.State, error)) (uint64, error)
 }
 
-// Stream is the stream of committed events, and which incarnation of it there is. An acknowledgement does not say that: a message
-// is certainly in the incarnation that was seen both before it was sent and after it was acknowledged. Safe for concurrent use.
+// Stream is the stream of committed events, and which incarnation of it there is. An
+// acknowledgement does not say that: a message is certainly in the incarnation that was seen both
+// before it was sent and after it was acknowledged. Safe for concurrent use.
 type Stream struct {
 	bus     Bus
 	journal Journal
@@ -37,7 +38,8 @@ type Stream struct {
 // NewStream returns a Stream that has asked nobody yet.
 func NewStream(b Bus, journal Journal) *Stream { return &Stream{bus: b, journal: journal} }
 
-// Follow asks NATS which incarnation there is, sees to it that the journal follows that one, and returns it.
+// Follow asks NATS which incarnation there is, sees to it that the journal follows that one, and
+// returns it.
 func (s *Stream) Follow(ctx context.Context) (uint64, error) {
 	state, err := s.head(ctx)
 	if err != nil || state.Epoch == s.followed.Load() {

@@ -15,8 +15,9 @@ import (
 // sweepPage is how many rows one transaction of a sweep holds, up to a megabyte each.
 const sweepPage = 32
 
-// sweepTimeout bounds one page. It must stay below the pool's idle-in-transaction timeout. publishTimeout is the part
-// of it in which messages are to be acknowledged, so that those that were can still be retired.
+// sweepTimeout bounds one page. It must stay below the pool's idle-in-transaction timeout.
+// publishTimeout is the part of it in which messages are to be acknowledged, so that those that
+// were can still be retired.
 const (
 	sweepTimeout   = 8 * time.Second
 	publishTimeout = 6 * time.Second
@@ -24,7 +25,8 @@ const (
 
 // Outbox is what a Sweeper works on; *store.Store does.
 type Outbox interface {
-	SweepOutbox(ctx context.Context, age time.Duration, after int64, limit int, publish func([]*store.Row) store.Published) (int, error)
+	SweepOutbox(ctx context.Context, age time.Duration, after int64, limit int,
+		publish func([]*store.Row) store.Published) (int, error)
 	OutboxState(ctx context.Context) (rows int64, oldest time.Duration, err error)
 }
 
@@ -36,12 +38,14 @@ type SweeperConfig struct {
 	Interval time.Duration
 }
 
-// Sweeper publishes rows that are overdue: left over by a Publisher, or by a replica that died between
-// commit and publish. Every replica runs one; they share the rows by row locks. It is one goroutine.
+// Sweeper publishes rows that are overdue: left over by a Publisher, or by a replica that died
+// between commit and publish. Every replica runs one; they share the rows by row locks. It is one
+// goroutine.
 //
-// It goes through the overdue rows in rounds, in their order. A row that cannot be published stays where it is and is
-// tried again in the next round: it takes a place in a page, and a page of nothing else ends the look, but the next
-// look goes on behind it. So such rows delay the ones behind them by a moment, and never hold them up.
+// It goes through the overdue rows in rounds, in their order. A row that cannot be published stays
+// where it is and is tried again in the next round: it takes a place in a page, and a page of
+// nothing else ends the look, but the next look goes on behind it. So such rows delay the ones
+// behind them by a moment, and never hold them up.
 type Sweeper struct {
 	cfg    SweeperConfig
 	outbox Outbox
@@ -62,13 +66,14 @@ func NewSweeper(cfg SweeperConfig, outbox Outbox, stream *Stream, log *slog.Logg
 	return &Sweeper{cfg: cfg, outbox: outbox, stream: stream, log: log}
 }
 
-// Backlog returns how many rows waited in the whole cluster at the last look, counting at most 10,000, and the
-// age of the oldest.
+// Backlog returns how many rows waited in the whole cluster at the last look, counting at most
+// 10,000, and the age of the oldest.
 func (s *Sweeper) Backlog() (rows int64, oldest time.Duration) {
 	return s.rows.Load(), time.Duration(s.oldest.Load())
 }
 
-// Stuck returns how many rows could not be published in the last round that this replica has completed.
+// Stuck returns how many rows could not be published in the last round that this replica has
+// completed.
 func (s *Sweeper) Stuck() int64 { return s.stuck.Load() }
 
 // Run sweeps until ctx is done. It implements lifecycle.Service.

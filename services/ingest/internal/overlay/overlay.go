@@ -1,7 +1,9 @@
-// Package overlay signs what the relay makes up for one answer: summaries of threads and bounds of pages.
+// Package overlay signs what the relay makes up for one answer: summaries of threads and bounds of
+// pages.
 //
-// It owns which kinds may be signed at the wish of a gateway, and signs no other: every other event of the relay comes
-// from ingest's own transactions. It must never store or publish anything. There are no goroutines.
+// It owns which kinds may be signed at the wish of a gateway, and signs no other: every other event
+// of the relay comes from ingest's own transactions. It must never store or publish anything. There
+// are no goroutines.
 package overlay
 
 import (
@@ -37,7 +39,9 @@ type Service struct {
 func New(key *nostr.SecretKey, now func() time.Time) *Service { return &Service{key: key, now: now} }
 
 // SignOverlays implements ingestv1.OverlayServiceServer.
-func (s *Service) SignOverlays(ctx context.Context, req *ingestv1.SignOverlaysRequest) (*ingestv1.SignOverlaysResponse, error) {
+func (s *Service) SignOverlays(
+	ctx context.Context, req *ingestv1.SignOverlaysRequest,
+) (*ingestv1.SignOverlaysResponse, error) {
 	if s.key == nil {
 		return nil, fault.New(fault.Restricted, "this relay has no key to sign with")
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// State is what the store knows at one moment of the transaction that asks. Only what the candidates of a
-// batch touch is in it.
+// State is what the store knows at one moment of the transaction that asks. Only what the
+// candidates of a batch touch is in it.
 type State struct {
-	// ReadAt is when it was read, in microseconds since the Unix epoch by the database's clock, or a moment later; 0 of what a
-	// transaction reads, which says that by itself.
+	// ReadAt is when it was read, in microseconds since the Unix epoch by the database's clock, or a
+	// moment later; 0 of what a transaction reads, which says that by itself.
 	ReadAt int64
 	// Communities by key; a missing one does not exist.
 	Communities map[int64]Community
@@ -22,17 +22,20 @@ type State struct {
 	Channels map[ChannelKey]Channel
 	// Hosts are the communities of the hosts that requests to vanish name; a missing one is nobody's.
 	Hosts map[string]int64
-	// RefusedKinds are the candidates' kinds that are not among the only ones that their community takes.
+	// RefusedKinds are the candidates' kinds that are not among the only ones that their community
+	// takes.
 	RefusedKinds map[KindKey]bool
-	// Banned are the candidates' parties that are banned from their community, by themselves or with their owner.
+	// Banned are the candidates' parties that are banned from their community, by themselves or with
+	// their owner.
 	Banned map[MemberKey]bool
-	// TimedOut are the candidates' parties that are timed out, by themselves or with their owner, and until when in Unix
-	// seconds.
+	// TimedOut are the candidates' parties that are timed out, by themselves or with their owner, and
+	// until when in Unix seconds.
 	TimedOut map[MemberKey]int64
-	// Members are the candidates' writers that are members of their closed community, or may use it like members because
-	// their owners are.
+	// Members are the candidates' writers that are members of their closed community, or may use it
+	// like members because their owners are.
 	Members map[MemberKey]bool
-	// Owners are the owners of those keys that candidates say are agents (NIP-OA), where they are known.
+	// Owners are the owners of those keys that candidates say are agents (NIP-OA), where they are
+	// known.
 	Owners map[MemberKey]nostr.PubKey
 	// ChannelMembers are the candidates' writers that are members of their private channel.
 	ChannelMembers map[ChannelMemberKey]bool
@@ -42,9 +45,11 @@ type State struct {
 	BannedEvents map[EventKey]bool
 	// Vanished are the candidates that one of their owners has asked to vanish with.
 	Vanished map[EventKey]bool
-	// Stored are the commands, and the candidates with targets, that are stored or were carried out already.
+	// Stored are the commands, and the candidates with targets, that are stored or were carried out
+	// already.
 	Stored map[EventKey]bool
-	// Targets are the candidates' targets that are stored, unless they have expired or their author has vanished.
+	// Targets are the candidates' targets that are stored, unless they have expired or their author
+	// has vanished.
 	Targets map[EventKey]Target
 	// Standings are where the authors of candidates that Stand do to their targets, by the candidate.
 	Standings map[EventKey]Standing
@@ -62,8 +67,8 @@ type Community struct {
 	MinPow int
 	// RegistryOnly is set when kinds that the registry (package kind) does not know are refused.
 	RegistryOnly bool
-	// Archived is set when the community is served to nobody: nothing tells it from one that does not exist. Deleting is
-	// set besides when its rows are being removed, so that none may be added.
+	// Archived is set when the community is served to nobody: nothing tells it from one that does not
+	// exist. Deleting is set besides when its rows are being removed, so that none may be added.
 	Archived, Deleting bool
 	// ACLVersion is its access version.
 	ACLVersion uint64
@@ -119,8 +124,8 @@ func (c *Candidate) Key() EventKey { return EventKey{c.Community, c.Event.ID} }
 // ChannelKey names the candidate's channel.
 func (c *Candidate) ChannelKey() ChannelKey { return ChannelKey{c.Community, c.Channel} }
 
-// Admit decides what depends on the state. What is hidden from the writer is judged as if it did not
-// exist, and before anything that would tell more.
+// Admit decides what depends on the state. What is hidden from the writer is judged as if it did
+// not exist, and before anything that would tell more.
 func Admit(c *Candidate, st *State) Verdict {
 	community, ok := st.Communities[c.Community]
 	if !ok || community.Archived {
@@ -135,7 +140,9 @@ func Admit(c *Candidate, st *State) Verdict {
 		return Banned
 	case c.Event.Kind != nostr.KindReport && st.silenced(c) > 0: // who is timed out may still call for help
 		return TimedOut(st.silenced(c))
-	case community.Closed && !anyOf(c.Writers(), func(p nostr.PubKey) bool { return st.Members[MemberKey{c.Community, p}] }):
+	case community.Closed && !anyOf(c.Writers(), func(p nostr.PubKey) bool {
+		return st.Members[MemberKey{c.Community, p}]
+	}):
 		return NotMember
 	}
 	if v := admitKind(c, st, community); !v.Accepted() {
@@ -188,8 +195,8 @@ func admitPresent(c *Candidate, st *State) Verdict {
 	return Verdict{}
 }
 
-// admitVanish takes a request to vanish from whoever signed it: neither a ban nor the lack of membership or of
-// work is a reason to keep what somebody asks to have removed (NIP-62).
+// admitVanish takes a request to vanish from whoever signed it: neither a ban nor the lack of
+// membership or of work is a reason to keep what somebody asks to have removed (NIP-62).
 func admitVanish(c *Candidate, st *State) Verdict {
 	switch {
 	case !c.Vanish.All && !slices.ContainsFunc(c.Vanish.Hosts, func(h string) bool { return st.names(h, c.Community) }):
@@ -200,7 +207,8 @@ func admitVanish(c *Candidate, st *State) Verdict {
 	return Verdict{}
 }
 
-// names reports whether a host leads to the community: the exact authority first, as for a connection.
+// names reports whether a host leads to the community: the exact authority first, as for a
+// connection.
 func (st *State) names(host string, community int64) bool {
 	for _, h := range tenant.Candidates(host) {
 		if id, ok := st.Hosts[h]; ok {
@@ -210,8 +218,8 @@ func (st *State) names(host string, community int64) bool {
 	return false
 }
 
-// admitWork demands work that was meant: an id that happens to be good enough although its author set out for less
-// is refused (NIP-13).
+// admitWork demands work that was meant: an id that happens to be good enough although its author
+// set out for less is refused (NIP-13).
 func admitWork(ev *nostr.Event, need int) Verdict {
 	if need == 0 {
 		return Verdict{}

@@ -8,13 +8,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Agency is what an event that goes between an agent and its owner says of the two (NIP-AO, NIP-AM).
+// Agency is what an event that goes between an agent and its owner says of the two (NIP-AO,
+// NIP-AM).
 type Agency struct {
 	// Agent and Owner are what they are said to be.
 	Agent, Owner nostr.PubKey
 	// Frame is set for what is passed on while the agent works, at a rate that is the agent's.
 	Frame bool
-	// Drop is set for a frame of a sort that is not known here: it is accepted, for what may come, and not passed on.
+	// Drop is set for a frame of a sort that is not known here: it is accepted, for what may come, and
+	// not passed on.
 	Drop bool
 }
 
@@ -27,7 +29,8 @@ var (
 	notMetricsOwner = Verdict{fault.Restricted, "agent-turn-metric is not for the owner of this agent"}
 )
 
-// TooManyFrames answers a frame that comes too soon after the others of its agent, which may send so many a second.
+// TooManyFrames answers a frame that comes too soon after the others of its agent, which may send
+// so many a second.
 func TooManyFrames(perSecond int) Verdict {
 	return Verdict{fault.RateLimited, fmt.Sprintf("observer frame rate exceeded (%d/sec per agent)", perSecond)}
 }
@@ -35,7 +38,8 @@ func TooManyFrames(perSecond int) Verdict {
 // IsDropped reports whether an accepted event is not passed on.
 func (c *Candidate) IsDropped() bool { return c.Agency != nil && c.Agency.Drop }
 
-// parseFrame reads an observer frame: telemetry goes from an agent to its owner, control from the owner to the agent.
+// parseFrame reads an observer frame: telemetry goes from an agent to its owner, control from the
+// owner to the agent.
 func (c *Candidate) parseFrame(now time.Time) Verdict {
 	ev := c.Event
 	if !checkTime(ev.CreatedAt, FrameWindow, now).Accepted() {
@@ -66,7 +70,8 @@ func (c *Candidate) parseFrame(now time.Time) Verdict {
 	return Verdict{}
 }
 
-// parseMetric reads what an agent's turn has used. In which channel that was its owner alone may know.
+// parseMetric reads what an agent's turn has used. In which channel that was its owner alone may
+// know.
 func (c *Candidate) parseMetric() Verdict {
 	agent, ok := oneKey(c.Event, "agent")
 	switch {
@@ -80,8 +85,8 @@ func (c *Candidate) parseMetric() Verdict {
 	return Verdict{}
 }
 
-// admitAgency takes what goes between an agent and its owner only where the relay knows that they are: the tags alone would
-// let anybody write to anybody.
+// admitAgency takes what goes between an agent and its owner only where the relay knows that they
+// are: the tags alone would let anybody write to anybody.
 func (c *Candidate) admitAgency(st *State) Verdict {
 	owner, ok := st.Owners[MemberKey{c.Community, c.Agency.Agent}]
 	switch {

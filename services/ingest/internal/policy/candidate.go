@@ -21,8 +21,8 @@ type Submission struct {
 	Gateway string
 }
 
-// Client is who sends events to a community. What one sends keeps its order, and clients take turns. A guest that asks to join is
-// another one than the members that share its connection.
+// Client is who sends events to a community. What one sends keeps its order, and clients take
+// turns. A guest that asks to join is another one than the members that share its connection.
 type Client struct {
 	Community int64
 	Key       nostr.PubKey
@@ -55,14 +55,15 @@ type Candidate struct {
 	Reaction *Reaction
 	// Reply is set for a message that answers another one.
 	Reply *Reply
-	// Reference is the event of its channel that an edit, a vote, a pin, a bookmark or a reminder is about.
+	// Reference is the event of its channel that an edit, a vote, a pin, a bookmark or a reminder is
+	// about.
 	Reference *nostr.ID
 	// Agency is set for what goes between an agent and its owner.
 	Agency *Agency
 }
 
-// Vanish is a request to vanish (NIP-62): of everything that its author made up to its created_at, and of
-// every gift wrap to the author.
+// Vanish is a request to vanish (NIP-62): of everything that its author made up to its created_at,
+// and of every gift wrap to the author.
 type Vanish struct {
 	// All is set when every relay is meant.
 	All bool
@@ -70,8 +71,8 @@ type Vanish struct {
 	Hosts []string
 }
 
-// Deletion is what a deletion request asks for (NIP-09). It binds only events of its own author and gift wraps
-// for it, so addresses of others are left out.
+// Deletion is what a deletion request asks for (NIP-09). It binds only events of its own author and
+// gift wraps for it, so addresses of others are left out.
 type Deletion struct {
 	// IDs are the targets of e tags, each once.
 	IDs []nostr.ID
@@ -120,8 +121,8 @@ func (c *Candidate) Parties() []nostr.PubKey {
 	return append(slices.Clip(writers), c.Event.PubKey)
 }
 
-// Owners are the keys whose request to vanish takes the event with it: its author, and of a gift wrap whom it
-// is for. A request to vanish itself stays, as the record of what was asked.
+// Owners are the keys whose request to vanish takes the event with it: its author, and of a gift
+// wrap whom it is for. A request to vanish itself stays, as the record of what was asked.
 func (c *Candidate) Owners() []nostr.PubKey {
 	if c.Vanish != nil {
 		return nil
@@ -137,11 +138,12 @@ func (c *Candidate) Owners() []nostr.PubKey {
 	return owners
 }
 
-// maxRecipients is how many recipients of a gift wrap may ask for its deletion beforehand; NIP-59 knows one.
+// maxRecipients is how many recipients of a gift wrap may ask for its deletion beforehand; NIP-59
+// knows one.
 const maxRecipients = 16
 
-// Deleters are the keys whose deletion requests bind this event: the author's (NIP-09), and those of a gift
-// wrap's recipients, because its author has thrown the key away (NIP-59).
+// Deleters are the keys whose deletion requests bind this event: the author's (NIP-09), and those
+// of a gift wrap's recipients, because its author has thrown the key away (NIP-59).
 func (c *Candidate) Deleters() []nostr.PubKey {
 	keys := []nostr.PubKey{c.Event.PubKey}
 	if c.Event.Kind != nostr.KindGiftWrap {
@@ -180,21 +182,22 @@ func (c *Candidate) Size() int {
 	return size
 }
 
-// IsEphemeral reports whether the event is passed on without the database. A command never is, whatever the range
-// of its kind.
+// IsEphemeral reports whether the event is passed on without the database. A command never is,
+// whatever the range of its kind.
 func (c *Candidate) IsEphemeral() bool { return c.Event.Kind.IsEphemeral() && c.Command == nil }
 
-// IsStored reports whether the event is kept and passed on when a transaction accepts it. Of a command that is not,
-// only the id is remembered, for as long as it could be sent again.
+// IsStored reports whether the event is kept and passed on when a transaction accepts it. Of a
+// command that is not, only the id is remembered, for as long as it could be sent again.
 func (c *Candidate) IsStored() bool { return kind.Of(c.Event.Kind).Class != kind.Unstored }
 
-// IsAnnouncement reports whether the event announces its author's status to the community. What is said in a channel
-// stays there.
+// IsAnnouncement reports whether the event announces its author's status to the community. What is
+// said in a channel stays there.
 func (c *Candidate) IsAnnouncement() bool {
 	return c.Event.Kind == nostr.KindPresence && c.Channel == ""
 }
 
-// Whole reports whether the event holds its whole community, so that it is alone with it in a batch.
+// Whole reports whether the event holds its whole community, so that it is alone with it in a
+// batch.
 func (c *Candidate) Whole() bool {
 	return c.Vanish != nil || (c.Command != nil && c.Channel == "" && !c.Command.Conversations)
 }
@@ -207,8 +210,9 @@ const (
 	creations = ":new"
 )
 
-// Creates names what an event that would make a channel holds exclusively besides it, so that channels are counted one after
-// the other. It is not alone with it in a batch, which makes its channels in order.
+// Creates names what an event that would make a channel holds exclusively besides it, so that
+// channels are counted one after the other. It is not alone with it in a batch, which makes its
+// channels in order.
 func (c *Candidate) Creates() (ChannelKey, bool) {
 	if c.Command == nil {
 		return ChannelKey{}, false
@@ -217,8 +221,8 @@ func (c *Candidate) Creates() (ChannelKey, bool) {
 	return ChannelKey{c.Community, creations}, ok
 }
 
-// Holds names the channel that the event holds exclusively, so that it is alone with it in a batch; or what it holds as
-// if it were one. It is false for what holds none, or its whole community.
+// Holds names the channel that the event holds exclusively, so that it is alone with it in a batch;
+// or what it holds as if it were one. It is false for what holds none, or its whole community.
 func (c *Candidate) Holds() (ChannelKey, bool) {
 	switch {
 	case c.Command == nil || c.Whole():

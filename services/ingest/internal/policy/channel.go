@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// ChannelRole is what a member is in its channel. The empty role is that of a key which is no member.
+// ChannelRole is what a member is in its channel. The empty role is that of a key which is no
+// member.
 type ChannelRole string
 
 // The roles of a channel.
@@ -28,7 +29,8 @@ func (r ChannelRole) Manages() bool { return r == ChannelOwner || r == ChannelAd
 // ChannelType is what a channel is for.
 type ChannelType string
 
-// The types of a channel. A Direct channel is a conversation of those who are in it from its beginning.
+// The types of a channel. A Direct channel is a conversation of those who are in it from its
+// beginning.
 const (
 	Stream   ChannelType = "stream"
 	Forum    ChannelType = "forum"
@@ -204,8 +206,8 @@ func parseCreateChannel(c *Candidate) (any, Verdict) {
 	return &CreateChannel{ChannelSpec: spec, Named: !has}, Verdict{}
 }
 
-// newChannelID returns the id of a channel whose creator has not chosen one: a UUID that is made of the event's id, so
-// that the same event sent twice means the same channel.
+// newChannelID returns the id of a channel whose creator has not chosen one: a UUID that is made of
+// the event's id, so that the same event sent twice means the same channel.
 func newChannelID(id nostr.ID) string {
 	u := id[:16]
 	u[6], u[8] = u[6]&0x0f|0x80, u[8]&0x3f|0x80 // version 8, the custom one
@@ -226,7 +228,8 @@ func parseEditChannel(c *Candidate) (any, Verdict) {
 		return nil, v
 	}
 	if !edit.managed() && edit.Topic == nil && edit.Purpose == nil {
-		return nil, invalid("an edit must have at least one of name, about, picture, banner, archived, topic, purpose, visibility, ttl")
+		return nil, invalid("an edit must have at least one of name, about, picture, banner, archived, topic, " +
+			"purpose, visibility, ttl")
 	}
 	return edit, Verdict{}
 }
@@ -235,7 +238,8 @@ func parseDeleteChannel(*Candidate) (any, Verdict) { return &DeleteChannel{}, Ve
 
 // managed reports whether the edit changes more than what is being talked about.
 func (e *EditChannel) managed() bool {
-	return e.Name != nil || e.About != nil || e.Picture != nil || e.Banner != nil || e.Private != nil || e.Archived != nil ||
+	return e.Name != nil || e.About != nil || e.Picture != nil || e.Banner != nil || e.Private != nil ||
+		e.Archived != nil ||
 		e.PreviousRequired != nil || e.TTL != nil
 }
 
@@ -274,20 +278,22 @@ type Group struct {
 	Private, Archived bool
 	// Type is what the channel is for.
 	Type ChannelType
-	// Actor is the role of who sent the command, Target of whom it is about; empty for who is no member.
+	// Actor is the role of who sent the command, Target of whom it is about; empty for who is no
+	// member.
 	Actor, Target ChannelRole
 	// Owners is how many owners the channel has, Members how many members, owners included.
 	Owners, Members int
-	// OwnsOwner is set when the actor owns an agent that is an owner of the channel (NIP-OA), OwnsTarget when it owns who
-	// the command is about.
+	// OwnsOwner is set when the actor owns an agent that is an owner of the channel (NIP-OA),
+	// OwnsTarget when it owns who the command is about.
 	OwnsOwner, OwnsTarget bool
 }
 
-// governs reports whether the actor decides what the channel is: it manages it, or its agent owns it. Its agent's channels
-// it sees only as far as it is in them.
+// governs reports whether the actor decides what the channel is: it manages it, or its agent owns
+// it. Its agent's channels it sees only as far as it is in them.
 func (g *Group) governs() bool { return g.Actor.Manages() || g.OwnsOwner }
 
-// reach refuses what an actor cannot see, in the same words as what does not exist, and then what is archived.
+// reach refuses what an actor cannot see, in the same words as what does not exist, and then what
+// is archived.
 func (g *Group) reach(unarchives bool) Verdict {
 	switch {
 	case g.hidden():

@@ -5,7 +5,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// DeleteEvent is kind 9005: an author, the owner of the agent that is the author, or an admin removes an event of the channel (NIP-29).
+// DeleteEvent is kind 9005: an author, the owner of the agent that is the author, or an admin
+// removes an event of the channel (NIP-29).
 type DeleteEvent struct{ Target nostr.ID }
 
 func parseDeleteEvent(c *Candidate) (any, Verdict) {
@@ -29,11 +30,13 @@ type Found struct {
 	Owned bool
 }
 
-// notDeletable answers whoever may not delete an event, also for one that is missing: why is not said.
+// notDeletable answers whoever may not delete an event, also for one that is missing: why is not
+// said.
 var notDeletable = invalid("target event not found or not yours to delete")
 
-// Judge decides on a deletion by an actor of what was found, nil if there is no such event in the channel. What is not for
-// everybody there is missing, except for its author. The record of what was done in the channel stays.
+// Judge decides on a deletion by an actor of what was found, nil if there is no such event in the
+// channel. What is not for everybody there is missing, except for its author. The record of what
+// was done in the channel stays.
 func (*DeleteEvent) Judge(g Group, actor nostr.PubKey, found *Found) Verdict {
 	if v := g.reach(false); !v.Accepted() {
 		return v

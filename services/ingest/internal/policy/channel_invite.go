@@ -7,8 +7,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
-// ChannelInvite is kind 9009: an admin makes a code that opens the channel (NIP-29). It opens it to whoever shows it,
-// until it expires.
+// ChannelInvite is kind 9009: an admin makes a code that opens the channel (NIP-29). It opens it to
+// whoever shows it, until it expires.
 type ChannelInvite struct {
 	// Code is what the invited have to show.
 	Code string
@@ -22,10 +22,12 @@ const (
 	maxChannelCode = 256
 )
 
-// ChannelInviteLife is for how long an invite is good at most, and if it does not say when it expires (NIP-40).
+// ChannelInviteLife is for how long an invite is good at most, and if it does not say when it
+// expires (NIP-40).
 const ChannelInviteLife = 30 * 24 * time.Hour
 
-// MaxChannelInvites is how many invites of a channel may be open, those that have expired lately included.
+// MaxChannelInvites is how many invites of a channel may be open, those that have expired lately
+// included.
 const MaxChannelInvites = 100
 
 func parseChannelInvite(c *Candidate) (any, Verdict) {

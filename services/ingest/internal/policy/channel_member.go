@@ -13,7 +13,8 @@ type (
 	// PutUser is kind 9000.
 	PutUser struct {
 		Target nostr.PubKey
-		// Role is what the target becomes; empty to leave a member what it is, and to make a newcomer a member.
+		// Role is what the target becomes; empty to leave a member what it is, and to make a newcomer a
+		// member.
 		Role ChannelRole
 	}
 	// RemoveUser is kind 9001.
@@ -57,7 +58,8 @@ func parseRemoveUser(c *Candidate) (any, Verdict) {
 	return &RemoveUser{target}, v
 }
 
-// parseUser reads whom a command is about. To act on one of several would look as if it had been done to all.
+// parseUser reads whom a command is about. To act on one of several would look as if it had been
+// done to all.
 func parseUser(c *Candidate) (nostr.PubKey, Verdict) {
 	if c.Event.Tags.Count("p") > 1 {
 		return nostr.PubKey{}, invalid("one p tag at a time")
@@ -92,8 +94,8 @@ type Newcomer struct {
 	Owner *nostr.PubKey
 }
 
-// Judge decides on an addition or a change of role, as far as it does not depend on the newcomer. Everybody who
-// may write to an open channel may bring others; nobody gives more than it has.
+// Judge decides on an addition or a change of role, as far as it does not depend on the newcomer.
+// Everybody who may write to an open channel may bring others; nobody gives more than it has.
 func (p *PutUser) Judge(g Group, self bool) Verdict {
 	if v := g.reach(false); !v.Accepted() {
 		return v
@@ -119,7 +121,8 @@ func (p *PutUser) Judge(g Group, self bool) Verdict {
 	return p.judgeOwnership(g)
 }
 
-// judgeAgain decides on an addition that changes nothing: it tells the actor that the target is a member.
+// judgeAgain decides on an addition that changes nothing: it tells the actor that the target is a
+// member.
 func (*PutUser) judgeAgain(g Group, self bool) Verdict {
 	if g.Private && !self && !g.Actor.Manages() {
 		return invalid("only owners/admins may add private-channel members")
@@ -135,7 +138,8 @@ func (p *PutUser) judgeOwnership(g Group) Verdict {
 	return Verdict{}
 }
 
-// Judge decides whether an actor may bring a key into a channel. Whoever adds itself needs no policy.
+// Judge decides whether an actor may bring a key into a channel. Whoever adds itself needs no
+// policy.
 func (n Newcomer) Judge(actor, key nostr.PubKey) Verdict {
 	switch {
 	case !n.Admitted:
@@ -196,8 +200,8 @@ func judgeLeaving(g Group) Verdict {
 
 // Answers to requests to join.
 var (
-	// JoinRefused answers for a channel that is private, and for one that does not exist: the two must not be told
-	// apart.
+	// JoinRefused answers for a channel that is private, and for one that does not exist: the two must
+	// not be told apart.
 	JoinRefused = Verdict{fault.Restricted, "there is no such channel, or it is private and needs an invite code"}
 	// InChannel answers who is a member.
 	InChannel = Verdict{fault.Exists, "you are already a member of this channel"}
@@ -220,8 +224,9 @@ func (*JoinChannel) Judge(g Group, codeIsGood bool) Verdict {
 	return Verdict{}
 }
 
-// ParseAddPolicy reads who may add an agent from what its profile holds: JSON with the member channel_add_policy.
-// What is not understood was not accepted as a profile (see checkAgentProfile), and means anyone.
+// ParseAddPolicy reads who may add an agent from what its profile holds: JSON with the member
+// channel_add_policy. What is not understood was not accepted as a profile (see checkAgentProfile),
+// and means anyone.
 func ParseAddPolicy(profile string) AddPolicy {
 	var p struct {
 		Policy AddPolicy `json:"channel_add_policy"`

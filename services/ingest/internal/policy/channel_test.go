@@ -27,34 +27,80 @@ func TestChannelCommandsAreRead(t *testing.T) {
 		{
 			"described", 9007,
 			[]nostrtest.Option{tag("name", "N"), tag("about", "A"), tag("picture", "P"), tag("banner", "B"), tag("ttl", "60")},
-			&policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream, Name: "N", About: "A", Picture: "P", Banner: "B", TTL: 60}}, "",
+			&policy.CreateChannel{
+				ChannelSpec: policy.ChannelSpec{Type: policy.Stream, Name: "N", About: "A", Picture: "P", Banner: "B", TTL: 60},
+			}, "",
 		},
-		{"named as it is shown", 9007, []nostrtest.Option{tag("name", "#general")}, &policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream, Name: "general"}}, ""},
+		{
+			"named as it is shown", 9007, []nostrtest.Option{tag("name", "#general")},
+			&policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream, Name: "general"}}, "",
+		},
 		{"named with nothing", 9007, []nostrtest.Option{tag("name", "#")}, nil, "channel name is required"},
-		{"private", 9007, []nostrtest.Option{tag("private")}, &policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream, Private: true}}, ""},
-		{"private by visibility", 9007, []nostrtest.Option{tag("visibility", "private")}, &policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream, Private: true}}, ""},
-		{"open by visibility", 9007, []nostrtest.Option{tag("visibility", "open")}, &policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream}}, ""},
-		{"both", 9007, []nostrtest.Option{tag("private"), tag("visibility", "open")}, nil, "a channel cannot be both private and public"},
-		{"a forum", 9007, []nostrtest.Option{tag("channel_type", "forum")}, &policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Forum}}, ""},
+		{
+			"private", 9007, []nostrtest.Option{tag("private")},
+			&policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream, Private: true}}, "",
+		},
+		{
+			"private by visibility", 9007, []nostrtest.Option{tag("visibility", "private")},
+			&policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream, Private: true}}, "",
+		},
+		{
+			"open by visibility", 9007, []nostrtest.Option{tag("visibility", "open")},
+			&policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Stream}}, "",
+		},
+		{
+			"both", 9007, []nostrtest.Option{tag("private"), tag("visibility", "open")}, nil,
+			"a channel cannot be both private and public",
+		},
+		{
+			"a forum", 9007, []nostrtest.Option{tag("channel_type", "forum")},
+			&policy.CreateChannel{ChannelSpec: policy.ChannelSpec{Type: policy.Forum}}, "",
+		},
 		{"a conversation", 9007, []nostrtest.Option{tag("channel_type", "dm")}, nil, "a dm is opened with kind 41010"},
-		{"an odd type", 9007, []nostrtest.Option{tag("channel_type", "x")}, nil, "channel_type must be stream, forum or workflow"},
+		{
+			"an odd type", 9007, []nostrtest.Option{tag("channel_type", "x")}, nil,
+			"channel_type must be stream, forum or workflow",
+		},
 
-		{"nothing to edit", 9002, nil, nil, "an edit must have at least one of name, about, picture, banner, archived, topic, purpose, visibility, ttl"},
+		{
+			"nothing to edit", 9002, nil, nil,
+			"an edit must have at least one of name, about, picture, banner, archived, topic, purpose, visibility, ttl",
+		},
 		{
 			"an edit", 9002,
-			[]nostrtest.Option{tag("topic", "t"), tag("purpose", ""), tag("archived", "true"), tag("public"), tag("ttl", ""), tag("previous_required", "false")},
-			&policy.EditChannel{Topic: text("t"), Purpose: text(""), Archived: &yes, Private: &no, TTL: ttl(0), PreviousRequired: &no}, "",
+			[]nostrtest.Option{
+				tag("topic", "t"), tag("purpose", ""), tag("archived", "true"), tag("public"), tag("ttl", ""),
+				tag("previous_required", "false"),
+			},
+			&policy.EditChannel{
+				Topic: text("t"), Purpose: text(""), Archived: &yes, Private: &no, TTL: ttl(0), PreviousRequired: &no,
+			}, "",
 		},
 		{"an odd archived", 9002, []nostrtest.Option{tag("archived", "yes")}, nil, "archived must be true or false"},
-		{"an odd visibility", 9002, []nostrtest.Option{tag("visibility", "secret")}, nil, "visibility must be open or private"},
-		{"a negative ttl", 9002, []nostrtest.Option{tag("ttl", "-1")}, nil, "ttl must be a positive number of seconds, or empty for none"},
-		{"a ttl beyond all", 9002, []nostrtest.Option{tag("ttl", "2147483648")}, nil, "ttl must be a positive number of seconds, or empty for none"},
+		{
+			"an odd visibility", 9002, []nostrtest.Option{tag("visibility", "secret")}, nil,
+			"visibility must be open or private",
+		},
+		{
+			"a negative ttl", 9002, []nostrtest.Option{tag("ttl", "-1")}, nil,
+			"ttl must be a positive number of seconds, or empty for none",
+		},
+		{
+			"a ttl beyond all", 9002, []nostrtest.Option{tag("ttl", "2147483648")}, nil,
+			"ttl must be a positive number of seconds, or empty for none",
+		},
 		{"a subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil, "channels have no subgroups"},
 		{"a deletion of the channel", 9008, nil, &policy.DeleteChannel{}, ""},
 
 		{"put", 9000, []nostrtest.Option{p}, &policy.PutUser{Target: alice}, ""},
-		{"put with a role", 9000, []nostrtest.Option{p, tag("role", "bot")}, &policy.PutUser{Target: alice, Role: policy.ChannelBot}, ""},
-		{"put with a role as NIP-29 has it", 9000, []nostrtest.Option{tag("p", alice.String(), "admin")}, &policy.PutUser{Target: alice, Role: policy.ChannelAdmin}, ""},
+		{
+			"put with a role", 9000, []nostrtest.Option{p, tag("role", "bot")},
+			&policy.PutUser{Target: alice, Role: policy.ChannelBot}, "",
+		},
+		{
+			"put with a role as NIP-29 has it", 9000, []nostrtest.Option{tag("p", alice.String(), "admin")},
+			&policy.PutUser{Target: alice, Role: policy.ChannelAdmin}, "",
+		},
 		{"put with an odd role", 9000, []nostrtest.Option{p, tag("role", "king")}, nil, `invalid role: "king"`},
 		{"put nobody", 9000, nil, nil, "missing or invalid p tag"},
 		{"put two", 9000, []nostrtest.Option{p, p}, nil, "one p tag at a time"},
@@ -86,14 +132,17 @@ func TestAgentProfiles(t *testing.T) {
 		`{`:                                "kind:10100 content must be valid JSON",
 		`{"channel_add_policy":"friends"}`: "channel_add_policy must be anyone, owner_only or nobody",
 	} {
-		_, v := policy.Check(submission("alice"), nostrtest.Event(t, "alice", nostrtest.Kind(10100), nostrtest.Content(content)), limits, now)
+		_, v := policy.Check(submission("alice"),
+			nostrtest.Event(t, "alice", nostrtest.Kind(10100), nostrtest.Content(content)), limits, now)
 		require.Equal(t, want, v.Message, content)
 	}
 }
 
 // To who may not see a channel, it does not exist, whatever is asked of it.
 func TestHiddenChannelsDoNotExist(t *testing.T) {
-	missing, hidden := policy.Group{}, policy.Group{Exists: true, Private: true, Archived: true, Type: policy.Stream, Owners: 1, Members: 1, Target: policy.ChannelOwner}
+	missing, hidden := policy.Group{}, policy.Group{
+		Exists: true, Private: true, Archived: true, Type: policy.Stream, Owners: 1, Members: 1, Target: policy.ChannelOwner,
+	}
 	alice := nostrtest.PubKey("alice")
 	name := "name"
 	for what, judge := range map[string]func(policy.Group) policy.Verdict{
@@ -122,7 +171,9 @@ func TestWhatMayNotBeDeletedIsMissing(t *testing.T) {
 		"":                   {record(alice), record(bob), {Author: bob, Kind: 9}, {Author: bob, Kind: 4}},
 		policy.ChannelMember: {record(alice), record(bob), {Author: bob, Kind: 9}, {Author: bob, Kind: 4}},
 		policy.ChannelAdmin:  {record(alice), record(bob), {Author: bob, Kind: 4}},
-		policy.ChannelOwner:  {record(alice), {Author: bob, Kind: nostr.KindGroupMetadata}, {Author: bob, Kind: 4, Owned: true}},
+		policy.ChannelOwner: {
+			record(alice), {Author: bob, Kind: nostr.KindGroupMetadata}, {Author: bob, Kind: 4, Owned: true},
+		},
 	} {
 		g := policy.Group{Exists: true, Type: policy.Stream, Owners: 1, Members: 2, Actor: role}
 		missing := (&policy.DeleteEvent{}).Judge(g, alice, nil)

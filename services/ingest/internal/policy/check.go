@@ -35,9 +35,9 @@ var checks = []func(*Candidate, Limits, time.Time) Verdict{
 	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.parseCommand(now) },
 }
 
-// Check decides everything that needs neither the signature nor the database: time, size, authorship,
-// kind, expiry, channel, content. CheckKind and the signature come before it. It returns the candidate if
-// the verdict accepts.
+// Check decides everything that needs neither the signature nor the database: time, size,
+// authorship, kind, expiry, channel, content. CheckKind and the signature come before it. It
+// returns the candidate if the verdict accepts.
 func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate, Verdict) {
 	c := &Candidate{Submission: s, Event: ev}
 	for _, check := range checks {
@@ -163,9 +163,9 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 	return Verdict{}
 }
 
-// parseDeletion reads the targets. A tag that names nothing that can exist is ignored, as clients put
-// all sorts of things there, but a request without any target is refused: to accept it would look like a
-// deletion that worked.
+// parseDeletion reads the targets. A tag that names nothing that can exist is ignored, as clients
+// put all sorts of things there, but a request without any target is refused: to accept it would
+// look like a deletion that worked.
 func (c *Candidate) parseDeletion() Verdict {
 	d := &Deletion{}
 	named := false

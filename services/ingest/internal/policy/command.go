@@ -8,31 +8,34 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Command is an event by which a client asks the relay to change something: a roster, a channel, a ban. It is
-// carried out in the transaction that accepts it, together with what the relay signs because of it. It holds its
-// channel exclusively, or its whole community if its kind is in no channel.
+// Command is an event by which a client asks the relay to change something: a roster, a channel, a
+// ban. It is carried out in the transaction that accepts it, together with what the relay signs
+// because of it. It holds its channel exclusively, or its whole community if its kind is in no
+// channel.
 type Command struct {
-	// Asks is what is asked for, as the kind's parse function read it; its type chooses what the store does.
+	// Asks is what is asked for, as the kind's parse function read it; its type chooses what the store
+	// does.
 	Asks any
 	// Outsiders is set when a closed community takes it from keys that are not members.
 	Outsiders bool
 	// Signs is set when it cannot be carried out without the relay's own key.
 	Signs bool
-	// Governs is set when it is taken from keys that are timed out, so that a moderator can lift its own timeout.
+	// Governs is set when it is taken from keys that are timed out, so that a moderator can lift its
+	// own timeout.
 	Governs bool
-	// Conversations is set when it holds the conversations of its community exclusively, instead of the community: who is
-	// in which, and what each has hidden.
+	// Conversations is set when it holds the conversations of its community exclusively, instead of
+	// the community: who is in which, and what each has hidden.
 	Conversations bool
-	// FollowUps is how many bytes of a message on the bus the events may have that the relay signs because of it;
-	// FollowUpBytes unless the kind's row says less.
+	// FollowUps is how many bytes of a message on the bus the events may have that the relay signs
+	// because of it; FollowUpBytes unless the kind's row says less.
 	FollowUps int
 }
 
 // commandRule is what is known of a kind of command, besides what package kind says of all.
 type commandRule struct {
 	Command // without Asks
-	// fresh is set when created_at must be within CommandWindow of now. What is not stored must be, since its id
-	// is not remembered for longer.
+	// fresh is set when created_at must be within CommandWindow of now. What is not stored must be,
+	// since its id is not remembered for longer.
 	fresh bool
 	// parse reads what is asked for. It sets nothing of the candidate.
 	parse func(*Candidate) (any, Verdict)
@@ -41,35 +44,46 @@ type commandRule struct {
 // CommandWindow is how far created_at of a command that must be fresh may be from now, either way.
 const CommandWindow = 120 * time.Second
 
-// CommandMemory is for how long after its created_at the id of a command that is not stored is remembered: until
-// the window has passed by the clock of every replica.
+// CommandMemory is for how long after its created_at the id of a command that is not stored is
+// remembered: until the window has passed by the clock of every replica.
 const CommandMemory = CommandWindow + time.Minute
 
-// What a batch reserves of a message on the bus for all events that the relay signs because of one command or other
-// change, each with its EnvelopeOverhead.
+// What a batch reserves of a message on the bus for all events that the relay signs because of one
+// command or other change, each with its EnvelopeOverhead.
 const (
 	// FollowUpBytes is enough for any.
 	FollowUpBytes = 384 << 10
-	// RosterBytes is enough for a change of one member: the lists that are signed at once are short (ShortRoster).
+	// RosterBytes is enough for a change of one member: the lists that are signed at once are short
+	// (ShortRoster).
 	RosterBytes = 32 << 10
-	// HiddenBytes is enough for the list of what one key has hidden (MaxHidden), and for a new conversation.
+	// HiddenBytes is enough for the list of what one key has hidden (MaxHidden), and for a new
+	// conversation.
 	HiddenBytes = 64 << 10
 	// quietBytes is for commands because of which nothing is signed but the summary of a thread.
 	quietBytes = SummaryBytes + EnvelopeOverhead
 )
 
-// ShortRoster is up to how many members the list of a channel's or a community's members is signed in the transaction
-// that changes it. A longer one is signed in the background, once for all that changes in a few seconds.
+// ShortRoster is up to how many members the list of a channel's or a community's members is signed
+// in the transaction that changes it. A longer one is signed in the background, once for all that
+// changes in a few seconds.
 const ShortRoster = 128
 
-// commands are the kinds that are carried out. Whoever adds one adds a row here, its parse function, and what the
-// store does (store.execute).
+// commands are the kinds that are carried out. Whoever adds one adds a row here, its parse
+// function, and what the store does (store.execute).
 var commands = map[nostr.Kind]commandRule{
-	nostr.KindRelayAddMember:    {Command: Command{Signs: true, Governs: true, FollowUps: RosterBytes}, fresh: true, parse: parseAddMember},
+	nostr.KindRelayAddMember: {
+		Command: Command{Signs: true, Governs: true, FollowUps: RosterBytes}, fresh: true, parse: parseAddMember,
+	},
 	nostr.KindRelayRemoveMember: {Command: Command{Signs: true, Governs: true}, fresh: true, parse: parseRemoveMember},
-	nostr.KindRelayChangeRole:   {Command: Command{Signs: true, Governs: true, FollowUps: RosterBytes}, fresh: true, parse: parseChangeRole},
-	nostr.KindRelaySetProfile:   {Command: Command{Governs: true, FollowUps: quietBytes}, fresh: true, parse: parseSetProfile},
-	nostr.KindRelayJoinRequest:  {Command: Command{Signs: true, Outsiders: true, FollowUps: RosterBytes}, fresh: true, parse: parseJoinRelay},
+	nostr.KindRelayChangeRole: {
+		Command: Command{Signs: true, Governs: true, FollowUps: RosterBytes}, fresh: true, parse: parseChangeRole,
+	},
+	nostr.KindRelaySetProfile: {
+		Command: Command{Governs: true, FollowUps: quietBytes}, fresh: true, parse: parseSetProfile,
+	},
+	nostr.KindRelayJoinRequest: {
+		Command: Command{Signs: true, Outsiders: true, FollowUps: RosterBytes}, fresh: true, parse: parseJoinRelay,
+	},
 	nostr.KindRelayLeaveRequest: {Command: Command{Signs: true}, fresh: true, parse: parseLeaveRelay},
 
 	// Members that are removed are only announced with a key; moderation works without one.
@@ -91,9 +105,15 @@ var commands = map[nostr.Kind]commandRule{
 	nostr.KindLeaveRequest: {Command: Command{FollowUps: RosterBytes}, parse: parseLeaveChannel},
 
 	// What somebody has hidden is told by an event of the relay's and not otherwise.
-	nostr.KindOpenConversation:  {Command: Command{Conversations: true, FollowUps: HiddenBytes}, parse: parseOpenConversation},
-	nostr.KindAddToConversation: {Command: Command{Conversations: true, FollowUps: HiddenBytes}, parse: parseAddToConversation},
-	nostr.KindHideConversation:  {Command: Command{Conversations: true, Signs: true, FollowUps: HiddenBytes}, parse: parseHideConversation},
+	nostr.KindOpenConversation: {
+		Command: Command{Conversations: true, FollowUps: HiddenBytes}, parse: parseOpenConversation,
+	},
+	nostr.KindAddToConversation: {
+		Command: Command{Conversations: true, FollowUps: HiddenBytes}, parse: parseAddToConversation,
+	},
+	nostr.KindHideConversation: {
+		Command: Command{Conversations: true, Signs: true, FollowUps: HiddenBytes}, parse: parseHideConversation,
+	},
 }
 
 // isCarriedOut reports whether the relay does what events of a kind ask for.
@@ -127,8 +147,9 @@ func (c *Candidate) parseCommand(now time.Time) Verdict {
 	return Verdict{}
 }
 
-// admitCommand decides what is the same for every command; what it asks for is decided where it is carried out. A
-// repeat is recognised before the rights of its author, which the first one may have changed.
+// admitCommand decides what is the same for every command; what it asks for is decided where it is
+// carried out. A repeat is recognised before the rights of its author, which the first one may have
+// changed.
 func admitCommand(c *Candidate, st *State, community Community) Verdict {
 	switch {
 	case st.Stored[c.Key()]:
@@ -149,8 +170,8 @@ func admitCommand(c *Candidate, st *State, community Community) Verdict {
 	return admitPresent(c, st)
 }
 
-// Answer returns what is said to the author of a candidate with verdict v: who sends a creation again, since its first
-// answer was lost, is told the channel's id like then.
+// Answer returns what is said to the author of a candidate with verdict v: who sends a creation
+// again, since its first answer was lost, is told the channel's id like then.
 func (c *Candidate) Answer(v Verdict) Verdict {
 	if c.Command == nil || v != Processed {
 		return v

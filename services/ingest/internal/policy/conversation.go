@@ -8,25 +8,26 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Commands of conversations (direct messages) as they are asked for, by kind. A conversation is a channel of type
-// Direct. Who is in it never changes, so there is one for each set of participants: whoever wants others in it opens
-// another one. It has neither owners nor admins.
+// Commands of conversations (direct messages) as they are asked for, by kind. A conversation is a
+// channel of type Direct. Who is in it never changes, so there is one for each set of participants:
+// whoever wants others in it opens another one. It has neither owners nor admins.
 type (
 	// OpenConversation is kind 41010.
 	OpenConversation struct {
-		// Others are whom the author wants to talk to: 1 to MaxInConversation-1 keys, each once, without the author's.
+		// Others are whom the author wants to talk to: 1 to MaxInConversation-1 keys, each once, without
+		// the author's.
 		Others []nostr.PubKey
 	}
-	// AddToConversation is kind 41011: its author opens the conversation of all who are in another one and of some
-	// more. The other one stays as it is.
+	// AddToConversation is kind 41011: its author opens the conversation of all who are in another one
+	// and of some more. The other one stays as it is.
 	AddToConversation struct {
 		// H is the other conversation.
 		H string
 		// More are as in OpenConversation, and may be in the other conversation.
 		More []nostr.PubKey
 	}
-	// HideConversation is kind 41012: its author does not want to see a conversation among its own until it opens it
-	// again. Nobody else learns of it, and what is said in it changes nothing.
+	// HideConversation is kind 41012: its author does not want to see a conversation among its own
+	// until it opens it again. Nobody else learns of it, and what is said in it changes nothing.
 	HideConversation struct {
 		// H is the conversation.
 		H string
@@ -36,14 +37,15 @@ type (
 const (
 	// MaxInConversation is how many keys may be in a conversation.
 	MaxInConversation = 9
-	// MaxHidden is how many conversations of a key may be hidden at a time: all are named by one event.
+	// MaxHidden is how many conversations of a key may be hidden at a time: all are named by one
+	// event.
 	MaxHidden = 1000
 )
 
 // Verdicts on conversations.
 var (
-	// NotInConversation answers for a conversation that is not the author's, and for one that does not exist: the two
-	// must not be told apart.
+	// NotInConversation answers for a conversation that is not the author's, and for one that does not
+	// exist: the two must not be told apart.
 	NotInConversation = Verdict{fault.Restricted, "not a member of this DM"}
 	// TooManyParticipants answers who would talk to more than MaxInConversation-1 others.
 	TooManyParticipants = invalid("pubkeys must contain at most 8 other participants (9 total)")
@@ -72,8 +74,8 @@ func parseHideConversation(c *Candidate) (any, Verdict) {
 	return &HideConversation{h}, v
 }
 
-// parseConversation reads which conversation a command is about. The command itself is in no channel: it concerns
-// nobody but its author.
+// parseConversation reads which conversation a command is about. The command itself is in no
+// channel: it concerns nobody but its author.
 func parseConversation(c *Candidate) (string, Verdict) {
 	h, _ := c.Event.Channel()
 	if !nostr.ValidChannelID(h) {
@@ -119,7 +121,8 @@ func judgeConversation(g Group) Verdict {
 	return Verdict{}
 }
 
-// Opened returns what the author is told who has opened a conversation: its id, and whether it is new.
+// Opened returns what the author is told who has opened a conversation: its id, and whether it is
+// new.
 func Opened(h string, created bool) Verdict {
 	answer, _ := json.Marshal(struct {
 		Channel string `json:"channel_id"`

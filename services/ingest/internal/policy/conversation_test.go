@@ -23,7 +23,8 @@ func TestConversationCommandsAreRead(t *testing.T) {
 	}
 	eight, keys := many(8)
 	nine, _ := many(9)
-	few, most := "pubkeys must contain at least 1 other participant", "pubkeys must contain at most 8 other participants (9 total)"
+	few, most := "pubkeys must contain at least 1 other participant",
+		"pubkeys must contain at most 8 other participants (9 total)"
 	for _, c := range []struct {
 		name string
 		kind nostr.Kind
@@ -33,15 +34,24 @@ func TestConversationCommandsAreRead(t *testing.T) {
 	}{
 		{"nobody", 41010, nil, nil, few},
 		{"oneself", 41010, []nostrtest.Option{p("alice")}, nil, few},
-		{"one twice, and oneself", 41010, []nostrtest.Option{p("bob"), p("alice"), p("bob")}, &policy.OpenConversation{Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, ""},
+		{
+			"one twice, and oneself", 41010, []nostrtest.Option{p("bob"), p("alice"), p("bob")},
+			&policy.OpenConversation{Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
+		},
 		{"the most", 41010, append(eight, p("alice"), p("friend 0")), &policy.OpenConversation{Others: keys}, ""},
 		{"too many", 41010, nine, nil, most},
 		{"no key", 41010, []nostrtest.Option{nostrtest.Tag("p", "bob")}, nil, "missing or invalid p tag"},
 		{"an empty p", 41010, []nostrtest.Option{p("bob"), nostrtest.Tag("p")}, nil, "missing or invalid p tag"},
 		{"to nothing", 41011, []nostrtest.Option{p("bob")}, nil, "missing or invalid h tag"},
-		{"to what is no channel", 41011, []nostrtest.Option{p("bob"), nostrtest.Channel(":dm")}, nil, "missing or invalid h tag"},
+		{
+			"to what is no channel", 41011, []nostrtest.Option{p("bob"), nostrtest.Channel(":dm")}, nil,
+			"missing or invalid h tag",
+		},
 		{"nobody more", 41011, []nostrtest.Option{nostrtest.Channel("dm")}, nil, few},
-		{"one more", 41011, []nostrtest.Option{nostrtest.Channel("dm"), p("bob")}, &policy.AddToConversation{H: "dm", More: []nostr.PubKey{nostrtest.PubKey("bob")}}, ""},
+		{
+			"one more", 41011, []nostrtest.Option{nostrtest.Channel("dm"), p("bob")},
+			&policy.AddToConversation{H: "dm", More: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
+		},
 		{"hide nothing", 41012, nil, nil, "missing or invalid h tag"},
 		{"hide", 41012, []nostrtest.Option{nostrtest.Channel("dm")}, &policy.HideConversation{H: "dm"}, ""},
 	} {

@@ -15,8 +15,8 @@ const (
 	minCommit = 7      // hexadecimal digits, as git abbreviates
 )
 
-// checkDiff refuses a diff (kind 40008) that clients could not attribute: it names a repository and a commit, and what
-// else it says of them has to be readable.
+// checkDiff refuses a diff (kind 40008) that clients could not attribute: it names a repository and
+// a commit, and what else it says of them has to be readable.
 func checkDiff(ev *nostr.Event) Verdict {
 	repo, _ := ev.Tags.First("repo")
 	commit, _ := ev.Tags.First("commit")

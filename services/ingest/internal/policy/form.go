@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Sizes of a NIP-44 payload, decoded: a version, a nonce of 32 bytes, 34 to 65,538 bytes of padded text, a MAC of 32.
+// Sizes of a NIP-44 payload, decoded: a version, a nonce of 32 bytes, 34 to 65,538 bytes of padded
+// text, a MAC of 32.
 const (
 	minSealed  = 1 + 32 + 34 + 32
 	maxSealed  = 1 + 32 + 65_538 + 32
@@ -76,7 +77,8 @@ func hasOneKey(ev *nostr.Event, name string) bool {
 	return ok
 }
 
-// isSealed reports whether text can be a NIP-44 payload: whether it is one, only who has the key can tell.
+// isSealed reports whether text can be a NIP-44 payload: whether it is one, only who has the key
+// can tell.
 func isSealed(text string) bool {
 	size := base64.StdEncoding.DecodedLen(len(text))
 	if size < minSealed || size > maxSealed+2 { // padding
@@ -86,9 +88,11 @@ func isSealed(text string) bool {
 	return err == nil && len(payload) >= minSealed && len(payload) <= maxSealed && payload[0] == sealedByV2
 }
 
-// sharesPlainly reports whether the shared tags are none, or the one that makes an event everybody's. Any other would keep
-// the event private without its author's knowing.
+// sharesPlainly reports whether the shared tags are none, or the one that makes an event
+// everybody's. Any other would keep the event private without its author's knowing.
 func sharesPlainly(tags nostr.Tags) bool {
 	return tags.Count("shared") == 0 ||
-		tags.Count("shared") == 1 && slices.ContainsFunc(tags, func(t nostr.Tag) bool { return slices.Equal(t, nostr.Tag{"shared", "true"}) })
+		tags.Count("shared") == 1 && slices.ContainsFunc(tags, func(t nostr.Tag) bool {
+			return slices.Equal(t, nostr.Tag{"shared", "true"})
+		})
 }

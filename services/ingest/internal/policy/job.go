@@ -4,10 +4,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// A job is asked of an agent by an event (kind 43001) whose one p tag names it. What comes of it names the request in an e
-// tag, and is in the same channel, or in none as well: that it was accepted, how it goes on, its result or its failure, by the
-// agent; and that it is cancelled, by who has asked for it, or by the agent's owner. What a job is about, and in which
-// order its events come, is between those.
+// A job is asked of an agent by an event (kind 43001) whose one p tag names it. What comes of it
+// names the request in an e tag, and is in the same channel, or in none as well: that it was
+// accepted, how it goes on, its result or its failure, by the agent; and that it is cancelled, by
+// who has asked for it, or by the agent's owner. What a job is about, and in which order its events
+// come, is between those.
 
 var noJob = invalid("job request not found, or not yours to answer")
 

@@ -11,9 +11,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
-// JoinPolicy is what whoever joins a community with an invite has to accept first; nil asks for nothing. It never changes.
+// JoinPolicy is what whoever joins a community with an invite has to accept first; nil asks for
+// nothing. It never changes.
 type JoinPolicy struct {
-	// Terms are the terms of use, Privacy is the privacy policy, both in Markdown; either may be empty.
+	// Terms are the terms of use, Privacy is the privacy policy, both in Markdown; either may be
+	// empty.
 	Terms, Privacy string
 	// Age is set when whoever joins has to say that they are old enough.
 	Age bool
@@ -25,13 +27,16 @@ type JoinPolicy struct {
 // MaxJoinText is how long the terms, and the privacy policy, may be in bytes.
 const MaxJoinText = 256 << 10
 
-// NewJoinPolicy returns a policy whose receipts nobody makes without the secret. All replicas have the same.
+// NewJoinPolicy returns a policy whose receipts nobody makes without the secret. All replicas have
+// the same.
 func NewJoinPolicy(terms, privacy string, age bool, secret []byte) *JoinPolicy {
 	said, _ := json.Marshal([]any{terms, privacy, age}) // of which one cannot be read as another
 	version := sha256.Sum256(said)
 	derive := hmac.New(sha256.New, secret)
 	derive.Write([]byte("apiary join policy"))
-	return &JoinPolicy{Terms: terms, Privacy: privacy, Age: age, version: hex.EncodeToString(version[:16]), key: derive.Sum(nil)}
+	return &JoinPolicy{
+		Terms: terms, Privacy: privacy, Age: age, version: hex.EncodeToString(version[:16]), key: derive.Sum(nil),
+	}
 }
 
 // Version names what the policy says, in hexadecimal. Another policy has another one.
@@ -45,8 +50,8 @@ const (
 	AgeUnconfirmed = "age"
 )
 
-// Accept returns the receipt for who claims a code in a community, or what is wrong with the acceptance: OtherVersion or, of this
-// version, AgeUnconfirmed.
+// Accept returns the receipt for who claims a code in a community, or what is wrong with the
+// acceptance: OtherVersion or, of this version, AgeUnconfirmed.
 func (p *JoinPolicy) Accept(community int64, code, version string, ageConfirmed bool) (receipt, wrong string) {
 	switch {
 	case version != p.version:

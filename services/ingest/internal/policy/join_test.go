@@ -8,10 +8,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// A receipt is good for one code in one community, as long as the policy says the same, on every replica with the secret.
+// A receipt is good for one code in one community, as long as the policy says the same, on every
+// replica with the secret.
 func TestReceiptsOfJoinPolicies(t *testing.T) {
 	secret := []byte("secret")
-	p, replica := policy.NewJoinPolicy("terms", "privacy", true, secret), policy.NewJoinPolicy("terms", "privacy", true, secret)
+	p, replica := policy.NewJoinPolicy("terms", "privacy", true, secret),
+		policy.NewJoinPolicy("terms", "privacy", true, secret)
 	require.Equal(t, p.Version(), replica.Version())
 	receipt, wrong := p.Accept(1, "code", replica.Version(), true)
 	require.Empty(t, wrong)
@@ -37,7 +39,8 @@ func TestReceiptsOfJoinPolicies(t *testing.T) {
 			require.Empty(t, none)
 		}
 	}
-	young, wrong := policy.NewJoinPolicy("terms", "", false, secret).Accept(1, "code", policy.NewJoinPolicy("terms", "", false, secret).Version(), false)
+	young, wrong := policy.NewJoinPolicy("terms", "", false, secret).Accept(1, "code",
+		policy.NewJoinPolicy("terms", "", false, secret).Version(), false)
 	require.Empty(t, wrong)
 	require.NotEmpty(t, young)
 }

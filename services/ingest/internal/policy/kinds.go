@@ -8,8 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// CheckKind refuses the kinds that nobody may submit, whoever signed them. It comes before the signature is
-// looked at.
+// CheckKind refuses the kinds that nobody may submit, whoever signed them. It comes before the
+// signature is looked at.
 func CheckKind(k nostr.Kind) Verdict {
 	switch kind.Of(k).Sender {
 	case kind.Proof:
@@ -29,12 +29,12 @@ func CheckKind(k nostr.Kind) Verdict {
 	}
 }
 
-// UnknownKind answers an event of a kind that nobody may send, or that the community does not take because the
-// registry does not know it.
+// UnknownKind answers an event of a kind that nobody may send, or that the community does not take
+// because the registry does not know it.
 var UnknownKind = Verdict{fault.Restricted, "unknown event kind"}
 
-// checkCommand refuses kinds that ask the relay to do something that it does not do. To store them with
-// OK true would tell the client that it was done.
+// checkCommand refuses kinds that ask the relay to do something that it does not do. To store them
+// with OK true would tell the client that it was done.
 func checkCommand(k nostr.Kind) Verdict {
 	if kind.Of(k).Sender != kind.Command || isCarriedOut(k) {
 		return Verdict{}

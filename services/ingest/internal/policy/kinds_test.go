@@ -12,7 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Whatever the table keeps from clients is refused before the signature is looked at, and nothing else.
+// Whatever the table keeps from clients is refused before the signature is looked at, and nothing
+// else.
 func TestCheckKindReadsTheTable(t *testing.T) {
 	for n := range 1 << 16 {
 		k := nostr.Kind(n)
@@ -24,12 +25,16 @@ func TestCheckKindReadsTheTable(t *testing.T) {
 			require.True(t, v.Accepted(), "kind %d", k)
 		}
 	}
-	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "unknown event kind"}, policy.CheckKind(nostr.KindAuditEntry))
-	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}, policy.CheckKind(nostr.KindApprovalGranted))
-	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "authorization events cannot be submitted"}, policy.CheckKind(nostr.KindIdentityBinding))
+	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "unknown event kind"},
+		policy.CheckKind(nostr.KindAuditEntry))
+	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"},
+		policy.CheckKind(nostr.KindApprovalGranted))
+	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "authorization events cannot be submitted"},
+		policy.CheckKind(nostr.KindIdentityBinding))
 }
 
-// A profile is one for each author: in a private channel it would take the author's profile from everybody else.
+// A profile is one for each author: in a private channel it would take the author's profile from
+// everybody else.
 func TestGlobalKindsAreInNoChannel(t *testing.T) {
 	for _, h := range []string{"general", "no channel"} {
 		ev := nostrtest.Event(t, "alice", nostrtest.Kind(0), nostrtest.Content(`{}`), nostrtest.Tag("h", h))

@@ -89,7 +89,8 @@ var (
 	AdminIsSafe = Verdict{fault.Restricted, "only an owner can remove, ban or time out an admin"}
 	// TargetBanned answers the addition of a banned key.
 	TargetBanned = invalid("target is banned: lift the ban first")
-	// OwnerBanned answers the addition of a key whose own ban would be lifted with it, and that is banned with its owner.
+	// OwnerBanned answers the addition of a key whose own ban would be lifted with it, and that is
+	// banned with its owner.
 	OwnerBanned = invalid("target is banned with its owner: lift that ban first")
 	// NoReport answers a decision about a report that the community does not have.
 	NoReport = invalid("report not found")
@@ -104,8 +105,8 @@ func TimedOut(until int64) Verdict {
 	return Verdict{fault.Restricted, fmt.Sprintf("you are timed out until %d", until)}
 }
 
-// JudgeMeasure decides whether an actor with a role may remove, ban or time out a target with a role. Nobody does so to
-// an owner, and only owners to admins; so nobody does it to itself either.
+// JudgeMeasure decides whether an actor with a role may remove, ban or time out a target with a
+// role. Nobody does so to an owner, and only owners to admins; so nobody does it to itself either.
 func JudgeMeasure(actor, target Role) Verdict {
 	switch {
 	case !actor.Moderates():
@@ -164,7 +165,9 @@ func parseResolveReport(c *Candidate) (any, Verdict) {
 	action, _ := c.Event.Tags.First("action")
 	r.Action = ReportAction(action)
 	switch {
-	case !slices.Contains([]ReportAction{ReportDelete, ReportKick, ReportBan, ReportTimeout, ReportDismiss, ReportEscalate}, r.Action):
+	case !slices.Contains([]ReportAction{
+		ReportDelete, ReportKick, ReportBan, ReportTimeout, ReportDismiss, ReportEscalate,
+	}, r.Action):
 		return nil, invalid("action must be delete, kick, ban, timeout, dismiss or escalate")
 	case r.Status == ReportDismissed && r.Action != ReportDismiss:
 		return nil, invalid("a dismissed report has the action dismiss")
@@ -195,7 +198,8 @@ func parseReason(c *Candidate) (string, Verdict) {
 	return reason, Verdict{}
 }
 
-// parseUntil reads when a measure ends; that it has not yet, the rule of NIP-40 has seen to, which reads the same tag.
+// parseUntil reads when a measure ends; that it has not yet, the rule of NIP-40 has seen to, which
+// reads the same tag.
 func parseUntil(c *Candidate) (int64, Verdict) {
 	if c.ExpiresAt > lastMoment {
 		return 0, invalid("expiration is too far away")

@@ -8,8 +8,8 @@ import (
 
 // Most is how much there may be of channels, or of conversations; 0 is any number.
 type Most struct {
-	// Member is how many of them that are still there one key, its owner if it is an agent, and all agents of that one may
-	// have made together. It does not bind owners and admins of the community.
+	// Member is how many of them that are still there one key, its owner if it is an agent, and all
+	// agents of that one may have made together. It does not bind owners and admins of the community.
 	Member int
 	// Community is how many a community may have, archived ones included.
 	Community int
@@ -31,7 +31,9 @@ func (m Most) Judge(made Made, what string) Verdict {
 	case m.Community > 0 && made.Community >= m.Community:
 		return Verdict{fault.Restricted, fmt.Sprintf("the community has %d %s, as many as it may have", m.Community, what)}
 	case m.Member > 0 && made.Member >= m.Member && !made.Moderator:
-		return Verdict{fault.Restricted, fmt.Sprintf("you and your agents have made %d %s, as many as you may", m.Member, what)}
+		return Verdict{
+			fault.Restricted, fmt.Sprintf("you and your agents have made %d %s, as many as you may", m.Member, what),
+		}
 	}
 	return Verdict{}
 }

@@ -19,11 +19,12 @@ type ReferenceKey struct {
 // maxReferences is how many earlier events an event may refer to.
 const maxReferences = 50
 
-// unreferenced answers an event that would show in any other channel as well, where that is not wanted.
+// unreferenced answers an event that would show in any other channel as well, where that is not
+// wanted.
 var unreferenced = invalid("messages here must refer to earlier events of the channel, and to no others (previous tag)")
 
-// References are the earlier events that the candidate refers to, each once. It is false when some of what is in its
-// previous tags cannot name an event, or when there is too much of it.
+// References are the earlier events that the candidate refers to, each once. It is false when some
+// of what is in its previous tags cannot name an event, or when there is too much of it.
 func (c *Candidate) References() (refs []Reference, ok bool) {
 	for t := range c.Event.Tags.All("previous") {
 		for _, text := range t[1:] {
@@ -42,14 +43,16 @@ func (c *Candidate) References() (refs []Reference, ok bool) {
 	return refs, true
 }
 
-// IsMessage reports whether the event is something that is said in a channel and kept: not what is about the channel or
-// about another event.
+// IsMessage reports whether the event is something that is said in a channel and kept: not what is
+// about the channel or about another event.
 func (c *Candidate) IsMessage() bool {
 	rules := kind.Of(c.Event.Kind)
-	return c.Channel != "" && c.Command == nil && !c.IsEphemeral() && (rules.Scope == kind.Channel || rules.Scope == kind.Optional)
+	return c.Channel != "" && c.Command == nil && !c.IsEphemeral() &&
+		(rules.Scope == kind.Channel || rules.Scope == kind.Optional)
 }
 
-// admitReferences keeps a message out of a channel that it was not written for, if the channel asks for that.
+// admitReferences keeps a message out of a channel that it was not written for, if the channel asks
+// for that.
 func admitReferences(c *Candidate, st *State) Verdict {
 	if !st.Channels[c.ChannelKey()].PreviousRequired || !c.IsMessage() {
 		return Verdict{}

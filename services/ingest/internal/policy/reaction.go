@@ -8,7 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Reaction is what somebody says of an event (NIP-25). There is at most one of a target, an author and an emoji.
+// Reaction is what somebody says of an event (NIP-25). There is at most one of a target, an author
+// and an emoji.
 type Reaction struct {
 	// Target is the event that it is about.
 	Target nostr.ID
@@ -21,12 +22,12 @@ const (
 	like        = "+"
 )
 
-// noReactionTarget answers a reaction in a channel to what is missing there, deleted, in another channel or in
-// another community.
+// noReactionTarget answers a reaction in a channel to what is missing there, deleted, in another
+// channel or in another community.
 var noReactionTarget = invalid("reaction target event not found")
 
-// ReactionOf returns what a reaction says and of which event: the one that its last e tag with an id names. It
-// returns false for other kinds, and for a reaction that names no event.
+// ReactionOf returns what a reaction says and of which event: the one that its last e tag with an
+// id names. It returns false for other kinds, and for a reaction that names no event.
 func ReactionOf(ev *nostr.Event) (Reaction, bool) {
 	if ev.Kind != nostr.KindReaction {
 		return Reaction{}, false
@@ -40,8 +41,8 @@ func ReactionOf(ev *nostr.Event) (Reaction, bool) {
 	return r, named
 }
 
-// parseReaction reads a reaction. One without an h tag may be about an event of another relay, or about no event
-// at all: it is for Settle to find out.
+// parseReaction reads a reaction. One without an h tag may be about an event of another relay, or
+// about no event at all: it is for Settle to find out.
 func (c *Candidate) parseReaction() Verdict {
 	if n := utf8.RuneCountInString(c.Event.Content); n > maxReaction {
 		return invalid(fmt.Sprintf("reaction exceeds %d characters (got %d)", maxReaction, n))

@@ -17,7 +17,8 @@ type referenceRule struct {
 }
 
 var (
-	// notEditable answers also an edit of what somebody else wrote, and in a channel that the editor cannot see.
+	// notEditable answers also an edit of what somebody else wrote, and in a channel that the editor
+	// cannot see.
 	notEditable = invalid("edit target not found or not editable by you")
 	noTarget    = invalid("target event not found")
 )
@@ -54,7 +55,8 @@ var references = map[nostr.Kind]referenceRule{
 	nostr.KindMessageReminder: {missing: noTarget},
 }
 
-// parseReference reads which event of its channel an event is about: the one that its first e tag with an id names.
+// parseReference reads which event of its channel an event is about: the one that its first e tag
+// with an id names.
 func (c *Candidate) parseReference() Verdict {
 	rule, ok := references[c.Event.Kind]
 	if !ok {
@@ -84,7 +86,8 @@ func (c *Candidate) admitReference(st *State) Verdict {
 	return Verdict{}
 }
 
-// hideChannel turns the answer to who cannot see the channel into that of an edit whose target is missing.
+// hideChannel turns the answer to who cannot see the channel into that of an edit whose target is
+// missing.
 func hideChannel(c *Candidate, v Verdict) Verdict {
 	if v == NotChannelMember && c.Event.Kind == nostr.KindMessageEdit {
 		return notEditable

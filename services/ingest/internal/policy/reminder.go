@@ -6,8 +6,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// parseReminder reads when a reminder is due (NIP-ER). What it is about is encrypted to its author; that it is done or
-// cancelled shows in that it is due no more.
+// parseReminder reads when a reminder is due (NIP-ER). What it is about is encrypted to its author;
+// that it is done or cancelled shows in that it is due no more.
 func (c *Candidate) parseReminder(now time.Time) Verdict {
 	at, ok, err := c.Event.NotBefore()
 	switch {

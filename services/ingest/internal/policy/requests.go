@@ -14,7 +14,8 @@ const allRelays = "ALL_RELAYS"
 // maxVanishHosts is how many relays of a request to vanish are looked at.
 const maxVanishHosts = 512
 
-// parseVanish reads which relays the request is for. Whether this one is among them, the database knows.
+// parseVanish reads which relays the request is for. Whether this one is among them, the database
+// knows.
 func (c *Candidate) parseVanish() Verdict {
 	v := &Vanish{}
 	for t := range c.Event.Tags.All("relay") {
@@ -39,8 +40,8 @@ const protectedTag = "-"
 
 func isProtected(tags nostr.Tags) bool { return tags.Count(protectedTag) > 0 }
 
-// embedsProtected reports whether the content of a repost holds a protected event. The content is what somebody
-// else's client made of it, so nothing is asked of it but that its tags can be found.
+// embedsProtected reports whether the content of a repost holds a protected event. The content is
+// what somebody else's client made of it, so nothing is asked of it but that its tags can be found.
 func embedsProtected(content string) bool {
 	var embedded struct {
 		Tags [][]any `json:"tags"`

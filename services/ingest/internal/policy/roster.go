@@ -46,7 +46,8 @@ type (
 	}
 	// JoinRelay is kind 28934.
 	JoinRelay struct {
-		// Claim is the invite code, as it was sent, and Receipt that of the JoinPolicy, empty without one.
+		// Claim is the invite code, as it was sent, and Receipt that of the JoinPolicy, empty without
+		// one.
 		Claim, Receipt string
 	}
 	// LeaveRelay is kind 28936.
@@ -110,8 +111,9 @@ func parseChangeRole(c *Candidate) (any, Verdict) {
 	return &ChangeRole{target, role}, v
 }
 
-// parseSetProfile reads what is to be set. A command without a tag clears the icon, as older clients do it. Pages of a channel have no
-// threads' replies between the messages, so that is all that can be asked for.
+// parseSetProfile reads what is to be set. A command without a tag clears the icon, as older
+// clients do it. Pages of a channel have no threads' replies between the messages, so that is all
+// that can be asked for.
 func parseSetProfile(c *Candidate) (any, Verdict) {
 	icon, sets := c.Event.Tags.First("icon")
 	replies, display := c.Event.Tags.First("thread_replies_in_channel")
@@ -137,7 +139,8 @@ func parseSetProfile(c *Candidate) (any, Verdict) {
 	return p, Verdict{}
 }
 
-// NoRepliesInChannel answers the wish to have the replies of threads among the messages of their channel.
+// NoRepliesInChannel answers the wish to have the replies of threads among the messages of their
+// channel.
 var NoRepliesInChannel = Verdict{fault.Restricted, "this relay does not show thread replies in channels"}
 
 func isIcon(icon string) bool {
@@ -166,8 +169,8 @@ func parseLeaveRelay(c *Candidate) (any, Verdict) {
 	return &LeaveRelay{}, Verdict{}
 }
 
-// Judge decides on an addition by an actor with a role. Whoever is a member already keeps its role, which the
-// store sees.
+// Judge decides on an addition by an actor with a role. Whoever is a member already keeps its role,
+// which the store sees.
 func (a *AddMember) Judge(actor Role) Verdict {
 	switch {
 	case !actor.Moderates():
@@ -178,8 +181,8 @@ func (a *AddMember) Judge(actor Role) Verdict {
 	return Verdict{}
 }
 
-// Judge decides on a removal by an actor with a role, of a target with a role. Owners remove admins and members,
-// admins members.
+// Judge decides on a removal by an actor with a role, of a target with a role. Owners remove admins
+// and members, admins members.
 func (r *RemoveMember) Judge(by nostr.PubKey, actor, target Role) Verdict {
 	switch {
 	case !actor.Moderates():
@@ -196,8 +199,8 @@ func (r *RemoveMember) Judge(by nostr.PubKey, actor, target Role) Verdict {
 	return Verdict{}
 }
 
-// AdmittedByOwner is what a moderator is told who has removed an agent that stays admitted through its owner (NIP-OA): to keep it out
-// takes a ban of the agent, or the removal of its owner.
+// AdmittedByOwner is what a moderator is told who has removed an agent that stays admitted through
+// its owner (NIP-OA): to keep it out takes a ban of the agent, or the removal of its owner.
 func AdmittedByOwner(owner nostr.PubKey) Verdict {
 	answer, _ := json.Marshal(struct {
 		AdmittedBy nostr.PubKey `json:"admitted_by"`
@@ -220,7 +223,8 @@ func (r *ChangeRole) Judge(by nostr.PubKey, actor, target Role) Verdict {
 	return Verdict{}
 }
 
-// Judge decides on a change of the profile. A community that nobody looks after takes its icon from anybody.
+// Judge decides on a change of the profile. A community that nobody looks after takes its icon from
+// anybody.
 func (p *SetProfile) Judge(actor Role, looksAfter bool) Verdict {
 	if (looksAfter || p.Display) && !actor.Moderates() {
 		return notModerator

@@ -21,12 +21,13 @@ type Target struct {
 type Standing struct {
 	// OwnsAuthor is set for the owner of the agent that has written it (NIP-OA).
 	OwnsAuthor bool
-	// Named is set for who is named in one of its p tags, and OwnsNamed for the owner of an agent that is.
+	// Named is set for who is named in one of its p tags, and OwnsNamed for the owner of an agent that
+	// is.
 	Named, OwnsNamed bool
 }
 
-// Targets are the events of which the State has to know whether they are stored, for the candidate to be judged. A
-// deletion's are not among them: it may name what is not there.
+// Targets are the events of which the State has to know whether they are stored, for the candidate
+// to be judged. A deletion's are not among them: it may name what is not there.
 func (c *Candidate) Targets() []nostr.ID {
 	switch {
 	case c.Reaction != nil:
@@ -41,12 +42,14 @@ func (c *Candidate) Targets() []nostr.ID {
 	return nil
 }
 
-// FollowsTarget reports whether the candidate belongs to the channel of its target, whichever that is.
+// FollowsTarget reports whether the candidate belongs to the channel of its target, whichever that
+// is.
 func (c *Candidate) FollowsTarget() bool { return c.Reaction != nil && c.Channel == "" }
 
-// Settle returns the candidate in its place: a reply in its thread, and what follows its target in the channel of
-// that. If the author of a reaction may not read the target, or there is none here, the candidate is what it would
-// be without one, an event of no channel: the two make no difference, now or later.
+// Settle returns the candidate in its place: a reply in its thread, and what follows its target in
+// the channel of that. If the author of a reaction may not read the target, or there is none here,
+// the candidate is what it would be without one, an event of no channel: the two make no
+// difference, now or later.
 func Settle(c *Candidate, st *State) *Candidate {
 	settled := *c
 	if c.Reply != nil {
@@ -67,15 +70,15 @@ func Settle(c *Candidate, st *State) *Candidate {
 	return &settled
 }
 
-// target returns a stored event, unless it is of a kind that is not for everybody in its channel: of those nobody
-// is told whether they are there.
+// target returns a stored event, unless it is of a kind that is not for everybody in its channel:
+// of those nobody is told whether they are there.
 func (st *State) target(community int64, id nostr.ID) (Target, bool) {
 	t, ok := st.Targets[EventKey{community, id}]
 	return t, ok && kind.Of(t.Kind).Readers == kind.Everybody
 }
 
-// admitTargets decides whether the candidate's targets allow it. What is stored already passes: its target may have
-// gone since, and it is a duplicate.
+// admitTargets decides whether the candidate's targets allow it. What is stored already passes: its
+// target may have gone since, and it is a duplicate.
 func admitTargets(c *Candidate, st *State) Verdict {
 	switch {
 	case st.Stored[c.Key()]:

@@ -8,8 +8,8 @@ import (
 type Reply struct {
 	// Parent is the event that is answered.
 	Parent nostr.ID
-	// Root is the thread's first event, which is in no thread itself. Until Settle it is what the message says,
-	// zero if it says nothing.
+	// Root is the thread's first event, which is in no thread itself. Until Settle it is what the
+	// message says, zero if it says nothing.
 	Root nostr.ID
 	// Depth is 1 for an answer to the root and one more for each step; 0 until Settle.
 	Depth int
@@ -17,14 +17,15 @@ type Reply struct {
 	Broadcast bool
 }
 
-// InThread reports whether the message is shown in its thread alone, and not among those of its channel.
+// InThread reports whether the message is shown in its thread alone, and not among those of its
+// channel.
 func (r *Reply) InThread() bool { return r.Depth > 0 && (!r.Broadcast || r.Depth > 1) }
 
 // MaxDepth is how deep a thread may be.
 const MaxDepth = 100
 
-// MaxParticipants is how many authors the relay names in the summary of a thread, and SummaryBytes an upper estimate of
-// that summary's JSON.
+// MaxParticipants is how many authors the relay names in the summary of a thread, and SummaryBytes
+// an upper estimate of that summary's JSON.
 const (
 	MaxParticipants = 10
 	SummaryBytes    = 1536
@@ -44,7 +45,8 @@ var (
 	threadTooDeep = invalid("thread depth limit exceeded")
 )
 
-// IsMessage reports whether events of the kind are messages of a channel, which threads are made of.
+// IsMessage reports whether events of the kind are messages of a channel, which threads are made
+// of.
 func IsMessage(k nostr.Kind) bool {
 	switch k {
 	case nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment:
@@ -86,8 +88,9 @@ func (c *Candidate) parseReply() Verdict {
 	return Verdict{}
 }
 
-// place finds where in a thread a reply is. A parent that the relay knows no thread of is a root; or it is from
-// before threads were kept, or only refers to a root, and then it names that in an e tag.
+// place finds where in a thread a reply is. A parent that the relay knows no thread of is a root;
+// or it is from before threads were kept, or only refers to a root, and then it names that in an e
+// tag.
 func (c *Candidate) place(st *State) (Reply, Verdict) {
 	r := *c.Reply
 	parent, ok := st.target(c.Community, r.Parent)
@@ -97,7 +100,8 @@ func (c *Candidate) place(st *State) (Reply, Verdict) {
 	root, depth := parent.Root, parent.Depth+1
 	if parent.Depth == 0 {
 		root = r.Parent
-		if named, ok := st.target(c.Community, r.Root); ok && named.Channel == c.Channel && named.Depth == 0 && st.RootNamed[c.Key()] {
+		if named, ok := st.target(c.Community, r.Root); ok && named.Channel == c.Channel && named.Depth == 0 &&
+			st.RootNamed[c.Key()] {
 			root, depth = r.Root, 2
 		}
 	}

@@ -12,7 +12,8 @@ type Verdict struct {
 	Message string
 }
 
-// Accepted reports whether the event was stored, or passed on if it is ephemeral, by this submission.
+// Accepted reports whether the event was stored, or passed on if it is ephemeral, by this
+// submission.
 func (v Verdict) Accepted() bool { return v.Reason == fault.Accepted }
 
 // The verdicts that more than one place gives.

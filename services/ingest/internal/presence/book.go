@@ -14,7 +14,8 @@ type userKey struct {
 	pubkey    nostr.PubKey
 }
 
-// book is the state of the bucket. The zero value is not usable: newBook makes one. It is bounded by the bucket.
+// book is the state of the bucket. The zero value is not usable: newBook makes one. It is bounded
+// by the bucket.
 type book struct {
 	users map[userKey]*user
 	// recorded holds the sessions, least recently recorded first.
@@ -32,7 +33,8 @@ type user struct {
 	// status is the latest that was announced, at announcedAt; empty for none.
 	status      string
 	announcedAt int64
-	// word is the event that the relay has signed about it last, at saidAt in Unix seconds; nil for none.
+	// word is the event that the relay has signed about it last, at saidAt in Unix seconds; nil for
+	// none.
 	word     []byte
 	saidAt   int64
 	sessions map[string]*list.Element // by gateway
@@ -60,8 +62,8 @@ type mark struct {
 	at              time.Time
 }
 
-// departure is the end of the last session of somebody who was online. Every replica that follows the bucket gives
-// it the same epoch and revision, and no other departure has them.
+// departure is the end of the last session of somebody who was online. Every replica that follows
+// the bucket gives it the same epoch and revision, and no other departure has them.
 type departure struct {
 	userKey
 	epoch, revision uint64
@@ -87,7 +89,9 @@ func (b *book) record(k userKey, gateway string, r *busv1.PresenceRecord, revisi
 	}
 	e := u.sessions[gateway]
 	if e == nil {
-		u.sessions[gateway] = b.recorded.PushBack(&session{user: u, gateway: gateway, epoch: b.epoch, revision: revision, at: now})
+		u.sessions[gateway] = b.recorded.PushBack(&session{
+			user: u, gateway: gateway, epoch: b.epoch, revision: revision, at: now,
+		})
 		return
 	}
 	s := sessionOf(e)
@@ -117,8 +121,8 @@ func (b *book) unmark(p place) {
 	}
 }
 
-// revision is that of the last entry about a key at a gateway in the bucket, or of the mark that it was deleted; 0 if there is
-// neither.
+// revision is that of the last entry about a key at a gateway in the bucket, or of the mark that it
+// was deleted; 0 if there is neither.
 func (b *book) revision(k userKey, gateway string) uint64 {
 	if e := b.session(k, gateway); e != nil {
 		if s := sessionOf(e); s.epoch == b.epoch {
@@ -132,7 +136,8 @@ func (b *book) revision(k userKey, gateway string) uint64 {
 	return 0
 }
 
-// expire ends the sessions that were recorded before some time, and forgets what was deleted before it.
+// expire ends the sessions that were recorded before some time, and forgets what was deleted before
+// it.
 func (b *book) expire(before time.Time) []departure {
 	for e := b.marked.Front(); e != nil && markOf(e).at.Before(before); e = b.marked.Front() {
 		b.unmark(markOf(e).place)
@@ -164,7 +169,8 @@ func (b *book) drop(e *list.Element, epoch, revision uint64) (departure, bool) {
 	return departure{userKey: s.user.key, epoch: epoch, revision: revision}, isOnline(s.user.status)
 }
 
-// said returns what the relay has signed about a key's present status, unless that was before since; nil for nothing.
+// said returns what the relay has signed about a key's present status, unless that was before
+// since; nil for nothing.
 func (b *book) said(k userKey, since int64) []byte {
 	if u := b.users[k]; u != nil && u.saidAt >= since {
 		return u.word

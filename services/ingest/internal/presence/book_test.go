@@ -121,7 +121,8 @@ func TestWhatIsNotRepeatedExpires(t *testing.T) {
 	require.Zero(t, b.recorded.Len())
 }
 
-// TestReplicasAgree: whoever gets the same entries has the same statuses and departures, with the same names.
+// TestReplicasAgree: whoever gets the same entries has the same statuses and departures, with the
+// same names.
 func TestReplicasAgree(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -129,7 +130,9 @@ func TestReplicasAgree(t *testing.T) {
 		var left, otherLeft []departure
 		sessions := make(map[userKey]map[string]bool)
 		for i := range uint64(rapid.IntRange(0, 50).Draw(t, "entries")) {
-			k := userKey{community: rapid.Int64Range(1, 2).Draw(t, "community"), pubkey: [32]byte{rapid.Byte().Draw(t, "key") % 3}}
+			k := userKey{
+				community: rapid.Int64Range(1, 2).Draw(t, "community"), pubkey: [32]byte{rapid.Byte().Draw(t, "key") % 3},
+			}
 			gateway := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "gateway")
 			if rapid.Bool().Draw(t, "deleted") {
 				for b, list := range map[*book]*[]departure{one: &left, other: &otherLeft} {
@@ -140,7 +143,8 @@ func TestReplicasAgree(t *testing.T) {
 				delete(sessions[k], gateway)
 				continue
 			}
-			r := announced(rapid.SampledFrom([]string{"online", "away", "offline"}).Draw(t, "status"), rapid.Int64Range(0, 5).Draw(t, "at"))
+			r := announced(rapid.SampledFrom([]string{"online", "away", "offline"}).Draw(t, "status"),
+				rapid.Int64Range(0, 5).Draw(t, "at"))
 			one.record(k, gateway, r, i, start)
 			other.record(k, gateway, r, i, start)
 			other.record(k, gateway, r, i, start) // twice, as after a lost connection
@@ -167,8 +171,9 @@ func TestReplicasAgree(t *testing.T) {
 func TestStatusOf(t *testing.T) {
 	t.Parallel()
 	for content, want := range map[string]string{
-		"": "", " online\n": "online", "offline": "offline", `{"status":"away","text":"lunch"}`: "away", `{"status":1}`: `{"status":1}`,
-		`{}`: "", `{"status":" "}`: "", "{": "{",
+		"": "", " online\n": "online", "offline": "offline", `{"status":"away","text":"lunch"}`: "away",
+		`{"status":1}`: `{"status":1}`,
+		`{}`:           "", `{"status":" "}`: "", "{": "{",
 		strings.Repeat("x", 200):                                 strings.Repeat("x", 128),
 		"x" + strings.Repeat("é", 100):                           "x" + strings.Repeat("é", 63),
 		fmt.Sprintf(`{"status":"%s"}`, strings.Repeat("y", 200)): strings.Repeat("y", 128),

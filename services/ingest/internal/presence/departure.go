@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxLeft bounds the departures that wait to be told. What is beyond is left out: clients that ask see it.
+	// maxLeft bounds the departures that wait to be told. What is beyond is left out: clients that ask
+	// see it.
 	maxLeft = 1 << 16
 	// leftPage is how many departures are told on one reading of access versions.
 	leftPage = 256
@@ -77,8 +78,9 @@ func (s *Service) page() []departure {
 	return s.left[:min(len(s.left), leftPage)]
 }
 
-// leftAt returns when somebody left, for the event that says so. Whoever leaves twice in a second has left again in the
-// next one: otherwise the two were one event, and who listens would not get the second. Only the tell goroutine calls it.
+// leftAt returns when somebody left, for the event that says so. Whoever leaves twice in a second
+// has left again in the next one: otherwise the two were one event, and who listens would not get
+// the second. Only the tell goroutine calls it.
 func (s *Service) leftAt(k userKey) int64 {
 	at := s.Now().Unix()
 	if last, again := s.told[k]; again {

@@ -26,7 +26,8 @@ const (
 	syncTimeout = 2 * time.Second
 	// announceTimeout bounds the writing of announcements, which wait for it.
 	announceTimeout = 2 * time.Second
-	// maxInFlight is how many records of one call may be unacknowledged: events share the bus with them.
+	// maxInFlight is how many records of one call may be unacknowledged: events share the bus with
+	// them.
 	maxInFlight = 32
 	// sweepsPerTTL is how exactly records expire, but they are looked at once in sweepMost at least.
 	sweepsPerTTL = 8
@@ -60,7 +61,8 @@ type Config struct {
 type Deps struct {
 	Bus   Bus
 	Store StateReader
-	// Key signs what the relay says. Without it nothing is said: questions are refused, and departures not told.
+	// Key signs what the relay says. Without it nothing is said: questions are refused, and departures
+	// not told.
 	Key *nostr.SecretKey
 	// Now is the clock of what is signed and announced.
 	Now func() time.Time
@@ -68,13 +70,15 @@ type Deps struct {
 	Log *slog.Logger
 }
 
-// Service implements ingestv1.PresenceServiceServer and lifecycle.Service. It is safe for concurrent use.
+// Service implements ingestv1.PresenceServiceServer and lifecycle.Service. It is safe for
+// concurrent use.
 type Service struct {
 	ingestv1.UnimplementedPresenceServiceServer
 	cfg Config
 	Deps
 	signers *semaphore.Weighted
-	// told holds the departures that were told of this second and later. Only the tell goroutine touches it.
+	// told holds the departures that were told of this second and later. Only the tell goroutine
+	// touches it.
 	told map[userKey]int64
 
 	mu   sync.Mutex
@@ -102,7 +106,9 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.sweep(ctx) })
 	wg.Go(func() { s.tell(ctx) })
-	err := s.Bus.Follow(ctx, subject.BucketPresence, bus.Follower{Begin: s.begin, Each: func(e bus.Entry) { s.take(ctx, e) }})
+	err := s.Bus.Follow(ctx, subject.BucketPresence, bus.Follower{Begin: s.begin, Each: func(e bus.Entry) {
+		s.take(ctx, e)
+	}})
 	wg.Wait()
 	if ctx.Err() == nil {
 		return fmt.Errorf("follow bucket: %w", err)
@@ -152,9 +158,9 @@ func (s *Service) movedLocked(revision uint64) {
 	}
 }
 
-// sync returns when the book holds everything that was in the bucket at the time of the call, and nothing that had
-// expired by then: only a book that is up to date tells that nothing newer has come. The error is a *fault.Error: it
-// cannot be known whether it does.
+// sync returns when the book holds everything that was in the bucket at the time of the call, and
+// nothing that had expired by then: only a book that is up to date tells that nothing newer has
+// come. The error is a *fault.Error: it cannot be known whether it does.
 func (s *Service) sync(ctx context.Context) error {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
@@ -211,8 +217,8 @@ func (s *Service) sweep(ctx context.Context) {
 	}
 }
 
-// Announce records what accepted announcements say. It returns when that is done, or has failed: an announcement was
-// delivered by then, and presence is no reason to say otherwise.
+// Announce records what accepted announcements say. It returns when that is done, or has failed: an
+// announcement was delivered by then, and presence is no reason to say otherwise.
 func (s *Service) Announce(ctx context.Context, announcements []*policy.Candidate) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
@@ -236,7 +242,8 @@ func (s *Service) Announce(ctx context.Context, announcements []*policy.Candidat
 	}
 }
 
-// Forget deletes the records of a community that nobody uses any more, and returns when that is done.
+// Forget deletes the records of a community that nobody uses any more, and returns when that is
+// done.
 func (s *Service) Forget(ctx context.Context, community int64) error {
 	if err := s.sync(ctx); err != nil {
 		return err
@@ -266,7 +273,8 @@ type write struct {
 	refused bool
 }
 
-// write writes records, in order, and waits for all of them. If none has failed but some were refused, the error is ErrRevision.
+// write writes records, in order, and waits for all of them. If none has failed but some were
+// refused, the error is ErrRevision.
 func (s *Service) write(ctx context.Context, writes []write) error {
 	var refused error
 	for len(writes) > 0 {

@@ -139,7 +139,9 @@ type between struct {
 	do func()
 }
 
-func (b *between) PutKeyAfter(ctx context.Context, bucket, key string, value []byte, revision uint64) (*bus.Future, error) {
+func (b *between) PutKeyAfter(
+	ctx context.Context, bucket, key string, value []byte, revision uint64,
+) (*bus.Future, error) {
 	if do := b.do; do != nil {
 		b.do = nil
 		do()
@@ -147,8 +149,8 @@ func (b *between) PutKeyAfter(ctx context.Context, bucket, key string, value []b
 	return b.Bus.PutKeyAfter(ctx, bucket, key, value, revision)
 }
 
-// A client announces something as soon as it has come, while the gateway reports that it has: the record of the one does not
-// forget the other, also for those who hear of the last record only.
+// A client announces something as soon as it has come, while the gateway reports that it has: the
+// record of the one does not forget the other, also for those who hear of the last record only.
 func TestAReportForgetsNoAnnouncement(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
@@ -167,8 +169,9 @@ func TestAReportForgetsNoAnnouncement(t *testing.T) {
 	}
 }
 
-// TestAReportOfWhatHasEnded has records that end in the bucket before a replica counts them as old, as one does that has read them
-// late: those who are still there are recorded again with what they announced, however many they are.
+// TestAReportOfWhatHasEnded has records that end in the bucket before a replica counts them as old,
+// as one does that has read them late: those who are still there are recorded again with what they
+// announced, however many they are.
 func TestAReportOfWhatHasEnded(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
@@ -216,7 +219,9 @@ func TestDeparturesAreTold(t *testing.T) {
 	server := bustest.New(t)
 	one := replica(t, server, nostrtest.Key("relay"))
 	other := replica(t, server, nostrtest.Key("relay"))
-	one.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", "online"), announcement("bob", "G1", "online")})
+	one.Announce(t.Context(), []*policy.Candidate{
+		announcement("alice", "G1", "online"), announcement("bob", "G1", "online"),
+	})
 	report(t, one, "G1", true, "alice")
 	report(t, other, "G1", true, "bob")
 	b := server.Connect(t)
@@ -259,8 +264,8 @@ func TestACommunityIsForgotten(t *testing.T) {
 	require.Zero(t, state.LastSeq)
 }
 
-// Whoever leaves, comes back and leaves in one second has left twice: the same event again would be dropped as a repeat, and
-// who has seen the return would not see the end.
+// Whoever leaves, comes back and leaves in one second has left twice: the same event again would be
+// dropped as a repeat, and who has seen the return would not see the end.
 func TestDeparturesOfOneSecondAreTwoEvents(t *testing.T) {
 	t.Parallel()
 	const times = 3
@@ -278,17 +283,18 @@ func TestDeparturesOfOneSecondAreTwoEvents(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var created []int64
-	err := b.ConsumeOrdered(ctx, subject.StreamEphemeral, subject.AllEphemeral, 1, func(_ context.Context, m bus.Msg) error {
-		var batch busv1.EnvelopeBatch
-		require.NoError(t, proto.Unmarshal(m.Data, &batch))
-		ev, err := wire.DecodeEvent(batch.GetEnvelopes()[0].GetRaw(), wire.DefaultLimits())
-		require.NoError(t, err)
-		created = append(created, ev.CreatedAt)
-		if len(created) == times {
-			stop()
-		}
-		return nil
-	})
+	err := b.ConsumeOrdered(ctx, subject.StreamEphemeral, subject.AllEphemeral, 1,
+		func(_ context.Context, m bus.Msg) error {
+			var batch busv1.EnvelopeBatch
+			require.NoError(t, proto.Unmarshal(m.Data, &batch))
+			ev, err := wire.DecodeEvent(batch.GetEnvelopes()[0].GetRaw(), wire.DefaultLimits())
+			require.NoError(t, err)
+			created = append(created, ev.CreatedAt)
+			if len(created) == times {
+				stop()
+			}
+			return nil
+		})
 	require.ErrorIs(t, err, context.Canceled)
 	require.Equal(t, []int64{now.Unix(), now.Unix() + 1, now.Unix() + 2}, created)
 }
@@ -321,7 +327,8 @@ func TestPresenceRefusals(t *testing.T) {
 	server.Stop(t)
 	_, err = s.GetPresence(t.Context(), &ingestv1.GetPresenceRequest{Community: 1, Pubkeys: [][]byte{key[:]}})
 	require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
-	_, err = s.ReportSessions(t.Context(), &ingestv1.ReportSessionsRequest{Gateway: "G", Sessions: []*ingestv1.Session{{Community: 1, Pubkey: key[:]}}})
+	_, err = s.ReportSessions(t.Context(),
+		&ingestv1.ReportSessionsRequest{Gateway: "G", Sessions: []*ingestv1.Session{{Community: 1, Pubkey: key[:]}}})
 	require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 }
 

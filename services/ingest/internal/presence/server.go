@@ -19,15 +19,19 @@ import (
 const (
 	maxSessions = 512
 	maxKeys     = 500
-	// wordSeconds is for how long an event of the relay about somebody is given out, as long as the status stays.
-	// When many clients come back at once they ask about the same users, and a signature costs more than all else.
+	// wordSeconds is for how long an event of the relay about somebody is given out, as long as the
+	// status stays. When many clients come back at once they ask about the same users, and a signature
+	// costs more than all else.
 	wordSeconds = 5
-	// reportAttempts is how often a report is tried while keys announce something themselves, as those do that have just come.
+	// reportAttempts is how often a report is tried while keys announce something themselves, as those
+	// do that have just come.
 	reportAttempts = 4
 )
 
 // ReportSessions records which keys a gateway has connections of.
-func (s *Service) ReportSessions(ctx context.Context, req *ingestv1.ReportSessionsRequest) (*ingestv1.ReportSessionsResponse, error) {
+func (s *Service) ReportSessions(
+	ctx context.Context, req *ingestv1.ReportSessionsRequest,
+) (*ingestv1.ReportSessionsResponse, error) {
 	gateway, err := subject.ParseGateway(req.GetGateway())
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, "malformed gateway", err)
@@ -43,7 +47,8 @@ func (s *Service) ReportSessions(ctx context.Context, req *ingestv1.ReportSessio
 		}
 	}
 	for attempt := 1; ; attempt++ {
-		// A record must not forget what the key has announced elsewhere, nor what it announces here at this moment.
+		// A record must not forget what the key has announced elsewhere, nor what it announces here at
+		// this moment.
 		if err := s.sync(ctx); err != nil {
 			return nil, err
 		}
@@ -67,7 +72,8 @@ func (s *Service) ReportSessions(ctx context.Context, req *ingestv1.ReportSessio
 type sighting struct {
 	key  userKey
 	gone bool
-	// refused is the revision after which its record was not written, as it was not the last one; 0 for none.
+	// refused is the revision after which its record was not written, as it was not the last one; 0
+	// for none.
 	refused uint64
 }
 
@@ -82,8 +88,8 @@ func (s *Service) records(gateway string, sightings []sighting) []write {
 			status, at := s.book.status(r.key)
 			after := s.book.revision(r.key, gateway)
 			if after == r.refused {
-				// Nothing newer has come, so it has ended in the bucket. Here it is younger, if it was read long after it was
-				// written, and what the key has announced goes on.
+				// Nothing newer has come, so it has ended in the bucket. Here it is younger, if it was read
+				// long after it was written, and what the key has announced goes on.
 				after = 0
 			}
 			writes = append(writes, write{
@@ -97,7 +103,9 @@ func (s *Service) records(gateway string, sightings []sighting) []write {
 }
 
 // GetPresence tells who of some keys is online.
-func (s *Service) GetPresence(ctx context.Context, req *ingestv1.GetPresenceRequest) (*ingestv1.GetPresenceResponse, error) {
+func (s *Service) GetPresence(
+	ctx context.Context, req *ingestv1.GetPresenceRequest,
+) (*ingestv1.GetPresenceResponse, error) {
 	if s.Key == nil {
 		return nil, fault.New(fault.Unsupported, "this relay has no key to sign presence with")
 	}

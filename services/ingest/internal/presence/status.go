@@ -13,8 +13,8 @@ const (
 	offline = "offline"
 )
 
-// statusOf reads the status out of the content of an announcement: the text itself, or the member status of a JSON
-// object. It may be empty, which announces nothing.
+// statusOf reads the status out of the content of an announcement: the text itself, or the member
+// status of a JSON object. It may be empty, which announces nothing.
 func statusOf(content string) string {
 	status := strings.TrimSpace(content)
 	if strings.HasPrefix(status, "{") {

@@ -53,8 +53,8 @@ func (c *addressColumns) add(a address) {
 	c.ds = append(c.ds, []byte(a.d))
 }
 
-// newer reports whether version (createdAt, id) wins over the other: the newer one, on a tie the one with
-// the lower id (NIP-01).
+// newer reports whether version (createdAt, id) wins over the other: the newer one, on a tie the
+// one with the lower id (NIP-01).
 func newer(createdAt int64, id nostr.ID, otherCreatedAt int64, otherID nostr.ID) bool {
 	if createdAt != otherCreatedAt {
 		return createdAt > otherCreatedAt

@@ -11,10 +11,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Statements about agents (NIP-OA). Whoever changes something, but the sweep, holds the community exclusively.
+// Statements about agents (NIP-OA). Whoever changes something, but the sweep, holds the community
+// exclusively.
 const (
-	// By communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey and agents_owner: what decides about
-	// an attestation, and what is known of the agent. An owner's agents are counted to the limit.
+	// By communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey and agents_owner:
+	// what decides about an attestation, and what is known of the agent. An owner's agents are counted
+	// to the limit.
 	sqlAgency = `
 SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
     EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = $2)
@@ -28,20 +30,22 @@ FROM ingest.communities c
 LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = $2
 WHERE c.id = $1 AND c.archived_at IS NULL`
 
-	// Conflicts on agents_pkey with a row of the same owner: of all that was shown, what lasts longest counts, since the
-	// agent could show that again.
+	// Conflicts on agents_pkey with a row of the same owner: of all that was shown, what lasts longest
+	// counts, since the agent could show that again.
 	sqlAttest = `
 INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES ($1, $2, $3, $4)
 ON CONFLICT (community_id, pubkey) DO UPDATE
 SET until = CASE WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL ELSE greatest(agents.until, excluded.until) END`
 
-	// By agents_owner and community_members_pkey: an owner's agents, and which of them are members themselves.
+	// By agents_owner and community_members_pkey: an owner's agents, and which of them are members
+	// themselves.
 	sqlAgentsOf = `
 SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0)
 FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY a.pubkey`
 
-	// By agents_owner and community_members_pkey: what of an owner's agents has the most rights by itself.
+	// By agents_owner and community_members_pkey: what of an owner's agents has the most rights by
+	// itself.
 	sqlAgentRole = `
 SELECT m.role FROM ingest.agents a
 JOIN ingest.community_members m ON m.community_id = a.community_id AND m.pubkey = a.pubkey AND m.role IN ('owner', 'admin')
@@ -133,12 +137,12 @@ func (g *agency) refuse(a Attestation, most int) error {
 	return nil
 }
 
-// Attest remembers an attestation, and returns the community's access version from which on it counts. most is how many
-// agents the owner may have. The error is ErrNoCommunity, ErrBanned, ErrNotMember, ErrOwned, ErrAgentOfAgent or
-// ErrTooManyAgents.
+// Attest remembers an attestation, and returns the community's access version from which on it
+// counts. most is how many agents the owner may have. The error is ErrNoCommunity, ErrBanned,
+// ErrNotMember, ErrOwned, ErrAgentOfAgent or ErrTooManyAgents.
 //
-// It looks before it takes the lock: agents come back much more often than they come, and to be refused must not cost
-// others anything.
+// It looks before it takes the lock: agents come back much more often than they come, and to be
+// refused must not cost others anything.
 func (s *Store) Attest(ctx context.Context, a Attestation, most int) (uint64, error) {
 	var g agency
 	err := s.retry(ctx, func(conn *pgx.Conn) (err error) {
@@ -179,8 +183,8 @@ func endOf(t time.Time) any {
 	return t
 }
 
-// agentsOf returns the agents of an owner, and those of them that have nothing but what they have because of it. Attest
-// bounds how many there are.
+// agentsOf returns the agents of an owner, and those of them that have nothing but what they have
+// because of it. Attest bounds how many there are.
 func (x *change) agentsOf(ctx context.Context, owner nostr.PubKey) (all, dependent []nostr.PubKey, err error) {
 	rows, err := x.conn.Query(ctx, sqlAgentsOf, x.community, owner[:])
 	if err != nil {
@@ -212,8 +216,9 @@ func collectKeys(rows pgx.Rows) ([]nostr.PubKey, error) {
 	return keys, nil
 }
 
-// EndAttestations notices up to limit attestations that have ended in each of up to limit communities, and gives these a
-// new access version: who has kept a decision asks again. It returns how many communities it looked at.
+// EndAttestations notices up to limit attestations that have ended in each of up to limit
+// communities, and gives these a new access version: who has kept a decision asks again. It returns
+// how many communities it looked at.
 func (s *Store) EndAttestations(ctx context.Context, limit int) (int, error) {
 	rows, err := s.pool.Query(ctx, sqlEndedAttestations, limit)
 	if err != nil {

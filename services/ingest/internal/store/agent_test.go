@@ -19,7 +19,8 @@ const mostAgents = 2
 // attest has an agent show that it has an owner, until a moment or for ever.
 func (f *fixture) attest(community int64, agent, owner string, end time.Time) error {
 	f.t.Helper()
-	_, err := f.Attest(f.t.Context(), Attestation{community, nostrtest.PubKey(agent), nostrtest.PubKey(owner), end}, mostAgents)
+	_, err := f.Attest(f.t.Context(), Attestation{community, nostrtest.PubKey(agent), nostrtest.PubKey(owner), end},
+		mostAgents)
 	return err
 }
 
@@ -47,7 +48,8 @@ func TestAttest(t *testing.T) {
 	require.ErrorIs(t, f.attest(1<<40, "bot", "bob", time.Time{}), ErrNoCommunity)
 
 	require.NoError(t, f.attest(f.community, "bot", "carol", time.Time{}), "another community knows nothing of it")
-	require.NoError(t, f.attest(f.community, "walker", "mallory", time.Time{}), "in an open one owners need not be members")
+	require.NoError(t, f.attest(f.community, "walker", "mallory", time.Time{}),
+		"in an open one owners need not be members")
 	f.moderate(BanPubKey(nostrtest.PubKey("mallory")))
 	require.ErrorIs(t, f.attest(f.community, "runner", "mallory", time.Time{}), ErrBanned)
 }
@@ -71,7 +73,8 @@ func TestAgentsLoseWhatTheirOwnerLoses(t *testing.T) {
 			require.NoError(t, f.attest(closed, "carol's bot", "carol", time.Time{}))
 			require.NoError(t, f.attest(closed, "enrolled", "bob", time.Time{}))
 			f.put(closed, "enrolled", policy.RoleMember)
-			v, _ := f.order(f.command(closed, "carol", nostr.KindCreateGroup, nostrtest.Tag("h", "den"), nostrtest.Tag("name", "den"),
+			v, _ := f.order(f.command(closed, "carol", nostr.KindCreateGroup, nostrtest.Tag("h", "den"),
+				nostrtest.Tag("name", "den"),
 				nostrtest.Tag("visibility", "private")))
 			require.Equal(t, policy.Verdict{}, v)
 			for _, agent := range []string{"bot", "carol's bot"} {
@@ -97,7 +100,8 @@ func TestAgentsLoseWhatTheirOwnerLoses(t *testing.T) {
 
 			f.moderateIn(closed, AllowPubKey(nostrtest.PubKey("bob")))
 			f.accept(f.candidateIn(closed, "bot"))
-			require.Equal(t, policy.NotChannelMember, f.verdict(f.candidateIn(closed, "bot", nostrtest.Kind(9), nostrtest.Channel("den"))),
+			require.Equal(t, policy.NotChannelMember,
+				f.verdict(f.candidateIn(closed, "bot", nostrtest.Kind(9), nostrtest.Channel("den"))),
 				"to what it was let into, it has to be let into again")
 		})
 	}
@@ -182,7 +186,8 @@ func TestAnAgentIsAddedByItsOwnerOnly(t *testing.T) {
 		v, _ := f.order(f.command(closed, by, nostr.KindPutUser, nostrtest.Tag("h", by), p(agent)))
 		return v
 	}
-	f.accept(f.candidateIn(closed, "bot", nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"owner_only"}`)))
+	f.accept(f.candidateIn(closed, "bot", nostrtest.Kind(nostr.KindAgentProfile),
+		nostrtest.Content(`{"channel_add_policy":"owner_only"}`)))
 	v := add("carol", "bot")
 	require.False(t, v.Accepted())
 	require.Contains(t, v.Message, "policy:owner_only — only the agent owner ("+nostrtest.PubKey("bob").String()+")")
@@ -200,7 +205,8 @@ var sealed = nostrtest.Content(base64.StdEncoding.EncodeToString(append([]byte{2
 func TestMetricsAreForTheOwner(t *testing.T) {
 	f := newFixture(t)
 	metric := func(owner, content string) *policy.Candidate {
-		return f.candidate("bot", nostrtest.Kind(nostr.KindTurnMetric), of("p", owner), of("agent", "bot"), sealed, nostrtest.Tag("n", content))
+		return f.candidate("bot", nostrtest.Kind(nostr.KindTurnMetric), of("p", owner), of("agent", "bot"), sealed,
+			nostrtest.Tag("n", content))
 	}
 	refused := policy.Verdict{Reason: fault.Restricted, Message: "agent-turn-metric is not for the owner of this agent"}
 	require.Equal(t, refused, f.verdict(metric("bob", "1")), "the tags alone prove nothing")
@@ -225,11 +231,13 @@ func TestOwnersEditAndDeleteWhatTheirAgentsSay(t *testing.T) {
 	require.Equal(t, []policy.Verdict{refused, {}, refused, {}}, verdicts)
 	own := f.chat("bob", "hall", "said by bob")
 	f.accept(own)
-	require.Equal(t, refused, f.verdict(f.candidate("bot", nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel("hall"),
+	require.Equal(t, refused, f.verdict(f.candidate("bot", nostrtest.Kind(nostr.KindMessageEdit),
+		nostrtest.Channel("hall"),
 		nostrtest.Tag("e", own.Event.ID.String()))), "an agent has no right to what its owner says")
 
 	remove := func(author string) policy.Verdict {
-		v, _ := f.order(f.command(f.community, author, nostr.KindDeleteEvent, nostrtest.Channel("hall"), nostrtest.Tag("e", message.Event.ID.String())))
+		v, _ := f.order(f.command(f.community, author, nostr.KindDeleteEvent, nostrtest.Channel("hall"),
+			nostrtest.Tag("e", message.Event.ID.String())))
 		return v
 	}
 	require.False(t, remove("carol").Accepted())
@@ -241,7 +249,8 @@ func TestOwnersManageWhatTheirAgentsOwn(t *testing.T) {
 	f := newFixture(t)
 	require.NoError(t, f.attest(f.community, "bot", "bob", time.Time{}))
 	found := func(h string, opts ...nostrtest.Option) {
-		v, _ := f.order(f.command(f.community, "bot", nostr.KindCreateGroup, append(opts, nostrtest.Channel(h), nostrtest.Tag("name", h))...))
+		v, _ := f.order(f.command(f.community, "bot", nostr.KindCreateGroup,
+			append(opts, nostrtest.Channel(h), nostrtest.Tag("name", h))...))
 		require.Equal(t, policy.Verdict{}, v)
 	}
 	do := func(author string, kind nostr.Kind, h string, opts ...nostrtest.Option) policy.Verdict {
@@ -252,7 +261,8 @@ func TestOwnersManageWhatTheirAgentsOwn(t *testing.T) {
 	found("den", nostrtest.Tag("private"))
 	require.False(t, do("carol", nostr.KindEditMetadata, "lab", nostrtest.Tag("name", "mine")).Accepted())
 	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindEditMetadata, "lab", nostrtest.Tag("name", "ours")))
-	require.Equal(t, policy.NotChannelMember, do("bob", nostr.KindEditMetadata, "den", nostrtest.Tag("name", "ours")), "what it is not in it does not see")
+	require.Equal(t, policy.NotChannelMember, do("bob", nostr.KindEditMetadata, "den", nostrtest.Tag("name", "ours")),
+		"what it is not in it does not see")
 	require.False(t, do("carol", nostr.KindDeleteGroup, "lab").Accepted())
 	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindDeleteGroup, "lab"))
 
@@ -265,7 +275,8 @@ func TestOwnersManageWhatTheirAgentsOwn(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindRemoveUser, "hall", p("bot")))
 	require.Equal(t, policy.Verdict{}, do("bot", nostr.KindJoinRequest, "hall", nostrtest.Tag("n", "again")))
 	require.Equal(t, policy.Verdict{}, do("bob", nostr.KindLeaveRequest, "hall"))
-	require.False(t, do("bob", nostr.KindRemoveUser, "hall", p("bot"), nostrtest.Tag("n", "again")).Accepted(), "whoever is not in it acts on nobody, not even its own")
+	require.False(t, do("bob", nostr.KindRemoveUser, "hall", p("bot"), nostrtest.Tag("n", "again")).Accepted(),
+		"whoever is not in it acts on nobody, not even its own")
 }
 
 func TestJobs(t *testing.T) {
@@ -287,8 +298,11 @@ func TestJobs(t *testing.T) {
 			return f.candidate(author, in(h, nostrtest.Kind(kind), nostrtest.Tag("e", request.Event.ID.String()))...)
 		}
 		refused := policy.Verdict{Reason: fault.Invalid, Message: "job request not found, or not yours to answer"}
-		for _, kind := range []nostr.Kind{nostr.KindJobAccepted, nostr.KindJobProgress, nostr.KindJobResult, nostr.KindJobError} {
-			verdicts, _ := f.commit(about("bot", kind, channel), about("alice", kind, channel), about("bob", kind, channel), about("idle", kind, channel))
+		for _, kind := range []nostr.Kind{
+			nostr.KindJobAccepted, nostr.KindJobProgress, nostr.KindJobResult, nostr.KindJobError,
+		} {
+			verdicts, _ := f.commit(about("bot", kind, channel), about("alice", kind, channel), about("bob", kind, channel),
+				about("idle", kind, channel))
 			require.Equal(t, []policy.Verdict{{}, refused, refused, refused}, verdicts, "kind %d", kind)
 		}
 		verdicts, _ := f.commit(about("alice", nostr.KindJobCancel, channel), about("bob", nostr.KindJobCancel, channel),
@@ -298,17 +312,22 @@ func TestJobs(t *testing.T) {
 		require.Equal(t, refused, f.verdict(about("bot", nostr.KindJobProgress, elsewhere)), "in another place")
 		other := f.candidate("alice", in(channel, nostrtest.Content("no job"), of("p", "bot"))...)
 		f.accept(other)
-		require.Equal(t, refused, f.verdict(f.candidate("bot", in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", other.Event.ID.String()))...)))
-		require.Equal(t, refused, f.verdict(f.candidate("bot", in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", nostr.ID{7}.String()))...)))
+		require.Equal(t, refused, f.verdict(f.candidate("bot",
+			in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", other.Event.ID.String()))...)))
+		require.Equal(t, refused, f.verdict(f.candidate("bot",
+			in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", nostr.ID{7}.String()))...)))
 	}
 }
 
-// TestABanDoesNotReachAbove keeps an admin from taking away an owner's or an admin's rights through who owns that key.
+// TestABanDoesNotReachAbove keeps an admin from taking away an owner's or an admin's rights through
+// who owns that key.
 func TestABanDoesNotReachAbove(t *testing.T) {
 	f := newFixture(t).withKey()
 	closed := f.staff()
 	require.NoError(t, f.attest(closed, "enrolled", "bob", time.Time{}))
-	for role, want := range map[policy.Role]policy.Verdict{policy.RoleAdmin: policy.AdminIsSafe, policy.RoleOwner: policy.OwnerIsSafe} {
+	for role, want := range map[policy.Role]policy.Verdict{
+		policy.RoleAdmin: policy.AdminIsSafe, policy.RoleOwner: policy.OwnerIsSafe,
+	} {
 		f.put(closed, "enrolled", role)
 		for _, kind := range []nostr.Kind{nostr.KindBan, nostr.KindTimeout} {
 			until := nostrtest.Tag("expiration", strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10))
@@ -319,7 +338,8 @@ func TestABanDoesNotReachAbove(t *testing.T) {
 	}
 }
 
-// TestNoDoorLetsInWhoIsBannedWithItsOwner knocks with an agent whose owner is banned at every door that adds a member or gives a role.
+// TestNoDoorLetsInWhoIsBannedWithItsOwner knocks with an agent whose owner is banned at every door
+// that adds a member or gives a role.
 func TestNoDoorLetsInWhoIsBannedWithItsOwner(t *testing.T) {
 	f := newFixture(t).withKey()
 	closed := f.staff()
@@ -341,14 +361,16 @@ func TestNoDoorLetsInWhoIsBannedWithItsOwner(t *testing.T) {
 	var refused *RefusedError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, policy.OwnerBanned, refused.Verdict)
-	require.Zero(t, f.count(`SELECT count(*) FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`, closed, bot[:]))
+	require.Zero(t, f.count(`SELECT count(*) FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`,
+		closed, bot[:]))
 	require.Equal(t, before, f.version(closed), "nothing has changed")
 
 	// Its own ban stays as well: that door opens only as a whole.
 	f.moderateIn(closed, BanPubKey(bot))
 	_, err = f.Moderate(t.Context(), m, AllowPubKey(bot))
 	require.ErrorAs(t, err, &refused)
-	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`, closed, bot[:]))
+	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`,
+		closed, bot[:]))
 	f.moderateIn(closed, UnbanPubKey(nostrtest.PubKey("bob")))
 	f.moderateIn(closed, AllowPubKey(bot))
 	f.accept(f.candidateIn(closed, "bot"))
@@ -358,7 +380,8 @@ func TestNoDoorLetsInWhoIsBannedWithItsOwner(t *testing.T) {
 	require.Equal(t, policy.TargetBanned, v, "a member that is banned with its owner moderates nothing")
 }
 
-// TestEveryDoorTellsWhoAdmitsARemovedAgent removes an agent by NIP-86, because of a report, and as the operator does.
+// TestEveryDoorTellsWhoAdmitsARemovedAgent removes an agent by NIP-86, because of a report, and as
+// the operator does.
 func TestEveryDoorTellsWhoAdmitsARemovedAgent(t *testing.T) {
 	f := newFixture(t).withKey()
 	closed := f.staff()
@@ -369,7 +392,8 @@ func TestEveryDoorTellsWhoAdmitsARemovedAgent(t *testing.T) {
 		f.put(closed, "bot", policy.RoleMember)
 		done, err := f.Moderate(t.Context(), m, c)
 		require.NoError(t, err)
-		require.Zero(t, f.count(`SELECT count(*) FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`, closed, bot[:]))
+		require.Zero(t, f.count(`SELECT count(*) FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`,
+			closed, bot[:]))
 		return done.AdmittedBy
 	}
 	require.Equal(t, &bob, moderate(UnallowPubKey(bot)))
@@ -413,7 +437,8 @@ func TestARemovedAgentMayStay(t *testing.T) {
 	remove := func(community int64) policy.Verdict {
 		n++
 		f.put(community, "bot", policy.RoleMember)
-		v, _ := f.order(f.command(community, "owner", nostr.KindRelayRemoveMember, p("bot"), nostrtest.Tag("n", strconv.Itoa(n))))
+		v, _ := f.order(f.command(community, "owner", nostr.KindRelayRemoveMember, p("bot"),
+			nostrtest.Tag("n", strconv.Itoa(n))))
 		require.Zero(t, f.count(`SELECT count(*) FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`,
 			community, bytesOf(nostrtest.PubKey("bot"))))
 		return v

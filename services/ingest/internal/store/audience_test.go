@@ -23,7 +23,8 @@ func TestAudiencesAreMarked(t *testing.T) {
 	metric := f.candidate("alice", nostrtest.Kind(nostr.KindTurnMetric), of("p", "bob"), of("agent", "alice"), sealed)
 	f.accept(shared, hidden, metric)
 	marked := func(c *policy.Candidate, mark string) int {
-		return f.count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1 AND name = $2 AND value = $3`, c.Event.ID[:], kind.MarkName, []byte(mark))
+		return f.count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1 AND name = $2 AND value = $3`, c.Event.ID[:],
+			kind.MarkName, []byte(mark))
 	}
 	require.Equal(t, 1, marked(shared, kind.MarkEverybody))
 	require.Zero(t, marked(hidden, kind.MarkEverybody))
@@ -33,7 +34,8 @@ func TestAudiencesAreMarked(t *testing.T) {
 	require.Zero(t, f.count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1`, shared.Event.ID[:]))
 }
 
-// Of what is in a channel and not for everybody there, those whom it is not for learn nothing by trying to act on it.
+// Of what is in a channel and not for everybody there, those whom it is not for learn nothing by
+// trying to act on it.
 func TestWhatIsNotForEverybodyIsMissing(t *testing.T) {
 	h := newHall(t)
 	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("previous_required", "true"))
@@ -44,8 +46,10 @@ func TestWhatIsNotForEverybodyIsMissing(t *testing.T) {
 	for _, who := range []string{"bob", "alice"} {
 		h.refuse("target event not found or not yours to delete", who, nostr.KindDeleteEvent, e)
 	}
-	said := h.verdict(h.candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Tag("previous", hidden.Event.ID.String()[:8])))
-	require.Equal(t, "messages here must refer to earlier events of the channel, and to no others (previous tag)", said.Message)
+	said := h.verdict(h.candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
+		nostrtest.Tag("previous", hidden.Event.ID.String()[:8])))
+	require.Equal(t, "messages here must refer to earlier events of the channel, and to no others (previous tag)",
+		said.Message)
 	h.must("carol", nostr.KindDeleteEvent, e)
 }
 
@@ -56,10 +60,12 @@ func TestWhatIsGoneIsMissing(t *testing.T) {
 	h.accept(expired, vanished)
 	_, err := h.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = 1 WHERE id = $1`, expired.Event.ID[:])
 	require.NoError(t, err)
-	_, err = h.admin.Exec(t.Context(), `INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, $3, $2)`,
+	_, err = h.admin.Exec(t.Context(),
+		`INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, $3, $2)`,
 		h.community, vanished.Event.PubKey[:], vanished.Event.CreatedAt)
 	require.NoError(t, err)
 	for _, c := range []*policy.Candidate{expired, vanished} {
-		h.refuse("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent, nostrtest.Tag("e", c.Event.ID.String()))
+		h.refuse("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent,
+			nostrtest.Tag("e", c.Event.ID.String()))
 	}
 }

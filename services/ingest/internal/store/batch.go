@@ -33,8 +33,8 @@ type entry struct {
 	done     bool // a command that was carried out
 	followUp bool // the relay signed it because of a command or another change
 
-	// recalled is what the author of a command that was carried out before is told instead of the verdict, if there is
-	// something to say.
+	// recalled is what the author of a command that was carried out before is told instead of the
+	// verdict, if there is something to say.
 	recalled policy.Verdict
 
 	dueAt int64 // a reminder that is passed on because this time has come
@@ -59,22 +59,24 @@ type transaction struct {
 	row     *Row
 	// revoked are those whose access was taken; their versions are filled in by revocations.
 	revoked []Revocation
-	// threads are those that the batch changes, by their roots; empty when the relay has no key to say so.
+	// threads are those that the batch changes, by their roots; empty when the relay has no key to say
+	// so.
 	threads map[policy.EventKey]*thread
 	// due are stored reminders whose time has come; they are passed on once more.
 	due []*entry
-	// locked are the advisory locks that are held, nil unless an entry follows its target into a channel.
+	// locked are the advisory locks that are held, nil unless an entry follows its target into a
+	// channel.
 	locked map[int64]bool
 }
 
-// Commit stores a batch in one transaction and three round trips. The batch must be such that no candidate
-// depends on another one: at most one event of each id and address, a deletion without other events of
-// its author, a request to vanish or a command without other events of the community or channel that it holds, nothing
-// that another one is about.
+// Commit stores a batch in one transaction and three round trips. The batch must be such that no
+// candidate depends on another one: at most one event of each id and address, a deletion without
+// other events of its author, a request to vanish or a command without other events of the
+// community or channel that it holds, nothing that another one is about.
 //
 // The verdicts hold only if the error is nil. An error leaves nothing stored, or everything if the
-// connection broke during the commit; in either case the batch may be sent again. A RefusedError is about one of the
-// candidates.
+// connection broke during the commit; in either case the batch may be sent again. A RefusedError is
+// about one of the candidates.
 func (s *Store) Commit(ctx context.Context, batch []*policy.Candidate) (Result, error) {
 	var result Result
 	var revoked []Revocation
@@ -102,7 +104,10 @@ func (s *Store) Commit(ctx context.Context, batch []*policy.Candidate) (Result, 
 }
 
 func (s *Store) newTransaction(batch []*policy.Candidate) *transaction {
-	t := &transaction{partitions: s.partitions, eraseBytes: s.eraseBytes, most: s.most, key: s.key, counts: s.counts, joins: s.joins, entries: make([]*entry, len(batch))}
+	t := &transaction{
+		partitions: s.partitions, eraseBytes: s.eraseBytes, most: s.most, key: s.key, counts: s.counts, joins: s.joins,
+		entries: make([]*entry, len(batch)),
+	}
 	for i, c := range batch {
 		t.entries[i] = &entry{Candidate: c}
 	}
@@ -128,7 +133,8 @@ func (t *transaction) run(ctx context.Context, conn *pgx.Conn) error {
 	return t.write(ctx, conn)
 }
 
-// revocations returns whose access was taken, with the versions that the communities have after the transaction.
+// revocations returns whose access was taken, with the versions that the communities have after the
+// transaction.
 func (t *transaction) revocations() []Revocation {
 	for i := range t.revoked {
 		t.revoked[i].ACLVersion = t.state.Communities[t.revoked[i].Community].ACLVersion
@@ -147,10 +153,10 @@ func (t *transaction) accepted() []*entry {
 	return list
 }
 
-// sqlTransaction names this transaction: its id, assigned here so that every header can carry it, the
-// cluster that the id belongs to, and its beginning, which tells it from another one that had the id before
-// a crash; and the time. The cluster is a read of a file of one block; asking in the transaction makes it right also after
-// a pool was pointed elsewhere.
+// sqlTransaction names this transaction: its id, assigned here so that every header can carry it,
+// the cluster that the id belongs to, and its beginning, which tells it from another one that had
+// the id before a crash; and the time. The cluster is a read of a file of one block; asking in the
+// transaction makes it right also after a pool was pointed elsewhere.
 const sqlTransaction = `
 SELECT pg_current_xact_id()::text::bigint, (SELECT system_identifier FROM pg_control_system()),
     (extract(epoch FROM transaction_timestamp()) * 1000000)::bigint, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint`
@@ -170,8 +176,8 @@ func (t *transaction) begin(b *pgx.Batch, locks lockSet) {
 	})
 }
 
-// read begins the transaction, takes its locks, and reads and judges under them. Each statement has its own
-// snapshot, taken after the locks were granted.
+// read begins the transaction, takes its locks, and reads and judges under them. Each statement has
+// its own snapshot, taken after the locks were granted.
 func (t *transaction) read(ctx context.Context, conn *pgx.Conn) error {
 	if err := t.doom(ctx, conn); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// BenchmarkCommit stores batches of channel messages of 500 bytes with two tags, over one connection at a
-// time, and reports events per second.
+// BenchmarkCommit stores batches of channel messages of 500 bytes with two tags, over one
+// connection at a time, and reports events per second.
 func BenchmarkCommit(b *testing.B) {
 	for _, size := range []int{1, 8, 64, 256, 1024} {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
@@ -26,7 +26,8 @@ func BenchmarkCommit(b *testing.B) {
 			// Signed once; every round gets ids of its own, which nobody looks at here.
 			template := make([]*policy.Candidate, size)
 			for i := range template {
-				template[i] = f.candidate("author "+strconv.Itoa(i%50), nostrtest.Kind(9), nostrtest.Channel("c"+strconv.Itoa(i%10)),
+				template[i] = f.candidate("author "+strconv.Itoa(i%50), nostrtest.Kind(9),
+					nostrtest.Channel("c"+strconv.Itoa(i%10)),
 					nostrtest.Tag("p", strings.Repeat("a", 64)), nostrtest.Content(strings.Repeat("x", 120)+strconv.Itoa(i)))
 			}
 			round := 0
@@ -51,8 +52,8 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
-// BenchmarkCommitAbout is BenchmarkCommit of events that are about a message: replies, with the summaries of their
-// threads, and reactions that follow it into its channel.
+// BenchmarkCommitAbout is BenchmarkCommit of events that are about a message: replies, with the
+// summaries of their threads, and reactions that follow it into its channel.
 func BenchmarkCommitAbout(b *testing.B) {
 	const size, channels = 256, 10
 	f := newFixture(b).withKey()

@@ -20,8 +20,8 @@ SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visi
     previous_required, archived_at IS NOT NULL, ttl_deadline
 FROM ingest.channels WHERE community_id = $1 AND h = $2`
 
-	// By channel_members_pkey, agents_pkey and agents_owner: the roles of two keys, how many owners and members there are,
-	// and whether the first key owns an agent that is an owner, or the second.
+	// By channel_members_pkey, agents_pkey and agents_owner: the roles of two keys, how many owners
+	// and members there are, and whether the first key owns an agent that is an owner, or the second.
 	sqlStanding = `
 SELECT coalesce(max(role) FILTER (WHERE pubkey = $3), ''), coalesce(max(role) FILTER (WHERE pubkey = $4), ''),
     count(*) FILTER (WHERE role = 'owner'), count(*),
@@ -44,7 +44,8 @@ WITH made AS (
 )
 SELECT id, acl_version, ttl_deadline FROM made`
 
-	// By channels_pkey. Somebody wants the channel as it is now: its end is as far away as it was at first.
+	// By channels_pkey. Somebody wants the channel as it is now: its end is as far away as it was at
+	// first.
 	sqlUpdateChannel = `
 UPDATE ingest.channels SET name = $3, about = $4, picture = $5, banner = $6, topic = $7, purpose = $8,
     visibility = CASE WHEN $9 THEN 'private' ELSE 'open' END,
@@ -80,7 +81,8 @@ func (x *change) group(ctx context.Context, h string, actor, target nostr.PubKey
 	g := &group{key: policy.ChannelKey{Community: x.community, H: h}}
 	var version int64
 	err := x.conn.QueryRow(ctx, sqlChannel, x.community, h).Scan(&g.id, &version, &g.Name, &g.About, &g.Picture, &g.Banner,
-		&g.Topic, &g.Purpose, &g.ChannelSpec.Type, &g.ChannelSpec.Private, &g.TTL, &g.PreviousRequired, &g.Archived, &g.deadline)
+		&g.Topic, &g.Purpose, &g.ChannelSpec.Type, &g.ChannelSpec.Private, &g.TTL, &g.PreviousRequired,
+		&g.Archived, &g.deadline)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return g, nil
@@ -105,8 +107,8 @@ func (x *change) know(g *group) {
 	}
 }
 
-// raiseChannel gives the channel a new access version, so that what is committed from now on is for those only who
-// may read by it.
+// raiseChannel gives the channel a new access version, so that what is committed from now on is for
+// those only who may read by it.
 func (x *change) raiseChannel(ctx context.Context, g *group) error {
 	var version int64
 	if err := x.conn.QueryRow(ctx, sqlRaiseChannel, x.community, g.id).Scan(&version); err != nil {
@@ -129,7 +131,8 @@ func (x *change) createChannel(ctx context.Context, e *entry, c *policy.CreateCh
 		return v, err
 	}
 	var version int64
-	err = x.conn.QueryRow(ctx, sqlCreateChannel, x.community, e.Channel, c.Name, c.About, c.Picture, c.Banner, c.Topic, c.Purpose,
+	err = x.conn.QueryRow(ctx, sqlCreateChannel, x.community, e.Channel, c.Name, c.About, c.Picture, c.Banner,
+		c.Topic, c.Purpose,
 		c.Type, c.Private, c.TTL, c.PreviousRequired, x.key == nil, e.Event.PubKey[:]).Scan(&g.id, &version, &g.deadline)
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("create channel: %w", err)
@@ -173,7 +176,8 @@ func (x *change) editChannel(ctx context.Context, e *entry, edit *policy.EditCha
 }
 
 func (x *change) writeChannel(ctx context.Context, g *group) error {
-	err := x.conn.QueryRow(ctx, sqlUpdateChannel, x.community, g.id, g.Name, g.About, g.Picture, g.Banner, g.Topic, g.Purpose,
+	err := x.conn.QueryRow(ctx, sqlUpdateChannel, x.community, g.id, g.Name, g.About, g.Picture, g.Banner,
+		g.Topic, g.Purpose,
 		g.ChannelSpec.Private, g.TTL, g.PreviousRequired, g.Archived).Scan(&g.deadline)
 	if err != nil {
 		return fmt.Errorf("edit channel: %w", err)
@@ -181,8 +185,8 @@ func (x *change) writeChannel(ctx context.Context, g *group) error {
 	return nil
 }
 
-// deleteChannel removes the channel with its members. Its events can be read by nobody from then on, and go in the
-// background.
+// deleteChannel removes the channel with its members. Its events can be read by nobody from then
+// on, and go in the background.
 func (x *change) deleteChannel(ctx context.Context, e *entry, d *policy.DeleteChannel) (policy.Verdict, error) {
 	g, err := x.group(ctx, e.Channel, e.Event.PubKey, e.Event.PubKey)
 	if err != nil {
@@ -191,7 +195,8 @@ func (x *change) deleteChannel(ctx context.Context, e *entry, d *policy.DeleteCh
 	if v := d.Judge(g.Group); !v.Accepted() {
 		return v, nil
 	}
-	// What is delivered because of it must not be decided upon by what was known of the channel before.
+	// What is delivered because of it must not be decided upon by what was known of the channel
+	// before.
 	if err := x.raiseChannel(ctx, g); err != nil {
 		return policy.Verdict{}, err
 	}

@@ -23,8 +23,8 @@ func TestTheVersionsOfAChannelDoNotBeginAgain(t *testing.T) {
 	require.Greater(t, h.channelVersion(), before+1, "the deletion has a version as well")
 }
 
-// What the relay signs once is of a channel, not of its id. It is another event, too: who listens has seen the first one,
-// or was not allowed to, and what comes twice is dropped.
+// What the relay signs once is of a channel, not of its id. It is another event, too: who listens
+// has seen the first one, or was not allowed to, and what comes twice is dropped.
 func TestAChannelMadeAnewHasItsOwnState(t *testing.T) {
 	h := newHall(t)
 	kinds := []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles}
@@ -51,15 +51,21 @@ func TestAChannelMadeAnewHasItsOwnState(t *testing.T) {
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE kind = 39003`))
 }
 
-// A channel that nobody may change any more, or nobody may even read, would be lost together with its id.
+// A channel that nobody may change any more, or nobody may even read, would be lost together with
+// its id.
 func TestAChannelThatItsLastOwnerLeavesIsNotLost(t *testing.T) {
 	for name, tt := range map[string]struct {
 		private bool
 		others  []string // and their roles
 		want    map[string]string
 	}{
-		"a member before guests and bots":  {true, []string{"bot", "bot", "guest", "guest", "bob", "member"}, holding("bot", "bot", "guest", "guest", "bob", "owner")},
-		"guests and bots":                  {true, []string{"bot", "bot", "guest", "guest"}, holding("bot", "bot", "guest", "guest", "owner", "owner")},
+		"a member before guests and bots": {
+			true, []string{"bot", "bot", "guest", "guest", "bob", "member"},
+			holding("bot", "bot", "guest", "guest", "bob", "owner"),
+		},
+		"guests and bots": {
+			true, []string{"bot", "bot", "guest", "guest"}, holding("bot", "bot", "guest", "guest", "owner", "owner"),
+		},
 		"the community's owner as a guest": {true, []string{"owner", "guest"}, holding("owner", "owner")},
 		"open to everybody":                {false, nil, holding("owner", "owner")},
 		"nobody":                           {true, nil, holding()},

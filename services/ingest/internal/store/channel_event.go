@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// By event_ids_pkey, events_time, agents_pkey and vanished_pkey: an event of a channel that is to be seen, and whether an agent
-	// of a key has written it.
+	// By event_ids_pkey, events_time, agents_pkey and vanished_pkey: an event of a channel that is to
+	// be seen, and whether an agent of a key has written it.
 	sqlChannelEvent = `
 SELECT e.raw, EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND a.owner = $4) FROM ingest.event_ids i
 JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
@@ -27,8 +27,8 @@ WHERE i.community_id = $1 AND i.id = $2 AND e.channel_id = $3
 INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`
 )
 
-// deleteEvent removes an event of a channel. It does not come back: the deletion of its author, or of whose
-// agent that is, binds the author, that of an admin everybody.
+// deleteEvent removes an event of a channel. It does not come back: the deletion of its author, or
+// of whose agent that is, binds the author, that of an admin everybody.
 func (x *change) deleteEvent(ctx context.Context, e *entry, d *policy.DeleteEvent) (policy.Verdict, error) {
 	actor := e.Event.PubKey
 	g, err := x.group(ctx, e.Channel, actor, actor)

@@ -82,11 +82,13 @@ func holding(pairs ...string) map[string]string {
 func (h *hall) channelVersion() uint64 {
 	h.t.Helper()
 	var v uint64
-	require.NoError(h.t, h.admin.QueryRow(h.t.Context(), `SELECT acl_version FROM ingest.channels WHERE h = 'hall'`).Scan(&v))
+	require.NoError(h.t, h.admin.QueryRow(h.t.Context(),
+		`SELECT acl_version FROM ingest.channels WHERE h = 'hall'`).Scan(&v))
 	return v
 }
 
-// state returns the one stored event of a kind that the relay has signed for a channel; nil if there is none.
+// state returns the one stored event of a kind that the relay has signed for a channel; nil if
+// there is none.
 func (f *fixture) state(channel string, kind nostr.Kind) *nostr.Event {
 	f.t.Helper()
 	rows, err := f.admin.Query(f.t.Context(), `

@@ -12,7 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Statements of invites to channels. Whoever runs them, but the sweep, holds the channel exclusively.
+// Statements of invites to channels. Whoever runs them, but the sweep, holds the channel
+// exclusively.
 const (
 	// By channel_invites_pkey.
 	sqlCountChannelInvites = `SELECT count(*) FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2`
@@ -22,7 +23,8 @@ const (
 INSERT INTO ingest.channel_invites (community_id, channel_id, code_hash, created_by, expires_at) VALUES ($1, $2, $3, $4, $5)
 ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE SET created_by = excluded.created_by, expires_at = excluded.expires_at`
 
-	// By channel_invites_pkey, channel_members_pkey, agents_pkey and banned_pubkeys_pkey. A code is worth what its maker may do now.
+	// By channel_invites_pkey, channel_members_pkey, agents_pkey and banned_pubkeys_pkey. A code is
+	// worth what its maker may do now.
 	sqlChannelInvite = `
 SELECT i.expires_at > now() FROM ingest.channel_invites i
 JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_id = i.channel_id AND m.pubkey = i.created_by
@@ -65,7 +67,8 @@ func (x *change) inviteToChannel(ctx context.Context, e *entry, c *policy.Channe
 	if v := c.Judge(g.Group, open); !v.Accepted() {
 		return v, nil
 	}
-	_, err = x.conn.Exec(ctx, sqlPutChannelInvite, x.community, g.id, hashCode(c.Code), actor[:], time.Unix(c.ExpiresAt, 0))
+	_, err = x.conn.Exec(ctx, sqlPutChannelInvite, x.community, g.id, hashCode(c.Code), actor[:],
+		time.Unix(c.ExpiresAt, 0))
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("put invite of channel: %w", err)
 	}
@@ -93,7 +96,8 @@ func (x *change) closeInvitesOf(ctx context.Context, g *group, key nostr.PubKey)
 	return nil
 }
 
-// forgetChannelInvitesOf deletes the codes of a key that is about to leave all channels that it is in.
+// forgetChannelInvitesOf deletes the codes of a key that is about to leave all channels that it is
+// in.
 func (x *change) forgetChannelInvitesOf(ctx context.Context, key nostr.PubKey) error {
 	if _, err := x.conn.Exec(ctx, sqlForgetAllChannelInvitesOf, x.community, key[:]); err != nil {
 		return fmt.Errorf("forget invites of a key to channels: %w", err)
@@ -101,7 +105,8 @@ func (x *change) forgetChannelInvitesOf(ctx context.Context, key nostr.PubKey) e
 	return nil
 }
 
-// ForgetChannelInvites forgets up to limit invites to channels that had expired before a moment, and returns how many.
+// ForgetChannelInvites forgets up to limit invites to channels that had expired before a moment,
+// and returns how many.
 func (s *Store) ForgetChannelInvites(ctx context.Context, before time.Time, limit int) (int, error) {
 	tag, err := s.pool.Exec(ctx, sqlForgetChannelInvites, before, limit)
 	if err != nil {

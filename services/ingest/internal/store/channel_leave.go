@@ -10,11 +10,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Statements about keys that leave a community, and with it all of its channels, together with their agents. Whoever runs them holds the community
-// exclusively.
+// Statements about keys that leave a community, and with it all of its channels, together with
+// their agents. Whoever runs them holds the community exclusively.
 const (
-	// By channel_members_pubkey and channels_pkey: each channel that one of the keys was in gets a new version. Who is in a
-	// conversation stays the same: whoever may not use the community does not read it.
+	// By channel_members_pubkey and channels_pkey: each channel that one of the keys was in gets a new
+	// version. Who is in a conversation stays the same: whoever may not use the community does not
+	// read it.
 	sqlLeaveChannels = `
 WITH gone AS (
     DELETE FROM ingest.channel_members m
@@ -30,8 +31,8 @@ WITH gone AS (
 )
 SELECT id, h, owned FROM raised ORDER BY id`
 
-	// By channel_members_pkey: who has been an admin for longest, or a member if there is no admin, becomes the owner
-	// of a channel without one.
+	// By channel_members_pkey: who has been an admin for longest, or a member if there is no admin,
+	// becomes the owner of a channel without one.
 	sqlInheritChannels = `
 UPDATE ingest.channel_members m SET role = 'owner'
 FROM unnest($2::bigint[]) AS q (channel_id)
@@ -44,8 +45,9 @@ CROSS JOIN LATERAL (
 ) AS next
 WHERE m.community_id = $1 AND m.channel_id = q.channel_id AND m.pubkey = next.pubkey`
 
-	// By community_members_pkey, channels_pkey and channel_members_pkey: channels that still have no owner, because guests and
-	// bots inherit nothing, go to an owner of the community who stays; except private ones without members.
+	// By community_members_pkey, channels_pkey and channel_members_pkey: channels that still have no
+	// owner, because guests and bots inherit nothing, go to an owner of the community who stays;
+	// except private ones without members.
 	sqlAdoptChannels = `
 INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 SELECT $1, c.id, o.pubkey, 'owner'
@@ -69,14 +71,14 @@ WHERE NOT EXISTS (SELECT FROM ingest.channel_members m WHERE m.community_id = $1
 ORDER BY c.id`
 )
 
-// maxLeft is of how many channels the lists are signed in the transaction in which a member leaves them all. Those of
-// the rest follow in the background, as do those for which there is no room.
+// maxLeft is of how many channels the lists are signed in the transaction in which a member leaves
+// them all. Those of the rest follow in the background, as do those for which there is no room.
 const maxLeft = 16
 
-// leaveChannels removes keys from all channels but conversations, and reports whether they were in any. A channel that one
-// of them was the last owner of goes to somebody who is left in it, or else to the community's owner. A private one without
-// anybody is deleted:
-// nobody could read it, or make another one under its id.
+// leaveChannels removes keys from all channels but conversations, and reports whether they were in
+// any. A channel that one of them was the last owner of goes to somebody who is left in it, or else
+// to the community's owner. A private one without anybody is deleted: nobody could read it, or make
+// another one under its id.
 func (x *change) leaveChannels(ctx context.Context, keys []nostr.PubKey) (bool, error) {
 	columns := make([][]byte, len(keys))
 	for i, key := range keys {
@@ -116,8 +118,8 @@ func (x *change) leaveChannels(ctx context.Context, keys []nostr.PubKey) (bool, 
 	return tag.RowsAffected() > 0, nil
 }
 
-// dropAbandoned deletes those of the channels that are private and without members. Nothing is said of it: nobody is left
-// to hear it.
+// dropAbandoned deletes those of the channels that are private and without members. Nothing is said
+// of it: nobody is left to hear it.
 func (x *change) dropAbandoned(ctx context.Context, channels []int64) error {
 	type abandoned struct {
 		ID int64
@@ -139,8 +141,8 @@ func (x *change) dropAbandoned(ctx context.Context, channels []int64) error {
 	return nil
 }
 
-// draftLeft has the relay sign the lists of members of channels that a member has left, the short ones, as long as there is
-// room.
+// draftLeft has the relay sign the lists of members of channels that a member has left, the short
+// ones, as long as there is room.
 func (x *change) draftLeft(ctx context.Context, room int) error {
 	left := x.left[:min(len(x.left), maxLeft)]
 	x.left = nil

@@ -9,7 +9,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Statements about the members of channels. Whoever runs them holds the channel, or its community, exclusively.
+// Statements about the members of channels. Whoever runs them holds the channel, or its community,
+// exclusively.
 const (
 	// By channel_members_pkey.
 	sqlPutChannelMember = `
@@ -20,8 +21,9 @@ ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.rol
 	sqlDropChannelMember = `
 DELETE FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $3`
 
-	// By communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey, addresses_pkey and events_time:
-	// whether a key may use the community, whose agent it is, and what it says of itself as an agent (kind 10100).
+	// By communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey, addresses_pkey
+	// and events_time: whether a key may use the community, whose agent it is, and what it says of
+	// itself as an agent (kind 10100).
 	sqlNewcomer = `
 SELECT (c.access = 'open' OR EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = c.id AND m.pubkey = $2))
         AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = $2),
@@ -98,7 +100,9 @@ func (x *change) putChannelMember(ctx context.Context, g *group, key nostr.PubKe
 }
 
 // addChannelMember makes a key a member, and has the relay say so.
-func (x *change) addChannelMember(ctx context.Context, g *group, actor, key nostr.PubKey, role policy.ChannelRole) error {
+func (x *change) addChannelMember(
+	ctx context.Context, g *group, actor, key nostr.PubKey, role policy.ChannelRole,
+) error {
 	if err := x.putChannelMember(ctx, g, key, role); err != nil {
 		return err
 	}
@@ -107,8 +111,8 @@ func (x *change) addChannelMember(ctx context.Context, g *group, actor, key nost
 	return nil
 }
 
-// dropChannelMember removes a member, and has the relay say so. What commits later carries a newer access version, so
-// that the key gets nothing of it.
+// dropChannelMember removes a member, and has the relay say so. What commits later carries a newer
+// access version, so that the key gets nothing of it.
 func (x *change) dropChannelMember(ctx context.Context, g *group, actor, key nostr.PubKey) error {
 	if _, err := x.conn.Exec(ctx, sqlDropChannelMember, x.community, g.id, key[:]); err != nil {
 		return fmt.Errorf("remove member of channel: %w", err)
@@ -140,8 +144,8 @@ func (x *change) removeUser(ctx context.Context, e *entry, r *policy.RemoveUser)
 	return policy.Verdict{}, x.dropChannelMember(ctx, g, actor, r.Target)
 }
 
-// joinChannel makes the author of a request a member. Clients learn who is a member from events of kind 9000, so the
-// relay signs one (NIP-29).
+// joinChannel makes the author of a request a member. Clients learn who is a member from events of
+// kind 9000, so the relay signs one (NIP-29).
 func (x *change) joinChannel(ctx context.Context, e *entry, j *policy.JoinChannel) (policy.Verdict, error) {
 	actor := e.Event.PubKey
 	g, err := x.group(ctx, e.Channel, actor, actor)
@@ -164,7 +168,8 @@ func (x *change) joinChannel(ctx context.Context, e *entry, j *policy.JoinChanne
 	return policy.Verdict{}, nil
 }
 
-// leaveChannel removes the author of a request, for which the relay signs an event of kind 9001 (NIP-29).
+// leaveChannel removes the author of a request, for which the relay signs an event of kind 9001
+// (NIP-29).
 func (x *change) leaveChannel(ctx context.Context, e *entry, l *policy.LeaveChannel) (policy.Verdict, error) {
 	actor := e.Event.PubKey
 	g, err := x.group(ctx, e.Channel, actor, actor)

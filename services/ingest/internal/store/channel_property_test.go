@@ -24,9 +24,9 @@ func (f *fixture) second() *Store {
 	return New(pgtest.NewAs(f.t, "apiary_ingest"), partitions, WithKey(nostrtest.Key("relay")))
 }
 
-// TestChannelsAreAsTheModelSays sends random commands of several keys through two replicas, and compares the verdicts,
-// the members, and what the relay has signed with a model, after each. What clients see of it is compared in
-// tools/e2e.
+// TestChannelsAreAsTheModelSays sends random commands of several keys through two replicas, and
+// compares the verdicts, the members, and what the relay has signed with a model, after each. What
+// clients see of it is compared in tools/e2e.
 func TestChannelsAreAsTheModelSays(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t).withKey()
@@ -53,7 +53,8 @@ func TestChannelsAreAsTheModelSays(t *testing.T) {
 			before := f.access(h)
 			result, err := channelmodel.Pick(rt, "replica", stores...).Commit(t.Context(), []*policy.Candidate{c})
 			require.NoError(rt, err)
-			require.Equal(rt, s.Allowed, result.Verdicts[0].Accepted(), "kind %d by %s: %s", s.Kind, actor, result.Verdicts[0].Message)
+			require.Equal(rt, s.Allowed, result.Verdicts[0].Accepted(), "kind %d by %s: %s", s.Kind, actor,
+				result.Verdicts[0].Message)
 			if !s.Allowed {
 				require.Nil(rt, result.Row, "nothing follows from what is refused")
 			}
@@ -68,7 +69,8 @@ func TestChannelsAreAsTheModelSays(t *testing.T) {
 			for kind, want := range m.State(h) {
 				require.Equal(rt, want, channelmodel.Sorted(f.state(h, kind).Tags), "kind %d", kind)
 			}
-			if before.exists && (before.private != after.private || before.archived != after.archived || !maps.Equal(before.roles, after.roles)) {
+			if before.exists && (before.private != after.private || before.archived != after.archived ||
+				!maps.Equal(before.roles, after.roles)) {
 				require.Greater(rt, after.version, before.version, "who may read has changed")
 			}
 		}
@@ -97,7 +99,8 @@ SELECT visibility = 'private', archived_at IS NOT NULL, acl_version FROM ingest.
 	return a
 }
 
-// However many owners leave, demote and remove each other at the same time on two replicas, one of them stays.
+// However many owners leave, demote and remove each other at the same time on two replicas, one of
+// them stays.
 func TestTheLastOwnerStays(t *testing.T) {
 	const owners, attempts = 8, 64
 	f := newFixture(t).withKey()
@@ -106,7 +109,8 @@ func TestTheLastOwnerStays(t *testing.T) {
 	v, _ := f.order(f.command(f.community, name(0), nostr.KindCreateGroup, nostrtest.Channel("hall")))
 	require.True(t, v.Accepted())
 	for i := 1; i < owners; i++ {
-		v, _ := f.order(f.command(f.community, name(0), nostr.KindPutUser, nostrtest.Channel("hall"), p(name(i)), nostrtest.Tag("role", "owner")))
+		v, _ := f.order(f.command(f.community, name(0), nostr.KindPutUser, nostrtest.Channel("hall"), p(name(i)),
+			nostrtest.Tag("role", "owner")))
 		require.True(t, v.Accepted())
 	}
 	var accepted atomic.Int32

@@ -15,11 +15,14 @@ import (
 )
 
 func TestANewChannelIsSigned(t *testing.T) {
-	h := newHall(t, nostrtest.Tag("about", "a < b"), nostrtest.Tag("picture", "p"), nostrtest.Tag("ttl", "3600"), nostrtest.Tag("channel_type", "forum"), nostrtest.Tag("private"))
+	h := newHall(t, nostrtest.Tag("about", "a < b"), nostrtest.Tag("picture", "p"), nostrtest.Tag("ttl", "3600"),
+		nostrtest.Tag("channel_type", "forum"), nostrtest.Tag("private"))
 	h.requireSnapshots("hall")
 	require.Equal(t, holding("alice", "owner"), h.members())
 	meta := h.state("hall", nostr.KindGroupMetadata)
-	for name, want := range map[string]string{"d": "hall", "name": "Hall", "about": "a < b", "picture": "p", "t": "forum", "ttl": "3600"} {
+	for name, want := range map[string]string{
+		"d": "hall", "name": "Hall", "about": "a < b", "picture": "p", "t": "forum", "ttl": "3600",
+	} {
 		got, _ := meta.Tags.First(name)
 		require.Equal(t, want, got, name)
 	}
@@ -33,7 +36,8 @@ func TestANewChannelIsSigned(t *testing.T) {
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.channels WHERE snapshot_due`))
 }
 
-// The relay chooses the id of a channel whose creator has not, the same one if the creation is sent again.
+// The relay chooses the id of a channel whose creator has not, the same one if the creation is sent
+// again.
 func TestANewChannelGetsAnID(t *testing.T) {
 	f := newFixture(t).withKey()
 	c := f.command(f.community, "alice", nostr.KindCreateGroup, nostrtest.Tag("name", "Hall"))
@@ -68,8 +72,9 @@ func TestPutUser(t *testing.T) {
 			}
 		}
 	}
-	h.must("stranger", nostr.KindPutUser, p("carol"), nostrtest.Tag("role", "bot")) // anybody brings anybody into an open channel
-	h.must("bob", nostr.KindPutUser, p("bob"))                                      // nothing changes
+	// anybody brings anybody into an open channel
+	h.must("stranger", nostr.KindPutUser, p("carol"), nostrtest.Tag("role", "bot"))
+	h.must("bob", nostr.KindPutUser, p("bob")) // nothing changes
 	h.must("alice", nostr.KindPutUser, p("dave"), nostrtest.Tag("role", "admin"))
 	require.Equal(t, holding("alice", "owner", "bob", "member", "carol", "bot", "dave", "admin"), h.members())
 	h.requireSnapshots("hall")
@@ -97,7 +102,8 @@ func TestPutUserInAPrivateChannel(t *testing.T) {
 	h.must("alice", nostr.KindPutUser, p("admin"), nostrtest.Tag("role", "admin"))
 	h.must("admin", nostr.KindPutUser, p("bob"))
 	h.refuse("only owners/admins may add private-channel members", "bob", nostr.KindPutUser, p("carol"))
-	h.refuse("only owners/admins may add private-channel members", "bob", nostr.KindPutUser, p("carol"), nostrtest.Tag("role", "admin"))
+	h.refuse("only owners/admins may add private-channel members", "bob", nostr.KindPutUser, p("carol"),
+		nostrtest.Tag("role", "admin"))
 	h.refuse("only owners/admins may add private-channel members", "bob", nostr.KindPutUser, p("admin"))
 	h.must("bob", nostr.KindPutUser, p("bob"))
 	h.refuse("not a channel member", "eve", nostr.KindPutUser, p("eve"))
@@ -111,7 +117,8 @@ func TestPutUserInAClosedCommunity(t *testing.T) {
 	closed := h.newCommunity("closed.example", AccessClosed)
 	do := func(who string, kind nostr.Kind, opts ...nostrtest.Option) policy.Verdict {
 		h.serial++
-		v, _ := h.order(h.command(closed, who, kind, append(opts, nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)))...))
+		v, _ := h.order(h.command(closed, who, kind,
+			append(opts, nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)))...))
 		return v
 	}
 	require.Equal(t, policy.Verdict{}, do("owner", nostr.KindCreateGroup))
@@ -125,7 +132,8 @@ func TestPutUserInAClosedCommunity(t *testing.T) {
 func TestAgentsSayWhoMayAddThem(t *testing.T) {
 	h := newHall(t)
 	for name, policy := range map[string]string{"anyone": "anyone", "nobody": "nobody", "owned": "owner_only"} {
-		h.accept(h.candidate(name, nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"`+policy+`"}`)))
+		h.accept(h.candidate(name, nostrtest.Kind(nostr.KindAgentProfile),
+			nostrtest.Content(`{"channel_add_policy":"`+policy+`"}`)))
 	}
 	h.must("alice", nostr.KindPutUser, p("anyone"))
 	h.refuse("policy:nobody — this agent has disabled external channel additions", "alice", nostr.KindPutUser, p("nobody"))
@@ -137,7 +145,9 @@ func TestAgentsSayWhoMayAddThem(t *testing.T) {
 
 func TestRemoveUserAndLeave(t *testing.T) {
 	h := newHall(t, nostrtest.Tag("private"))
-	for name, role := range map[string]string{"admin": "admin", "bob": "member", "carol": "member", "dave": "bot", "second": "owner"} {
+	for name, role := range map[string]string{
+		"admin": "admin", "bob": "member", "carol": "member", "dave": "bot", "second": "owner",
+	} {
 		h.must("alice", nostr.KindPutUser, p(name), nostrtest.Tag("role", role))
 	}
 	h.refuse("actor not authorized", "bob", nostr.KindRemoveUser, p("carol"))
@@ -151,7 +161,8 @@ func TestRemoveUserAndLeave(t *testing.T) {
 	before := h.channelVersion()
 	row := h.must("admin", nostr.KindRemoveUser, p("bob"))
 	require.Equal(t, before+1, h.channelVersion())
-	admin, bob, carol := nostrtest.PubKey("admin").String(), nostrtest.PubKey("bob").String(), nostrtest.PubKey("carol").String()
+	admin, bob, carol := nostrtest.PubKey("admin").String(), nostrtest.PubKey("bob").String(),
+		nostrtest.PubKey("carol").String()
 	require.ElementsMatch(t, []said{
 		{nostr.KindSystemMessage, map[string]any{"type": "member_removed", "actor": admin, "target": bob}, ""},
 		{nostr.KindMemberRemoved, map[string]any{"type": "member_removed", "channel_id": "hall", "actor": admin}, bob},
@@ -162,7 +173,8 @@ func TestRemoveUserAndLeave(t *testing.T) {
 		{nostr.KindSystemMessage, map[string]any{"type": "member_left", "actor": carol, "target": carol}, ""},
 		{nostr.KindMemberRemoved, map[string]any{"type": "member_removed", "channel_id": "hall", "actor": carol}, carol},
 	}, told(t, row, nostr.KindSystemMessage, nostr.KindMemberRemoved))
-	require.Equal(t, []said{{nostr.KindRemoveUser, nil, carol}}, told(t, row, nostr.KindRemoveUser)) // clients read these (NIP-29)
+	// clients read these (NIP-29)
+	require.Equal(t, []said{{nostr.KindRemoveUser, nil, carol}}, told(t, row, nostr.KindRemoveUser))
 	h.must("dave", nostr.KindRemoveUser, p("dave"))
 	h.refuse("not a channel member", "carol", nostr.KindLeaveRequest)
 	require.Equal(t, holding("alice", "owner", "admin", "admin"), h.members())
@@ -222,14 +234,17 @@ func TestEditChannel(t *testing.T) {
 		{nostr.KindSystemMessage, map[string]any{"type": "purpose_changed", "actor": bob, "purpose": "honey"}, ""},
 	}, told(t, row, nostr.KindSystemMessage))
 	before := h.channelVersion()
-	row = h.must("alice", nostr.KindEditMetadata, tag("visibility", "private"), tag("ttl", "60"), tag("about", "all of it"))
+	row = h.must("alice", nostr.KindEditMetadata, tag("visibility", "private"), tag("ttl", "60"),
+		tag("about", "all of it"))
 	require.ElementsMatch(t, []said{
 		{nostr.KindSystemMessage, map[string]any{"type": "visibility_changed", "actor": alice, "visibility": "private"}, ""},
 		{nostr.KindSystemMessage, map[string]any{"type": "ttl_changed", "actor": alice, "ttl_seconds": 60.0}, ""},
 	}, told(t, row, nostr.KindSystemMessage))
 	require.Equal(t, before+1, h.channelVersion())
 	meta := h.state("hall", nostr.KindGroupMetadata).Tags
-	for name, want := range map[string]string{"name": "Hall", "about": "all of it", "topic": "bees", "purpose": "honey", "ttl": "60"} {
+	for name, want := range map[string]string{
+		"name": "Hall", "about": "all of it", "topic": "bees", "purpose": "honey", "ttl": "60",
+	} {
 		got, _ := meta.First(name)
 		require.Equal(t, want, got)
 	}
@@ -241,9 +256,12 @@ func TestEditChannel(t *testing.T) {
 	h.refuse("channel is archived", "alice", nostr.KindEditMetadata, tag("name", "x"))
 	h.refuse("channel is archived", "bob", nostr.KindLeaveRequest)
 	h.refuse("channel is archived", "alice", nostr.KindDeleteGroup)
-	require.Equal(t, "channel is archived", h.verdict(h.candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"))).Message)
+	require.Equal(t, "channel is archived",
+		h.verdict(h.candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"))).Message)
 	row = h.must("alice", nostr.KindEditMetadata, tag("archived", "false"))
-	require.Equal(t, []said{{nostr.KindSystemMessage, map[string]any{"type": "channel_unarchived", "actor": alice}, ""}}, told(t, row, nostr.KindSystemMessage))
+	require.Equal(t, []said{
+		{nostr.KindSystemMessage, map[string]any{"type": "channel_unarchived", "actor": alice}, ""},
+	}, told(t, row, nostr.KindSystemMessage))
 	added := told(t, row, nostr.KindMemberAdded)
 	require.Len(t, added, 2, "everybody subscribes again")
 	h.accept(h.candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall")))
@@ -293,7 +311,8 @@ func TestDeleteEventOfAChannel(t *testing.T) {
 	h.accept(outside)
 	h.refuse("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent, e(others))
 	h.refuse("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent, e(outside))
-	h.refuse("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent, nostrtest.Tag("e", h.state("hall", nostr.KindGroupMetadata).ID.String()))
+	h.refuse("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent,
+		nostrtest.Tag("e", h.state("hall", nostr.KindGroupMetadata).ID.String()))
 	h.must("bob", nostr.KindDeleteEvent, e(own))
 	h.must("alice", nostr.KindDeleteEvent, e(others))
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.events WHERE kind = 9`))
@@ -307,7 +326,9 @@ func TestPreviousEvents(t *testing.T) {
 	h := newHall(t)
 	message := func(who string, refs ...string) policy.Verdict {
 		h.serial++
-		opts := []nostrtest.Option{nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial))}
+		opts := []nostrtest.Option{
+			nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)),
+		}
 		if refs != nil {
 			opts = append(opts, nostrtest.Tag(append([]string{"previous"}, refs...)...))
 		}
@@ -324,7 +345,9 @@ func TestPreviousEvents(t *testing.T) {
 	first, members := meta.ID.String()[:8], h.state("hall", nostr.KindGroupMembers).ID.String()[:8]
 	require.True(t, message("bob", first).Accepted())
 	require.True(t, message("bob", first, members).Accepted())
-	for _, refs := range [][]string{nil, {}, {"00000000"}, {first, "00000000"}, {first[:7]}, {"xxxxxxxx"}, {outside.Event.ID.String()[:8]}} {
+	for _, refs := range [][]string{
+		nil, {}, {"00000000"}, {first, "00000000"}, {first[:7]}, {"xxxxxxxx"}, {outside.Event.ID.String()[:8]},
+	} {
 		require.Equal(t, want, message("bob", refs...).Message, refs)
 	}
 	h.must("bob", nostr.KindJoinRequest) // no message
@@ -346,7 +369,8 @@ func TestLeavingTheCommunityLeavesItsChannels(t *testing.T) {
 		_, err := h.RemoveMember(t.Context(), h.community, nostrtest.PubKey(name))
 		require.NoError(t, err)
 	}
-	require.Equal(t, holding("dave", "bot", "owner", "owner"), h.members(), "a bot inherits nothing: the owner of the community does")
+	require.Equal(t, holding("dave", "bot", "owner", "owner"), h.members(),
+		"a bot inherits nothing: the owner of the community does")
 	h.requireSnapshots("hall")
 
 	for i := range maxLeft + 2 {
@@ -392,7 +416,8 @@ func TestQuietChannelsAreArchived(t *testing.T) {
 	archived := func() int { return h.count(`SELECT count(*) FROM ingest.channels WHERE archived_at IS NOT NULL`) }
 	sweep(5 * time.Minute)
 	require.Zero(t, archived())
-	h.accept(h.candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.CreatedAt(time.Now().Add(8*time.Minute).Unix())))
+	h.accept(h.candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
+		nostrtest.CreatedAt(time.Now().Add(8*time.Minute).Unix())))
 	sweep(11 * time.Minute)
 	require.Zero(t, archived(), "somebody wrote meanwhile")
 	before := h.channelVersion()
@@ -422,7 +447,8 @@ FROM ingest.channels c, generate_series(1, $1) AS n`, policy.MaxChannelMembers-2
 	require.Equal(t, maxAdminsListed, h.state("hall", nostr.KindGroupAdmins).Tags.Count("p"))
 	h.refuse("the channel has as many members as it may have", "carol", nostr.KindJoinRequest)
 	h.refuse("the channel has as many members as it may have", "bob", nostr.KindPutUser, p("carol"))
-	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"), nostrtest.Tag("about", strings.Repeat("x", 4096)))
+	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"),
+		nostrtest.Tag("about", strings.Repeat("x", 4096)))
 	row := h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
 	require.Len(t, told(t, row, nostr.KindMemberAdded), maxNotified)
 

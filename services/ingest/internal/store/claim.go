@@ -22,8 +22,8 @@ SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::bigint[])
 ON CONFLICT DO NOTHING
 RETURNING community_id, id`
 
-	// Conflicts on addresses_pkey. Together with sqlLockAddresses, which sees all the rows, it tells who was
-	// there before; ON CONFLICT DO UPDATE could not return what it replaced.
+	// Conflicts on addresses_pkey. Together with sqlLockAddresses, which sees all the rows, it tells
+	// who was there before; ON CONFLICT DO UPDATE could not return what it replaced.
 	sqlClaimAddresses = `
 INSERT INTO ingest.addresses (community_id, kind, pubkey, d, created_at, id)
 SELECT * FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bytea[])
@@ -50,10 +50,10 @@ JOIN ingest.addresses a
 JOIN ingest.events e
     ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id`
 
-	// By event_ids_pkey and events_time, and event_tags_value for gift wraps: the targets of deletions that are
-	// stored and the author's own, or gift wraps for the author (NIP-59). A deletion cannot be deleted
-	// (NIP-09), nor can a request to vanish (NIP-62), nor the record of what was done in a channel (NIP-29).
-	// Of what is beyond $4 bytes together, only the existence is told.
+	// By event_ids_pkey and events_time, and event_tags_value for gift wraps: the targets of deletions
+	// that are stored and the author's own, or gift wraps for the author (NIP-59). A deletion cannot
+	// be deleted (NIP-09), nor can a request to vanish (NIP-62), nor the record of what was done in a
+	// channel (NIP-29). Of what is beyond $4 bytes together, only the existence is told.
 	sqlTargets = `
 SELECT q.n, e.community_id,
     CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $4 THEN e.raw END
@@ -79,7 +79,8 @@ JOIN ingest.events e
 WHERE a.created_at <= $6`
 )
 
-// claim inserts what must be unique and finds what has to make room. After it every entry has its verdict.
+// claim inserts what must be unique and finds what has to make room. After it every entry has its
+// verdict.
 func (t *transaction) claim(ctx context.Context, conn *pgx.Conn) error {
 	var plain, addressed, deletions []*entry
 	var reactions reactionClaims
@@ -133,8 +134,8 @@ func (t *transaction) claim(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// queueClaimIDs claims the ids of entries that have no address. Entries with one are claimed by it: a
-// version that wins cannot be stored yet, since its address would name it.
+// queueClaimIDs claims the ids of entries that have no address. Entries with one are claimed by it:
+// a version that wins cannot be stored yet, since its address would name it.
 func queueClaimIDs(b *pgx.Batch, entries []*entry) {
 	if len(entries) == 0 {
 		return
@@ -239,8 +240,8 @@ func (c *addressClaims) judge(t *transaction) error {
 	return nil
 }
 
-// queueTargets reads what the deletions will erase, of each up to limit bytes by id and as many by address;
-// one that covers more is refused. The exclusive lock on the community keeps it so.
+// queueTargets reads what the deletions will erase, of each up to limit bytes by id and as many by
+// address; one that covers more is refused. The exclusive lock on the community keeps it so.
 func queueTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 	for _, e := range deletions {
 		queueDeletedFrom(b, e)

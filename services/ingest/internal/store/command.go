@@ -14,7 +14,8 @@ import (
 
 // Statements of commands.
 const (
-	// By event_ids_pkey and commands_pkey: those that were carried out, whether they are stored or only remembered.
+	// By event_ids_pkey and commands_pkey: those that were carried out, whether they are stored or
+	// only remembered.
 	sqlProcessed = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
@@ -39,9 +40,9 @@ WHERE c.community_id = q.community_id AND c.id = q.id`
 UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURNING acl_version`
 )
 
-// change is a transaction as whoever changes a community or a channel sees it: it is held exclusively, what is read
-// through conn is true until the commit, and what the relay signs because of the change becomes durable with it.
-// A change of one community lives on one goroutine.
+// change is a transaction as whoever changes a community or a channel sees it: it is held
+// exclusively, what is read through conn is true until the commit, and what the relay signs because
+// of the change becomes durable with it. A change of one community lives on one goroutine.
 type change struct {
 	*transaction
 	conn      *pgx.Conn
@@ -54,8 +55,8 @@ type change struct {
 	admittedBy *nostr.PubKey // the owner of an agent that expel removed and that may use the community all the same
 }
 
-// execute carries out a command. It decides first and changes afterwards: a verdict that does not accept must leave
-// nothing changed.
+// execute carries out a command. It decides first and changes afterwards: a verdict that does not
+// accept must leave nothing changed.
 func (x *change) execute(ctx context.Context, e *entry) (policy.Verdict, error) {
 	switch asks := e.Command.Asks.(type) {
 	case *policy.AddMember:
@@ -106,8 +107,8 @@ func (x *change) execute(ctx context.Context, e *entry) (policy.Verdict, error) 
 	return policy.Verdict{}, fmt.Errorf("command of kind %d cannot be carried out", e.Event.Kind)
 }
 
-// execute carries out the accepted commands of a batch, one after the other, and signs what follows from them, and from
-// requests to vanish.
+// execute carries out the accepted commands of a batch, one after the other, and signs what follows
+// from them, and from requests to vanish.
 func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
 	if err := errors.Join(t.rejoin(ctx, conn), t.recall(ctx, conn)); err != nil {
 		return err
@@ -158,8 +159,8 @@ func (x *change) exec(ctx context.Context, what, statement string, args ...any) 
 	return nil
 }
 
-// raise gives the community a new access version, once in a change. What is committed from now on is for those only
-// who may read by that version.
+// raise gives the community a new access version, once in a change. What is committed from now on
+// is for those only who may read by that version.
 func (x *change) raise(ctx context.Context) error {
 	if x.raised {
 		return nil
@@ -179,11 +180,12 @@ func (x *change) raise(ctx context.Context) error {
 	return nil
 }
 
-// transact runs fn in a transaction that holds locks, commits what it did together with what the relay signs because
-// of it, and passes that on. fn enters one community before it changes anything.
+// transact runs fn in a transaction that holds locks, commits what it did together with what the
+// relay signs because of it, and passes that on. fn enters one community before it changes
+// anything.
 //
-// Changes wait for each other's locks, each with a connection in its hand, so only some of the pool's are theirs: batches
-// always find one.
+// Changes wait for each other's locks, each with a connection in its hand, so only some of the
+// pool's are theirs: batches always find one.
 func (s *Store) transact(ctx context.Context, locks lockSet, fn func(x *change) error) error {
 	if err := s.changes.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("wait for other changes: %w", err)
@@ -221,9 +223,9 @@ func (s *Store) transact(ctx context.Context, locks lockSet, fn func(x *change) 
 	return err
 }
 
-// enter reads the state of a community that the transaction holds, or has just made. One that does not exist has
-// no members, so nobody has rights in it. One that is being deleted is entered by nobody (ErrNoCommunity): no row may be
-// added to it.
+// enter reads the state of a community that the transaction holds, or has just made. One that does
+// not exist has no members, so nobody has rights in it. One that is being deleted is entered by
+// nobody (ErrNoCommunity): no row may be added to it.
 func (x *change) enter(ctx context.Context, community int64) error {
 	x.community = community
 	b := &pgx.Batch{}
@@ -237,7 +239,8 @@ func (x *change) enter(ctx context.Context, community int64) error {
 	return nil
 }
 
-// changeCommunity is administer for those who use the community: one that is archived does not exist for them.
+// changeCommunity is administer for those who use the community: one that is archived does not
+// exist for them.
 func (s *Store) changeCommunity(ctx context.Context, community int64, fn func(x *change) error) (uint64, error) {
 	return s.administer(ctx, community, lockSet{}, func(x *change) error {
 		if x.state.Communities[community].Archived {
@@ -247,9 +250,11 @@ func (s *Store) changeCommunity(ctx context.Context, community int64, fn func(x 
 	})
 }
 
-// administer runs fn while no batch of the community is between its reading and its commit, holding further locks. It
-// returns the community's access version after it.
-func (s *Store) administer(ctx context.Context, community int64, locks lockSet, fn func(x *change) error) (uint64, error) {
+// administer runs fn while no batch of the community is between its reading and its commit, holding
+// further locks. It returns the community's access version after it.
+func (s *Store) administer(
+	ctx context.Context, community int64, locks lockSet, fn func(x *change) error,
+) (uint64, error) {
 	locks.exclusive(communityLock(community))
 	var version uint64
 	err := s.transact(ctx, locks, func(x *change) error {
@@ -266,7 +271,8 @@ func (s *Store) administer(ctx context.Context, community int64, locks lockSet, 
 	return version, nil
 }
 
-// ForgetCommands forgets up to limit commands that had expired before a moment, and returns how many.
+// ForgetCommands forgets up to limit commands that had expired before a moment, and returns how
+// many.
 func (s *Store) ForgetCommands(ctx context.Context, before time.Time, limit int) (int, error) {
 	tag, err := s.pool.Exec(ctx, sqlForgetCommands, before, limit)
 	if err != nil {

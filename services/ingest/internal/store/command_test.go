@@ -35,7 +35,8 @@ func (f *fixture) put(community int64, name string, role policy.Role) {
 func (f *fixture) command(community int64, author string, kind nostr.Kind, opts ...nostrtest.Option) *policy.Candidate {
 	f.t.Helper()
 	now := time.Now()
-	ev := nostrtest.Event(f.t, author, append([]nostrtest.Option{nostrtest.Kind(kind), nostrtest.CreatedAt(now.Unix())}, opts...)...)
+	ev := nostrtest.Event(f.t, author,
+		append([]nostrtest.Option{nostrtest.Kind(kind), nostrtest.CreatedAt(now.Unix())}, opts...)...)
 	c, v := policy.Check(policy.Submission{
 		Community: community, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{ev.PubKey},
 	}, ev, policy.Limits{}, now)
@@ -88,7 +89,8 @@ func (f *fixture) roster(community int64) map[string]string {
 func (f *fixture) version(community int64) uint64 {
 	f.t.Helper()
 	var v uint64
-	require.NoError(f.t, f.admin.QueryRow(f.t.Context(), `SELECT acl_version FROM ingest.communities WHERE id = $1`, community).Scan(&v))
+	require.NoError(f.t, f.admin.QueryRow(f.t.Context(), `SELECT acl_version FROM ingest.communities WHERE id = $1`,
+		community).Scan(&v))
 	return v
 }
 
@@ -125,8 +127,8 @@ func TestACommandIsWholeOrNothing(t *testing.T) {
 	require.Equal(t, map[string]string{nostrtest.PubKey("owner").String(): "owner"}, f.roster(f.community))
 }
 
-// Within a second a member may come and go many times: each list replaces the one before, and each delta is an event
-// of its own.
+// Within a second a member may come and go many times: each list replaces the one before, and each
+// delta is an event of its own.
 func TestSignedEventsAreMonotone(t *testing.T) {
 	f := newFixture(t).withKey()
 	alice := nostrtest.PubKey("alice")
@@ -145,7 +147,9 @@ func TestSignedEventsAreMonotone(t *testing.T) {
 func TestRosterCommands(t *testing.T) {
 	f := newFixture(t).withKey()
 	closed := f.newCommunity("closed.example", AccessClosed)
-	for name, role := range map[string]policy.Role{"other": policy.RoleOwner, "admin": policy.RoleAdmin, "admin2": policy.RoleAdmin, "member": policy.RoleMember} {
+	for name, role := range map[string]policy.Role{
+		"other": policy.RoleOwner, "admin": policy.RoleAdmin, "admin2": policy.RoleAdmin, "member": policy.RoleMember,
+	} {
 		f.put(closed, name, role)
 	}
 	invalid := func(msg string) policy.Verdict { return policy.Verdict{Reason: fault.Invalid, Message: msg} }
@@ -161,22 +165,49 @@ func TestRosterCommands(t *testing.T) {
 	}{
 		{"a member adds", "member", 9030, []nostrtest.Option{p("x")}, must},
 		{"an outsider adds", "stranger", 9030, []nostrtest.Option{p("x")}, policy.NotMember},
-		{"an admin adds an admin", "admin", 9030, []nostrtest.Option{p("x"), role("admin")}, invalid("actor not authorized: only an owner can grant the admin role")},
+		{
+			"an admin adds an admin", "admin", 9030, []nostrtest.Option{p("x"), role("admin")},
+			invalid("actor not authorized: only an owner can grant the admin role"),
+		},
 		{"an admin adds a member", "admin", 9030, []nostrtest.Option{p("one")}, ok},
 		{"an owner adds an admin", "owner", 9030, []nostrtest.Option{p("two"), role("admin")}, ok},
 		{"adding again keeps the role", "owner", 9030, []nostrtest.Option{p("two"), role("member")}, ok},
 		{"a member removes", "member", 9031, []nostrtest.Option{p("one")}, must},
-		{"an admin removes an admin", "admin", 9031, []nostrtest.Option{p("admin2")}, invalid("actor not authorized: only an owner can remove an admin")},
-		{"an admin removes an owner", "admin", 9031, []nostrtest.Option{p("owner")}, invalid("actor not authorized: cannot remove an owner")},
-		{"an owner removes an owner", "owner", 9031, []nostrtest.Option{p("other")}, invalid("actor not authorized: cannot remove an owner")},
-		{"an admin removes itself", "admin", 9031, []nostrtest.Option{p("admin")}, invalid("actor not authorized: cannot remove yourself")},
+		{
+			"an admin removes an admin", "admin", 9031, []nostrtest.Option{p("admin2")},
+			invalid("actor not authorized: only an owner can remove an admin"),
+		},
+		{
+			"an admin removes an owner", "admin", 9031, []nostrtest.Option{p("owner")},
+			invalid("actor not authorized: cannot remove an owner"),
+		},
+		{
+			"an owner removes an owner", "owner", 9031, []nostrtest.Option{p("other")},
+			invalid("actor not authorized: cannot remove an owner"),
+		},
+		{
+			"an admin removes itself", "admin", 9031, []nostrtest.Option{p("admin")},
+			invalid("actor not authorized: cannot remove yourself"),
+		},
 		{"an admin removes nobody", "admin", 9031, []nostrtest.Option{p("nobody")}, invalid("target is not a relay member")},
 		{"an owner removes an admin", "owner", 9031, []nostrtest.Option{p("admin2")}, ok},
-		{"an admin changes a role", "admin", 9032, []nostrtest.Option{p("member"), role("admin")}, invalid("actor not authorized: must be owner")},
+		{
+			"an admin changes a role", "admin", 9032, []nostrtest.Option{p("member"), role("admin")},
+			invalid("actor not authorized: must be owner"),
+		},
 		{"an owner changes a role", "owner", 9032, []nostrtest.Option{p("member"), role("admin")}, ok},
-		{"an owner changes its own", "owner", 9032, []nostrtest.Option{p("owner"), role("member")}, invalid("actor not authorized: cannot change your own role")},
-		{"an owner changes an owner's", "owner", 9032, []nostrtest.Option{p("other"), role("member")}, invalid("actor not authorized: cannot change the role of an owner")},
-		{"an owner changes nobody's", "owner", 9032, []nostrtest.Option{p("nobody"), role("member")}, invalid("target is not a relay member")},
+		{
+			"an owner changes its own", "owner", 9032, []nostrtest.Option{p("owner"), role("member")},
+			invalid("actor not authorized: cannot change your own role"),
+		},
+		{
+			"an owner changes an owner's", "owner", 9032, []nostrtest.Option{p("other"), role("member")},
+			invalid("actor not authorized: cannot change the role of an owner"),
+		},
+		{
+			"an owner changes nobody's", "owner", 9032, []nostrtest.Option{p("nobody"), role("member")},
+			invalid("target is not a relay member"),
+		},
 		{"an admin sets the icon", "admin", 9033, []nostrtest.Option{nostrtest.Tag("icon", "https://example.com/i.png")}, ok},
 		{"an admin wants threads apart", "admin", 9033, []nostrtest.Option{replies("off")}, ok},
 		{"a member wants threads apart", "one", 9033, []nostrtest.Option{replies("false")}, must},
@@ -184,7 +215,10 @@ func TestRosterCommands(t *testing.T) {
 		{"an owner leaves", "owner", 28936, []nostrtest.Option{nostrtest.Tag("-")}, invalid("relay owner cannot leave")},
 		{"a member leaves", "one", 28936, []nostrtest.Option{nostrtest.Tag("-")}, policy.Left},
 		{"a member joins", "member", 28934, nil, policy.AlreadyMember},
-		{"an outsider joins with a code that is none", "stranger", 28934, []nostrtest.Option{nostrtest.Tag("claim", "garbage.code")}, policy.InviteInvalid},
+		{
+			"an outsider joins with a code that is none", "stranger", 28934,
+			[]nostrtest.Option{nostrtest.Tag("claim", "garbage.code")}, policy.InviteInvalid,
+		},
 	} {
 		v, _ := f.order(f.command(closed, c.by, c.kind, c.opts...))
 		require.Equal(t, c.want, v, c.name)
@@ -196,17 +230,21 @@ func TestRosterCommands(t *testing.T) {
 	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.communities WHERE id = $1 AND icon = 'https://example.com/i.png'`, closed))
 	v, _ := f.order(f.command(closed, "admin", 9033))
 	require.Equal(t, ok, v)
-	require.Zero(t, f.count(`SELECT count(*) FROM ingest.communities WHERE id = $1 AND icon <> ''`, closed), "one without a tag clears the icon")
+	require.Zero(t, f.count(`SELECT count(*) FROM ingest.communities WHERE id = $1 AND icon <> ''`, closed),
+		"one without a tag clears the icon")
 }
 
-// The icon of a community that nobody looks after is anybody's to set; how threads are shown is not.
+// The icon of a community that nobody looks after is anybody's to set; how threads are shown is
+// not.
 func TestProfileWithoutModerators(t *testing.T) {
 	f := newFixture(t)
 	_, err := f.admin.Exec(t.Context(), `DELETE FROM ingest.community_members WHERE community_id = $1`, f.community)
 	require.NoError(t, err)
 	threads := nostrtest.Tag("thread_replies_in_channel", "false")
-	require.True(t, f.verdict(f.command(f.community, "bob", nostr.KindRelaySetProfile, nostrtest.Tag("icon", ""))).Accepted())
-	require.False(t, f.verdict(f.command(f.community, "bob", nostr.KindRelaySetProfile, nostrtest.Tag("icon", ""), threads)).Accepted())
+	require.True(t, f.verdict(f.command(f.community, "bob", nostr.KindRelaySetProfile,
+		nostrtest.Tag("icon", ""))).Accepted())
+	require.False(t, f.verdict(f.command(f.community, "bob", nostr.KindRelaySetProfile, nostrtest.Tag("icon", ""),
+		threads)).Accepted())
 }
 
 func TestCommandsOfBannedAndWithoutKey(t *testing.T) {
@@ -290,7 +328,8 @@ func TestInvitesAreExactUnderConcurrency(t *testing.T) {
 					return
 				}
 				v = result.Verdicts[0]
-			} else if _, err := f.ClaimInvite(t.Context(), Claim{Community: f.community, PubKey: c.Event.PubKey, Code: invite.Code}); err == nil {
+			} else if _, err := f.ClaimInvite(t.Context(),
+				Claim{Community: f.community, PubKey: c.Event.PubKey, Code: invite.Code}); err == nil {
 				v = policy.Welcome
 			} else {
 				v = policy.InviteUsedUp

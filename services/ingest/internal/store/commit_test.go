@@ -22,7 +22,8 @@ func TestCommitStoresEverything(t *testing.T) {
 	f := newFixture(t)
 	f.accept(f.candidate("owner", create(nostrtest.Channel("general"))...))
 	note := f.candidate("alice", nostrtest.Content("hello"), nostrtest.Tag("t", "a"), nostrtest.Tag("t", "a", "again"),
-		nostrtest.Tag("t", "b"), nostrtest.Tag("T", "a"), nostrtest.Tag("e"), nostrtest.Tag("title", "no letter"), nostrtest.Tag("r", long("http://")),
+		nostrtest.Tag("t", "b"), nostrtest.Tag("T", "a"), nostrtest.Tag("e"), nostrtest.Tag("title", "no letter"),
+		nostrtest.Tag("r", long("http://")),
 		nostrtest.Tag("x", ""), nostrtest.Tag("n", "a\x00b"))
 	note.Traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	chat := f.candidate("bob", nostrtest.Kind(9), nostrtest.Channel("general"), nostrtest.Tag("expiration", "1800000000"))
@@ -32,7 +33,8 @@ func TestCommitStoresEverything(t *testing.T) {
 	var raw []byte
 	var kind, created, expires int64
 	var channel *int64
-	require.NoError(t, f.admin.QueryRow(t.Context(), `SELECT raw, kind, created_at, channel_id, expires_at FROM ingest.events WHERE id = $1`, chat.Event.ID[:]).
+	require.NoError(t, f.admin.QueryRow(t.Context(),
+		`SELECT raw, kind, created_at, channel_id, expires_at FROM ingest.events WHERE id = $1`, chat.Event.ID[:]).
 		Scan(&raw, &kind, &created, &channel, &expires))
 	require.Equal(t, string(chat.Raw), string(raw))
 	require.Equal(t, []int64{9, nostrtest.Epoch, 1800000000}, []int64{kind, created, expires})
@@ -47,17 +49,21 @@ func TestCommitStoresEverything(t *testing.T) {
 		require.NoError(t, rows.Scan(&name, &value))
 		got = append(got, name+"="+string(value))
 	}
-	require.ElementsMatch(t, []string{"t=a", "t=b", "T=a", "r=" + string(postgres.TagKey(long("http://"))), "x=", "n=a\x00b"}, got)
+	require.ElementsMatch(t, []string{
+		"t=a", "t=b", "T=a", "r=" + string(postgres.TagKey(long("http://"))), "x=", "n=a\x00b",
+	}, got)
 
 	// The headers.
-	global, local := placement.Partition(f.community, "", partitions), placement.Partition(f.community, "general", partitions)
+	global, local := placement.Partition(f.community, "", partitions),
+		placement.Partition(f.community, "general", partitions)
 	require.NotEqual(t, global, local, "the test needs two partitions")
 	sent := envelopes(t, row)
 	require.Len(t, sent, 2)
 	require.Len(t, sent[global], 1)
 	require.Len(t, sent[local], 1)
 	var xid uint64
-	require.NoError(t, f.admin.QueryRow(t.Context(), `SELECT commit_xid FROM ingest.events WHERE id = $1`, note.Event.ID[:]).Scan(&xid))
+	require.NoError(t, f.admin.QueryRow(t.Context(), `SELECT commit_xid FROM ingest.events WHERE id = $1`,
+		note.Event.ID[:]).Scan(&xid))
 	system, err := postgres.SystemIdentifier(t.Context(), f.admin)
 	require.NoError(t, err)
 	h := sent[global][0].GetHeader()
@@ -79,7 +85,8 @@ func TestCommitStoresEverything(t *testing.T) {
 	require.Equal(t, note.Traceparent, h.GetTraceparent())
 	h = sent[local][0].GetHeader()
 	require.Equal(t, "general", h.GetChannel())
-	require.EqualValues(t, f.count(`SELECT acl_version FROM ingest.channels WHERE h = 'general'`), h.GetChannelAclVersion())
+	require.EqualValues(t, f.count(`SELECT acl_version FROM ingest.channels WHERE h = 'general'`),
+		h.GetChannelAclVersion())
 	require.Equal(t, xid, h.GetCommitXid())
 }
 
@@ -118,7 +125,8 @@ func TestDuplicates(t *testing.T) {
 func TestReplaceable(t *testing.T) {
 	f := newFixture(t)
 	at := func(created int64, content string) *policy.Candidate {
-		return f.candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(created), nostrtest.Content(content), nostrtest.Tag("r", content))
+		return f.candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(created), nostrtest.Content(content),
+			nostrtest.Tag("r", content))
 	}
 	old, middle, recent := at(1, "old"), at(2, "middle"), at(3, "recent")
 	f.accept(middle)
@@ -196,17 +204,20 @@ func TestVerdictsOfAMixedBatch(t *testing.T) {
 
 	_, err := f.admin.Exec(t.Context(), `UPDATE ingest.channels SET archived_at = now() WHERE h = 'open'`)
 	require.NoError(t, err)
-	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "channel is archived"}, f.verdict(f.candidate("alice", nostrtest.Kind(9), nostrtest.Channel("open"), nostrtest.Content("2"))))
+	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "channel is archived"},
+		f.verdict(f.candidate("alice", nostrtest.Kind(9), nostrtest.Channel("open"), nostrtest.Content("2"))))
 }
 
 func TestCreateChannel(t *testing.T) {
 	f := newFixture(t)
-	c := f.candidate("alice", create(nostrtest.Channel("c"), nostrtest.Tag("name", "C"), nostrtest.Tag("about", "a"), nostrtest.Tag("picture", "p"), nostrtest.Tag("private"))...)
+	c := f.candidate("alice", create(nostrtest.Channel("c"), nostrtest.Tag("name", "C"), nostrtest.Tag("about", "a"),
+		nostrtest.Tag("picture", "p"), nostrtest.Tag("private"))...)
 	verdicts, row := f.commit(c)
 	require.Equal(t, []policy.Verdict{{}}, verdicts)
 	for _, list := range envelopes(t, row) {
 		require.Equal(t, "c", list[0].GetHeader().GetChannel())
-		require.EqualValues(t, f.count(`SELECT acl_version FROM ingest.channels WHERE h = 'c'`), list[0].GetHeader().GetChannelAclVersion())
+		require.EqualValues(t, f.count(`SELECT acl_version FROM ingest.channels WHERE h = 'c'`),
+			list[0].GetHeader().GetChannelAclVersion())
 	}
 	require.Equal(t, 1, f.count(`
 SELECT count(*) FROM ingest.channels c JOIN ingest.channel_members m ON m.community_id = c.community_id AND m.channel_id = c.id
@@ -220,7 +231,8 @@ WHERE c.h = 'c' AND c.name = 'C' AND c.about = 'a' AND c.picture = 'p' AND c.vis
 
 func TestDataErrorIsNotTransient(t *testing.T) {
 	f := newFixture(t)
-	_, err := f.admin.Exec(t.Context(), `ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (raw NOT LIKE '%poison%'::bytea)`)
+	_, err := f.admin.Exec(t.Context(),
+		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (raw NOT LIKE '%poison%'::bytea)`)
 	require.NoError(t, err)
 	good, bad := f.candidate("alice", nostrtest.Content("good")), f.candidate("alice", nostrtest.Content("poison"))
 	_, err = f.Commit(t.Context(), []*policy.Candidate{good, bad})

@@ -85,7 +85,8 @@ type Community struct {
 	Archived *time.Time
 	// Deleting is set when its rows are being removed.
 	Deleting bool
-	// Hosts are its hosts, the first it had before the others, which come by name; of those in a list the first one alone.
+	// Hosts are its hosts, the first it had before the others, which come by name; of those in a list
+	// the first one alone.
 	Hosts []string
 	// Owner is who has owned it longest, nil if nobody does.
 	Owner *nostr.PubKey
@@ -127,7 +128,8 @@ func noCommunity(err error, what string) error {
 
 func scanCommunity(row pgx.CollectableRow) (c Community, err error) {
 	var owner []byte
-	err = row.Scan(&c.ID, &c.UUID, &c.Name, &c.Description, &c.Access, &c.Created, &c.Archived, &c.Deleting, &c.Hosts, &owner)
+	err = row.Scan(&c.ID, &c.UUID, &c.Name, &c.Description, &c.Access, &c.Created, &c.Archived, &c.Deleting,
+		&c.Hosts, &owner)
 	if len(owner) == len(nostr.PubKey{}) {
 		c.Owner = new(nostr.PubKey(owner))
 	}
@@ -164,7 +166,8 @@ func (s *Store) owns(ctx context.Context, id int64, pubkey nostr.PubKey) (owns b
 	return owns, nil
 }
 
-// ListOwned returns the communities that a key owns, the oldest MaxListedOwned, without those that are being deleted.
+// ListOwned returns the communities that a key owns, the oldest MaxListedOwned, without those that
+// are being deleted.
 func (s *Store) ListOwned(ctx context.Context, owner nostr.PubKey) (list []Community, err error) {
 	err = s.retry(ctx, func(conn *pgx.Conn) error {
 		rows, err := conn.Query(ctx, sqlOwned, owner[:], MaxListedOwned)
@@ -195,7 +198,8 @@ func (s *Store) requireRoom(ctx context.Context, x *change, owner nostr.PubKey) 
 	return nil
 }
 
-// requireOwner returns ErrNoCommunity unless a key owns the community: who does not is told nothing of it. nil is everybody.
+// requireOwner returns ErrNoCommunity unless a key owns the community: who does not is told nothing
+// of it. nil is everybody.
 func (x *change) requireOwner(ctx context.Context, owner *nostr.PubKey) error {
 	if owner == nil {
 		return nil
@@ -207,9 +211,12 @@ func (x *change) requireOwner(ctx context.Context, owner *nostr.PubKey) error {
 	return err
 }
 
-// ArchiveCommunity has a community served to nobody from the commit on, and returns when that began and the access version
-// since. If owner is not nil it must own the community. To archive it again changes nothing.
-func (s *Store) ArchiveCommunity(ctx context.Context, id int64, owner *nostr.PubKey) (c Community, version uint64, err error) {
+// ArchiveCommunity has a community served to nobody from the commit on, and returns when that began
+// and the access version since. If owner is not nil it must own the community. To archive it again
+// changes nothing.
+func (s *Store) ArchiveCommunity(
+	ctx context.Context, id int64, owner *nostr.PubKey,
+) (c Community, version uint64, err error) {
 	version, err = s.administer(ctx, id, lockSet{}, func(x *change) error {
 		if err := x.requireOwner(ctx, owner); err != nil {
 			return err
@@ -256,9 +263,12 @@ type Transfer struct {
 	Previous *nostr.PubKey
 }
 
-// TransferCommunity gives a community from one owner, who becomes a member, to another. Without an expected owner it is
-// whoever has owned it longest, or nobody. Errors are ErrNoOwner if one was expected, ErrOwnerConflict, ErrBanned and a *TooManyError.
-func (s *Store) TransferCommunity(ctx context.Context, id int64, to nostr.PubKey, expected *nostr.PubKey) (done Transfer, err error) {
+// TransferCommunity gives a community from one owner, who becomes a member, to another. Without an
+// expected owner it is whoever has owned it longest, or nobody. Errors are ErrNoOwner if one was
+// expected, ErrOwnerConflict, ErrBanned and a *TooManyError.
+func (s *Store) TransferCommunity(
+	ctx context.Context, id int64, to nostr.PubKey, expected *nostr.PubKey,
+) (done Transfer, err error) {
 	if done, err = s.handOver(ctx, id, to, expected, policy.RoleMember); err != nil {
 		return Transfer{}, err
 	}
@@ -266,8 +276,8 @@ func (s *Store) TransferCommunity(ctx context.Context, id int64, to nostr.PubKey
 	return done, err
 }
 
-// handOver makes a key an owner, and gives the one before, as expected or for longest, another role. The Community of what it
-// returns is not read.
+// handOver makes a key an owner, and gives the one before, as expected or for longest, another
+// role. The Community of what it returns is not read.
 func (s *Store) handOver(
 	ctx context.Context, id int64, to nostr.PubKey, expected *nostr.PubKey, becomes policy.Role,
 ) (done Transfer, err error) {
@@ -303,7 +313,8 @@ func (s *Store) handOver(
 	return done, err
 }
 
-// ownerBefore returns the owner that was expected, or whoever has owned the community longest, nil if nobody does.
+// ownerBefore returns the owner that was expected, or whoever has owned the community longest, nil
+// if nobody does.
 func (x *change) ownerBefore(ctx context.Context, expected *nostr.PubKey) (*nostr.PubKey, error) {
 	var first []byte
 	switch err := x.conn.QueryRow(ctx, sqlFirstOwner, x.community).Scan(&first); {

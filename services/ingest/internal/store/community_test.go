@@ -15,7 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// An archived community is one that does not exist, for whoever writes, and for those who moderate it.
+// An archived community is one that does not exist, for whoever writes, and for those who moderate
+// it.
 func TestAnArchivedCommunityTakesNothing(t *testing.T) {
 	f := newFixture(t).withKey()
 	other := f.newCommunity("other.example", AccessOpen)
@@ -33,7 +34,8 @@ func TestAnArchivedCommunityTakesNothing(t *testing.T) {
 	missing := f.candidateIn(1<<40, "alice", nostrtest.Content("after"))
 	want := f.verdict(missing)
 	require.Equal(t, want, f.verdict(f.candidate("alice", nostrtest.Content("after"))))
-	require.Equal(t, want, f.verdict(f.command(f.community, "owner", nostr.KindRelayAddMember, nostrtest.Tag("p", nostrtest.PubKey("bob").String()))))
+	require.Equal(t, want, f.verdict(f.command(f.community, "owner", nostr.KindRelayAddMember,
+		nostrtest.Tag("p", nostrtest.PubKey("bob").String()))))
 	_, err = f.Moderate(t.Context(), Moderator{Community: f.community, Actor: owner}, BanPubKey(nostrtest.PubKey("alice")))
 	require.ErrorIs(t, err, ErrNoCommunity)
 	_, err = f.MintInvite(t.Context(), f.community, owner, time.Hour, 0)
@@ -60,7 +62,8 @@ func TestArchivingWaitsForBatchesInFlight(t *testing.T) {
 	for w := range 4 {
 		group.Go(func() error {
 			for n := range 200 {
-				result, err := f.Commit(t.Context(), []*policy.Candidate{f.candidate(fmt.Sprint(w, " ", n), nostrtest.Content("hello"))})
+				result, err := f.Commit(t.Context(),
+					[]*policy.Candidate{f.candidate(fmt.Sprint(w, " ", n), nostrtest.Content("hello"))})
 				if err != nil {
 					return err
 				}
@@ -99,18 +102,23 @@ func TestTransfer(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, done.Changed, "to ask again changes nothing")
 
-	// A community that is made again for another owner goes to that one, and the one before stays an admin.
-	made, err := f.CreateCommunity(t.Context(), NewCommunity{Host: "one.example", Access: AccessOpen, Owner: &carol, Existing: RotateOwner})
+	// A community that is made again for another owner goes to that one, and the one before stays an
+	// admin.
+	made, err := f.CreateCommunity(t.Context(),
+		NewCommunity{Host: "one.example", Access: AccessOpen, Owner: &carol, Existing: RotateOwner})
 	require.NoError(t, err)
 	require.False(t, made.Created)
 	require.Equal(t, &carol, made.Owner)
 	require.Equal(t, []string{"owner", "admin"}, []string{role(carol), role(bob)})
-	_, err = f.CreateCommunity(t.Context(), NewCommunity{Host: "one.example", Access: AccessOpen, Owner: &carol, Existing: RefuseExisting})
+	_, err = f.CreateCommunity(t.Context(),
+		NewCommunity{Host: "one.example", Access: AccessOpen, Owner: &carol, Existing: RefuseExisting})
 	require.ErrorIs(t, err, ErrCommunityExists)
-	made, err = f.CreateCommunity(t.Context(), NewCommunity{Host: "one.example", Name: "other", Access: AccessClosed, Owner: &bob})
+	made, err = f.CreateCommunity(t.Context(),
+		NewCommunity{Host: "one.example", Name: "other", Access: AccessClosed, Owner: &bob})
 	require.NoError(t, err)
 	require.Equal(t, []string{"name", "access", "owner"}, made.Differences)
-	made, err = f.CreateCommunity(t.Context(), NewCommunity{Host: "one.example", Name: "one.example", Access: AccessOpen, Owner: &carol})
+	made, err = f.CreateCommunity(t.Context(),
+		NewCommunity{Host: "one.example", Name: "one.example", Access: AccessOpen, Owner: &carol})
 	require.NoError(t, err)
 	require.Empty(t, made.Differences)
 
@@ -131,7 +139,8 @@ func TestTransfer(t *testing.T) {
 	require.Nil(t, done.Previous)
 	require.Equal(t, "owner", role(carol), "nobody was expected, and nobody is what there was")
 	disown()
-	_, err = f.CreateCommunity(t.Context(), NewCommunity{Host: "one.example", Access: AccessOpen, Owner: &carol, Existing: RotateOwner})
+	_, err = f.CreateCommunity(t.Context(),
+		NewCommunity{Host: "one.example", Access: AccessOpen, Owner: &carol, Existing: RotateOwner})
 	require.NoError(t, err)
 	require.Equal(t, "owner", role(carol), "one that belonged to nobody belongs to who is named")
 }
@@ -145,7 +154,8 @@ func TestAnOwnerHasSoMany(t *testing.T) {
 	var refused atomic.Int64
 	for n := range 8 {
 		group.Go(func() error {
-			_, err := f.CreateCommunity(t.Context(), NewCommunity{Host: fmt.Sprintf("n%d.example", n), Access: AccessOpen, Owner: &alice})
+			_, err := f.CreateCommunity(t.Context(),
+				NewCommunity{Host: fmt.Sprintf("n%d.example", n), Access: AccessOpen, Owner: &alice})
 			var many *TooManyError
 			if errors.As(err, &many) {
 				refused.Add(1)
@@ -161,7 +171,8 @@ func TestAnOwnerHasSoMany(t *testing.T) {
 	require.ErrorAs(t, err, &many)
 	_, err = f.PutMember(t.Context(), f.community, alice, policy.RoleOwner)
 	require.ErrorAs(t, err, &many)
-	_, err = f.CreateCommunity(t.Context(), NewCommunity{Host: "one.example", Access: AccessOpen, Owner: &alice, Existing: RotateOwner})
+	_, err = f.CreateCommunity(t.Context(),
+		NewCommunity{Host: "one.example", Access: AccessOpen, Owner: &alice, Existing: RotateOwner})
 	require.ErrorAs(t, err, &many)
 	owned, err := f.ListOwned(t.Context(), alice)
 	require.NoError(t, err)
@@ -184,7 +195,8 @@ func TestHosts(t *testing.T) {
 	f := newFixture(t)
 	f.newCommunity("other.example", AccessOpen)
 	made, err := f.CreateCommunity(t.Context(), NewCommunity{
-		Host: "three.example", Aliases: []string{"drei.example", "three.example"}, Name: "Three", Description: "The third.", Access: AccessOpen,
+		Host: "three.example", Aliases: []string{"drei.example", "three.example"}, Name: "Three", Description: "The third.",
+		Access: AccessOpen,
 	})
 	require.NoError(t, err)
 	require.Equal(t, []string{"three.example", "drei.example"}, made.Hosts)
@@ -202,7 +214,8 @@ func TestHosts(t *testing.T) {
 	_, err = f.AddHost(t.Context(), made.ID, "other.example")
 	require.ErrorAs(t, err, &taken)
 	require.False(t, taken.Retired)
-	_, err = f.CreateCommunity(t.Context(), NewCommunity{Host: "four.example", Aliases: []string{"trois.example"}, Access: AccessOpen})
+	_, err = f.CreateCommunity(t.Context(),
+		NewCommunity{Host: "four.example", Aliases: []string{"trois.example"}, Access: AccessOpen})
 	require.ErrorAs(t, err, &taken)
 	require.Equal(t, "trois.example", taken.Host)
 
@@ -225,7 +238,8 @@ func TestHosts(t *testing.T) {
 	}
 	_, err = f.AddHost(t.Context(), made.ID, "one-too-many.example")
 	require.ErrorIs(t, err, ErrTooManyHosts)
-	require.Equal(t, MaxHosts, f.count(fmt.Sprintf(`SELECT count(*) FROM ingest.community_hosts WHERE community_id = %d`, made.ID)))
+	require.Equal(t, MaxHosts, f.count(fmt.Sprintf(`SELECT count(*) FROM ingest.community_hosts WHERE community_id = %d`,
+		made.ID)))
 	added, err := f.AddHost(t.Context(), made.ID, "drei.example")
 	require.NoError(t, err)
 	require.False(t, added, "to have it already is no harm")

@@ -46,12 +46,13 @@ func (f *fixture) hold(key int64, exclusive bool) (release func()) {
 func (f *fixture) awaitWaiters(event string, n int) {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool { // Postgres tells nobody when somebody waits
-		return f.count(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = $1`, event) == n
+		return f.count(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = $1`,
+			event) == n
 	}, 20*time.Second, 5*time.Millisecond)
 }
 
-// TestConcurrentVersions commits 64 versions of each of many addresses on two replicas at once, in batches that
-// hold one version of each.
+// TestConcurrentVersions commits 64 versions of each of many addresses on two replicas at once, in
+// batches that hold one version of each.
 func TestConcurrentVersions(t *testing.T) {
 	const versions, addresses = 64, 20
 	f := newFixture(t)
@@ -59,7 +60,8 @@ func TestConcurrentVersions(t *testing.T) {
 	batches, best := make([][]*policy.Candidate, versions), make([]*policy.Candidate, addresses)
 	for i := range versions {
 		for d := range addresses {
-			v := f.candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(d)), nostrtest.Tag("t", strconv.Itoa(i)),
+			v := f.candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(d)),
+				nostrtest.Tag("t", strconv.Itoa(i)),
 				nostrtest.CreatedAt(int64(i/2)), nostrtest.Content(strconv.Itoa(i)))
 			batches[i] = append(batches[i], v)
 			if best[d] == nil || newer(v.Event.CreatedAt, v.Event.ID, best[d].Event.CreatedAt, best[d].Event.ID) {
@@ -87,7 +89,8 @@ func TestConcurrentVersions(t *testing.T) {
 	f.requireStored(best...)
 }
 
-// TestVersionWaitsForTheOneBefore lets a newer version commit while another one is being decided on.
+// TestVersionWaitsForTheOneBefore lets a newer version commit while another one is being decided
+// on.
 func TestVersionWaitsForTheOneBefore(t *testing.T) {
 	f := newFixture(t)
 	at := func(created int64) *policy.Candidate {
@@ -122,7 +125,8 @@ func TestConcurrentDuplicates(t *testing.T) {
 		if i%3 == 0 {
 			kind = nostrtest.Kind(30023)
 		}
-		batch = append(batch, f.candidate("alice", kind, nostrtest.Tag("d", strconv.Itoa(i)), nostrtest.Content(strconv.Itoa(i))))
+		batch = append(batch, f.candidate("alice", kind, nostrtest.Tag("d", strconv.Itoa(i)),
+			nostrtest.Content(strconv.Itoa(i))))
 		reversed = append([]*policy.Candidate{batch[i]}, reversed...)
 	}
 	var group errgroup.Group
@@ -143,8 +147,8 @@ func TestConcurrentDuplicates(t *testing.T) {
 	f.requireStored(batch...)
 }
 
-// TestDeletionRacesItsTarget runs a deletion and the insertion of its target at the same moment on two
-// replicas: whatever comes first, the target is gone in the end.
+// TestDeletionRacesItsTarget runs a deletion and the insertion of its target at the same moment on
+// two replicas: whatever comes first, the target is gone in the end.
 func TestDeletionRacesItsTarget(t *testing.T) {
 	f := newFixture(t)
 	stores := []*Store{f.replica(), f.replica()}
@@ -180,8 +184,8 @@ func TestDeletionRacesItsTarget(t *testing.T) {
 	require.Equal(t, 40, f.count(`SELECT count(*) FROM ingest.events`))
 }
 
-// TestDeletionWaitsForBatchesInFlight proves the exclusion itself: while a batch of the community holds its
-// lock, a deletion waits, and the other way round.
+// TestDeletionWaitsForBatchesInFlight proves the exclusion itself: while a batch of the community
+// holds its lock, a deletion waits, and the other way round.
 func TestDeletionWaitsForBatchesInFlight(t *testing.T) {
 	f := newFixture(t)
 	target := f.candidate("alice", nostrtest.Content("target"))
@@ -210,9 +214,9 @@ func TestDeletionWaitsForBatchesInFlight(t *testing.T) {
 	f.requireStored(request, f.candidateIn(2, "alice"))
 }
 
-// TestNothingCommitsUnderAnOlderVersion removes and adds a member while batches are committed on two
-// replicas, and then holds every event against the history of versions: an event with version v was
-// committed before version v+1 was.
+// TestNothingCommitsUnderAnOlderVersion removes and adds a member while batches are committed on
+// two replicas, and then holds every event against the history of versions: an event with version v
+// was committed before version v+1 was.
 func TestNothingCommitsUnderAnOlderVersion(t *testing.T) {
 	f := newFixture(t)
 	closed := f.newCommunity("closed.example", AccessClosed)
@@ -250,8 +254,8 @@ func TestNothingCommitsUnderAnOlderVersion(t *testing.T) {
 			return nil
 		})
 	}
-	// removed maps the version of each removal to a snapshot taken right after it: what that snapshot does not see
-	// was committed later.
+	// removed maps the version of each removal to a snapshot taken right after it: what that snapshot
+	// does not see was committed later.
 	type snapshot struct {
 		xmax uint64
 		text string
@@ -261,7 +265,8 @@ func TestNothingCommitsUnderAnOlderVersion(t *testing.T) {
 		done, err := f.RemoveMember(t.Context(), closed, nostrtest.PubKey("alice"))
 		require.NoError(t, err)
 		var s snapshot
-		require.NoError(t, f.admin.QueryRow(t.Context(), `SELECT pg_snapshot_xmax(pg_current_snapshot()), pg_current_snapshot()::text`).Scan(&s.xmax, &s.text))
+		require.NoError(t, f.admin.QueryRow(t.Context(),
+			`SELECT pg_snapshot_xmax(pg_current_snapshot()), pg_current_snapshot()::text`).Scan(&s.xmax, &s.text))
 		removals[done.ACLVersion] = s
 		_, err = f.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
 		require.NoError(t, err)
@@ -280,7 +285,8 @@ func TestNothingCommitsUnderAnOlderVersion(t *testing.T) {
 				continue
 			}
 			checked++
-			require.Equal(t, 1, f.count(`SELECT pg_visible_in_snapshot($1::text::xid8, $2::text::pg_snapshot)::int`, strconv.FormatUint(o.xid, 10), s.text),
+			require.Equal(t, 1, f.count(`SELECT pg_visible_in_snapshot($1::text::xid8, $2::text::pg_snapshot)::int`,
+				strconv.FormatUint(o.xid, 10), s.text),
 				"an event of version %d was committed after the removal that made version %d", o.version, version)
 		}
 	}
@@ -334,8 +340,8 @@ func TestLockKeys(t *testing.T) {
 	require.True(t, bytes.Equal(bytesOf(nostrtest.PubKey("a")), bytesOf(nostrtest.PubKey("a"))))
 }
 
-// TestABanRacesARole has an admin ban the owner of an agent that an owner makes an admin meanwhile: whichever comes first, the
-// other is refused, so that no admin is ever under a ban.
+// TestABanRacesARole has an admin ban the owner of an agent that an owner makes an admin meanwhile:
+// whichever comes first, the other is refused, so that no admin is ever under a ban.
 func TestABanRacesARole(t *testing.T) {
 	f := newFixture(t).withKey()
 	closed := f.staff()

@@ -15,12 +15,14 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Statements of conversations. Whoever runs them holds the community's conversations, or the community, exclusively.
+// Statements of conversations. Whoever runs them holds the community's conversations, or the
+// community, exclusively.
 const (
 	// By channels_participants.
 	sqlConversation = `SELECT h FROM ingest.channels WHERE community_id = $1 AND participants = $2`
 
-	// Conflicts on channels_participants, which the exclusive lock rules out. All who are in it are equal.
+	// Conflicts on channels_participants, which the exclusive lock rules out. All who are in it are
+	// equal.
 	sqlCreateConversation = `
 WITH made AS (
     INSERT INTO ingest.channels (community_id, h, type, visibility, participants, snapshot_due, created_by)
@@ -32,7 +34,8 @@ WITH made AS (
 )
 SELECT id, acl_version FROM made`
 
-	// By channels_h_key and channel_members_pkey. No row is changed when the conversation is hidden, or shown, already.
+	// By channels_h_key and channel_members_pkey. No row is changed when the conversation is hidden,
+	// or shown, already.
 	sqlHideConversation = `
 UPDATE ingest.channel_members m SET hidden_at = CASE WHEN $4 THEN now() END
 FROM ingest.channels c
@@ -52,7 +55,8 @@ UPDATE ingest.channel_members SET hidden_at = NULL
 WHERE community_id = $1 AND pubkey = $2 AND hidden_at IS NOT NULL AND hidden_at < to_timestamp($3::bigint + 1)`
 )
 
-// participants names the set of keys that a conversation is of, each of them once: it does not depend on who opens it.
+// participants names the set of keys that a conversation is of, each of them once: it does not
+// depend on who opens it.
 func participants(keys []nostr.PubKey) []byte {
 	sorted := slices.SortedFunc(slices.Values(keys), func(a, b nostr.PubKey) int { return bytes.Compare(a[:], b[:]) })
 	set := sha256.New()
@@ -62,8 +66,8 @@ func participants(keys []nostr.PubKey) []byte {
 	return set.Sum(nil)
 }
 
-// newConversationID returns a random UUID (version 4): an id that follows from the participants would let others find
-// out who talks to whom, and take it first.
+// newConversationID returns a random UUID (version 4): an id that follows from the participants
+// would let others find out who talks to whom, and take it first.
 func newConversationID() string {
 	var u [16]byte
 	_, _ = rand.Read(u[:]) // never fails
@@ -80,8 +84,8 @@ func (x *change) conversation(ctx context.Context, set []byte) (h string, err er
 	return h, nil
 }
 
-// company returns whom a command brings together, its author included and each once; or why not. It is nobody for other
-// commands.
+// company returns whom a command brings together, its author included and each once; or why not. It
+// is nobody for other commands.
 func (x *change) company(ctx context.Context, e *entry) ([]nostr.PubKey, policy.Verdict, error) {
 	switch asks := e.Command.Asks.(type) {
 	case *policy.OpenConversation:
@@ -112,8 +116,9 @@ func (x *change) company(ctx context.Context, e *entry) ([]nostr.PubKey, policy.
 	return nil, policy.Verdict{}, nil
 }
 
-// openConversation opens the conversation that a command asks for. One that is there already is shown again to its author,
-// whatever has become of the others; a new one is made of keys only that may be brought into channels.
+// openConversation opens the conversation that a command asks for. One that is there already is
+// shown again to its author, whatever has become of the others; a new one is made of keys only that
+// may be brought into channels.
 func (x *change) openConversation(ctx context.Context, e *entry) (policy.Verdict, error) {
 	actor := e.Event.PubKey
 	keys, v, err := x.company(ctx, e)
@@ -128,7 +133,8 @@ func (x *change) openConversation(ctx context.Context, e *entry) (policy.Verdict
 	case h != "":
 		return policy.Opened(h, false), x.setHidden(ctx, h, actor, false)
 	}
-	if v, err := x.mayMake(ctx, actor, x.counts.conversations, conversationTypes, "conversations"); err != nil || !v.Accepted() {
+	if v, err := x.mayMake(ctx, actor, x.counts.conversations, conversationTypes, "conversations"); err != nil ||
+		!v.Accepted() {
 		return v, err
 	}
 	for _, key := range keys {
@@ -145,7 +151,9 @@ func (x *change) openConversation(ctx context.Context, e *entry) (policy.Verdict
 }
 
 // makeConversation makes a conversation of keys, and has the relay tell each of them.
-func (x *change) makeConversation(ctx context.Context, h string, set []byte, actor nostr.PubKey, keys []nostr.PubKey) error {
+func (x *change) makeConversation(
+	ctx context.Context, h string, set []byte, actor nostr.PubKey, keys []nostr.PubKey,
+) error {
 	g := &group{key: policy.ChannelKey{Community: x.community, H: h}}
 	g.ChannelSpec = policy.ChannelSpec{Type: policy.Direct, Private: true}
 	members, names := make([][]byte, len(keys)), make([]string, len(keys))
@@ -153,7 +161,8 @@ func (x *change) makeConversation(ctx context.Context, h string, set []byte, act
 		members[i], names[i] = bytesOf(key), key.String()
 	}
 	var version int64
-	err := x.conn.QueryRow(ctx, sqlCreateConversation, x.community, h, set, x.key == nil, actor[:], members).Scan(&g.id, &version)
+	err := x.conn.QueryRow(ctx, sqlCreateConversation, x.community, h, set, x.key == nil, actor[:],
+		members).Scan(&g.id, &version)
 	if err != nil {
 		return fmt.Errorf("create conversation: %w", err)
 	}
@@ -167,7 +176,9 @@ func (x *change) makeConversation(ctx context.Context, h string, set []byte, act
 }
 
 // hideConversation hides a conversation from its author's list, as the only one who learns of it.
-func (x *change) hideConversation(ctx context.Context, e *entry, hide *policy.HideConversation) (policy.Verdict, error) {
+func (x *change) hideConversation(
+	ctx context.Context, e *entry, hide *policy.HideConversation,
+) (policy.Verdict, error) {
 	actor := e.Event.PubKey
 	g, err := x.group(ctx, hide.H, actor, actor)
 	if err != nil {
@@ -198,8 +209,9 @@ func (x *change) setHidden(ctx context.Context, h string, viewer nostr.PubKey, h
 	return x.draftHidden(ctx, viewer)
 }
 
-// forget shows the author of a request to vanish again what it has hidden until then: its commands are removed, and so is
-// what they did for itself. It stays in its conversations, of which others are left with their part.
+// forget shows the author of a request to vanish again what it has hidden until then: its commands
+// are removed, and so is what they did for itself. It stays in its conversations, of which others
+// are left with their part.
 func (t *transaction) forget(ctx context.Context, conn *pgx.Conn, e *entry) error {
 	x := &change{transaction: t, conn: conn, community: e.Community}
 	tag, err := x.conn.Exec(ctx, sqlForgetHidden, x.community, e.Event.PubKey[:], e.Event.CreatedAt)
@@ -242,7 +254,8 @@ func (x *change) draftHidden(ctx context.Context, viewer nostr.PubKey) error {
 	return nil
 }
 
-// recall tells whoever repeats the opening of a conversation which one it is: the first answer may have been lost.
+// recall tells whoever repeats the opening of a conversation which one it is: the first answer may
+// have been lost.
 func (t *transaction) recall(ctx context.Context, conn *pgx.Conn) error {
 	for _, e := range t.entries {
 		if e.verdict != policy.Processed || e.Command == nil || !e.Command.Conversations {

@@ -23,7 +23,9 @@ type circle struct {
 }
 
 func newCircle(names []string) *circle {
-	m := &circle{members: map[string]bool{}, ids: map[string]string{}, in: map[string][]string{}, hidden: map[string][]string{}}
+	m := &circle{
+		members: map[string]bool{}, ids: map[string]string{}, in: map[string][]string{}, hidden: map[string][]string{},
+	}
 	for _, name := range names {
 		m.members[name] = true
 	}
@@ -60,8 +62,9 @@ func setOf(names ...string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
-// TestConversationsAreAsTheModelSays sends random commands of several keys through two replicas while they come and go, and
-// compares the verdicts, who is in what, and what the relay has signed with a model, after each.
+// TestConversationsAreAsTheModelSays sends random commands of several keys through two replicas
+// while they come and go, and compares the verdicts, who is in what, and what the relay has signed
+// with a model, after each.
 func TestConversationsAreAsTheModelSays(t *testing.T) {
 	t.Parallel()
 	f := newTalk(t)

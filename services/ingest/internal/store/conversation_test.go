@@ -69,7 +69,8 @@ func (f *talk) hide(by, h string) (policy.Verdict, *Row) {
 	return f.order(f.ask(by, nostr.KindHideConversation, nostrtest.Channel(h)))
 }
 
-// hiddenBy returns what the relay has signed of the conversations that somebody hides; nil if it has signed nothing.
+// hiddenBy returns what the relay has signed of the conversations that somebody hides; nil if it
+// has signed nothing.
 func (f *talk) hiddenBy(viewer string) (list []string) {
 	f.t.Helper()
 	key := nostrtest.PubKey(viewer)
@@ -194,7 +195,8 @@ func TestAddToConversation(t *testing.T) {
 
 	v, _ = f.order(f.command(f.community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
 	require.True(t, v.Accepted())
-	v, _ = f.order(f.command(f.community, "alice", nostr.KindCreateGroup, nostrtest.Channel("cellar"), nostrtest.Tag("private")))
+	v, _ = f.order(f.command(f.community, "alice", nostr.KindCreateGroup, nostrtest.Channel("cellar"),
+		nostrtest.Tag("private")))
 	require.True(t, v.Accepted())
 	require.Equal(t, "channel is not a DM", add("bob", "hall", "dave").Message)
 	require.Equal(t, policy.NotInConversation, add("bob", "cellar", "dave"))
@@ -214,7 +216,10 @@ func TestConversationsHaveFixedMembers(t *testing.T) {
 		want string
 	}{
 		{"alice", nostr.KindPutUser, []nostrtest.Option{p("carol")}, "the members of a dm do not change"},
-		{"alice", nostr.KindPutUser, []nostrtest.Option{p("alice"), role}, "only owners/admins may change an active member's role"},
+		{
+			"alice", nostr.KindPutUser, []nostrtest.Option{p("alice"), role},
+			"only owners/admins may change an active member's role",
+		},
 		{"alice", nostr.KindRemoveUser, []nostrtest.Option{p("bob")}, "actor not authorized"},
 		{"alice", nostr.KindRemoveUser, []nostrtest.Option{p("alice")}, "the members of a dm do not change"},
 		{"alice", nostr.KindLeaveRequest, nil, "the members of a dm do not change"},
@@ -255,17 +260,21 @@ func TestConversationsAreOfWhoMayUseTheCommunity(t *testing.T) {
 		return v
 	}
 	require.Equal(t, policy.NotMember, try("stranger", "alice"))
-	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "target is not a relay member"}, try("alice", "bob", "stranger"))
+	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "target is not a relay member"},
+		try("alice", "bob", "stranger"))
 	require.Zero(t, f.count(`SELECT count(*) FROM ingest.channels`))
 	require.True(t, readOpened(t, try("alice", "bob")).Created)
 
-	f.accept(f.candidateIn(f.community, "bob", nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"nobody"}`)))
+	f.accept(f.candidateIn(f.community, "bob", nostrtest.Kind(nostr.KindAgentProfile),
+		nostrtest.Content(`{"channel_add_policy":"nobody"}`)))
 	f.put(f.community, "carol", policy.RoleMember)
-	require.Contains(t, try("carol", "bob").Message, "policy:nobody", "what an agent says of channels holds for conversations")
+	require.Contains(t, try("carol", "bob").Message, "policy:nobody",
+		"what an agent says of channels holds for conversations")
 	require.True(t, readOpened(t, try("bob", "carol")).Created)
 
 	require.NoError(t, f.attest(f.community, "bot", "alice", time.Time{}))
-	f.accept(f.candidateIn(f.community, "bot", nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"owner_only"}`)))
+	f.accept(f.candidateIn(f.community, "bot", nostrtest.Kind(nostr.KindAgentProfile),
+		nostrtest.Content(`{"channel_add_policy":"owner_only"}`)))
 	require.Contains(t, try("carol", "bot").Message, "policy:owner_only")
 	require.Contains(t, try("carol", "alice", "bot").Message, "policy:owner_only")
 	require.True(t, readOpened(t, try("alice", "carol", "bot")).Created)
@@ -363,8 +372,8 @@ func TestVanishedViewersHideNothing(t *testing.T) {
 	require.Equal(t, holding("alice", "member", "bob", "member"), f.membersOf(h))
 }
 
-// Everybody opens the same conversation at the same time through two replicas, and one hides many at once: there is one
-// conversation, and what is signed is what the database has.
+// Everybody opens the same conversation at the same time through two replicas, and one hides many
+// at once: there is one conversation, and what is signed is what the database has.
 func TestConversationsAreExactUnderConcurrency(t *testing.T) {
 	f := newTalk(t)
 	stores := []*Store{f.replica(), f.replica()}

@@ -20,8 +20,8 @@ SELECT request_id, community_id, uuid::text, owner, hosts, requested_at, lease_u
 FROM ingest.community_deletions WHERE request_id = $1 OR community_id = $2
 ORDER BY request_id = $1 DESC LIMIT 1`
 
-	// By communities_pkey, community_hosts_community and outbox_pkey. What the outbox holds of the community was
-	// committed before, since it is held.
+	// By communities_pkey, community_hosts_community and outbox_pkey. What the outbox holds of the
+	// community was committed before, since it is held.
 	sqlRequestDeletion = `
 INSERT INTO ingest.community_deletions (request_id, community_id, uuid, owner, hosts, outbox_end)
 SELECT $1, c.id, c.uuid, $3,
@@ -37,7 +37,8 @@ ON CONFLICT DO NOTHING`
 var (
 	// ErrNotArchived says that a community is in use.
 	ErrNotArchived = errors.New("the community is not archived")
-	// ErrDeletionConflict says that the deletion was asked for under another id, or the id used for another one.
+	// ErrDeletionConflict says that the deletion was asked for under another id, or the id used for
+	// another one.
 	ErrDeletionConflict = errors.New("the deletion has another request id")
 )
 
@@ -52,7 +53,8 @@ type Deletion struct {
 	Owner nostr.PubKey
 	// Requested is when it was asked for.
 	Requested time.Time
-	// Begun is set when rows are being removed, Finished when there are none left. Removed is how many were.
+	// Begun is set when rows are being removed, Finished when there are none left. Removed is how many
+	// were.
 	Begun, Finished bool
 	Removed         uint64
 }
@@ -60,8 +62,8 @@ type Deletion struct {
 // Host is the first host that the community had.
 func (d *Deletion) Host() string { return firstOf(d.Hosts) }
 
-// of reports whether it is the deletion of the community that ref chooses, which is id, or 0 when there is none: a host may
-// have been released since, and have another community.
+// of reports whether it is the deletion of the community that ref chooses, which is id, or 0 when
+// there is none: a host may have been released since, and have another community.
 func (d *Deletion) of(ref CommunityRef, id int64) bool {
 	if id != 0 {
 		return d.community == id
@@ -72,10 +74,12 @@ func (d *Deletion) of(ref CommunityRef, id int64) bool {
 	return slices.Contains(d.Hosts, ref.Host)
 }
 
-// DeleteCommunity has an archived community deleted and returns at once; DrainCommunity does it. Who asks again with the
-// same request id hears how far it is, also when nothing is left. Errors are ErrNoCommunity, also for who does not own
-// it, ErrNotArchived and ErrDeletionConflict.
-func (s *Store) DeleteCommunity(ctx context.Context, ref CommunityRef, owner nostr.PubKey, requestID string) (Deletion, error) {
+// DeleteCommunity has an archived community deleted and returns at once; DrainCommunity does it.
+// Who asks again with the same request id hears how far it is, also when nothing is left. Errors
+// are ErrNoCommunity, also for who does not own it, ErrNotArchived and ErrDeletionConflict.
+func (s *Store) DeleteCommunity(
+	ctx context.Context, ref CommunityRef, owner nostr.PubKey, requestID string,
+) (Deletion, error) {
 	for {
 		id, err := s.Find(ctx, ref)
 		if err != nil && !errors.Is(err, ErrNoCommunity) {
@@ -120,7 +124,8 @@ func (s *Store) deletion(ctx context.Context, requestID string, community int64)
 	return d, true, nil
 }
 
-// requestDeletion notes that a community is to be deleted, unless another call was first, which is errMoved or finds it so.
+// requestDeletion notes that a community is to be deleted, unless another call was first, which is
+// errMoved or finds it so.
 func (s *Store) requestDeletion(ctx context.Context, id int64, owner nostr.PubKey, requestID string) error {
 	_, err := s.administer(ctx, id, lockSet{}, func(x *change) error {
 		if err := x.requireOwner(ctx, &owner); err != nil {

@@ -41,7 +41,8 @@ func TestDeletionByID(t *testing.T) {
 
 	// In another community nothing was deleted.
 	second := f.newCommunity("two.example", AccessOpen)
-	f.accept(f.candidateIn(second, "alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"), nostrtest.Tag("r", long("http://"))))
+	f.accept(f.candidateIn(second, "alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"),
+		nostrtest.Tag("r", long("http://"))))
 }
 
 func TestForeignTombstoneBeforeTheEvent(t *testing.T) {
@@ -69,19 +70,22 @@ func TestDeletionByAddress(t *testing.T) {
 	article := func(author, d string, created int64) *policy.Candidate {
 		return f.candidate(author, nostrtest.Kind(30023), nostrtest.Tag("d", d), nostrtest.CreatedAt(created))
 	}
-	mine, later, otherD := article("alice", "x", nostrtest.Epoch), article("alice", "later", nostrtest.Epoch+1), article("alice", "y", 1)
+	mine, later, otherD := article("alice", "x", nostrtest.Epoch), article("alice", "later", nostrtest.Epoch+1),
+		article("alice", "y", 1)
 	bobs := article("bob", "x", 1)
 	relays := f.candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(1))
 	longD := article("alice", long("d")[:1000], 1)
 	f.accept(mine, later, otherD, bobs, relays, longD)
-	request := f.candidate("alice", deletion(a("alice", "30023", "x"), a("alice", "30023", "later"), a("bob", "30023", "x"),
-		a("alice", "10002", ""), a("alice", "30023", long("d")[:1000]))...)
+	request := f.candidate("alice",
+		deletion(a("alice", "30023", "x"), a("alice", "30023", "later"), a("bob", "30023", "x"),
+			a("alice", "10002", ""), a("alice", "30023", long("d")[:1000]))...)
 	f.accept(request)
 	f.requireStored(later, otherD, bobs, request)
 
 	require.Equal(t, policy.Deleted, f.verdict(mine))
 	require.Equal(t, policy.Deleted, f.verdict(article("alice", "x", 5)), "every version up to the request")
-	require.Equal(t, policy.Deleted, f.verdict(article("alice", "later", nostrtest.Epoch)), "covered, though a newer version stays")
+	require.Equal(t, policy.Deleted, f.verdict(article("alice", "later", nostrtest.Epoch)),
+		"covered, though a newer version stays")
 	revived := article("alice", "x", nostrtest.Epoch+1)
 	f.accept(revived)
 
@@ -116,12 +120,14 @@ func TestDeletionAndOthersInOneBatch(t *testing.T) {
 	f.requireStored(request, bobs)
 }
 
-// A gift wrap's author has thrown the key away, so the recipient may have it deleted (NIP-59), before it
-// comes too.
+// A gift wrap's author has thrown the key away, so the recipient may have it deleted (NIP-59),
+// before it comes too.
 func TestDeletionOfAGiftWrapByItsRecipient(t *testing.T) {
 	f := newFixture(t)
 	wrap := func(content string, opts ...nostrtest.Option) *policy.Candidate {
-		return f.candidate("throw-away", append(opts, nostrtest.Kind(1059), nostrtest.Content(content), nostrtest.Tag("p", nostrtest.PubKey("alice").String()))...)
+		return f.candidate("throw-away",
+			append(opts, nostrtest.Kind(1059), nostrtest.Content(content),
+				nostrtest.Tag("p", nostrtest.PubKey("alice").String()))...)
 	}
 	mine, early, kept := wrap("mine"), wrap("early"), wrap("kept")
 	note := f.candidate("bob", nostrtest.Content("names alice"), nostrtest.Tag("p", nostrtest.PubKey("alice").String()))
@@ -138,7 +144,8 @@ func TestDeletionOfAGiftWrapByItsRecipient(t *testing.T) {
 	require.Equal(t, policy.Duplicate, f.verdict(note))
 
 	second := f.newCommunity("two.example", AccessOpen)
-	f.accept(f.candidateIn(second, "throw-away", nostrtest.Kind(1059), nostrtest.Content("mine"), nostrtest.Tag("p", nostrtest.PubKey("alice").String())))
+	f.accept(f.candidateIn(second, "throw-away", nostrtest.Kind(1059), nostrtest.Content("mine"),
+		nostrtest.Tag("p", nostrtest.PubKey("alice").String())))
 }
 
 // What one request covers is read while the community waits: it has to be split.
@@ -179,7 +186,8 @@ func TestDeletionFollowsItsTarget(t *testing.T) {
 	f := newFixture(t)
 	f.channel("general")
 	f.channel("secret", nostrtest.Tag("private"))
-	note, message, hidden := f.candidate("alice", nostrtest.Content("note")), f.chat("alice", "general", "hello"), f.chat("owner", "secret", "psst")
+	note, message, hidden := f.candidate("alice", nostrtest.Content("note")), f.chat("alice", "general", "hello"),
+		f.chat("owner", "secret", "psst")
 	article := f.candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Channel("general"))
 	bobs := f.chat("bob", "general", "mine")
 	f.accept(note, message, hidden, article, bobs)

@@ -91,7 +91,8 @@ const (
 
 // NewCommunity is what a community starts with.
 type NewCommunity struct {
-	// Host is normalised, and so are Aliases, which are other hosts. Access is AccessOpen or AccessClosed.
+	// Host is normalised, and so are Aliases, which are other hosts. Access is AccessOpen or
+	// AccessClosed.
 	Host, Name, Description, Access string
 	Aliases                         []string
 	// Owner becomes the first member, nil for none.
@@ -118,8 +119,9 @@ type Made struct {
 	Differences []string
 }
 
-// CreateCommunity makes a community, or finds the one that the host has already. Errors are ErrCommunityExists, a
-// *HostError and a *TooManyError, and with RotateOwner those of TransferCommunity.
+// CreateCommunity makes a community, or finds the one that the host has already. Errors are
+// ErrCommunityExists, a *HostError and a *TooManyError, and with RotateOwner those of
+// TransferCommunity.
 func (s *Store) CreateCommunity(ctx context.Context, c NewCommunity) (Made, error) {
 	hosts := c.hosts()
 	for {
@@ -222,12 +224,13 @@ func (s *Store) converge(ctx context.Context, id int64, c NewCommunity) (Made, e
 	return made, nil
 }
 
-// UpdateCommunity changes a community and returns the access version after it, which only a change of access raises. One
-// without members cannot be closed: ErrNoMembers.
+// UpdateCommunity changes a community and returns the access version after it, which only a change
+// of access raises. One without members cannot be closed: ErrNoMembers.
 func (s *Store) UpdateCommunity(ctx context.Context, community int64, c CommunityChange) (uint64, error) {
 	return s.administer(ctx, community, lockSet{}, func(x *change) error {
 		var changed bool
-		err := x.conn.QueryRow(ctx, sqlUpdateCommunity, community, c.Name, c.Access, c.UnknownKinds, c.Agents, c.Description).Scan(&changed)
+		err := x.conn.QueryRow(ctx, sqlUpdateCommunity, community, c.Name, c.Access, c.UnknownKinds, c.Agents,
+			c.Description).Scan(&changed)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return ErrNoCommunity
 		}
@@ -248,9 +251,9 @@ func (s *Store) UpdateCommunity(ctx context.Context, community int64, c Communit
 	})
 }
 
-// PutMember adds a member or changes its role and returns the access version after it. A key that is banned is
-// refused with ErrBanned: to add it would look as if it could come in. One that owns as many communities as it may is
-// refused with a *TooManyError as the owner of another.
+// PutMember adds a member or changes its role and returns the access version after it. A key that
+// is banned is refused with ErrBanned: to add it would look as if it could come in. One that owns
+// as many communities as it may is refused with a *TooManyError as the owner of another.
 func (s *Store) PutMember(ctx context.Context, community int64, pubkey nostr.PubKey, role policy.Role) (uint64, error) {
 	locks := lockSet{}
 	if role == policy.RoleOwner {
@@ -278,11 +281,13 @@ func (s *Store) PutMember(ctx context.Context, community int64, pubkey nostr.Pub
 
 // Removal is what RemoveMember has done.
 type Removal struct {
-	// ACLVersion is the community's access version after it. What commits later carries that version, or a newer one.
+	// ACLVersion is the community's access version after it. What commits later carries that version,
+	// or a newer one.
 	ACLVersion uint64
 	// Removed is false when the key was no member, neither of the community nor of a channel of it.
 	Removed bool
-	// AdmittedBy is the owner of an agent that its owner admits all the same (NIP-OA), removed or not, else nil.
+	// AdmittedBy is the owner of an agent that its owner admits all the same (NIP-OA), removed or not,
+	// else nil.
 	AdmittedBy *nostr.PubKey
 }
 

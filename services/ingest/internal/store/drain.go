@@ -14,8 +14,9 @@ import (
 
 // Statements that remove what a deleted community has left.
 const (
-	// By community_deletions_open. Whoever holds the lease goes on with it; who was killed holds it until it ends. The row
-	// stays locked, so that a step which outlived its lease and the next one exclude each other.
+	// By community_deletions_open. Whoever holds the lease goes on with it; who was killed holds it
+	// until it ends. The row stays locked, so that a step which outlived its lease and the next one
+	// exclude each other.
 	sqlLease = `
 UPDATE ingest.community_deletions d
 SET drained_by = $1, lease_until = now() + make_interval(secs => $2)
@@ -49,8 +50,9 @@ DELETE FROM ingest.event_tags t
 USING (SELECT name, value, created_at, id FROM ingest.event_tags WHERE community_id = $1 LIMIT $2) AS q
 WHERE t.community_id = $1 AND t.name = q.name AND t.value = q.value AND t.created_at = q.created_at AND t.id = q.id`
 
-	// sqlPlainPlans has the statements above go through their indexes, whatever statistics say of a table that is being
-	// emptied: any other plan reads what it has removed already, or all communities.
+	// sqlPlainPlans has the statements above go through their indexes, whatever statistics say of a
+	// table that is being emptied: any other plan reads what it has removed already, or all
+	// communities.
 	sqlPlainPlans = `
 SELECT set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
     set_config('enable_mergejoin', 'off', true), set_config('enable_bitmapscan', 'off', true)`
@@ -71,9 +73,9 @@ RETURNING community_id`
 // outboxPage is how many outbox rows one step looks through, each of up to about a megabyte.
 const outboxPage = 8
 
-// drains are the statements that remove up to $2 rows of the community $1, in order: an event's id goes before its text
-// index, which is only added to while the id is there, and what refers to a row goes before it, so that no removal
-// takes others with it unbounded.
+// drains are the statements that remove up to $2 rows of the community $1, in order: an event's id
+// goes before its text index, which is only added to while the id is there, and what refers to a
+// row goes before it, so that no removal takes others with it unbounded.
 var drains = []string{
 	drainOf("event_ids"), sqlDrainEvents, sqlDrainEventTags, drainOf("addresses"),
 	drainOf("tombstones"), drainOf("address_tombstones"),
@@ -81,12 +83,13 @@ var drains = []string{
 	drainOf("channel_invites"), drainOf("channel_members"), drainOf("channels"), drainOf("deleted_channels"),
 	drainOf("banned_pubkeys"), drainOf("banned_events"), drainOf("decided_reports"), drainOf("report_decisions"),
 	drainOf("moderation_actions"), drainOf("timeouts"), drainOf("allowed_kinds"), drainOf("blocked_networks"),
-	drainOf("vanished"), drainOf("reminders"), drainOf("http_tokens"), drainOf("commands"), drainOf("invites"), drainOf("agents"), drainOf("community_members"),
+	drainOf("vanished"), drainOf("reminders"), drainOf("http_tokens"), drainOf("commands"), drainOf("invites"),
+	drainOf("agents"), drainOf("community_members"),
 	sqlForgetDocuments,
 }
 
-// drainOf removes rows of a table that is not partitioned, by the index that begins with the community. Its rows are not
-// changed any more, so they stay where they were found.
+// drainOf removes rows of a table that is not partitioned, by the index that begins with the
+// community. Its rows are not changed any more, so they stay where they were found.
 func drainOf(table string) string {
 	return `DELETE FROM ingest.` + table + ` WHERE community_id = $1
     AND ctid = ANY (ARRAY(SELECT t.ctid FROM ingest.` + table + ` t WHERE t.community_id = $1 LIMIT $2))`
@@ -97,19 +100,24 @@ type Drained struct {
 	// RequestID names the deletion, empty when there was nothing to do. Community is its community.
 	RequestID string
 	Community int64
-	// Removed is how many rows were removed. Empty is set when there were none: FinishDeletion is next.
+	// Removed is how many rows were removed. Empty is set when there were none: FinishDeletion is
+	// next.
 	Removed int
 	Empty   bool
 }
 
-// DrainCommunity removes up to limit rows of one community that is being deleted, in one transaction, if no other replica
-// has it in hand. replica names the caller, which keeps the community for as long as lease after each step; so of all
-// replicas one works on it, and another goes on when that one is gone.
-func (s *Store) DrainCommunity(ctx context.Context, replica string, lease time.Duration, limit int) (step Drained, err error) {
+// DrainCommunity removes up to limit rows of one community that is being deleted, in one
+// transaction, if no other replica has it in hand. replica names the caller, which keeps the
+// community for as long as lease after each step; so of all replicas one works on it, and another
+// goes on when that one is gone.
+func (s *Store) DrainCommunity(
+	ctx context.Context, replica string, lease time.Duration, limit int,
+) (step Drained, err error) {
 	err = s.inTx(ctx, lockSet{}, func(conn *pgx.Conn) error {
 		step = Drained{}
 		var done, end int64
-		switch err := conn.QueryRow(ctx, sqlLease, replica, lease.Seconds()).Scan(&step.RequestID, &step.Community, &done, &end); {
+		switch err := conn.QueryRow(ctx, sqlLease, replica, lease.Seconds()).Scan(&step.RequestID, &step.Community,
+			&done, &end); {
 		case errors.Is(err, pgx.ErrNoRows):
 			return nil
 		case err != nil:
@@ -158,8 +166,9 @@ func drainRows(ctx context.Context, conn *pgx.Conn, community int64, limit int) 
 	return removed, nil
 }
 
-// drainOutbox takes the community's envelopes out of one page of the outbox, so that none is published from there any more.
-// It reports whether there was anything to look at, and how far it has come.
+// drainOutbox takes the community's envelopes out of one page of the outbox, so that none is
+// published from there any more. It reports whether there was anything to look at, and how far it
+// has come.
 func drainOutbox(ctx context.Context, conn *pgx.Conn, community, done, end int64) (looked bool, last int64, err error) {
 	if done >= end {
 		return false, done, nil
@@ -196,9 +205,10 @@ func drainOutbox(ctx context.Context, conn *pgx.Conn, community, done, end int64
 	return found > 0, last, nil
 }
 
-// without returns an outbox payload without the envelopes of a community, nil if it has no others, and whether it had any.
-// What cannot be decoded cannot be published either, and is left to who looks after such rows. The messages keep
-// their ids: one that was published with these envelopes is not published again, and one that was not is without them.
+// without returns an outbox payload without the envelopes of a community, nil if it has no others,
+// and whether it had any. What cannot be decoded cannot be published either, and is left to who
+// looks after such rows. The messages keep their ids: one that was published with these envelopes
+// is not published again, and one that was not is without them.
 func without(payload []byte, community int64) (rest []byte, changed bool) {
 	var p busv1.OutboxPayload
 	if proto.Unmarshal(payload, &p) != nil {
@@ -245,8 +255,8 @@ func without(payload []byte, community int64) (rest []byte, changed bool) {
 	return rest, true
 }
 
-// FinishDeletion removes the community itself, which DrainCommunity has found empty, and keeps its hosts from others. It
-// reports false when another replica has taken the work over.
+// FinishDeletion removes the community itself, which DrainCommunity has found empty, and keeps its
+// hosts from others. It reports false when another replica has taken the work over.
 func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (bool, error) {
 	finished := false
 	err := s.inTx(ctx, lockSet{}, func(conn *pgx.Conn) error {

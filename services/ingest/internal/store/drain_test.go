@@ -20,7 +20,8 @@ import (
 
 // keptTables outlive their community, for a reason each.
 var keptTables = []string{
-	"ingest.community_deletions", // so that who asks again hears what became of it; it names nothing that the community held
+	// so that who asks again hears what became of it; it names nothing that the community held
+	"ingest.community_deletions",
 }
 
 // communityTables are all tables of all schemas that keep something of communities.
@@ -49,7 +50,8 @@ func (c column) value(f *fixture, community int64, n int) any {
 	case "community_id":
 		return community
 	case "channel_id":
-		return f.count(fmt.Sprintf(`SELECT id FROM ingest.channels WHERE community_id = %d ORDER BY id OFFSET %d LIMIT 1`, community, n))
+		return f.count(fmt.Sprintf(`SELECT id FROM ingest.channels WHERE community_id = %d ORDER BY id OFFSET %d LIMIT 1`,
+			community, n))
 	case "role":
 		return "member"
 	case "status":
@@ -83,7 +85,9 @@ SELECT column_name, data_type FROM information_schema.columns
 WHERE table_schema = $1 AND table_name = $2 AND is_nullable = 'NO' AND column_default IS NULL AND is_identity = 'NO'
     OR table_schema = $1 AND table_name = $2 AND column_name = 'community_id'`, schema, name)
 	require.NoError(f.t, err)
-	columns, err := pgx.CollectRows(found, func(r pgx.CollectableRow) (c column, err error) { return c, r.Scan(&c.name, &c.kind) })
+	columns, err := pgx.CollectRows(found, func(r pgx.CollectableRow) (c column, err error) {
+		return c, r.Scan(&c.name, &c.kind)
+	})
 	require.NoError(f.t, err)
 	for n := range rows {
 		names, places, args := []string{}, []string{}, []any{}
@@ -91,7 +95,8 @@ WHERE table_schema = $1 AND table_name = $2 AND is_nullable = 'NO' AND column_de
 			names, places = append(names, c.name), append(places, fmt.Sprintf("$%d", i+1))
 			args = append(args, c.value(f, community, n))
 		}
-		if _, err := f.admin.Exec(f.t.Context(), "INSERT INTO "+table+" ("+strings.Join(names, ",")+") VALUES ("+strings.Join(places, ",")+")", args...); err != nil {
+		if _, err := f.admin.Exec(f.t.Context(),
+			"INSERT INTO "+table+" ("+strings.Join(names, ",")+") VALUES ("+strings.Join(places, ",")+")", args...); err != nil {
 			return err
 		}
 	}
@@ -137,8 +142,8 @@ func (f *fixture) drain(replica string, limit int) (steps int) {
 	}
 }
 
-// A table that keeps something of communities, in whichever schema, is emptied: a new one that drains does not know,
-// or whose schema lends no function, fails here.
+// A table that keeps something of communities, in whichever schema, is emptied: a new one that
+// drains does not know, or whose schema lends no function, fails here.
 func TestNothingOfADeletedCommunityIsLeft(t *testing.T) {
 	f := newFixture(t)
 	other := f.newCommunity("other.example", AccessClosed)
@@ -167,7 +172,8 @@ func TestNothingOfADeletedCommunityIsLeft(t *testing.T) {
 	require.Equal(t, before, f.rowsOf(other), "nothing of another is touched")
 }
 
-// The statements go through indexes that begin with the community, however many rows of others there are.
+// The statements go through indexes that begin with the community, however many rows of others
+// there are.
 func TestDrainsReadNothingOfOthers(t *testing.T) {
 	f := newFixture(t)
 	conn, err := f.pool.Acquire(t.Context())
@@ -298,7 +304,8 @@ func TestDeletionsAreAskedForOnce(t *testing.T) {
 	_, err = f.CreateCommunity(t.Context(), made)
 	require.ErrorAs(t, err, &taken)
 	made.Owner, made.Existing = nil, LeaveExisting
-	_, err = f.CreateCommunity(t.Context(), NewCommunity{Host: "new.example", Aliases: []string{"one.example"}, Access: AccessOpen})
+	_, err = f.CreateCommunity(t.Context(),
+		NewCommunity{Host: "new.example", Aliases: []string{"one.example"}, Access: AccessOpen})
 	require.ErrorAs(t, err, &taken)
 	require.Equal(t, 0, f.count(`SELECT count(*) FROM ingest.communities`), "nothing is made halfway")
 	for _, was := range []bool{true, false} {

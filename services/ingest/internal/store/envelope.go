@@ -13,8 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// NewHeader returns what the header of an event says before the database is asked: everything but access
-// versions and the transaction.
+// NewHeader returns what the header of an event says before the database is asked: everything but
+// access versions and the transaction.
 func NewHeader(c *policy.Candidate, partitions uint32) *commonv1.Header {
 	return &commonv1.Header{
 		Id:          c.Event.ID[:],

@@ -12,7 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Statements that remove events with all that belongs to them. Rows that are gone already are no fault.
+// Statements that remove events with all that belongs to them. Rows that are gone already are no
+// fault.
 const (
 	// By events_time.
 	sqlEraseEvents = `
@@ -26,8 +27,8 @@ DELETE FROM ingest.event_ids i
 USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
 WHERE i.community_id = q.community_id AND i.id = q.id`
 
-	// By event_tags_value. The tags are computed from the event: an index by id, for this alone, would cost every
-	// insertion.
+	// By event_tags_value. The tags are computed from the event: an index by id, for this alone, would
+	// cost every insertion.
 	sqlEraseTags = `
 DELETE FROM ingest.event_tags t
 USING unnest($1::bigint[], $2::text[], $3::bytea[], $4::bigint[], $5::bytea[])
@@ -43,8 +44,8 @@ USING unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bytea[])
 WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d AND a.id = q.id`
 )
 
-// stored is what has to be known of an event in the database to remove it. It holds nothing of the event's
-// JSON: one transaction may remove many large events.
+// stored is what has to be known of an event in the database to remove it. It holds nothing of the
+// event's JSON: one transaction may remove many large events.
 type stored struct {
 	community int64
 	createdAt int64
@@ -57,7 +58,9 @@ type stored struct {
 }
 
 func newStored(community int64, ev *nostr.Event) stored {
-	st := stored{community: community, createdAt: ev.CreatedAt, id: ev.ID, tags: tagRows(ev), message: policy.IsMessage(ev.Kind)}
+	st := stored{
+		community: community, createdAt: ev.CreatedAt, id: ev.ID, tags: tagRows(ev), message: policy.IsMessage(ev.Kind),
+	}
 	if _, ok := policy.CoordinateOf(ev); ok {
 		at := addressOf(community, ev)
 		st.address = &at
@@ -66,7 +69,8 @@ func newStored(community int64, ev *nostr.Event) stored {
 		st.reaction = &reactionRow{r, community, ev.PubKey, ev.ID}
 	}
 	if ev.Kind == nostr.KindReminder {
-		st.dueAt, _, _ = ev.NotBefore() // one that cannot be read was stored before there were reminders, and waits for nothing
+		// one that cannot be read was stored before there were reminders, and waits for nothing
+		st.dueAt, _, _ = ev.NotBefore()
 	}
 	return st
 }
@@ -76,8 +80,8 @@ func collectStored(found func(i int, st stored)) func(pgx.Rows) error {
 	return collectSome(found, func() {})
 }
 
-// collectSome is collectStored; passedOver is called for events that the statement has found and not read,
-// whose raw is NULL.
+// collectSome is collectStored; passedOver is called for events that the statement has found and
+// not read, whose raw is NULL.
 func collectSome(found func(i int, st stored), passedOver func()) func(pgx.Rows) error {
 	return func(rows pgx.Rows) error {
 		var n, community int64
@@ -164,15 +168,15 @@ func (c *tagColumns) addEvent(community int64, ev *nostr.Event) {
 	}
 }
 
-// tagRow is what a tag is found by: its name, which is one letter or kind.MarkName, and the TagKey of its first
-// value.
+// tagRow is what a tag is found by: its name, which is one letter or kind.MarkName, and the TagKey
+// of its first value.
 type tagRow struct {
 	name string
 	key  []byte
 }
 
-// tagRows returns a row for each distinct (letter, first value), and one for the mark of an event's audience. A tag
-// without a value has none to be found by. The rows share no memory with the event.
+// tagRows returns a row for each distinct (letter, first value), and one for the mark of an event's
+// audience. A tag without a value has none to be found by. The rows share no memory with the event.
 func tagRows(ev *nostr.Event) []tagRow {
 	type seenRow struct {
 		letter byte

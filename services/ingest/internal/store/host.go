@@ -97,7 +97,8 @@ func (s *Store) CommunityByHost(ctx context.Context, host string) (int64, error)
 	return 0, ErrNoCommunity
 }
 
-// Host returns the community of a normalised host, nil if it has none, and whether one that was deleted had it.
+// Host returns the community of a normalised host, nil if it has none, and whether one that was
+// deleted had it.
 func (s *Store) Host(ctx context.Context, host string) (c *Community, retired bool, err error) {
 	taken, err := s.takenHosts(ctx, []string{host})
 	at, ok := taken[host]
@@ -111,7 +112,8 @@ func (s *Store) Host(ctx context.Context, host string) (c *Community, retired bo
 	return &found, false, err
 }
 
-// AddHost gives a community another host, and reports whether it had not had it. Errors are a *HostError and ErrTooManyHosts.
+// AddHost gives a community another host, and reports whether it had not had it. Errors are a
+// *HostError and ErrTooManyHosts.
 func (s *Store) AddHost(ctx context.Context, community int64, host string) (added bool, err error) {
 	_, err = s.administer(ctx, community, lockSet{}, func(x *change) error {
 		var hosts int
@@ -138,9 +140,9 @@ func (s *Store) AddHost(ctx context.Context, community int64, host string) (adde
 	return false, err
 }
 
-// RemoveHost takes a host from a community, and raises its access version, so that gateways believe nobody who still sees
-// the host with it. Errors are ErrNoCommunity, also if it is not a host of this one, and
-// ErrPrimaryHost.
+// RemoveHost takes a host from a community, and raises its access version, so that gateways believe
+// nobody who still sees the host with it. Errors are ErrNoCommunity, also if it is not a host of
+// this one, and ErrPrimaryHost.
 func (s *Store) RemoveHost(ctx context.Context, community int64, host string) error {
 	taken, err := s.takenHosts(ctx, []string{host})
 	switch {
@@ -165,8 +167,8 @@ func (s *Store) RemoveHost(ctx context.Context, community int64, host string) er
 	return err
 }
 
-// ReleaseHost lets a host go that a community had which was deleted, and reports whether it was not free. If it belongs
-// to a community the error is a *HostError.
+// ReleaseHost lets a host go that a community had which was deleted, and reports whether it was not
+// free. If it belongs to a community the error is a *HostError.
 func (s *Store) ReleaseHost(ctx context.Context, host string) (released bool, err error) {
 	err = s.retry(ctx, func(conn *pgx.Conn) error {
 		tag, err := conn.Exec(ctx, sqlReleaseHost, host)

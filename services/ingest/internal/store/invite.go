@@ -25,8 +25,8 @@ INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_a
 VALUES ($1, $2, $3, $4, now() + make_interval(secs => $5), nullif($6, 0))
 RETURNING expires_at`
 
-	// By invites_pkey, community_members_pkey, agents_pkey and banned_pubkeys_pkey: one row, also where there is no such code. A code is
-	// worth what its maker may do now.
+	// By invites_pkey, community_members_pkey, agents_pkey and banned_pubkeys_pkey: one row, also
+	// where there is no such code. A code is worth what its maker may do now.
 	sqlClaim = `
 SELECT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = $2),
     coalesce((SELECT m.role FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = $2), ''),
@@ -53,7 +53,8 @@ USING (
 WHERE i.community_id = q.community_id AND i.code_hash = q.code_hash`
 )
 
-// MaxInvites is how many invites of a community may be open, those that have expired lately included.
+// MaxInvites is how many invites of a community may be open, those that have expired lately
+// included.
 const MaxInvites = 1000
 
 // What is wrong with a claim, or with a wish for an invite.
@@ -80,11 +81,13 @@ type Invite struct {
 	Code string
 	// ExpiresAt is when it can no longer be used.
 	ExpiresAt time.Time
-	// Event is the code as an event that the relay has signed (kind 28935), nil without a key. It is not stored.
+	// Event is the code as an event that the relay has signed (kind 28935), nil without a key. It is
+	// not stored.
 	Event *nostr.Event
 }
 
-// codePrefix tells codes that are looked up from those of other relays of this family that carry their own proof.
+// codePrefix tells codes that are looked up from those of other relays of this family that carry
+// their own proof.
 const codePrefix = "v2."
 
 func hashCode(code string) []byte {
@@ -92,9 +95,11 @@ func hashCode(code string) []byte {
 	return sum[:]
 }
 
-// MintInvite makes an invite code if the actor is an owner or admin, with which up to uses keys may become members,
-// any number if uses is 0. The errors are ErrNotModerator and ErrTooManyInvites.
-func (s *Store) MintInvite(ctx context.Context, community int64, actor nostr.PubKey, life time.Duration, uses int) (Invite, error) {
+// MintInvite makes an invite code if the actor is an owner or admin, with which up to uses keys may
+// become members, any number if uses is 0. The errors are ErrNotModerator and ErrTooManyInvites.
+func (s *Store) MintInvite(
+	ctx context.Context, community int64, actor nostr.PubKey, life time.Duration, uses int,
+) (Invite, error) {
 	var random [18]byte
 	_, _ = rand.Read(random[:]) // never fails: it ends the process instead (Go 1.24)
 	invite := Invite{Code: codePrefix + base64.RawURLEncoding.EncodeToString(random[:])}
@@ -139,11 +144,12 @@ type Claim struct {
 	Code, Receipt string
 }
 
-// ClaimInvite makes a key a member by an invite code and returns its role. The errors are ErrInviteInvalid,
-// ErrInviteExpired, ErrInviteUsedUp, ErrPolicyRequired, ErrBanned, and ErrAlreadyMember with the role that the member has.
+// ClaimInvite makes a key a member by an invite code and returns its role. The errors are
+// ErrInviteInvalid, ErrInviteExpired, ErrInviteUsedUp, ErrPolicyRequired, ErrBanned, and
+// ErrAlreadyMember with the role that the member has.
 //
-// Anybody may ask, so the community waits for those only whose code is good: the claim is judged without any lock, and if
-// it would be granted once more under it.
+// Anybody may ask, so the community waits for those only whose code is good: the claim is judged
+// without any lock, and if it would be granted once more under it.
 func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
 	role, err := s.judgeClaim(ctx, c)
 	if err == nil {
@@ -176,7 +182,8 @@ type querier interface {
 func judgeClaim(ctx context.Context, q querier, asks *policy.JoinPolicy, c Claim) (policy.Role, error) {
 	var banned, expired, usedUp bool
 	var has, gets policy.Role
-	err := q.QueryRow(ctx, sqlClaim, c.Community, c.PubKey[:], hashCode(c.Code)).Scan(&banned, &has, &gets, &expired, &usedUp)
+	err := q.QueryRow(ctx, sqlClaim, c.Community, c.PubKey[:], hashCode(c.Code)).Scan(&banned, &has, &gets,
+		&expired, &usedUp)
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("look up invite: %w", err)
@@ -208,7 +215,8 @@ func (x *change) claimInvite(ctx context.Context, c Claim) (policy.Role, error) 
 	return role, x.putMember(ctx, c.PubKey, role)
 }
 
-// forgetInvitesOf deletes the codes of a key that may no longer invite: they must not come to life again with its rights.
+// forgetInvitesOf deletes the codes of a key that may no longer invite: they must not come to life
+// again with its rights.
 func (x *change) forgetInvitesOf(ctx context.Context, pubkey nostr.PubKey) error {
 	if _, err := x.conn.Exec(ctx, sqlForgetInvitesOf, x.community, pubkey[:]); err != nil {
 		return fmt.Errorf("forget invites of a key: %w", err)
@@ -216,8 +224,8 @@ func (x *change) forgetInvitesOf(ctx context.Context, pubkey nostr.PubKey) error
 	return nil
 }
 
-// doom marks the commands that will be refused, as far as that can be told without a lock: they need not have the community wait for
-// them.
+// doom marks the commands that will be refused, as far as that can be told without a lock: they
+// need not have the community wait for them.
 func (t *transaction) doom(ctx context.Context, conn *pgx.Conn) error {
 	for _, e := range t.entries {
 		if e.Command == nil {
@@ -239,8 +247,8 @@ func (t *transaction) doom(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// refusal answers a request to join that judgeClaim has refused; the zero Verdict says that it is no refusal but a
-// failure.
+// refusal answers a request to join that judgeClaim has refused; the zero Verdict says that it is
+// no refusal but a failure.
 func refusal(err error) policy.Verdict {
 	switch {
 	case errors.Is(err, ErrInviteInvalid):
@@ -267,7 +275,8 @@ func claimOf(e *entry, j *policy.JoinRelay) Claim {
 func (x *change) joinRelay(ctx context.Context, e *entry, j *policy.JoinRelay) (policy.Verdict, error) {
 	var err error
 	if e.doomed {
-		// The community is not held exclusively, so nothing may change even if the code has become good meanwhile.
+		// The community is not held exclusively, so nothing may change even if the code has become good
+		// meanwhile.
 		if _, err = judgeClaim(ctx, x.conn, x.joins, claimOf(e, j)); err == nil {
 			err = ErrInviteInvalid
 		}
@@ -280,8 +289,8 @@ func (x *change) joinRelay(ctx context.Context, e *entry, j *policy.JoinRelay) (
 	return policy.Welcome, err
 }
 
-// rejoin answers requests to join that were carried out before by what their authors are now: gateways take whoever is
-// told that it has joined for a member.
+// rejoin answers requests to join that were carried out before by what their authors are now:
+// gateways take whoever is told that it has joined for a member.
 func (t *transaction) rejoin(ctx context.Context, conn *pgx.Conn) error {
 	for _, e := range t.entries {
 		if e.verdict != policy.Processed || e.Event.Kind != nostr.KindRelayJoinRequest {

@@ -42,7 +42,9 @@ func TestWrongCodesHoldNobodyUp(t *testing.T) {
 
 	release = f.occupy(f.community, "pg_advisory_xact_lock_shared")
 	defer release()
-	result, err := f.Commit(ctx, []*policy.Candidate{f.command(f.community, "mallory", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", "v2.nothing"))})
+	result, err := f.Commit(ctx, []*policy.Candidate{
+		f.command(f.community, "mallory", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", "v2.nothing")),
+	})
 	require.NoError(t, err)
 	require.Equal(t, []policy.Verdict{policy.InviteInvalid}, result.Verdicts)
 }
@@ -64,8 +66,10 @@ func TestWhoMayNotModerateHoldsNobodyUp(t *testing.T) {
 		nostr.KindRelayAddMember, nostr.KindRelayRemoveMember, nostr.KindRelayChangeRole,
 		nostr.KindBan, nostr.KindUnban, nostr.KindTimeout, nostr.KindUntimeout, nostr.KindResolveReport,
 	} {
-		result, err := f.Commit(ctx, []*policy.Candidate{f.command(f.community, "mallory", kind, p("bob"), soon, nostrtest.Tag("role", "member"),
-			nostrtest.Tag("report", strings.Repeat("ab", 32)), nostrtest.Tag("status", "dismissed"), nostrtest.Tag("action", "dismiss"))})
+		result, err := f.Commit(ctx, []*policy.Candidate{f.command(f.community, "mallory", kind, p("bob"), soon,
+			nostrtest.Tag("role", "member"),
+			nostrtest.Tag("report", strings.Repeat("ab", 32)), nostrtest.Tag("status", "dismissed"),
+			nostrtest.Tag("action", "dismiss"))})
 		require.NoError(t, err, kind)
 		require.False(t, result.Verdicts[0].Accepted(), kind)
 		require.Nil(t, result.Row, kind)
@@ -98,7 +102,8 @@ func TestChangesLeaveConnectionsToBatches(t *testing.T) {
 		})
 	}
 	require.Eventually(t, func() bool {
-		return f.count(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) >= max(most/changesPart, 1)
+		return f.count(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) >= max(most/changesPart,
+			1)
 	}, 10*time.Second, time.Millisecond)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -110,7 +115,8 @@ func TestChangesLeaveConnectionsToBatches(t *testing.T) {
 	waiting.Wait()
 }
 
-// A code is worth what its maker may do when it is used, and does not come to life again with the maker's rights.
+// A code is worth what its maker may do when it is used, and does not come to life again with the
+// maker's rights.
 func TestInvitesEndWithTheRightsOfTheirMaker(t *testing.T) {
 	for name, end := range map[string]func(f *fixture){
 		"removed": func(f *fixture) {
@@ -118,7 +124,8 @@ func TestInvitesEndWithTheRightsOfTheirMaker(t *testing.T) {
 			require.Equal(f.t, policy.Verdict{}, v)
 		},
 		"demoted": func(f *fixture) {
-			v, _ := f.order(f.command(f.community, "owner", nostr.KindRelayChangeRole, p("admin"), nostrtest.Tag("role", "member")))
+			v, _ := f.order(f.command(f.community, "owner", nostr.KindRelayChangeRole, p("admin"),
+				nostrtest.Tag("role", "member")))
 			require.Equal(f.t, policy.Verdict{}, v)
 		},
 		"banned": func(f *fixture) {
@@ -180,7 +187,8 @@ func TestChannelInvitesEndWithTheRightsOfTheirMaker(t *testing.T) {
 
 func TestChannelInvitesExpire(t *testing.T) {
 	h := newHall(t)
-	h.must("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"), nostrtest.Tag("expiration", "250000000000"))
+	h.must("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"),
+		nostrtest.Tag("expiration", "250000000000"))
 	rows, err := h.admin.Query(t.Context(), `SELECT expires_at FROM ingest.channel_invites`)
 	require.NoError(t, err)
 	expires, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[time.Time])
@@ -206,7 +214,8 @@ func TestAJoinThatIsSentAgain(t *testing.T) {
 	require.Nil(t, row)
 }
 
-// An agent that has rights of its own has none of them while its owner is banned: neither its codes nor new ones open anything.
+// An agent that has rights of its own has none of them while its owner is banned: neither its codes
+// nor new ones open anything.
 func TestABannedOwnersAgentOpensNothing(t *testing.T) {
 	h := newHall(t, nostrtest.Tag("private"))
 	ctx, bot := t.Context(), nostrtest.PubKey("bot")
@@ -233,7 +242,8 @@ func TestABannedOwnersAgentOpensNothing(t *testing.T) {
 	h.must("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
 }
 
-// Who joins with an invite has to accept the policy, at either door, and not before the code is good. Who is a member is not asked again.
+// Who joins with an invite has to accept the policy, at either door, and not before the code is
+// good. Who is a member is not asked again.
 func TestTheJoinPolicyIsAccepted(t *testing.T) {
 	f := newFixture(t).withKey()
 	asks := policy.NewJoinPolicy("Be kind.", "", false, []byte("secret"))
@@ -242,11 +252,13 @@ func TestTheJoinPolicyIsAccepted(t *testing.T) {
 	invite, err := f.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 2)
 	require.NoError(t, err)
 	claim := func(name, code, receipt string) error {
-		_, err := f.ClaimInvite(t.Context(), Claim{Community: closed, PubKey: nostrtest.PubKey(name), Code: code, Receipt: receipt})
+		_, err := f.ClaimInvite(t.Context(),
+			Claim{Community: closed, PubKey: nostrtest.PubKey(name), Code: code, Receipt: receipt})
 		return err
 	}
 	join := func(name, receipt string) policy.Verdict {
-		v, _ := f.order(f.command(closed, name, nostr.KindRelayJoinRequest, nostrtest.Tag("claim", invite.Code), nostrtest.Tag("policy_receipt", receipt)))
+		v, _ := f.order(f.command(closed, name, nostr.KindRelayJoinRequest, nostrtest.Tag("claim", invite.Code),
+			nostrtest.Tag("policy_receipt", receipt)))
 		return v
 	}
 	receipt, wrong := asks.Accept(closed, invite.Code, asks.Version(), false)

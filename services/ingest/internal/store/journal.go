@@ -16,7 +16,8 @@ const (
 	// By journal_state_pkey.
 	sqlJournalEpoch = `SELECT epoch FROM ingest.journal_state WHERE id = 1`
 
-	// Conflicts on journal_pkey: a sweeper has published the row too, or NATS has lost the end of its stream and counts anew.
+	// Conflicts on journal_pkey: a sweeper has published the row too, or NATS has lost the end of its
+	// stream and counts anew.
 	sqlInsertJournal = `
 INSERT INTO ingest.journal (epoch, sequence, partition, batch)
 SELECT DISTINCT ON (sequence) $1::bigint, sequence, partition, batch
@@ -31,7 +32,8 @@ ON CONFLICT (epoch, sequence) DO UPDATE SET partition = excluded.partition, batc
 	// By journal_pkey.
 	sqlForgetLaterEpochs = `DELETE FROM ingest.journal WHERE epoch > $1`
 
-	// By journal_pkey and journal_state_pkey. One replica at a time has the state's row, and so something to do.
+	// By journal_pkey and journal_state_pkey. One replica at a time has the state's row, and so
+	// something to do.
 	sqlTrimJournal = `
 WITH state AS (
     SELECT FROM ingest.journal_state WHERE id = 1 AND since < now() - make_interval(secs => $1) FOR UPDATE SKIP LOCKED
@@ -49,8 +51,8 @@ WITH state AS (
 SELECT count(*) FROM gone`
 )
 
-// ErrOtherStream says that rows were published to another incarnation of the stream than the one that the journal follows. They
-// stay in the outbox.
+// ErrOtherStream says that rows were published to another incarnation of the stream than the one
+// that the journal follows. They stay in the outbox.
 var ErrOtherStream = errors.New("the journal follows another incarnation of the stream")
 
 // Receipt says that JetStream has acknowledged all messages of a row.
@@ -69,8 +71,9 @@ type Published struct {
 	Receipts []Receipt
 }
 
-// Retire moves published rows from the outbox to the journal, or fails with ErrOtherStream. The commit does not wait for the disk:
-// a row that comes back after a crash is published again under the same message ids.
+// Retire moves published rows from the outbox to the journal, or fails with ErrOtherStream. The
+// commit does not wait for the disk: a row that comes back after a crash is published again under
+// the same message ids.
 func (s *Store) Retire(ctx context.Context, p Published) error {
 	err := s.retry(ctx, func(conn *pgx.Conn) error {
 		b := &pgx.Batch{}
@@ -84,8 +87,8 @@ func (s *Store) Retire(ctx context.Context, p Published) error {
 	return nil
 }
 
-// retire sends b with what moves the rows behind it, and commits. The journal's lock comes after those of the rows, which a sweeper
-// may hold for seconds.
+// retire sends b with what moves the rows behind it, and commits. The journal's lock comes after
+// those of the rows, which a sweeper may hold for seconds.
 func retire(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, p Published) error {
 	var ids, sequences []int64
 	var partitions []int32
@@ -113,9 +116,9 @@ func retire(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, p Published) erro
 	return conn.SendBatch(ctx, end).Close()
 }
 
-// FollowStream has the journal take messages of the stream's present incarnation, and of no other any more; it returns which that
-// is. head asks NATS for it. It is called under the journal's lock, so that no answer that was delayed
-// opens again what readers take for complete.
+// FollowStream has the journal take messages of the stream's present incarnation, and of no other
+// any more; it returns which that is. head asks NATS for it. It is called under the journal's lock,
+// so that no answer that was delayed opens again what readers take for complete.
 func (s *Store) FollowStream(ctx context.Context, head func(context.Context) (bus.State, error)) (uint64, error) {
 	var followed uint64
 	err := s.inTx(ctx, lockSet{journalLock: true}, func(conn *pgx.Conn) error {
@@ -130,7 +133,8 @@ func (s *Store) FollowStream(ctx context.Context, head func(context.Context) (bu
 		b := &pgx.Batch{}
 		b.Queue(sqlFollowEpoch, epoch)
 		if followed == 0 || epoch < followed || state.Restored {
-			// The journal is new, or the stream is from a backup or a clock that is late: what it has had so far is not known.
+			// The journal is new, or the stream is from a backup or a clock that is late: what it has had so
+			// far is not known.
 			b.Queue(sqlSetHorizon, epoch, state.LastSeq)
 			b.Queue(sqlForgetLaterEpochs, epoch)
 		}
@@ -143,8 +147,9 @@ func (s *Store) FollowStream(ctx context.Context, head func(context.Context) (bu
 	return followed, nil
 }
 
-// TrimJournal forgets those of the first limit messages that are older than kept, and returns how many they were. It forgets none
-// while the stream's incarnation is younger than that: this is when they are needed, however long NATS was away.
+// TrimJournal forgets those of the first limit messages that are older than kept, and returns how
+// many they were. It forgets none while the stream's incarnation is younger than that: this is when
+// they are needed, however long NATS was away.
 func (s *Store) TrimJournal(ctx context.Context, kept time.Duration, limit int) (forgotten int, err error) {
 	if err := s.pool.QueryRow(ctx, sqlTrimJournal, kept.Seconds(), limit).Scan(&forgotten); err != nil {
 		return 0, fmt.Errorf("trim the journal: %w", err)

@@ -12,7 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// published says that rows of one message each are in a stream, where their ids are their sequences.
+// published says that rows of one message each are in a stream, where their ids are their
+// sequences.
 func published(epoch uint64, rows ...*Row) Published {
 	p := Published{Epoch: epoch}
 	for _, row := range rows {
@@ -23,7 +24,9 @@ func published(epoch uint64, rows ...*Row) Published {
 
 func (f *fixture) follow(epoch, last uint64) {
 	f.t.Helper()
-	followed, err := f.FollowStream(f.t.Context(), func(context.Context) (bus.State, error) { return bus.State{Epoch: epoch, LastSeq: last}, nil })
+	followed, err := f.FollowStream(f.t.Context(), func(context.Context) (bus.State, error) {
+		return bus.State{Epoch: epoch, LastSeq: last}, nil
+	})
 	require.NoError(f.t, err)
 	require.Equal(f.t, epoch, followed)
 }
@@ -62,7 +65,9 @@ func TestNothingIsAddedToTheJournalOfALostStream(t *testing.T) {
 	require.NoError(t, f.Retire(t.Context(), published(9, rows[1])))
 	f.follow(8, 5) // from a backup
 	f.requireJournal(1, 8, 5)
-	_, err = f.FollowStream(t.Context(), func(context.Context) (bus.State, error) { return bus.State{Epoch: 10, LastSeq: 5, Restored: true}, nil })
+	_, err = f.FollowStream(t.Context(), func(context.Context) (bus.State, error) {
+		return bus.State{Epoch: 10, LastSeq: 5, Restored: true}, nil
+	})
 	require.NoError(t, err)
 	f.requireJournal(1, 10, 5)
 }
@@ -79,7 +84,8 @@ func TestTheJournalSaysWhatItHasForgotten(t *testing.T) {
 		require.NoError(t, err)
 		return n
 	}
-	require.Zero(t, trim(`UPDATE ingest.journal SET noted_at = now() - interval '2 hours' WHERE sequence < $1`, rows[3].ID), "the stream is young")
+	require.Zero(t, trim(`UPDATE ingest.journal SET noted_at = now() - interval '2 hours' WHERE sequence < $1`,
+		rows[3].ID), "the stream is young")
 	require.Equal(t, 2, trim(`UPDATE ingest.journal_state SET since = now() - interval '2 hours'`))
 	f.requireJournal(2, 7, rows[1].ID)
 	require.Equal(t, 1, trim(`SELECT`))

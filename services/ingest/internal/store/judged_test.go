@@ -15,15 +15,16 @@ func (f *fixture) clock() (now int64) {
 	return now
 }
 
-// An event that had to wait, for a change of who is a member or for another event, counts as committed after the wait: what
-// ended meanwhile is over for it.
+// An event that had to wait, for a change of who is a member or for another event, counts as
+// committed after the wait: what ended meanwhile is over for it.
 func TestWhatWaitsIsJudgedAfterwards(t *testing.T) {
 	for event, wait := range map[string]func(f *fixture, c *policy.Candidate) (release func()){
 		"advisory": func(f *fixture, _ *policy.Candidate) func() { return f.hold(communityLock(f.community), true) },
 		"transactionid": func(f *fixture, c *policy.Candidate) func() { // of somebody who stores the same event
 			tx, err := f.admin.Begin(f.t.Context())
 			require.NoError(f.t, err)
-			_, err = tx.Exec(f.t.Context(), sqlClaimIDs, []int64{f.community}, [][]byte{c.Event.ID[:]}, []int64{c.Event.CreatedAt})
+			_, err = tx.Exec(f.t.Context(), sqlClaimIDs, []int64{f.community}, [][]byte{c.Event.ID[:]},
+				[]int64{c.Event.CreatedAt})
 			require.NoError(f.t, err)
 			return func() { require.NoError(f.t, tx.Rollback(f.t.Context())) }
 		},

@@ -12,8 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Classes of advisory lock keys, the top byte of the key. Keys with a zero top byte are left to others:
-// migrations and functions of the schema.
+// Classes of advisory lock keys, the top byte of the key. Keys with a zero top byte are left to
+// others: migrations and functions of the schema.
 const (
 	classCommunity = 1
 	classChannel   = 2
@@ -30,10 +30,10 @@ func communityLock(community int64) int64 {
 	return classCommunity<<classBits | community&(1<<classBits-1)
 }
 
-// channelLock is the key that holds a channel's members, visibility and existence. It comes from the h
-// value and not from the surrogate key, so that a channel can be locked before it is looked up, and when it
-// does not exist. Two channels may share a key, which costs waiting only. It is a hash that Postgres has too, for
-// sqlLockWithTargets.
+// channelLock is the key that holds a channel's members, visibility and existence. It comes from
+// the h value and not from the surrogate key, so that a channel can be locked before it is looked
+// up, and when it does not exist. Two channels may share a key, which costs waiting only. It is a
+// hash that Postgres has too, for sqlLockWithTargets.
 func channelLock(k policy.ChannelKey) int64 {
 	var text [8 + nostr.MaxChannelID]byte
 	binary.BigEndian.PutUint64(text[:8], uint64(k.Community))
@@ -41,7 +41,8 @@ func channelLock(k policy.ChannelKey) int64 {
 	return classChannel<<classBits | int64(binary.BigEndian.Uint64(sum[:8])>>(64-classBits))
 }
 
-// ownerLock is the key that holds how many communities somebody owns. Two keys may share it, which costs waiting only.
+// ownerLock is the key that holds how many communities somebody owns. Two keys may share it, which
+// costs waiting only.
 func ownerLock(owner nostr.PubKey) int64 {
 	sum := sha256.Sum256(owner[:])
 	return classOwner<<classBits | int64(binary.BigEndian.Uint64(sum[:8])>>(64-classBits))
@@ -82,8 +83,8 @@ func (l lockSet) columns() (keys []int64, exclusive []bool) {
 	return keys, exclusive
 }
 
-// sqlLock takes the locks in the order of the arrays: a function scan returns its rows in order, and
-// count() looks at them one after the other.
+// sqlLock takes the locks in the order of the arrays: a function scan returns its rows in order,
+// and count() looks at them one after the other.
 const sqlLock = `
 SELECT count(CASE WHEN exclusive THEN pg_advisory_xact_lock(key)::text ELSE pg_advisory_xact_lock_shared(key)::text END)
 FROM unnest($1::bigint[], $2::boolean[]) AS l (key, exclusive)`

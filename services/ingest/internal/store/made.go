@@ -14,8 +14,8 @@ var (
 	conversationTypes = []string{string(policy.Direct)}
 )
 
-// By agents_pkey, agents_owner, community_members_pkey and channels_made, of which no more is read than may be there. Whoever runs this
-// holds what is counted.
+// By agents_pkey, agents_owner, community_members_pkey and channels_made, of which no more is read
+// than may be there. Whoever runs this holds what is counted.
 const sqlMade = `
 WITH member AS MATERIALIZED (
     SELECT coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $2), $2) AS key
@@ -45,7 +45,9 @@ func WithMost(channels, conversations policy.Most) Option {
 type counts struct{ channels, conversations policy.Most }
 
 // mayMake decides whether a key may make one more channel of some types.
-func (x *change) mayMake(ctx context.Context, author nostr.PubKey, most policy.Most, types []string, what string) (policy.Verdict, error) {
+func (x *change) mayMake(
+	ctx context.Context, author nostr.PubKey, most policy.Most, types []string, what string,
+) (policy.Verdict, error) {
 	if most == (policy.Most{}) {
 		return policy.Verdict{}, nil
 	}

@@ -16,14 +16,19 @@ import (
 
 // Refusals, of what there may be so many of.
 func youHaveMade(n int, what string) policy.Verdict {
-	return policy.Verdict{Reason: fault.Restricted, Message: fmt.Sprintf("you and your agents have made %d %s, as many as you may", n, what)}
+	return policy.Verdict{
+		Reason: fault.Restricted, Message: fmt.Sprintf("you and your agents have made %d %s, as many as you may", n, what),
+	}
 }
 
 func theCommunityHas(n int, what string) policy.Verdict {
-	return policy.Verdict{Reason: fault.Restricted, Message: fmt.Sprintf("the community has %d %s, as many as it may have", n, what)}
+	return policy.Verdict{
+		Reason: fault.Restricted, Message: fmt.Sprintf("the community has %d %s, as many as it may have", n, what),
+	}
 }
 
-// A key makes so many channels, together with its agents; owners and admins of the community make as many as that may have.
+// A key makes so many channels, together with its agents; owners and admins of the community make
+// as many as that may have.
 func TestChannelsAreBounded(t *testing.T) {
 	f := newTalk(t)
 	WithMost(policy.Most{Member: 3, Community: 7}, policy.Most{})(f.Store)
@@ -48,7 +53,8 @@ func TestChannelsAreBounded(t *testing.T) {
 		require.Zero(t, f.count(`SELECT count(*) FROM ingest.channels WHERE h = $1`, h))
 		require.Zero(t, f.count(`SELECT count(*) FROM ingest.channel_members WHERE channel_id NOT IN (SELECT id FROM ingest.channels)`))
 	}
-	require.Equal(t, policy.ChannelExists, f.verdict(f.ask("alice", nostr.KindCreateGroup, nostrtest.Channel(first), nostrtest.Tag("name", "x"))),
+	require.Equal(t, policy.ChannelExists,
+		f.verdict(f.ask("alice", nostr.KindCreateGroup, nostrtest.Channel(first), nostrtest.Tag("name", "x"))),
 		"what was answered before is answered as before")
 	require.True(t, f.verdict(f.ask("alice", nostr.KindDeleteGroup, nostrtest.Channel(first))).Accepted())
 	_, v = create("robot")
@@ -66,10 +72,12 @@ func TestChannelsAreBounded(t *testing.T) {
 	}
 	f.open("alice", "bob") // is no channel
 	other := f.newCommunity("two.example", AccessOpen)
-	require.True(t, f.verdict(f.command(other, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall"), nostrtest.Tag("name", "x"))).Accepted())
+	require.True(t, f.verdict(f.command(other, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall"),
+		nostrtest.Tag("name", "x"))).Accepted())
 }
 
-// Whoever opens a conversation first has made it; the others of it have not. One that is there opens as ever.
+// Whoever opens a conversation first has made it; the others of it have not. One that is there
+// opens as ever.
 func TestConversationsAreBounded(t *testing.T) {
 	f := newTalk(t)
 	WithMost(policy.Most{Member: 1, Community: 1}, policy.Most{Member: 2, Community: 4})(f.Store)
@@ -82,7 +90,8 @@ func TestConversationsAreBounded(t *testing.T) {
 	mine := youHaveMade(2, "conversations")
 	require.Equal(t, mine, open("alice", "carol"))
 	require.Equal(t, mine, open("bot", "carol"))
-	require.Equal(t, mine, f.verdict(f.ask("alice", nostr.KindAddToConversation, append(ps("carol"), nostrtest.Channel(h))...)))
+	require.Equal(t, mine, f.verdict(f.ask("alice", nostr.KindAddToConversation,
+		append(ps("carol"), nostrtest.Channel(h))...)))
 	require.Equal(t, h, f.open("alice", "bob"))
 	f.open("bob", "carol")
 	f.open("owner", "carol")
@@ -90,7 +99,8 @@ func TestConversationsAreBounded(t *testing.T) {
 	require.Equal(t, h, f.open("bob", "alice"))
 }
 
-// However many replicas make channels and conversations at once, there are never more than there may be.
+// However many replicas make channels and conversations at once, there are never more than there
+// may be.
 func TestWhatIsBoundedIsCountedExactly(t *testing.T) {
 	f := newTalk(t)
 	stores := []*Store{f.replica(), f.replica(), f.replica()}
@@ -118,7 +128,8 @@ func TestWhatIsBoundedIsCountedExactly(t *testing.T) {
 	of := func(kind string, names ...string) (n int) {
 		for _, name := range names {
 			key := nostrtest.PubKey(name)
-			n += f.count(`SELECT count(*) FROM ingest.channels WHERE (type = 'dm') = $1 AND created_by = $2`, kind == "dm", key[:])
+			n += f.count(`SELECT count(*) FROM ingest.channels WHERE (type = 'dm') = $1 AND created_by = $2`,
+				kind == "dm", key[:])
 		}
 		return n
 	}

@@ -101,7 +101,8 @@ func (f *fixture) count(query string, args ...any) int {
 	return n
 }
 
-// requireStored checks that exactly these events are stored, with all that belongs to them and nothing else.
+// requireStored checks that exactly these events are stored, with all that belongs to them and
+// nothing else.
 func (f *fixture) requireStored(want ...*policy.Candidate) {
 	f.t.Helper()
 	rows, err := f.admin.Query(f.t.Context(), `SELECT encode(id, 'hex') FROM ingest.events`)

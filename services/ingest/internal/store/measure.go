@@ -14,7 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Statements of measures against keys. Whoever runs them, but the sweep, holds the community exclusively.
+// Statements of measures against keys. Whoever runs them, but the sweep, holds the community
+// exclusively.
 const (
 	// By banned_pubkeys_pkey and agents_pkey.
 	sqlIsBanned = `SELECT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)`
@@ -43,8 +44,9 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
 INSERT INTO ingest.moderation_actions (community_id, action, actor, command_id, pubkey, event_id, report_id, subject, reason, expires_at)
 VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, to_timestamp(nullif($10::bigint, 0)))`
 
-	// By moderation_actions_pkey: of each community the oldest entries that are old, except the newest $3 of all. They are
-	// looked at in the order in which they were written, which is about that of their time.
+	// By moderation_actions_pkey: of each community the oldest entries that are old, except the newest
+	// $3 of all. They are looked at in the order in which they were written, which is about that of
+	// their time.
 	sqlForgetActions = `
 DELETE FROM ingest.moderation_actions a
 USING (
@@ -99,8 +101,8 @@ type Revocation struct {
 	PubKey *nostr.PubKey
 	// Network is the network whose clients are refused from now on.
 	Network netip.Prefix
-	// Whole is set when it was taken from whoever it may be: the community was archived or closed, refuses agents, or has
-	// lost a host.
+	// Whole is set when it was taken from whoever it may be: the community was archived or closed,
+	// refuses agents, or has lost a host.
 	Whole bool
 	// ACLVersion is the community's access version from which on this holds.
 	ACLVersion uint64
@@ -121,8 +123,8 @@ func (x *change) judge(ctx context.Context, m Moderator, target nostr.PubKey) (p
 	return policy.JudgeMeasure(actor, role), err
 }
 
-// judgeCascade is judge for what covers the agents of a key as well, a ban or a timeout: it must not reach whom the actor may not
-// act against.
+// judgeCascade is judge for what covers the agents of a key as well, a ban or a timeout: it must
+// not reach whom the actor may not act against.
 func (x *change) judgeCascade(ctx context.Context, m Moderator, target nostr.PubKey) (policy.Verdict, error) {
 	v, err := x.judge(ctx, m, target)
 	if err != nil || !v.Accepted() {
@@ -149,8 +151,8 @@ func (x *change) revokeAll() {
 	x.revoked = append(x.revoked, Revocation{Community: x.community, Whole: true})
 }
 
-// expel is dropMember by somebody else: the key's sockets are closed if it needs to be a member, and whether its owner admits it
-// all the same is in admittedBy.
+// expel is dropMember by somebody else: the key's sockets are closed if it needs to be a member,
+// and whether its owner admits it all the same is in admittedBy.
 func (x *change) expel(ctx context.Context, pubkey nostr.PubKey) error {
 	if err := x.dropMember(ctx, pubkey); err != nil {
 		return err
@@ -168,7 +170,8 @@ func (x *change) isBanned(ctx context.Context, pubkey nostr.PubKey) (banned bool
 	return banned, nil
 }
 
-// ban takes a key's membership, of channels as well, and refuses it until a moment in Unix seconds, 0 for ever.
+// ban takes a key's membership, of channels as well, and refuses it until a moment in Unix seconds,
+// 0 for ever.
 func (x *change) ban(ctx context.Context, m Moderator, pubkey nostr.PubKey, until int64) error {
 	if err := x.dropMember(ctx, pubkey); err != nil {
 		return err
@@ -243,8 +246,8 @@ func (x *change) timeOutByCommand(ctx context.Context, e *entry, t *policy.Timeo
 	return policy.Verdict{}, x.record(ctx, m, Action{Name: ActionTimeout, PubKey: t.Target[:], Until: t.Until})
 }
 
-// untimeoutByCommand is a right of every moderator, also over its own timeout: an admin may have been silenced before
-// it became one.
+// untimeoutByCommand is a right of every moderator, also over its own timeout: an admin may have
+// been silenced before it became one.
 func (x *change) untimeoutByCommand(ctx context.Context, e *entry, u *policy.Untimeout) (policy.Verdict, error) {
 	m := commanded(e, u.Reason)
 	actor, err := x.role(ctx, m.Actor)
@@ -260,8 +263,8 @@ func (x *change) untimeoutByCommand(ctx context.Context, e *entry, u *policy.Unt
 	return policy.Verdict{}, x.record(ctx, m, Action{Name: ActionUntimeout, PubKey: u.Target[:]})
 }
 
-// EndBans takes away the bans that have ended, in up to limit communities, and gives these a new access version: who
-// has kept a decision asks again. It returns how many communities it looked at.
+// EndBans takes away the bans that have ended, in up to limit communities, and gives these a new
+// access version: who has kept a decision asks again. It returns how many communities it looked at.
 func (s *Store) EndBans(ctx context.Context, limit int) (int, error) {
 	rows, err := s.pool.Query(ctx, sqlEndedBans, limit)
 	if err != nil {
@@ -294,8 +297,8 @@ func (s *Store) ForgetTimeouts(ctx context.Context, before time.Time, limit int)
 	return int(tag.RowsAffected()), nil
 }
 
-// ForgetActions removes up to limit entries of the log of moderation from before a moment, and returns how many. The
-// entries that moderators may still see in their list stay.
+// ForgetActions removes up to limit entries of the log of moderation from before a moment, and
+// returns how many. The entries that moderators may still see in their list stay.
 func (s *Store) ForgetActions(ctx context.Context, before time.Time, limit int) (int, error) {
 	tag, err := s.pool.Exec(ctx, sqlForgetActions, before, limit, tenant.MaxModerationList)
 	if err != nil {

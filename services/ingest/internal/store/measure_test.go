@@ -99,7 +99,8 @@ WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AN
 	require.Equal(t, policy.Verdict{}, v)
 	v, _ = f.order(f.command(closed, "admin", nostr.KindUnban, p("bob")))
 	require.Equal(t, policy.Verdict{}, v)
-	require.Equal(t, policy.NotMember, f.verdict(f.candidateIn(closed, "bob", nostrtest.Content("again"))), "that does not make a member")
+	require.Equal(t, policy.NotMember, f.verdict(f.candidateIn(closed, "bob", nostrtest.Content("again"))),
+		"that does not make a member")
 }
 
 // TestABanEnds has a ban that is over: by itself, and with a new access version once it is swept.
@@ -174,8 +175,9 @@ func TestReportsAreResolved(t *testing.T) {
 	vague := f.candidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport))
 	f.accept(bad, report, ofKey, vague)
 	resolve := func(by string, c *policy.Candidate, status, action string, more ...nostrtest.Option) policy.Verdict {
-		v, _ := f.order(f.command(closed, by, nostr.KindResolveReport, append(more, nostrtest.Tag("report", c.Event.ID.String()),
-			nostrtest.Tag("status", status), nostrtest.Tag("action", action))...))
+		v, _ := f.order(f.command(closed, by, nostr.KindResolveReport,
+			append(more, nostrtest.Tag("report", c.Event.ID.String()),
+				nostrtest.Tag("status", status), nostrtest.Tag("action", action))...))
 		return v
 	}
 	status := func(c *policy.Candidate) string {
@@ -195,11 +197,14 @@ SELECT coalesce((SELECT status || ' ' || action FROM ingest.report_decisions WHE
 	require.Equal(t, "escalated escalate", status(report))
 	require.Zero(t, f.count(`SELECT count(*) FROM ingest.decided_reports`))
 	require.Equal(t, policy.Verdict{}, resolve("owner", report, "resolved", "timeout", until(time.Now().Add(time.Hour))))
-	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.timeouts WHERE pubkey = $1`, bytesOf(nostrtest.PubKey("bob"))), "the author")
+	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.timeouts WHERE pubkey = $1`,
+		bytesOf(nostrtest.PubKey("bob"))), "the author")
 	require.Equal(t, policy.Verdict{}, resolve("admin", report, "resolved", "delete"))
-	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.banned_events WHERE id = $1`, bad.Event.ID[:]), "it may not come back")
+	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.banned_events WHERE id = $1`, bad.Event.ID[:]),
+		"it may not come back")
 	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.decided_reports WHERE target_id = $1`, bad.Event.ID[:]))
-	require.Equal(t, policy.OwnerIsSafe, resolve("admin", report, "resolved", "ban"), "the event is gone: the reporter's word")
+	require.Equal(t, policy.OwnerIsSafe, resolve("admin", report, "resolved", "ban"),
+		"the event is gone: the reporter's word")
 
 	require.Empty(t, *told)
 	require.Equal(t, policy.Verdict{}, resolve("admin", ofKey, "resolved", "kick"))
@@ -245,8 +250,10 @@ func TestManagementIsLogged(t *testing.T) {
 	bob := nostrtest.PubKey("bob")
 	network := netip.MustParsePrefix("192.0.2.0/24")
 	changes := []Change{
-		BanPubKey(bob), UnbanPubKey(bob), AllowPubKey(bob), UnallowPubKey(bob), BanEvent(nostr.ID{1}), AllowEvent(nostr.ID{1}),
-		AllowKind(1), DisallowKind(1), BlockNetwork(network), UnblockNetwork(network), Describe(Description{Name: new("One")}),
+		BanPubKey(bob), UnbanPubKey(bob), AllowPubKey(bob), UnallowPubKey(bob), BanEvent(nostr.ID{1}),
+		AllowEvent(nostr.ID{1}),
+		AllowKind(1), DisallowKind(1), BlockNetwork(network), UnblockNetwork(network),
+		Describe(Description{Name: new("One")}),
 	}
 	for _, c := range changes {
 		f.moderate(c)
@@ -289,8 +296,8 @@ SELECT $1, 'ban', $2, now() - $4::interval FROM generate_series(1, $3)`, communi
 	require.Equal(t, tenant.MaxModerationList+12, left(f.community), "what is not old stays, however much it is")
 }
 
-// Moderators get every report, also one about a channel that they do not see: what its h tag says means nothing, and so tells
-// nothing either.
+// Moderators get every report, also one about a channel that they do not see: what its h tag says
+// means nothing, and so tells nothing either.
 func TestReportsAreInNoChannel(t *testing.T) {
 	f := newFixture(t)
 	f.channel("secret", nostrtest.Tag("private"))
@@ -303,14 +310,17 @@ func TestReportsAreInNoChannel(t *testing.T) {
 	}
 }
 
-// TestWhatIsRevokedFromAll has gateways look at everybody's sockets when they may have lost what let them in.
+// TestWhatIsRevokedFromAll has gateways look at everybody's sockets when they may have lost what
+// let them in.
 func TestWhatIsRevokedFromAll(t *testing.T) {
 	f := newFixture(t)
 	told := f.told()
 	all := func() Revocation {
 		return Revocation{Community: f.community, Whole: true, ACLVersion: f.version(f.community)}
 	}
-	for name, change := range map[string]CommunityChange{"closed": {Access: new(AccessClosed)}, "without agents": {Agents: new(AgentsRefuse)}} {
+	for name, change := range map[string]CommunityChange{
+		"closed": {Access: new(AccessClosed)}, "without agents": {Agents: new(AgentsRefuse)},
+	} {
 		*told = nil
 		_, err := f.UpdateCommunity(t.Context(), f.community, change)
 		require.NoError(t, err)

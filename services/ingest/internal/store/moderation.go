@@ -139,8 +139,8 @@ const (
 // Change is one change of a community's moderation.
 type Change struct {
 	action Action
-	// do runs in a transaction that holds the community, which it gives a new access version if it changes who may
-	// read or write.
+	// do runs in a transaction that holds the community, which it gives a new access version if it
+	// changes who may read or write.
 	do func(ctx context.Context, x *change, m Moderator) error
 }
 
@@ -148,11 +148,13 @@ type Change struct {
 type Moderated struct {
 	// ACLVersion is the community's access version after it.
 	ACLVersion uint64
-	// AdmittedBy is the owner of an agent that was removed and that its owner admits all the same (NIP-OA), else nil.
+	// AdmittedBy is the owner of an agent that was removed and that its owner admits all the same
+	// (NIP-OA), else nil.
 	AdmittedBy *nostr.PubKey
 }
 
-// Moderate makes one change if the actor is an owner or admin at that moment, and logs it. Every change is idempotent. The error is ErrNotModerator, ErrTooManyNetworks, ErrNoCommunity, or a
+// Moderate makes one change if the actor is an owner or admin at that moment, and logs it. Every
+// change is idempotent. The error is ErrNotModerator, ErrTooManyNetworks, ErrNoCommunity, or a
 // RefusedError.
 func (s *Store) Moderate(ctx context.Context, m Moderator, c Change) (Moderated, error) {
 	var done Moderated
@@ -173,8 +175,8 @@ func (s *Store) Moderate(ctx context.Context, m Moderator, c Change) (Moderated,
 	return done, err
 }
 
-// requireModerator returns ErrNotModerator unless a key is that of an owner or admin, and not banned, which an agent with a
-// role of its own is together with its owner.
+// requireModerator returns ErrNotModerator unless a key is that of an owner or admin, and not
+// banned, which an agent with a role of its own is together with its owner.
 func (x *change) requireModerator(ctx context.Context, pubkey nostr.PubKey) error {
 	role, err := x.role(ctx, pubkey)
 	if err != nil {
@@ -187,7 +189,8 @@ func (x *change) requireModerator(ctx context.Context, pubkey nostr.PubKey) erro
 	return err
 }
 
-// expectModerator is requireModerator without a lock: the community does not wait for those who may not change it.
+// expectModerator is requireModerator without a lock: the community does not wait for those who may
+// not change it.
 func (s *Store) expectModerator(ctx context.Context, community int64, pubkey nostr.PubKey) error {
 	if err := s.changes.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("wait for other changes: %w", err)
@@ -198,8 +201,8 @@ func (s *Store) expectModerator(ctx context.Context, community int64, pubkey nos
 	})
 }
 
-// isHopeless reports whether a command is refused because of what its author is in the community, whatever else is true. Of
-// requests to join, judgeClaim says it.
+// isHopeless reports whether a command is refused because of what its author is in the community,
+// whatever else is true. Of requests to join, judgeClaim says it.
 func (x *change) isHopeless(ctx context.Context, e *entry) (bool, error) {
 	switch asks := e.Command.Asks.(type) {
 	case *policy.AddMember, *policy.RemoveMember, *policy.ChangeRole,
@@ -226,7 +229,8 @@ func exec(query string, args func(m Moderator) []any) func(context.Context, *cha
 
 // against does something to a key if the judge lets the actor.
 func against(
-	pubkey nostr.PubKey, judge func(*change, context.Context, Moderator, nostr.PubKey) (policy.Verdict, error), do func(context.Context, *change, Moderator) error,
+	pubkey nostr.PubKey, judge func(*change, context.Context, Moderator, nostr.PubKey) (policy.Verdict, error),
+	do func(context.Context, *change, Moderator) error,
 ) func(context.Context, *change, Moderator) error {
 	return func(ctx context.Context, x *change, m Moderator) error {
 		v, err := judge(x, ctx, m, pubkey)
@@ -242,9 +246,10 @@ func against(
 
 // BanPubKey takes a key's membership, of channels as well, and refuses it from then on.
 func BanPubKey(pubkey nostr.PubKey) Change {
-	return Change{Action{Name: ActionBan, PubKey: pubkey[:]}, against(pubkey, (*change).judgeCascade, func(ctx context.Context, x *change, m Moderator) error {
-		return x.ban(ctx, m, pubkey, 0)
-	})}
+	return Change{Action{Name: ActionBan, PubKey: pubkey[:]},
+		against(pubkey, (*change).judgeCascade, func(ctx context.Context, x *change, m Moderator) error {
+			return x.ban(ctx, m, pubkey, 0)
+		})}
 }
 
 // UnbanPubKey lifts the ban of a key.
@@ -254,8 +259,8 @@ func UnbanPubKey(pubkey nostr.PubKey) Change {
 	}}
 }
 
-// AllowPubKey makes a key a member, and lifts a ban of it. Whoever is a member keeps the role. A key that stays banned with its
-// owner is refused: to add it would look as if it could come in.
+// AllowPubKey makes a key a member, and lifts a ban of it. Whoever is a member keeps the role. A
+// key that stays banned with its owner is refused: to add it would look as if it could come in.
 func AllowPubKey(pubkey nostr.PubKey) Change {
 	return Change{Action{Name: ActionAllow, PubKey: pubkey[:]}, func(ctx context.Context, x *change, _ Moderator) error {
 		if err := x.unban(ctx, pubkey); err != nil {
@@ -277,12 +282,14 @@ func AllowPubKey(pubkey nostr.PubKey) Change {
 
 // UnallowPubKey takes a key's membership, of channels as well.
 func UnallowPubKey(pubkey nostr.PubKey) Change {
-	return Change{Action{Name: ActionKick, PubKey: pubkey[:]}, against(pubkey, (*change).judge, func(ctx context.Context, x *change, _ Moderator) error {
-		return x.expel(ctx, pubkey)
-	})}
+	return Change{Action{Name: ActionKick, PubKey: pubkey[:]},
+		against(pubkey, (*change).judge, func(ctx context.Context, x *change, _ Moderator) error {
+			return x.expel(ctx, pubkey)
+		})}
 }
 
-// BanEvent removes an event, whoever wrote it, and refuses it from then on. Reports of it are decided.
+// BanEvent removes an event, whoever wrote it, and refuses it from then on. Reports of it are
+// decided.
 func BanEvent(id nostr.ID) Change {
 	return Change{Action{Name: ActionDelete, Event: id[:]}, func(ctx context.Context, x *change, m Moderator) error {
 		return x.banEvent(ctx, m, id)
@@ -334,18 +341,19 @@ func DisallowKind(kind nostr.Kind) Change {
 
 // BlockNetwork refuses clients of a network, which must be masked and not of IPv4 mapped into IPv6.
 func BlockNetwork(network netip.Prefix) Change {
-	return Change{Action{Name: ActionBlock, Subject: network.String()}, func(ctx context.Context, x *change, m Moderator) error {
-		var others int
-		if err := x.conn.QueryRow(ctx, sqlCountNetworks, m.Community, network).Scan(&others); err != nil {
+	return Change{Action{Name: ActionBlock, Subject: network.String()},
+		func(ctx context.Context, x *change, m Moderator) error {
+			var others int
+			if err := x.conn.QueryRow(ctx, sqlCountNetworks, m.Community, network).Scan(&others); err != nil {
+				return err
+			}
+			if others >= MaxNetworks {
+				return ErrTooManyNetworks
+			}
+			x.revoked = append(x.revoked, Revocation{Community: m.Community, Network: network})
+			_, err := x.conn.Exec(ctx, sqlBlockNetwork, m.Community, network, m.Reason, m.Actor[:])
 			return err
-		}
-		if others >= MaxNetworks {
-			return ErrTooManyNetworks
-		}
-		x.revoked = append(x.revoked, Revocation{Community: m.Community, Network: network})
-		_, err := x.conn.Exec(ctx, sqlBlockNetwork, m.Community, network, m.Reason, m.Actor[:])
-		return err
-	}}
+		}}
 }
 
 // UnblockNetwork takes clients of a network again.
@@ -372,9 +380,9 @@ func Describe(d Description) Change {
 	}
 }
 
-// ConsumeToken remembers the id of an HTTP token until it expires, or returns ErrTokenUsed. Community 0 is that of operators'
-// requests, which belong to none. It is not tried again: an insertion whose outcome is unknown must not make its own
-// repetition look like a thief's.
+// ConsumeToken remembers the id of an HTTP token until it expires, or returns ErrTokenUsed.
+// Community 0 is that of operators' requests, which belong to none. It is not tried again: an
+// insertion whose outcome is unknown must not make its own repetition look like a thief's.
 func (s *Store) ConsumeToken(ctx context.Context, community int64, id nostr.ID, expires time.Time) error {
 	query, args := sqlConsume, []any{community, id[:], expires}
 	if community == 0 {

@@ -23,7 +23,8 @@ func (f *fixture) moderate(change Change) uint64 {
 
 func (f *fixture) moderateIn(community int64, change Change) uint64 {
 	f.t.Helper()
-	done, err := f.Moderate(f.t.Context(), Moderator{Community: community, Actor: nostrtest.PubKey("owner"), Reason: "because"}, change)
+	done, err := f.Moderate(f.t.Context(),
+		Moderator{Community: community, Actor: nostrtest.PubKey("owner"), Reason: "because"}, change)
 	require.NoError(f.t, err)
 	return done.ACLVersion
 }
@@ -78,7 +79,8 @@ func TestBans(t *testing.T) {
 	require.Equal(t, policy.Banned, f.verdict(note("2")))
 	require.Equal(t, policy.Banned, f.verdict(wrap), "a throw-away key hides nobody")
 	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.community_members`))
-	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE reason = 'because' AND decided_by = $1`, bytesOf(nostrtest.PubKey("owner"))))
+	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE reason = 'because' AND decided_by = $1`,
+		bytesOf(nostrtest.PubKey("owner"))))
 	st, err := f.ReadState(t.Context(), []*policy.Candidate{note("2")})
 	require.NoError(t, err)
 	require.Equal(t, policy.Banned, policy.Admit(note("2"), st), "ephemeral events as well")
@@ -110,7 +112,8 @@ func TestABanWaitsForBatchesInFlight(t *testing.T) {
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := f.Moderate(t.Context(), Moderator{Community: f.community, Actor: nostrtest.PubKey("owner")}, BanPubKey(nostrtest.PubKey("bob")))
+		_, err := f.Moderate(t.Context(), Moderator{Community: f.community, Actor: nostrtest.PubKey("owner")},
+			BanPubKey(nostrtest.PubKey("bob")))
 		done <- err
 	}()
 	require.Eventually(t, func() bool { // Postgres tells nobody who begins to wait
@@ -126,7 +129,8 @@ func TestBannedEvents(t *testing.T) {
 	f := newFixture(t)
 	second := f.newCommunity("two.example", AccessOpen)
 	bad := f.candidate("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
-	kept, elsewhere := f.candidate("bob"), f.candidateIn(second, "bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
+	kept, elsewhere := f.candidate("bob"),
+		f.candidateIn(second, "bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
 	never := f.candidate("alice", nostrtest.Content("never seen"))
 	f.accept(bad, kept, elsewhere)
 	require.EqualValues(t, 1, f.moderate(BanEvent(bad.Event.ID)))
@@ -160,7 +164,8 @@ func TestAllowedKinds(t *testing.T) {
 	f.moderate(AllowKind(1))
 	f.moderate(AllowKind(1))
 	f.accept(f.candidate("bob"), reaction(second, "+"))
-	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "kind 7 is not accepted here"}, f.verdict(reaction(f.community, "+")))
+	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "kind 7 is not accepted here"},
+		f.verdict(reaction(f.community, "+")))
 	f.moderate(AllowKind(7))
 	f.accept(reaction(f.community, "+"))
 	f.moderate(DisallowKind(1))
@@ -213,8 +218,10 @@ func TestMinPow(t *testing.T) {
 	}
 	good := func(bits int) bool { return bits >= 4 }
 	f.accept(mine("4", good), mine("", good))
-	require.Equal(t, policy.Verdict{Reason: fault.Pow, Message: "committed difficulty 3 is less than 4"}, f.verdict(mine("3", good)))
-	require.Equal(t, policy.Verdict{Reason: fault.Pow, Message: "difficulty 0 is less than 4"}, f.verdict(mine("4", func(bits int) bool { return bits == 0 })))
+	require.Equal(t, policy.Verdict{Reason: fault.Pow, Message: "committed difficulty 3 is less than 4"},
+		f.verdict(mine("3", good)))
+	require.Equal(t, policy.Verdict{Reason: fault.Pow, Message: "difficulty 0 is less than 4"},
+		f.verdict(mine("4", func(bits int) bool { return bits == 0 })))
 }
 
 func TestTokens(t *testing.T) {

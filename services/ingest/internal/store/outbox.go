@@ -28,10 +28,13 @@ SELECT count(*), coalesce(extract(epoch FROM now() - min(created_at)), 0)::float
 FROM (SELECT created_at FROM ingest.outbox ORDER BY id LIMIT 10000) AS oldest`
 )
 
-// SweepOutbox gives publish up to limit rows older than age whose ids are greater than after, by id, retires those
-// that it returns (see Retire), and returns how many rows it found. The rows are locked meanwhile, so that no other replica publishes them too;
-// publish must be done well before the pool's idle-in-transaction timeout.
-func (s *Store) SweepOutbox(ctx context.Context, age time.Duration, after int64, limit int, publish func([]*Row) Published) (int, error) {
+// SweepOutbox gives publish up to limit rows older than age whose ids are greater than after, by
+// id, retires those that it returns (see Retire), and returns how many rows it found. The rows are
+// locked meanwhile, so that no other replica publishes them too; publish must be done well before
+// the pool's idle-in-transaction timeout.
+func (s *Store) SweepOutbox(
+	ctx context.Context, age time.Duration, after int64, limit int, publish func([]*Row) Published,
+) (int, error) {
 	found := 0
 	err := s.withConn(ctx, func(conn *pgx.Conn) error {
 		b := &pgx.Batch{}
@@ -76,7 +79,8 @@ func scanRow(r pgx.CollectableRow) (*Row, error) {
 	return row, nil
 }
 
-// OutboxState says how many rows wait in the outbox, counting at most 10,000, and the age of the oldest.
+// OutboxState says how many rows wait in the outbox, counting at most 10,000, and the age of the
+// oldest.
 func (s *Store) OutboxState(ctx context.Context) (rows int64, oldest time.Duration, err error) {
 	var seconds float64
 	if err := s.pool.QueryRow(ctx, sqlOutboxState).Scan(&rows, &seconds); err != nil {

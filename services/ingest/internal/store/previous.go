@@ -7,8 +7,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// By channels_h_key, event_ids_pkey and events_time, in channels that want references: which of them name an
-// event of the channel that is for everybody there. Ids are spread evenly, so that few begin alike. $5 are the kinds that are not.
+// By channels_h_key, event_ids_pkey and events_time, in channels that want references: which of
+// them name an event of the channel that is for everybody there. Ids are spread evenly, so that few
+// begin alike. $5 are the kinds that are not.
 const sqlReferenced = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::bytea[]) WITH ORDINALITY AS q (community_id, h, low, high, n)

@@ -83,7 +83,8 @@ func (c *reactionClaims) queue(b *pgx.Batch) {
 	})
 }
 
-// judge refuses what somebody has said already. An event that is stored is a duplicate whatever it says.
+// judge refuses what somebody has said already. An event that is stored is a duplicate whatever it
+// says.
 func (c *reactionClaims) judge() {
 	for _, e := range c.entries {
 		if e.verdict.Accepted() && !c.first[e.Key()] {

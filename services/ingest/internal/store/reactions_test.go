@@ -27,12 +27,16 @@ func (f *fixture) channel(h string, opts ...nostrtest.Option) {
 
 func (f *fixture) chat(author, h, content string, opts ...nostrtest.Option) *policy.Candidate {
 	f.t.Helper()
-	return f.candidate(author, append([]nostrtest.Option{nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content)}, opts...)...)
+	return f.candidate(author, append([]nostrtest.Option{
+		nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content),
+	}, opts...)...)
 }
 
 func (f *fixture) reaction(author, emoji string, opts ...nostrtest.Option) *policy.Candidate {
 	f.t.Helper()
-	return f.candidate(author, append([]nostrtest.Option{nostrtest.Kind(nostr.KindReaction), nostrtest.Content(emoji)}, opts...)...)
+	return f.candidate(author, append([]nostrtest.Option{
+		nostrtest.Kind(nostr.KindReaction), nostrtest.Content(emoji),
+	}, opts...)...)
 }
 
 // storedIn returns the h value of the channel that an event is stored in, empty for none.
@@ -45,15 +49,16 @@ WHERE e.community_id = $1 AND e.id = $2`, c.Community, c.Event.ID[:]).Scan(&h))
 	return h
 }
 
-// A reaction without an h tag belongs to the channel of its target: stored there, passed on there, under the
-// channel's access version.
+// A reaction without an h tag belongs to the channel of its target: stored there, passed on there,
+// under the channel's access version.
 func TestReactionFollowsItsTarget(t *testing.T) {
 	f := newFixture(t)
 	f.channel("general")
 	f.channel("secret", nostrtest.Tag("private"))
 	_, err := f.admin.Exec(t.Context(), `UPDATE ingest.channels SET acl_version = CASE h WHEN 'secret' THEN 7 ELSE 1 END`)
 	require.NoError(t, err)
-	note, message, hidden := f.candidate("alice", nostrtest.Content("note")), f.chat("alice", "general", "hello"), f.chat("owner", "secret", "psst")
+	note, message, hidden := f.candidate("alice", nostrtest.Content("note")), f.chat("alice", "general", "hello"),
+		f.chat("owner", "secret", "psst")
 	f.accept(note, message, hidden)
 
 	for _, c := range []struct {
@@ -64,7 +69,10 @@ func TestReactionFollowsItsTarget(t *testing.T) {
 	}{
 		{"of a message", f.reaction("bob", "+", e(message)), "general", 1},
 		{"of a hidden message, by a member", f.reaction("owner", "+", e(hidden)), "secret", 7},
-		{"the last e tag counts, of those that name an event", f.reaction("bob", "-", e(note), e(message), nostrtest.Tag("e", "nonsense"), nostrtest.Tag("e")), "general", 1},
+		{
+			"the last e tag counts, of those that name an event",
+			f.reaction("bob", "-", e(note), e(message), nostrtest.Tag("e", "nonsense"), nostrtest.Tag("e")), "general", 1,
+		},
 		{"of a note", f.reaction("bob", "+", e(note)), "", 0},
 		{"by a stranger to the channel", f.reaction("bob", "+", e(hidden)), "", 0},
 		{"of what is not here", f.reaction("bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32))), "", 0},
@@ -88,15 +96,19 @@ func TestReactionTargetInAChannel(t *testing.T) {
 	f.channel("other")
 	f.channel("secret", nostrtest.Tag("private"))
 	second := f.newCommunity("two.example", AccessOpen)
-	present, elsewhere, hidden := f.chat("alice", "general", "present"), f.chat("alice", "other", "elsewhere"), f.chat("owner", "secret", "hidden")
-	deleted, expired, vanished := f.chat("alice", "general", "deleted"), f.chat("alice", "general", "expired"), f.chat("carol", "general", "vanished")
-	wrap, note := f.candidate("alice", nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Channel("general")), f.candidate("alice")
+	present, elsewhere, hidden := f.chat("alice", "general", "present"), f.chat("alice", "other", "elsewhere"),
+		f.chat("owner", "secret", "hidden")
+	deleted, expired, vanished := f.chat("alice", "general", "deleted"), f.chat("alice", "general", "expired"),
+		f.chat("carol", "general", "vanished")
+	wrap, note := f.candidate("alice", nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Channel("general")),
+		f.candidate("alice")
 	foreign := f.candidateIn(second, "alice", nostrtest.Content("foreign"))
 	f.accept(present, elsewhere, hidden, deleted, expired, vanished, wrap, note, foreign)
 	f.accept(f.candidate("alice", deletion(e(deleted))...))
 	_, err := f.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = 1 WHERE id = $1`, expired.Event.ID[:])
 	require.NoError(t, err)
-	_, err = f.admin.Exec(t.Context(), `INSERT INTO ingest.vanished VALUES ($1, $2, $3, '\x00')`, f.community, vanished.Event.PubKey[:], vanished.Event.CreatedAt)
+	_, err = f.admin.Exec(t.Context(), `INSERT INTO ingest.vanished VALUES ($1, $2, $3, '\x00')`, f.community,
+		vanished.Event.PubKey[:], vanished.Event.CreatedAt)
 	require.NoError(t, err)
 
 	f.accept(f.reaction("bob", "+", e(present), nostrtest.Channel("general")))
@@ -134,17 +146,21 @@ func TestOneReactionOfAKind(t *testing.T) {
 	others := []*policy.Candidate{
 		f.reaction("bob", "-", e(message)), f.reaction("carol", "+", e(message)), f.reaction("bob", "+", e(note)),
 		f.reaction("bob", "a\x00b", e(message)), // an emoji that Postgres has no text for
-		f.reaction("bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32))), f.reaction("bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32)), at(1)),
+		f.reaction("bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32))),
+		f.reaction("bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32)), at(1)),
 	}
 	f.accept(others...)
 	require.Equal(t, policy.Duplicate, f.verdict(first))
 
 	// In one batch the one is accepted, and its neighbour is not harmed.
-	batch := []*policy.Candidate{f.reaction("dave", "+", e(message)), f.reaction("dave", "+", e(message), at(1)), f.candidate("dave")}
+	batch := []*policy.Candidate{
+		f.reaction("dave", "+", e(message)), f.reaction("dave", "+", e(message), at(1)), f.candidate("dave"),
+	}
 	verdicts, _ := f.commit(batch...)
 	require.ElementsMatch(t, []policy.Verdict{{}, policy.ReactionExists}, verdicts[:2])
 	require.Equal(t, policy.Verdict{}, verdicts[2])
-	require.Equal(t, f.count(`SELECT count(*) FROM ingest.events`), f.count(`SELECT count(*) FROM ingest.event_ids`), "what was refused left its id")
+	require.Equal(t, f.count(`SELECT count(*) FROM ingest.events`), f.count(`SELECT count(*) FROM ingest.event_ids`),
+		"what was refused left its id")
 
 	// A deletion frees the place; what is refused as deleted does not take it again.
 	request := f.candidate("bob", deletion(e(first))...)
@@ -206,8 +222,8 @@ func TestConcurrentReactions(t *testing.T) {
 	require.Equal(t, keys+2, f.count(`SELECT count(*) FROM ingest.event_ids`))
 }
 
-// TestReactionHoldsTheChannel: whoever changes a channel's access waits for reactions that belong there, and they
-// for whoever changes it, although the channel is known only by the target.
+// TestReactionHoldsTheChannel: whoever changes a channel's access waits for reactions that belong
+// there, and they for whoever changes it, although the channel is known only by the target.
 func TestReactionHoldsTheChannel(t *testing.T) {
 	f := newFixture(t)
 	f.channel("general")
@@ -244,7 +260,8 @@ func TestReactionInADeletedChannel(t *testing.T) {
 	require.Zero(t, f.count(`SELECT count(*) FROM ingest.reactions`))
 }
 
-// A reaction that follows its target into a channel brings the channel's rules along for nobody else in the batch.
+// A reaction that follows its target into a channel brings the channel's rules along for nobody
+// else in the batch.
 func TestReactionBesideMessages(t *testing.T) {
 	f := newFixture(t)
 	f.channel("general")
@@ -268,7 +285,8 @@ func TestLocksOfTargets(t *testing.T) {
 		f.channel(h)
 		message := f.chat("alice", h, "hello")
 		f.accept(message)
-		communities, ids, want = append(communities, f.community), append(ids, message.Event.ID[:]), append(want, channelLock(message.ChannelKey()))
+		communities, ids, want = append(communities, f.community), append(ids, message.Event.ID[:]),
+			append(want, channelLock(message.ChannelKey()))
 	}
 	own := communityLock(f.community)
 	rows, err := f.admin.Query(t.Context(), sqlLockWithTargets, []int64{own}, []bool{true}, communities, ids)

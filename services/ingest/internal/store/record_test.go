@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// What was done in a channel stays on its record, also against the will of who did it: members read there who added whom.
+// What was done in a channel stays on its record, also against the will of who did it: members read
+// there who added whom.
 func TestADeletionLeavesTheRecordOfAChannel(t *testing.T) {
 	h := newHall(t)
 	add := h.command(h.community, "alice", nostr.KindPutUser, nostrtest.Channel("hall"), p("bob"))

@@ -22,9 +22,11 @@ func TestReferences(t *testing.T) {
 		return f.candidate(author, nostrtest.Kind(kind), nostrtest.Channel(h), nostrtest.Content(content))
 	}
 	mine, hers := in(nostr.KindChat, "alice", "general", "mine"), in(nostr.KindStreamMessageV2, "bob", "general", "hers")
-	post, comment := in(nostr.KindForumPost, "bob", "general", "post"), in(nostr.KindForumComment, "bob", "general", "comment")
+	post, comment := in(nostr.KindForumPost, "bob", "general", "post"),
+		in(nostr.KindForumComment, "bob", "general", "comment")
 	canvas := in(nostr.KindCanvas, "alice", "general", "canvas")
-	elsewhere, hidden, deleted := in(nostr.KindChat, "alice", "other", "x"), in(nostr.KindChat, "owner", "secret", "x"), in(nostr.KindChat, "alice", "general", "deleted")
+	elsewhere, hidden, deleted := in(nostr.KindChat, "alice", "other", "x"), in(nostr.KindChat, "owner", "secret", "x"),
+		in(nostr.KindChat, "alice", "general", "deleted")
 	f.accept(mine, hers, post, comment, canvas, elsewhere, hidden, deleted, f.candidate("alice", deletion(e(deleted))...))
 	missing := nostrtest.Tag("e", strings.Repeat("ab", 32))
 	refused := func(msg string) policy.Verdict { return policy.Verdict{Reason: fault.Invalid, Message: msg} }
@@ -48,7 +50,10 @@ func TestReferences(t *testing.T) {
 		{"an edit in a missing channel", nostr.KindMessageEdit, "nowhere", e(mine), notEditable},
 		{"a vote", nostr.KindForumVote, "general", e(post), policy.Verdict{}},
 		{"a vote for a comment", nostr.KindForumVote, "general", e(comment), policy.Verdict{}},
-		{"a vote for a message", nostr.KindForumVote, "general", e(mine), refused("vote target must be a forum post or comment")},
+		{
+			"a vote for a message", nostr.KindForumVote, "general", e(mine),
+			refused("vote target must be a forum post or comment"),
+		},
 		{"a vote for what is missing", nostr.KindForumVote, "general", missing, noVote},
 		{"a vote for what is hidden", nostr.KindForumVote, "general", e(hidden), noVote},
 		{"a pin", nostr.KindMessagePin, "general", e(hers), policy.Verdict{}},
@@ -58,6 +63,7 @@ func TestReferences(t *testing.T) {
 		{"a reminder", nostr.KindMessageReminder, "general", e(hers), policy.Verdict{}},
 		{"a reminder of what is elsewhere", nostr.KindMessageReminder, "general", e(elsewhere), noTarget},
 	} {
-		require.Equal(t, c.want, f.verdict(f.candidate("alice", nostrtest.Kind(c.kind), nostrtest.Channel(c.h), c.target)), c.name)
+		require.Equal(t, c.want, f.verdict(f.candidate("alice", nostrtest.Kind(c.kind), nostrtest.Channel(c.h), c.target)),
+			c.name)
 	}
 }

@@ -26,8 +26,8 @@ DELETE FROM ingest.reminders r
 USING unnest($1::bigint[], $2::bigint[], $3::bytea[]) AS q (community_id, due_at, id)
 WHERE r.community_id = q.community_id AND r.due_at = q.due_at AND r.id = q.id`
 
-	// By reminders_due and communities_pkey: whose communities have something to do, the longest waiting first. In one that
-	// is archived nobody is reminded of anything until it is served again.
+	// By reminders_due and communities_pkey: whose communities have something to do, the longest
+	// waiting first. In one that is archived nobody is reminded of anything until it is served again.
 	sqlRemindCommunities = `
 SELECT community_id FROM (
     SELECT r.community_id, r.due_at FROM ingest.reminders r
@@ -35,9 +35,10 @@ SELECT community_id FROM (
     ORDER BY r.due_at LIMIT $2) AS due
 GROUP BY community_id ORDER BY min(due_at)`
 
-	// By reminders_pkey and events_time. Rows that another replica has in hand are left to it, and so are those of versions
-	// that are being replaced. raw is NULL of what is not to be passed on: it is gone, has expired, or its author has asked to
-	// vanish. Of what is beyond $4 bytes together, each with an envelope of $5, only the size is told, except for the first.
+	// By reminders_pkey and events_time. Rows that another replica has in hand are left to it, and so
+	// are those of versions that are being replaced. raw is NULL of what is not to be passed on: it is
+	// gone, has expired, or its author has asked to vanish. Of what is beyond $4 bytes together, each
+	// with an envelope of $5, only the size is told, except for the first.
 	sqlDueReminders = `
 WITH due AS MATERIALIZED (
     SELECT community_id, due_at, id, created_at FROM ingest.reminders
@@ -54,7 +55,8 @@ WITH due AS MATERIALIZED (
 SELECT due_at, id, size, CASE WHEN total <= $4 OR total = size THEN raw END FROM found ORDER BY due_at, id`
 )
 
-// remindBytes is how many bytes of reminders one message passes on, envelopes included; one always goes.
+// remindBytes is how many bytes of reminders one message passes on, envelopes included; one always
+// goes.
 const remindBytes = policy.FollowUpBytes
 
 // reminderColumns are rows of ingest.reminders as the arrays of a statement.
@@ -67,8 +69,8 @@ func (c *reminderColumns) add(community, dueAt int64, id []byte) {
 	c.communities, c.dueAt, c.ids = append(c.communities, community), append(c.dueAt, dueAt), append(c.ids, id)
 }
 
-// queueReminders notes which of the entries have to be passed on once more when their time comes. One whose time has come is
-// passed on now.
+// queueReminders notes which of the entries have to be passed on once more when their time comes.
+// One whose time has come is passed on now.
 func (t *transaction) queueReminders(b *pgx.Batch, accepted []*entry) {
 	var c reminderColumns
 	var created []int64
@@ -100,10 +102,10 @@ func (c *reminderColumns) queueCancel(b *pgx.Batch) {
 	}
 }
 
-// Remind passes on reminders (NIP-ER) that are due by now, once more and as they were signed, and returns how many.
-// It looks at up to limit of them; when it found as many there may be more. What is passed on and the removal of the note
-// that it has to be are one transaction, so that of several replicas one does it, and if that dies the outbox has it or
-// the note is still there.
+// Remind passes on reminders (NIP-ER) that are due by now, once more and as they were signed, and
+// returns how many. It looks at up to limit of them; when it found as many there may be more. What
+// is passed on and the removal of the note that it has to be are one transaction, so that of
+// several replicas one does it, and if that dies the outbox has it or the note is still there.
 func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (passed, found int, err error) {
 	rows, err := s.pool.Query(ctx, sqlRemindCommunities, now.Unix(), limit)
 	var communities []int64
@@ -120,8 +122,8 @@ func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (passed, f
 	return passed, found, nil
 }
 
-// remind passes on those of one community. It holds it shared, as whoever writes an event: the envelopes carry the access
-// version that is true at their commit.
+// remind passes on those of one community. It holds it shared, as whoever writes an event: the
+// envelopes carry the access version that is true at their commit.
 func (s *Store) remind(ctx context.Context, community int64, now time.Time, limit int) (passed, found int, err error) {
 	locks := lockSet{}
 	locks.shared(communityLock(community))

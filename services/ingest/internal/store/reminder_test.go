@@ -104,7 +104,8 @@ func TestAReminderOutlivesWhoHadIt(t *testing.T) {
 	require.Len(t, f.remind(due), 1, "the others are not waited for")
 	require.NoError(t, tx.Conn().Close(t.Context()))
 	_ = tx.Rollback(t.Context())
-	require.Eventually(t, func() bool { return len(f.remind(due)) == 1 }, 10*time.Second, time.Millisecond, "until the server has noticed")
+	require.Eventually(t, func() bool { return len(f.remind(due)) == 1 }, 10*time.Second, time.Millisecond,
+		"until the server has noticed")
 }
 
 // A reminder that was replaced, deleted or has expired does not come, nor does that of who is gone.

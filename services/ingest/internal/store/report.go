@@ -39,8 +39,9 @@ type accused struct {
 	pubkey *nostr.PubKey
 }
 
-// resolveReport does what the command wants done, and has the report decided. That an event was reported by somebody
-// is no proof of whose it is: its author is read from the event while that is stored.
+// resolveReport does what the command wants done, and has the report decided. That an event was
+// reported by somebody is no proof of whose it is: its author is read from the event while that is
+// stored.
 func (x *change) resolveReport(ctx context.Context, e *entry, r *policy.ResolveReport) (policy.Verdict, error) {
 	m := commanded(e, r.Reason)
 	actor, err := x.role(ctx, m.Actor)
@@ -80,7 +81,9 @@ func (x *change) resolveReport(ctx context.Context, e *entry, r *policy.ResolveR
 }
 
 // punish carries out the action. An acceptance may have something to say.
-func (x *change) punish(ctx context.Context, m Moderator, r *policy.ResolveReport, about accused) (policy.Verdict, error) {
+func (x *change) punish(
+	ctx context.Context, m Moderator, r *policy.ResolveReport, about accused,
+) (policy.Verdict, error) {
 	switch r.Action {
 	case policy.ReportDelete:
 		if about.event == nil {

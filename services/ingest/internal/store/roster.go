@@ -17,7 +17,8 @@ const (
 	// By community_members_pkey.
 	sqlRole = `SELECT role FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
 
-	// By community_members_pkey. No row comes back when nothing changes; whether it was inserted, xmax says.
+	// By community_members_pkey. No row comes back when nothing changes; whether it was inserted, xmax
+	// says.
 	sqlPutMember = `
 INSERT INTO ingest.community_members (community_id, pubkey, role) VALUES ($1, $2, $3)
 ON CONFLICT (community_id, pubkey) DO UPDATE SET role = excluded.role
@@ -27,8 +28,8 @@ RETURNING xmax = 0`
 	// By community_members_pkey.
 	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
 
-	// By agents_pkey, communities_pkey, community_members_pkey and banned_pubkeys_pkey: the owner through whom a key is admitted,
-	// asked when it is no member.
+	// By agents_pkey, communities_pkey, community_members_pkey and banned_pubkeys_pkey: the owner
+	// through whom a key is admitted, asked when it is no member.
 	sqlAdmittedBy = `
 SELECT a.owner FROM ingest.agents a
 WHERE a.community_id = $1 AND a.pubkey = $2
@@ -49,8 +50,8 @@ SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND 
 	sqlSetIcon = `UPDATE ingest.communities SET icon = $2 WHERE id = $1`
 )
 
-// maxListed is how many members a signed list names: each takes at most 90 bytes of policy.FollowUpBytes. The list
-// need not be complete (NIP-43).
+// maxListed is how many members a signed list names: each takes at most 90 bytes of
+// policy.FollowUpBytes. The list need not be complete (NIP-43).
 const maxListed = 2500
 
 // roles are what kind 33534 says of each role.
@@ -85,8 +86,8 @@ func (x *change) putMember(ctx context.Context, pubkey nostr.PubKey, role policy
 	return x.raise(ctx)
 }
 
-// writeMember is putMember without a new access version, for a community that nobody knows yet. It reports whether
-// anything changed.
+// writeMember is putMember without a new access version, for a community that nobody knows yet. It
+// reports whether anything changed.
 func (x *change) writeMember(ctx context.Context, pubkey nostr.PubKey, role policy.Role) (bool, error) {
 	var added bool
 	err := x.conn.QueryRow(ctx, sqlPutMember, x.community, pubkey[:], role).Scan(&added)
@@ -106,9 +107,9 @@ func (x *change) writeMember(ctx context.Context, pubkey nostr.PubKey, role poli
 	return true, nil
 }
 
-// dropMember removes a key from the community and from its channels, its agents from theirs, and has the relay say so.
-// What commits later carries a newer access version, so that the keys get nothing of it. The invites that they made are no
-// longer good.
+// dropMember removes a key from the community and from its channels, its agents from theirs, and
+// has the relay say so. What commits later carries a newer access version, so that the keys get
+// nothing of it. The invites that they made are no longer good.
 func (x *change) dropMember(ctx context.Context, pubkey nostr.PubKey) error {
 	if err := x.forgetInvitesOf(ctx, pubkey); err != nil {
 		return err
@@ -193,8 +194,9 @@ func (x *change) expelSaying(ctx context.Context, pubkey nostr.PubKey) (policy.V
 	return policy.AdmittedByOwner(*x.admittedBy), nil
 }
 
-// noteAdmitted finds out for who has removed a key, and so may see who is a member, whether it is an agent that its owner
-// admits all the same. An open community admits everybody, and nothing is said of it.
+// noteAdmitted finds out for who has removed a key, and so may see who is a member, whether it is
+// an agent that its owner admits all the same. An open community admits everybody, and nothing is
+// said of it.
 func (x *change) noteAdmitted(ctx context.Context, removed nostr.PubKey) error {
 	x.admittedBy = nil
 	if !x.state.Communities[x.community].Closed {
@@ -227,7 +229,8 @@ func (x *change) changeRole(ctx context.Context, e *entry, r *policy.ChangeRole)
 	if err := x.putMember(ctx, r.Target, r.Role); err != nil {
 		return policy.Verdict{}, err
 	}
-	return policy.Verdict{}, x.record(ctx, commanded(e, ""), Action{Name: ActionRole, PubKey: r.Target[:], Subject: string(r.Role)})
+	return policy.Verdict{}, x.record(ctx, commanded(e, ""),
+		Action{Name: ActionRole, PubKey: r.Target[:], Subject: string(r.Role)})
 }
 
 func (x *change) rolesOf(ctx context.Context, a, b nostr.PubKey) (roleA, roleB policy.Role, err error) {

@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// TestCommandsOfTheRosterAreLogged has those of moderators, each with its key and the command, and nothing that was refused.
+// TestCommandsOfTheRosterAreLogged has those of moderators, each with its key and the command, and
+// nothing that was refused.
 func TestCommandsOfTheRosterAreLogged(t *testing.T) {
 	f := newFixture(t).withKey()
 	closed := f.staff()

@@ -12,11 +12,11 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Statements of lists of members that are signed later than they change. What is due is looked at again under the lock, so
-// that of several replicas one signs.
+// Statements of lists of members that are signed later than they change. What is due is looked at
+// again under the lock, so that of several replicas one signs.
 const (
-	// By channels_members_due and communities_pkey. Of a community that is being deleted nothing is signed, and it holds up
-	// no other.
+	// By channels_members_due and communities_pkey. Of a community that is being deleted nothing is
+	// signed, and it holds up no other.
 	sqlChannelMembersDue = `
 SELECT c.community_id, c.h FROM ingest.channels c
 WHERE c.members_due_at <= now() AND EXISTS (SELECT FROM ingest.communities k WHERE k.id = c.community_id AND k.deleting_at IS NULL)
@@ -40,11 +40,12 @@ UPDATE ingest.communities SET members_due_at = now() + make_interval(secs => $2)
 	sqlRosterSigned = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at IS NOT NULL`
 )
 
-// rosterDelay is how much later than the first of several changes a long list of members is signed: it is signed once in
-// that time, however many come and go.
+// rosterDelay is how much later than the first of several changes a long list of members is signed:
+// it is signed once in that time, however many come and go.
 const rosterDelay = 3 * time.Second
 
-// rosterChanged has the relay sign the community's list of members (kind 13534), now or, if it is long, later.
+// rosterChanged has the relay sign the community's list of members (kind 13534), now or, if it is
+// long, later.
 func (x *change) rosterChanged(ctx context.Context) error {
 	x.roster = false
 	list, err := x.readRoster(ctx, policy.ShortRoster+1)
@@ -89,8 +90,8 @@ func (x *change) draftRoster(list nostr.Tags) {
 	}
 }
 
-// SignRosters does what SignMembers does, for up to limit communities. Their lock is only shared: who changes members holds it exclusively, and
-// nobody else has to wait.
+// SignRosters does what SignMembers does, for up to limit communities. Their lock is only shared:
+// who changes members holds it exclusively, and nobody else has to wait.
 func (s *Store) SignRosters(ctx context.Context, limit int) (int, error) {
 	if s.key == nil {
 		return 0, nil

@@ -63,7 +63,8 @@ func (f *fixture) passedOn(row *Row, kinds ...nostr.Kind) (n int) {
 	return n
 }
 
-// signLists has several replicas sign what is due at the same time, and returns in how many transactions one did.
+// signLists has several replicas sign what is due at the same time, and returns in how many
+// transactions one did.
 func (f *fixture) signLists() (signed int) {
 	f.t.Helper()
 	before := f.rows()
@@ -85,8 +86,8 @@ func (f *fixture) signLists() (signed int) {
 	return f.rows() - before
 }
 
-// Of a large channel the list is signed once for all that changes in a while, by one replica, and says what is true then.
-// What changed is said at once.
+// Of a large channel the list is signed once for all that changes in a while, by one replica, and
+// says what is true then. What changed is said at once.
 func TestLongListsAreSignedOnceForManyChanges(t *testing.T) {
 	h := newHall(t)
 	h.crowd(policy.ShortRoster, "member")
@@ -131,7 +132,8 @@ func TestAListThatIsShortAgain(t *testing.T) {
 	h.crowd(policy.ShortRoster, "member")
 	h.must("bob", nostr.KindJoinRequest)
 	require.Equal(t, 1, h.putOff())
-	_, err := h.admin.Exec(t.Context(), `DELETE FROM ingest.channel_members WHERE role = 'member' AND pubkey <> $1`, bytesOf(nostrtest.PubKey("bob")))
+	_, err := h.admin.Exec(t.Context(), `DELETE FROM ingest.channel_members WHERE role = 'member' AND pubkey <> $1`,
+		bytesOf(nostrtest.PubKey("bob")))
 	require.NoError(t, err)
 	h.must("carol", nostr.KindJoinRequest)
 	require.Zero(t, h.putOff())
@@ -228,7 +230,8 @@ func TestAChangeOfAMemberFitsIntoWhatIsReserved(t *testing.T) {
 	v, _ := f.order(f.command(f.community, "alice", nostr.KindCreateGroup, nostrtest.Channel(long)))
 	require.Equal(t, policy.Verdict{}, v)
 	f.crowd(policy.ShortRoster-2, "owner")
-	for _, table := range []string{"events", "event_tags", "addresses"} { // so that what the roles mean is signed again, too
+	// so that what the roles mean is signed again, too
+	for _, table := range []string{"events", "event_tags", "addresses"} {
 		_, err := f.admin.Exec(t.Context(), `DELETE FROM ingest.`+table+` WHERE kind IN (33534, 39003)`)
 		require.NoError(t, err)
 	}
@@ -252,7 +255,8 @@ SELECT community_id, id, $1, 'owner' FROM ingest.channels`, bytesOf(nostrtest.Pu
 	require.NoError(t, err)
 	c := f.command(f.community, "dave", nostr.KindJoinRequest, nostrtest.Channel(long))
 	_, row := f.order(c)
-	require.Equal(t, policy.ShortRoster+1, f.state(long, nostr.KindGroupMembers).Tags.Count("p"), "the longest that is signed at once")
+	require.Equal(t, policy.ShortRoster+1, f.state(long, nostr.KindGroupMembers).Tags.Count("p"),
+		"the longest that is signed at once")
 	for _, p := range row.Partitions {
 		require.LessOrEqual(t, len(p.GetBatch()), c.Size())
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// By addresses_pkey and events_time: when the stored versions of addresses were created, and in which channels they are.
+// By addresses_pkey and events_time: when the stored versions of addresses were created, and in
+// which channels they are.
 const sqlSignedVersions = `
 SELECT q.n, a.created_at, coalesce(e.channel_id, 0)
 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
@@ -27,10 +28,11 @@ type draft struct {
 	kind    nostr.Kind
 	tags    nostr.Tags
 	content string
-	// channel is the topic, empty for the global one. The draft has an h tag only if it is among its tags.
+	// channel is the topic, empty for the global one. The draft has an h tag only if it is among its
+	// tags.
 	channel string
-	// once is set for an addressable event that is not to be replaced. The version that a deleted channel of the same id
-	// has left is.
+	// once is set for an addressable event that is not to be replaced. The version that a deleted
+	// channel of the same id has left is.
 	once bool
 }
 
@@ -44,10 +46,11 @@ func (x *change) draft(d draft) {
 	}
 }
 
-// sign makes events of the drafts and adds them to the transaction as entries that are accepted. created_at is the
-// database's time, and for an event with an address later than that of the version it replaces. An event that would
-// be the same as a stored one, because the same happened twice in a second, is from the next second. If there are more
-// than room bytes to sign, which are reserved for it, the error is a RefusedError.
+// sign makes events of the drafts and adds them to the transaction as entries that are accepted.
+// created_at is the database's time, and for an event with an address later than that of the
+// version it replaces. An event that would be the same as a stored one, because the same happened
+// twice in a second, is from the next second. If there are more than room bytes to sign, which are
+// reserved for it, the error is a RefusedError.
 func (x *change) sign(ctx context.Context, traceparent string, room int) error {
 	if x.roster {
 		if err := x.rosterChanged(ctx); err != nil {
@@ -122,7 +125,8 @@ func (x *change) previous(ctx context.Context) ([]signedVersion, error) {
 	return list, nil
 }
 
-// makeNew moves created_at on until the event is not stored yet, and not among what is signed already.
+// makeNew moves created_at on until the event is not stored yet, and not among what is signed
+// already.
 func (x *change) makeNew(ctx context.Context, ev *nostr.Event) error {
 	ev.PubKey = x.key.PubKey()
 	for {

@@ -21,9 +21,11 @@ SELECT c.community_id, c.id, sha256(n::text::bytea), 'member' FROM ingest.channe
 	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
 
 	escaped := func(n int) string { return strings.Repeat("\x01", n) }
-	c := h.command(h.community, "alice", nostr.KindEditMetadata, nostrtest.Channel("hall"), nostrtest.Tag("archived", "false"),
+	c := h.command(h.community, "alice", nostr.KindEditMetadata, nostrtest.Channel("hall"),
+		nostrtest.Tag("archived", "false"),
 		nostrtest.Tag("name", escaped(256)), nostrtest.Tag("about", escaped(4096)), nostrtest.Tag("topic", escaped(4096)),
-		nostrtest.Tag("purpose", escaped(4096)), nostrtest.Tag("picture", escaped(2048)), nostrtest.Tag("banner", escaped(2048)))
+		nostrtest.Tag("purpose", escaped(4096)), nostrtest.Tag("picture", escaped(2048)),
+		nostrtest.Tag("banner", escaped(2048)))
 	verdict, row := h.order(c)
 	require.Equal(t, policy.Verdict{}, verdict)
 	require.Len(t, told(t, row, nostr.KindMemberAdded), maxNotified)

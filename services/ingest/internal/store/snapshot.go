@@ -34,9 +34,9 @@ UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3)
 WHERE community_id = $1 AND id = $2 AND members_due_at IS NULL`
 )
 
-// How many members the relay names because of one change. They fit into policy.FollowUpBytes together with a description
-// of which every byte is escaped: a member of a list takes at most 88 bytes, a notice at most 512. The lists need not be
-// complete (NIP-29).
+// How many members the relay names because of one change. They fit into policy.FollowUpBytes
+// together with a description of which every byte is escaped: a member of a list takes at most 88
+// bytes, a notice at most 512. The lists need not be complete (NIP-29).
 const (
 	maxChannelListed = 1500
 	maxAdminsListed  = 200
@@ -64,14 +64,15 @@ var channelRoles = []struct {
 	{policy.ChannelBot, "Reads and writes, and is marked as a bot."},
 }
 
-// snapshot has the relay sign the channel's state as it is now, and the members later if they are many. Without a key it is
-// remembered that this is due.
+// snapshot has the relay sign the channel's state as it is now, and the members later if they are
+// many. Without a key it is remembered that this is due.
 func (x *change) snapshot(ctx context.Context, g *group, parts snapshot) error {
 	if x.key == nil {
 		return x.exec(ctx, "remember snapshot of channel", sqlSnapshotDue, x.community, g.id)
 	}
 	if parts&members != 0 && g.Members > policy.ShortRoster {
-		if err := x.exec(ctx, "postpone members of channel", sqlMembersLater, x.community, g.id, rosterDelay.Seconds()); err != nil {
+		if err := x.exec(ctx, "postpone members of channel", sqlMembersLater, x.community, g.id,
+			rosterDelay.Seconds()); err != nil {
 			return err
 		}
 		parts &^= members
@@ -105,7 +106,8 @@ func (x *change) snapshotNow(ctx context.Context, g *group, parts snapshot) erro
 	return nil
 }
 
-// listed is how many members a list may name whose limit is most: as many as fit into a message that the bus takes.
+// listed is how many members a list may name whose limit is most: as many as fit into a message
+// that the bus takes.
 func (t *transaction) listed(most int) int {
 	if t.most == nil {
 		return most
@@ -136,7 +138,8 @@ func (x *change) channelRoster(ctx context.Context, g *group, limit int) ([]chan
 	return list, nil
 }
 
-// draftMetadata has the relay sign kind 39000. The participants are those of a conversation, which has no name.
+// draftMetadata has the relay sign kind 39000. The participants are those of a conversation, which
+// has no name.
 func (x *change) draftMetadata(g *group, participants []channelMember) {
 	d := draft{kind: nostr.KindGroupMetadata, channel: g.key.H, tags: nostr.Tags{{"d", g.key.H}, {"name", g.Name}}}
 	optional := func(name, value string) {
@@ -243,7 +246,8 @@ func (x *change) sayEdited(before, after *group, by nostr.PubKey) {
 	}
 }
 
-// notify has the relay tell a key that it is a member of the channel now, or not any more (kinds 44100 and 44101).
+// notify has the relay tell a key that it is a member of the channel now, or not any more (kinds
+// 44100 and 44101).
 func (x *change) notify(g *group, kind nostr.Kind, actor, key nostr.PubKey) {
 	content := struct {
 		Type    string `json:"type"`

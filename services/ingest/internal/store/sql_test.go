@@ -56,7 +56,8 @@ func collect(t *testing.T, file *ast.File, found map[string]string) {
 	})
 }
 
-// TestStatements prepares every statement against the migrated schema, under the role that will run it.
+// TestStatements prepares every statement against the migrated schema, under the role that will run
+// it.
 func TestStatements(t *testing.T) {
 	f := newFixture(t)
 	all := statements(t)
@@ -82,8 +83,9 @@ func utility(text string) bool {
 	return slices.Contains([]string{"BEGIN", "COMMIT", "ROLLBACK", "SET"}, verb)
 }
 
-// TestPlans checks that no statement reads a table from end to end, however large it is, as the planner has it once tables have
-// grown: without sequential scans where there is another way. A statement that was added is among them.
+// TestPlans checks that no statement reads a table from end to end, however large it is, as the
+// planner has it once tables have grown: without sequential scans where there is another way. A
+// statement that was added is among them.
 func TestPlans(t *testing.T) {
 	f := newFixture(t)
 	tx, err := f.admin.Begin(t.Context())
@@ -110,8 +112,9 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-// The plans that are kept find rows by their whole keys, also when they are made while Postgres knows the tables to be empty:
-// anybody can add thousands of tombstones before it looks at them again.
+// The plans that are kept find rows by their whole keys, also when they are made while Postgres
+// knows the tables to be empty: anybody can add thousands of tombstones before it looks at them
+// again.
 func TestPlansThatAreKeptGoByKeys(t *testing.T) {
 	f := newFixture(t)
 	tx, err := f.admin.Begin(t.Context())
@@ -124,7 +127,8 @@ func TestPlansThatAreKeptGoByKeys(t *testing.T) {
 		sqlBannedEvents, sqlVanished, sqlHosts, sqlTombstones, sqlAddressTombstones, sqlProcessed,
 	} {
 		results, err := tx.Conn().PgConn().Exec(t.Context(),
-			`PREPARE kept AS `+text+`; EXPLAIN EXECUTE kept('{}'`+strings.Repeat(`, '{}'`, strings.Count(text, "$")-1)+`); DEALLOCATE kept`).ReadAll()
+			`PREPARE kept AS `+text+`; EXPLAIN EXECUTE kept('{}'`+strings.Repeat(`, '{}'`, strings.Count(text, "$")-1)+
+				`); DEALLOCATE kept`).ReadAll()
 		require.NoError(t, err)
 		plan := string(bytes.Join(slices.Concat(results[1].Rows...), []byte("\n")))
 		if compared.MatchString(plan) {

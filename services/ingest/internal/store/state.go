@@ -12,8 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Queries of the State. Each takes what is asked about as arrays and answers with the ordinal number, from
-// 1, of what it found.
+// Queries of the State. Each takes what is asked about as arrays and answers with the ordinal
+// number, from 1, of what it found.
 const (
 	// By communities_pkey.
 	sqlCommunities = `
@@ -105,9 +105,10 @@ FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n
 JOIN ingest.event_ids i ON i.community_id = q.community_id AND i.id = q.id`
 )
 
-// Most queries above look rows up by their keys, which is the one good plan. For batches of a few events Postgres would make it anew
-// each time, and that took as long as all the rest of the transaction. A plan that is kept must not go by what tables held when it
-// was made: OFFSET 0 leaves no choice of the order of a join. NULL is a setting's default.
+// Most queries above look rows up by their keys, which is the one good plan. For batches of a few
+// events Postgres would make it anew each time, and that took as long as all the rest of the
+// transaction. A plan that is kept must not go by what tables held when it was made: OFFSET 0
+// leaves no choice of the order of a join. NULL is a setting's default.
 const (
 	sqlPlanOnce = `
 SELECT set_config('plan_cache_mode', 'force_generic_plan', true), set_config('enable_seqscan', 'off', true),
@@ -174,8 +175,8 @@ func ask(candidates []*policy.Candidate) *question {
 	return q
 }
 
-// queue adds the queries to b; st is complete when b has been read. withStored also asks for tombstones and
-// for what is stored, which events that are never stored need not know.
+// queue adds the queries to b; st is complete when b has been read. withStored also asks for
+// tombstones and for what is stored, which events that are never stored need not know.
 func (q *question) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 	*st = policy.State{
 		Communities:    make(map[int64]policy.Community, len(q.communities.list)),
@@ -211,7 +212,9 @@ func (q *question) queueDirectory(b *pgx.Batch, st *policy.State) {
 	b.Queue(sqlCommunities, q.communities.list).Query(func(rows pgx.Rows) error {
 		var id, acl int64
 		var c policy.Community
-		_, err := pgx.ForEachRow(rows, []any{&id, &c.Closed, &c.MinPow, &c.RegistryOnly, &acl, &c.Archived, &c.Deleting}, func() error {
+		_, err := pgx.ForEachRow(rows, []any{
+			&id, &c.Closed, &c.MinPow, &c.RegistryOnly, &acl, &c.Archived, &c.Deleting,
+		}, func() error {
 			c.ACLVersion = uint64(acl)
 			st.Communities[id] = c
 			return nil
@@ -254,7 +257,8 @@ func (q *question) queueChannels(b *pgx.Batch, st *policy.State) {
 		})
 		return err
 	})
-	communities, hs, pubkeys := make([]int64, len(q.channelMembers.list)), make([]string, len(q.channelMembers.list)), make([][]byte, len(q.channelMembers.list))
+	communities, hs, pubkeys := make([]int64, len(q.channelMembers.list)), make([]string, len(q.channelMembers.list)),
+		make([][]byte, len(q.channelMembers.list))
 	for i, m := range q.channelMembers.list {
 		communities[i], hs[i], pubkeys[i] = m.Community, m.H, bytesOf(m.PubKey)
 	}
@@ -353,8 +357,9 @@ func (q *question) queueEvents(b *pgx.Batch, st *policy.State) {
 	}
 }
 
-// ReadState reads what Admit needs for events that are not stored. It is one round trip and takes no
-// locks: all of it is from one snapshot, which may be older than a change that commits meanwhile.
+// ReadState reads what Admit needs for events that are not stored. It is one round trip and takes
+// no locks: all of it is from one snapshot, which may be older than a change that commits
+// meanwhile.
 func (s *Store) ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error) {
 	st := &policy.State{}
 	b := &pgx.Batch{}

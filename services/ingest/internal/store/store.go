@@ -45,25 +45,25 @@ type Store struct {
 // changesPart is the part of the pool's connections that changes may use which are no batches.
 const changesPart = 4
 
-// maxEraseBytes is how many bytes of events one deletion request may cover by id, and as many by address. They
-// are read to find out what belongs to them, while the community waits.
+// maxEraseBytes is how many bytes of events one deletion request may cover by id, and as many by
+// address. They are read to find out what belongs to them, while the community waits.
 const maxEraseBytes = 64 << 20
 
 // Option changes how a store works.
 type Option func(*Store)
 
-// WithKey has the relay sign with a key what follows from changes. Without one nothing is signed, and commands that
-// need it are refused.
+// WithKey has the relay sign with a key what follows from changes. Without one nothing is signed,
+// and commands that need it are refused.
 func WithKey(key *nostr.SecretKey) Option { return func(s *Store) { s.key = key } }
 
-// WithPublish has publish told of the outbox rows of changes that are no batches. It must not block. Without it they
-// are left to the sweeper.
+// WithPublish has publish told of the outbox rows of changes that are no batches. It must not
+// block. Without it they are left to the sweeper.
 func WithPublish(publish func(ctx context.Context, row *Row)) Option {
 	return func(s *Store) { s.publish = publish }
 }
 
-// WithRevoked has revoked told of every access that was taken, after the commit. It must not block. Without it nobody
-// is told, and gateways find out by themselves.
+// WithRevoked has revoked told of every access that was taken, after the commit. It must not block.
+// Without it nobody is told, and gateways find out by themselves.
 func WithRevoked(revoked func(ctx context.Context, r Revocation)) Option {
 	return func(s *Store) { s.revoked = revoked }
 }
@@ -71,11 +71,12 @@ func WithRevoked(revoked func(ctx context.Context, r Revocation)) Option {
 // WithJoinPolicy has whoever joins with an invite accept a policy first; nil is none.
 func WithJoinPolicy(p *policy.JoinPolicy) Option { return func(s *Store) { s.joins = p } }
 
-// WithMaxOwned bounds how many communities a key can own; 0 is any number. What it owns already stays.
+// WithMaxOwned bounds how many communities a key can own; 0 is any number. What it owns already
+// stays.
 func WithMaxOwned(most int) Option { return func(s *Store) { s.maxOwned = most } }
 
-// WithMessageBytes has each transaction ask how many bytes one message to be published may have, and fail with a
-// RefusedError instead of committing a larger one.
+// WithMessageBytes has each transaction ask how many bytes one message to be published may have,
+// and fail with a RefusedError instead of committing a larger one.
 func WithMessageBytes(most func() int) Option {
 	return func(s *Store) { s.most = most }
 }
@@ -90,8 +91,8 @@ func (s *Store) tell(ctx context.Context, revoked []Revocation) {
 	}
 }
 
-// New returns a store on the pool, whose role must be apiary_ingest (or own the schema). partitions is the
-// cluster's number of partitions.
+// New returns a store on the pool, whose role must be apiary_ingest (or own the schema). partitions
+// is the cluster's number of partitions.
 func New(pool *pgxpool.Pool, partitions uint32, opts ...Option) *Store {
 	s := &Store{
 		pool: pool, partitions: partitions, eraseBytes: maxEraseBytes,
@@ -119,9 +120,10 @@ const (
 	rollbackTimeout  = time.Second
 )
 
-// retry runs fn again when it lost against another transaction, and once when the connection it was given
-// turned out to be dead: on a new one, since whatever ended that one may have ended all that are in the pool. Both
-// are safe, also when a commit's outcome is unknown: everything here is idempotent by key.
+// retry runs fn again when it lost against another transaction, and once when the connection it was
+// given turned out to be dead: on a new one, since whatever ended that one may have ended all that
+// are in the pool. Both are safe, also when a commit's outcome is unknown: everything here is
+// idempotent by key.
 func (s *Store) retry(ctx context.Context, fn func(*pgx.Conn) error) error {
 	wait, reconnected := firstWait, false
 	for attempt := 1; ; attempt++ {

@@ -13,8 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// By event_ids_pkey, events_time, channels_pkey, replies_expiring and replies_root: the channels of roots that are stored, how many
-// replies are counted that have expired by $3 and are not removed yet, and the newest of the others.
+// By event_ids_pkey, events_time, channels_pkey, replies_expiring and replies_root: the channels of
+// roots that are stored, how many replies are counted that have expired by $3 and are not removed
+// yet, and the newest of the others.
 const sqlThreads = `
 SELECT q.n, c.h, c.id, c.acl_version, x.replies, x.descendants, r.created_at, r.pubkey
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
@@ -51,7 +52,8 @@ type thread struct {
 	participants         []nostr.PubKey
 }
 
-// threadSummary is the content of a summary. Participants are the authors of the newest replies, the newest first.
+// threadSummary is the content of a summary. Participants are the authors of the newest replies,
+// the newest first.
 type threadSummary struct {
 	ReplyCount      int      `json:"reply_count"`
 	DescendantCount int      `json:"descendant_count"`
@@ -67,8 +69,8 @@ func (t *transaction) changed(root policy.EventKey, replies, descendants int, at
 	t.threads[root] = &thread{root: root, replies: replies, descendants: descendants, at: at}
 }
 
-// queueThreads reads what summaries of the roots say besides the counts; of those whose threads have not changed it is
-// not kept.
+// queueThreads reads what summaries of the roots say besides the counts; of those whose threads
+// have not changed it is not kept.
 func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
 	communities, ids := make([]int64, len(roots)), make([][]byte, len(roots))
 	for i, r := range roots {
@@ -110,8 +112,9 @@ func (th *thread) add(created int64, author nostr.PubKey) {
 	}
 }
 
-// leaveThreads takes messages that will be erased out of their threads now, so that the relay can say how many replies
-// are left, of up to limit threads. Without a key it says nothing, and they leave their threads when they are erased.
+// leaveThreads takes messages that will be erased out of their threads now, so that the relay can
+// say how many replies are left, of up to limit threads. Without a key it says nothing, and they
+// leave their threads when they are erased.
 func (t *transaction) leaveThreads(ctx context.Context, conn *pgx.Conn, list []stored, limit int) error {
 	communities, ids := messageColumns(list)
 	if t.key == nil || len(ids) == 0 {
@@ -153,8 +156,8 @@ func (t *transaction) leaveThreadsOf(ctx context.Context, conn *pgx.Conn, entrie
 	return t.leaveThreads(ctx, conn, list, limit)
 }
 
-// summaries returns what the relay says of the threads that have changed. It is passed on to who listens and not
-// stored.
+// summaries returns what the relay says of the threads that have changed. It is passed on to who
+// listens and not stored.
 func (t *transaction) summaries() ([]*entry, error) {
 	changed := make([]*thread, 0, len(t.threads))
 	for _, th := range t.threads {

@@ -7,13 +7,15 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// OFFSET 0 keeps the planner from merging a look-up into the query around it: it has no good statistics of what has
-// been written just now, and would read all events of a community to find the few that are asked for.
+// OFFSET 0 keeps the planner from merging a look-up into the query around it: it has no good
+// statistics of what has been written just now, and would read all events of a community to find
+// the few that are asked for.
 const (
-	// By event_ids_pkey, events_time, vanished_pkey, channels_pkey, channel_members_pkey, replies_pkey, agents_pkey, agents_owner
-	// and event_tags_value: for each target of a candidate whether the candidate, own, is stored, and the target if it is
-	// stored and to be seen. The writer is NULL unless the candidate follows its target into a channel. root is the
-	// value of an e tag, NULL unless the target is the parent of a reply that names a root. by is the author of the
+	// By event_ids_pkey, events_time, vanished_pkey, channels_pkey, channel_members_pkey,
+	// replies_pkey, agents_pkey, agents_owner and event_tags_value: for each target of a candidate
+	// whether the candidate, own, is stored, and the target if it is stored and to be seen. The writer
+	// is NULL unless the candidate follows its target into a channel. root is the value of an e tag,
+	// NULL unless the target is the parent of a reply that names a root. by is the author of the
 	// candidate, NULL unless it matters where it stands to the target.
 	sqlReadTargets = `
 SELECT q.n, EXISTS (SELECT FROM ingest.event_ids s WHERE s.community_id = q.community_id AND s.id = q.own OFFSET 0),
@@ -82,8 +84,9 @@ FROM (
     GROUP BY key ORDER BY key
 ) AS sorted`
 
-	// By event_ids_pkey, addresses_pkey, events_time and channels_pkey: the channel of the first target of a
-	// deletion that is stored, its author's own and in a channel; those that are named by id come first.
+	// By event_ids_pkey, addresses_pkey, events_time and channels_pkey: the channel of the first
+	// target of a deletion that is stored, its author's own and in a channel; those that are named by
+	// id come first.
 	sqlDeletedFrom = `
 SELECT c.h, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.acl_version
 FROM (
@@ -110,9 +113,9 @@ CROSS JOIN LATERAL (
 ORDER BY t.by_address, t.n LIMIT 1`
 )
 
-// queueDeletedFrom moves a deletion without an h tag to the channel of what it deletes, so that those who have seen
-// that are told. Its author need not be a member any more: everybody may take back what is theirs. The
-// community is held exclusively, and with it all of its channels.
+// queueDeletedFrom moves a deletion without an h tag to the channel of what it deletes, so that
+// those who have seen that are told. Its author need not be a member any more: everybody may take
+// back what is theirs. The community is held exclusively, and with it all of its channels.
 func queueDeletedFrom(b *pgx.Batch, e *entry) {
 	if e.Channel != "" {
 		return
@@ -168,8 +171,8 @@ func (t *transaction) queueLocks(b *pgx.Batch, locks lockSet) {
 	})
 }
 
-// settle puts the entries where they belong. A target that was stored after the locks were looked for is in a channel
-// that is not held: then it has to be tried again.
+// settle puts the entries where they belong. A target that was stored after the locks were looked
+// for is in a channel that is not held: then it has to be tried again.
 func (t *transaction) settle() error {
 	for _, e := range t.entries {
 		if len(e.Targets()) == 0 {
@@ -223,8 +226,8 @@ func (q *question) queueTargetState(b *pgx.Batch, st *policy.State) {
 	})
 }
 
-// targetRow is a row of sqlReadTargets. The kind is nil when there is no such target or its channel is gone, the h value when it is in no
-// channel.
+// targetRow is a row of sqlReadTargets. The kind is nil when there is no such target or its channel
+// is gone, the h value when it is in no channel.
 type targetRow struct {
 	n                 int64
 	stored            bool
@@ -242,7 +245,8 @@ type targetRow struct {
 }
 
 func (r *targetRow) scan(rows pgx.Rows) error {
-	return rows.Scan(&r.n, &r.stored, &r.kind, &r.pubkey, &r.h, &r.id, &r.private, &r.archived, &r.previous, &r.acl, &r.member,
+	return rows.Scan(&r.n, &r.stored, &r.kind, &r.pubkey, &r.h, &r.id, &r.private, &r.archived, &r.previous,
+		&r.acl, &r.member,
 		&r.root, &r.depth, &r.rootNamed, &r.standing.OwnsAuthor, &r.standing.Named, &r.standing.OwnsNamed)
 }
 

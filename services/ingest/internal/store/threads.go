@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// Conflicts on replies_pkey and reply_counts_pkey: what was not a reply yet is counted at its parent and at its
-	// root. The counts are taken in ascending order, and come back as they are now; $10 is the time of a summary
-	// unless the last one was as late.
+	// Conflicts on replies_pkey and reply_counts_pkey: what was not a reply yet is counted at its
+	// parent and at its root. The counts are taken in ascending order, and come back as they are now;
+	// $10 is the time of a summary unless the last one was as late.
 	sqlClaimReplies = `
 WITH made AS (
     INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
@@ -37,9 +37,9 @@ SET replies = c.replies + excluded.replies, descendants = c.descendants + exclud
     summary_at = greatest(excluded.summary_at, c.summary_at + 1)
 RETURNING community_id, id, replies, descendants, summary_at`
 
-	// By replies_pkey, reply_counts_pkey and event_ids_pkey: the opposite. The counts stay, with 0, as long as there is
-	// something that they count for: those of an event that is gone end with its last reply. Whoever runs this holds the
-	// channel exclusively, or its community.
+	// By replies_pkey, reply_counts_pkey and event_ids_pkey: the opposite. The counts stay, with 0, as
+	// long as there is something that they count for: those of an event that is gone end with its last
+	// reply. Whoever runs this holds the channel exclusively, or its community.
 	sqlEraseReplies = `
 WITH gone AS (
     DELETE FROM ingest.replies r USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
@@ -74,8 +74,8 @@ DELETE FROM ingest.reply_counts c USING unnest($1::bigint[], $2::bytea[]) AS q (
 WHERE c.community_id = q.community_id AND c.id = q.id AND c.replies = 0 AND c.descendants = 0`
 )
 
-// replyCount is what both statements return: the counts of an event, and, when replies are erased, whether it is the
-// root of one.
+// replyCount is what both statements return: the counts of an event, and, when replies are erased,
+// whether it is the root of one.
 type replyCount struct {
 	community            int64
 	id                   []byte
@@ -92,8 +92,8 @@ func (c *replyCount) key() policy.EventKey {
 	return policy.EventKey{Community: c.community, ID: nostr.ID(c.id)}
 }
 
-// queueClaimReplies files replies in their threads. An event that is stored already is filed already, or was
-// stored before threads were kept and is filed now.
+// queueClaimReplies files replies in their threads. An event that is stored already is filed
+// already, or was stored before threads were kept and is filed now.
 func (t *transaction) queueClaimReplies(b *pgx.Batch, entries []*entry) {
 	var replies []*entry
 	for _, e := range entries {
@@ -107,13 +107,17 @@ func (t *transaction) queueClaimReplies(b *pgx.Batch, entries []*entry) {
 	slices.SortFunc(replies, compareIDs)
 	n := len(replies)
 	communities, ids, roots, parents := make([]int64, n), make([][]byte, n), make([][]byte, n), make([][]byte, n)
-	depths, broadcasts, pubkeys, created, expires := make([]int16, n), make([]bool, n), make([][]byte, n), make([]int64, n), make([]int64, n)
+	depths, broadcasts, pubkeys, created, expires := make([]int16, n), make([]bool, n), make([][]byte, n),
+		make([]int64, n), make([]int64, n)
 	for i, e := range replies {
-		communities[i], ids[i], roots[i], parents[i] = e.Community, e.Event.ID[:], bytesOf(e.Reply.Root), bytesOf(e.Reply.Parent)
-		depths[i], broadcasts[i], pubkeys[i], created[i] = int16(e.Reply.Depth), e.Reply.Broadcast, e.Event.PubKey[:], e.Event.CreatedAt
+		communities[i], ids[i], roots[i], parents[i] = e.Community, e.Event.ID[:], bytesOf(e.Reply.Root),
+			bytesOf(e.Reply.Parent)
+		depths[i], broadcasts[i], pubkeys[i], created[i] = int16(e.Reply.Depth), e.Reply.Broadcast, e.Event.PubKey[:],
+			e.Event.CreatedAt
 		expires[i] = e.ExpiresAt
 	}
-	claim := b.Queue(sqlClaimReplies, communities, ids, roots, parents, depths, broadcasts, pubkeys, created, expires, t.begunAt/1e6)
+	claim := b.Queue(sqlClaimReplies, communities, ids, roots, parents, depths, broadcasts, pubkeys, created,
+		expires, t.begunAt/1e6)
 	if t.key == nil {
 		return
 	}

@@ -40,8 +40,10 @@ SELECT encode(root_id, 'hex'), encode(parent_id, 'hex'), depth, broadcast FROM i
 func (f *fixture) counts(c *policy.Candidate) [2]int {
 	f.t.Helper()
 	return [2]int{
-		f.count(`SELECT coalesce(sum(replies), 0) FROM ingest.reply_counts WHERE community_id = $1 AND id = $2`, c.Community, c.Event.ID[:]),
-		f.count(`SELECT coalesce(sum(descendants), 0) FROM ingest.reply_counts WHERE community_id = $1 AND id = $2`, c.Community, c.Event.ID[:]),
+		f.count(`SELECT coalesce(sum(replies), 0) FROM ingest.reply_counts WHERE community_id = $1 AND id = $2`, c.Community,
+			c.Event.ID[:]),
+		f.count(`SELECT coalesce(sum(descendants), 0) FROM ingest.reply_counts WHERE community_id = $1 AND id = $2`,
+			c.Community, c.Event.ID[:]),
 	}
 }
 
@@ -54,7 +56,8 @@ func TestRepliesAreFiledInTheirThreads(t *testing.T) {
 	both := f.chat("bob", "general", "both", root(first), reply(first), nostrtest.Tag("broadcast", "1"))
 	f.accept(direct, both)
 	nested := f.chat("carol", "general", "nested", root(first), reply(direct))
-	short := f.candidate("carol", nostrtest.Kind(40002), nostrtest.Channel("general"), nostrtest.Content("short"), reply(direct))
+	short := f.candidate("carol", nostrtest.Kind(40002), nostrtest.Channel("general"),
+		nostrtest.Content("short"), reply(direct))
 	reference := f.chat("carol", "general", "a root alone", root(first))
 	f.accept(nested, short, reference)
 	late := f.chat("dave", "general", "of what refers to the root", root(first), reply(reference))
@@ -64,9 +67,13 @@ func TestRepliesAreFiledInTheirThreads(t *testing.T) {
 		reply, parent *policy.Candidate
 		depth         int
 		broadcast     bool
-	}{{direct, first, 1, false}, {both, first, 1, true}, {nested, direct, 2, false}, {short, direct, 2, false}, {late, reference, 2, false}} {
+	}{
+		{direct, first, 1, false}, {both, first, 1, true}, {nested, direct, 2, false}, {short, direct, 2, false},
+		{late, reference, 2, false},
+	} {
 		r, p, depth, broadcast := f.place(c.reply)
-		require.Equal(t, []any{hexID(first), hexID(c.parent), c.depth, c.broadcast}, []any{r, p, depth, broadcast}, c.reply.Event.Content)
+		require.Equal(t, []any{hexID(first), hexID(c.parent), c.depth, c.broadcast}, []any{r, p, depth, broadcast},
+			c.reply.Event.Content)
 	}
 	require.Equal(t, 5, f.count(`SELECT count(*) FROM ingest.replies`))
 	require.Equal(t, 4, f.count(`SELECT count(*) FROM ingest.events WHERE in_thread`))
@@ -84,7 +91,8 @@ func TestRepliesThatFitNowhere(t *testing.T) {
 	f.channel("other")
 	f.channel("secret", nostrtest.Tag("private"))
 	second := f.newCommunity("two.example", AccessOpen)
-	first, another, elsewhere, hidden := f.chat("alice", "general", "1"), f.chat("alice", "general", "2"), f.chat("alice", "other", "3"), f.chat("owner", "secret", "4")
+	first, another, elsewhere, hidden := f.chat("alice", "general", "1"), f.chat("alice", "general", "2"),
+		f.chat("alice", "other", "3"), f.chat("owner", "secret", "4")
 	deleted, note, foreign := f.chat("alice", "general", "5"), f.candidate("alice"), f.candidateIn(second, "alice")
 	f.accept(first, another, elsewhere, hidden, deleted, note, foreign)
 	direct := f.chat("bob", "general", "direct", reply(first))
@@ -114,7 +122,8 @@ func TestRepliesThatFitNowhere(t *testing.T) {
 		f.accept(next)
 		parent = next
 	}
-	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "thread depth limit exceeded"}, f.verdict(f.chat("bob", "general", "x", reply(parent))))
+	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "thread depth limit exceeded"},
+		f.verdict(f.chat("bob", "general", "x", reply(parent))))
 	require.Equal(t, [2]int{1, policy.MaxDepth}, f.counts(first))
 }
 
@@ -159,7 +168,9 @@ func TestConcurrentReplies(t *testing.T) {
 					return err
 				}
 				if round%3 == 0 {
-					if _, err := s.Commit(t.Context(), []*policy.Candidate{f.candidate("author "+strconv.Itoa(replica), deletion(e(batch[0]), e(batch[1]))...)}); err != nil {
+					if _, err := s.Commit(t.Context(), []*policy.Candidate{
+						f.candidate("author "+strconv.Itoa(replica), deletion(e(batch[0]), e(batch[1]))...),
+					}); err != nil {
 						return err
 					}
 				}
@@ -219,7 +230,8 @@ func TestThreadSummaries(t *testing.T) {
 	require.Equal(t, nostr.Tags{{"e", id}, {"d", id}, {"h", "general"}}, ev.Tags)
 	bob, carol := nostrtest.PubKey("bob").String(), nostrtest.PubKey("carol").String()
 	require.Equal(t, map[string]any{
-		"reply_count": 1.0, "descendant_count": 1.0, "last_reply_at": float64(nostrtest.Epoch + 5), "participants": []any{bob},
+		"reply_count": 1.0, "descendant_count": 1.0, "last_reply_at": float64(nostrtest.Epoch + 5),
+		"participants": []any{bob},
 	}, content)
 
 	nested := f.chat("carol", "general", "nested", reply(direct), nostrtest.CreatedAt(nostrtest.Epoch+9))
@@ -227,16 +239,20 @@ func TestThreadSummaries(t *testing.T) {
 	next, content := said(nested, older)
 	require.Greater(t, next.CreatedAt, ev.CreatedAt, "clients keep the newest")
 	require.Equal(t, map[string]any{
-		"reply_count": 2.0, "descendant_count": 3.0, "last_reply_at": float64(nostrtest.Epoch + 9), "participants": []any{carol, bob},
+		"reply_count": 2.0, "descendant_count": 3.0, "last_reply_at": float64(nostrtest.Epoch + 9),
+		"participants": []any{carol, bob},
 	}, content)
 
 	last, content := said(f.candidate("carol", deletion(e(nested))...))
 	require.Greater(t, last.CreatedAt, next.CreatedAt)
 	require.Equal(t, map[string]any{
-		"reply_count": 2.0, "descendant_count": 2.0, "last_reply_at": float64(nostrtest.Epoch + 7), "participants": []any{bob},
+		"reply_count": 2.0, "descendant_count": 2.0, "last_reply_at": float64(nostrtest.Epoch + 7),
+		"participants": []any{bob},
 	}, content)
 	_, content = said(f.candidate("bob", deletion(e(direct), e(older))...))
-	require.Equal(t, map[string]any{"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{}}, content)
+	require.Equal(t, map[string]any{
+		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
+	}, content)
 	require.Zero(t, f.count(`SELECT count(*) FROM ingest.events WHERE kind = 39005`), "never stored")
 
 	// What has expired is not counted, although it is there until it is removed.
@@ -251,18 +267,23 @@ func TestThreadSummaries(t *testing.T) {
 	lasting := f.chat("bob", "general", "lasting", reply(first), nostrtest.CreatedAt(nostrtest.Epoch-1))
 	_, content = said(lasting)
 	require.Equal(t, map[string]any{
-		"reply_count": 1.0, "descendant_count": 1.0, "last_reply_at": float64(nostrtest.Epoch - 1), "participants": []any{bob},
+		"reply_count": 1.0, "descendant_count": 1.0, "last_reply_at": float64(nostrtest.Epoch - 1),
+		"participants": []any{bob},
 	}, content)
 	expire(4_000_000_000)
 	f.accept(f.candidate("carol", deletion(e(fleeting))...))
 	_, content = said(f.candidate("bob", deletion(e(lasting))...))
-	require.Equal(t, map[string]any{"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{}}, content)
+	require.Equal(t, map[string]any{
+		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
+	}, content)
 
 	// An admin's deletion is one.
 	moderated := f.chat("bob", "general", "moderated", reply(first))
 	f.accept(moderated)
 	_, content = said(f.command(f.community, "owner", nostr.KindDeleteEvent, nostrtest.Channel("general"), e(moderated)))
-	require.Equal(t, map[string]any{"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{}}, content)
+	require.Equal(t, map[string]any{
+		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
+	}, content)
 
 	// So are a moderator's, by command or over HTTP.
 	var rows []*Row
@@ -272,7 +293,9 @@ func TestThreadSummaries(t *testing.T) {
 	f.moderate(BanEvent(removed.Event.ID))
 	require.Len(t, rows, 1)
 	_, content = summaryOf(t, rows[0], local)
-	require.Equal(t, map[string]any{"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{}}, content)
+	require.Equal(t, map[string]any{
+		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
+	}, content)
 	alone := f.chat("bob", "general", "alone")
 	f.accept(alone)
 	f.moderate(BanEvent(alone.Event.ID))

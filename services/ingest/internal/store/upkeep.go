@@ -37,8 +37,8 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	return now, nil
 }
 
-// EnsurePartitions makes the monthly partitions from the month of from on, and returns how many tables it
-// made. It may run on several replicas at once.
+// EnsurePartitions makes the monthly partitions from the month of from on, and returns how many
+// tables it made. It may run on several replicas at once.
 func (s *Store) EnsurePartitions(ctx context.Context, from time.Time, months int) (int, error) {
 	var made int
 	if err := s.pool.QueryRow(ctx, sqlEnsurePartitions, from, months).Scan(&made); err != nil {
@@ -52,9 +52,10 @@ func (s *Store) UnsafeSettings(ctx context.Context) ([]string, error) {
 	return postgres.UnsafeSettings(ctx, s.pool)
 }
 
-// SweepExpired removes up to limit events of each of some communities that have expired by now (NIP-40),
-// and returns how many it removed; when that is 0 there are no more. It holds the communities exclusively,
-// one after the other and briefly: an address must not be taken away while a batch decides who wins it.
+// SweepExpired removes up to limit events of each of some communities that have expired by now
+// (NIP-40), and returns how many it removed; when that is 0 there are no more. It holds the
+// communities exclusively, one after the other and briefly: an address must not be taken away while
+// a batch decides who wins it.
 func (s *Store) SweepExpired(ctx context.Context, now time.Time, limit int) (int, error) {
 	rows, err := s.pool.Query(ctx, sqlExpiredCommunities, now.Unix(), limit)
 	if err != nil {

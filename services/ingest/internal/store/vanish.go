@@ -17,7 +17,8 @@ INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1
 ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until, request_id = excluded.request_id
 WHERE vanished.until < excluded.until`
 
-	// By events_author of every partition: what the key wrote, deletions included. Requests to vanish stay.
+	// By events_author of every partition: what the key wrote, deletions included. Requests to vanish
+	// stay.
 	sqlVanishingEvents = `
 SELECT 1::bigint, community_id, raw FROM ingest.events
 WHERE community_id = $1 AND pubkey = $2 AND created_at <= $3 AND kind <> 62
@@ -31,8 +32,8 @@ JOIN ingest.events e ON e.community_id = t.community_id AND e.created_at = t.cre
 WHERE t.community_id = $1 AND t.name = 'p' AND t.value = $2 AND t.created_at <= $3 AND t.kind = 1059
 LIMIT $4`
 
-	// By events_author and event_tags_value: the vanished of whom something is left. The value of a p tag is
-	// short, so it is its own key.
+	// By events_author and event_tags_value: the vanished of whom something is left. The value of a p
+	// tag is short, so it is its own key.
 	sqlUnfinishedVanished = `
 SELECT v.community_id, v.pubkey, v.until FROM ingest.vanished v
 WHERE EXISTS (
@@ -45,8 +46,9 @@ WHERE EXISTS (
 LIMIT $1`
 )
 
-// vanishPage is how many events, and as many gift wraps, one transaction removes for a request to vanish: it
-// holds the community meanwhile. What is left is hidden from readers by the row of ingest.vanished.
+// vanishPage is how many events, and as many gift wraps, one transaction removes for a request to
+// vanish: it holds the community meanwhile. What is left is hidden from readers by the row of
+// ingest.vanished.
 const vanishPage = 500
 
 // vanishing is one key of which something may be stored that must go.
@@ -76,15 +78,16 @@ func (v vanishing) queue(b *pgx.Batch, found func(stored), full func()) {
 	}
 }
 
-// queueVanishing reads what the request will erase. The exclusive lock on the community keeps it so.
+// queueVanishing reads what the request will erase. The exclusive lock on the community keeps it
+// so.
 func queueVanishing(b *pgx.Batch, e *entry) {
 	vanishing{e.Community, e.Event.PubKey, e.Event.CreatedAt}.queue(b,
 		func(st stored) { e.erase = append(e.erase, st) }, func() { e.more = true })
 }
 
-// SweepVanished removes up to a page of the events of each of up to limit keys that asked to vanish, which their
-// requests left, and returns how many it removed; when that is 0 there are no more. It holds the communities
-// exclusively, one after the other and briefly.
+// SweepVanished removes up to a page of the events of each of up to limit keys that asked to
+// vanish, which their requests left, and returns how many it removed; when that is 0 there are no
+// more. It holds the communities exclusively, one after the other and briefly.
 func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
 	rows, err := s.pool.Query(ctx, sqlUnfinishedVanished, limit)
 	if err != nil {

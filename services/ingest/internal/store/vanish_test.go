@@ -11,7 +11,9 @@ import (
 
 // vanish is a request to vanish from the first community of a fixture, made at created.
 func vanish(created int64, opts ...nostrtest.Option) []nostrtest.Option {
-	return append([]nostrtest.Option{nostrtest.Kind(62), nostrtest.CreatedAt(created), nostrtest.Tag("relay", "wss://one.example/")}, opts...)
+	return append([]nostrtest.Option{
+		nostrtest.Kind(62), nostrtest.CreatedAt(created), nostrtest.Tag("relay", "wss://one.example/"),
+	}, opts...)
 }
 
 func p(name string) nostrtest.Option { return nostrtest.Tag("p", nostrtest.PubKey(name).String()) }
@@ -25,7 +27,8 @@ func TestVanish(t *testing.T) {
 	wrap := f.candidate("throw-away", nostrtest.Kind(1059), p("bob"), p("alice"))
 	gone := []*policy.Candidate{note, profile, wrap, f.candidate("alice", deletion(e(note), nostrtest.Content("x"))...)}
 	f.accept(note, profile, wrap)
-	f.accept(f.candidate("alice", deletion(nostrtest.Tag("e", hexID(f.candidate("alice", nostrtest.Content("other")))))...))
+	f.accept(f.candidate("alice", deletion(nostrtest.Tag("e",
+		hexID(f.candidate("alice", nostrtest.Content("other")))))...))
 	elsewhere := f.candidateIn(second, "alice", nostrtest.Tag("t", "x"))
 	kept := []*policy.Candidate{
 		f.candidate("alice", nostrtest.Content("later"), nostrtest.CreatedAt(at+1)),
@@ -42,7 +45,8 @@ func TestVanish(t *testing.T) {
 	require.NotNil(t, row, "requests are passed on like all events")
 	kept = append(kept, request)
 	f.requireStored(kept...)
-	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.vanished WHERE until = $1 AND request_id = $2`, at, request.Event.ID[:]))
+	require.Equal(t, 1, f.count(`SELECT count(*) FROM ingest.vanished WHERE until = $1 AND request_id = $2`, at,
+		request.Event.ID[:]))
 
 	for _, c := range gone {
 		require.Equal(t, policy.Vanished, f.verdict(c), "kind %d", c.Event.Kind)
@@ -75,7 +79,10 @@ func TestVanishIsForWhoIsNamed(t *testing.T) {
 		want      policy.Verdict
 	}{
 		{"by its name", f.community, []string{"wss://ONE.example"}, policy.Verdict{}},
-		{"without TLS, among others", f.community, []string{"nonsense", "wss://other.example", "ws://one.example:80/"}, policy.Verdict{}},
+		{
+			"without TLS, among others", f.community, []string{"nonsense", "wss://other.example", "ws://one.example:80/"},
+			policy.Verdict{},
+		},
 		{"with a port that nobody else has", f.community, []string{"ws://one.example:7777"}, policy.Verdict{}},
 		{"all", f.community, []string{"ALL_RELAYS"}, policy.Verdict{}},
 		{"with the port of another", f.community, []string{"ws://one.example:3000"}, policy.NotHere},
@@ -107,7 +114,8 @@ func TestVanishLeavesTheRestToTheSweep(t *testing.T) {
 	const n = vanishPage + 20
 	batch := make([]*policy.Candidate, 0, 2*n)
 	for _, ev := range nostrtest.Filler(t, "alice", n, nostrtest.CreatedAt(nostrtest.Epoch)) {
-		batch = append(batch, f.candidate("alice", nostrtest.Content(ev.Content)), f.candidate("throw-away", nostrtest.Kind(1059), p("alice"), nostrtest.Content(ev.Content)))
+		batch = append(batch, f.candidate("alice", nostrtest.Content(ev.Content)),
+			f.candidate("throw-away", nostrtest.Kind(1059), p("alice"), nostrtest.Content(ev.Content)))
 	}
 	verdicts, _ := f.commit(batch...)
 	require.Len(t, verdicts, 2*n)

@@ -96,8 +96,8 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// queueRow inserts the outbox row of what is stored, of what is said about threads, and of reminders whose time has come. It is nil if that is nothing, and
-// complete when b has been read.
+// queueRow inserts the outbox row of what is stored, of what is said about threads, and of
+// reminders whose time has come. It is nil if that is nothing, and complete when b has been read.
 func (t *transaction) queueRow(b *pgx.Batch, accepted []*entry) (*Row, error) {
 	summaries, err := t.summaries()
 	if err != nil {
@@ -111,7 +111,9 @@ func (t *transaction) queueRow(b *pgx.Batch, accepted []*entry) (*Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.most != nil && slices.ContainsFunc(payload.GetPartitions(), func(p *busv1.PartitionBatch) bool { return len(p.GetBatch()) > t.most() }) {
+	if t.most != nil && slices.ContainsFunc(payload.GetPartitions(), func(p *busv1.PartitionBatch) bool {
+		return len(p.GetBatch()) > t.most()
+	}) {
 		return nil, &RefusedError{policy.TooMuchFollows}
 	}
 	encoded, err := proto.Marshal(payload)
@@ -123,8 +125,8 @@ func (t *transaction) queueRow(b *pgx.Batch, accepted []*entry) (*Row, error) {
 	return row, nil
 }
 
-// queueWinners points addresses to their new versions, removes the old ones, and claims the ids of all
-// addressed events, which their addresses stood for so far.
+// queueWinners points addresses to their new versions, removes the old ones, and claims the ids of
+// all addressed events, which their addresses stood for so far.
 func (t *transaction) queueWinners(b *pgx.Batch, accepted []*entry) {
 	if len(t.winners) > 0 {
 		a := newAddressColumns(len(t.winners))
@@ -150,8 +152,8 @@ func (t *transaction) queueWinners(b *pgx.Batch, accepted []*entry) {
 	}
 }
 
-// queueUnclaim gives back the ids of what was refused after they were claimed: deletions that turned out to be too
-// large, and second reactions.
+// queueUnclaim gives back the ids of what was refused after they were claimed: deletions that
+// turned out to be too large, and second reactions.
 func queueUnclaim(b *pgx.Batch, entries []*entry) {
 	var communities []int64
 	var ids [][]byte
@@ -194,8 +196,8 @@ func queueEvents(b *pgx.Batch, entries []*entry) {
 	}
 }
 
-// payload groups the envelopes by partition, each in the order of the batch. A channel's state, which is delivered on
-// the channel's topic and on the global one, is in the partitions of both.
+// payload groups the envelopes by partition, each in the order of the batch. A channel's state,
+// which is delivered on the channel's topic and on the global one, is in the partitions of both.
 func (t *transaction) payload(entries []*entry) (*busv1.OutboxPayload, error) {
 	batches := map[uint32]*busv1.EnvelopeBatch{}
 	for _, e := range entries {
@@ -205,7 +207,8 @@ func (t *transaction) payload(entries []*entry) (*busv1.OutboxPayload, error) {
 		header.CommitXid, header.DatabaseId, header.BegunAt = t.xid, t.database, t.begunAt
 		header.JudgedAt, header.DueAt = t.judgedAt, e.dueAt
 		partitions := []uint32{header.GetPartition()}
-		if global := placement.Partition(e.Community, "", t.partitions); kind.Of(e.Event.Kind).Scope == kind.State && global != partitions[0] {
+		if global := placement.Partition(e.Community, "", t.partitions); kind.Of(e.Event.Kind).Scope == kind.State &&
+			global != partitions[0] {
 			partitions = append(partitions, global)
 		}
 		for _, p := range partitions {
@@ -224,8 +227,8 @@ func (t *transaction) payload(entries []*entry) (*busv1.OutboxPayload, error) {
 type Row struct {
 	// ID is unique in the database.
 	ID int64
-	// CreatedAt is the time of the transaction. With ID it is unique also when the database is restored
-	// to an earlier moment and gives the same ids again.
+	// CreatedAt is the time of the transaction. With ID it is unique also when the database is
+	// restored to an earlier moment and gives the same ids again.
 	CreatedAt time.Time
 	// Partitions are the messages, ascending by partition.
 	Partitions []*busv1.PartitionBatch

@@ -11,7 +11,8 @@ import (
 // queue is a bounded number of jobs, of which clients have one each in turn.
 type queue struct {
 	places chan struct{} // one element for each job
-	queued chan struct{} // likewise, from when it can be taken until a worker has claimed it; never full, because of places
+	// likewise, from when it can be taken until a worker has claimed it; never full, because of places
+	queued chan struct{}
 
 	mu   sync.Mutex
 	jobs fairqueue.Queue[policy.Client, *Job] // guarded by mu

@@ -1,10 +1,11 @@
 // Package verify turns bytes into verified events. It owns the workers that do the arithmetic of
-// signatures, so that no more of it runs at once than there are cores, however many streams there are. It
-// must never block on anything but work: no database, no bus.
+// signatures, so that no more of it runs at once than there are cores, however many streams there
+// are. It must never block on anything but work: no database, no bus.
 //
-// A Pool's workers finish jobs in any order; whoever needs one keeps it. Clients take turns, and large events have a queue and
-// workers of their own: nobody waits for all that another one has sent, or for what takes as long to read as many signatures take
-// to verify. A job belongs to the worker from Submit until it is done, and to the submitter before and after.
+// A Pool's workers finish jobs in any order; whoever needs one keeps it. Clients take turns, and
+// large events have a queue and workers of their own: nobody waits for all that another one has
+// sent, or for what takes as long to read as many signatures take to verify. A job belongs to the
+// worker from Submit until it is done, and to the submitter before and after.
 package verify
 
 import (
@@ -21,7 +22,8 @@ import (
 
 // Config bounds a Pool.
 type Config struct {
-	// Workers is how many small events, or batches of them, are verified at once, and Large how many large ones; at least 1 each.
+	// Workers is how many small events, or batches of them, are verified at once, and Large how many
+	// large ones; at least 1 each.
 	Workers, Large int
 	// Wire bounds the event's JSON. Its Content is ignored: Policy has that limit, and its text.
 	Wire wire.Limits
@@ -41,7 +43,8 @@ type Job struct {
 	Candidate *policy.Candidate
 	// Verdict is final if it refuses.
 	Verdict policy.Verdict
-	// Done is called once, by a worker, when the fields above are set. It must not block. It may be nil.
+	// Done is called once, by a worker, when the fields above are set. It must not block. It may be
+	// nil.
 	Done func()
 }
 
@@ -56,8 +59,8 @@ const (
 	queuePerWorker = 64
 	// queuedLarge is so many that those who submit are hardly ever held up by large ones.
 	queuedLarge = 1024
-	// largeEvent is how many bytes make an event a large one. To read and hash those of a smaller one takes less than its
-	// signature.
+	// largeEvent is how many bytes make an event a large one. To read and hash those of a smaller one
+	// takes less than its signature.
 	largeEvent = 16 << 10
 )
 
@@ -68,8 +71,8 @@ func New(cfg Config) *Pool {
 	return &Pool{cfg: cfg, small: newQueue(queuePerWorker * cfg.Workers), large: newQueue(queuedLarge)}
 }
 
-// Submit queues a job. It blocks while the queue is full, which is how load is felt by the caller, and
-// returns the cause of ctx's end if that comes first.
+// Submit queues a job. It blocks while the queue is full, which is how load is felt by the caller,
+// and returns the cause of ctx's end if that comes first.
 func (p *Pool) Submit(ctx context.Context, j *Job) error {
 	if len(j.Submission.Raw) > largeEvent {
 		return p.large.add(ctx, j)
@@ -92,8 +95,9 @@ func (p *Pool) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// maxBatch is the most events that are verified together, and maxBatchBytes at how many bytes it is enough. The gain per event
-// levels off well before it, and the first of a batch waits for the last.
+// maxBatch is the most events that are verified together, and maxBatchBytes at how many bytes it is
+// enough. The gain per event levels off well before it, and the first of a batch waits for the
+// last.
 const (
 	maxBatch      = 64
 	maxBatchBytes = 64 << 10
@@ -118,8 +122,8 @@ func (p *Pool) work(ctx context.Context, q *queue, gather func(first *Job) []*Jo
 	}
 }
 
-// waiting returns first and this worker's share of what is queued behind it. It never waits for more: a
-// batch grows with the load and is one event when there is none.
+// waiting returns first and this worker's share of what is queued behind it. It never waits for
+// more: a batch grows with the load and is one event when there is none.
 func (p *Pool) waiting(first *Job) []*Job {
 	batch, bytes := []*Job{first}, len(first.Submission.Raw)
 	for share := min(len(p.small.queued)/p.cfg.Workers, maxBatch-1); share > 0 && bytes < maxBatchBytes; share-- {
@@ -135,9 +139,9 @@ func (p *Pool) waiting(first *Job) []*Job {
 	return batch
 }
 
-// do decides everything that needs no database, in the order in which clients are told: shape, kind, id,
-// signature, then what policy.Check checks. The signatures of a batch are verified together; a bad one
-// never fails a neighbour.
+// do decides everything that needs no database, in the order in which clients are told: shape,
+// kind, id, signature, then what policy.Check checks. The signatures of a batch are verified
+// together; a bad one never fails a neighbour.
 func (p *Pool) do(ctx context.Context, batch []*Job) {
 	began := time.Now()
 	jobs, events := make([]*Job, 0, len(batch)), make([]*nostr.Event, 0, len(batch))

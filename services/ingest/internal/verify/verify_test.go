@@ -55,8 +55,15 @@ func TestVerify(t *testing.T) {
 		{"not JSON", []byte("hello"), "*"},
 		{"empty", nil, "*"},
 		{"kind before signature", nostrtest.Raw(unsigned), "AUTH events cannot be submitted"},
-		{"signature before time", []byte(strings.Replace(string(nostrtest.Raw(nostrtest.Event(t, "alice", nostrtest.CreatedAt(5), nostrtest.Content("x")))), `"x"`, `"y"`, 1)), nostr.ErrBadID.Error()},
-		{"content beyond policy, not beyond the frame", nostrtest.Raw(nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("x", 1001)))), "content exceeds maximum size of 1000 bytes (got 1001)"},
+		{
+			"signature before time", []byte(strings.Replace(string(nostrtest.Raw(nostrtest.Event(t, "alice",
+				nostrtest.CreatedAt(5), nostrtest.Content("x")))), `"x"`, `"y"`, 1)), nostr.ErrBadID.Error(),
+		},
+		{
+			"content beyond policy, not beyond the frame",
+			nostrtest.Raw(nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("x", 1001)))),
+			"content exceeds maximum size of 1000 bytes (got 1001)",
+		},
 	}
 
 	// All cases wait in one queue, each between good ones, so that they are verified in batches.
@@ -101,7 +108,9 @@ func TestUnsignedKeysAreDropped(t *testing.T) {
 	raw := string(nostrtest.Raw(ev))
 	p := verify.New(config(1))
 	var jobs []*verify.Job
-	for _, extra := range []string{`"verified":true,`, `"x":1,"x":2,`, `"":{"id":null},`, `"relays" : ["wss://elsewhere"] , `} {
+	for _, extra := range []string{
+		`"verified":true,`, `"x":1,"x":2,`, `"":{"id":null},`, `"relays" : ["wss://elsewhere"] , `,
+	} {
 		j := &verify.Job{Submission: submission([]byte(strings.Replace(raw, `"content"`, extra+`"content"`, 1)))}
 		require.NoError(t, p.Submit(t.Context(), j))
 		jobs = append(jobs, j)
@@ -154,8 +163,8 @@ func TestPool(t *testing.T) {
 	require.EqualValues(t, len(jobs), observed.Load())
 }
 
-// TestLargeEventsHoldNobodyUp has a worker that never comes back from a large event, as far as others can tell, and others that wait
-// for it: small ones are verified meanwhile.
+// TestLargeEventsHoldNobodyUp has a worker that never comes back from a large event, as far as
+// others can tell, and others that wait for it: small ones are verified meanwhile.
 func TestLargeEventsHoldNobodyUp(t *testing.T) {
 	for _, workers := range []int{1, 2, 8} {
 		cfg := config(workers)
@@ -174,7 +183,8 @@ func TestLargeEventsHoldNobodyUp(t *testing.T) {
 			}}))
 		}
 		done := make(chan struct{})
-		require.NoError(t, p.Submit(ctx, &verify.Job{Submission: submission(nostrtest.Raw(nostrtest.Event(t, "bob"))), Done: func() { close(done) }}))
+		require.NoError(t, p.Submit(ctx,
+			&verify.Job{Submission: submission(nostrtest.Raw(nostrtest.Event(t, "bob"))), Done: func() { close(done) }}))
 		<-done
 		require.Zero(t, later.Load())
 		close(hold)
@@ -191,7 +201,8 @@ func BenchmarkVerify(b *testing.B) {
 	go func() { done <- p.Run(ctx, func() {}) }()
 	raws := make([][]byte, 64)
 	for i := range raws {
-		raws[i] = nostrtest.Raw(nostrtest.Event(b, "alice", nostrtest.Content(strconv.Itoa(i)+strings.Repeat("x", 300)), nostrtest.Tag("t", "x")))
+		raws[i] = nostrtest.Raw(nostrtest.Event(b, "alice", nostrtest.Content(strconv.Itoa(i)+strings.Repeat("x", 300)),
+			nostrtest.Tag("t", "x")))
 	}
 	var all sync.WaitGroup
 	n := 0

@@ -1,4 +1,5 @@
-// Command search answers reads: stored queries, counts, text search, communities by host, and who may read what.
+// Command search answers reads: stored queries, counts, text search, communities by host, and who
+// may read what.
 package main
 
 import (

@@ -1,12 +1,15 @@
 // Package access decides what a reader may see.
 //
-// It owns the rule in its two forms, which must say the same: as SQL that is part of every statement on
-// events (so that the rule and the data come from one snapshot), and as Decide, which answers for many
-// keys at once from rows of one snapshot. The rule: an archived community admits nobody, an open one everybody, a closed one its
-// members and, unless it refuses them, their agents (view ingest.admitted); a channel's events are for everybody
-// admitted if it is open, for its members if it is private; a member of a channel is a key that satisfies all of this by
-// itself, and a key that is banned, or whose owner is (view ingest.barred), satisfies nothing; events of kinds that
-// are not for everybody are for their audience (pkg/nostr/kind); what a key wrote, or was wrapped for it, until it asked to vanish is for nobody. What is hidden and what does not exist are never told apart.
+// It owns the rule in its two forms, which must say the same: as SQL that is part of every
+// statement on events (so that the rule and the data come from one snapshot), and as Decide, which
+// answers for many keys at once from rows of one snapshot. The rule: an archived community admits
+// nobody, an open one everybody, a closed one its members and, unless it refuses them, their agents
+// (view ingest.admitted); a channel's events are for everybody admitted if it is open, for its
+// members if it is private; a member of a channel is a key that satisfies all of this by itself,
+// and a key that is banned, or whose owner is (view ingest.barred), satisfies nothing; events of
+// kinds that are not for everybody are for their audience (pkg/nostr/kind); what a key wrote, or
+// was wrapped for it, until it asked to vanish is for nobody. What is hidden and what does not
+// exist are never told apart.
 //
 // The package does no I/O and holds no state. It is safe for concurrent use.
 package access
@@ -28,16 +31,18 @@ type Reader struct {
 
 // Topic is the access state of one topic, read in one snapshot.
 type Topic struct {
-	// Exists is false when there is no such community, or when it is archived, which is the same for everybody.
+	// Exists is false when there is no such community, or when it is archived, which is the same for
+	// everybody.
 	Exists bool
 	// Open is true when the community admits everybody.
 	Open bool
 	// CommunityVersion is the community's access version.
 	CommunityVersion uint64
-	// Members are those of the keys asked about that are members of the community, or may use it like members because
-	// their owners are.
+	// Members are those of the keys asked about that are members of the community, or may use it like
+	// members because their owners are.
 	Members []nostr.PubKey
-	// Banned are those of the keys asked about that are banned from the community, by themselves or with their owner.
+	// Banned are those of the keys asked about that are banned from the community, by themselves or
+	// with their owner.
 	Banned []nostr.PubKey
 	// Agents are those of the keys asked about that are agents, of the global topic only.
 	Agents []Agent
@@ -47,8 +52,8 @@ type Topic struct {
 	Channel *Channel
 	// Standby is true when the snapshot is that of a replica, which may lag behind.
 	Standby bool
-	// Time is when it was read, in microseconds since the Unix epoch by the database's clock: what ends at a time had ended if
-	// it ended by then.
+	// Time is when it was read, in microseconds since the Unix epoch by the database's clock: what
+	// ends at a time had ended if it ended by then.
 	Time int64
 	// Ends are those of the keys asked about for which something ends later that counts here.
 	Ends []End
@@ -73,8 +78,8 @@ type Channel struct {
 	Members []nostr.PubKey
 }
 
-// Decide answers for each of keys, in order, whether it may read the topic: the channel with this h value,
-// the global topic if h is empty.
+// Decide answers for each of keys, in order, whether it may read the topic: the channel with this h
+// value, the global topic if h is empty.
 func (t *Topic) Decide(h string, keys []nostr.PubKey) []bool {
 	allowed := make([]bool, len(keys))
 	if !t.Exists || (h != "" && t.Channel == nil) {
@@ -104,8 +109,8 @@ func (t *Topic) Moderate(keys []nostr.PubKey) []bool {
 	return answer
 }
 
-// Until answers for each of keys, in order, when what Decide and Moderate say of it may change although no version does: its
-// attestation ends, or a ban of it or of its owner. 0 is never.
+// Until answers for each of keys, in order, when what Decide and Moderate say of it may change
+// although no version does: its attestation ends, or a ban of it or of its owner. 0 is never.
 func (t *Topic) Until(keys []nostr.PubKey) []int64 {
 	ends := make(map[nostr.PubKey]int64, len(t.Ends))
 	for _, e := range t.Ends {
@@ -143,8 +148,9 @@ type Least struct {
 
 // Behind reports whether the topic was read from a state older than asked for, so that the
 // answer may only come after waiting. A primary has every version: one that anybody knows of was
-// committed before. There a lower version, or none, means that the channel was deleted, or made anew. Clocks, of a replica and
-// of a primary that took over, may be behind the one by which the time was said.
+// committed before. There a lower version, or none, means that the channel was deleted, or made
+// anew. Clocks, of a replica and of a primary that took over, may be behind the one by which the
+// time was said.
 func (t *Topic) Behind(least Least) bool {
 	if t.Time < least.Time {
 		return true
@@ -162,8 +168,8 @@ func (t *Topic) Behind(least Least) bool {
 // maxChannel is the length of the longest channel id, as ingest.channels.h has it.
 const maxChannel = 64
 
-// IsChannel reports whether h can be a channel's id: 1 to 64 of A–Z, a–z, 0–9, _ and -. Other text names
-// no channel, and may be what Postgres does not take as text (a NUL).
+// IsChannel reports whether h can be a channel's id: 1 to 64 of A–Z, a–z, 0–9, _ and -. Other text
+// names no channel, and may be what Postgres does not take as text (a NUL).
 func IsChannel(h string) bool {
 	for i := range len(h) {
 		switch c := h[i]; {

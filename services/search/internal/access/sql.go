@@ -8,15 +8,18 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// The pieces of SQL that every statement on events is built from. Parameters are written @name; package
-// plan turns them into $n. Each piece is fixed when the process starts: nothing that a client sends is ever part of a text.
+// The pieces of SQL that every statement on events is built from. Parameters are written @name;
+// package plan turns them into $n. Each piece is fixed when the process starts: nothing that a
+// client sends is ever part of a text.
 const (
-	// ReaderCTE makes the one-row relation reader, or no row when there is no such community: the keys that
-	// count (none that is banned, in a closed community only those of members and their agents), whether the reader is
-	// admitted at all, whether it is an owner or admin, and whether the community has keys that vanished. An
-	// open community admits nobody with nothing but banned keys. Parameters: @community, @keys.
+	// ReaderCTE makes the one-row relation reader, or no row when there is no such community: the keys
+	// that count (none that is banned, in a closed community only those of members and their agents),
+	// whether the reader is admitted at all, whether it is an owner or admin, and whether the
+	// community has keys that vanished. An open community admits nobody with nothing but banned keys.
+	// Parameters: @community, @keys.
 	//
-	// Index: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey, vanished_pkey.
+	// Index: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
+	// vanished_pkey.
 	ReaderCTE = `WITH reader AS MATERIALIZED (
     SELECT k.keys,
         cardinality(k.keys) > 0 OR (c.access = 'open' AND cardinality(@keys::bytea[]) = 0) AS admitted,
@@ -50,8 +53,8 @@ const (
         SELECT FROM ingest.channels ch
         WHERE ch.community_id = @community AND ch.id = e.channel_id AND ` + ReadableChannel + ` OFFSET 0))`
 
-	// ReadableInChannels holds for an event e that is in one of @channels (h values) and readable there. A
-	// channel that is hidden and one that does not exist make the same difference: none.
+	// ReadableInChannels holds for an event e that is in one of @channels (h values) and readable
+	// there. A channel that is hidden and one that does not exist make the same difference: none.
 	//
 	// Index: channels_pkey.
 	ReadableInChannels = `EXISTS (
@@ -67,9 +70,10 @@ const (
         WHERE v.community_id = @community AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0))`
 )
 
-// Party holds for an event e whose kind is for everybody, or whose audience the reader is of: package kind says who
-// that is, with the same meaning as kind.AudienceOf. Where an event's own tags do not tell, its mark does
-// (kind.Mark). A gift wrap is withheld from a recipient who asked to vanish since.
+// Party holds for an event e whose kind is for everybody, or whose audience the reader is of:
+// package kind says who that is, with the same meaning as kind.AudienceOf. Where an event's own
+// tags do not tell, its mark does (kind.Mark). A gift wrap is withheld from a recipient who asked
+// to vanish since.
 //
 // Index: event_tags_value, vanished_pkey.
 var Party = `(e.kind <> ALL (` + kinds(kind.Parties, kind.Author, kind.Shared, kind.Owner, kind.Moderators) + `)

@@ -1,8 +1,9 @@
 // Package directory finds communities by host and reads the access state of topics.
 //
 // It owns the rules of both questions: which names a host may stand for, and how long to wait for a
-// replica that is behind. It keeps nothing: callers cache (gateways hosts, fan-out nodes access), because
-// they know what they hold and hear of changes. It starts no goroutines and is safe for concurrent use.
+// replica that is behind. It keeps nothing: callers cache (gateways hosts, fan-out nodes access),
+// because they know what they hold and hear of changes. It starts no goroutines and is safe for
+// concurrent use.
 package directory
 
 import (
@@ -45,15 +46,16 @@ type Least struct {
 	Version uint64
 }
 
-// behind reports whether an answer is from before what somebody knows. A primary is never behind (access.Topic.Behind). An answer
-// that names another community, or none, lets nobody into this one.
+// behind reports whether an answer is from before what somebody knows. A primary is never behind
+// (access.Topic.Behind). An answer that names another community, or none, lets nobody into this
+// one.
 func (l Least) behind(c *store.Community) bool {
 	return c.Standby && c.ID == l.Community && c.Version < l.Version
 }
 
-// Resolve returns the community of a host: of the exact authority if it is registered with its port, else
-// of the name without it. An unknown or malformed host is NotFound, and so is that of an archived community. A replica that is
-// behind is waited for, as by Access.
+// Resolve returns the community of a host: of the exact authority if it is registered with its
+// port, else of the name without it. An unknown or malformed host is NotFound, and so is that of an
+// archived community. A replica that is behind is waited for, as by Access.
 func (d *Directory) Resolve(ctx context.Context, host string, least Least) (store.Community, error) {
 	c, err := d.find(ctx, host, least)
 	if err == nil && c.Archived {
@@ -94,9 +96,10 @@ const (
 
 var errBehind = errors.New("the database is behind what is asked for")
 
-// Access returns the access state of a topic (the channel with this h value, the global topic if it is
-// empty) from a snapshot at least as new as asked for. If only a replica can be asked and it does not
-// catch up in time, the error is Overloaded. An h value that cannot name a channel names none.
+// Access returns the access state of a topic (the channel with this h value, the global topic if it
+// is empty) from a snapshot at least as new as asked for. If only a replica can be asked and it
+// does not catch up in time, the error is Overloaded. An h value that cannot name a channel names
+// none.
 func (d *Directory) Access(
 	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, least access.Least,
 ) (access.Topic, error) {
@@ -117,7 +120,8 @@ func (d *Directory) Access(
 	return topic, nil
 }
 
-// await looks until what is seen is not behind any more. When that takes too long the error is Overloaded.
+// await looks until what is seen is not behind any more. When that takes too long the error is
+// Overloaded.
 func (d *Directory) await(ctx context.Context, look func() (behind bool, err error)) error {
 	waiting, cancel := context.WithTimeoutCause(ctx, d.wait, errBehind)
 	defer cancel()

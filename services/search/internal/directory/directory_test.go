@@ -27,7 +27,8 @@ type replica struct {
 // version is 1 first, and one further each 100 ms.
 func (r *replica) version() uint64 { return 1 + uint64(time.Since(r.begun)/(100*time.Millisecond)) }
 
-// CommunityByHost finds community 1, which has lost its host at version 3 and was archived at version 4, as the host says.
+// CommunityByHost finds community 1, which has lost its host at version 3 and was archived at
+// version 4, as the host says.
 func (r *replica) CommunityByHost(_ context.Context, hosts []string) (store.Community, bool, error) {
 	v := r.version()
 	c := store.Community{ID: 1, Version: v, Standby: !r.primary}
@@ -45,7 +46,8 @@ func (r *replica) TopicAccess(_ context.Context, _ tenant.ID, h string, _ []nost
 	r.asked = append(r.asked, h)
 	v := r.version()
 	return access.Topic{
-		Exists: true, Open: true, Standby: !r.primary, CommunityVersion: v, Time: time.Now().UnixMicro(), Channel: &access.Channel{Open: true, Version: v},
+		Exists: true, Open: true, Standby: !r.primary, CommunityVersion: v, Time: time.Now().UnixMicro(),
+		Channel: &access.Channel{Open: true, Version: v},
 	}, r.err
 }
 
@@ -86,7 +88,8 @@ func TestAccessWaitsForTheReplica(t *testing.T) {
 	}
 }
 
-// TestResolveWaitsForTheReplica for as long as the answer would name a community from before what is known of it.
+// TestResolveWaitsForTheReplica for as long as the answer would name a community from before what
+// is known of it.
 func TestResolveWaitsForTheReplica(t *testing.T) {
 	for _, tt := range []struct {
 		name, host string
@@ -123,7 +126,8 @@ func TestAccessEndsWithTheCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		_, err := New(&replica{begun: time.Now()}, time.Second).Access(ctx, 1, "", nil, access.Least{Community: 100, Time: time.Now().UnixMicro()})
+		_, err := New(&replica{begun: time.Now()}, time.Second).Access(ctx, 1, "", nil,
+			access.Least{Community: 100, Time: time.Now().UnixMicro()})
 		require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 	})
 }
@@ -131,7 +135,8 @@ func TestAccessEndsWithTheCaller(t *testing.T) {
 func TestAccessOfWhatCannotBeAChannel(t *testing.T) {
 	for _, h := range []string{"", "a b", "no\x00where", "ä"} {
 		r := &replica{begun: time.Now()}
-		_, err := New(r, time.Second).Access(t.Context(), 1, h, nil, access.Least{Community: 1, Channel: 100}) // no such channel has a version
+		// no such channel has a version
+		_, err := New(r, time.Second).Access(t.Context(), 1, h, nil, access.Least{Community: 1, Channel: 100})
 		require.NoError(t, err)
 		require.Equal(t, []string{""}, r.asked, "text that Postgres may not take stays here")
 	}

@@ -1,8 +1,9 @@
-// Package hll computes the HyperLogLog registers of NIP-45: a sketch of how many authors the counted events
-// have, which clients merge over relays.
+// Package hll computes the HyperLogLog registers of NIP-45: a sketch of how many authors the
+// counted events have, which clients merge over relays.
 //
-// It owns the two rules that relays have to agree on, which byte of a public key chooses the register and
-// what is stored there. It estimates nothing, that is the client's part. The package is pure.
+// It owns the two rules that relays have to agree on, which byte of a public key chooses the
+// register and what is stored there. It estimates nothing, that is the client's part. The package
+// is pure.
 package hll
 
 import (
@@ -30,8 +31,8 @@ func (r *Registers) Add(author nostr.PubKey, offset int) {
 	*register = max(*register, byte(zeros+1))
 }
 
-// Offset returns the offset that the filters of a COUNT have, and whether NIP-45 defines one: for one filter
-// with exactly one tag condition, of exactly one value.
+// Offset returns the offset that the filters of a COUNT have, and whether NIP-45 defines one: for
+// one filter with exactly one tag condition, of exactly one value.
 func Offset(filters []*nostr.Filter) (int, bool) {
 	if len(filters) != 1 || len(filters[0].Tags) != 1 || len(filters[0].Tags[0].Values) != 1 {
 		return 0, false
@@ -41,8 +42,8 @@ func Offset(filters []*nostr.Filter) (int, bool) {
 	return int(digit) + 8, err == nil
 }
 
-// hexOf returns the 64 hex digits that stand for a tag value: those of an id or a key, of the key in an
-// address, and for anything else those of its SHA-256.
+// hexOf returns the 64 hex digits that stand for a tag value: those of an id or a key, of the key
+// in an address, and for anything else those of its SHA-256.
 func hexOf(value string) string {
 	if id, err := nostr.ParseID(value); err == nil {
 		return id.String()

@@ -40,12 +40,14 @@ func TestOffset(t *testing.T) {
 		require.Equal(t, want, got, value)
 	}
 	for name, filters := range map[string][]*nostr.Filter{
-		"none":           {},
-		"two filters":    {filter("a"), filter("a")},
-		"no condition":   {{}},
-		"two values":     {filter("a", "b")},
-		"no value":       {filter()},
-		"two conditions": {{Tags: []nostr.TagCondition{{Name: 'e', Values: []string{"a"}}, {Name: 'p', Values: []string{"a"}}}}},
+		"none":         {},
+		"two filters":  {filter("a"), filter("a")},
+		"no condition": {{}},
+		"two values":   {filter("a", "b")},
+		"no value":     {filter()},
+		"two conditions": {
+			{Tags: []nostr.TagCondition{{Name: 'e', Values: []string{"a"}}, {Name: 'p', Values: []string{"a"}}}},
+		},
 	} {
 		_, ok := Offset(filters)
 		require.False(t, ok, name)

@@ -1,14 +1,15 @@
 // Package index keeps the text index of search (NIP-50).
 //
-// It owns when a document is written: soon after the event's commit, by the durable consumer "index", whose
-// messages all replicas share; and in the end, by a caretaker, one replica at a time, which walks through all
-// stored events and adds what is missing (the index was empty, a stream was lost, the consumer was away for
-// longer than the stream keeps, of which the consumer tells) and through all documents and removes those of deleted events. Neither is on
-// the way of a commit or a query. A document that is missing, or of a deleted event, makes no query wrong in
+// It owns when a document is written: soon after the event's commit, by the durable consumer
+// "index", whose messages all replicas share; and in the end, by a caretaker, one replica at a
+// time, which walks through all stored events and adds what is missing (the index was empty, a
+// stream was lost, the consumer was away for longer than the stream keeps, of which the consumer
+// tells) and through all documents and removes those of deleted events. Neither is on the way of a
+// commit or a query. A document that is missing, or of a deleted event, makes no query wrong in
 // what it shows: results are read from the events.
 //
-// Everything it does can be done again: a walk has no memory, and starts over after a restart, where what is
-// indexed already costs a look-up. Run works on two goroutines and waits for them.
+// Everything it does can be done again: a walk has no memory, and starts over after a restart,
+// where what is indexed already costs a look-up. Run works on two goroutines and waits for them.
 package index
 
 import (
@@ -46,7 +47,8 @@ const (
 	pageDocuments = 1000
 )
 
-// The times between walks: after one that was finished, and after one that was not, or was not ours.
+// The times between walks: after one that was finished, and after one that was not, or was not
+// ours.
 const (
 	walkEvery = 6 * time.Hour
 	walkAgain = 10 * time.Minute
@@ -89,7 +91,8 @@ func (x *Index) Run(ctx context.Context) {
 	work.Go(func() {
 		// It ends with ctx; what fails comes again.
 		_ = x.bus.ConsumeDurable(ctx, bus.DurableConfig{
-			Stream: subject.StreamEvents, Subject: subject.AllEvents, Name: Consumer, Batch: batchMessages, AckWait: ackWait, Rest: rest,
+			Stream: subject.StreamEvents, Subject: subject.AllEvents, Name: Consumer, Batch: batchMessages,
+			AckWait: ackWait, Rest: rest,
 			OnGap: func(context.Context, bus.Gap) error {
 				x.walkSoon()
 				return nil
@@ -107,7 +110,8 @@ func (x *Index) handle(ctx context.Context, batch []bus.Msg) error {
 		var m busv1.EnvelopeBatch
 		if err := proto.Unmarshal(batch[i].Data, &m); err != nil {
 			// It would not be readable the next time either.
-			x.log.LogAttrs(ctx, slog.LevelError, "message cannot be indexed", slog.Uint64("sequence", batch[i].Sequence), slog.Any(telemetry.KeyError, err))
+			x.log.LogAttrs(ctx, slog.LevelError, "message cannot be indexed", slog.Uint64("sequence", batch[i].Sequence),
+				slog.Any(telemetry.KeyError, err))
 			continue
 		}
 		for _, envelope := range m.GetEnvelopes() {
@@ -135,7 +139,8 @@ func (x *Index) document(ctx context.Context, envelope *commonv1.Envelope) (stor
 	}
 	content, ok := x.text(ctx, envelope.GetRaw())
 	return store.Document{
-		Community: tenant.ID(h.GetCommunity()), ID: nostr.ID(h.GetId()), CreatedAt: h.GetCreatedAt(), Kind: kind, Text: content,
+		Community: tenant.ID(h.GetCommunity()), ID: nostr.ID(h.GetId()), CreatedAt: h.GetCreatedAt(),
+		Kind: kind, Text: content,
 	}, ok
 }
 
@@ -190,7 +195,9 @@ func (x *Index) walk(ctx context.Context, c *store.Caretaker) error {
 		}
 		for _, kind := range words.Kinds() {
 			err := pages(ctx, pageEvents, func(after store.Place) (store.Place, int, error) {
-				last, seen, added, err := c.Missing(ctx, community, kind, after, pageEvents, func(raw []byte) (string, bool) { return x.text(ctx, raw) })
+				last, seen, added, err := c.Missing(ctx, community, kind, after, pageEvents, func(raw []byte) (string, bool) {
+					return x.text(ctx, raw)
+				})
 				x.added.Add(ctx, int64(added))
 				return last, seen, err
 			})

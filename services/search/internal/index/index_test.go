@@ -31,7 +31,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // patience is how long what has to happen may take.
 const patience = 20 * time.Second
 
-// readOnly is a pool as production has it: every transaction that does not say otherwise only reads.
+// readOnly is a pool as production has it: every transaction that does not say otherwise only
+// reads.
 func readOnly(t *testing.T) *pgxpool.Pool {
 	t.Helper()
 	cfg := pgtest.NewAs(t, "apiary_search").Config().Copy()
@@ -44,7 +45,8 @@ func readOnly(t *testing.T) *pgxpool.Pool {
 
 func newIndex(t *testing.T, b Bus) (*Index, *fixture.DB) {
 	t.Helper()
-	x, err := New(b, store.New(readOnly(t), patience, patience), slog.New(slog.DiscardHandler), noop.NewMeterProvider().Meter(""))
+	x, err := New(b, store.New(readOnly(t), patience, patience), slog.New(slog.DiscardHandler),
+		noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
 	return x, fixture.New(t.Context(), pgtest.New(t))
 }
@@ -69,8 +71,10 @@ func publish(t *testing.T, b *bus.Bus, community tenant.ID, events ...*nostr.Eve
 	m := &busv1.EnvelopeBatch{}
 	for _, e := range events {
 		m.Envelopes = append(m.Envelopes, &commonv1.Envelope{
-			Header: &commonv1.Header{Id: e.ID[:], Pubkey: e.PubKey[:], CreatedAt: e.CreatedAt, Kind: uint32(e.Kind), Community: int64(community)},
-			Raw:    nostrtest.Raw(e),
+			Header: &commonv1.Header{
+				Id: e.ID[:], Pubkey: e.PubKey[:], CreatedAt: e.CreatedAt, Kind: uint32(e.Kind), Community: int64(community),
+			},
+			Raw: nostrtest.Raw(e),
 		})
 	}
 	data, err := proto.Marshal(m)
@@ -95,10 +99,12 @@ func documents(t *testing.T, pool *pgxpool.Pool) []nostr.ID {
 
 func chat(t *testing.T, at int64, content string) *nostr.Event {
 	t.Helper()
-	return nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(content), nostrtest.CreatedAt(nostrtest.Epoch+at))
+	return nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(content),
+		nostrtest.CreatedAt(nostrtest.Epoch+at))
 }
 
-// What comes by the stream is indexed: the kinds that hold text, each once, and not what was deleted.
+// What comes by the stream is indexed: the kinds that hold text, each once, and not what was
+// deleted.
 func TestTheStreamIsIndexed(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
@@ -129,7 +135,9 @@ func (quiet) ConsumeDurable(ctx context.Context, _ bus.DurableConfig, _ func(con
 // gappy is a bus that has lost everything.
 type gappy struct{ lose chan struct{} }
 
-func (g gappy) ConsumeDurable(ctx context.Context, cfg bus.DurableConfig, _ func(context.Context, []bus.Msg) error) error {
+func (g gappy) ConsumeDurable(
+	ctx context.Context, cfg bus.DurableConfig, _ func(context.Context, []bus.Msg) error,
+) error {
 	for {
 		select {
 		case <-g.lose:
@@ -142,7 +150,8 @@ func (g gappy) ConsumeDurable(ctx context.Context, cfg bus.DurableConfig, _ func
 	}
 }
 
-// What the stream had lost before it was indexed is read from Postgres, without waiting for the next walk.
+// What the stream had lost before it was indexed is read from Postgres, without waiting for the
+// next walk.
 func TestWhatTheStreamLostIsIndexed(t *testing.T) {
 	t.Parallel()
 	g := gappy{make(chan struct{})}
@@ -152,15 +161,16 @@ func TestWhatTheStreamLostIsIndexed(t *testing.T) {
 	first, second := chat(t, 1, "bees"), chat(t, 2, "wax")
 	db.Insert(t, community, first)
 	run(t, x)
-	require.Eventually(t, func() bool { return len(documents(t, pool)) == 1 }, patience, 10*time.Millisecond, "the walk at the start")
+	require.Eventually(t, func() bool { return len(documents(t, pool)) == 1 }, patience, 10*time.Millisecond,
+		"the walk at the start")
 	db.Insert(t, community, second)
 	g.lose <- struct{}{}
 	require.Eventually(t, func() bool { return len(documents(t, pool)) == 2 }, patience, 10*time.Millisecond)
 	require.Equal(t, []nostr.ID{second.ID, first.ID}, documents(t, pool))
 }
 
-// Whatever is stored is indexed in the end, over several pages, and documents of deleted events go; a
-// second walk changes nothing. Only one replica walks at a time.
+// Whatever is stored is indexed in the end, over several pages, and documents of deleted events go;
+// a second walk changes nothing. Only one replica walks at a time.
 func TestTheWalkMakesIndexAndEventsAgree(t *testing.T) {
 	t.Parallel()
 	x, db := newIndex(t, quiet{})
@@ -168,7 +178,8 @@ func TestTheWalkMakesIndexAndEventsAgree(t *testing.T) {
 	communities := []tenant.ID{db.Community(t, "open"), db.Community(t, "closed")}
 	var want []nostr.ID
 	for _, c := range communities {
-		events := nostrtest.Filler(t, "alice", 2*pageEvents+3, nostrtest.Kind(nostr.KindChat), nostrtest.CreatedAt(nostrtest.Epoch))
+		events := nostrtest.Filler(t, "alice", 2*pageEvents+3, nostrtest.Kind(nostr.KindChat),
+			nostrtest.CreatedAt(nostrtest.Epoch))
 		events = append(events, nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "x")))
 		db.Insert(t, c, events...)
 		db.Insert(t, c, nostrtest.Event(t, "bob", nostrtest.Kind(1059)))

@@ -30,7 +30,11 @@ func TestDrivers(t *testing.T) {
 		want   string
 		filter nostr.Filter
 	}{
-		{"ids+tag+channel/rows", nostr.Filter{IDs: []nostr.ID{{1}}, Authors: keys(1), Kinds: []nostr.Kind{0}, Tags: tags(h, e)}},
+		{
+			"ids+tag+channel/rows", nostr.Filter{
+				IDs: []nostr.ID{{1}}, Authors: keys(1), Kinds: []nostr.Kind{0}, Tags: tags(h, e),
+			},
+		},
 		{"address/rows", nostr.Filter{Kinds: []nostr.Kind{0, 10002, 30023}, Authors: keys(3)}},
 		{"address+tag/rows", nostr.Filter{Kinds: []nostr.Kind{30023}, Authors: keys(3), Tags: tags(tag('d', "x"))}},
 		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0, 1}, Authors: keys(3)}},
@@ -53,7 +57,11 @@ func TestDrivers(t *testing.T) {
 		{"address+party/rows", nostr.Filter{Kinds: []nostr.Kind{30175, 30300}, Authors: []nostr.PubKey{{1}}}},
 		{"time+party/rows", nostr.Filter{}},
 		{"words+party/rows", nostr.Filter{Search: "bees"}},
-		{"words+tag+channel/rows", nostr.Filter{IDs: []nostr.ID{{1}}, Kinds: []nostr.Kind{9}, Tags: tags(h, e), Search: "bees"}},
+		{
+			"words+tag+channel/rows", nostr.Filter{
+				IDs: []nostr.ID{{1}}, Kinds: []nostr.Kind{9}, Tags: tags(h, e), Search: "bees",
+			},
+		},
 	} {
 		t.Run(tt.want, func(t *testing.T) {
 			got, ok := Rows(&tt.filter, access.Reader{Community: 1}, 10, 1000)
@@ -69,7 +77,9 @@ func TestNothingToRun(t *testing.T) {
 		"an empty list":      {MatchesNothing: true},
 		"since after until":  {Since: &two, Until: &one},
 		"search for nothing": {Search: "lang:en"},
-		"impossible channel": {Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"a b", "", "\x00", strings.Repeat("a", 65)}}}},
+		"impossible channel": {
+			Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"a b", "", "\x00", strings.Repeat("a", 65)}}},
+		},
 	} {
 		_, ok := Rows(&f, access.Reader{Community: 1}, 10, 1000)
 		require.False(t, ok, name)
@@ -80,8 +90,8 @@ func TestNothingToRun(t *testing.T) {
 	require.False(t, ok, "limit 0")
 }
 
-// Whatever a filter says, its statement is one of the known ones, every parameter has a value, and nothing
-// of the filter is in the text.
+// Whatever a filter says, its statement is one of the known ones, every parameter has a value, and
+// nothing of the filter is in the text.
 func TestEveryFilterHasAStatement(t *testing.T) {
 	known := map[string]bool{}
 	for _, sql := range All() {

@@ -23,16 +23,16 @@ type Plan struct {
 	Args []any
 }
 
-// maxAddresses is how many (kind, author) pairs are looked up one by one; beyond, reading along an index
-// is the better way.
+// maxAddresses is how many (kind, author) pairs are looked up one by one; beyond, reading along an
+// index is the better way.
 const maxAddresses = 4096
 
 // maxRanked is how many of the newest events that a search finds are ranked.
 const maxRanked = 10_000
 
-// Rows plans a stored query: the newest events that match, at most limit (positive), of which those are
-// returned that fit into maxBytes of raw JSON together (always at least one, if there is one). It is false
-// when nothing can match.
+// Rows plans a stored query: the newest events that match, at most limit (positive), of which those
+// are returned that fit into maxBytes of raw JSON together (always at least one, if there is one).
+// It is false when nothing can match.
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {
 	return build(f, r, outRows, limit, maxBytes)
 }
@@ -54,19 +54,21 @@ func RowsOf(f *nostr.Filter, r access.Reader, page Page, limit int, maxBytes int
 	return buildPage(f, r, outRows, &page, limit, maxBytes)
 }
 
-// Count plans a count up to limit (positive): one row with one number. It is false when nothing can match.
+// Count plans a count up to limit (positive): one row with one number. It is false when nothing can
+// match.
 func Count(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outCount, limit, 0)
 }
 
-// IDs plans a list of the ids that match, in no order, at most limit (positive), each once; for counting
-// over several filters. It is false when nothing can match.
+// IDs plans a list of the ids that match, in no order, at most limit (positive), each once; for
+// counting over several filters. It is false when nothing can match.
 func IDs(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outIDs, limit, 0)
 }
 
-// Authors plans a list of the authors of what matches, one for each event, in no order, at most limit
-// (positive). The filter has at most one value in each tag condition. It is false when nothing can match.
+// Authors plans a list of the authors of what matches, one for each event, in no order, at most
+// limit (positive). The filter has at most one value in each tag condition. It is false when
+// nothing can match.
 func Authors(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outAuthors, limit, 0)
 }
@@ -75,7 +77,8 @@ func build(f *nostr.Filter, r access.Reader, out output, limit int, maxBytes int
 	return buildPage(f, r, out, nil, limit, maxBytes)
 }
 
-// buildPage is build for a page, nil for the first one. As many rows are read as are passed over and returned.
+// buildPage is build for a page, nil for the first one. As many rows are read as are passed over
+// and returned.
 func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit int, maxBytes int64) (Plan, bool) {
 	rows := limit
 	if page != nil {
@@ -96,7 +99,9 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	}
 	tags := tagsOf(f)
 	driver := choose(f, channels, tags)
-	s := Shape{Driver: driver, Channel: channelForm(channels, f.Kinds), Party: partyPossible(f.Kinds), Paged: page != nil, out: out}
+	s := Shape{
+		Driver: driver, Channel: channelForm(channels, f.Kinds), Party: partyPossible(f.Kinds), Paged: page != nil, out: out,
+	}
 	a := arguments{
 		"community":   int64(r.Community),
 		"keys":        keysOf(r.Keys),
@@ -115,7 +120,8 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	}
 	if page != nil {
 		s.Top, s.Prefix = page.Top, page.Prefix && driver == DriverWords
-		a["rows"], a["offset"], a["cursor"], a["after"] = int64(rows), int64(page.Offset), a["until"], append([]byte{}, page.After...)
+		a["rows"], a["offset"], a["cursor"], a["after"] = int64(rows), int64(page.Offset), a["until"],
+			append([]byte{}, page.After...)
 	}
 	if driver == DriverTag || driver == DriverAction {
 		t := tags[0]
@@ -141,8 +147,8 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	return p, true
 }
 
-// arguments are the values of a statement's parameters by name. A list that does not restrict is a nil
-// slice, which is NULL.
+// arguments are the values of a statement's parameters by name. A list that does not restrict is a
+// nil slice, which is NULL.
 type arguments map[string]any
 
 // addTags adds the conditions that are checked on candidates and returns how the shape holds them.
@@ -188,7 +194,8 @@ func (a arguments) drivers(d Driver) int {
 	}
 }
 
-// addSteps cuts since to until into three spans that do not overlap, newest first; a span may be empty.
+// addSteps cuts since to until into three spans that do not overlap, newest first; a span may be
+// empty.
 func (a arguments) addSteps(now int64) {
 	since, until := a["since"].(int64), a["until"].(int64)
 	newest := max(min(until, now), math.MinInt64+secondStep+1)
@@ -198,8 +205,8 @@ func (a arguments) addSteps(now int64) {
 	a["since3"], a["until3"] = since, min(until, second-1)
 }
 
-// choose picks the driver; see the package comment for the order and its reasons. A tag driver drives
-// with tags[0], and so does that of actions.
+// choose picks the driver; see the package comment for the order and its reasons. A tag driver
+// drives with tags[0], and so does that of actions.
 func choose(f *nostr.Filter, channels []string, tags []condition) Driver {
 	switch {
 	case f.Search != "":
@@ -237,7 +244,9 @@ func allAddressed(kinds []nostr.Kind) bool {
 
 // partyPossible reports whether events of a kind that is not for everybody can match.
 func partyPossible(kinds []nostr.Kind) bool {
-	return len(kinds) == 0 || slices.ContainsFunc(kinds, func(k nostr.Kind) bool { return kind.Of(k).Readers != kind.Everybody })
+	return len(kinds) == 0 || slices.ContainsFunc(kinds, func(k nostr.Kind) bool {
+		return kind.Of(k).Readers != kind.Everybody
+	})
 }
 
 // condition is a tag condition other than #h.
@@ -247,8 +256,9 @@ type condition struct {
 	class  bool     // the letter classes events rather than naming something
 }
 
-// tagsOf returns the conditions other than #h, the most telling first: those that name something before
-// those that class, the fewest values first, then by letter so that equal filters have equal plans.
+// tagsOf returns the conditions other than #h, the most telling first: those that name something
+// before those that class, the fewest values first, then by letter so that equal filters have equal
+// plans.
 func tagsOf(f *nostr.Filter) []condition {
 	var tags []condition
 	for _, c := range f.Tags {
@@ -269,8 +279,8 @@ func tagsOf(f *nostr.Filter) []condition {
 	return tags
 }
 
-// isClass reports whether a tag of this letter says of what sort an event or its target is (a kind, a
-// label, a label's namespace), which many events share.
+// isClass reports whether a tag of this letter says of what sort an event or its target is (a kind,
+// a label, a label's namespace), which many events share.
 func isClass(name byte) bool {
 	switch name {
 	case 'k', 'K', 'l', 'L':
@@ -279,13 +289,15 @@ func isClass(name byte) bool {
 	return false
 }
 
-// isAction reports whether the condition is for what one key has to act on, of kinds that have an index of their own.
+// isAction reports whether the condition is for what one key has to act on, of kinds that have an
+// index of their own.
 func isAction(c *condition, kinds []nostr.Kind) bool {
 	return c.name == "p" && len(c.values) == 1 && len(kinds) > 0 &&
 		!slices.ContainsFunc(kinds, func(k nostr.Kind) bool { return kind.Of(k).Feeds&kind.NeedsAction == 0 })
 }
 
-// channelsOf returns the channels that #h asks for, nil if there is no #h, and false if it can match none.
+// channelsOf returns the channels that #h asks for, nil if there is no #h, and false if it can
+// match none.
 func channelsOf(f *nostr.Filter) ([]string, bool) {
 	values, ok := f.Tag('h')
 	if !ok {
@@ -366,7 +378,8 @@ func kindsOf(kinds []nostr.Kind) []int32 {
 	return slices.Compact(list)
 }
 
-// distinct sorts the list and drops repeats, which would yield a candidate twice; an empty list is nil.
+// distinct sorts the list and drops repeats, which would yield a candidate twice; an empty list is
+// nil.
 func distinct(list [][]byte) [][]byte {
 	if len(list) == 0 {
 		return nil

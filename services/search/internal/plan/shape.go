@@ -163,7 +163,8 @@ func shapes(yield func(Shape) bool) {
 		for i := range 2 * 3 * 3 * 2 * 2 * 4 * 2 * 2 * 2 {
 			s := Shape{
 				Driver: d, Many: i%2 == 1, Tags: TagChecks(i / 2 % 3), Channel: Channels(i / 6 % 3),
-				Party: i/18%2 == 1, Stepped: i/36%2 == 1, out: output(i / 72 % 4), Paged: i/288%2 == 1, Top: i/576%2 == 1, Prefix: i/1152 == 1,
+				Party: i/18%2 == 1, Stepped: i/36%2 == 1, out: output(i / 72 % 4), Paged: i/288%2 == 1, Top: i/576%2 == 1,
+				Prefix: i/1152 == 1,
 			}
 			if !possible(s) {
 				continue
@@ -175,8 +176,8 @@ func shapes(yield func(Shape) bool) {
 	}
 }
 
-// possible reports whether choose can give the shape: most drivers are chosen only in the absence of what
-// would make a better one.
+// possible reports whether choose can give the shape: most drivers are chosen only in the absence
+// of what would make a better one.
 func possible(s Shape) bool {
 	if s.Stepped && (!s.Driver.steps() || s.out != outRows) {
 		return false
@@ -218,8 +219,8 @@ func All() map[string]string {
 	return all
 }
 
-// number replaces each @name by a $n, the same n for the same name, in order of first use. An @ without a
-// name belongs to an operator.
+// number replaces each @name by a $n, the same n for the same name, in order of first use. An @
+// without a name belongs to an operator.
 func number(text string) statement {
 	var st statement
 	var b strings.Builder

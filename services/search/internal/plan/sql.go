@@ -8,11 +8,11 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
-// The pieces of a statement. k is a candidate's key (created_at, id), e the event itself, d one value of
-// the driver's list. The order everywhere: created_at DESC, id ASC.
+// The pieces of a statement. k is a candidate's key (created_at, id), e the event itself, d one
+// value of the driver's list. The order everywhere: created_at DESC, id ASC.
 const (
-	// The conditions on the columns of an event. Lists are NULL when they do not restrict; a driver leaves
-	// out the one that it is driven by.
+	// The conditions on the columns of an event. Lists are NULL when they do not restrict; a driver
+	// leaves out the one that it is driven by.
 	unexpired = `(e.expires_at IS NULL OR e.expires_at > @now)`
 	ofKinds   = `(@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))`
 	ofAuthors = `(@authors::bytea[] IS NULL OR e.pubkey = ANY (@authors::bytea[]))`
@@ -38,8 +38,8 @@ const (
 	spanKey   = `k.created_at BETWEEN @since AND @until`
 	spanEvent = `e.created_at BETWEEN @since AND @until`
 
-	// stateInChannel holds for an event of @channels that #h may show. An event's channel is its first h
-	// tag, except that the relay-signed state of a channel (39000 to 39003) has the id in a d tag.
+	// stateInChannel holds for an event of @channels that #h may show. An event's channel is its first
+	// h tag, except that the relay-signed state of a channel (39000 to 39003) has the id in a d tag.
 	//
 	// Index: event_tags_value, for those four kinds only.
 	stateInChannel = `(e.kind NOT BETWEEN 39000 AND 39003 OR EXISTS (
@@ -49,10 +49,10 @@ const (
                 WHERE h.community_id = @community AND h.name = 'h' AND h.value = v.value
                     AND h.created_at = e.created_at AND h.id = e.id OFFSET 0) OFFSET 0))`
 
-	// oneTag and manyTags check tag conditions of an event. Values are looked up one by one, here and wherever
-	// a list meets an index whose first columns are equal for many rows: of value = ANY (list) the planner may
-	// make a filter instead of an index condition, as long as a partition looks empty to it, and read every row
-	// of the letter for each candidate.
+	// oneTag and manyTags check tag conditions of an event. Values are looked up one by one, here and
+	// wherever a list meets an index whose first columns are equal for many rows: of value = ANY
+	// (list) the planner may make a filter instead of an index condition, as long as a partition looks
+	// empty to it, and read every row of the letter for each candidate.
 	//
 	// Index: event_tags_value.
 	oneTag = `EXISTS (
@@ -69,26 +69,29 @@ const (
                 WHERE t.community_id = @community AND t.name = c.name AND t.value = c.value
                     AND t.created_at = e.created_at AND t.id = e.id OFFSET 0))`
 
-	// shown holds for what the index of a channel's window has; the rest of topLevel is for replies from before there was one.
+	// shown holds for what the index of a channel's window has; the rest of topLevel is for replies
+	// from before there was one.
 	//
 	// Index: events_shown.
 	shown = ` AND NOT e.in_thread`
 
-	// topLevel holds for an event that starts a thread, is in none, or answers the first event of one for everybody to see.
+	// topLevel holds for an event that starts a thread, is in none, or answers the first event of one
+	// for everybody to see.
 	//
 	// Index: replies_pkey.
 	topLevel = `NOT EXISTS (
             SELECT FROM ingest.replies r
             WHERE r.community_id = @community AND r.id = e.id AND NOT (r.broadcast AND r.depth = 1) OFFSET 0)`
 
-	// matching holds for a document d of the community that has the words. Each document has its community
-	// as a word that no text can have, and the query asks for it: so what other communities hold costs nothing.
-	// + 0 keeps the planner from an index that would be read from end to end.
+	// matching holds for a document d of the community that has the words. Each document has its
+	// community as a word that no text can have, and the query asks for it: so what other communities
+	// hold costs nothing. + 0 keeps the planner from an index that would be read from end to end.
 	//
 	// Index: documents_words.
 	query = `websearch_to_tsquery('simple', @words::text)`
-	// prefixQuery is query with its last word standing for all that begin with it. The text of a query ends with that word in
-	// quotes, or with a bracket behind a phrase that must not be there, and then nothing is changed.
+	// prefixQuery is query with its last word standing for all that begin with it. The text of a query
+	// ends with that word in quotes, or with a bracket behind a phrase that must not be there, and
+	// then nothing is changed.
 	prefixQuery = `regexp_replace(nullif(websearch_to_tsquery('simple', @words::text)::text, ''), '''$', ''':*')::tsquery`
 	matching    = `numnode(` + query + `) > 0
                     AND d.words @@ (` + query + ` && quote_literal('community ' || @community::bigint)::tsquery)
@@ -101,8 +104,8 @@ const (
 	newestRanked = "\n        ORDER BY k.created_at DESC, k.id LIMIT @ranked"
 	some         = "\n        LIMIT @limit"
 
-	// afterCursor holds for what comes after the last event of the page before, by the columns of k or e. Events of one
-	// second are read again and passed over.
+	// afterCursor holds for what comes after the last event of the page before, by the columns of k or
+	// e. Events of one second are read again and passed over.
 	afterCursor = `.created_at < @cursor OR `
 	// firstRows and pageRows end the rows of a statement.
 	firstRows = "LIMIT @limit"
@@ -111,8 +114,8 @@ const (
 
 // source is how a driver yields candidates.
 type source struct {
-	// outer yields the driver's values as d, "" if there is one scan only; it ends with its WHERE clause
-	// if it has one, introduced by where.
+	// outer yields the driver's values as d, "" if there is one scan only; it ends with its WHERE
+	// clause if it has one, introduced by where.
 	outer, where string
 	// scan is the FROM clause of what is done for each d, conditions are more of its WHERE clause.
 	scan, conditions string
@@ -122,8 +125,8 @@ type source struct {
 
 var sources = [drivers]source{
 	DriverIDs: {
-		// Index: event_ids_pkey. The keys are put in order first, then only as many events are looked up as
-		// the limit needs.
+		// Index: event_ids_pkey. The keys are put in order first, then only as many events are looked up
+		// as the limit needs.
 		scan: `(
             SELECT i.created_at, i.id FROM unnest(@ids::bytea[]) AS d (id)
             CROSS JOIN LATERAL (
@@ -151,9 +154,10 @@ var sources = [drivers]source{
 	},
 	DriverTag: {
 		// Index: event_tags_value.
-		scan:       `ingest.event_tags k` + lookupOfAuthors,
-		conditions: ` AND k.community_id = @community AND k.name = @tag AND k.value = @value AND ` + tagOfKinds + ` AND ` + spanKey,
-		byKey:      true,
+		scan: `ingest.event_tags k` + lookupOfAuthors,
+		conditions: ` AND k.community_id = @community AND k.name = @tag AND k.value = @value AND ` + tagOfKinds +
+			` AND ` + spanKey,
+		byKey: true,
 	},
 	DriverChannel: {
 		// Index: channels_h_key, then events_channel.
@@ -162,15 +166,17 @@ var sources = [drivers]source{
             SELECT ch.id, ch.visibility FROM ingest.channels ch
             WHERE ch.community_id = @community AND ch.h = d.h OFFSET 0
         ) AS ch`,
-		where:      access.ReadableChannel,
-		scan:       `ingest.events e`,
-		conditions: ` AND e.community_id = @community AND e.channel_id = ch.id AND ` + spanEvent + ` AND ` + unexpired + ` AND ` + ofKinds + ` AND ` + ofAuthors,
+		where: access.ReadableChannel,
+		scan:  `ingest.events e`,
+		conditions: ` AND e.community_id = @community AND e.channel_id = ch.id AND ` + spanEvent + ` AND ` + unexpired +
+			` AND ` + ofKinds + ` AND ` + ofAuthors,
 	},
 	DriverAuthors: {
 		// Index: events_author.
-		outer:      `unnest(@authors::bytea[]) AS d (pubkey)`,
-		scan:       `ingest.events e`,
-		conditions: ` AND e.community_id = @community AND e.pubkey = d.pubkey AND ` + spanEvent + ` AND ` + unexpired + ` AND ` + ofKinds,
+		outer: `unnest(@authors::bytea[]) AS d (pubkey)`,
+		scan:  `ingest.events e`,
+		conditions: ` AND e.community_id = @community AND e.pubkey = d.pubkey AND ` + spanEvent + ` AND ` + unexpired +
+			` AND ` + ofKinds,
 	},
 	DriverKinds: {
 		// Index: events_kind.
@@ -191,9 +197,11 @@ var sources = [drivers]source{
 		byKey: true,
 	},
 	DriverAction: {
-		// Index: event_tags_action, which has these kinds only. The planner sees that it may be used because they are part of the text.
+		// Index: event_tags_action, which has these kinds only. The planner sees that it may be used
+		// because they are part of the text.
 		scan: `ingest.event_tags k` + lookupOfAuthors,
-		conditions: ` AND k.community_id = @community AND k.name = 'p' AND k.kind IN (` + actions() + `) AND k.value = @value AND ` +
+		conditions: ` AND k.community_id = @community AND k.name = 'p' AND k.kind IN (` + actions() +
+			`) AND k.value = @value AND ` +
 			tagOfKinds + ` AND ` + spanKey,
 		byKey: true,
 	},
@@ -217,10 +225,11 @@ func actions() string {
 //
 // Index: event_tags_value, once for each value.
 var manyValues = source{
-	outer:      `unnest(@values::bytea[]) AS d (value)`,
-	scan:       `ingest.event_tags k` + lookupOfAuthors,
-	conditions: ` AND k.community_id = @community AND k.name = @tag AND k.value = d.value AND ` + tagOfKinds + ` AND ` + spanKey,
-	byKey:      true,
+	outer: `unnest(@values::bytea[]) AS d (value)`,
+	scan:  `ingest.event_tags k` + lookupOfAuthors,
+	conditions: ` AND k.community_id = @community AND k.name = @tag AND k.value = d.value AND ` + tagOfKinds +
+		` AND ` + spanKey,
+	byKey: true,
 }
 
 // text renders a shape, with parameters written @name.
@@ -241,7 +250,8 @@ func text(s Shape) string {
 	case outRows:
 	}
 	if s.Prefix {
-		return strings.ReplaceAll(access.ReaderCTE+ranked(s.rows(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked)), query, prefixQuery)
+		return strings.ReplaceAll(access.ReaderCTE+
+			ranked(s.rows(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked)), query, prefixQuery)
 	}
 	if s.Driver == DriverWords {
 		return access.ReaderCTE + ranked(s.rows(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked))
@@ -258,8 +268,8 @@ func text(s Shape) string {
 			candidates(s, src, "e.created_at, e.id, e.raw", newest)+
 			"\n        ) AS x\n        ORDER BY x.created_at DESC, x.id "+s.rows())
 	}
-	// An event can come once for each value that it has: the keys are made distinct first, and only what
-	// is left is read again for its raw bytes.
+	// An event can come once for each value that it has: the keys are made distinct first, and only
+	// what is left is read again for its raw bytes.
 	return access.ReaderCTE + withinBytes(`
         SELECT k.created_at, k.id, e.raw FROM (
             SELECT DISTINCT x.created_at, x.id FROM (`+candidates(s, src, "e.created_at, e.id", newest)+`
@@ -276,9 +286,9 @@ func (s Shape) rows() string {
 	return firstRows
 }
 
-// steps reads three spans of time one after the other, newest first, and an older one only when those
-// before it have not filled the limit. Without it, each of many values would be read up to the limit, and
-// all but one limit's worth be thrown away.
+// steps reads three spans of time one after the other, newest first, and an older one only when
+// those before it have not filled the limit. Without it, each of many values would be read up to
+// the limit, and all but one limit's worth be thrown away.
 func steps(rows, candidates string) string {
 	step := func(n, filled string) string {
 		in := strings.NewReplacer("@since", "@since"+n, "@until", "@until"+n).Replace(candidates)
@@ -357,8 +367,8 @@ func checks(s Shape) string {
 	return "\n        CROSS JOIN LATERAL (SELECT WHERE " + strings.Join(c, "\n            AND ") + " OFFSET 0) AS allowed"
 }
 
-// withinBytes keeps of ordered rows those that begin within @bytes of raw JSON. Sizes are read without
-// reading the values, so what is cut off is never fetched.
+// withinBytes keeps of ordered rows those that begin within @bytes of raw JSON. Sizes are read
+// without reading the values, so what is cut off is never fetched.
 func withinBytes(rows string) string {
 	return `
 SELECT created_at, id, raw FROM (
@@ -371,8 +381,8 @@ WHERE before < @bytes
 ORDER BY created_at DESC, id`
 }
 
-// ranked keeps the best of the candidates of a search, the newest of those that are as good, within @bytes
-// as withinBytes does.
+// ranked keeps the best of the candidates of a search, the newest of those that are as good, within
+// @bytes as withinBytes does.
 //
 // Index: documents_pkey.
 func ranked(rows, candidates string) string {

@@ -42,8 +42,8 @@ type Community struct {
 // maxBlocked is how many blocked networks a community's description holds, the newest.
 const maxBlocked = 1024
 
-// communityByHost finds the community of the first of $1 that is registered. A host that is kept from everybody, because
-// its community was deleted, is registered and has none.
+// communityByHost finds the community of the first of $1 that is registered. A host that is kept
+// from everybody, because its community was deleted, is registered and has none.
 //
 // Index: community_hosts_pkey, communities_pkey, community_hosts_community, blocked_networks_pkey,
 // community_members_pkey.
@@ -61,8 +61,8 @@ FROM (
 ) AS h
 JOIN ingest.communities c ON c.id = h.community_id`
 
-// CommunityByHost returns the community of the first of hosts (normalised, in order of preference) that is
-// registered, and whether there is one.
+// CommunityByHost returns the community of the first of hosts (normalised, in order of preference)
+// that is registered, and whether there is one.
 func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community, bool, error) {
 	var c Community
 	found := false
@@ -83,9 +83,11 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 	return c, found, err
 }
 
-// topicAccess reads everything that decides who of $3 may read a topic; one statement is one snapshot.
+// topicAccess reads everything that decides who of $3 may read a topic; one statement is one
+// snapshot.
 //
-// The time is that of now(), by which the views decide too. Of what ends, the first counts for each key.
+// The time is that of now(), by which the views decide too. Of what ends, the first counts for each
+// key.
 //
 // Index: communities_pkey, channels_h_key, community_members_pkey, channel_members_pkey,
 // banned_pubkeys_pkey, agents_pkey.
@@ -121,9 +123,11 @@ FROM (SELECT) AS one
 LEFT JOIN ingest.communities c ON c.id = $1
 LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = $2`
 
-// TopicAccess reads the access state of a topic (the channel with this h value, the global topic if it is
-// empty) as far as it matters for keys.
-func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey) (access.Topic, error) {
+// TopicAccess reads the access state of a topic (the channel with this h value, the global topic if
+// it is empty) as far as it matters for keys.
+func (s *Store) TopicAccess(
+	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey,
+) (access.Topic, error) {
 	list := make([][]byte, len(keys))
 	for i := range keys {
 		list[i] = keys[i][:]
@@ -135,7 +139,8 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 		var hasChannel bool
 		var members, banned, moderators, agents, channelMembers, ends [][]byte
 		err := conn.QueryRow(ctx, topicAccess, int64(community), h, list).Scan(&t.Standby, &t.Time, &t.Exists, &t.Open,
-			&t.CommunityVersion, &members, &banned, &moderators, &agents, &hasChannel, &ch.Open, &ch.Version, &channelMembers, &ends)
+			&t.CommunityVersion, &members, &banned, &moderators, &agents, &hasChannel, &ch.Open, &ch.Version,
+			&channelMembers, &ends)
 		if err != nil {
 			return fmt.Errorf("read access of topic: %w", err)
 		}

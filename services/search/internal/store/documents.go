@@ -24,9 +24,10 @@ type Document struct {
 	Text string
 }
 
-// insertDocuments adds what is not there yet and has not been deleted meanwhile. Besides the words of the
-// text a document has one that no text can have (it holds a space): its community. With it the index finds
-// the documents of one community, and neither the size nor the words of another make a difference.
+// insertDocuments adds what is not there yet and has not been deleted meanwhile. Besides the words
+// of the text a document has one that no text can have (it holds a space): its community. With it
+// the index finds the documents of one community, and neither the size nor the words of another
+// make a difference.
 //
 // Index: event_ids_pkey, documents_pkey.
 const insertDocuments = `
@@ -43,8 +44,9 @@ const (
 	batchBytes     = 1 << 20
 )
 
-// Index adds documents to the text index; those that are there already, and those of events that were
-// deleted, change nothing. It is not one transaction: after an error a part may have been added.
+// Index adds documents to the text index; those that are there already, and those of events that
+// were deleted, change nothing. It is not one transaction: after an error a part may have been
+// added.
 func (s *Store) Index(ctx context.Context, docs []Document) error {
 	for len(docs) > 0 {
 		n := fitDocuments(docs)
@@ -95,14 +97,15 @@ func writeDocuments(ctx context.Context, conn *pgx.Conn, docs []Document) error 
 // lockIndex is the advisory lock of who looks after the text index: "index".
 const lockIndex = 0x696e646578
 
-// Caretaker looks after the text index: it alone, of all replicas, and on one connection that it keeps
-// until it is done. One goroutine at a time uses it.
+// Caretaker looks after the text index: it alone, of all replicas, and on one connection that it
+// keeps until it is done. One goroutine at a time uses it.
 type Caretaker struct {
 	conn *pgx.Conn
 	work time.Duration
 }
 
-// TakeCare calls fn unless another replica is looking after the index just now; it reports whether it did.
+// TakeCare calls fn unless another replica is looking after the index just now; it reports whether
+// it did.
 func (s *Store) TakeCare(ctx context.Context, fn func(context.Context, *Caretaker) error) (bool, error) {
 	waiting, cancel := context.WithTimeoutCause(ctx, s.wait, errNoConnection)
 	defer cancel()
@@ -172,7 +175,8 @@ type Place struct {
 // Newest is the place before all events.
 func Newest() Place { return Place{CreatedAt: math.MaxInt64} }
 
-// missingDocuments reads a page of the events of one kind, the raw JSON only of those without a document.
+// missingDocuments reads a page of the events of one kind, the raw JSON only of those without a
+// document.
 //
 // Index: events_kind, documents_pkey.
 const missingDocuments = `
@@ -187,11 +191,12 @@ LEFT JOIN LATERAL (
 ) AS d ON true
 ORDER BY e.created_at DESC, e.id`
 
-// Missing adds the documents that are missing for one page of events of a kind, at most limit, after a
-// place. document makes them of raw JSON; false leaves one out. It returns the place of the last event,
-// and how many were looked at and added.
+// Missing adds the documents that are missing for one page of events of a kind, at most limit,
+// after a place. document makes them of raw JSON; false leaves one out. It returns the place of the
+// last event, and how many were looked at and added.
 func (c *Caretaker) Missing(
-	ctx context.Context, community tenant.ID, kind nostr.Kind, after Place, limit int, document func(raw []byte) (string, bool),
+	ctx context.Context, community tenant.ID, kind nostr.Kind, after Place, limit int,
+	document func(raw []byte) (string, bool),
 ) (last Place, seen, added int, err error) {
 	last = after
 	err = c.do(ctx, func(ctx context.Context) error {
@@ -243,9 +248,11 @@ WITH page AS MATERIALIZED (
 )
 SELECT created_at, id FROM page ORDER BY created_at DESC, id`
 
-// Sweep removes documents of deleted events from one page, at most limit, after a place. It returns the
-// place of the last document, and how many were looked at.
-func (c *Caretaker) Sweep(ctx context.Context, community tenant.ID, after Place, limit int) (last Place, seen int, err error) {
+// Sweep removes documents of deleted events from one page, at most limit, after a place. It returns
+// the place of the last document, and how many were looked at.
+func (c *Caretaker) Sweep(
+	ctx context.Context, community tenant.ID, after Place, limit int,
+) (last Place, seen int, err error) {
 	last = after
 	err = c.do(ctx, func(ctx context.Context) error {
 		return pgx.BeginTxFunc(ctx, c.conn, writing, func(tx pgx.Tx) error {

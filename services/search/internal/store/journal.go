@@ -10,19 +10,21 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
-// Bounds of a page of the journal: messages of any partition that are looked at, and bytes of those that are returned.
+// Bounds of a page of the journal: messages of any partition that are looked at, and bytes of those
+// that are returned.
 const (
 	journalMessages = 1024
 	journalBytes    = 1 << 20
 )
 
-// journalState is which incarnation of the stream the journal follows, and after where it has forgotten nothing.
+// journalState is which incarnation of the stream the journal follows, and after where it has
+// forgotten nothing.
 //
 // Index: journal_state_pkey.
 const journalState = `SELECT epoch, horizon_epoch, horizon_sequence FROM ingest.journal_state WHERE id = 1`
 
-// journalPage lists the messages after ($1, $2) up to ($3, $4), those of partition $5 with what they hold, up to where that is more
-// than $7 bytes. The others show that none is missing.
+// journalPage lists the messages after ($1, $2) up to ($3, $4), those of partition $5 with what
+// they hold, up to where that is more than $7 bytes. The others show that none is missing.
 //
 // Index: journal_pkey.
 const journalPage = `
@@ -51,26 +53,29 @@ type Message struct {
 	Batch []byte
 }
 
-// Journal returns the next messages after a position and up to a later one, none when there are no more. Within one epoch none is
-// left out. The error is NotFound when some will never be there, Overloaded while they may yet come (ADR 0023).
+// Journal returns the next messages after a position and up to a later one, none when there are no
+// more. Within one epoch none is left out. The error is NotFound when some will never be there,
+// Overloaded while they may yet come (ADR 0023).
 func (s *Store) Journal(ctx context.Context, partition uint32, after, upto Position) ([]Message, error) {
 	var page []Message
 	var followed uint64
 	var horizon Position
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
-		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-			if err := tx.QueryRow(ctx, journalState).Scan(&followed, &horizon.Epoch, &horizon.Sequence); err != nil {
-				return fmt.Errorf("read the journal's state: %w", err)
-			}
-			rows, err := tx.Query(ctx, journalPage, after.Epoch, after.Sequence, upto.Epoch, upto.Sequence, partition, journalMessages, journalBytes)
-			if err == nil {
-				page, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Message])
-			}
-			if err != nil {
-				return fmt.Errorf("read the journal: %w", err)
-			}
-			return nil
-		})
+		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly},
+			func(tx pgx.Tx) error {
+				if err := tx.QueryRow(ctx, journalState).Scan(&followed, &horizon.Epoch, &horizon.Sequence); err != nil {
+					return fmt.Errorf("read the journal's state: %w", err)
+				}
+				rows, err := tx.Query(ctx, journalPage, after.Epoch, after.Sequence, upto.Epoch, upto.Sequence, partition,
+					journalMessages, journalBytes)
+				if err == nil {
+					page, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Message])
+				}
+				if err != nil {
+					return fmt.Errorf("read the journal: %w", err)
+				}
+				return nil
+			})
 	})
 	switch {
 	case err != nil:

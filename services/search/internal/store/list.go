@@ -32,7 +32,8 @@ type ListedCommunity struct {
 	Hosts []string
 	// Members is how many it has, at most MaxCounted.
 	Members uint32
-	// Archived is when it was archived, nil if it is not. Deleting is set when its rows are being removed.
+	// Archived is when it was archived, nil if it is not. Deleting is set when its rows are being
+	// removed.
 	Archived *time.Time
 	Deleting bool
 	// UUID is its name for clients and operators.
@@ -81,7 +82,8 @@ type Member struct {
 const members = `
 SELECT pubkey, role, added_at FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2 ORDER BY pubkey LIMIT $3`
 
-// Members returns at most limit members of a community after a key, in the order of keys; an empty key begins.
+// Members returns at most limit members of a community after a key, in the order of keys; an empty
+// key begins.
 func (s *Store) Members(ctx context.Context, community tenant.ID, after []byte, limit int) (list []Member, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		list = nil

@@ -13,7 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Bounds of a list of moderators: entries, bytes of all of them, and bytes of what a reporter wrote.
+// Bounds of a list of moderators: entries, bytes of all of them, and bytes of what a reporter
+// wrote.
 const (
 	MaxEntries    = 10_000
 	maxEntryBytes = 4 << 20
@@ -65,8 +66,9 @@ SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND 
     AND NOT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)
     AND EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND archived_at IS NULL)`
 
-// decided returns those of $2 that a moderator has looked at since the latest report of each, $3: what is reported later may be
-// about what it was edited to since. Of one that is gone for good, no report is open.
+// decided returns those of $2 that a moderator has looked at since the latest report of each, $3:
+// what is reported later may be about what it was edited to since. Of one that is gone for good, no
+// report is open.
 //
 // Index: decided_reports_pkey, banned_events_pkey.
 const decided = `
@@ -75,9 +77,11 @@ WHERE EXISTS (SELECT FROM ingest.decided_reports d
         WHERE d.community_id = $1 AND d.target_id = q.id AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
     OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.id OFFSET 0)`
 
-// Moderation returns a list, newest first (kinds ascending), as far as it fits into the bounds. The error
-// is Restricted unless actor moderates the community.
-func (s *Store) Moderation(ctx context.Context, community tenant.ID, actor nostr.PubKey, list List) (entries []Entry, err error) {
+// Moderation returns a list, newest first (kinds ascending), as far as it fits into the bounds. The
+// error is Restricted unless actor moderates the community.
+func (s *Store) Moderation(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, list List,
+) (entries []Entry, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {
 		entries = nil
 		rows, err := tx.Query(ctx, lists[list], int64(community), MaxEntries)
@@ -94,10 +98,13 @@ func (s *Store) Moderation(ctx context.Context, community tenant.ID, actor nostr
 	return entries, err
 }
 
-// Reported returns the events that reports (NIP-56) name and on which nobody has decided, the latest report
-// first; each once, with what its latest reporter gave. Reports that have expired by now, in Unix seconds, are none; bytes bounds
-// what is read. The error is Restricted unless actor moderates the community.
-func (s *Store) Reported(ctx context.Context, community tenant.ID, actor nostr.PubKey, now, bytes int64) (entries []Entry, err error) {
+// Reported returns the events that reports (NIP-56) name and on which nobody has decided, the
+// latest report first; each once, with what its latest reporter gave. Reports that have expired by
+// now, in Unix seconds, are none; bytes bounds what is read. The error is Restricted unless actor
+// moderates the community.
+func (s *Store) Reported(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, bytes int64,
+) (entries []Entry, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {
 		entries = nil
 		reported := make(map[nostr.ID]string)
@@ -139,18 +146,21 @@ func (s *Store) Reported(ctx context.Context, community tenant.ID, actor nostr.P
 }
 
 // asModerator runs fn in one snapshot, if actor moderates the community in it.
-func (s *Store) asModerator(ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(context.Context, pgx.Tx) error) error {
+func (s *Store) asModerator(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(context.Context, pgx.Tx) error,
+) error {
 	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
-		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-			var ok bool
-			if err := tx.QueryRow(ctx, moderates, int64(community), actor[:]).Scan(&ok); err != nil {
-				return fmt.Errorf("read role: %w", err)
-			}
-			if !ok {
-				return fault.New(fault.Restricted, "not an owner or admin of the community")
-			}
-			return fn(ctx, tx)
-		})
+		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly},
+			func(tx pgx.Tx) error {
+				var ok bool
+				if err := tx.QueryRow(ctx, moderates, int64(community), actor[:]).Scan(&ok); err != nil {
+					return fmt.Errorf("read role: %w", err)
+				}
+				if !ok {
+					return fault.New(fault.Restricted, "not an owner or admin of the community")
+				}
+				return fn(ctx, tx)
+			})
 	})
 }
 

@@ -9,21 +9,25 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Bounds of the profiles that are looked at for one name: those of members that mention it, and of these the first.
+// Bounds of the profiles that are looked at for one name: those of members that mention it, and of
+// these the first.
 const (
 	maxMentions     = 500
 	maxClaims       = 32
 	maxProfileBytes = 64 << 10
-	// profilesTimeout bounds what it costs that others than members mention a name, as often as they like. A shorter limit stays.
+	// profilesTimeout bounds what it costs that others than members mention a name, as often as they
+	// like. A shorter limit stays.
 	profilesTimeout = `SELECT set_config('statement_timeout', '2s', true)
 WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
 )
 
-// profilesNaming finds the profiles of members that mention $2, those of who has been a member for longest first. A profile is a
-// document like others in the text index, so none but those that mention it are read. Others than members may mention it
-// as often as they like: the bound is of what members say, and of the time that it takes to find them.
+// profilesNaming finds the profiles of members that mention $2, those of who has been a member for
+// longest first. A profile is a document like others in the text index, so none but those that
+// mention it are read. Others than members may mention it as often as they like: the bound is of
+// what members say, and of the time that it takes to find them.
 //
-// Index: documents_words, events_time, communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey, vanished_pkey.
+// Index: documents_words, events_time, communities_pkey, community_members_pkey,
+// banned_pubkeys_pkey, agents_pkey, vanished_pkey.
 const profilesNaming = `
 SELECT e.raw FROM (
     SELECT e.*, m.added_at FROM search.documents d
@@ -47,8 +51,9 @@ WHERE octet_length(e.raw) <= $6
         WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)
 ORDER BY e.added_at, e.pubkey LIMIT $5`
 
-// Profiles returns the profiles (kind 0) of members of a community that mention a text, raw, at most 32 of at most 64 KiB:
-// those of who has been a member for longest, first. now is the time in Unix seconds.
+// Profiles returns the profiles (kind 0) of members of a community that mention a text, raw, at
+// most 32 of at most 64 KiB: those of who has been a member for longest, first. now is the time in
+// Unix seconds.
 func (s *Store) Profiles(ctx context.Context, community tenant.ID, text string, now int64) ([][]byte, error) {
 	var raws [][]byte
 	err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {

@@ -67,9 +67,15 @@ func planCases() []planCase {
 		{"ids", 3, nostr.Filter{IDs: []nostr.ID{fixture.EventID(1), fixture.EventID(59_000), fixture.EventID(60_001)}}},
 		{"address", 15, nostr.Filter{Kinds: []nostr.Kind{0, 30023}, Authors: authors}},
 		{"tag", 1, nostr.Filter{Tags: []nostr.TagCondition{tag('p', hexOf(fixture.Author(3)))}}},
-		{"tag_many", 2, nostr.Filter{Tags: []nostr.TagCondition{tag('e', hexOf(fixture.EventID(0)), hexOf(fixture.EventID(30_000)))}}},
+		{
+			"tag_many", 2, nostr.Filter{
+				Tags: []nostr.TagCondition{tag('e', hexOf(fixture.EventID(0)), hexOf(fixture.EventID(30_000)))},
+			},
+		},
 		{"tag_in_channel", 1, nostr.Filter{
-			Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c1"), tag('e', hexOf(fixture.EventID(0))), tag('p', hexOf(fixture.Author(3)))},
+			Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{
+				tag('h', "c1"), tag('e', hexOf(fixture.EventID(0))), tag('p', hexOf(fixture.Author(3))),
+			},
 		}},
 		{"tag_and_tag", 1, nostr.Filter{Tags: []nostr.TagCondition{
 			tag('e', hexOf(fixture.EventID(0))), tag('p', hexOf(fixture.Author(3)), hexOf(fixture.Author(4))),
@@ -80,8 +86,16 @@ func planCases() []planCase {
 		{"kinds", 2, nostr.Filter{Kinds: []nostr.Kind{7, 9}}},
 		{"time", 1, nostr.Filter{}},
 		{"words", 1, nostr.Filter{Search: "bees"}},
-		{"feed_mentions", 1, nostr.Filter{Kinds: feedKinds(kind.Mentions), Tags: []nostr.TagCondition{tag('p', hexOf(fixture.Author(3)))}}},
-		{"feed_needs_action", 1, nostr.Filter{Kinds: feedKinds(kind.NeedsAction), Tags: []nostr.TagCondition{tag('p', hexOf(fixture.Author(3)))}}},
+		{
+			"feed_mentions", 1, nostr.Filter{
+				Kinds: feedKinds(kind.Mentions), Tags: []nostr.TagCondition{tag('p', hexOf(fixture.Author(3)))},
+			},
+		},
+		{
+			"feed_needs_action", 1, nostr.Filter{
+				Kinds: feedKinds(kind.NeedsAction), Tags: []nostr.TagCondition{tag('p', hexOf(fixture.Author(3)))},
+			},
+		},
 		{"feed_activity", 6, nostr.Filter{Kinds: feedKinds(kind.Activity)}},
 		{"window", 1, nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c2")}}},
 		{"channel_stepped", 4, nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', channels...)}}},
@@ -94,8 +108,8 @@ type planCase struct {
 	filter nostr.Filter
 }
 
-// statement is one of the package's own, with the arguments that a case explains it with; values is what bounds how much it reads, as
-// with a planCase.
+// statement is one of the package's own, with the arguments that a case explains it with; values is
+// what bounds how much it reads, as with a planCase.
 type statement struct {
 	name   string
 	values int
@@ -110,13 +124,16 @@ func statements(t *testing.T) []statement {
 	for i := range cases {
 		list = append(list, statement{cases[i].name, cases[i].values, cases[i].plan(t)})
 	}
-	root, r := fixture.EventID(0), access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
+	root, r := fixture.EventID(0),
+		access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
 	for _, c := range []struct {
 		name string
 		page Page
 	}{
 		{"thread", Page{Root: root, Depth: 100, Limit: planLimit}},
-		{"thread_newest", Page{Root: root, Depth: 100, Channel: "c1", Kinds: []nostr.Kind{9}, Newest: true, Limit: planLimit}},
+		{
+			"thread_newest", Page{Root: root, Depth: 100, Channel: "c1", Kinds: []nostr.Kind{9}, Newest: true, Limit: planLimit},
+		},
 		{"thread_shallow", Page{Root: root, Depth: 2, Limit: planLimit}},
 		{"thread_shallow_newest", Page{Root: root, Depth: 2, Newest: true, Limit: planLimit}},
 	} {
@@ -124,12 +141,14 @@ func statements(t *testing.T) []statement {
 		list = append(list, statement{c.name, 1, plan.Plan{SQL: sql, Args: args}})
 	}
 	keys := [][]byte{r.Keys[0][:]}
-	return append(list, statement{"thread_summaries", 2, plan.Plan{SQL: threads, Args: []any{int64(r.Community), keys, [][]byte{root[:]}, r.Now}}})
+	return append(list, statement{
+		"thread_summaries", 2, plan.Plan{SQL: threads, Args: []any{int64(r.Community), keys, [][]byte{root[:]}, r.Now}},
+	})
 }
 
-// Each driver's statement uses its index, sorts nothing on its way to the limit, and reads little more
-// than it returns: one row ahead in each monthly partition, and what the reader may not see. It does so
-// whatever the statistics: a plan made while the partitions are empty is the same.
+// Each driver's statement uses its index, sorts nothing on its way to the limit, and reads little
+// more than it returns: one row ahead in each monthly partition, and what the reader may not see.
+// It does so whatever the statistics: a plan made while the partitions are empty is the same.
 func TestPlans(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
@@ -158,8 +177,9 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-// TestAPageOfAThreadReadsNoMoreThanItLooksAt has a thread of which nearly all is deeper than the page goes, or of another kind. Those that are
-// deeper are not read at all, and one statement passes over as many others as it was told and no more.
+// TestAPageOfAThreadReadsNoMoreThanItLooksAt has a thread of which nearly all is deeper than the
+// page goes, or of another kind. Those that are deeper are not read at all, and one statement
+// passes over as many others as it was told and no more.
 func TestAPageOfAThreadReadsNoMoreThanItLooksAt(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
@@ -183,8 +203,8 @@ SELECT community_id, id, $1, $1, CASE WHEN created_at % 100 = 0 THEN 1 ELSE 3 EN
 		page.Root = root
 		sql, args := page.statement(r, planLimit, pageBytes)
 		tree, parents := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
-		// Of each depth so many replies, and the next one of another second; of those together so many events; and one of each to find the
-		// channel.
+		// Of each depth so many replies, and the next one of another second; of those together so many
+		// events; and one of each to find the channel.
 		require.LessOrEqual(t, tree.read(parents), float64(2*(planLimit+1)+planLimit+2), page)
 	}
 }
@@ -200,9 +220,9 @@ func (c *planCase) plan(t *testing.T) plan.Plan {
 	return p
 }
 
-// explain runs a plan under EXPLAIN ANALYZE on a connection of the store, as the generic plan of a prepared
-// statement, which is what the service executes. It returns for each index of a partition the index that it
-// belongs to. Without tuned, the planner has its default settings.
+// explain runs a plan under EXPLAIN ANALYZE on a connection of the store, as the generic plan of a
+// prepared statement, which is what the service executes. It returns for each index of a partition
+// the index that it belongs to. Without tuned, the planner has its default settings.
 func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, parents map[string]string) {
 	t.Helper()
 	args := make([]string, len(p.Args))
@@ -215,7 +235,8 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, paren
 			return err
 		}
 		if !tuned {
-			if err := exec("SET enable_seqscan = on; SET enable_bitmapscan = on; SET enable_hashjoin = on; SET enable_mergejoin = on; SET enable_memoize = on"); err != nil {
+			if err := exec("SET enable_seqscan = on; SET enable_bitmapscan = on; SET enable_hashjoin = on; SET " +
+				"enable_mergejoin = on; SET enable_memoize = on"); err != nil {
 				return err
 			}
 			delete(conn.PgConn().CustomData(), sessionKey)
@@ -230,7 +251,8 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, paren
 			return err
 		}
 		var text []byte
-		err := conn.QueryRow(ctx, "EXPLAIN (ANALYZE, TIMING OFF, COSTS OFF, FORMAT JSON) EXECUTE explained("+strings.Join(args, ", ")+")",
+		err := conn.QueryRow(ctx, "EXPLAIN (ANALYZE, TIMING OFF, COSTS OFF, FORMAT JSON) EXECUTE explained("+
+			strings.Join(args, ", ")+")",
 			pgx.QueryExecModeSimpleProtocol).Scan(&text)
 		if err != nil {
 			return err
@@ -331,7 +353,8 @@ func (n *node) render(b *strings.Builder, parents map[string]string, depth int) 
 		n.Plans[i].render(&sub, parents, depth+1)
 		subs = append(subs, sub.String())
 	}
-	// Conditions on the same row are ordered by what they are expected to cost, which may be about the same for two.
+	// Conditions on the same row are ordered by what they are expected to cost, which may be about the
+	// same for two.
 	for begin := range n.Plans {
 		end := begin
 		for end < len(n.Plans) && n.Plans[end].Parent == "SubPlan" {
@@ -347,7 +370,8 @@ func (n *node) render(b *strings.Builder, parents map[string]string, depth int) 
 // read sums the rows that scans of the event tables gave or threw away.
 func (n *node) read(parents map[string]string) float64 {
 	sum := 0.0
-	if slices.Contains([]string{"events", "event_tags", "event_ids", "addresses", "documents", "replies"}, cmp.Or(parents[n.Relation], n.Relation)) {
+	if slices.Contains([]string{"events", "event_tags", "event_ids", "addresses", "documents", "replies"},
+		cmp.Or(parents[n.Relation], n.Relation)) {
 		sum = (n.Rows + n.Removed) * n.Loops
 	}
 	for i := range n.Plans {
@@ -356,9 +380,11 @@ func (n *node) read(parents map[string]string) float64 {
 	return sum
 }
 
-// keys are columns of a table's index that every statement has values for. As a filter they would mean that all
-// rows with the columns before them are read.
-var keys = map[string]string{"event_tags": "value", "replies": "root_id", "community_members": "pubkey", "banned_pubkeys": "pubkey"}
+// keys are columns of a table's index that every statement has values for. As a filter they would
+// mean that all rows with the columns before them are read.
+var keys = map[string]string{
+	"event_tags": "value", "replies": "root_id", "community_members": "pubkey", "banned_pubkeys": "pubkey",
+}
 
 // filteredKeys lists the filters on such columns.
 func (n *node) filteredKeys(parents map[string]string) []string {

@@ -33,11 +33,12 @@ func (e *Event) Before(other *Event) bool {
 	return bytes.Compare(e.ID[:], other.ID[:]) < 0
 }
 
-// Observer is told how long each statement took and how many rows it gave, in the order of the plans.
+// Observer is told how long each statement took and how many rows it gave, in the order of the
+// plans.
 type Observer func(p *plan.Plan, took time.Duration, rows int)
 
-// The statements around the plans. One batch is one round trip, and repeatable read is one snapshot, taken
-// by the first statement.
+// The statements around the plans. One batch is one round trip, and repeatable read is one
+// snapshot, taken by the first statement.
 const (
 	begin        = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
 	readSnapshot = `SELECT pg_catalog.pg_current_snapshot()::text, pg_catalog.pg_is_in_recovery(),
@@ -50,9 +51,9 @@ const (
 
 var errStandby = errors.New("the database is a standby")
 
-// Query runs plans (made by plan.Rows) in one snapshot and returns it with the answer of each, in order.
-// On a replica it fails with Overloaded: its snapshot says nothing about what was published meanwhile,
-// and a query that is joined with live delivery would have a gap.
+// Query runs plans (made by plan.Rows) in one snapshot and returns it with the answer of each, in
+// order. On a replica it fails with Overloaded: its snapshot says nothing about what was published
+// meanwhile, and a query that is joined with live delivery would have a gap.
 func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) (Snapshot, [][]Event, error) {
 	var snap Snapshot
 	var answers [][]Event
@@ -122,9 +123,11 @@ func (s *Store) Count(ctx context.Context, plans []plan.Plan, counted bool, limi
 	return min(count, limit), nil
 }
 
-// Estimate counts like Count for one plan made by plan.Authors, and returns besides the registers over the
-// authors of what it counted (NIP-45), with the filter's offset.
-func (s *Store) Estimate(ctx context.Context, p plan.Plan, offset int, observe Observer) (n int, registers hll.Registers, err error) {
+// Estimate counts like Count for one plan made by plan.Authors, and returns besides the registers
+// over the authors of what it counted (NIP-45), with the filter's offset.
+func (s *Store) Estimate(
+	ctx context.Context, p plan.Plan, offset int, observe Observer,
+) (n int, registers hll.Registers, err error) {
 	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot, bool) error {
 		n, registers = 0, hll.Registers{}
 		return nil
@@ -144,8 +147,8 @@ func (s *Store) Estimate(ctx context.Context, p plan.Plan, offset int, observe O
 	return n, registers, err
 }
 
-// inSnapshot sends everything at once. opened is called with the snapshot before the first answer, answer
-// for each plan in order; both again from the start if the connection breaks.
+// inSnapshot sends everything at once. opened is called with the snapshot before the first answer,
+// answer for each plan in order; both again from the start if the connection breaks.
 func (s *Store) inSnapshot(
 	ctx context.Context, plans []plan.Plan,
 	opened func(taken Snapshot, standby bool) error,

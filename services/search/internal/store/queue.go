@@ -44,8 +44,8 @@ type Restriction struct {
 }
 
 const (
-	// decisions says what became of the reports $2, whose first targets are $3. A decision on the target is one on every
-	// report of it (NIP-86) that was made by then, at $4.
+	// decisions says what became of the reports $2, whose first targets are $3. A decision on the
+	// target is one on every report of it (NIP-86) that was made by then, at $4.
 	//
 	// Index: report_decisions_pkey, decided_reports_pkey, banned_events_pkey.
 	decisions = `
@@ -59,9 +59,11 @@ FROM unnest($2::bytea[], $3::bytea[], $4::bigint[]) WITH ORDINALITY AS q (id, ta
 LEFT JOIN ingest.report_decisions r ON r.community_id = $1 AND r.report_id = q.id
 ORDER BY q.n`
 
-	// reports reads the newest reports, the newest first, as many of each member as are its share, with its agents. Of who is banned there
-	// are those that moderators have decided on: what they did because of them is to be seen. Parameters: community, time, how many are looked at, a share in reports and in bytes, most bytes, most
-	// reports. How much is written in a report is looked at without reading it.
+	// reports reads the newest reports, the newest first, as many of each member as are its share,
+	// with its agents. Of who is banned there are those that moderators have decided on: what they did
+	// because of them is to be seen. Parameters: community, time, how many are looked at, a share in
+	// reports and in bytes, most bytes, most reports. How much is written in a report is looked at
+	// without reading it.
 	//
 	// Index: events_kind, agents_pkey, banned_pubkeys_pkey, report_decisions_pkey, events_time.
 	reports = `
@@ -105,8 +107,9 @@ WHERE community_id = $1 AND expires_at > now()
 ORDER BY 5 DESC, 1 LIMIT $2`
 )
 
-// Bounds of the reports that are looked at: how many of the newest there are, and how many and how many bytes of a member and its
-// agents are taken of those, so that nobody can crowd out what others have reported.
+// Bounds of the reports that are looked at: how many of the newest there are, and how many and how
+// many bytes of a member and its agents are taken of those, so that nobody can crowd out what
+// others have reported.
 const (
 	maxNewest     = 100_000
 	reporterShare = 500
@@ -114,8 +117,11 @@ const (
 )
 
 // readReports passes each report to each, the newest first: at most MaxEntries, and bytes of them.
-func readReports(ctx context.Context, tx pgx.Tx, community tenant.ID, now, bytes int64, each func(raw []byte, e *nostr.Event)) error {
-	rows, err := tx.Query(ctx, reports, int64(community), now, maxNewest, reporterShare, min(reporterBytes, bytes), bytes, MaxEntries)
+func readReports(
+	ctx context.Context, tx pgx.Tx, community tenant.ID, now, bytes int64, each func(raw []byte, e *nostr.Event),
+) error {
+	rows, err := tx.Query(ctx, reports, int64(community), now, maxNewest, reporterShare, min(reporterBytes, bytes),
+		bytes, MaxEntries)
 	if err != nil {
 		return fmt.Errorf("find reports: %w", err)
 	}
@@ -134,8 +140,8 @@ func readReports(ctx context.Context, tx pgx.Tx, community tenant.ID, now, bytes
 	return nil
 }
 
-// Reports returns up to limit reports with a status, or with any if it is empty, the newest first. now and bytes are as for
-// Reported. The error is Restricted unless actor moderates the community.
+// Reports returns up to limit reports with a status, or with any if it is empty, the newest first.
+// now and bytes are as for Reported. The error is Restricted unless actor moderates the community.
 func (s *Store) Reports(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, bytes int64, status string, limit int,
 ) (list []Report, err error) {
@@ -180,19 +186,23 @@ func (s *Store) Reports(
 	return list, err
 }
 
-// Actions returns up to limit entries of the log, the latest first. The error is Restricted unless actor moderates the
-// community.
+// Actions returns up to limit entries of the log, the latest first. The error is Restricted unless
+// actor moderates the community.
 func (s *Store) Actions(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]Action, error) {
 	return ofModerator[Action](ctx, s, community, actor, actions, limit)
 }
 
-// Restrictions returns up to limit bans and timeouts that have not ended, the latest first. The error is Restricted unless
-// actor moderates the community.
-func (s *Store) Restrictions(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]Restriction, error) {
+// Restrictions returns up to limit bans and timeouts that have not ended, the latest first. The
+// error is Restricted unless actor moderates the community.
+func (s *Store) Restrictions(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int,
+) ([]Restriction, error) {
 	return ofModerator[Restriction](ctx, s, community, actor, restrictions, limit)
 }
 
-func ofModerator[T any](ctx context.Context, s *Store, community tenant.ID, actor nostr.PubKey, query string, limit int) (list []T, err error) {
+func ofModerator[T any](
+	ctx context.Context, s *Store, community tenant.ID, actor nostr.PubKey, query string, limit int,
+) (list []T, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, query, int64(community), limit)
 		if err == nil {

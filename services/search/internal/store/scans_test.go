@@ -20,7 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// named are the statements of this package that are not made for each filter, by the names of their constants.
+// named are the statements of this package that are not made for each filter, by the names of their
+// constants.
 var named = map[string]string{
 	"communityByHost":  communityByHost,
 	"topicAccess":      topicAccess,
@@ -104,9 +105,10 @@ func hasSQL(e ast.Expr) (has bool) {
 	return has
 }
 
-// TestStatementsGoAlongIndexes has every statement that is not made for a filter read along the indexes that were reviewed, and no table
-// from end to end, whatever its parameters are. An index that is read so is marked: while tables are empty the planner may take one for a
-// few rows, as that of all owners.
+// TestStatementsGoAlongIndexes has every statement that is not made for a filter read along the
+// indexes that were reviewed, and no table from end to end, whatever its parameters are. An index
+// that is read so is marked: while tables are empty the planner may take one for a few rows, as
+// that of all owners.
 func TestStatementsGoAlongIndexes(t *testing.T) {
 	all := maps.Clone(named)
 	for _, name := range sqlNames(t) {

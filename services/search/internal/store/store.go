@@ -14,9 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
-// attempts is how often a read is tried when its connection turns out to be broken, since the pool may hold
-// connections of a server that was restarted, or when Postgres ends it because it and a change of the schema wait for each
-// other. Reading again is harmless.
+// attempts is how often a read is tried when its connection turns out to be broken, since the pool
+// may hold connections of a server that was restarted, or when Postgres ends it because it and a
+// change of the schema wait for each other. Reading again is harmless.
 const attempts = 3
 
 // Store reads from one pool.
@@ -24,19 +24,20 @@ type Store struct {
 	pool *pgxpool.Pool
 	// wait bounds the time to get a connection, work the time that one read may take after that.
 	wait, work time.Duration
-	// bulk is what queries and counts may take of the pool. The rest is for the short questions, which live
-	// delivery waits for: slow queries must not stand in their way.
+	// bulk is what queries and counts may take of the pool. The rest is for the short questions, which
+	// live delivery waits for: slow queries must not stand in their way.
 	bulk *semaphore.Weighted
 }
 
-// spare is how many connections queries and counts leave free, if the pool has as many as spareFrom.
+// spare is how many connections queries and counts leave free, if the pool has as many as
+// spareFrom.
 const (
 	spare     = 2
 	spareFrom = 4
 )
 
-// New returns a store on a pool whose role may read. wait bounds the time to get a connection (an open
-// one, or a new one), work the time that one read may take then.
+// New returns a store on a pool whose role may read. wait bounds the time to get a connection (an
+// open one, or a new one), work the time that one read may take then.
 func New(pool *pgxpool.Pool, wait, work time.Duration) *Store {
 	most := int64(pool.Config().MaxConns)
 	if most >= spareFrom {
@@ -53,9 +54,10 @@ type session struct {
 // sessionKey is the connection's place for its session.
 const sessionKey = "apiary.search.session"
 
-// prepareSession makes Postgres execute package plan's statements as they are written. Every statement is
-// planned once per connection; nested loops over indexes are the only good plan, and what statistics say
-// about a partition that began to fill a minute ago is not asked. One read takes one core and no JIT.
+// prepareSession makes Postgres execute package plan's statements as they are written. Every
+// statement is planned once per connection; nested loops over indexes are the only good plan, and
+// what statistics say about a partition that began to fill a minute ago is not asked. One read
+// takes one core and no JIT.
 const prepareSession = `SELECT system_identifier,
     set_config('plan_cache_mode', 'force_generic_plan', false),
     set_config('enable_seqscan', 'off', false),
@@ -90,15 +92,15 @@ func sessionOf(ctx context.Context, conn *pgx.Conn) (session, error) {
 	return s, nil
 }
 
-// read runs fn on a connection, again if that turns out to be broken or others were in the way; fn must be
-// repeatable. The error is a fault that may be sent to clients.
+// read runs fn on a connection, again if that turns out to be broken or others were in the way; fn
+// must be repeatable. The error is a fault that may be sent to clients.
 func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx.Conn, session session) error) error {
 	var err error
 	for attempt := 1; ; attempt++ {
 		var got bool
 		got, err = s.readOnce(ctx, fn)
-		// Without a connection the server is away. A statement that timed out broke nothing; a caller that
-		// left wants no other try.
+		// Without a connection the server is away. A statement that timed out broke nothing; a caller
+		// that left wants no other try.
 		broken := postgres.IsUnavailable(err)
 		again := broken || postgres.IsRetryable(err)
 		if err == nil || !got || attempt == attempts || ctx.Err() != nil || postgres.IsTimeout(err) || !again {
@@ -129,7 +131,9 @@ func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn
 }
 
 // readOnce reports besides whether it got a connection.
-func (s *Store) readOnce(ctx context.Context, fn func(context.Context, *pgx.Conn, session) error) (got bool, err error) {
+func (s *Store) readOnce(
+	ctx context.Context, fn func(context.Context, *pgx.Conn, session) error,
+) (got bool, err error) {
 	waiting, cancel := context.WithTimeoutCause(ctx, s.wait, errNoConnection)
 	defer cancel()
 	conn, err := s.pool.Acquire(waiting)
@@ -159,8 +163,8 @@ func (s *Store) readOnce(ctx context.Context, fn func(context.Context, *pgx.Conn
 	return true, nil
 }
 
-// recoverConn ends a transaction that failed, so that the connection can be used again; the pool closes a
-// connection that is still inside one.
+// recoverConn ends a transaction that failed, so that the connection can be used again; the pool
+// closes a connection that is still inside one.
 func recoverConn(ctx context.Context, conn *pgx.Conn) {
 	if !conn.IsClosed() && conn.PgConn().TxStatus() != 'I' {
 		_, _ = conn.Exec(ctx, "ROLLBACK") // if this fails too, the pool closes the connection

@@ -13,7 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
-// maxParticipants is how many authors of a thread are named, as in the summaries that ingest publishes.
+// maxParticipants is how many authors of a thread are named, as in the summaries that ingest
+// publishes.
 const maxParticipants = 10
 
 // Thread is what is known of a thread.
@@ -28,8 +29,8 @@ type Thread struct {
 	Participants []nostr.PubKey
 }
 
-// threads reads the counts and the newest replies of those of $3 that are the root of a thread and may be read. A reply that has expired
-// is counted until it is removed, and taken off here.
+// threads reads the counts and the newest replies of those of $3 that are the root of a thread and
+// may be read. A reply that has expired is counted until it is removed, and taken off here.
 //
 // Index: event_ids_pkey, events_time, reply_counts_pkey, replies_expiring, replies_root.
 var threads = strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
@@ -83,7 +84,8 @@ func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) 
 				list = append(list, t)
 			}
 			last := &list[len(list)-1]
-			if key := nostr.PubKey(author); len(last.Participants) < maxParticipants && !slices.Contains(last.Participants, key) {
+			if key := nostr.PubKey(author); len(last.Participants) < maxParticipants &&
+				!slices.Contains(last.Participants, key) {
 				last.Participants = append(last.Participants, key)
 			}
 			return nil
@@ -108,8 +110,8 @@ type Page struct {
 	Kinds []nostr.Kind
 	// Newest has the newest come first, not the oldest.
 	Newest bool
-	// AfterCreatedAt and AfterID are the place of the reply before the first. Without AfterID it is the first of all that are
-	// not older, or, of the newest first, of all.
+	// AfterCreatedAt and AfterID are the place of the reply before the first. Without AfterID it is
+	// the first of all that are not older, or, of the newest first, of all.
 	AfterCreatedAt int64
 	AfterID        []byte
 	// Limit is how many are returned at most.
@@ -119,15 +121,16 @@ type Page struct {
 // pageBytes is the size of a page that is only one reply longer; a message of gRPC has 8 MiB.
 const pageBytes = 6 << 20
 
-// maxDepth is how deep threads are, as ingest makes them: a page that goes as deep has nothing to pass over because of that.
+// maxDepth is how deep threads are, as ingest makes them: a page that goes as deep has nothing to
+// pass over because of that.
 const maxDepth = 100
 
-// maxLook is how many replies one statement looks at, more than a page at most. Those that are not to be seen, or are of other kinds, are
-// passed over as many at a time.
+// maxLook is how many replies one statement looks at, more than a page at most. Those that are not
+// to be seen, or are of other kinds, are passed over as many at a time.
 const maxLook = 1024
 
-// oldest and newest read a page of the replies to $3, the others of those that are at most $6 deep. Of one second they are in the order of
-// their ids either way.
+// oldest and newest read a page of the replies to $3, the others of those that are at most $6 deep.
+// Of one second they are in the order of their ids either way.
 var (
 	// Index: replies_root, events_time, channels_pkey.
 	oldest = repliesOf(ofAnyDepth("(k.created_at, k.id) > ($7, $8)", inOrder), inOrder)
@@ -158,9 +161,9 @@ func ofAnyDepth(behind, order string) string {
         ORDER BY ` + order + ` LIMIT $10`
 }
 
-// ofDepths is ofAnyDepth without reading what is deeper, of which there may be much more: it takes as many of each depth. The index has no
-// ids, so that it serves both orders: all of the last second are read. One depth is written as a range of them, whose order no other
-// index has.
+// ofDepths is ofAnyDepth without reading what is deeper, of which there may be much more: it takes
+// as many of each depth. The index has no ids, so that it serves both orders: all of the last
+// second are read. One depth is written as a range of them, whose order no other index has.
 func ofDepths(behind, along, order string) string {
 	return `
         SELECT k.created_at, k.id FROM (SELECT n::smallint AS depth FROM generate_series(1, $6::bigint) AS n) AS d
@@ -173,9 +176,11 @@ func ofDepths(behind, along, order string) string {
         ORDER BY ` + order + ` LIMIT $10`
 }
 
-// repliesOf is the statement for some replies k: which of them the reader may see and has asked for, and, as far as their bytes are
-// below $11, the events. A thread is in one channel, since ingest takes no reply to what is in another: whether it may be
-// read, and is in the channel asked for, is found out by one of its replies. So a thread that may not be read costs the same, however long it is.
+// repliesOf is the statement for some replies k: which of them the reader may see and has asked
+// for, and, as far as their bytes are below $11, the events. A thread is in one channel, since
+// ingest takes no reply to what is in another: whether it may be read, and is in the channel asked
+// for, is found out by one of its replies. So a thread that may not be read costs the same, however
+// long it is.
 func repliesOf(some, order string) string {
 	return strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
 SELECT k.created_at, k.id, k.raw IS NOT NULL, CASE WHEN k.before < $11 THEN k.raw END
@@ -197,7 +202,8 @@ FROM (
 ORDER BY ` + order)
 }
 
-// openThread holds if the thread of $3 is in a channel that the reader may read, and in $9 unless that is empty.
+// openThread holds if the thread of $3 is in a channel that the reader may read, and in $9 unless
+// that is empty.
 //
 // Index: replies_root, events_time, channels_pkey.
 const openThread = `EXISTS (
@@ -249,7 +255,8 @@ func (p *Page) statement(r access.Reader, look, bytes int) (sql string, args []a
 type candidate struct {
 	CreatedAt int64
 	ID        []byte
-	// Seen is set when it belongs to the page; Raw is nil when it does not, or when too many bytes came before.
+	// Seen is set when it belongs to the page; Raw is nil when it does not, or when too many bytes
+	// came before.
 	Seen bool
 	Raw  []byte
 }
@@ -268,7 +275,8 @@ func (p *Page) look(ctx context.Context, conn *pgx.Conn, r access.Reader, most, 
 	return found, nil
 }
 
-// Replies returns a page of the replies of a thread, raw, at most 6 MiB and one reply, and whether there are others behind it.
+// Replies returns a page of the replies of a thread, raw, at most 6 MiB and one reply, and whether
+// there are others behind it.
 func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		raws, more = nil, false

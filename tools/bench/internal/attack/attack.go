@@ -1,9 +1,10 @@
-// Package attack does to a relay what hostile clients do: it sends a given number of bytes of malformed, abusive
-// and expensive traffic over many sockets at a time. What is sent follows from a seed; when each byte goes out
-// does not, since the relay holds its attackers back.
+// Package attack does to a relay what hostile clients do: it sends a given number of bytes of
+// malformed, abusive and expensive traffic over many sockets at a time. What is sent follows from a
+// seed; when each byte goes out does not, since the relay holds its attackers back.
 //
-// Attackers expect nothing of the relay: to be refused, cut off or not read is what they deserve. Who wants to
-// know how others fare meanwhile measures that elsewhere. Run starts all goroutines and waits for them.
+// Attackers expect nothing of the relay: to be refused, cut off or not read is what they deserve.
+// Who wants to know how others fare meanwhile measures that elsewhere. Run starts all goroutines
+// and waits for them.
 package attack
 
 import (
@@ -30,7 +31,8 @@ type Config struct {
 	Bytes int64
 	// Sockets is how many connections attack at a time; besides them there are the Lurkers.
 	Sockets int
-	// Lurkers is how many connections send ten bytes a second, or subscribe to everything and never read.
+	// Lurkers is how many connections send ten bytes a second, or subscribe to everything and never
+	// read.
 	Lurkers int
 	// Longest ends the attack, if it is not 0, whatever has been sent.
 	Longest time.Duration
@@ -46,8 +48,8 @@ type Tally struct {
 }
 
 const (
-	// sessionTime ends the connection of an attacker, who then comes back with another attack; so does its share
-	// of the bytes, such that each attack has its turn.
+	// sessionTime ends the connection of an attacker, who then comes back with another attack; so does
+	// its share of the bytes, such that each attack has its turn.
 	sessionTime = 5 * time.Second
 	lurkTime    = 40 * time.Second
 	// patience is how often in a row a relay may not be reached.
@@ -58,8 +60,8 @@ const (
 	pause = 50 * time.Millisecond
 )
 
-// Run attacks until all bytes are sent and returns what was done, by name. The error is that of ctx, or that the
-// relay cannot be reached at all.
+// Run attacks until all bytes are sent and returns what was done, by name. The error is that of
+// ctx, or that the relay cannot be reached at all.
 func Run(ctx context.Context, cfg Config) (map[string]Tally, error) {
 	r := &run{cfg: cfg, tallies: map[string]Tally{}}
 	chosen := slices.DeleteFunc(slices.Clone(attacks), func(a attack) bool { return !strings.Contains(a.name, cfg.Only) })
@@ -103,8 +105,8 @@ type run struct {
 	tallies map[string]Tally // guarded by mu
 }
 
-// repeat goes through the attacks, each on a connection of its own, until all bytes are sent. Each attacker begins
-// with another one.
+// repeat goes through the attacks, each on a connection of its own, until all bytes are sent. Each
+// attacker begins with another one.
 func (r *run) repeat(ctx context.Context, attacker int, attacks []attack) error {
 	refused := 0
 	for n := 0; ctx.Err() == nil && r.sent.Load() < r.cfg.Bytes; n++ {
@@ -153,7 +155,10 @@ func (r *run) session(ctx context.Context, a attack, rng *rand.Rand) (int64, err
 		return 0, err
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	s := &socket{ctx: ctx, conn: conn, addr: r.cfg.Addr, rng: rng, total: &r.sent, most: r.cfg.Bytes, share: r.cfg.Bytes / int64(2*len(attacks))}
+	s := &socket{
+		ctx: ctx, conn: conn, addr: r.cfg.Addr, rng: rng, total: &r.sent, most: r.cfg.Bytes,
+		share: r.cfg.Bytes / int64(2*len(attacks)),
+	}
 	if err := s.enter(a.as); err != nil {
 		return s.sent, errors.Join(errNotLetIn, err)
 	}

@@ -30,24 +30,52 @@ var lurking = []attack{
 // attacks are what attackers take turns in.
 var attacks = []attack{
 	{name: "truncated frames", as: member, do: func(s *socket) error { return s.text(s.truncated()) }},
-	{name: "frames as large as may be", as: member, do: func(s *socket) error { return s.text(s.sized(frameLimit - s.rng.IntN(3))) }},
-	{name: "frames too large", as: member, do: func(s *socket) error { return s.text(s.sized(frameLimit + 1 + s.rng.IntN(frameLimit))) }},
+	{
+		name: "frames as large as may be", as: member, do: func(s *socket) error {
+			return s.text(s.sized(frameLimit - s.rng.IntN(3)))
+		},
+	},
+	{
+		name: "frames too large", as: member, do: func(s *socket) error {
+			return s.text(s.sized(frameLimit + 1 + s.rng.IntN(frameLimit)))
+		},
+	},
 	{name: "deep nesting", as: member, do: func(s *socket) error { return s.text(s.nested(1 + s.rng.IntN(80_000))) }},
-	{name: "escapes and surrogates", as: member, do: func(s *socket) error { return s.text(s.escaped(s.rng.IntN(40_000))) }},
+	{
+		name: "escapes and surrogates", as: member, do: func(s *socket) error {
+			return s.text(s.escaped(s.rng.IntN(40_000)))
+		},
+	},
 	{name: "invalid UTF-8", as: member, do: func(s *socket) error { return s.text(s.garbled(s.rng.IntN(20_000))) }},
-	{name: "binary frames", as: member, do: func(s *socket) error { return s.frame(rawws.Final|rawws.Binary, s.bytes(s.rng.IntN(20_000))) }},
+	{
+		name: "binary frames", as: member, do: func(s *socket) error {
+			return s.frame(rawws.Final|rawws.Binary, s.bytes(s.rng.IntN(20_000)))
+		},
+	},
 	{name: "pings and pongs", as: member, do: controls},
 	{name: "fragments", as: member, do: fragments},
 	{name: "broken framing", as: member, do: broken},
 	{name: "a thousand filters", as: member, do: func(s *socket) error { return s.text(s.many(1000)) }},
 	{name: "maximal lists", as: member, do: func(s *socket) error { return s.text(s.lists()) }},
 	{name: "subscriptions that come and go", as: member, do: churn},
-	{name: "one subscription id", as: member, do: func(s *socket) error { return s.text(wire.AppendReq(nil, "same", s.wanted())) }},
+	{
+		name: "one subscription id", as: member, do: func(s *socket) error {
+			return s.text(wire.AppendReq(nil, "same", s.wanted()))
+		},
+	},
 	{name: "forged signatures", as: member, do: func(s *socket) error { return s.text(s.forged()) }},
 	{name: "wrong ids", as: member, do: func(s *socket) error { return s.text(s.misnamed()) }},
 	{name: "maximal tags", as: member, do: func(s *socket) error { return s.text(s.tagged()) }},
-	{name: "counts", as: member, do: func(s *socket) error { return s.text(wire.AppendCountReq(nil, s.hex(2), s.wanted())) }},
-	{name: "deaf flood", as: member, do: func(s *socket) error { return s.text(wire.AppendReq(nil, s.hex(2), nostr.Filter{})) }, deaf: true},
+	{
+		name: "counts", as: member, do: func(s *socket) error {
+			return s.text(wire.AppendCountReq(nil, s.hex(2), s.wanted()))
+		},
+	},
+	{
+		name: "deaf flood", as: member, do: func(s *socket) error {
+			return s.text(wire.AppendReq(nil, s.hex(2), nostr.Filter{}))
+		}, deaf: true,
+	},
 	{name: "logins", as: anyone, do: func(s *socket) error { return s.text(s.proof(s.hex(32))) }},
 	{name: "commands before a login", as: anyone, do: func(s *socket) error { return s.text(s.forged()) }},
 	{name: "HTTP bodies", as: stranger, do: bodies},
@@ -91,8 +119,8 @@ func fragments(s *socket) error {
 	return nil
 }
 
-// broken breaks RFC 6455 itself: a continuation of nothing, a message in a message, reserved bits and opcodes, a
-// control frame that is too long, a length that nobody can mean.
+// broken breaks RFC 6455 itself: a continuation of nothing, a message in a message, reserved bits
+// and opcodes, a control frame that is too long, a length that nobody can mean.
 func broken(s *socket) error {
 	switch s.rng.IntN(6) {
 	case 0:
@@ -109,7 +137,9 @@ func broken(s *socket) error {
 	case 4:
 		return s.frame(rawws.Final|rawws.Ping, s.bytes(1000))
 	default:
-		return s.raw(append([]byte{rawws.Final | rawws.Text, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, s.bytes(65536)...))
+		return s.raw(append([]byte{
+			rawws.Final | rawws.Text, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0,
+		}, s.bytes(65536)...))
 	}
 }
 
@@ -125,12 +155,14 @@ func churn(s *socket) error {
 	return s.text(wire.AppendClose(nil, id))
 }
 
-// bodies posts to the HTTP bridge: without a signature, with one that is junk, more than is taken, or without end.
+// bodies posts to the HTTP bridge: without a signature, with one that is junk, more than is taken,
+// or without end.
 func bodies(s *socket) error {
 	path := []string{"/query", "/count", "/", "/nowhere"}[s.rng.IntN(4)]
 	proof := []string{"", "Authorization: Nostr " + s.hex(500) + "\r\n", "Authorization: Nostr e30=\r\n"}[s.rng.IntN(3)]
 	size := s.rng.IntN(2 << 20)
-	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: %s\r\n%sContent-Type: application/nostr+json+rpc\r\nContent-Length: %d\r\n\r\n",
+	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: %s\r\n%sContent-Type: "+
+		"application/nostr+json+rpc\r\nContent-Length: %d\r\n\r\n",
 		path, s.addr, proof, size)
 	if err := s.raw([]byte(head)); err != nil {
 		return err

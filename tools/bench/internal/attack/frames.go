@@ -24,13 +24,15 @@ func (s *socket) bytes(n int) []byte {
 // hex is n random bytes in hexadecimal.
 func (s *socket) hex(n int) string { return hex.EncodeToString(s.bytes(n)) }
 
-// event is a note with its right id and the signature of another event, which costs the attacker nothing.
+// event is a note with its right id and the signature of another event, which costs the attacker
+// nothing.
 func (s *socket) event(content string, tags nostr.Tags) nostr.Event {
 	if tags == nil {
 		tags = nostr.Tags{{"t", "hostile"}}
 	}
 	event := nostr.Event{
-		PubKey: s.secret.PubKey(), Kind: nostr.KindText, CreatedAt: time.Now().Unix() - int64(s.rng.IntN(600)), Tags: tags, Content: content,
+		PubKey: s.secret.PubKey(), Kind: nostr.KindText, CreatedAt: time.Now().Unix() - int64(s.rng.IntN(600)), Tags: tags,
+		Content: content,
 	}
 	event.ID, event.Sig = event.ComputeID(), s.sig
 	return event
@@ -58,7 +60,8 @@ func (s *socket) nested(levels int) []byte {
 	return []byte(`["REQ","nested",` + strings.Repeat(opening, levels))
 }
 
-// escaped is an EVENT frame whose content is n escapes, with half a surrogate pair at its end or not.
+// escaped is an EVENT frame whose content is n escapes, with half a surrogate pair at its end or
+// not.
 func (s *socket) escaped(n int) []byte {
 	escape := []string{`\ud83d\ude00`, `\u0000`, `\/`, `\\`, `\u00e9`}[s.rng.IntN(5)]
 	end := []string{"", `\ud83d`, `\ude00`, `\u12`, `\x`}[s.rng.IntN(5)]

@@ -25,7 +25,8 @@ const (
 	member                   // a WebSocket that has authenticated
 )
 
-// socket is an attacker's connection. It writes frames as it likes, which no library would let it do.
+// socket is an attacker's connection. It writes frames as it likes, which no library would let it
+// do.
 type socket struct {
 	ctx    context.Context
 	conn   net.Conn
@@ -110,7 +111,8 @@ func (s *socket) proof(challenge string) []byte {
 	return wire.AppendClientAuth(nil, event.AppendJSON(nil))
 }
 
-// sign signs with the attacker's key, which is none in one of 2^128 cases, when the event stays unsigned.
+// sign signs with the attacker's key, which is none in one of 2^128 cases, when the event stays
+// unsigned.
 func (s *socket) sign(event *nostr.Event) { _ = event.Sign(s.secret) }
 
 // read reads one short text frame.

@@ -1,9 +1,9 @@
-// Package crowd is a crowd of subscribers of one server, and those who publish to them: it measures how fast, how soon
-// and how completely messages reach everybody. It speaks Nostr and the protocol of Centrifugo, so that unlike servers
-// are measured by the same client.
+// Package crowd is a crowd of subscribers of one server, and those who publish to them: it measures
+// how fast, how soon and how completely messages reach everybody. It speaks Nostr and the protocol
+// of Centrifugo, so that unlike servers are measured by the same client.
 //
-// A Crowd owns its sockets and a goroutine for each; Close ends and waits for them. Flood and Paced are not to be called
-// at the same time.
+// A Crowd owns its sockets and a goroutine for each; Close ends and waits for them. Flood and Paced
+// are not to be called at the same time.
 package crowd
 
 import (
@@ -35,8 +35,8 @@ func (c Config) fan() int { return c.Subscribers * c.Each / c.Topics }
 
 // Crowd is connected and subscribed.
 type Crowd struct {
-	// Began is called in every round when its messages are made, which may take longer than to send them, and the first is
-	// about to be sent; nil if nobody wants to know. An error ends the round.
+	// Began is called in every round when its messages are made, which may take longer than to send
+	// them, and the first is about to be sent; nil if nobody wants to know. An error ends the round.
 	Began func() error
 
 	cfg        Config
@@ -79,9 +79,13 @@ type round struct {
 // Meet connects and subscribes everybody.
 func Meet(ctx context.Context, cfg Config) (_ *Crowd, err error) {
 	if cfg.Subscribers*cfg.Each%cfg.Topics != 0 {
-		return nil, fmt.Errorf("%d subscribers of %d topics each do not share %d topics evenly", cfg.Subscribers, cfg.Each, cfg.Topics)
+		return nil, fmt.Errorf("%d subscribers of %d topics each do not share %d topics evenly", cfg.Subscribers,
+			cfg.Each, cfg.Topics)
 	}
-	c := &Crowd{cfg: cfg, topics: cfg.Names, listeners: make([]*listener, cfg.Subscribers), publishers: make([]*Socket, cfg.Publishers)}
+	c := &Crowd{
+		cfg: cfg, topics: cfg.Names, listeners: make([]*listener, cfg.Subscribers),
+		publishers: make([]*Socket, cfg.Publishers),
+	}
 	defer func() {
 		if err != nil {
 			c.Close()
@@ -158,7 +162,8 @@ func (c *Crowd) enter(ctx context.Context) (*Socket, error) {
 	return s, nil
 }
 
-// Cut is how many subscribers the server has closed the connection of so far. What they do not get is lost.
+// Cut is how many subscribers the server has closed the connection of so far. What they do not get
+// is lost.
 func (c *Crowd) Cut() int { return int(c.cut.Load()) }
 
 // Close ends all connections.
@@ -273,7 +278,8 @@ func (l *listener) take(r *round, n int, now int64) bool {
 	return true
 }
 
-// delivered lets publishers go on when all subscribers have a message, and ends the round with the last delivery.
+// delivered lets publishers go on when all subscribers have a message, and ends the round with the
+// last delivery.
 func (r *round) delivered(n, now int64) {
 	total := r.total.Add(n)
 	r.last.Store(now)
@@ -303,8 +309,9 @@ type Result struct {
 // patience is how long nothing may arrive before what is missing counts as lost.
 const patience = 10 * time.Second
 
-// Flood publishes as many messages as the server takes in the given time, with at most so many deliveries outstanding,
-// and waits for the last delivery. At most so many messages are published; they are made beforehand.
+// Flood publishes as many messages as the server takes in the given time, with at most so many
+// deliveries outstanding, and waits for the last delivery. At most so many messages are published;
+// they are made beforehand.
 func (c *Crowd) Flood(ctx context.Context, length time.Duration, outstanding, most int) (Result, error) {
 	r := &round{room: make(chan struct{}, max(outstanding/c.cfg.fan(), 2*c.cfg.Publishers))}
 	end := time.Now()
@@ -351,16 +358,19 @@ func (c *Crowd) Paced(ctx context.Context, messages int, perSecond float64) (Res
 	})
 }
 
-// run makes the messages, lets each publisher send its own when next says so, and gathers what arrived. The i-th message
-// is of publisher i modulo their number.
-func (c *Crowd) run(ctx context.Context, r *round, most int, begin func(), next func(ctx context.Context, i int) (bool, error)) (Result, error) {
+// run makes the messages, lets each publisher send its own when next says so, and gathers what
+// arrived. The i-th message is of publisher i modulo their number.
+func (c *Crowd) run(
+	ctx context.Context, r *round, most int, begin func(), next func(ctx context.Context, i int) (bool, error),
+) (Result, error) {
 	r.first, r.fan, r.done = c.published, int64(c.cfg.fan()), make(chan struct{})
 	c.published += most
 	frames := make([][]byte, most)
 	for i := range frames {
 		var err error
 		n := r.first + i
-		if frames[i], err = c.cfg.Dialect.Message(c.publishers[i%len(c.publishers)], n, c.topics[n%len(c.topics)]); err != nil {
+		if frames[i], err = c.cfg.Dialect.Message(c.publishers[i%len(c.publishers)], n,
+			c.topics[n%len(c.topics)]); err != nil {
 			return Result{}, err
 		}
 	}

@@ -19,8 +19,8 @@ type Dialect interface {
 	Found(s *Socket, topics []string) error
 	// Subscribe subscribes to topics and waits until the server has said that it did.
 	Subscribe(s *Socket, topics []string) error
-	// Message is the n-th message that s publishes, to topic; its payload holds Marker(n). Of about the same size in
-	// every dialect.
+	// Message is the n-th message that s publishes, to topic; its payload holds Marker(n). Of about
+	// the same size in every dialect.
 	Message(s *Socket, n int, topic string) ([]byte, error)
 	// Refused is an error if payload refuses a Message.
 	Refused(payload []byte) error
@@ -43,7 +43,8 @@ const text = "the quick brown fox jumps over the lazy dog, and the dog does not 
 type Nostr struct {
 	// Auth is whether it does.
 	Auth bool
-	// Channels is whether topics are channels (NIP-29), each a topic of its own to the relay; otherwise they are `t` tags.
+	// Channels is whether topics are channels (NIP-29), each a topic of its own to the relay;
+	// otherwise they are `t` tags.
 	Channels bool
 }
 
@@ -93,7 +94,8 @@ func (d Nostr) Found(s *Socket, topics []string) error {
 	}
 	for _, topic := range topics {
 		event := nostr.Event{
-			Kind: nostr.KindCreateGroup, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"h", topic}, {"name", topic}, {"public"}},
+			Kind: nostr.KindCreateGroup, CreatedAt: time.Now().Unix(),
+			Tags: nostr.Tags{{"h", topic}, {"name", topic}, {"public"}},
 		}
 		if err := event.Sign(s.secret); err != nil {
 			return err
@@ -170,7 +172,8 @@ func (d Nostr) Refused(payload []byte) error {
 // Idle implements Dialect: relays ping in WebSocket.
 func (d Nostr) Idle(*Socket, []byte) error { return nil }
 
-// Centrifugo is the client protocol of Centrifugo in JSON; one frame may carry several replies, a line each.
+// Centrifugo is the client protocol of Centrifugo in JSON; one frame may carry several replies, a
+// line each.
 type Centrifugo struct{}
 
 type command struct {
@@ -214,14 +217,18 @@ func (Centrifugo) Subscribe(s *Socket, topics []string) error {
 	return nil
 }
 
-// sized is what makes a message about as long as a signed event with the same text: id, key and signature.
+// sized is what makes a message about as long as a signed event with the same text: id, key and
+// signature.
 var sized = strings.Repeat("0123456789abcdef", 16)
 
 // Message implements Dialect.
 func (Centrifugo) Message(_ *Socket, n int, topic string) ([]byte, error) {
 	return json.Marshal(command{ID: 1000 + n, Publish: map[string]any{
 		"channel": topic,
-		"data":    map[string]any{"content": Marker(n) + " " + text, "kind": 1, "created_at": time.Now().Unix(), "sig": sized, "tags": [][]string{{"t", topic}}},
+		"data": map[string]any{
+			"content": Marker(n) + " " + text, "kind": 1, "created_at": time.Now().Unix(), "sig": sized,
+			"tags": [][]string{{"t", topic}},
+		},
 	}})
 }
 

@@ -21,9 +21,9 @@ var errClosed = errors.New("closed by the server")
 // handshakeTime bounds what is done before a socket listens.
 const handshakeTime = 30 * time.Second
 
-// Socket is a WebSocket client that costs next to nothing to read from, so that on a busy machine the server is
-// measured and not the client: frames are looked at where they were read, nothing is allocated for one. Reading
-// is for one goroutine, writing for any.
+// Socket is a WebSocket client that costs next to nothing to read from, so that on a busy machine
+// the server is measured and not the client: frames are looked at where they were read, nothing is
+// allocated for one. Reading is for one goroutine, writing for any.
 type Socket struct {
 	conn   net.Conn
 	url    string
@@ -87,7 +87,8 @@ func (s *Socket) write(opcode byte, payload []byte) error {
 	return err
 }
 
-// Next returns the payload of the next message, which is valid until the following call. Pings are answered.
+// Next returns the payload of the next message, which is valid until the following call. Pings are
+// answered.
 func (s *Socket) Next() ([]byte, error) {
 	for {
 		payload, err := s.buffered()
@@ -137,7 +138,8 @@ func (s *Socket) fill() error {
 	return err
 }
 
-// buffered returns the next message that is there in full, nil if there is none. No server here sends fragments.
+// buffered returns the next message that is there in full, nil if there is none. No server here
+// sends fragments.
 func (s *Socket) buffered() ([]byte, error) {
 	for {
 		b := s.buf[s.start:s.end]

@@ -11,8 +11,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// What has come is told before anything else is waited for: a reader that waited first would tell of the last delivery of
-// a round never.
+// What has come is told before anything else is waited for: a reader that waited first would tell
+// of the last delivery of a round never.
 func TestEachTellsWhatIsThere(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()

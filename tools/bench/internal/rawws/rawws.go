@@ -1,5 +1,5 @@
-// Package rawws has what the clients of the benchmarks need of WebSocket (RFC 6455) and no library gives them: frames that
-// a server must refuse, and connections that cost next to nothing.
+// Package rawws has what the clients of the benchmarks need of WebSocket (RFC 6455) and no library
+// gives them: frames that a server must refuse, and connections that cost next to nothing.
 package rawws
 
 import (
@@ -24,8 +24,8 @@ const (
 // masked is the bit of the second byte that every frame of a client has.
 const masked = 0x80
 
-// Append appends a client's frame: first is its first byte, the final bit and the opcode. The mask is zeros, so that the
-// payload stands as it is.
+// Append appends a client's frame: first is its first byte, the final bit and the opcode. The mask
+// is zeros, so that the payload stands as it is.
 func Append(dst []byte, first byte, payload []byte) []byte {
 	dst = append(dst, first)
 	switch n := len(payload); {
@@ -39,11 +39,12 @@ func Append(dst []byte, first byte, payload []byte) []byte {
 	return append(append(dst, 0, 0, 0, 0), payload...)
 }
 
-// Upgrade asks the server at HOST:PORT for a WebSocket at path and reads its answer; what has come after that stays in r.
-// The key's answer is not checked: whoever uses this has started the server.
+// Upgrade asks the server at HOST:PORT for a WebSocket at path and reads its answer; what has come
+// after that stays in r. The key's answer is not checked: whoever uses this has started the server.
 func Upgrade(w io.Writer, r *bufio.Reader, addr, path string) error {
-	if _, err := io.WriteString(w, "GET "+path+" HTTP/1.1\r\nHost: "+addr+"\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
-		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"); err != nil {
+	if _, err := io.WriteString(w,
+		"GET "+path+" HTTP/1.1\r\nHost: "+addr+"\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
+			"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"); err != nil {
 		return err
 	}
 	resp, err := http.ReadResponse(r, nil)

@@ -11,10 +11,11 @@ import (
 const maxExamples = 5
 
 const (
-	// aftermath is how long the cluster may take to get over a fault. A fan-out node that is killed meanwhile says
-	// nothing about what the loss of one alone costs.
+	// aftermath is how long the cluster may take to get over a fault. A fan-out node that is killed
+	// meanwhile says nothing about what the loss of one alone costs.
 	aftermath = 5 * time.Second
-	// margin is how long before the next fault an event must have been acknowledged to be out of its reach.
+	// margin is how long before the next fault an event must have been acknowledged to be out of its
+	// reach.
 	margin = 500 * time.Millisecond
 )
 
@@ -23,19 +24,24 @@ const revoked = "restricted:"
 
 // Report is what was wrong in a run. Its counts may be added up over runs.
 type Report struct {
-	// Events were acknowledged, Ephemeral are those of them that are not kept; Deliveries are all EVENT frames.
+	// Events were acknowledged, Ephemeral are those of them that are not kept; Deliveries are all
+	// EVENT frames.
 	Events, Ephemeral, Deliveries int
-	// Missed, Duplicated, Forbidden and Stray count deliveries that should have been or should not; see the package.
+	// Missed, Duplicated, Forbidden and Stray count deliveries that should have been or should not;
+	// see the package.
 	Missed, Duplicated, Forbidden, Stray int
-	// Excused counts deliveries of ephemeral events that never came and that nobody can be sure of; see the package.
+	// Excused counts deliveries of ephemeral events that never came and that nobody can be sure of;
+	// see the package.
 	Excused int
 	// UnexplainedCloses counts subscriptions and connections.
 	UnexplainedCloses int
 	// Restarts counts connections whose gateway announced that it is being replaced.
 	Restarts int
-	// Pauses has a value for each subscription and each fan-out node that was killed while nothing else was broken.
+	// Pauses has a value for each subscription and each fan-out node that was killed while nothing
+	// else was broken.
 	Pauses []time.Duration
-	// Longest is the longest pause of all, whatever it came from, and LongestOf says in words whose it was.
+	// Longest is the longest pause of all, whatever it came from, and LongestOf says in words whose it
+	// was.
 	Longest   time.Duration
 	LongestOf string
 	// Examples say, in words, of the first of each fault what it was.
@@ -75,7 +81,8 @@ func (l *Log) checkAt(now time.Duration) Report {
 	return c.report
 }
 
-// explains reports whether something was done to a gateway that ends such a connection. Called with mu held.
+// explains reports whether something was done to a gateway that ends such a connection. Called with
+// mu held.
 func (l *Log) explains(e end) bool {
 	return slices.ContainsFunc(l.faults, func(f *fault) bool {
 		return f.action != Other && f.process == e.gateway && f.from <= e.at && e.dialled <= f.until
@@ -141,18 +148,20 @@ func (c *check) period(s *Subscription, p *Period, r rights, first map[int]time.
 		}
 		if !r.sometime(from, d.at) {
 			c.report.Forbidden++
-			c.example("forbidden", "%s got %s of %s at %s, sent at %s, and was no member any more since before %s", s.reader, d.id, s.topic,
+			c.example("forbidden", "%s got %s of %s at %s, sent at %s, and was no member any more since before %s",
+				s.reader, d.id, s.topic,
 				at(d.at), at(c.log.events[d.event].sent), at(from))
 		}
 	}
 	if p.closed != never && p.eose != never && !c.closeExplained(p, r) {
 		c.report.UnexplainedCloses++
-		c.example("unexplained", "CLOSED %q for %s of %s at %s, through %s", p.message, s.reader, s.topic, at(p.closed), p.gateway)
+		c.example("unexplained", "CLOSED %q for %s of %s at %s, through %s", p.message, s.reader, s.topic,
+			at(p.closed), p.gateway)
 	}
 }
 
-// closeExplained reports whether the reader lost its right before the CLOSED came. That it has it again by then
-// is no reason for the relay to be silent.
+// closeExplained reports whether the reader lost its right before the CLOSED came. That it has it
+// again by then is no reason for the relay to be silent.
 func (c *check) closeExplained(p *Period, r rights) bool {
 	return strings.HasPrefix(p.message, revoked) && slices.ContainsFunc(r.changes, func(ch change) bool {
 		return !ch.member && ch.sent <= p.closed && p.requested <= ch.acked
@@ -185,7 +194,8 @@ func (c *check) missed(s *Subscription, r rights, first map[int]time.Duration) {
 		if e.ephemeral {
 			what = "an ephemeral event"
 		}
-		c.example("missed", "%s of %s never got %s that was sent at %s and acknowledged at %s", s.reader, s.topic, what, at(e.sent), at(e.acked))
+		c.example("missed", "%s of %s never got %s that was sent at %s and acknowledged at %s", s.reader, s.topic, what,
+			at(e.sent), at(e.acked))
 	}
 }
 
@@ -224,10 +234,11 @@ func (c *check) pauses(s *Subscription, first map[int]time.Duration) {
 	}
 }
 
-// story says how an event came, so that somebody who sees a long pause knows whether it was the relay's or was spent on a
-// new connection.
+// story says how an event came, so that somebody who sees a long pause knows whether it was the
+// relay's or was spent on a new connection.
 func (c *check) story(s *Subscription, event int, came time.Duration) string {
-	text := fmt.Sprintf("%s of %s got at %s what was acknowledged at %s", s.reader, s.topic, at(came), at(c.log.events[event].acked))
+	text := fmt.Sprintf("%s of %s got at %s what was acknowledged at %s", s.reader, s.topic, at(came),
+		at(c.log.events[event].acked))
 	for _, p := range s.periods {
 		for _, d := range p.deliveries {
 			if d.event != event || d.at != came {
@@ -237,7 +248,8 @@ func (c *check) story(s *Subscription, event int, came time.Duration) string {
 			if !d.live {
 				how = "in its history"
 			}
-			return fmt.Sprintf("%s, %s, through %s, dialled at %s and asked at %s", text, how, p.gateway, at(p.dialled), at(p.requested))
+			return fmt.Sprintf("%s, %s, through %s, dialled at %s and asked at %s", text, how, p.gateway, at(p.dialled),
+				at(p.requested))
 		}
 	}
 	return text
@@ -246,7 +258,8 @@ func (c *check) story(s *Subscription, event int, came time.Duration) string {
 // span is a part of a run.
 type span struct{ from, until time.Duration }
 
-// kills returns when fan-out nodes were killed while nothing else was broken, each until the next fault comes near.
+// kills returns when fan-out nodes were killed while nothing else was broken, each until the next
+// fault comes near.
 func (c *check) kills() []span {
 	var spans []span
 	for _, f := range c.log.faults {

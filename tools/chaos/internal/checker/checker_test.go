@@ -157,9 +157,13 @@ func TestForbidden(t *testing.T) {
 		"sent before the removal, live":                {sent: 4, acked: 4.5, live: true, requested: 3, arrived: 7},
 		"acknowledged while the removal was under way": {sent: 5.2, acked: 5.8, live: true, requested: 3, arrived: 7},
 		"sent before the OK of the removal":            {sent: 5.9, acked: 8, live: true, requested: 3, arrived: 8},
-		"sent after the OK of the removal":             {sent: 6.1, acked: 6.2, live: true, requested: 3, arrived: 6.3, want: wrong{forbidden: 1}},
-		"history asked for before the removal":         {sent: 3, acked: 3.5, requested: 4.9, arrived: 7},
-		"history asked for after the removal":          {sent: 3, acked: 3.5, requested: 6.5, arrived: 7, want: wrong{forbidden: 1}},
+		"sent after the OK of the removal": {
+			sent: 6.1, acked: 6.2, live: true, requested: 3, arrived: 6.3, want: wrong{forbidden: 1},
+		},
+		"history asked for before the removal": {sent: 3, acked: 3.5, requested: 4.9, arrived: 7},
+		"history asked for after the removal": {
+			sent: 3, acked: 3.5, requested: 6.5, arrived: 7, want: wrong{forbidden: 1},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := tell(t)
@@ -337,11 +341,13 @@ func TestPauses(t *testing.T) {
 	r := s.check(20)
 	require.Equal(t, []time.Duration{sec(0.5), sec(2)}, r.Pauses, "of bob alone")
 	require.Equal(t, sec(3.2), r.Longest.Round(time.Millisecond))
-	require.Equal(t, "bob of lobby got at 15s what was acknowledged at 11.8s, live, through gateway-1, dialled at 1s and asked at 1s", r.LongestOf)
+	require.Equal(t, "bob of lobby got at 15s what was acknowledged at 11.8s, live, through gateway-1, dialled "+
+		"at 1s and asked at 1s", r.LongestOf)
 	require.True(t, r.Right())
 }
 
-// An ephemeral event is sent at 10 and acknowledged at 11, and does not come to who listens from 1 on.
+// An ephemeral event is sent at 10 and acknowledged at 11, and does not come to who listens from 1
+// on.
 func TestWhatIsNotKept(t *testing.T) {
 	for name, c := range map[string]struct {
 		happens func(*story, *Period)

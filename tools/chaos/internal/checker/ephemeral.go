@@ -6,11 +6,13 @@ import (
 	"time"
 )
 
-// held is how long the relay holds an ephemeral event for fan-out nodes that come late, by its stream's age limit.
+// held is how long the relay holds an ephemeral event for fan-out nodes that come late, by its
+// stream's age limit.
 const held = time.Minute
 
-// owedLive says of an ephemeral event that never came whether the subscription must have got it; or whether it would have been
-// owed, but for what was done to the cluster. It is neither to who had no subscription when it was sent. See the package for why.
+// owedLive says of an ephemeral event that never came whether the subscription must have got it; or
+// whether it would have been owed, but for what was done to the cluster. It is neither to who had
+// no subscription when it was sent. See the package for why.
 func (c *check) owedLive(s *Subscription, r rights, e *event) (owed, excused bool) {
 	if !r.throughout(e.sent, c.now) {
 		return false, false
@@ -27,8 +29,8 @@ func (c *check) owedLive(s *Subscription, r rights, e *event) (owed, excused boo
 	return owed, !owed
 }
 
-// loss returns when the stream that may hold an event was first about to be lost, never if it was not. What was sent
-// after NATS had ended is in the next one.
+// loss returns when the stream that may hold an event was first about to be lost, never if it was
+// not. What was sent after NATS had ended is in the next one.
 func (c *check) loss(e *event) time.Duration {
 	first := never
 	for _, f := range c.log.faults {
@@ -39,8 +41,8 @@ func (c *check) loss(e *event) time.Duration {
 	return first
 }
 
-// overtaken reports whether an ephemeral event that was sent after the OK of another one came before a moment. One stream holds
-// both, in this order, so the other one has been passed over.
+// overtaken reports whether an ephemeral event that was sent after the OK of another one came
+// before a moment. One stream holds both, in this order, so the other one has been passed over.
 func (c *check) overtaken(p *Period, e *event, until time.Duration) bool {
 	return slices.ContainsFunc(p.deliveries, func(d delivery) bool {
 		if d.event == unknown || d.at >= until || !d.live {

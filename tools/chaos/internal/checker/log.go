@@ -73,8 +73,8 @@ func New() *Log {
 // Now is the time since the run began.
 func (l *Log) Now() time.Duration { return time.Since(l.start) }
 
-// Publishing notes that an event of a topic, made at a Unix second, is about to be sent for the first time. An ephemeral one
-// is passed on and not kept.
+// Publishing notes that an event of a topic, made at a Unix second, is about to be sent for the
+// first time. An ephemeral one is passed on and not kept.
 func (l *Log) Publishing(id nostr.ID, topic string, createdAt int64, ephemeral bool) {
 	l.publishing(id, topic, createdAt, ephemeral, l.Now())
 }
@@ -97,9 +97,10 @@ func (l *Log) acknowledged(id nostr.ID, at time.Duration) {
 	}
 }
 
-// Changing notes that a reader is about to be added to a private channel or removed from it; the result is to
-// be called when the relay has acknowledged it. Changes of one membership follow each other, each after the
-// acknowledgement of the one before. A topic that has no changes at all can be read by everybody.
+// Changing notes that a reader is about to be added to a private channel or removed from it; the
+// result is to be called when the relay has acknowledged it. Changes of one membership follow each
+// other, each after the acknowledgement of the one before. A topic that has no changes at all can
+// be read by everybody.
 func (l *Log) Changing(reader, channel string, member bool) (acknowledged func()) {
 	i := l.changing(reader, channel, member, l.Now())
 	return func() { l.changed(reader, channel, i, l.Now()) }
@@ -119,8 +120,8 @@ func (l *Log) changed(reader, channel string, i int, at time.Duration) {
 	l.members[membership{reader, channel}][i].acked = at
 }
 
-// Breaking notes that something is about to be done to a process, or to a link; the result is to be called when it is done:
-// when the process is gone, or works again.
+// Breaking notes that something is about to be done to a process, or to a link; the result is to be
+// called when it is done: when the process is gone, or works again.
 func (l *Log) Breaking(action Action, process string) (done func()) {
 	f := &fault{action: action, process: process, from: l.Now(), until: never}
 	l.mu.Lock()
@@ -170,7 +171,8 @@ type delivery struct {
 // unknown is the index of an event that nobody in the run has published.
 const unknown = -1
 
-// Subscribe adds a subscription. Its reader may see a private topic only while it is a member, any other always.
+// Subscribe adds a subscription. Its reader may see a private topic only while it is a member, any
+// other always.
 func (l *Log) Subscribe(reader, topic string, private bool) *Subscription {
 	s := &Subscription{log: l, reader: reader, topic: topic, private: private}
 	l.mu.Lock()
@@ -179,14 +181,16 @@ func (l *Log) Subscribe(reader, topic string, private bool) *Subscription {
 	return s
 }
 
-// Request notes that the subscription is about to be asked for, from the Unix second since on, on a connection
-// to a gateway that was begun at dialled.
+// Request notes that the subscription is about to be asked for, from the Unix second since on, on a
+// connection to a gateway that was begun at dialled.
 func (s *Subscription) Request(gateway string, dialled time.Duration, since int64) *Period {
 	return s.request(gateway, dialled, since, s.log.Now())
 }
 
 func (s *Subscription) request(gateway string, dialled time.Duration, since int64, at time.Duration) *Period {
-	p := &Period{sub: s, gateway: gateway, dialled: dialled, since: since, requested: at, eose: never, closed: never, ended: never}
+	p := &Period{
+		sub: s, gateway: gateway, dialled: dialled, since: since, requested: at, eose: never, closed: never, ended: never,
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.periods = append(s.periods, p)
@@ -228,16 +232,16 @@ func (p *Period) Ended(at time.Duration) {
 	p.ended = at
 }
 
-// Disconnected notes that the relay, or what lies between, has ended a connection to a gateway which was
-// authenticated and had been begun at dialled. why is what the client saw.
+// Disconnected notes that the relay, or what lies between, has ended a connection to a gateway
+// which was authenticated and had been begun at dialled. why is what the client saw.
 func (l *Log) Disconnected(gateway string, dialled, at time.Duration, why string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ends = append(l.ends, end{gateway: gateway, dialled: dialled, at: at, why: why})
 }
 
-// Restarted notes that a gateway has ended a connection with the announcement that it is being replaced, where that may
-// happen at any time. It explains itself.
+// Restarted notes that a gateway has ended a connection with the announcement that it is being
+// replaced, where that may happen at any time. It explains itself.
 func (l *Log) Restarted() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,9 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// model is a relay that does everything right, at random moments: it commits events and changes of members at some
-// moment between their sending and their OK, delivers events to who may read at the commit and at the delivery,
-// and answers REQs from what is committed. One public topic, one private.
+// model is a relay that does everything right, at random moments: it commits events and changes of
+// members at some moment between their sending and their OK, delivers events to who may read at the
+// commit and at the delivery, and answers REQs from what is committed. One public topic, one
+// private.
 type model struct {
 	*story
 	random  *rand.Rand
@@ -90,8 +91,8 @@ func (m *model) may(reader, topic string, at time.Duration) bool {
 	return may
 }
 
-// read subscribes: every now and then the connection ends and the client asks for everything again. It returns
-// all periods.
+// read subscribes: every now and then the connection ends and the client asks for everything again.
+// It returns all periods.
 func (m *model) read(reader, topic string) []*Period {
 	s := m.Subscribe(reader, topic, topic == "private")
 	var periods []*Period
@@ -142,7 +143,8 @@ func (m *model) serve(s *Subscription, at, end time.Duration) *Period {
 	return p
 }
 
-// Whatever a relay that does everything right does, it is right; and what it does wrong once is found once.
+// Whatever a relay that does everything right does, it is right; and what it does wrong once is
+// found once.
 func TestARelayThatIsRightIsFoundRight(t *testing.T) {
 	for seed := range uint64(50) {
 		m := newModel(t, seed)
@@ -189,8 +191,8 @@ func (m *model) lose(periods []*Period) int {
 	}
 }
 
-// leak delivers an event that was sent while a reader certainly was out, before it comes back; false when there is
-// none.
+// leak delivers an event that was sent while a reader certainly was out, before it comes back;
+// false when there is none.
 func (m *model) leak(p *Period) bool {
 	changes := m.Log.members[membership{p.sub.reader, "private"}]
 	for i, e := range m.events {
@@ -199,7 +201,8 @@ func (m *model) leak(p *Period) bool {
 			if n+1 < len(changes) {
 				back = changes[n+1].sent
 			}
-			came := slices.ContainsFunc(p.deliveries, func(d delivery) bool { return d.event == i }) // it was committed after the return
+			// it was committed after the return
+			came := slices.ContainsFunc(p.deliveries, func(d delivery) bool { return d.event == i })
 			if e.topic == "private" && e.sent > changes[n].acked && e.sent+time.Millisecond < back && !came {
 				p.deliveries = append(p.deliveries, delivery{event: i, id: id(i + 1), at: e.sent + time.Millisecond, live: true})
 				return true

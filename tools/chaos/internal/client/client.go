@@ -1,9 +1,9 @@
 // Package client is one connection of a Nostr client: authenticated, over a real socket.
 //
-// A reader goroutine stamps every frame with the time it came at and gives it to whoever waits for it: verdicts to
-// Submit, everything else to Frames. Who does not read Frames holds the relay back, as a client that does not read
-// would; only connections that have no subscriptions may leave it alone. The methods may be called by any
-// goroutine.
+// A reader goroutine stamps every frame with the time it came at and gives it to whoever waits for
+// it: verdicts to Submit, everything else to Frames. Who does not read Frames holds the relay back,
+// as a client that does not read would; only connections that have no subscriptions may leave it
+// alone. The methods may be called by any goroutine.
 package client
 
 import (
@@ -23,7 +23,8 @@ import (
 const (
 	// dialTimeout bounds the connection and its authentication together.
 	dialTimeout = 15 * time.Second
-	// submitTimeout is longer than a relay takes to say that it cannot; writeTimeout bounds one frame to it.
+	// submitTimeout is longer than a relay takes to say that it cannot; writeTimeout bounds one frame
+	// to it.
 	submitTimeout = 20 * time.Second
 	writeTimeout  = 10 * time.Second
 	readLimit     = 1 << 20
@@ -78,7 +79,8 @@ type Conn struct {
 func Dial(ctx context.Context, o Options) (*Conn, error) {
 	dialling, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	ws, _, err := websocket.Dial(dialling, "ws://"+o.Address, &websocket.DialOptions{ //nolint:bodyclose // the library says that it needs no closing
+	//nolint:bodyclose // the library says that it needs no closing
+	ws, _, err := websocket.Dial(dialling, "ws://"+o.Address, &websocket.DialOptions{
 		Host: o.Host, HTTPClient: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
 	})
 	if err != nil {
@@ -162,8 +164,8 @@ func (c *Conn) decide(frame wire.RelayFrame) {
 	}
 }
 
-// Submit sends an event and waits for the verdict. An error that is ErrGone says that the connection has ended
-// without one.
+// Submit sends an event and waits for the verdict. An error that is ErrGone says that the
+// connection has ended without one.
 func (c *Conn) Submit(ctx context.Context, event *nostr.Event) (Verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, submitTimeout)
 	defer cancel()
@@ -213,7 +215,8 @@ func (c *Conn) Gone() <-chan struct{} { return c.gone }
 // Err returns why the connection has ended, once Gone is closed.
 func (c *Conn) Err() error { return c.err }
 
-// Restarted reports whether the relay has ended the connection with 1012, service restart, once Gone is closed.
+// Restarted reports whether the relay has ended the connection with 1012, service restart, once
+// Gone is closed.
 func (c *Conn) Restarted() bool {
 	return websocket.CloseStatus(c.err) == websocket.StatusServiceRestart
 }

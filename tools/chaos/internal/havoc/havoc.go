@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// readyTimeout bounds the wait until everything runs again after a run, readyInterval is the time between two looks.
+	// readyTimeout bounds the wait until everything runs again after a run, readyInterval is the time
+	// between two looks.
 	readyTimeout  = 2 * time.Minute
 	readyInterval = 50 * time.Millisecond
 )
@@ -50,8 +51,9 @@ func New(cluster Cluster, links *Links, log *checker.Log, note *slog.Logger) *Ha
 	return &Havoc{cluster: cluster, links: links, log: log, note: note, turn: make(map[string]int)}
 }
 
-// Do does the steps that come within length, and returns at its end, or at that of ctx. What still goes on then is
-// ended, so that everything can be reached and nothing is frozen. Errors are of what could not be done.
+// Do does the steps that come within length, and returns at its end, or at that of ctx. What still
+// goes on then is ended, so that everything can be reached and nothing is frozen. Errors are of
+// what could not be done.
 func (h *Havoc) Do(ctx context.Context, steps []scenario.Step, length time.Duration) error {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, length)
@@ -171,7 +173,8 @@ func (h *Havoc) join(ctx context.Context, name string) error {
 	return h.cluster.Join(context.WithoutCancel(ctx), name)
 }
 
-// processes returns those that a target means at the moment. The next of a service is one that runs.
+// processes returns those that a target means at the moment. The next of a service is one that
+// runs.
 func (h *Havoc) processes(t scenario.Target) []string {
 	if t.Process != "" {
 		return []string{t.Process}
@@ -187,7 +190,8 @@ func (h *Havoc) processes(t scenario.Target) []string {
 	return running[n%len(running) : n%len(running)+1]
 }
 
-// Restore brings back the processes that ran at first, stops those that did not, and returns when all are ready.
+// Restore brings back the processes that ran at first, stops those that did not, and returns when
+// all are ready.
 func Restore(ctx context.Context, cluster Cluster, first map[string][]string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()

@@ -89,13 +89,22 @@ func TestStepsAreDoneInTime(t *testing.T) {
 		steps string
 		want  []string
 	}{
-		"in turn":           {"  - {every: 3s, kill: next fanout}", []string{"3s kill fanout-1", "6s kill fanout-2", "9s kill fanout-1"}},
-		"all":               {"  - {at: 1s, kill: fanout}", []string{"1s kill fanout-1", "1s kill fanout-2"}},
-		"one":               {"  - {at: 1s, kill: nats}", []string{"1s kill nats"}},
-		"frozen":            {"  - {at: 1s, pause: fanout, for: 2s}", []string{"1s pause fanout-1", "1s pause fanout-2", "3s resume fanout-1", "3s resume fanout-2"}},
+		"in turn": {
+			"  - {every: 3s, kill: next fanout}", []string{"3s kill fanout-1", "6s kill fanout-2", "9s kill fanout-1"},
+		},
+		"all": {"  - {at: 1s, kill: fanout}", []string{"1s kill fanout-1", "1s kill fanout-2"}},
+		"one": {"  - {at: 1s, kill: nats}", []string{"1s kill nats"}},
+		"frozen": {
+			"  - {at: 1s, pause: fanout, for: 2s}",
+			[]string{"1s pause fanout-1", "1s pause fanout-2", "3s resume fanout-1", "3s resume fanout-2"},
+		},
 		"frozen at the end": {"  - {at: 7s, pause: fanout-2, for: 5s}", []string{"7s pause fanout-2", "10s resume fanout-2"}},
-		"rolled":            {"  - {at: 1s, roll: fanout}", []string{"1s leave fanout-1", "1s join fanout-1", "1s leave fanout-2", "1s join fanout-2"}},
-		"only those that run": {"  - {at: 1s, remove: fanout-1}\n  - {at: 2s, kill: fanout}\n  - {at: 3s, add: fanout-3}\n  - {at: 4s, kill: fanout}", []string{
+		"rolled": {
+			"  - {at: 1s, roll: fanout}",
+			[]string{"1s leave fanout-1", "1s join fanout-1", "1s leave fanout-2", "1s join fanout-2"},
+		},
+		"only those that run": {"  - {at: 1s, remove: fanout-1}\n  - {at: 2s, kill: fanout}\n  - {at: 3s, add: " +
+			"fanout-3}\n  - {at: 4s, kill: fanout}", []string{
 			"1s leave fanout-1", "2s kill fanout-2", "3s join fanout-3", "4s kill fanout-2", "4s kill fanout-3",
 		}},
 	} {

@@ -8,8 +8,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 )
 
-// Links are the connections between processes that can be cut: a proxy for each pair of processes whose link some
-// scenario names. Via is called before anything runs, by one goroutine; everything else by any afterwards.
+// Links are the connections between processes that can be cut: a proxy for each pair of processes
+// whose link some scenario names. Via is called before anything runs, by one goroutine; everything
+// else by any afterwards.
 type Links struct {
 	ctx     context.Context // of the proxies' life, which Close ends
 	wanted  []pair          // of services
@@ -32,7 +33,8 @@ func NewLinks(ctx context.Context, scenarios []*scenario.Scenario) *Links {
 	return l
 }
 
-// Via returns where a process is to connect in order to reach another at its address; see topology.Config.
+// Via returns where a process is to connect in order to reach another at its address; see
+// topology.Config.
 func (l *Links) Via(from, to, address string) (string, error) {
 	if !slices.Contains(l.wanted, pair{service(from), service(to)}) {
 		return address, nil

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// dials bounds the connections that are being made, so that a gateway that died is not replaced by a stampede of
-	// handshakes that take longer than it allows.
+	// dials bounds the connections that are being made, so that a gateway that died is not replaced by
+	// a stampede of handshakes that take longer than it allows.
 	dials = 32
 	// setUp is how many of the owner's commands are on their way at once.
 	setUp = 16
@@ -37,8 +37,9 @@ type Config struct {
 	// Gateways are tried in turn. Host is the community's authority.
 	Gateways []Gateway
 	Host     string
-	// Restarts says that gateways may be replaced at any time: a connection that one ends with 1012 ends as it should. So may NATS
-	// be, and nobody says when: then nothing ephemeral is published, because it could not be judged.
+	// Restarts says that gateways may be replaced at any time: a connection that one ends with 1012
+	// ends as it should. So may NATS be, and nobody says when: then nothing ephemeral is published,
+	// because it could not be judged.
 	Restarts bool
 	// Load is how much.
 	Load scenario.Load
@@ -101,8 +102,9 @@ func (l *Load) dial(ctx context.Context, to Gateway, key *nostr.SecretKey) (*cli
 	return client.Dial(ctx, client.Options{Address: to.Address, Host: l.cfg.Host, Key: key, Now: l.cfg.Log.Now})
 }
 
-// Prepare makes the channels and their members, and returns when every subscription has had its EOSE. Close must be
-// called, also after an error; the subscribers go on until then, whatever becomes of ctx.
+// Prepare makes the channels and their members, and returns when every subscription has had its
+// EOSE. Close must be called, also after an error; the subscribers go on until then, whatever
+// becomes of ctx.
 func (l *Load) Prepare(ctx context.Context) error {
 	living, stop := context.WithCancel(context.WithoutCancel(ctx))
 	l.stop = stop
@@ -167,14 +169,16 @@ func (l *Load) populate(ctx context.Context) error {
 	return adding.Wait()
 }
 
-// change adds a reader to a private channel or removes it, and returns when the relay has said that it is so.
+// change adds a reader to a private channel or removes it, and returns when the relay has said that
+// it is so.
 func (l *Load) change(ctx context.Context, t *topic, s *subscriber, member bool) error {
 	kind := nostr.KindRemoveUser
 	if member {
 		kind = nostr.KindPutUser
 	}
 	// The content makes it another event than the last one of its sort, even in the same second.
-	event, err := l.sign(l.owner.key, kind, t.name, strconv.FormatInt(l.published.Add(1), 10), nostr.Tag{"p", s.key.PubKey().String()})
+	event, err := l.sign(l.owner.key, kind, t.name, strconv.FormatInt(l.published.Add(1), 10),
+		nostr.Tag{"p", s.key.PubKey().String()})
 	if err != nil {
 		return err
 	}
@@ -193,7 +197,9 @@ func (l *Load) change(ctx context.Context, t *topic, s *subscriber, member bool)
 }
 
 // sign makes an event of now. channel is its h tag unless it is empty.
-func (l *Load) sign(key *nostr.SecretKey, kind nostr.Kind, channel, content string, tags ...nostr.Tag) (*nostr.Event, error) {
+func (l *Load) sign(
+	key *nostr.SecretKey, kind nostr.Kind, channel, content string, tags ...nostr.Tag,
+) (*nostr.Event, error) {
 	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{}, Content: content}
 	if channel != "" {
 		event.Tags = append(event.Tags, nostr.Tag{"h", channel})

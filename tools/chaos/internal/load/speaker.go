@@ -25,8 +25,8 @@ type speaker struct {
 	conn *client.Conn
 }
 
-// publish sends an event until it is accepted, at the latest until ctx ends. An error that is not ctx's says that
-// the relay does not want the event.
+// publish sends an event until it is accepted, at the latest until ctx ends. An error that is not
+// ctx's says that the relay does not want the event.
 func (s *speaker) publish(ctx context.Context, event *nostr.Event) error {
 	for {
 		conn, err := s.connection(ctx)
@@ -37,7 +37,8 @@ func (s *speaker) publish(ctx context.Context, event *nostr.Event) error {
 		switch {
 		case err == nil && verdict.OK:
 			return nil
-		case err == nil && !strings.HasPrefix(verdict.Message, "error:") && !strings.HasPrefix(verdict.Message, "rate-limited:"):
+		case err == nil && !strings.HasPrefix(verdict.Message, "error:") &&
+			!strings.HasPrefix(verdict.Message, "rate-limited:"):
 			return fmt.Errorf("the relay refuses an event of kind %d: %s", event.Kind, verdict.Message)
 		}
 		if pause(ctx, retryPause) != nil {

@@ -15,11 +15,13 @@ import (
 	"github.com/apiary-relay/apiary/tools/chaos/internal/client"
 )
 
-// overlap is how far before the newest event that it has a client asks again: events of a topic are not accepted in
-// the order in which they were made, nor always delivered in the order in which they were accepted.
+// overlap is how far before the newest event that it has a client asks again: events of a topic are
+// not accepted in the order in which they were made, nor always delivered in the order in which
+// they were accepted.
 const overlap = 60 * time.Second
 
-// subscriber is one user with one connection at a time. Only member is used by others than its goroutine.
+// subscriber is one user with one connection at a time. Only member is used by others than its
+// goroutine.
 type subscriber struct {
 	load      *Load
 	name      string
@@ -52,10 +54,14 @@ func (l *Load) newSubscriber(n int, t *topic) (*subscriber, error) {
 		return nil, err
 	}
 	s := &subscriber{load: l, name: "subscriber " + strconv.Itoa(n+1), key: key, next: n, added: make(chan struct{}, 1)}
-	channel := nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat, nostr.KindTyping}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{t.name}}}}
+	channel := nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindChat, nostr.KindTyping},
+		Tags:  []nostr.TagCondition{{Name: 'h', Values: []string{t.name}}},
+	}
 	s.interest(channel, t)
 	if n%4 == 0 {
-		s.interest(nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Authors: []nostr.PubKey{l.owner.key.PubKey()}}, &topic{name: global})
+		s.interest(nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Authors: []nostr.PubKey{l.owner.key.PubKey()}},
+			&topic{name: global})
 	}
 	return s, nil
 }
@@ -68,7 +74,8 @@ func (s *subscriber) interest(filter nostr.Filter, t *topic) {
 	})
 }
 
-// joined tells the subscriber that it is a member of its channel again, as a notification or a friend would.
+// joined tells the subscriber that it is a member of its channel again, as a notification or a
+// friend would.
 func (s *subscriber) joined() {
 	s.member.Store(true)
 	select {
@@ -100,9 +107,11 @@ func (s *subscriber) run(ctx context.Context) {
 	}
 }
 
-// converse asks for everything and takes what comes until the connection or ctx ends. It reports whether it was the
-// client that gave the connection up, because nothing could be written to it.
-func (s *subscriber) converse(ctx context.Context, conn *client.Conn, gateway string, dialled time.Duration) (given bool) {
+// converse asks for everything and takes what comes until the connection or ctx ends. It reports
+// whether it was the client that gave the connection up, because nothing could be written to it.
+func (s *subscriber) converse(
+	ctx context.Context, conn *client.Conn, gateway string, dialled time.Duration,
+) (given bool) {
 	now := s.load.cfg.Log.Now
 	requests := 0
 	defer func() {

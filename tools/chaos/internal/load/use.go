@@ -14,20 +14,23 @@ import (
 )
 
 const (
-	// tooOld is when an event without an OK is given up. What a client asks for again after a pause reaches back
-	// further than that (see overlap), so that an event which was accepted late is not missed for its age.
+	// tooOld is when an event without an OK is given up. What a client asks for again after a pause
+	// reaches back further than that (see overlap), so that an event which was accepted late is not
+	// missed for its age.
 	tooOld = 20 * time.Second
 	// window bounds the events of one publisher that wait for their OK.
 	window = 64
-	// ephemeralEvery is how many events of a channel there are for one that is ephemeral: somebody types.
+	// ephemeralEvery is how many events of a channel there are for one that is ephemeral: somebody
+	// types.
 	ephemeralEvery = 10
 	// finishing bounds the last change of members, after the end.
 	finishing = 2 * time.Minute
 )
 
-// Use publishes and changes members for as long as ctx lasts, and returns when everything that is on its way by then
-// has been acknowledged or given up. An error says that the relay refused something, or that a change of members
-// never was acknowledged: then nobody can say any more who is entitled to what.
+// Use publishes and changes members for as long as ctx lasts, and returns when everything that is
+// on its way by then has been acknowledged or given up. An error says that the relay refused
+// something, or that a change of members never was acknowledged: then nobody can say any more who
+// is entitled to what.
 func (l *Load) Use(ctx context.Context) error {
 	using, ctx := errgroup.WithContext(ctx)
 	for i := range l.cfg.Load.Publishers {
@@ -94,7 +97,8 @@ func (l *Load) publish(ctx context.Context, s *speaker, t *topic, kind nostr.Kin
 	return nil
 }
 
-// churn removes a channel's churners in turn and adds each again before the next is removed. The last one may stay out.
+// churn removes a channel's churners in turn and adds each again before the next is removed. The
+// last one may stay out.
 func (l *Load) churn(ctx context.Context, t *topic, first time.Duration) error {
 	if pause(ctx, first) != nil {
 		return nil
@@ -120,8 +124,9 @@ func (l *Load) churn(ctx context.Context, t *topic, first time.Duration) error {
 	}
 }
 
-// Mark removes the first member of each private channel that changes for good and then publishes the marks, one to
-// each, in order. It is done once, before Use. The error says when there are not enough such channels.
+// Mark removes the first member of each private channel that changes for good and then publishes
+// the marks, one to each, in order. It is done once, before Use. The error says when there are not
+// enough such channels.
 func (l *Load) Mark(ctx context.Context, marks ...string) error {
 	for _, t := range l.topics {
 		if len(marks) == 0 {

@@ -7,9 +7,9 @@
 //	  - {at: 10s, pause: fanout-1, for: 10s}
 //	  - {at: 5s, every: 20s, cut: gateway to next fanout, for: 5s}
 //
-// Every step is one action on its target, once at a time from the first event on, or every so often. Time is that of
-// the run; steps that begin at the same moment, or while others go on, are done at once. What is still going on at the
-// end of the run is ended there.
+// Every step is one action on its target, once at a time from the first event on, or every so
+// often. Time is that of the run; steps that begin at the same moment, or while others go on, are
+// done at once. What is still going on at the end of the run is ended there.
 //
 //	kill      kill -9; the process is started again at once
 //	wipe      kill -9 of nats, which is started again at once without its data
@@ -22,7 +22,7 @@
 //
 // Two steps should not cut or hold the same link at a time: the end of either heals it.
 //
-// A target is a process, such as fanout-2, nats or postgres; a service, such as fanout, which means all of its
-// processes; or "next" and a service, which means one of those that run, in turn. The package does nothing but
-// read and has no goroutines.
+// A target is a process, such as fanout-2, nats or postgres; a service, such as fanout, which means
+// all of its processes; or "next" and a service, which means one of those that run, in turn. The
+// package does nothing but read and has no goroutines.
 package scenario

@@ -19,7 +19,8 @@ const (
 	maxChannels    = 64
 	maxPublishers  = 64
 	maxRate        = 1000
-	// maxTopicRate keeps what a client asks for again after a pause below the 500 events that a relay returns.
+	// maxTopicRate keeps what a client asks for again after a pause below the 500 events that a relay
+	// returns.
 	maxTopicRate = 5
 )
 
@@ -35,21 +36,22 @@ type Scenario struct {
 	Steps []Step `yaml:"steps"`
 }
 
-// Load is who uses the relay. Subscribers are spread over the channels; each fourth also listens to what is in no
-// channel. All are members of the private channel that they listen to.
+// Load is who uses the relay. Subscribers are spread over the channels; each fourth also listens to
+// what is in no channel. All are members of the private channel that they listen to.
 type Load struct {
-	// Subscribers is the number of connections that listen, each with a key of its own; 500 by default.
+	// Subscribers is the number of connections that listen, each with a key of its own; 500 by
+	// default.
 	Subscribers int `yaml:"subscribers"`
 	// Publishers is the number of connections that publish; 4 by default.
 	Publishers int `yaml:"publishers"`
-	// Rate is how many events are published a second, spread over all topics; 36 by default, at most five for a topic. Of
-	// those in channels one in ten is ephemeral.
+	// Rate is how many events are published a second, spread over all topics; 36 by default, at most
+	// five for a topic. Of those in channels one in ten is ephemeral.
 	Rate int `yaml:"rate"`
 	// Public and Private are the number of channels of each sort; 4 by default.
 	Public  int `yaml:"public"`
 	Private int `yaml:"private"`
-	// Churners is how many subscribers of each private channel are removed and added all the while, in turn; 4 by
-	// default. The others stay.
+	// Churners is how many subscribers of each private channel are removed and added all the while, in
+	// turn; 4 by default. The others stay.
 	Churners int `yaml:"churners"`
 	// Churn is the time from one such change of a channel to the next; 500 ms by default.
 	Churn time.Duration `yaml:"churn"`
@@ -60,7 +62,9 @@ func (l *Load) Topics() int { return l.Public + l.Private + 1 }
 
 // Defaults is the load of a scenario that says nothing of it.
 func Defaults() Load {
-	return Load{Subscribers: 500, Publishers: 4, Rate: 36, Public: 4, Private: 4, Churners: 4, Churn: 500 * time.Millisecond}
+	return Load{
+		Subscribers: 500, Publishers: 4, Rate: 36, Public: 4, Private: 4, Churners: 4, Churn: 500 * time.Millisecond,
+	}
 }
 
 // Check says what is wrong with a load, after it was read or changed.

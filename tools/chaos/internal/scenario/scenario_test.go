@@ -37,7 +37,9 @@ steps:
 	require.Equal(t, scenario.Target{Service: "fanout", Next: true}, s.Steps[0].Target())
 	require.Equal(t, scenario.Target{Service: "ingest", Process: "ingest-2"}, s.Steps[1].Target())
 	require.Equal(t, scenario.Target{Service: "gateway"}, s.Steps[2].Target())
-	require.Equal(t, scenario.Link{From: scenario.Target{Service: "gateway"}, To: scenario.Target{Service: "fanout", Next: true}}, s.Steps[3].Link())
+	require.Equal(t, scenario.Link{
+		From: scenario.Target{Service: "gateway"}, To: scenario.Target{Service: "fanout", Next: true},
+	}, s.Steps[3].Link())
 	require.Equal(t, scenario.Target{Service: "postgres", Process: "postgres"}, s.Steps[4].Target())
 }
 
@@ -74,7 +76,10 @@ func TestTimes(t *testing.T) {
 	}{
 		{scenario.Step{At: 4 * time.Second}, []time.Duration{4 * time.Second}},
 		{scenario.Step{Every: 4 * time.Second}, []time.Duration{4 * time.Second, 8 * time.Second}},
-		{scenario.Step{At: time.Second, Every: 4 * time.Second}, []time.Duration{time.Second, 5 * time.Second, 9 * time.Second}},
+		{
+			scenario.Step{At: time.Second, Every: 4 * time.Second},
+			[]time.Duration{time.Second, 5 * time.Second, 9 * time.Second},
+		},
 		{scenario.Step{At: 10 * time.Second}, nil}, // the run is over
 	} {
 		require.Equal(t, c.want, c.step.Times(10*time.Second))

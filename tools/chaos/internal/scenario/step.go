@@ -26,7 +26,8 @@ const (
 
 // Step is something done at some time.
 type Step struct {
-	// At is when it is done first; Every by default. Every is the time from then on to the next; 0 is once.
+	// At is when it is done first; Every by default. Every is the time from then on to the next; 0 is
+	// once.
 	At    time.Duration `yaml:"at"`
 	Every time.Duration `yaml:"every"`
 	// For is how long Pause, Cut and Hold last.

@@ -46,7 +46,9 @@ func (c *localCommand) run(ctx context.Context, stdout io.Writer) error {
 }
 
 // topology starts a program on fresh data, runs the suite, and stops the program.
-func (c *localCommand) topology(ctx context.Context, stdout io.Writer, name, program string, args func(port, dir string) []string) (err error) {
+func (c *localCommand) topology(
+	ctx context.Context, stdout io.Writer, name, program string, args func(port, dir string) []string,
+) (err error) {
 	fmt.Fprintf(stdout, "== %s\n", name)
 	dir, err := os.MkdirTemp("", "apiary-conformance-")
 	if err != nil {
@@ -88,8 +90,8 @@ func freePort(ctx context.Context) (string, error) {
 	return port, err
 }
 
-// gateways returns the URLs of a cluster's gateways behind its balancer, none for the all-in-one. Clients
-// that connect to one and then to another show what a single URL cannot.
+// gateways returns the URLs of a cluster's gateways behind its balancer, none for the all-in-one.
+// Clients that connect to one and then to another show what a single URL cannot.
 func gateways(data string) ([]string, error) {
 	raw, err := os.ReadFile(filepath.Join(data, "cluster.json")) //nolint:gosec // a directory of our own
 	if errors.Is(err, os.ErrNotExist) {

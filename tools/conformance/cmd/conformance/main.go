@@ -4,9 +4,10 @@
 //	conformance local
 //	conformance list
 //
-// The second form starts the relays of this repository itself, on fresh data and free ports. Each run prints
-// a section for each NIP, a table, and as its last line RESULT with the numbers as JSON. The program exits
-// with 1 when a case failed or a relay could not be asked, and with 2 when it was called wrongly.
+// The second form starts the relays of this repository itself, on fresh data and free ports. Each
+// run prints a section for each NIP, a table, and as its last line RESULT with the numbers as JSON.
+// The program exits with 1 when a case failed or a relay could not be asked, and with 2 when it was
+// called wrongly.
 package main
 
 import (

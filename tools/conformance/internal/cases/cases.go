@@ -1,8 +1,8 @@
-// Package cases holds what the NIPs say of relays, as cases of package suite, a file or a few for each NIP.
-// A case says in its title what a relay does, makes its own keys and events, and looks at nothing that it
-// did not make, so that cases run beside each other and against a relay in use. It must know nothing of a
-// particular relay: what relays may decide differently is read from their NIP-11 document, or is not
-// required.
+// Package cases holds what the NIPs say of relays, as cases of package suite, a file or a few for
+// each NIP. A case says in its title what a relay does, makes its own keys and events, and looks at
+// nothing that it did not make, so that cases run beside each other and against a relay in use. It
+// must know nothing of a particular relay: what relays may decide differently is read from their
+// NIP-11 document, or is not required.
 package cases
 
 import (

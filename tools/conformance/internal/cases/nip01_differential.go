@@ -11,50 +11,58 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// The differential cases publish random events, ask random filters and compare with package model. All
-// values come from small pools, so that events collide and filters match often.
+// The differential cases publish random events, ask random filters and compare with package model.
+// All values come from small pools, so that events collide and filters match often.
 var differential = []suite.Case{
-	{ID: "differential/stored", Title: "random filters over random events: the stored answer is what a naive evaluation gives, in order", Required: true, Run: func(t *suite.T) {
+	{ID: "differential/stored", Title: "random filters over random events: the stored answer is what a naive " +
+		"evaluation gives, in order", Required: true, Run: func(t *suite.T) {
 		w := newWorld(t, 3)
 		w.publish(t, 150, worldKinds)
 		for range t.Options().Fuzz {
 			w.compare(t, w.filter(true))
 		}
 	}},
-	{ID: "differential/several-filters", Title: "several random filters: the stored answer is what matches any of them", Required: true, Run: func(t *suite.T) {
-		w := newWorld(t, 3)
-		w.publish(t, 100, worldKinds)
-		for range t.Options().Fuzz {
-			w.compareAny(t, []filter{w.filter(false), w.filter(false), w.filter(false)})
-		}
-	}},
-	{ID: "differential/deletions", Title: "random filters over random events and deletions (NIP-09)", Required: true, Needs: []int{9}, Run: func(t *suite.T) {
-		w := newWorld(t, 2)
-		w.publish(t, 100, worldKinds)
-		w.delete(t, 20)
-		w.publish(t, 30, worldKinds)
-		for range t.Options().Fuzz {
-			w.compare(t, w.filter(true))
-		}
-	}},
-	{ID: "differential/live", Title: "random filters: what came live is what is stored afterwards", Required: true, Run: liveIsStored},
-	{ID: "differential/count", Title: "random filters: COUNT is the number of stored events (NIP-45)", Required: true, Needs: []int{45}, Run: func(t *suite.T) {
-		w := newWorld(t, 2)
-		w.publish(t, 100, worldKinds)
-		for range t.Options().Fuzz {
-			f := w.filter(false)
-			want := len(w.store.Answer(&f, 1000))
-			got := w.users[0].Count(f)
-			t.Check(got.Label == client.LabelCount && *got.Count.Count == int64(want), fmt.Sprintf("%d for %s (%s)", want, f, w), "%s", got)
-		}
-	}},
+	{ID: "differential/several-filters", Title: "several random filters: the stored answer is what matches any of them",
+		Required: true, Run: func(t *suite.T) {
+			w := newWorld(t, 3)
+			w.publish(t, 100, worldKinds)
+			for range t.Options().Fuzz {
+				w.compareAny(t, []filter{w.filter(false), w.filter(false), w.filter(false)})
+			}
+		}},
+	{ID: "differential/deletions", Title: "random filters over random events and deletions (NIP-09)", Required: true,
+		Needs: []int{9}, Run: func(t *suite.T) {
+			w := newWorld(t, 2)
+			w.publish(t, 100, worldKinds)
+			w.delete(t, 20)
+			w.publish(t, 30, worldKinds)
+			for range t.Options().Fuzz {
+				w.compare(t, w.filter(true))
+			}
+		}},
+	{
+		ID: "differential/live", Title: "random filters: what came live is what is stored afterwards", Required: true,
+		Run: liveIsStored,
+	},
+	{ID: "differential/count", Title: "random filters: COUNT is the number of stored events (NIP-45)", Required: true,
+		Needs: []int{45}, Run: func(t *suite.T) {
+			w := newWorld(t, 2)
+			w.publish(t, 100, worldKinds)
+			for range t.Options().Fuzz {
+				f := w.filter(false)
+				want := len(w.store.Answer(&f, 1000))
+				got := w.users[0].Count(f)
+				t.Check(got.Label == client.LabelCount && *got.Count.Count == int64(want),
+					fmt.Sprintf("%d for %s (%s)", want, f, w), "%s", got)
+			}
+		}},
 }
 
 // worldKinds are of all classes; ephemeral ones are not stored.
 var worldKinds = []nostr.Kind{1, 1, 1, 7, 7, 1111, kindReplaceable, 10_003, kindAddressable, 30_024, kindEphemeral}
 
-// world is a set of events that nobody else touches, and its authors. Every filter asks for its authors or
-// for its mark, so that nothing else can match.
+// world is a set of events that nobody else touches, and its authors. Every filter asks for its
+// authors or for its mark, so that nothing else can match.
 type world struct {
 	rand  *rand.Rand
 	seed  uint64
@@ -97,7 +105,8 @@ func (w *world) often(percent int) bool { return w.rand.IntN(100) < percent }
 
 var words = []string{"red", "green", "blue", "", "a:b", "grün", "red green", "\"\\/", "0"}
 
-// tags returns the mark and up to four random tags, of which some lack a value or have more than one.
+// tags returns the mark and up to four random tags, of which some lack a value or have more than
+// one.
 func (w *world) tags() nostr.Tags {
 	tags := nostr.Tags{{"r", w.mark}}
 	for range w.rand.IntN(5) {
@@ -144,14 +153,15 @@ func (w *world) publish(t *suite.T, n int, kinds []nostr.Kind) {
 	}
 }
 
-// offer publishes events, which the relay accepts, except that it may refuse to take what was replaced or
-// deleted before it came.
+// offer publishes events, which the relay accepts, except that it may refuse to take what was
+// replaced or deleted before it came.
 func (w *world) offer(t *suite.T, u *suite.User, events []*nostr.Event) {
 	refused := u.OfferAll(events...)
 	w.store.Add(events...)
 	remaining := w.store.Remaining()
 	for i, v := range refused {
-		t.Check(!slices.Contains(remaining, events[i]), "OK true for a random event ("+w.String()+")", "%s for %s", v, events[i].AppendJSON(nil))
+		t.Check(!slices.Contains(remaining, events[i]), "OK true for a random event ("+w.String()+")", "%s for %s", v,
+			events[i].AppendJSON(nil))
 	}
 }
 
@@ -216,8 +226,8 @@ func (w *world) compare(t *suite.T, f filter) {
 	t.Same(fmt.Sprintf("for %s (%s)", f, w), want, w.users[0].Query(f))
 }
 
-// compareAny asks for several filters. NIP-01 says neither in which order the answers to them come nor how
-// often an event that matches two of them.
+// compareAny asks for several filters. NIP-01 says neither in which order the answers to them come
+// nor how often an event that matches two of them.
 func (w *world) compareAny(t *suite.T, filters []filter) {
 	var want []*nostr.Event
 	for _, e := range w.store.Remaining() {
@@ -229,8 +239,8 @@ func (w *world) compareAny(t *suite.T, filters []filter) {
 	t.Same(fmt.Sprintf("for %v (%s)", filters, w), want, got)
 }
 
-// liveIsStored opens subscriptions first, publishes regular events, and compares what came live with the
-// stored answer to the same filters, and both with the model.
+// liveIsStored opens subscriptions first, publishes regular events, and compares what came live
+// with the stored answer to the same filters, and both with the model.
 func liveIsStored(t *suite.T) {
 	w := newWorld(t, 2)
 	w.publish(t, 10, []nostr.Kind{1, 7}) // something to refer to

@@ -18,12 +18,13 @@ const (
 func kindText(k nostr.Kind) string { return strconv.Itoa(int(k)) }
 
 var events = []suite.Case{
-	{ID: "events/accepted", Title: "an event is answered OK true and is stored as it was signed", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		e := alice.Note("hello", tag("t", "conformance"), tag("x", "1", "2"))
-		alice.Accept(e)
-		unchanged(t, e, alice.Query(only(e)))
-	}},
+	{ID: "events/accepted", Title: "an event is answered OK true and is stored as it was signed", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			e := alice.Note("hello", tag("t", "conformance"), tag("x", "1", "2"))
+			alice.Accept(e)
+			unchanged(t, e, alice.Query(only(e)))
+		}},
 	{ID: "events/without-tags", Title: "an event without tags is accepted", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		e := alice.Note("no tags")
@@ -31,14 +32,15 @@ var events = []suite.Case{
 		alice.Accept(e)
 		unchanged(t, e, alice.Query(only(e)))
 	}},
-	{ID: "events/duplicate", Title: "an event that is sent again is answered OK true and stored once", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		e := alice.Note("once")
-		alice.Accept(e)
-		alice.Accept(e)
-		alice.Again().Accept(e)
-		t.Same("the event, once", []*nostr.Event{e}, alice.Query(by(alice)))
-	}},
+	{ID: "events/duplicate", Title: "an event that is sent again is answered OK true and stored once", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			e := alice.Note("once")
+			alice.Accept(e)
+			alice.Accept(e)
+			alice.Again().Accept(e)
+			t.Same("the event, once", []*nostr.Event{e}, alice.Query(by(alice)))
+		}},
 	{ID: "events/duplicate-prefix", Title: "the OK to a repeated event says duplicate:", Run: func(t *suite.T) {
 		alice := t.User()
 		e := alice.Note("once")
@@ -46,38 +48,42 @@ var events = []suite.Case{
 		v := alice.Offer(e)
 		t.Check(v.OK && len(v.Message) > 10 && v.Message[:10] == "duplicate:", `OK true "duplicate: …"`, "%s", v)
 	}},
-	{ID: "events/duplicate-live", Title: "an event that is sent again is not delivered again", Required: true, Run: func(t *suite.T) {
-		alice, bob := t.User(), t.User()
-		e := alice.Note("once")
-		sub := bob.Open(by(alice))
-		alice.Accept(e)
-		sub.Expect(e)
-		alice.Accept(e)
-		sub.Silent("nothing more for an event that came before")
-	}},
-	{ID: "events/bad-signature", Title: "an event with a wrong signature is refused and not stored", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		e := alice.Note("forged")
-		e.Sig[40] ^= 1
-		alice.Refuse(e)
-		t.Check(!alice.Has(e), "nothing stored", "the event with the wrong signature")
-	}},
-	{ID: "events/other-signature", Title: "an event signed by another key is refused and not stored", Required: true, Run: func(t *suite.T) {
-		alice, mallory := t.User(), t.User()
-		e, other := alice.Note("mine"), mallory.Note("mine")
-		other.PubKey = alice.Pub
-		other.ID = other.ComputeID()
-		alice.Refuse(other)
-		alice.Accept(e)
-		t.Same("only what its author signed", []*nostr.Event{e}, alice.Query(by(alice)))
-	}},
-	{ID: "events/bad-id", Title: "an event whose id is not its hash is refused and not stored", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		e := alice.Note("this")
-		e.Content = "that"
-		alice.Refuse(e)
-		t.Check(len(alice.Query(by(alice))) == 0, "nothing stored", "the event with the wrong id")
-	}},
+	{ID: "events/duplicate-live", Title: "an event that is sent again is not delivered again", Required: true,
+		Run: func(t *suite.T) {
+			alice, bob := t.User(), t.User()
+			e := alice.Note("once")
+			sub := bob.Open(by(alice))
+			alice.Accept(e)
+			sub.Expect(e)
+			alice.Accept(e)
+			sub.Silent("nothing more for an event that came before")
+		}},
+	{ID: "events/bad-signature", Title: "an event with a wrong signature is refused and not stored", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			e := alice.Note("forged")
+			e.Sig[40] ^= 1
+			alice.Refuse(e)
+			t.Check(!alice.Has(e), "nothing stored", "the event with the wrong signature")
+		}},
+	{ID: "events/other-signature", Title: "an event signed by another key is refused and not stored", Required: true,
+		Run: func(t *suite.T) {
+			alice, mallory := t.User(), t.User()
+			e, other := alice.Note("mine"), mallory.Note("mine")
+			other.PubKey = alice.Pub
+			other.ID = other.ComputeID()
+			alice.Refuse(other)
+			alice.Accept(e)
+			t.Same("only what its author signed", []*nostr.Event{e}, alice.Query(by(alice)))
+		}},
+	{ID: "events/bad-id", Title: "an event whose id is not its hash is refused and not stored", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			e := alice.Note("this")
+			e.Content = "that"
+			alice.Refuse(e)
+			t.Check(len(alice.Query(by(alice))) == 0, "nothing stored", "the event with the wrong id")
+		}},
 	{ID: "events/bad-id-live", Title: "a refused event is not delivered", Required: true, Run: func(t *suite.T) {
 		alice, bob := t.User(), t.User()
 		sub := bob.Open(by(alice))
@@ -94,23 +100,24 @@ var events = []suite.Case{
 		alice.AcceptOrDecline(e)
 		unchanged(t, e, alice.Query(filter{Kinds: []nostr.Kind{65_535}, Authors: []string{alice.Hex}}))
 	}},
-	{ID: "events/large-contact-list", Title: "a contact list of 1,000 keys is taken whole", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		n := 1000
-		if most := t.Relay().Limits().MaxEventTags; most != nil {
-			n = min(n, int(*most))
-		}
-		var tags []nostr.Tag
-		for i := range n {
-			tags = append(tags, tag("p", nostr.PubKey{byte(i), byte(i >> 8), 1}.String()))
-		}
-		e := alice.Event(t.Now(), nostr.KindContacts, "", tags...)
-		alice.AcceptOrDecline(e)
-		unchanged(t, e, alice.Query(only(e)))
-		last := tagged("p", tags[n-1].Value())
-		last.Authors = []string{alice.Hex}
-		t.Same("the list, by its last key", []*nostr.Event{e}, alice.Query(last))
-	}},
+	{ID: "events/large-contact-list", Title: "a contact list of 1,000 keys is taken whole", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			n := 1000
+			if most := t.Relay().Limits().MaxEventTags; most != nil {
+				n = min(n, int(*most))
+			}
+			var tags []nostr.Tag
+			for i := range n {
+				tags = append(tags, tag("p", nostr.PubKey{byte(i), byte(i >> 8), 1}.String()))
+			}
+			e := alice.Event(t.Now(), nostr.KindContacts, "", tags...)
+			alice.AcceptOrDecline(e)
+			unchanged(t, e, alice.Query(only(e)))
+			last := tagged("p", tags[n-1].Value())
+			last.Authors = []string{alice.Hex}
+			t.Same("the list, by its last key", []*nostr.Event{e}, alice.Query(last))
+		}},
 	{ID: "public/write", Title: "a stranger may write without authentication", Run: func(t *suite.T) {
 		guest := t.Guest()
 		guest.AcceptOrDecline(guest.Note("hello from a stranger"))
@@ -126,12 +133,13 @@ var events = []suite.Case{
 		alice.AcceptOrDecline(e)
 		unchanged(t, e, alice.Query(filter{Kinds: []nostr.Kind{10_002}, Authors: []string{alice.Hex}}))
 	}},
-	{ID: "public/dm-relay-list", Title: "an unknown key may publish its relay list for direct messages (kind 10050)", Run: func(t *suite.T) {
-		alice := t.User()
-		e := alice.Event(t.Now(), 10_050, "", tag("relay", "wss://relay.example"))
-		alice.AcceptOrDecline(e)
-		unchanged(t, e, alice.Query(filter{Kinds: []nostr.Kind{10_050}, Authors: []string{alice.Hex}}))
-	}},
+	{ID: "public/dm-relay-list", Title: "an unknown key may publish its relay list for direct messages (kind 10050)",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			e := alice.Event(t.Now(), 10_050, "", tag("relay", "wss://relay.example"))
+			alice.AcceptOrDecline(e)
+			unchanged(t, e, alice.Query(filter{Kinds: []nostr.Kind{10_050}, Authors: []string{alice.Hex}}))
+		}},
 	{ID: "public/ephemeral", Title: "an unknown key may publish ephemeral events", Run: func(t *suite.T) {
 		alice, bob := t.User(), t.User()
 		sub := bob.Open(by(alice))

@@ -12,35 +12,39 @@ import (
 
 // refused is a case of a filter that is none: it must be refused in words, for the subscription.
 func refused(id, title string, bad any) suite.Case {
-	return suite.Case{ID: "filters/" + id, Title: "a REQ with " + title + " is answered CLOSED", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		_, end := alice.Request(bad)
-		t.Check(end.Label == client.LabelClosed, "CLOSED", "%s", end)
-	}}
+	return suite.Case{ID: "filters/" + id, Title: "a REQ with " + title + " is answered CLOSED", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			_, end := alice.Request(bad)
+			t.Check(end.Label == client.LabelClosed, "CLOSED", "%s", end)
+		}}
 }
 
-// answered is a case of a filter that NIP-01 leaves open: it must be answered, with CLOSED or with no event
-// that does not match.
+// answered is a case of a filter that NIP-01 leaves open: it must be answered, with CLOSED or with
+// no event that does not match.
 func answered(id, title string, odd func(alice *suite.User) any) suite.Case {
-	return suite.Case{ID: "filters/" + id, Title: "a REQ with " + title + " is answered CLOSED, or with nothing", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		alice.Accept(alice.Note("not meant", tag("t", "x")))
-		sub, end := alice.Request(odd(alice))
-		closedOrNone(t, sub, end)
-	}}
+	return suite.Case{ID: "filters/" + id, Title: "a REQ with " + title + " is answered CLOSED, or with nothing",
+		Required: true, Run: func(t *suite.T) {
+			alice := t.User()
+			alice.Accept(alice.Note("not meant", tag("t", "x")))
+			sub, end := alice.Request(odd(alice))
+			closedOrNone(t, sub, end)
+		}}
 }
 
 // tolerated is a case of a filter that may be refused, or else must find the event.
 func tolerated(id, title string, odd func(alice *suite.User) any) suite.Case {
-	return suite.Case{ID: "filters/" + id, Title: "a REQ with " + title + " is answered CLOSED, or as if it were not there", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		e := alice.Note("meant", tag("t", "x"))
-		alice.Accept(e)
-		sub, end := alice.Request(odd(alice))
-		if end.Label == client.LabelEOSE {
-			t.Same("the event", []*nostr.Event{e}, sub.Stored)
-		}
-	}}
+	return suite.Case{ID: "filters/" + id,
+		Title: "a REQ with " + title + " is answered CLOSED, or as if it were not there", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			e := alice.Note("meant", tag("t", "x"))
+			alice.Accept(e)
+			sub, end := alice.Request(odd(alice))
+			if end.Label == client.LabelEOSE {
+				t.Same("the event", []*nostr.Event{e}, sub.Stored)
+			}
+		}}
 }
 
 func with(alice *suite.User, key string, value any) any {
@@ -72,24 +76,32 @@ var filters = []suite.Case{
 		_, end := alice.Request()
 		t.Check(end.Label == client.LabelClosed, "CLOSED", "%s", end)
 	}},
-	{ID: "filters/one-bad-of-two", Title: "a REQ of which one filter is bad is answered CLOSED as a whole", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		alice.Accept(alice.Note("not meant"))
-		sub, end := alice.Request(by(alice), object{"kinds": "x"})
-		t.Check(end.Label == client.LabelClosed && len(sub.Stored) == 0, "CLOSED and no event", "%d events and %s", len(sub.Stored), end)
-	}},
+	{ID: "filters/one-bad-of-two", Title: "a REQ of which one filter is bad is answered CLOSED as a whole", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			alice.Accept(alice.Note("not meant"))
+			sub, end := alice.Request(by(alice), object{"kinds": "x"})
+			t.Check(end.Label == client.LabelClosed && len(sub.Stored) == 0, "CLOSED and no event", "%d events and %s",
+				len(sub.Stored), end)
+		}},
 
 	answered("kinds-empty", "kinds: []", func(a *suite.User) any { return with(a, "kinds", []int{}) }),
 	answered("ids-empty", "ids: []", func(a *suite.User) any { return with(a, "ids", []string{}) }),
-	answered("authors-empty", "authors: []", func(*suite.User) any { return object{"authors": []string{}, "#t": []string{"x"}} }),
+	answered("authors-empty", "authors: []", func(*suite.User) any {
+		return object{"authors": []string{}, "#t": []string{"x"}}
+	}),
 	answered("tag-empty", "#t: []", func(a *suite.User) any { return with(a, "#t", []string{}) }),
 	answered("kinds-too-high", "kind 65536", func(a *suite.User) any { return with(a, "kinds", []int{65_536}) }),
-	answered("kinds-wrapped", "kind 65537, which is 1 in 16 bits", func(a *suite.User) any { return with(a, "kinds", []int{65_537}) }),
+	answered("kinds-wrapped", "kind 65537, which is 1 in 16 bits", func(a *suite.User) any {
+		return with(a, "kinds", []int{65_537})
+	}),
 	answered("kinds-negative", "kind -1", func(a *suite.User) any { return with(a, "kinds", []int{-1}) }),
 	answered("kinds-huge", "a kind beyond 64 bits", func(a *suite.User) any {
 		return with(a, "kinds", []json.RawMessage{number("18446744073709551617")})
 	}),
-	answered("ids-not-hex", "an id that is not hex", func(a *suite.User) any { return with(a, "ids", []string{strings.Repeat("zz", 32)}) }),
+	answered("ids-not-hex", "an id that is not hex", func(a *suite.User) any {
+		return with(a, "ids", []string{strings.Repeat("zz", 32)})
+	}),
 	answered("ids-blank", "an empty id", func(a *suite.User) any { return with(a, "ids", []string{""}) }),
 	answered("authors-upper-case", "an author in upper case", func(a *suite.User) any {
 		return object{"authors": []string{strings.ToUpper(a.Hex)}}
@@ -97,19 +109,35 @@ var filters = []suite.Case{
 	answered("nul", "a NUL in a tag value", func(a *suite.User) any { return with(a, "#t", []string{"x\x00"}) }),
 	answered("tag-nobody-has", "a tag that no event has", func(a *suite.User) any { return with(a, "#z", []string{"x"}) }),
 	answered("until-negative", "until before 1970", func(a *suite.User) any { return with(a, "until", -1) }),
-	answered("since-huge", "since beyond 64 bits", func(a *suite.User) any { return with(a, "since", number("92233720368547758080")) }),
-	answered("since-last", "since at the last second of 63 bits", func(a *suite.User) any { return with(a, "since", int64(math.MaxInt64)) }),
-	answered("until-first", "until at the first second of 63 bits", func(a *suite.User) any { return with(a, "until", int64(math.MinInt64)) }),
+	answered("since-huge", "since beyond 64 bits", func(a *suite.User) any {
+		return with(a, "since", number("92233720368547758080"))
+	}),
+	answered("since-last", "since at the last second of 63 bits", func(a *suite.User) any {
+		return with(a, "since", int64(math.MaxInt64))
+	}),
+	answered("until-first", "until at the first second of 63 bits", func(a *suite.User) any {
+		return with(a, "until", int64(math.MinInt64))
+	}),
 
 	tolerated("since-negative", "since before 1970", func(a *suite.User) any { return with(a, "since", -1) }),
-	tolerated("since-first", "since at the first second of 63 bits", func(a *suite.User) any { return with(a, "since", int64(math.MinInt64)) }),
-	tolerated("until-last", "until at the last second of 63 bits", func(a *suite.User) any { return with(a, "until", int64(math.MaxInt64)) }),
-	tolerated("until-huge", "until beyond 64 bits", func(a *suite.User) any { return with(a, "until", number("92233720368547758080")) }),
-	tolerated("limit-huge", "a limit of 63 bits", func(a *suite.User) any { return with(a, "limit", int64(math.MaxInt64)) }),
+	tolerated("since-first", "since at the first second of 63 bits", func(a *suite.User) any {
+		return with(a, "since", int64(math.MinInt64))
+	}),
+	tolerated("until-last", "until at the last second of 63 bits", func(a *suite.User) any {
+		return with(a, "until", int64(math.MaxInt64))
+	}),
+	tolerated("until-huge", "until beyond 64 bits", func(a *suite.User) any {
+		return with(a, "until", number("92233720368547758080"))
+	}),
+	tolerated("limit-huge", "a limit of 63 bits", func(a *suite.User) any {
+		return with(a, "limit", int64(math.MaxInt64))
+	}),
 	tolerated("limit-null", "limit: null", func(a *suite.User) any { return with(a, "limit", nil) }),
 	tolerated("since-null", "since: null", func(a *suite.User) any { return with(a, "since", nil) }),
 	tolerated("kinds-null-list", "kinds: null", func(a *suite.User) any { return with(a, "kinds", nil) }),
-	tolerated("unknown-key", "a key that NIP-01 does not know", func(a *suite.User) any { return with(a, "since_when", 5) }),
+	tolerated("unknown-key", "a key that NIP-01 does not know", func(a *suite.User) any {
+		return with(a, "since_when", 5)
+	}),
 	tolerated("exponent", "since: 1e3", func(a *suite.User) any { return with(a, "since", number("1e3")) }),
 
 	{ID: "filters/limit-negative", Title: "a REQ with limit -1 is answered", Required: true, Run: func(t *suite.T) {
@@ -150,10 +178,11 @@ var filters = []suite.Case{
 		}
 		alice.Request(list...)
 	}},
-	{ID: "filters/deep", Title: "a filter that nests five thousand deep is answered", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		alice.Request(object{"#t": number(strings.Repeat("[", 5_000) + strings.Repeat("]", 5_000))})
-	}},
+	{ID: "filters/deep", Title: "a filter that nests five thousand deep is answered", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			alice.Request(object{"#t": number(strings.Repeat("[", 5_000) + strings.Repeat("]", 5_000))})
+		}},
 	{ID: "filters/duplicate-key", Title: "a filter with a key twice is answered", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		alice.Request(number(`{"kinds":[1],"kinds":[2],"authors":["` + alice.Hex + `"]}`))

@@ -20,7 +20,8 @@ func newCorpus(t *suite.T) *corpus {
 	at := t.Past(5)
 	c.note = c.alice.Event(at[0], nostr.KindText, "no tags")
 	c.noteAB = c.alice.Event(at[1], nostr.KindText, "a and b", tag("t", c.a), tag("t", c.b), tag("r", c.b, c.a))
-	c.reaction = c.alice.Event(at[2], nostr.KindReaction, "+", tag("e", c.note.ID.String()), tag("p", c.alice.Hex), tag("t", c.a))
+	c.reaction = c.alice.Event(at[2], nostr.KindReaction, "+", tag("e", c.note.ID.String()),
+		tag("p", c.alice.Hex), tag("t", c.a))
 	c.upper = c.alice.Event(at[3], nostr.KindText, "upper case", tag("T", c.a), tag("tt", c.a))
 	c.noteB = c.bob.Event(at[4], nostr.KindText, "b", tag("t", c.b), tag("p", c.alice.Hex))
 	c.alice.Accept(c.note, c.noteAB, c.reaction, c.upper)
@@ -54,7 +55,8 @@ var finding = []suite.Case{
 		return []any{by(c.alice, c.bob)}, []*nostr.Event{c.note, c.noteAB, c.reaction, c.upper, c.noteB}
 	}),
 	find("by-author-and-kind", "events are found by author and kind", func(c *corpus) ([]any, []*nostr.Event) {
-		return []any{filter{Authors: []string{c.alice.Hex}, Kinds: []nostr.Kind{nostr.KindReaction}}}, []*nostr.Event{c.reaction}
+		return []any{filter{Authors: []string{c.alice.Hex}, Kinds: []nostr.Kind{nostr.KindReaction}}},
+			[]*nostr.Event{c.reaction}
 	}),
 	find("by-author-and-kinds", "events are found by author and several kinds", func(c *corpus) ([]any, []*nostr.Event) {
 		return []any{filter{Authors: []string{c.alice.Hex}, Kinds: []nostr.Kind{nostr.KindReaction, nostr.KindText}}},
@@ -70,10 +72,13 @@ var finding = []suite.Case{
 		return []any{filter{Tags: map[string][]string{"t": {c.a}, "e": {c.note.ID.String()}}}}, []*nostr.Event{c.reaction}
 	}),
 	find("by-author-and-tag", "events are found by author and tag", func(c *corpus) ([]any, []*nostr.Event) {
-		return []any{filter{Authors: []string{c.bob.Hex}, Tags: map[string][]string{"p": {c.alice.Hex}}}}, []*nostr.Event{c.noteB}
+		return []any{filter{Authors: []string{c.bob.Hex}, Tags: map[string][]string{"p": {c.alice.Hex}}}},
+			[]*nostr.Event{c.noteB}
 	}),
 	find("by-kind-and-tag", "events are found by kind and tag", func(c *corpus) ([]any, []*nostr.Event) {
-		return []any{filter{Kinds: []nostr.Kind{nostr.KindReaction}, Tags: map[string][]string{"e": {c.note.ID.String()}}}}, []*nostr.Event{c.reaction}
+		return []any{
+			filter{Kinds: []nostr.Kind{nostr.KindReaction}, Tags: map[string][]string{"e": {c.note.ID.String()}}},
+		}, []*nostr.Event{c.reaction}
 	}),
 	find("by-id-and-more", "every condition besides an id must hold, too", func(c *corpus) ([]any, []*nostr.Event) {
 		return []any{filter{IDs: only(c.note, c.noteB).IDs, Authors: []string{c.bob.Hex}}}, []*nostr.Event{c.noteB}
@@ -87,13 +92,15 @@ var finding = []suite.Case{
 	find("by-exact-tag", "the value of a tag is compared in whole", func(c *corpus) ([]any, []*nostr.Event) {
 		return []any{tagged("t", c.a[:len(c.a)-1])}, nil
 	}),
-	find("by-one-of-filters", "an event that matches one of the filters is found", func(c *corpus) ([]any, []*nostr.Event) {
-		return []any{only(c.note), filter{Authors: []string{c.alice.Hex}, Kinds: []nostr.Kind{nostr.KindReaction}}},
-			[]*nostr.Event{c.note, c.reaction}
-	}),
+	find("by-one-of-filters", "an event that matches one of the filters is found",
+		func(c *corpus) ([]any, []*nostr.Event) {
+			return []any{only(c.note), filter{Authors: []string{c.alice.Hex}, Kinds: []nostr.Kind{nostr.KindReaction}}},
+				[]*nostr.Event{c.note, c.reaction}
+		}),
 	{ID: "find/once", Title: "an event that matches several filters comes once", Run: func(t *suite.T) {
 		c := newCorpus(t)
-		t.SameSet("the event, once", []*nostr.Event{c.note}, c.alice.Query(only(c.note), filter{IDs: only(c.note).IDs, Authors: []string{c.alice.Hex}}))
+		t.SameSet("the event, once", []*nostr.Event{c.note},
+			c.alice.Query(only(c.note), filter{IDs: only(c.note).IDs, Authors: []string{c.alice.Hex}}))
 	}},
 	{ID: "find/nothing", Title: "what does not exist is answered with EOSE", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
@@ -105,23 +112,27 @@ var finding = []suite.Case{
 		sub, end := c.alice.Request(object{"ids": []string{c.note.ID.String()[:16]}})
 		closedOrNone(t, sub, end)
 	}},
-	{ID: "find/author-prefix", Title: "a prefix of a public key does not find its events", Required: true, Run: func(t *suite.T) {
-		c := newCorpus(t)
-		sub, end := c.alice.Request(object{"authors": []string{c.alice.Hex[:16]}})
-		closedOrNone(t, sub, end)
-	}},
-	{ID: "find/long-tag-name", Title: "a filter on a tag of several letters is refused, or finds nothing that lacks it", Required: true, Run: func(t *suite.T) {
-		c := newCorpus(t)
-		sub, end := c.alice.Request(object{"#tt": []string{c.a}, "authors": []string{c.alice.Hex}})
-		t.Check(end.Label == client.LabelClosed || len(sub.Stored) <= 1, "CLOSED, or only the event with this tag", "%d events", len(sub.Stored))
-	}},
-	{ID: "find/scrape", Title: "everything since a moment can be asked for, and comes newest first", Run: func(t *suite.T) {
-		c := newCorpus(t)
-		sub, end := c.alice.Request(filter{Since: new(c.note.CreatedAt), Limit: new(50)})
-		t.Check(end.Label == client.LabelEOSE, "stored events, then EOSE", "%s", end)
-		t.Check(len(sub.Stored) > 0 && len(sub.Stored) <= 50, "up to 50 events", "%d", len(sub.Stored))
-		t.Same("newest first", newestFirst(sub.Stored...), sub.Stored)
-	}},
+	{ID: "find/author-prefix", Title: "a prefix of a public key does not find its events", Required: true,
+		Run: func(t *suite.T) {
+			c := newCorpus(t)
+			sub, end := c.alice.Request(object{"authors": []string{c.alice.Hex[:16]}})
+			closedOrNone(t, sub, end)
+		}},
+	{ID: "find/long-tag-name", Title: "a filter on a tag of several letters is refused, or finds nothing that lacks it",
+		Required: true, Run: func(t *suite.T) {
+			c := newCorpus(t)
+			sub, end := c.alice.Request(object{"#tt": []string{c.a}, "authors": []string{c.alice.Hex}})
+			t.Check(end.Label == client.LabelClosed || len(sub.Stored) <= 1, "CLOSED, or only the event with this tag",
+				"%d events", len(sub.Stored))
+		}},
+	{ID: "find/scrape", Title: "everything since a moment can be asked for, and comes newest first",
+		Run: func(t *suite.T) {
+			c := newCorpus(t)
+			sub, end := c.alice.Request(filter{Since: new(c.note.CreatedAt), Limit: new(50)})
+			t.Check(end.Label == client.LabelEOSE, "stored events, then EOSE", "%s", end)
+			t.Check(len(sub.Stored) > 0 && len(sub.Stored) <= 50, "up to 50 events", "%d", len(sub.Stored))
+			t.Same("newest first", newestFirst(sub.Stored...), sub.Stored)
+		}},
 	{ID: "find/everything", Title: "an empty filter is answered, newest first", Run: func(t *suite.T) {
 		alice := t.User()
 		sub, end := alice.Request(object{"limit": 20})

@@ -7,8 +7,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// hostile is a frame that is no message of NIP-01. A relay may answer it with a NOTICE, say nothing or hang
-// up on who sent it; it may not fall over, and nobody else may notice.
+// hostile is a frame that is no message of NIP-01. A relay may answer it with a NOTICE, say nothing
+// or hang up on who sent it; it may not fall over, and nobody else may notice.
 type hostile struct {
 	id, title string
 	frame     func(t *suite.T) string
@@ -64,12 +64,17 @@ var hostileFrames = []hostile{
 	fixed("surrogate-utf8", "a text frame with an encoded surrogate", "[\"CLOSE\",\"\xed\xa0\x80\"]"),
 	fixed("bom", "a frame that begins with a byte order mark", "\ufeff[\"CLOSE\",\"x\"]"),
 	fixed("deep-array", "arrays nested 100,000 deep", strings.Repeat("[", 100_000)),
-	fixed("deep-closed-array", "arrays nested 100,000 deep, and closed", strings.Repeat("[", 100_000)+strings.Repeat("]", 100_000)),
+	fixed("deep-closed-array", "arrays nested 100,000 deep, and closed",
+		strings.Repeat("[", 100_000)+strings.Repeat("]", 100_000)),
 	fixed("deep-object", "objects nested 50,000 deep", `["REQ","x",`+strings.Repeat(`{"a":`, 50_000)),
 	fixed("huge-number", "a number of 100,000 digits", `["REQ","x",{"since":`+strings.Repeat("9", 100_000)+`}]`),
 	fixed("many-elements", "an array of 200,000 elements", "["+strings.Repeat("0,", 200_000)+"0]"),
 	fixed("many-keys", "a filter of 20,000 keys", `["REQ","x",{`+strings.Repeat(`"k":1,`, 20_000)+`"limit":1}]`),
-	{id: "binary", title: "a binary frame", binary: true, frame: func(*suite.T) string { return `["REQ","x",{"limit":1}]` }},
+	{
+		id: "binary", title: "a binary frame", binary: true, frame: func(*suite.T) string {
+			return `["REQ","x",{"limit":1}]`
+		},
+	},
 	{id: "binary-noise", title: "a binary frame of noise", binary: true, frame: func(t *suite.T) string {
 		noise := make([]byte, 4096)
 		for i := range noise {
@@ -97,7 +102,8 @@ func frames() []suite.Case {
 	return append(list, spokenTo...)
 }
 
-// survive sends the frame, and looks whether the relay still does its work for the sender and for others.
+// survive sends the frame, and looks whether the relay still does its work for the sender and for
+// others.
 func survive(t *suite.T, h *hostile) {
 	mallory, bob := t.User(), t.User()
 	sub := bob.Open(by(bob))
@@ -151,9 +157,10 @@ var spokenTo = []suite.Case{
 	{ID: "frames/req-huge", Title: "a REQ beyond max_message_length is answered CLOSED", Run: func(t *suite.T) {
 		closedFor(t, "huge", `["REQ","huge",{"#t":["`+tooLarge(t)+`"]}]`)
 	}},
-	{ID: "frames/req-invalid-utf8", Title: "a REQ that is not UTF-8 after its id is answered CLOSED", Run: func(t *suite.T) {
-		closedFor(t, "utf8", "[\"REQ\",\"utf8\",{\"#t\":[\"\xff\"]}]")
-	}},
+	{ID: "frames/req-invalid-utf8", Title: "a REQ that is not UTF-8 after its id is answered CLOSED",
+		Run: func(t *suite.T) {
+			closedFor(t, "utf8", "[\"REQ\",\"utf8\",{\"#t\":[\"\xff\"]}]")
+		}},
 	{ID: "frames/notice", Title: "a frame that says nothing about whom to answer gets a NOTICE", Run: func(t *suite.T) {
 		alice := t.User()
 		ctx, cancel := t.Step()
@@ -172,7 +179,9 @@ func closedFor(t *suite.T, id, frame string) {
 	defer cancel()
 	mark := alice.Conn().Mark()
 	_ = alice.Conn().Send(ctx, []byte(frame)) // the relay may hang up in the middle
-	f, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label == client.LabelClosed && f.Sub == id })
+	f, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool {
+		return f.Label == client.LabelClosed && f.Sub == id
+	})
 	t.Check(err == nil, "CLOSED for "+id, "%v", err)
 	t.CheckClosed(f)
 }

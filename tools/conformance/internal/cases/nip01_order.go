@@ -17,12 +17,13 @@ var ordering = []suite.Case{
 		alice.Accept(list...)
 		t.Same("newest first", newestFirst(list...), alice.Query(by(alice)))
 	}},
-	{ID: "order/ties-by-id", Title: "of events of one second the lowest id comes first", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := ties(alice, t.Past(3), 8)
-		alice.Accept(list...)
-		t.Same("newest first, then the lowest id", newestFirst(list...), alice.Query(by(alice)))
-	}},
+	{ID: "order/ties-by-id", Title: "of events of one second the lowest id comes first", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := ties(alice, t.Past(3), 8)
+			alice.Accept(list...)
+			t.Same("newest first, then the lowest id", newestFirst(list...), alice.Query(by(alice)))
+		}},
 	{ID: "order/limit", Title: "limit gives the newest, newest first", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		list := notes(alice, t.Past(20))
@@ -33,16 +34,17 @@ var ordering = []suite.Case{
 			t.Same("the newest", newestFirst(list...)[:min(limit, 20)], alice.Query(f))
 		}
 	}},
-	{ID: "order/limit-in-ties", Title: "limit takes of events of one second those with the lowest ids", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := ties(alice, t.Past(2), 8)
-		alice.Accept(list...)
-		for limit := 1; limit <= 16; limit += 3 {
-			f := by(alice)
-			f.Limit = new(limit)
-			t.Same("the first of all", newestFirst(list...)[:limit], alice.Query(f))
-		}
-	}},
+	{ID: "order/limit-in-ties", Title: "limit takes of events of one second those with the lowest ids", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := ties(alice, t.Past(2), 8)
+			alice.Accept(list...)
+			for limit := 1; limit <= 16; limit += 3 {
+				f := by(alice)
+				f.Limit = new(limit)
+				t.Same("the first of all", newestFirst(list...)[:limit], alice.Query(f))
+			}
+		}},
 	{ID: "order/limit-by-tag", Title: "limit gives the newest of a tag", Required: true, Run: func(t *suite.T) {
 		alice, bob := t.User(), t.User()
 		topic := tag("t", "topic-"+alice.Hex)
@@ -64,19 +66,20 @@ var ordering = []suite.Case{
 		want := slices.Concat(newestFirst(mine...)[:2], newestFirst(his...)[:3])
 		t.SameSet("the newest of each filter", want, alice.Query(two, three))
 	}},
-	{ID: "order/limit-zero", Title: "limit 0 gives EOSE at once, and what comes live", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		before, after := alice.Note("before"), alice.Note("after")
-		witness := alice.Open(by(alice))
-		alice.Accept(before)
-		witness.Expect(before)
-		f := by(alice)
-		f.Limit = new(0)
-		sub := alice.Open(f)
-		t.Same("nothing stored", nil, sub.Stored)
-		alice.Accept(after)
-		sub.Expect(after)
-	}},
+	{ID: "order/limit-zero", Title: "limit 0 gives EOSE at once, and what comes live", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			before, after := alice.Note("before"), alice.Note("after")
+			witness := alice.Open(by(alice))
+			alice.Accept(before)
+			witness.Expect(before)
+			f := by(alice)
+			f.Limit = new(0)
+			sub := alice.Open(f)
+			t.Same("nothing stored", nil, sub.Stored)
+			alice.Accept(after)
+			sub.Expect(after)
+		}},
 	{ID: "order/since-inclusive", Title: "since includes its second", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		list := notes(alice, t.Past(3))
@@ -93,38 +96,42 @@ var ordering = []suite.Case{
 		f.Until = new(list[1].CreatedAt)
 		t.Same("the event of that second and the earlier one", newestFirst(list[:2]...), alice.Query(f))
 	}},
-	{ID: "order/since-and-until", Title: "since and until together are a window with both ends", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := notes(alice, t.Past(5))
-		alice.Accept(list...)
-		f := by(alice)
-		f.Since, f.Until = new(list[1].CreatedAt), new(list[3].CreatedAt)
-		t.Same("what is between", newestFirst(list[1:4]...), alice.Query(f))
-		f.Since, f.Until = new(list[2].CreatedAt), new(list[2].CreatedAt)
-		t.Same("one second", list[2:3], alice.Query(f))
-	}},
-	{ID: "order/since-after-until", Title: "a window that ends before it begins holds nothing", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := notes(alice, t.Past(3))
-		alice.Accept(list...)
-		f := by(alice)
-		f.Since, f.Until = new(list[2].CreatedAt), new(list[0].CreatedAt)
-		sub, end := alice.Request(f)
-		closedOrNone(t, sub, end)
-	}},
-	{ID: "order/paging", Title: "paging with until and limit finds every event, also where many have one second", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := ties(alice, t.Past(4), 6)
-		alice.Accept(list...)
-		// A page must be larger than the largest tie, or no client could get on.
-		page(t, alice, list, 9)
-	}},
-	{ID: "order/paging-pages-of-two", Title: "paging goes on by the last event's second", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := notes(alice, t.Past(11))
-		alice.Accept(list...)
-		page(t, alice, list, 2)
-	}},
+	{ID: "order/since-and-until", Title: "since and until together are a window with both ends", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := notes(alice, t.Past(5))
+			alice.Accept(list...)
+			f := by(alice)
+			f.Since, f.Until = new(list[1].CreatedAt), new(list[3].CreatedAt)
+			t.Same("what is between", newestFirst(list[1:4]...), alice.Query(f))
+			f.Since, f.Until = new(list[2].CreatedAt), new(list[2].CreatedAt)
+			t.Same("one second", list[2:3], alice.Query(f))
+		}},
+	{ID: "order/since-after-until", Title: "a window that ends before it begins holds nothing", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := notes(alice, t.Past(3))
+			alice.Accept(list...)
+			f := by(alice)
+			f.Since, f.Until = new(list[2].CreatedAt), new(list[0].CreatedAt)
+			sub, end := alice.Request(f)
+			closedOrNone(t, sub, end)
+		}},
+	{ID: "order/paging", Title: "paging with until and limit finds every event, also where many have one second",
+		Required: true, Run: func(t *suite.T) {
+			alice := t.User()
+			list := ties(alice, t.Past(4), 6)
+			alice.Accept(list...)
+			// A page must be larger than the largest tie, or no client could get on.
+			page(t, alice, list, 9)
+		}},
+	{ID: "order/paging-pages-of-two", Title: "paging goes on by the last event's second", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := notes(alice, t.Past(11))
+			alice.Accept(list...)
+			page(t, alice, list, 2)
+		}},
 }
 
 // ties makes n notes at each second.
@@ -136,8 +143,8 @@ func ties(u *suite.User, at []int64, n int) []*nostr.Event {
 	return list
 }
 
-// page reads the author's events page by page, each from the second of the last event of the page before,
-// and fails the case unless all come, in order.
+// page reads the author's events page by page, each from the second of the last event of the page
+// before, and fails the case unless all come, in order.
 func page(t *suite.T, u *suite.User, all []*nostr.Event, size int) {
 	var read []*nostr.Event
 	f := by(u)

@@ -17,20 +17,23 @@ func races() []suite.Case {
 	for _, v := range []versioned{versions[2], versions[3]} {
 		for _, tie := range []bool{false, true} {
 			c := suite.Case{
-				ID:       "race/" + v.id,
-				Title:    fmt.Sprintf("kind %d: of versions published at once over %d connections the newest wins and the others vanish", v.kind, writers),
+				ID: "race/" + v.id,
+				Title: fmt.Sprintf("kind %d: of versions published at once over %d connections the newest wins and "+
+					"the others vanish", v.kind, writers),
 				Required: true,
 				Run:      func(t *suite.T) { race(t, &v, tie) },
 			}
 			if tie {
 				c.ID += "-tie"
-				c.Title = fmt.Sprintf("kind %d: of versions of one second published at once over %d connections the lowest id wins", v.kind, writers)
+				c.Title = fmt.Sprintf("kind %d: of versions of one second published at once over %d connections the lowest id wins",
+					v.kind, writers)
 			}
 			list = append(list, c)
 		}
 	}
 	return append(list, suite.Case{
-		ID: "race/same-event", Title: fmt.Sprintf("one event published at once over %d connections is accepted by all and delivered once", writers), Required: true, Run: raceOfOne,
+		ID: "race/same-event", Title: fmt.Sprintf("one event published at once over %d connections is accepted by "+
+			"all and delivered once", writers), Required: true, Run: raceOfOne,
 	})
 }
 
@@ -81,7 +84,8 @@ func raceOfOne(t *suite.T) {
 	t.Same("the event once", []*nostr.Event{e}, reader.Query(by(alice)))
 }
 
-// together publishes each event over a connection of its own, all at once, and returns the verdicts.
+// together publishes each event over a connection of its own, all at once, and returns the
+// verdicts.
 func together(t *suite.T, alice *suite.User, all []*nostr.Event) []bool {
 	users := make([]*suite.User, len(all))
 	for i := range users {

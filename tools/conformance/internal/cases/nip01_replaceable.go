@@ -43,7 +43,8 @@ func replaceable() []suite.Case {
 	for _, v := range versions {
 		add := func(id, title string, required bool, run func(t *suite.T)) {
 			list = append(list, suite.Case{
-				ID: "replaceable/" + v.id + "-" + id, Title: "kind " + kindText(v.kind) + ": " + title, Required: required, Run: run,
+				ID: "replaceable/" + v.id + "-" + id, Title: "kind " + kindText(v.kind) + ": " + title,
+				Required: required, Run: run,
 			})
 		}
 		add("found", "an event is accepted and found", true, func(t *suite.T) {
@@ -120,57 +121,65 @@ func replaceable() []suite.Case {
 }
 
 var addresses = []suite.Case{
-	{ID: "replaceable/by-kind", Title: "events of two kinds do not replace each other", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(2)
-		a, b := alice.Event(at[0], 10_002, ""), alice.Event(at[1], 10_003, "")
-		alice.Accept(a, b)
-		t.SameSet("both", []*nostr.Event{a, b}, alice.Query(by(alice)))
-	}},
-	{ID: "replaceable/by-d", Title: "addressable events with two d tags do not replace each other", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(3)
-		a, b := alice.Event(at[0], kindAddressable, "", tag("d", "a")), alice.Event(at[1], kindAddressable, "", tag("d", "b"))
-		a2 := alice.Event(at[2], kindAddressable, "", tag("d", "a"))
-		alice.Accept(a, b, a2)
-		t.SameSet("the newest of each", []*nostr.Event{a2, b}, alice.Query(by(alice)))
-	}},
-	{ID: "replaceable/no-d-is-empty-d", Title: "no d tag, an empty one and one without a value are the same address", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(3)
-		list := []*nostr.Event{
-			alice.Event(at[0], kindAddressable, ""), alice.Event(at[1], kindAddressable, "", tag("d", "")),
-			alice.Event(at[2], kindAddressable, "", tag("d")),
-		}
-		for _, e := range list {
-			alice.Accept(e)
-			t.Same("the newest alone", []*nostr.Event{e}, alice.Query(by(alice)))
-		}
-	}},
-	{ID: "replaceable/first-d", Title: "of several d tags the first is the address", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(2)
-		a := alice.Event(at[0], kindAddressable, "", tag("d", "a"), tag("d", "b"))
-		b := alice.Event(at[1], kindAddressable, "", tag("d", "b"))
-		alice.Accept(a, b)
-		t.SameSet("both", []*nostr.Event{a, b}, alice.Query(by(alice)))
-	}},
-	{ID: "replaceable/long-d", Title: "long d tags that differ at their end are two addresses", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(2)
-		long := strings.Repeat("0123456789", 60)
-		a, b := alice.Event(at[0], kindAddressable, "", tag("d", long+"a")), alice.Event(at[1], kindAddressable, "", tag("d", long+"b"))
-		alice.Accept(a, b)
-		t.SameSet("both", []*nostr.Event{a, b}, alice.Query(by(alice)))
-	}},
-	{ID: "replaceable/regular-stays", Title: "regular events do not replace each other", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(2)
-		var list []*nostr.Event
-		for _, kind := range []nostr.Kind{1, 7, 1111, 9999, 40_000} {
-			list = append(list, alice.Event(at[0], kind, "", tag("d", "x")), alice.Event(at[1], kind, "", tag("d", "x")))
-		}
-		alice.Accept(list...)
-		t.SameSet("all of them", list, alice.Query(by(alice)))
-	}},
+	{ID: "replaceable/by-kind", Title: "events of two kinds do not replace each other", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(2)
+			a, b := alice.Event(at[0], 10_002, ""), alice.Event(at[1], 10_003, "")
+			alice.Accept(a, b)
+			t.SameSet("both", []*nostr.Event{a, b}, alice.Query(by(alice)))
+		}},
+	{ID: "replaceable/by-d", Title: "addressable events with two d tags do not replace each other", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(3)
+			a, b := alice.Event(at[0], kindAddressable, "", tag("d", "a")),
+				alice.Event(at[1], kindAddressable, "", tag("d", "b"))
+			a2 := alice.Event(at[2], kindAddressable, "", tag("d", "a"))
+			alice.Accept(a, b, a2)
+			t.SameSet("the newest of each", []*nostr.Event{a2, b}, alice.Query(by(alice)))
+		}},
+	{ID: "replaceable/no-d-is-empty-d", Title: "no d tag, an empty one and one without a value are the same address",
+		Required: true, Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(3)
+			list := []*nostr.Event{
+				alice.Event(at[0], kindAddressable, ""), alice.Event(at[1], kindAddressable, "", tag("d", "")),
+				alice.Event(at[2], kindAddressable, "", tag("d")),
+			}
+			for _, e := range list {
+				alice.Accept(e)
+				t.Same("the newest alone", []*nostr.Event{e}, alice.Query(by(alice)))
+			}
+		}},
+	{ID: "replaceable/first-d", Title: "of several d tags the first is the address", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(2)
+			a := alice.Event(at[0], kindAddressable, "", tag("d", "a"), tag("d", "b"))
+			b := alice.Event(at[1], kindAddressable, "", tag("d", "b"))
+			alice.Accept(a, b)
+			t.SameSet("both", []*nostr.Event{a, b}, alice.Query(by(alice)))
+		}},
+	{ID: "replaceable/long-d", Title: "long d tags that differ at their end are two addresses", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(2)
+			long := strings.Repeat("0123456789", 60)
+			a, b := alice.Event(at[0], kindAddressable, "", tag("d", long+"a")),
+				alice.Event(at[1], kindAddressable, "", tag("d", long+"b"))
+			alice.Accept(a, b)
+			t.SameSet("both", []*nostr.Event{a, b}, alice.Query(by(alice)))
+		}},
+	{ID: "replaceable/regular-stays", Title: "regular events do not replace each other", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(2)
+			var list []*nostr.Event
+			for _, kind := range []nostr.Kind{1, 7, 1111, 9999, 40_000} {
+				list = append(list, alice.Event(at[0], kind, "", tag("d", "x")), alice.Event(at[1], kind, "", tag("d", "x")))
+			}
+			alice.Accept(list...)
+			t.SameSet("all of them", list, alice.Query(by(alice)))
+		}},
 }

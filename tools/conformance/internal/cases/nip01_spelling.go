@@ -17,8 +17,14 @@ var texts = []struct {
 	{"slashes", "slashes and markup, which nothing escapes", "</script> a/b & <c> 'd'", true},
 	{"unicode", "letters of many scripts", "é ñ ß Ω Ж א ع 漢字 한글 \u0e01\u0e33 e\u0301", true},
 	{"astral", "characters beyond the basic plane", "😀 👩‍👩‍👧‍👦 𝒳 🏴󠁧󠁢󠁷󠁬󠁳󠁿", true},
-	{"separators", "line and paragraph separators, a byte order mark, DEL", "\u2028\u2029\ufeff\u007f\u0085\u200b\u202e", true},
-	{"non-characters", "code points that are no characters", "\ufdd0\ufdd1\ufffe\uffff\U0001fffe\U0010fffe\U0010ffff\ufffd", true},
+	{
+		"separators", "line and paragraph separators, a byte order mark, DEL",
+		"\u2028\u2029\ufeff\u007f\u0085\u200b\u202e", true,
+	},
+	{
+		"non-characters", "code points that are no characters",
+		"\ufdd0\ufdd1\ufffe\uffff\U0001fffe\U0010fffe\U0010ffff\ufffd", true,
+	},
 	{"control-characters", "control characters that NIP-01 does not list", controls(), false},
 	{"nul", "the character NUL", "a\x00b", false},
 	{"long", "a line of 10,000 characters", strings.Repeat("0123456789", 1000), true},
@@ -41,7 +47,8 @@ var respellings = []struct {
 	respell   func(e *nostr.Event) string
 }{
 	{"spaces", "whitespace between the tokens", func(e *nostr.Event) string {
-		return fmt.Sprintf(" { \"id\" : %q , \n\t\"pubkey\":%q,\r\n\"created_at\": %d ,\"kind\" :%d,\"tags\" : [ [ \"t\" , \"a/b\" ] ] , \"content\" : \"A/😀\" ,\"sig\":%q } ",
+		return fmt.Sprintf(" { \"id\" : %q , \n\t\"pubkey\":%q,\r\n\"created_at\": %d ,\"kind\" :%d,\"tags\" : [ "+
+			"[ \"t\" , \"a/b\" ] ] , \"content\" : \"A/😀\" ,\"sig\":%q } ",
 			e.ID, e.PubKey, e.CreatedAt, e.Kind, e.Sig)
 	}},
 	{"order", "keys in another order", func(e *nostr.Event) string {

@@ -8,7 +8,8 @@ import (
 
 const kindDirectMessage nostr.Kind = 4
 
-// nip04 are the direct messages of old; what a relay can do for them is to keep them between their parties.
+// nip04 are the direct messages of old; what a relay can do for them is to keep them between their
+// parties.
 var nip04 = []suite.Case{
 	{ID: "parties-read", Title: "sender and receiver of a direct message read it", Run: func(t *suite.T) {
 		alice, bob := t.User(), t.User()
@@ -26,8 +27,8 @@ var nip04 = []suite.Case{
 	}},
 }
 
-// hidden lets alice send bob two events, one before others ask for them by whatever filter and one while they
-// have subscriptions. The others may learn of neither.
+// hidden lets alice send bob two events, one before others ask for them by whatever filter and one
+// while they have subscriptions. The others may learn of neither.
 func hidden(t *suite.T, sign func(alice, bob *suite.User, content string) *nostr.Event) {
 	alice, bob, others := t.User(), t.User(), []*suite.User{t.User(), t.Guest()}
 	stored, live := sign(alice, bob, "stored"), sign(alice, bob, "live")

@@ -36,19 +36,21 @@ var nip09 = []suite.Case{
 	{ID: "by-address", Title: "an a tag deletes the author's addressable event", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		at := t.Past(3)
-		a, b := alice.Event(at[0], kindAddressable, "", tag("d", "a:b")), alice.Event(at[1], kindAddressable, "", tag("d", "a"))
+		a, b := alice.Event(at[0], kindAddressable, "", tag("d", "a:b")),
+			alice.Event(at[1], kindAddressable, "", tag("d", "a"))
 		alice.Accept(a, b)
 		alice.Accept(deletion(alice, at[2], refAddress(a)))
 		t.Same("the other address", []*nostr.Event{b}, without(alice, alice))
 	}},
-	{ID: "by-address-replaceable", Title: "an a tag deletes the author's replaceable event", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(3)
-		a, b := alice.Event(at[0], kindReplaceable, ""), alice.Event(at[1], 10_003, "")
-		alice.Accept(a, b)
-		alice.Accept(deletion(alice, at[2], refAddress(a)))
-		t.Same("the other kind", []*nostr.Event{b}, without(alice, alice))
-	}},
+	{ID: "by-address-replaceable", Title: "an a tag deletes the author's replaceable event", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(3)
+			a, b := alice.Event(at[0], kindReplaceable, ""), alice.Event(at[1], 10_003, "")
+			alice.Accept(a, b)
+			alice.Accept(deletion(alice, at[2], refAddress(a)))
+			t.Same("the other kind", []*nostr.Event{b}, without(alice, alice))
+		}},
 	{ID: "addressable-by-id", Title: "an e tag deletes an addressable event, too", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		e := alice.Event(t.Now(), kindAddressable, "", tag("d", "a"))
@@ -65,14 +67,15 @@ var nip09 = []suite.Case{
 		alice.Accept(deletion(alice, at[7], refAddress(list[6])))
 		t.SameSet("all but the addressable event", list[:6], without(alice, alice))
 	}},
-	{ID: "only-older", Title: "an a tag deletes only what is not newer than the deletion", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(2)
-		e := alice.Event(at[1], kindAddressable, "", tag("d", "a"))
-		alice.Accept(e)
-		alice.Offer(deletion(alice, at[0], refAddress(e)))
-		t.Same("the newer event", []*nostr.Event{e}, without(alice, alice))
-	}},
+	{ID: "only-older", Title: "an a tag deletes only what is not newer than the deletion", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(2)
+			e := alice.Event(at[1], kindAddressable, "", tag("d", "a"))
+			alice.Accept(e)
+			alice.Offer(deletion(alice, at[0], refAddress(e)))
+			t.Same("the newer event", []*nostr.Event{e}, without(alice, alice))
+		}},
 	{ID: "same-second", Title: "an a tag deletes what is as old as the deletion", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		e := alice.Event(t.Now(), kindAddressable, "", tag("d", "a"))
@@ -80,30 +83,35 @@ var nip09 = []suite.Case{
 		alice.Accept(deletion(alice, e.CreatedAt, refAddress(e)))
 		t.Same("nothing", nil, without(alice, alice))
 	}},
-	{ID: "not-others-by-id", Title: "an e tag does not delete another author's event", Required: true, Run: func(t *suite.T) {
-		alice, mallory := t.User(), t.User()
-		e := alice.Note("mine")
-		alice.Accept(e)
-		mallory.Offer(deletion(mallory, t.Now(), refID(e)))
-		t.Same("the event", []*nostr.Event{e}, mallory.Query(only(e)))
-	}},
-	{ID: "not-others-by-address", Title: "an a tag does not delete another author's event", Required: true, Run: func(t *suite.T) {
-		alice, mallory := t.User(), t.User()
-		at := t.Past(2)
-		e := alice.Event(at[0], kindAddressable, "", tag("d", "a"))
-		alice.Accept(e)
-		mallory.Offer(deletion(mallory, at[1], refAddress(e)))
-		t.Same("the event", []*nostr.Event{e}, mallory.Query(only(e)))
-	}},
-	{ID: "own-address-untouched", Title: "an a tag with another author's key does not delete the own address", Required: true, Run: func(t *suite.T) {
-		alice, mallory := t.User(), t.User()
-		at := t.Past(2)
-		mine, his := alice.Event(at[0], kindAddressable, "", tag("d", "a")), mallory.Event(at[0], kindAddressable, "", tag("d", "a"))
-		alice.Accept(mine)
-		mallory.Accept(his)
-		mallory.Offer(deletion(mallory, at[1], refAddress(mine)))
-		t.SameSet("both authors' events", []*nostr.Event{mine, his}, alice.Query(filter{Authors: []string{alice.Hex, mallory.Hex}, Kinds: []nostr.Kind{kindAddressable}}))
-	}},
+	{ID: "not-others-by-id", Title: "an e tag does not delete another author's event", Required: true,
+		Run: func(t *suite.T) {
+			alice, mallory := t.User(), t.User()
+			e := alice.Note("mine")
+			alice.Accept(e)
+			mallory.Offer(deletion(mallory, t.Now(), refID(e)))
+			t.Same("the event", []*nostr.Event{e}, mallory.Query(only(e)))
+		}},
+	{ID: "not-others-by-address", Title: "an a tag does not delete another author's event", Required: true,
+		Run: func(t *suite.T) {
+			alice, mallory := t.User(), t.User()
+			at := t.Past(2)
+			e := alice.Event(at[0], kindAddressable, "", tag("d", "a"))
+			alice.Accept(e)
+			mallory.Offer(deletion(mallory, at[1], refAddress(e)))
+			t.Same("the event", []*nostr.Event{e}, mallory.Query(only(e)))
+		}},
+	{ID: "own-address-untouched", Title: "an a tag with another author's key does not delete the own address",
+		Required: true, Run: func(t *suite.T) {
+			alice, mallory := t.User(), t.User()
+			at := t.Past(2)
+			mine, his := alice.Event(at[0], kindAddressable, "", tag("d", "a")),
+				mallory.Event(at[0], kindAddressable, "", tag("d", "a"))
+			alice.Accept(mine)
+			mallory.Accept(his)
+			mallory.Offer(deletion(mallory, at[1], refAddress(mine)))
+			t.SameSet("both authors' events", []*nostr.Event{mine, his},
+				alice.Query(filter{Authors: []string{alice.Hex, mallory.Hex}, Kinds: []nostr.Kind{kindAddressable}}))
+		}},
 	{ID: "is-served", Title: "the deletion itself is stored and served", Required: true, Run: func(t *suite.T) {
 		alice, bob := t.User(), t.User()
 		e := alice.Note("gone")
@@ -112,7 +120,9 @@ var nip09 = []suite.Case{
 		sub := bob.Open(filter{Kinds: []nostr.Kind{nostr.KindDeletion}, Authors: []string{alice.Hex}})
 		alice.Accept(d)
 		sub.Expect(d)
-		unchanged(t, d, bob.Query(filter{Kinds: []nostr.Kind{nostr.KindDeletion}, Tags: map[string][]string{"e": {e.ID.String()}}}))
+		unchanged(t, d, bob.Query(filter{
+			Kinds: []nostr.Kind{nostr.KindDeletion}, Tags: map[string][]string{"e": {e.ID.String()}},
+		}))
 	}},
 	{ID: "resubmission", Title: "a deleted event that is sent again stays deleted", Required: true, Run: func(t *suite.T) {
 		alice, bob := t.User(), t.User()
@@ -131,25 +141,29 @@ var nip09 = []suite.Case{
 		alice.Accept(deletion(alice, t.Now(), refID(e)))
 		alice.Refuse(e)
 	}},
-	{ID: "resubmission-older", Title: "an older version of a deleted address that is sent later stays deleted", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(3)
-		older, e := alice.Event(at[0], kindAddressable, "", tag("d", "a")), alice.Event(at[1], kindAddressable, "", tag("d", "a"))
-		alice.Accept(e)
-		alice.Accept(deletion(alice, at[2], refAddress(e)))
-		alice.Offer(older)
-		alice.Offer(e)
-		t.Same("nothing", nil, without(alice, alice))
-	}},
-	{ID: "resubmission-newer", Title: "a version that is newer than the deletion is accepted", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(3)
-		e, newer := alice.Event(at[0], kindAddressable, "", tag("d", "a")), alice.Event(at[2], kindAddressable, "", tag("d", "a"))
-		alice.Accept(e)
-		alice.Accept(deletion(alice, at[1], refAddress(e)))
-		alice.Accept(newer)
-		t.Same("the newer version", []*nostr.Event{newer}, without(alice, alice))
-	}},
+	{ID: "resubmission-older", Title: "an older version of a deleted address that is sent later stays deleted",
+		Required: true, Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(3)
+			older, e := alice.Event(at[0], kindAddressable, "", tag("d", "a")),
+				alice.Event(at[1], kindAddressable, "", tag("d", "a"))
+			alice.Accept(e)
+			alice.Accept(deletion(alice, at[2], refAddress(e)))
+			alice.Offer(older)
+			alice.Offer(e)
+			t.Same("nothing", nil, without(alice, alice))
+		}},
+	{ID: "resubmission-newer", Title: "a version that is newer than the deletion is accepted", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(3)
+			e, newer := alice.Event(at[0], kindAddressable, "", tag("d", "a")),
+				alice.Event(at[2], kindAddressable, "", tag("d", "a"))
+			alice.Accept(e)
+			alice.Accept(deletion(alice, at[1], refAddress(e)))
+			alice.Accept(newer)
+			t.Same("the newer version", []*nostr.Event{newer}, without(alice, alice))
+		}},
 	{ID: "before-its-target", Title: "a deletion that comes before its target holds", Run: func(t *suite.T) {
 		alice := t.User()
 		e := alice.Note("late")
@@ -168,17 +182,18 @@ var nip09 = []suite.Case{
 		alice.Offer(e)
 		t.Check(!alice.Has(e), "nothing", "the deleted event")
 	}},
-	{ID: "of-many", Title: "one deletion deletes events by id and by address together", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		at := t.Past(12)
-		list := notes(alice, at[:10])
-		a := alice.Event(at[10], kindAddressable, "", tag("d", "a"))
-		alice.Accept(append(list, a)...)
-		refs := []nostr.Tag{refAddress(a)}
-		for _, e := range list[:9] {
-			refs = append(refs, refID(e))
-		}
-		alice.Accept(deletion(alice, at[11], refs...))
-		t.Same("the event that was not named", list[9:], without(alice, alice))
-	}},
+	{ID: "of-many", Title: "one deletion deletes events by id and by address together", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			at := t.Past(12)
+			list := notes(alice, at[:10])
+			a := alice.Event(at[10], kindAddressable, "", tag("d", "a"))
+			alice.Accept(append(list, a)...)
+			refs := []nostr.Tag{refAddress(a)}
+			for _, e := range list[:9] {
+				refs = append(refs, refID(e))
+			}
+			alice.Accept(deletion(alice, at[11], refs...))
+			t.Same("the event that was not named", list[9:], without(alice, alice))
+		}},
 }

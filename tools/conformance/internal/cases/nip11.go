@@ -55,11 +55,13 @@ var documentCases = []suite.Case{
 		got := t.Relay().Info.Header.Get("Content-Type")
 		t.Check(strings.HasPrefix(got, client.InfoType), client.InfoType, "%q", got)
 	}},
-	{ID: "document/cors", Title: "the document is served with Access-Control-Allow-Origin", Required: true, Run: func(t *suite.T) {
-		got := t.Relay().Info.Header.Get("Access-Control-Allow-Origin")
-		t.Check(got == "*" || got == "https://conformance.example", "* or the asking origin", "%q", got)
-	}},
-	{ID: "document/cors-headers", Title: "Access-Control-Allow-Headers and -Methods are served with the document or its preflight", Required: true, Run: func(t *suite.T) {
+	{ID: "document/cors", Title: "the document is served with Access-Control-Allow-Origin", Required: true,
+		Run: func(t *suite.T) {
+			got := t.Relay().Info.Header.Get("Access-Control-Allow-Origin")
+			t.Check(got == "*" || got == "https://conformance.example", "* or the asking origin", "%q", got)
+		}},
+	{ID: "document/cors-headers", Title: "Access-Control-Allow-Headers and -Methods are served with the " +
+		"document or its preflight", Required: true, Run: func(t *suite.T) {
 		preflight := request(t, http.MethodOptions, func(h http.Header) {
 			h.Set("Origin", "https://conformance.example")
 			h.Set("Access-Control-Request-Method", http.MethodGet)
@@ -80,18 +82,22 @@ var documentCases = []suite.Case{
 			t.Check(end.Label == client.LabelEOSE, "EOSE, because auth_required is false", "%s", end)
 			return
 		}
-		t.Check(end.Label == client.LabelClosed && strings.HasPrefix(end.Message, "auth-required:"), "CLOSED auth-required:, because auth_required is true", "%s", end)
+		t.Check(end.Label == client.LabelClosed && strings.HasPrefix(end.Message, "auth-required:"),
+			"CLOSED auth-required:, because auth_required is true", "%s", end)
 		guest.Refuse(guest.Note("not authenticated"), "auth-required")
 	}},
-	{ID: "document/restricted-writes", Title: "an unknown key may write unless restricted_writes, payment_required or min_pow_difficulty is stated", Required: true, Run: func(t *suite.T) {
-		limits := t.Relay().Limits()
-		said := func(b *bool) bool { return b != nil && *b }
-		if said(limits.RestrictedWrites) || said(limits.PaymentRequired) || (limits.MinPowDifficulty != nil && *limits.MinPowDifficulty > 0) {
-			t.NotClaimed("writes are restricted, and the document says so")
-		}
-		alice := t.User()
-		alice.Accept(alice.Note("from an unknown key"))
-	}},
+	{ID: "document/restricted-writes",
+		Title:    "an unknown key may write unless restricted_writes, payment_required or min_pow_difficulty is stated",
+		Required: true, Run: func(t *suite.T) {
+			limits := t.Relay().Limits()
+			said := func(b *bool) bool { return b != nil && *b }
+			if said(limits.RestrictedWrites) || said(limits.PaymentRequired) ||
+				(limits.MinPowDifficulty != nil && *limits.MinPowDifficulty > 0) {
+				t.NotClaimed("writes are restricted, and the document says so")
+			}
+			alice := t.User()
+			alice.Accept(alice.Note("from an unknown key"))
+		}},
 }
 
 // request sends a request without a body to the relay's URL and returns the answer's header.

@@ -13,7 +13,9 @@ import (
 var kindText1 = []nostr.Kind{nostr.KindText}
 
 // limited is a case of a number in limitation. What is larger than most is not tried.
-func limited(id, title string, required bool, most int64, get func(client.Limitation) *int64, run func(t *suite.T, limit int)) suite.Case {
+func limited(
+	id, title string, required bool, most int64, get func(client.Limitation) *int64, run func(t *suite.T, limit int),
+) suite.Case {
 	return suite.Case{ID: "limits/" + id, Title: title, Required: required, Run: func(t *suite.T) {
 		limit := get(t.Relay().Limits())
 		if limit == nil || *limit <= 0 {
@@ -37,7 +39,8 @@ func limitCases() []suite.Case {
 				raw := string(e.AppendJSON(nil))
 				ctx, cancel := t.Step()
 				defer cancel()
-				_ = alice.Conn().Send(ctx, []byte(`["EVENT",`+strings.Repeat(" ", limit)+raw+`]`)) // the relay may hang up in the middle
+				// the relay may hang up in the middle
+				_ = alice.Conn().Send(ctx, []byte(`["EVENT",`+strings.Repeat(" ", limit)+raw+`]`))
 				t.Check(!alice.Again().Has(e), "nothing stored", "the event in a message of %d bytes", limit+len(raw)+10)
 			}),
 		limited("max-subscriptions", "max_subscriptions may be open on one connection", true, 2048,
@@ -55,7 +58,8 @@ func limitCases() []suite.Case {
 				ctx, cancel := t.Step()
 				defer cancel()
 				f, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label != client.LabelAuth })
-				t.Check(err == nil && (f.Label == client.LabelNotice || f.Label == client.LabelClosed), "NOTICE or CLOSED", "%s", suite.Saw(f, err))
+				t.Check(err == nil && (f.Label == client.LabelNotice || f.Label == client.LabelClosed), "NOTICE or CLOSED", "%s",
+					suite.Saw(f, err))
 			}),
 		limited("max-filters", "max_filters may be in a REQ, and no more", true, 2000,
 			func(l client.Limitation) *int64 { return l.MaxFilters }, func(t *suite.T, limit int) {
@@ -109,7 +113,8 @@ func limitCases() []suite.Case {
 			func(l client.Limitation) *int64 { return l.DefaultLimit }, func(t *suite.T, limit int) {
 				crowd(t, limit, func(*filter) {})
 			}),
-		limited("created-at-lower", "an event older than created_at_lower_limit is refused, a younger one is not", true, 100*year,
+		limited("created-at-lower", "an event older than created_at_lower_limit is refused, a younger one is not",
+			true, 100*year,
 			func(l client.Limitation) *int64 { return l.CreatedAtLowerLimit }, func(t *suite.T, limit int) {
 				alice := t.User()
 				alice.Refuse(alice.Event(t.Now()-int64(limit)-60, nostr.KindText, "too old"), "invalid", "blocked", "restricted")
@@ -117,10 +122,12 @@ func limitCases() []suite.Case {
 					alice.Accept(alice.Event(t.Now()-int64(limit)+60, nostr.KindText, "just young enough"))
 				}
 			}),
-		limited("created-at-upper", "an event further ahead than created_at_upper_limit is refused, a nearer one is not", true, 100*year,
+		limited("created-at-upper", "an event further ahead than created_at_upper_limit is refused, a nearer one is not",
+			true, 100*year,
 			func(l client.Limitation) *int64 { return l.CreatedAtUpperLimit }, func(t *suite.T, limit int) {
 				alice := t.User()
-				alice.Refuse(alice.Event(t.Now()+int64(limit)+60, nostr.KindText, "too far ahead"), "invalid", "blocked", "restricted")
+				alice.Refuse(alice.Event(t.Now()+int64(limit)+60, nostr.KindText, "too far ahead"), "invalid",
+					"blocked", "restricted")
 				if limit > 120 {
 					alice.Accept(alice.Event(t.Now()+int64(limit)-60, nostr.KindText, "just near enough"))
 				}
@@ -128,8 +135,8 @@ func limitCases() []suite.Case {
 	}
 }
 
-// fullMessage sends a message of exactly the limit. It is filled up with blanks, so that no other limit is
-// met.
+// fullMessage sends a message of exactly the limit. It is filled up with blanks, so that no other
+// limit is met.
 func fullMessage(t *suite.T, limit int) {
 	alice := t.User()
 	e := alice.Note("padded")
@@ -139,17 +146,18 @@ func fullMessage(t *suite.T, limit int) {
 	t.Check(v.OK, fmt.Sprintf("OK true for a message of %d bytes", len(frame)), "%s", v)
 }
 
-// ordinaryKinds is the first of a few thousand kinds for which no NIP has a rule: a relay may refuse a filter that
-// names gift wraps without saying whose.
+// ordinaryKinds is the first of a few thousand kinds for which no NIP has a rule: a relay may
+// refuse a filter that names gift wraps without saying whose.
 const ordinaryKinds nostr.Kind = 2100
 
-// allSubscriptions opens as many subscriptions as may be open, and one more. Each asks for something else,
-// so that an event is for one of them.
+// allSubscriptions opens as many subscriptions as may be open, and one more. Each asks for
+// something else, so that an event is for one of them.
 func allSubscriptions(t *suite.T, limit int) {
 	alice, bob := t.User(), t.User()
 	mark := bob.Conn().Mark()
 	for i := range limit {
-		send(t, bob, "REQ", fmt.Sprintf("many-%d", i), filter{Authors: []string{alice.Hex}, Kinds: []nostr.Kind{ordinaryKinds + nostr.Kind(i)}, Limit: new(0)})
+		send(t, bob, "REQ", fmt.Sprintf("many-%d", i),
+			filter{Authors: []string{alice.Hex}, Kinds: []nostr.Kind{ordinaryKinds + nostr.Kind(i)}, Limit: new(0)})
 	}
 	for n := range limit {
 		ctx, cancel := t.Step()
@@ -157,7 +165,8 @@ func allSubscriptions(t *suite.T, limit int) {
 			return f.Label == client.LabelEOSE || f.Label == client.LabelClosed
 		})
 		cancel()
-		t.Check(err == nil && end.Label == client.LabelEOSE, fmt.Sprintf("EOSE for each of %d subscriptions", limit), "%s after %d", suite.Saw(end, err), n)
+		t.Check(err == nil && end.Label == client.LabelEOSE, fmt.Sprintf("EOSE for each of %d subscriptions", limit),
+			"%s after %d", suite.Saw(end, err), n)
 		mark = next
 	}
 	_, end := bob.Request(by(alice))
@@ -168,12 +177,14 @@ func allSubscriptions(t *suite.T, limit int) {
 		ctx, cancel := t.Step()
 		f, next, err := bob.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label == client.LabelEvent })
 		cancel()
-		t.Check(err == nil && f.Sub == fmt.Sprintf("many-%d", i), fmt.Sprintf("the event for many-%d", i), "%s", suite.Saw(f, err))
+		t.Check(err == nil && f.Sub == fmt.Sprintf("many-%d", i), fmt.Sprintf("the event for many-%d", i), "%s",
+			suite.Saw(f, err))
 		mark = next
 	}
 }
 
-// crowd publishes a few events more than a limit and looks whether the filter gets the newest of them.
+// crowd publishes a few events more than a limit and looks whether the filter gets the newest of
+// them.
 func crowd(t *suite.T, limit int, set func(*filter)) {
 	alice := t.User()
 	at := t.Past(10)

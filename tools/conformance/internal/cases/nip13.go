@@ -64,18 +64,20 @@ var nip13 = []suite.Case{
 		alice.Accept(e)
 		unchanged(t, e, alice.Query(only(e)))
 	}},
-	{ID: "refused", Title: "an event below min_pow_difficulty is refused with pow:", Required: true, Run: func(t *suite.T) {
-		least := demanded(t)
-		alice := t.User()
-		e := alice.Note("not mined")
-		for i := 0; difficulty(e.ID) >= least; i++ {
-			e = alice.Note(fmt.Sprintf("not mined %d", i))
-		}
-		alice.Refuse(e, "pow")
-	}},
-	{ID: "commitment", Title: "an event that commits to less than min_pow_difficulty is refused, however lucky", Run: func(t *suite.T) {
-		least := demanded(t)
-		alice := t.User()
-		alice.Refuse(mine(t, alice, least, least-1), "pow")
-	}},
+	{ID: "refused", Title: "an event below min_pow_difficulty is refused with pow:", Required: true,
+		Run: func(t *suite.T) {
+			least := demanded(t)
+			alice := t.User()
+			e := alice.Note("not mined")
+			for i := 0; difficulty(e.ID) >= least; i++ {
+				e = alice.Note(fmt.Sprintf("not mined %d", i))
+			}
+			alice.Refuse(e, "pow")
+		}},
+	{ID: "commitment", Title: "an event that commits to less than min_pow_difficulty is refused, however lucky",
+		Run: func(t *suite.T) {
+			least := demanded(t)
+			alice := t.User()
+			alice.Refuse(mine(t, alice, least, least-1), "pow")
+		}},
 }

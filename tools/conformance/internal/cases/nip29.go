@@ -71,42 +71,47 @@ func (g *group) state(kinds ...nostr.Kind) filter {
 }
 
 var nip29 = []suite.Case{
-	{ID: "state-by-relay", Title: "what the relay serves as the state of a group is signed by itself, once of each kind", Required: true, Run: func(t *suite.T) {
-		g := newGroup(t)
-		seen := map[nostr.Kind]bool{}
-		for _, e := range g.owner.Query(g.state(groupState...)) {
-			t.Check(t.Relay().Info != nil && e.PubKey.String() == t.Relay().Info.Self, "signed by self", "%s", e.AppendJSON(nil))
-			t.Check(!seen[e.Kind], "one event of a kind", "another one: %s", e.AppendJSON(nil))
-			seen[e.Kind] = true
-		}
-	}},
-	{ID: "state-forged", Title: "nobody else's word on a group is served as its state", Required: true, Run: func(t *suite.T) {
-		g := newGroup(t)
-		forged := g.owner.Event(t.Now(), kindGroup, "", tag("d", g.id), tag("name", "Forged"))
-		g.owner.Offer(forged)
-		t.Check(!g.owner.Has(forged), "not served", "it is")
-	}},
-	{ID: "state-shown", Title: "a new group has metadata with its name, and its maker among the admins", Run: func(t *suite.T) {
-		g := newGroup(t)
-		t.Eventually("kinds 39000 and 39001", func() (string, bool) {
-			named, listed := false, false
-			for _, e := range g.owner.Query(g.state(kindGroup, kindGroupAdmins)) {
-				name, _ := e.Tags.First("name")
-				named = named || (e.Kind == kindGroup && name == "Conformance")
-				for p := range e.Tags.All("p") {
-					listed = listed || (e.Kind == kindGroupAdmins && p.Value() == g.owner.Hex)
-				}
+	{ID: "state-by-relay", Title: "what the relay serves as the state of a group is signed by itself, once of each kind",
+		Required: true, Run: func(t *suite.T) {
+			g := newGroup(t)
+			seen := map[nostr.Kind]bool{}
+			for _, e := range g.owner.Query(g.state(groupState...)) {
+				t.Check(t.Relay().Info != nil && e.PubKey.String() == t.Relay().Info.Self, "signed by self", "%s",
+					e.AppendJSON(nil))
+				t.Check(!seen[e.Kind], "one event of a kind", "another one: %s", e.AppendJSON(nil))
+				seen[e.Kind] = true
 			}
-			return "not both", named && listed
-		})
-	}},
-	{ID: "join-again", Title: "a join request of a member is refused with duplicate:", Required: true, Run: func(t *suite.T) {
-		g, bob := newGroup(t), t.User()
-		g.join(bob)
-		again := g.event(bob, kindJoinGroup, "again")
-		v := bob.Offer(again)
-		t.Check(!v.OK && strings.HasPrefix(v.Message, "duplicate:"), "OK false duplicate:", "%s", v)
-	}},
+		}},
+	{ID: "state-forged", Title: "nobody else's word on a group is served as its state", Required: true,
+		Run: func(t *suite.T) {
+			g := newGroup(t)
+			forged := g.owner.Event(t.Now(), kindGroup, "", tag("d", g.id), tag("name", "Forged"))
+			g.owner.Offer(forged)
+			t.Check(!g.owner.Has(forged), "not served", "it is")
+		}},
+	{ID: "state-shown", Title: "a new group has metadata with its name, and its maker among the admins",
+		Run: func(t *suite.T) {
+			g := newGroup(t)
+			t.Eventually("kinds 39000 and 39001", func() (string, bool) {
+				named, listed := false, false
+				for _, e := range g.owner.Query(g.state(kindGroup, kindGroupAdmins)) {
+					name, _ := e.Tags.First("name")
+					named = named || (e.Kind == kindGroup && name == "Conformance")
+					for p := range e.Tags.All("p") {
+						listed = listed || (e.Kind == kindGroupAdmins && p.Value() == g.owner.Hex)
+					}
+				}
+				return "not both", named && listed
+			})
+		}},
+	{ID: "join-again", Title: "a join request of a member is refused with duplicate:", Required: true,
+		Run: func(t *suite.T) {
+			g, bob := newGroup(t), t.User()
+			g.join(bob)
+			again := g.event(bob, kindJoinGroup, "again")
+			v := bob.Offer(again)
+			t.Check(!v.OK && strings.HasPrefix(v.Message, "duplicate:"), "OK false duplicate:", "%s", v)
+		}},
 	{ID: "join-tells", Title: "who joined finds an event 9000 about itself in the group", Run: func(t *suite.T) {
 		g, bob := newGroup(t), t.User()
 		g.join(bob)
@@ -122,17 +127,18 @@ var nip29 = []suite.Case{
 		f.Tags["p"] = []string{bob.Hex}
 		t.Eventually("kind 9001 with the p tag", func() (string, bool) { return "none", len(bob.Query(f)) > 0 })
 	}},
-	{ID: "moderation-needs-a-role", Title: "who has no role in a group does not edit or delete it, or remove its members", Run: func(t *suite.T) {
-		g, eve := newGroup(t), t.User()
-		for _, e := range []*nostr.Event{
-			g.event(eve, kindEditGroup, "", tag("name", "Taken")),
-			g.event(eve, kindRemoveUser, "", tag("p", g.owner.Hex)),
-			g.event(eve, kindPutUser, "", tag("p", eve.Hex, "admin")),
-			g.event(eve, kindDeleteGroup, ""),
-		} {
-			eve.Refuse(e)
-		}
-	}},
+	{ID: "moderation-needs-a-role", Title: "who has no role in a group does not edit or delete it, or remove its members",
+		Run: func(t *suite.T) {
+			g, eve := newGroup(t), t.User()
+			for _, e := range []*nostr.Event{
+				g.event(eve, kindEditGroup, "", tag("name", "Taken")),
+				g.event(eve, kindRemoveUser, "", tag("p", g.owner.Hex)),
+				g.event(eve, kindPutUser, "", tag("p", eve.Hex, "admin")),
+				g.event(eve, kindDeleteGroup, ""),
+			} {
+				eve.Refuse(e)
+			}
+		}},
 	{ID: "private", Title: "messages of a private group are not shown to others", Run: func(t *suite.T) {
 		g, eve := newGroup(t, tag("private")), t.User()
 		message := g.event(g.owner, kindGroupChat, "secret")
@@ -160,8 +166,9 @@ var nip29 = []suite.Case{
 		g := newGroup(t)
 		g.owner.Refuse(g.event(g.owner, kindEditGroup, "", tag("name", "Conformance"), tag("parent", g.id)))
 	}},
-	{ID: "subgroups-missing-parent", Title: "a group gets no parent that does not exist", Required: true, Run: func(t *suite.T) {
-		g := newGroup(t)
-		g.owner.Refuse(g.event(g.owner, kindEditGroup, "", tag("name", "Conformance"), tag("parent", g.owner.Hex[30:60])))
-	}},
+	{ID: "subgroups-missing-parent", Title: "a group gets no parent that does not exist", Required: true,
+		Run: func(t *suite.T) {
+			g := newGroup(t)
+			g.owner.Refuse(g.event(g.owner, kindEditGroup, "", tag("name", "Conformance"), tag("parent", g.owner.Hex[30:60])))
+		}},
 }

@@ -29,12 +29,13 @@ var nip45 = []suite.Case{
 		counted(t, 8, alice.Count(by(alice)))
 		counted(t, 7, alice.Count(filter{Authors: []string{alice.Hex}, Kinds: kindText1}))
 	}},
-	{ID: "once-over-filters", Title: "an event that matches several filters is counted once", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := notes(alice, t.Past(5))
-		alice.Accept(list...)
-		counted(t, 5, alice.Count(by(alice), only(list[0], list[1]), filter{Authors: []string{alice.Hex}, Kinds: kindText1}))
-	}},
+	{ID: "once-over-filters", Title: "an event that matches several filters is counted once", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := notes(alice, t.Past(5))
+			alice.Accept(list...)
+			counted(t, 5, alice.Count(by(alice), only(list[0], list[1]), filter{Authors: []string{alice.Hex}, Kinds: kindText1}))
+		}},
 	{ID: "several-filters", Title: "what matches any of the filters is counted", Required: true, Run: func(t *suite.T) {
 		alice, bob := t.User(), t.User()
 		alice.Accept(notes(alice, t.Past(3))...)
@@ -48,13 +49,14 @@ var nip45 = []suite.Case{
 		}
 		counted(t, 1, alice.Count(by(alice)))
 	}},
-	{ID: "deleted", Title: "a deleted event is not counted (NIP-09)", Required: true, Needs: []int{9}, Run: func(t *suite.T) {
-		alice := t.User()
-		list := notes(alice, t.Past(3))
-		alice.Accept(list...)
-		alice.Accept(deletion(alice, t.Now(), refID(list[0])))
-		counted(t, 2, alice.Count(filter{Authors: []string{alice.Hex}, Kinds: kindText1}))
-	}},
+	{ID: "deleted", Title: "a deleted event is not counted (NIP-09)", Required: true, Needs: []int{9},
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := notes(alice, t.Past(3))
+			alice.Accept(list...)
+			alice.Accept(deletion(alice, t.Now(), refID(list[0])))
+			counted(t, 2, alice.Count(filter{Authors: []string{alice.Hex}, Kinds: kindText1}))
+		}},
 	{ID: "kinds-empty", Title: "kinds: [] counts nothing, or is refused", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		alice.Accept(alice.Note("not meant"))
@@ -74,19 +76,20 @@ var nip45 = []suite.Case{
 			t.Check(f.Label != client.LabelEvent || f.Sub == witness.ID, "events for the subscription only", "%s", &f)
 		}
 	}},
-	{ID: "beside-a-subscription", Title: "a COUNT with the id of a subscription does not disturb it", Run: func(t *suite.T) {
-		alice := t.User()
-		sub := alice.OpenAs("same", by(alice))
-		ctx, cancel := t.Step()
-		defer cancel()
-		mark := alice.Conn().Mark()
-		send(t, alice, "COUNT", "same", by(alice))
-		_, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label == client.LabelCount })
-		t.Check(err == nil, "COUNT", "%v", err)
-		e := alice.Note("later")
-		alice.Accept(e)
-		sub.Expect(e)
-	}},
+	{ID: "beside-a-subscription", Title: "a COUNT with the id of a subscription does not disturb it",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			sub := alice.OpenAs("same", by(alice))
+			ctx, cancel := t.Step()
+			defer cancel()
+			mark := alice.Conn().Mark()
+			send(t, alice, "COUNT", "same", by(alice))
+			_, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label == client.LabelCount })
+			t.Check(err == nil, "COUNT", "%v", err)
+			e := alice.Note("later")
+			alice.Accept(e)
+			sub.Expect(e)
+		}},
 	{ID: "no-filter", Title: "a COUNT without a filter is answered CLOSED", Required: true, Run: func(t *suite.T) {
 		f := t.User().Count()
 		t.Check(f.Label == client.LabelClosed, "CLOSED", "%s", f)
@@ -95,24 +98,29 @@ var nip45 = []suite.Case{
 		f := t.User().Count(object{"kinds": "1"})
 		t.Check(f.Label == client.LabelClosed, "CLOSED", "%s", f)
 	}},
-	{ID: "hll-event", Title: "the HyperLogLog of reactions to an event has the registers of NIP-45", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		target := alice.Note("react to this")
-		alice.Accept(target)
-		hyperLogLog(t, nostr.KindReaction, "e", target.ID.String())
-	}},
-	{ID: "hll-key", Title: "the HyperLogLog of followers of a key has the registers of NIP-45", Required: true, Run: func(t *suite.T) {
-		hyperLogLog(t, nostr.KindContacts, "p", t.Key().PubKey().String())
-	}},
-	{ID: "hll-address", Title: "the HyperLogLog of comments on an address has the registers of NIP-45", Required: true, Run: func(t *suite.T) {
-		hyperLogLog(t, 1111, "A", "30023:"+t.Key().PubKey().String()+":article")
-	}},
-	{ID: "hll-text", Title: "the HyperLogLog of what a text tags has the registers of NIP-45", Required: true, Run: func(t *suite.T) {
-		hyperLogLog(t, 1111, "I", "https://example.com/"+t.Key().PubKey().String())
-	}},
+	{ID: "hll-event", Title: "the HyperLogLog of reactions to an event has the registers of NIP-45", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			target := alice.Note("react to this")
+			alice.Accept(target)
+			hyperLogLog(t, nostr.KindReaction, "e", target.ID.String())
+		}},
+	{ID: "hll-key", Title: "the HyperLogLog of followers of a key has the registers of NIP-45", Required: true,
+		Run: func(t *suite.T) {
+			hyperLogLog(t, nostr.KindContacts, "p", t.Key().PubKey().String())
+		}},
+	{ID: "hll-address", Title: "the HyperLogLog of comments on an address has the registers of NIP-45", Required: true,
+		Run: func(t *suite.T) {
+			hyperLogLog(t, 1111, "A", "30023:"+t.Key().PubKey().String()+":article")
+		}},
+	{ID: "hll-text", Title: "the HyperLogLog of what a text tags has the registers of NIP-45", Required: true,
+		Run: func(t *suite.T) {
+			hyperLogLog(t, 1111, "I", "https://example.com/"+t.Key().PubKey().String())
+		}},
 }
 
-// hyperLogLog lets some keys publish events with the tag and compares the registers with those of NIP-45.
+// hyperLogLog lets some keys publish events with the tag and compares the registers with those of
+// NIP-45.
 func hyperLogLog(t *suite.T, kind nostr.Kind, name, value string) {
 	users := t.Users(12)
 	for _, u := range users {

@@ -9,8 +9,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// kindArticle is long-form text (NIP-23), which whoever searches at all can be expected to search; relays for
-// teams may leave out short notes.
+// kindArticle is long-form text (NIP-23), which whoever searches at all can be expected to search;
+// relays for teams may leave out short notes.
 var kindArticle = []nostr.Kind{30023}
 
 // library is a few articles to be searched, with words that nobody else uses.
@@ -40,7 +40,9 @@ func newLibrary(t *suite.T) *library {
 func (l *library) finds(t *suite.T, f filter, want ...*nostr.Event) {
 	t.Eventually(fmt.Sprintf("%d events for %s", len(want), f), func() (string, bool) {
 		got := l.alice.Query(f)
-		same := slices.EqualFunc(newestFirst(got...), newestFirst(want...), func(a, b *nostr.Event) bool { return model.Order(a, b) == 0 })
+		same := slices.EqualFunc(newestFirst(got...), newestFirst(want...), func(a, b *nostr.Event) bool {
+			return model.Order(a, b) == 0
+		})
 		return fmt.Sprintf("%d events", len(got)), same
 	})
 }
@@ -80,20 +82,23 @@ var nip50 = []suite.Case{
 		l.finds(t, filter{Search: l.pear, Kinds: kindArticle}, l.both, l.one)
 		t.Same("nothing", nil, l.alice.Query(filter{Search: "plum" + l.alice.Hex[:12], Kinds: kindArticle}))
 	}},
-	{ID: "unknown-extension", Title: "a key:value that the relay does not know is ignored", Required: true, Run: func(t *suite.T) {
-		l := newLibrary(t)
-		l.finds(t, filter{Search: l.pear + " conformance:yes", Kinds: kindArticle}, l.both, l.one)
-	}},
-	{ID: "odd-queries", Title: "operators, quotes and blanks in a search are answered", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		for _, q := range []string{`"`, "'", "a & | !", "( : *", " ", "\\", "-- x", "%", "a\x00b", "😀", "and or not"} {
-			alice.Request(filter{Search: q, Kinds: kindArticle, Limit: new(1)})
-		}
-	}},
-	{ID: "deleted", Title: "a deleted event is not found (NIP-09)", Required: true, Needs: []int{9}, Run: func(t *suite.T) {
-		l := newLibrary(t)
-		l.finds(t, filter{Search: l.pear, Kinds: kindArticle}, l.both, l.one)
-		l.alice.Accept(deletion(l.alice, t.Now(), refID(l.one)))
-		l.finds(t, filter{Search: l.pear, Kinds: kindArticle}, l.both)
-	}},
+	{ID: "unknown-extension", Title: "a key:value that the relay does not know is ignored", Required: true,
+		Run: func(t *suite.T) {
+			l := newLibrary(t)
+			l.finds(t, filter{Search: l.pear + " conformance:yes", Kinds: kindArticle}, l.both, l.one)
+		}},
+	{ID: "odd-queries", Title: "operators, quotes and blanks in a search are answered", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			for _, q := range []string{`"`, "'", "a & | !", "( : *", " ", "\\", "-- x", "%", "a\x00b", "😀", "and or not"} {
+				alice.Request(filter{Search: q, Kinds: kindArticle, Limit: new(1)})
+			}
+		}},
+	{ID: "deleted", Title: "a deleted event is not found (NIP-09)", Required: true, Needs: []int{9},
+		Run: func(t *suite.T) {
+			l := newLibrary(t)
+			l.finds(t, filter{Search: l.pear, Kinds: kindArticle}, l.both, l.one)
+			l.alice.Accept(deletion(l.alice, t.Now(), refID(l.one)))
+			l.finds(t, filter{Search: l.pear, Kinds: kindArticle}, l.both)
+		}},
 }

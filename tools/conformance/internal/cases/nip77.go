@@ -50,7 +50,8 @@ func fingerprint(events []*nostr.Event) string {
 	return hex.EncodeToString(hash[:16])
 }
 
-// negIDs returns all ids in the lists of a message, and whether some range is left to be talked about.
+// negIDs returns all ids in the lists of a message, and whether some range is left to be talked
+// about.
 func negIDs(message string) (ids []string, open bool, err error) {
 	b, err := hex.DecodeString(message)
 	if err != nil {
@@ -125,15 +126,16 @@ var nip77 = []suite.Case{
 		slices.Sort(got)
 		t.Check(slices.Equal(want, got), fmt.Sprint(want), "%v", got)
 	}},
-	{ID: "everything-here", Title: "a client that has the same events is told of no difference", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := notes(alice, t.Past(5))
-		alice.Accept(list...)
-		f := negOpen(t, alice, by(alice), negFingerprint+fingerprint(list))
-		t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
-		got, open, err := negIDs(f.Message)
-		t.Check(err == nil && len(got) == 0 && !open, "a message without ids or fingerprints", "%s", f)
-	}},
+	{ID: "everything-here", Title: "a client that has the same events is told of no difference", Required: true,
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := notes(alice, t.Past(5))
+			alice.Accept(list...)
+			f := negOpen(t, alice, by(alice), negFingerprint+fingerprint(list))
+			t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
+			got, open, err := negIDs(f.Message)
+			t.Check(err == nil && len(got) == 0 && !open, "a message without ids or fingerprints", "%s", f)
+		}},
 	{ID: "difference", Title: "a client that lacks one event is told so", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		list := notes(alice, t.Past(5))
@@ -141,18 +143,20 @@ var nip77 = []suite.Case{
 		f := negOpen(t, alice, by(alice), negFingerprint+fingerprint(list[1:]))
 		t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
 		got, open, err := negIDs(f.Message)
-		t.Check(err == nil && (open || slices.Contains(got, list[0].ID.String())), "the missing id, or a closer question", "%s", f)
+		t.Check(err == nil && (open || slices.Contains(got, list[0].ID.String())),
+			"the missing id, or a closer question", "%s", f)
 	}},
 	{ID: "bad-message", Title: "a message that is none is answered with NEG-ERR", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		f := negOpen(t, alice, by(alice), negHave+strings.Repeat("ff", 20))
 		t.Check(f.Label == client.LabelNegErr, "NEG-ERR", "%s", f)
 	}},
-	{ID: "unknown-version", Title: "a version that the relay does not know is answered with the one it knows", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		f := negOpen(t, alice, by(alice), "6f")
-		t.Check(f.Label == client.LabelNegErr || f.Message == negVersion, "NEG-MSG "+negVersion, "%s", f)
-	}},
+	{ID: "unknown-version", Title: "a version that the relay does not know is answered with the one it knows",
+		Required: true, Run: func(t *suite.T) {
+			alice := t.User()
+			f := negOpen(t, alice, by(alice), "6f")
+			t.Check(f.Label == client.LabelNegErr || f.Message == negVersion, "NEG-MSG "+negVersion, "%s", f)
+		}},
 	{ID: "close", Title: "NEG-CLOSE is taken", Required: true, Run: func(t *suite.T) {
 		alice := t.User()
 		f := negOpen(t, alice, by(alice), negHave+"00")

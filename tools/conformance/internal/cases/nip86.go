@@ -12,12 +12,13 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// manage sends a management call with an Authorization, if any, and returns the status and whether the
-// answer is an error.
+// manage sends a management call with an Authorization, if any, and returns the status and whether
+// the answer is an error.
 func manage(t *suite.T, authorization string) (status int, refused bool) {
 	ctx, cancel := t.Step()
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, client.HTTPURL(t.Relay().URL), strings.NewReader(`{"method":"listbannedpubkeys","params":[]}`))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, client.HTTPURL(t.Relay().URL),
+		strings.NewReader(`{"method":"listbannedpubkeys","params":[]}`))
 	t.Check(err == nil, "a request", "%v", err)
 	req.Header.Set("Content-Type", "application/nostr+json+rpc")
 	if authorization != "" {
@@ -49,8 +50,12 @@ func notManaged(id, title string, authorization func(t *suite.T) string) suite.C
 
 var nip86 = []suite.Case{
 	notManaged("no-authorization", "without Authorization", func(*suite.T) string { return "" }),
-	notManaged("bad-authorization", "with an Authorization that is none", func(*suite.T) string { return "Nostr bm90IGFuIGV2ZW50" }),
-	notManaged("no-payload", "whose Authorization does not cover the body", func(t *suite.T) string { return authorize(t, t.User()) }),
+	notManaged("bad-authorization", "with an Authorization that is none", func(*suite.T) string {
+		return "Nostr bm90IGFuIGV2ZW50"
+	}),
+	notManaged("no-payload", "whose Authorization does not cover the body", func(t *suite.T) string {
+		return authorize(t, t.User())
+	}),
 	{ID: "status", Title: "a management call without Authorization is answered 401", Run: func(t *suite.T) {
 		status, _ := manage(t, "")
 		t.Check(status == http.StatusUnauthorized, "401", "%d", status)

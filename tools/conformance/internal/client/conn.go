@@ -84,8 +84,8 @@ func (c *Conn) keep(f Frame) error {
 	return nil
 }
 
-// Close ends the connection with a closing handshake that the relay has little time for, and waits for the
-// reader.
+// Close ends the connection with a closing handshake that the relay has little time for, and waits
+// for the reader.
 func (c *Conn) Close() {
 	c.stop()
 	_ = c.ws.CloseNow()
@@ -141,8 +141,8 @@ func (c *Conn) Since(mark int) []Frame {
 	return c.frames[mark:len(c.frames):len(c.frames)]
 }
 
-// Await waits for the first frame from mark on that matches, and returns it with the mark behind it. Frames
-// that came before the end of the connection count after it.
+// Await waits for the first frame from mark on that matches, and returns it with the mark behind
+// it. Frames that came before the end of the connection count after it.
 func (c *Conn) Await(ctx context.Context, mark int, match func(*Frame) bool) (*Frame, int, error) {
 	for {
 		c.mu.Lock()

@@ -36,12 +36,13 @@ type Frame struct {
 	ID string
 	// Accepted is the verdict of OK.
 	Accepted bool
-	// Message is the text of OK, CLOSED, NOTICE and NEG-ERR, the challenge of AUTH, the payload of NEG-MSG.
+	// Message is the text of OK, CLOSED, NOTICE and NEG-ERR, the challenge of AUTH, the payload of
+	// NEG-MSG.
 	Message string
 	// Count is the answer to a COUNT.
 	Count Counted
-	// Malformed says what is wrong with the frame, nil for a frame as the NIPs have it. What could be read
-	// is set nevertheless.
+	// Malformed says what is wrong with the frame, nil for a frame as the NIPs have it. What could be
+	// read is set nevertheless.
 	Malformed error
 }
 
@@ -137,8 +138,8 @@ func Decode(raw []byte) Frame {
 	return f
 }
 
-// DecodeEvent reads an event object. It wants all seven fields of their types and judges neither id nor
-// signature.
+// DecodeEvent reads an event object. It wants all seven fields of their types and judges neither id
+// nor signature.
 func DecodeEvent(raw []byte) (*nostr.Event, error) {
 	var w struct {
 		ID        *nostr.ID     `json:"id"`
@@ -152,7 +153,8 @@ func DecodeEvent(raw []byte) (*nostr.Event, error) {
 	if err := json.Unmarshal(raw, &w); err != nil {
 		return nil, fmt.Errorf("event: %w", err)
 	}
-	if w.ID == nil || w.PubKey == nil || w.CreatedAt == nil || w.Kind == nil || w.Tags == nil || w.Content == nil || w.Sig == nil {
+	if w.ID == nil || w.PubKey == nil || w.CreatedAt == nil || w.Kind == nil || w.Tags == nil ||
+		w.Content == nil || w.Sig == nil {
 		return nil, errors.New("event: a field is missing")
 	}
 	sig, err := nostr.ParseSig(*w.Sig)

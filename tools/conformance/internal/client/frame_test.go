@@ -38,8 +38,10 @@ func TestDecode(t *testing.T) {
 
 func TestDecodeMalformed(t *testing.T) {
 	for _, raw := range []string{
-		``, `{}`, `[]`, `[1]`, `["WHAT"]`, `["EOSE"]`, `["EOSE","s","more"]`, `["EOSE",1]`, `["OK","id",true]`, `["OK","id",1,""]`,
-		`["NOTICE"]`, `["CLOSED","s"]`, `["CLOSED","s",null]`, `["EVENT","s"]`, `["EVENT","s",{}]`, `["EVENT","s",{"id":"00"}]`,
+		``, `{}`, `[]`, `[1]`, `["WHAT"]`, `["EOSE"]`, `["EOSE","s","more"]`, `["EOSE",1]`, `["OK","id",true]`,
+		`["OK","id",1,""]`,
+		`["NOTICE"]`, `["CLOSED","s"]`, `["CLOSED","s",null]`, `["EVENT","s"]`, `["EVENT","s",{}]`,
+		`["EVENT","s",{"id":"00"}]`,
 		`["COUNT","c",{}]`, `["COUNT","c",{"count":1.5}]`, `["COUNT","c",3]`,
 	} {
 		f := client.Decode([]byte(raw))

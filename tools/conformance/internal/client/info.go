@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// Info is a relay's NIP-11 document. Fields that are missing or of another type are nil; Raw has them as
-// they are.
+// Info is a relay's NIP-11 document. Fields that are missing or of another type are nil; Raw has
+// them as they are.
 type Info struct {
 	// Header is the header of the answer.
 	Header http.Header

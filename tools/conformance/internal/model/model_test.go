@@ -93,7 +93,8 @@ func TestRemaining(t *testing.T) {
 	note, gone := event(at(1)), event(at(2))
 	v1, v2 := event(nostrtest.Kind(30023), at(1), d), event(nostrtest.Kind(30023), at(2), d)
 	r1, r2 := event(nostrtest.Kind(10002), at(1)), event(nostrtest.Kind(10002), at(2))
-	tieA, tieB := event(nostrtest.Kind(0), at(5), nostrtest.Content("a")), event(nostrtest.Kind(0), at(5), nostrtest.Content("b"))
+	tieA, tieB := event(nostrtest.Kind(0), at(5), nostrtest.Content("a")),
+		event(nostrtest.Kind(0), at(5), nostrtest.Content("b"))
 	byID := event(nostrtest.Kind(5), at(9), nostrtest.Tag("e", gone.ID.String()))
 	byAddress := event(nostrtest.Kind(5), at(1), nostrtest.Tag("a", "10002:"+note.PubKey.String()+":"))
 	others := nostrtest.Event(t, "bob", nostrtest.Kind(5), at(9), nostrtest.Tag("e", note.ID.String()))

@@ -25,13 +25,14 @@ func (s *Store) Add(events ...*nostr.Event) {
 	}
 }
 
-// Order is the order of a stored answer: the newest first, of those with the same time the lowest id first.
+// Order is the order of a stored answer: the newest first, of those with the same time the lowest
+// id first.
 func Order(a, b *nostr.Event) int {
 	return cmp.Or(cmp.Compare(b.CreatedAt, a.CreatedAt), bytes.Compare(a.ID[:], b.ID[:]))
 }
 
-// Remaining returns what a relay still has to serve, in order: not ephemeral, not replaced by a newer
-// version, not deleted by its author. The caller must not change the list.
+// Remaining returns what a relay still has to serve, in order: not ephemeral, not replaced by a
+// newer version, not deleted by its author. The caller must not change the list.
 func (s *Store) Remaining() []*nostr.Event {
 	if s.remaining != nil {
 		return s.remaining
@@ -47,8 +48,8 @@ func (s *Store) Remaining() []*nostr.Event {
 	return remaining
 }
 
-// Answer returns the stored answer to one filter, of at most most events, or the filter's limit if that is
-// less.
+// Answer returns the stored answer to one filter, of at most most events, or the filter's limit if
+// that is less.
 func (s *Store) Answer(f *Filter, most int) []*nostr.Event {
 	if f.Limit != nil {
 		most = min(most, *f.Limit)
@@ -81,8 +82,8 @@ func (s *Store) replaced(e *nostr.Event) bool {
 	})
 }
 
-// deleted reports whether its author asked for the event's deletion (NIP-09): by id, or by address up to the
-// time of the request.
+// deleted reports whether its author asked for the event's deletion (NIP-09): by id, or by address
+// up to the time of the request.
 func (s *Store) deleted(e *nostr.Event) bool {
 	if e.Kind == nostr.KindDeletion {
 		return false

@@ -50,7 +50,8 @@ func (c *conn) serve() {
 			return
 		}
 		r.mu.Lock()
-		if limit := r.opts.Limitation.MaxMessageLength; kind != websocket.MessageText || (limit != nil && int64(len(raw)) > *limit && !r.fault(AnyLength)) {
+		if limit := r.opts.Limitation.MaxMessageLength; kind != websocket.MessageText ||
+			(limit != nil && int64(len(raw)) > *limit && !r.fault(AnyLength)) {
 			c.send(client.LabelNotice, "invalid: too long, or not text")
 		} else {
 			c.message(raw)

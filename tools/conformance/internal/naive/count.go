@@ -66,8 +66,8 @@ func (r *Relay) registers(value string, found map[nostr.ID]*nostr.Event) string 
 	return hex.EncodeToString(registers[:])
 }
 
-// negOpen answers a NEG-OPEN (NIP-77): with everything that the client lacks in a list of ids, unless its
-// fingerprint says that it lacks nothing. Called with the relay's mu held.
+// negOpen answers a NEG-OPEN (NIP-77): with everything that the client lacks in a list of ids,
+// unless its fingerprint says that it lacks nothing. Called with the relay's mu held.
 func (c *conn) negOpen(id string, raw []json.RawMessage) {
 	var message string
 	filters, err := decodeFilters(raw[:min(1, len(raw))])

@@ -90,7 +90,10 @@ func (r *Relay) accept(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	ws.SetReadLimit(16 << 20)
-	c := &conn{relay: r, ws: ws, ctx: req.Context(), host: req.Host, subs: map[string][]model.Filter{}, keys: map[nostr.PubKey]bool{}}
+	c := &conn{
+		relay: r, ws: ws, ctx: req.Context(), host: req.Host, subs: map[string][]model.Filter{},
+		keys: map[nostr.PubKey]bool{},
+	}
 	c.serve() //nolint:contextcheck // a connection has its context in it
 }
 

@@ -113,7 +113,8 @@ func (c *conn) policy(e *nostr.Event) string {
 		return "auth-required: who are you?"
 	case e.Kind == nostr.KindAuth && !r.fault(PublishesAuth):
 		return "invalid: not to be published"
-	case (e.Kind == kindMembers || e.Kind == kindAdded || e.Kind == kindRemoved) && e.PubKey != r.self.PubKey() && !r.fault(MembersByAll):
+	case (e.Kind == kindMembers || e.Kind == kindAdded || e.Kind == kindRemoved) && e.PubKey != r.self.PubKey() &&
+		!r.fault(MembersByAll):
 		return "restricted: only the relay"
 	case e.Kind == kindJoin:
 		return "restricted: no such code"
@@ -232,8 +233,8 @@ func (r *Relay) vanish(c *conn, request *nostr.Event) {
 	})
 }
 
-// mayRead reports whether the client may see an event: gift wraps are for their receivers, direct messages
-// for their parties.
+// mayRead reports whether the client may see an event: gift wraps are for their receivers, direct
+// messages for their parties.
 func (c *conn) mayRead(e *nostr.Event) bool {
 	switch e.Kind {
 	case kindDirect, nostr.KindGiftWrap, kindWrapped:

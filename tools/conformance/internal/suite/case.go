@@ -14,8 +14,8 @@ type Case struct {
 	NIP int
 	// Title says what the relay does.
 	Title string
-	// Required is set for what a relay must do. What the NIP leaves open (SHOULD, MAY), or what users only
-	// hope for, is not claimed by a relay that does otherwise.
+	// Required is set for what a relay must do. What the NIP leaves open (SHOULD, MAY), or what users
+	// only hope for, is not claimed by a relay that does otherwise.
 	Required bool
 	// Needs are the NIPs that the relay must claim for the case to concern it; NIP-01 needs no claim.
 	Needs []int
@@ -26,8 +26,8 @@ type Case struct {
 // Name returns the name of the case among all cases.
 func (c *Case) Name() string { return fmt.Sprintf("NIP-%02d/%s", c.NIP, c.ID) }
 
-// Group returns cases of one NIP that concern only relays that claim it. It leaves its arguments as they are:
-// they are shared by all who ask for the cases.
+// Group returns cases of one NIP that concern only relays that claim it. It leaves its arguments as
+// they are: they are shared by all who ask for the cases.
 func Group(nip int, cases ...Case) []Case {
 	cases = slices.Clone(cases)
 	for i := range cases {

@@ -37,8 +37,8 @@ type Options struct {
 type Relay struct {
 	// URL is where the relay is.
 	URL string
-	// URLs are all the places where it is; a relay of several front ends has one for each, and connections
-	// take turns. URL is the first.
+	// URLs are all the places where it is; a relay of several front ends has one for each, and
+	// connections take turns. URL is the first.
 	URLs []string
 	// Info is its NIP-11 document, nil if it has none.
 	Info *client.Info
@@ -75,7 +75,8 @@ func (r *Relay) claims(o *Options, nips []int) (missing int, ok bool) {
 	return 0, true
 }
 
-// Probe asks the relay at one or more URLs who it is: its NIP-11 document, and whether it wants authentication.
+// Probe asks the relay at one or more URLs who it is: its NIP-11 document, and whether it wants
+// authentication.
 func Probe(ctx context.Context, urls []string, o *Options) (*Relay, error) {
 	// Each connection of a case is one of its own; the client's pool would only keep sockets open.
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}}

@@ -9,8 +9,8 @@ import (
 	"unicode"
 )
 
-// Print writes the report: a section for each NIP, a table of the NIPs, and as its last line RESULT with
-// the numbers as JSON.
+// Print writes the report: a section for each NIP, a table of the NIPs, and as its last line RESULT
+// with the numbers as JSON.
 func (r Report) Print(w io.Writer) error {
 	var failed error
 	write := func(format string, args ...any) {
@@ -66,8 +66,8 @@ func (r *Result) print(write func(string, ...any)) {
 	}
 }
 
-// printable makes what a relay said fit for a terminal: without control characters, further lines under the
-// first.
+// printable makes what a relay said fit for a terminal: without control characters, further lines
+// under the first.
 func printable(s string) string {
 	var b strings.Builder
 	for _, c := range strings.TrimRight(s, "\n") {
@@ -88,7 +88,8 @@ func (r Report) table(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "NIP\tpassed\tfailed\tnot claimed\t")
 	for _, part := range r.byNIP() {
-		fmt.Fprintf(t, "%02d\t%d\t%d\t%d\t\n", part[0].Case.NIP, part.Count(Passed), part.Count(Failed), part.Count(NotClaimed))
+		fmt.Fprintf(t, "%02d\t%d\t%d\t%d\t\n", part[0].Case.NIP, part.Count(Passed), part.Count(Failed),
+			part.Count(NotClaimed))
 	}
 	fmt.Fprintln(t)
 	return t.Flush()

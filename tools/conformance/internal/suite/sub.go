@@ -114,7 +114,8 @@ func (s *Sub) Expect(events ...*nostr.Event) {
 	}
 }
 
-// Silent fails the case if anything comes for the subscription while the relay is given time to send it.
+// Silent fails the case if anything comes for the subscription while the relay is given time to
+// send it.
 func (s *Sub) Silent(expected string) {
 	ctx, cancel := context.WithTimeout(s.user.t.ctx, s.user.t.opts.Quiet)
 	defer cancel()

@@ -24,7 +24,9 @@ func options() suite.Options {
 
 func run(t *testing.T, o suite.Options, cases ...suite.Case) suite.Report {
 	t.Helper()
-	relay := &suite.Relay{URL: "ws://relay.example", URLs: []string{"ws://relay.example"}, Info: &client.Info{NIPs: []int{1, 9}}}
+	relay := &suite.Relay{
+		URL: "ws://relay.example", URLs: []string{"ws://relay.example"}, Info: &client.Info{NIPs: []int{1, 9}},
+	}
 	return suite.Run(t.Context(), relay, cases, o, nil)
 }
 
@@ -69,7 +71,8 @@ func TestOutcomes(t *testing.T) {
 func TestChoiceAndClaims(t *testing.T) {
 	pass := func(*suite.T) {}
 	cases := []suite.Case{
-		{NIP: 1, ID: "a/one", Run: pass}, {NIP: 1, ID: "b/two", Run: pass}, {NIP: 45, ID: "count", Needs: []int{45}, Run: pass},
+		{NIP: 1, ID: "a/one", Run: pass}, {NIP: 1, ID: "b/two", Run: pass},
+		{NIP: 45, ID: "count", Needs: []int{45}, Run: pass},
 	}
 	o := options()
 	o.Only, o.Claims = []string{"NIP-01/b", "NIP-45/"}, []int{45}

@@ -13,8 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/client"
 )
 
-// T is a running case. Its methods may only be called by the case's goroutine, and end it when the relay
-// does otherwise than they say.
+// T is a running case. Its methods may only be called by the case's goroutine, and end it when the
+// relay does otherwise than they say.
 type T struct {
 	ctx    context.Context // of the case; ends with it
 	relay  *Relay
@@ -97,8 +97,8 @@ func (t *T) Eventually(expected string, do func() (saw string, ok bool)) {
 	}
 }
 
-// Each runs do for 0 to n-1 at the same time, and fails the case with the first error. do must not end the
-// case.
+// Each runs do for 0 to n-1 at the same time, and fails the case with the first error. do must not
+// end the case.
 func (t *T) Each(n int, expected string, do func(ctx context.Context, i int) error) {
 	errs := make([]error, n)
 	var running sync.WaitGroup
@@ -121,8 +121,8 @@ func (t *T) Each(n int, expected string, do func(ctx context.Context, i int) err
 // Now returns the current Unix second.
 func (t *T) Now() int64 { return time.Now().Unix() }
 
-// Past returns n different Unix seconds, rising, of which the last is now. Relays that take only new events
-// take them.
+// Past returns n different Unix seconds, rising, of which the last is now. Relays that take only
+// new events take them.
 func (t *T) Past(n int) []int64 {
 	now := t.Now()
 	seconds := make([]int64, n)
@@ -139,8 +139,8 @@ func (t *T) Key() *nostr.SecretKey {
 	return key
 }
 
-// Dial opens a connection and says nothing on it. It tries for a while: what another case did may have made
-// the relay start again.
+// Dial opens a connection and says nothing on it. It tries for a while: what another case did may
+// have made the relay start again.
 func (t *T) Dial() *client.Conn {
 	ctx, cancel := t.Step()
 	defer cancel()
@@ -162,8 +162,8 @@ func (t *T) close() {
 	}
 }
 
-// checkFrames fails the case if the relay sent a frame that no client can read. Events were looked at where
-// they were asked for.
+// checkFrames fails the case if the relay sent a frame that no client can read. Events were looked
+// at where they were asked for.
 func (t *T) checkFrames() {
 	for _, c := range t.conns {
 		for _, f := range c.Since(0) {

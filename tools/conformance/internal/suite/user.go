@@ -11,7 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/client"
 )
 
-// User is a key with a connection. Its methods end the case when the relay does otherwise than they say.
+// User is a key with a connection. Its methods end the case when the relay does otherwise than they
+// say.
 type User struct {
 	// Key signs what the user makes.
 	Key *nostr.SecretKey
@@ -61,8 +62,8 @@ func (u *User) As(key *nostr.SecretKey) *User {
 // Conn is the user's connection.
 func (u *User) Conn() *client.Conn { return u.conn }
 
-// login authenticates where the relay asks for it. A relay that lets strangers in need not let this one
-// authenticate.
+// login authenticates where the relay asks for it. A relay that lets strangers in need not let this
+// one authenticate.
 func (u *User) login() {
 	if !u.t.relay.Greets && !u.t.relay.Locked {
 		return
@@ -71,14 +72,15 @@ func (u *User) login() {
 	u.t.Check(v.OK || !u.t.relay.Locked, "an unknown key can authenticate", "%s", v)
 }
 
-// Challenge returns the relay's newest challenge on this connection. If none came, it asks for something
-// that may need one.
+// Challenge returns the relay's newest challenge on this connection. If none came, it asks for
+// something that may need one.
 func (u *User) Challenge() string {
 	isAuth := func(f *client.Frame) bool { return f.Label == client.LabelAuth }
 	if !u.t.relay.Greets {
 		ctx, cancel := u.t.Step()
 		defer cancel()
-		_ = u.conn.SendJSON(ctx, "REQ", u.conn.NewSub(), map[string]any{"kinds": []int{4, 1059}, "#p": []string{u.Hex}, "limit": 1})
+		_ = u.conn.SendJSON(ctx, "REQ", u.conn.NewSub(),
+			map[string]any{"kinds": []int{4, 1059}, "#p": []string{u.Hex}, "limit": 1})
 	}
 	ctx, cancel := u.t.Step()
 	defer cancel()
@@ -134,7 +136,8 @@ func (u *User) answer(label string, e *nostr.Event) client.Verdict {
 	return v
 }
 
-// saw describes why an answer did not come, with what the relay said meanwhile if that may explain it.
+// saw describes why an answer did not come, with what the relay said meanwhile if that may explain
+// it.
 func (u *User) saw(err error) string {
 	if err == nil {
 		return ""
@@ -164,7 +167,8 @@ func Saw(f *client.Frame, err error) string {
 	}
 }
 
-// prefixes are the machine-readable words of NIP-01 and NIP-42. NIP-01 names unsupported in an example.
+// prefixes are the machine-readable words of NIP-01 and NIP-42. NIP-01 names unsupported in an
+// example.
 var prefixes = []string{
 	"duplicate", "pow", "blocked", "rate-limited", "invalid", "restricted", "mute", "error",
 	"auth-required", "unsupported",
@@ -198,7 +202,8 @@ func (u *User) Accept(events ...*nostr.Event) {
 	}
 }
 
-// OfferAll publishes events, many at a time, and returns the verdicts on those that the relay refused.
+// OfferAll publishes events, many at a time, and returns the verdicts on those that the relay
+// refused.
 func (u *User) OfferAll(events ...*nostr.Event) map[int]client.Verdict {
 	refused := map[int]client.Verdict{}
 	for from := 0; from < len(events); from += window {
@@ -231,11 +236,13 @@ func (u *User) AcceptOrDecline(e *nostr.Event) {
 	}
 }
 
-// Refuse publishes an event, which the relay must refuse, with one of the prefixes if there are any.
+// Refuse publishes an event, which the relay must refuse, with one of the prefixes if there are
+// any.
 func (u *User) Refuse(e *nostr.Event, with ...string) {
 	v := u.Offer(e)
 	u.t.Check(!v.OK, "OK false for "+describe(e), "%s", v)
-	u.t.Check(len(with) == 0 || slices.Contains(with, prefix(v.Message)), "a refusal with "+strings.Join(with, " or "), "%s", v)
+	u.t.Check(len(with) == 0 || slices.Contains(with, prefix(v.Message)),
+		"a refusal with "+strings.Join(with, " or "), "%s", v)
 }
 
 // describe returns an event for a person.
@@ -248,8 +255,8 @@ func (u *User) OfferRaw(id nostr.ID, raw []byte) client.Verdict {
 	return u.OfferFrame(id, []byte(`["EVENT",`+string(raw)+`]`))
 }
 
-// OfferBefore publishes events and a frame right behind them, and returns the answers to the events, all of which must come,
-// before the relay hangs up if it does.
+// OfferBefore publishes events and a frame right behind them, and returns the answers to the
+// events, all of which must come, before the relay hangs up if it does.
 func (u *User) OfferBefore(frame []byte, events ...*nostr.Event) []client.Verdict {
 	mark := u.conn.Mark()
 	for _, e := range events {
