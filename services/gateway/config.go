@@ -13,9 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/bridge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
+	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
@@ -293,9 +293,9 @@ func (c *Config) live() live.Config {
 	}
 }
 
-func (c *Config) bridge() bridge.Config {
+func (c *Config) bridge() httpapi.Config {
 	operators, hosts := c.operators()
-	return bridge.Config{
+	return httpapi.Config{
 		Wire: c.wire(), Calls: c.MaxCalls, ReadTimeout: callRead, Timeout: callTime, Limit: c.Limit, Answer: maxAnswer,
 		OperatorHosts: hosts, Operators: operators,
 	}

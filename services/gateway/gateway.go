@@ -20,10 +20,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/bridge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
+	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -31,6 +30,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/told"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // software is what NIP-11 calls the project's homepage.
@@ -80,7 +80,7 @@ type Service struct {
 	roster   *presence.Roster
 	live     *live.Live
 	sessions *session.Server
-	bridge   *bridge.Bridge
+	bridge   *httpapi.Bridge
 	edge     edge.Config
 
 	directory *edge.Directory
@@ -132,7 +132,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("configure gateway: %w", err)
 	}
 	gate := admit.New(cfg.admit())
-	s.bridge = bridge.New(cfg.bridge(), bridge.Deps{
+	s.bridge = httpapi.New(cfg.bridge(), httpapi.Deps{
 		Log: log, Metrics: m, Moderation: NewModeration(deps.Ingest), Invites: invites, Directory: NewDirectory(deps.Ingest),
 		Lists: s.search, Queue: NewQueue(deps.Search), Sessions: s.sessions,
 		Gate: gate, Addr: edge.ClientAddr(proxies),
@@ -183,7 +183,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	if s.cfg.MaxConnections > 0 {
 		limit = s.cfg.MaxConnections + spareConnections
 	}
-	listener := cork.Listen(tcp, s.cfg.WriteTimeout, limit)
+	listener := wsframe.Listen(tcp, s.cfg.WriteTimeout, limit)
 
 	poller, err := conn.NewPoller()
 	if err != nil { // there is another way to wait, which takes more memory

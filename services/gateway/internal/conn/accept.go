@@ -8,8 +8,8 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // Sizes of the library's buffers, which live as long as the connection: the least that bufio has
@@ -17,7 +17,7 @@ import (
 // written.
 const (
 	readBuffer  = 16
-	writeBuffer = 2 + cork.MaxControlPayload
+	writeBuffer = 2 + wsframe.MaxControlPayload
 )
 
 // Accept answers a request to become a WebSocket and returns the connection, to be served with
@@ -25,7 +25,7 @@ const (
 // any more. ctx carries the trace and log attributes of the connection's root and is not used to
 // end it.
 func Accept(
-	ctx context.Context, cfg *Config, nc *cork.Conn, m *metrics.Metrics, w http.ResponseWriter, r *http.Request,
+	ctx context.Context, cfg *Config, nc *wsframe.Conn, m *metrics.Metrics, w http.ResponseWriter, r *http.Request,
 ) (*Conn, error) {
 	c := &Conn{cfg: cfg, net: nc, m: m}
 	c.source.Conn, c.source.owner = nc, c

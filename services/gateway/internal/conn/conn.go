@@ -10,8 +10,8 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // Config bounds one connection. All bounds must be positive unless said otherwise.
@@ -67,7 +67,7 @@ type Handler interface {
 type Conn struct {
 	cfg *Config
 	ws  *websocket.Conn
-	net *cork.Conn // closed with hangUp only
+	net *wsframe.Conn // closed with hangUp only
 	m   *metrics.Metrics
 	ctx context.Context // the connection's own root
 
@@ -110,7 +110,7 @@ func (c *Conn) Cause() string {
 
 // Control queues a frame that must not be lost. When even the control budget is used up the
 // connection is closed.
-func (c *Conn) Control(f cork.Frame) {
+func (c *Conn) Control(f wsframe.Frame) {
 	v, start := c.queue.push(control, f)
 	if start {
 		c.startFlush()
@@ -124,7 +124,7 @@ func (c *Conn) Control(f cork.Frame) {
 // for all of them: then those from the first on that did not fit are not queued, and the caller
 // says WantRoom if it has something to do once there is. On a closing connection frames vanish and
 // the result is true.
-func (c *Conn) Event(frames ...cork.Frame) bool {
+func (c *Conn) Event(frames ...wsframe.Frame) bool {
 	v, start := c.queue.push(event, frames...)
 	if start {
 		c.startFlush()
@@ -145,7 +145,7 @@ func (c *Conn) WantRoom() {
 
 // History queues a frame of stored events without regard to the budget: its caller has waited in
 // HistoryRoom first. So the overshoot is one frame per caller.
-func (c *Conn) History(f cork.Frame) {
+func (c *Conn) History(f wsframe.Frame) {
 	if _, start := c.queue.push(history, f); start {
 		c.startFlush()
 	}
@@ -201,7 +201,7 @@ func (c *Conn) flush() {
 			// The peer is gone or does not take a byte; or the library has answered its close, after which
 			// nothing is sent.
 			cause := metrics.OutcomeStuck
-			if errors.Is(err, cork.ErrClosing) {
+			if errors.Is(err, wsframe.ErrClosing) {
 				cause = metrics.OutcomePeer
 			}
 			c.queue.shut(&closing{cause: cause, discard: true})
@@ -237,7 +237,7 @@ func (c *Conn) beat() {
 		return
 	}
 	c.missed.Add(1)
-	c.Control(cork.Ping())
+	c.Control(wsframe.Ping())
 	c.timers.Lock()
 	defer c.timers.Unlock()
 	if !c.timers.stopped {

@@ -22,8 +22,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -95,7 +95,7 @@ func (h hijacked) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 }
 
 // accept makes a connection of nc.
-func accept(t *testing.T, cfg *conn.Config, nc *cork.Conn, m *metrics.Metrics, behind []byte) *conn.Conn {
+func accept(t *testing.T, cfg *conn.Config, nc *wsframe.Conn, m *metrics.Metrics, behind []byte) *conn.Conn {
 	t.Helper()
 	req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 	for k, v := range map[string]string{
@@ -121,7 +121,7 @@ func start(t *testing.T, cfg conn.Config, h *handler, behind []byte) *peer {
 	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
 	server, client := net.Pipe()
-	c := accept(t, &cfg, cork.New(server, 20*time.Second), m, behind)
+	c := accept(t, &cfg, wsframe.New(server, 20*time.Second), m, behind)
 	if h.messages == nil {
 		h.messages = make(chan string, 100)
 	}
@@ -186,7 +186,7 @@ func (p *peer) closeCode() int {
 	return int(binary.BigEndian.Uint16([]byte(payload)))
 }
 
-func text(s string) cork.Frame { return cork.Text([]byte(s), nil) }
+func text(s string) wsframe.Frame { return wsframe.Text([]byte(s), nil) }
 
 func TestWhatIsNoHandshakeIsRefused(t *testing.T) {
 	a, b := net.Pipe()
@@ -194,7 +194,7 @@ func TestWhatIsNoHandshakeIsRefused(t *testing.T) {
 	defer b.Close()
 	cfg := config()
 	w := httptest.NewRecorder()
-	_, err := conn.Accept(t.Context(), &cfg, cork.New(a, time.Minute), nil, w,
+	_, err := conn.Accept(t.Context(), &cfg, wsframe.New(a, time.Minute), nil, w,
 		httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
 	require.Error(t, err)
 	require.Equal(t, http.StatusUpgradeRequired, w.Code)

@@ -3,13 +3,13 @@ package conn
 import (
 	"sync"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // Sizes of the buffers of messages that are kept for later ones: they double from what two reads
 // off the socket bring to 1 MiB.
 const (
-	leastMessage = 2 * cork.BufferSize
+	leastMessage = 2 * wsframe.BufferSize
 	keptSizes    = 8
 )
 

@@ -14,8 +14,8 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 func newPoller(t *testing.T) *conn.Poller {
@@ -42,11 +42,11 @@ func waiting(t *testing.T, poller *conn.Poller) *peer {
 	require.NoError(t, err)
 	client, err := new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
 	require.NoError(t, err)
-	server, err := cork.Listen(l, time.Minute, 0).Accept()
+	server, err := wsframe.Listen(l, time.Minute, 0).Accept()
 	require.NoError(t, err)
 	cfg := config()
 	cfg.Poller = poller
-	c := accept(t, &cfg, server.(*cork.Conn), m, nil)
+	c := accept(t, &cfg, server.(*wsframe.Conn), m, nil)
 	h := &handler{messages: make(chan string, 100)}
 	p := &peer{t: t, net: client, r: bufio.NewReader(client), conn: c, h: h, served: make(chan struct{})}
 	before := poller.Len()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // class says which budget a frame counts against.
@@ -30,7 +30,7 @@ const (
 )
 
 type item struct {
-	frame cork.Frame
+	frame wsframe.Frame
 	class class
 }
 
@@ -82,8 +82,8 @@ func (b *budget) fits(frames, n int) bool {
 // pressure is woken by what is written of its own, which is never nothing.
 func (b *budget) half() bool { return b.frames <= b.maxFrames/2 && b.bytes <= b.most()/2 }
 
-func (b *budget) add(f cork.Frame)  { b.count(f.Count(), f.Size()) }
-func (b *budget) done(f cork.Frame) { b.count(-f.Count(), -f.Size()) }
+func (b *budget) add(f wsframe.Frame)  { b.count(f.Count(), f.Size()) }
+func (b *budget) done(f wsframe.Frame) { b.count(-f.Count(), -f.Size()) }
 
 // clear notes that everything was dropped.
 func (b *budget) clear() { b.count(-b.frames, -b.bytes) }
@@ -125,7 +125,7 @@ var itemPool = sync.Pool{New: func() any { s := make([]item, 0, 64); return &s }
 
 // push appends frames, at least one, as far as their budget allows and reports whether the caller
 // must start a flushing goroutine, whatever the verdict.
-func (q *queue) push(c class, frames ...cork.Frame) (v verdict, start bool) {
+func (q *queue) push(c class, frames ...wsframe.Frame) (v verdict, start bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.stop != nil {
@@ -162,7 +162,7 @@ func (q *queue) budget(c class) *budget {
 // take copies up to max items, and no more than maxBytes after the first, into dst. It returns no
 // frames when the queue is empty, and then the flushing goroutine counts as stopped unless a close
 // is due, which it returns.
-func (q *queue) take(dst []cork.Frame, maxFrames, maxBytes int) ([]cork.Frame, *closing) {
+func (q *queue) take(dst []wsframe.Frame, maxFrames, maxBytes int) ([]wsframe.Frame, *closing) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	bytes := 0
@@ -341,7 +341,7 @@ func (q *queue) closing() *closing {
 
 // flushScratch is what a flushing goroutine needs; pooled because it lives only for a burst.
 type flushScratch struct {
-	frames []cork.Frame
+	frames []wsframe.Frame
 	parts  net.Buffers
 }
 

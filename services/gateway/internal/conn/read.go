@@ -9,8 +9,8 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // grace is how long a connection waits for the next frame with the stack that handling the last one
@@ -132,8 +132,8 @@ func (c *Conn) read() error {
 
 // readRest passes what follows the beginning of a message that exceeds the limit on, in pieces.
 func (c *Conn) readRest(r io.Reader, pass func(piece []byte) (done bool)) {
-	buffer := cork.Buffer()
-	defer cork.Release(buffer)
+	buffer := wsframe.Buffer()
+	defer wsframe.Release(buffer)
 	*buffer = (*buffer)[:cap(*buffer)]
 	r = io.LimitReader(r, int64(c.cfg.FrameLimit)*restLimit)
 	for {
@@ -175,7 +175,7 @@ func (c *Conn) readLimited(r io.Reader, msg *message) error {
 // onPing answers through the queue instead of the library, so that reading never waits for a write.
 func (c *Conn) onPing(_ context.Context, payload []byte) bool {
 	if c.onControl() {
-		c.Control(cork.Pong(payload))
+		c.Control(wsframe.Pong(payload))
 		c.awaitControl()
 	}
 	return false

@@ -18,8 +18,8 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // frame is a client's frame with a mask.
@@ -305,7 +305,7 @@ func takesLittle(t *testing.T, poller *conn.Poller, most uint64, resting func() 
 	require.NoError(t, err)
 	cfg := config()
 	cfg.Poller = poller
-	corked := cork.Listen(l, time.Minute, 0)
+	corked := wsframe.Listen(l, time.Minute, 0)
 	h := &handler{messages: make(chan string, 1)}
 	used := func() uint64 {
 		runtime.GC()
@@ -322,7 +322,7 @@ func takesLittle(t *testing.T, poller *conn.Poller, most uint64, resting func() 
 		defer clients[i].Close()
 		server, err := corked.Accept()
 		require.NoError(t, err)
-		c := accept(t, &cfg, server.(*cork.Conn), m, nil)
+		c := accept(t, &cfg, server.(*wsframe.Conn), m, nil)
 		c.Start(h, func() { ended <- struct{}{} })
 		_, err = clients[i].Write(frame(0x81, strings.Repeat("x", 900)))
 		require.NoError(t, err)

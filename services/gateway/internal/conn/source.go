@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // What ends a wait or a Read besides the connection's own errors.
@@ -29,7 +29,7 @@ var (
 // The library reads it under a lock of its own, on the reading goroutine and at last on the one
 // that closes. The lock turn is for what the reading goroutine does outside the library.
 type source struct {
-	*cork.Conn
+	*wsframe.Conn
 	owner   *Conn
 	library *bufio.Reader // the library's buffer over this
 
@@ -49,11 +49,11 @@ type wait struct {
 }
 
 // begin makes the library's buffer. behind is what the client has sent right behind its handshake,
-// at most cork.BufferSize; it is copied.
+// at most wsframe.BufferSize; it is copied.
 func (s *source) begin(behind []byte) {
 	s.library = bufio.NewReaderSize(s, readBuffer)
 	if len(behind) > 0 {
-		b := cork.Buffer()
+		b := wsframe.Buffer()
 		*b = append(*b, behind...)
 		s.store(b)
 		s.Charge(len(behind))
@@ -64,7 +64,7 @@ func (s *source) store(b *[]byte) { s.buffer, s.start, s.end = b, 0, len(*b) }
 
 // release gives the buffer back, with what is in it.
 func (s *source) release() {
-	cork.Release(s.buffer)
+	wsframe.Release(s.buffer)
 	s.buffer, s.start, s.end = nil, 0, 0
 }
 
@@ -164,7 +164,7 @@ func (s *source) Read(p []byte) (int, error) {
 // fill waits for more: in p if that is large, else in the buffer.
 func (s *source) fill(p []byte) (n int, err error) {
 	for {
-		if len(p) >= cork.BufferSize {
+		if len(p) >= wsframe.BufferSize {
 			n, err = s.Conn.Read(p)
 		} else {
 			var b *[]byte

@@ -17,13 +17,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/bridge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
+	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/told"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // Config is how the edge behaves.
@@ -52,7 +52,7 @@ type Handler struct {
 	directory *Directory
 	conns     *hub.Conns
 	sessions  *session.Server
-	bridge    *bridge.Bridge
+	bridge    *httpapi.Bridge
 	told      *told.Log
 	running   sync.WaitGroup
 }
@@ -61,7 +61,7 @@ type Handler struct {
 // connection.
 func NewHandler(
 	root context.Context, cfg Config, log *slog.Logger, m *metrics.Metrics,
-	directory *Directory, conns *hub.Conns, sessions *session.Server, calls *bridge.Bridge, heard *told.Log,
+	directory *Directory, conns *hub.Conns, sessions *session.Server, calls *httpapi.Bridge, heard *told.Log,
 ) *Handler {
 	return &Handler{
 		cfg: cfg, root: root, log: log, m: m, directory: directory, conns: conns, sessions: sessions,
@@ -76,7 +76,7 @@ func (h *Handler) Wait() { h.running.Wait() }
 type connKey struct{}
 
 // ConnContext is the http.Server's ConnContext: it lets the handler find the connection that
-// carries a request, which the listener has made a *cork.Conn.
+// carries a request, which the listener has made a *wsframe.Conn.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
@@ -164,7 +164,7 @@ func (h *Handler) relay(w http.ResponseWriter, r *http.Request, c *Community, ma
 	switch {
 	case r.Method == http.MethodOptions:
 		w.WriteHeader(http.StatusNoContent)
-	case bridge.IsManagement(r):
+	case httpapi.IsManagement(r):
 		h.bridge.Manage(w, r, c.Community)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		notAllowed(w, "GET, HEAD, POST, OPTIONS")
@@ -345,7 +345,7 @@ func (h *Handler) upgrade(w http.ResponseWriter, r *http.Request, c *Community, 
 		return
 	case hub.Admitted:
 	}
-	nc, ok := r.Context().Value(connKey{}).(*cork.Conn)
+	nc, ok := r.Context().Value(connKey{}).(*wsframe.Conn)
 	if !ok {
 		h.conns.Release()
 		h.log.LogAttrs(r.Context(), slog.LevelError, "connection is not corked")

@@ -19,9 +19,9 @@ import (
 
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // recipient is one subscribed connection over TCP loopback, whose client reads and throws away.
@@ -126,9 +126,9 @@ func broadcast(b *testing.B, n, length int, ownIDs bool) {
 
 func (r *recipient) accept(b *testing.B, l net.Listener, m *metrics.Metrics) {
 	b.Helper()
-	c, err := cork.Listen(l, time.Minute, 0).Accept()
+	c, err := wsframe.Listen(l, time.Minute, 0).Accept()
 	require.NoError(b, err)
-	nc := c.(*cork.Conn)
+	nc := c.(*wsframe.Conn)
 	req := httptest.NewRequestWithContext(b.Context(), http.MethodGet, "/", nil)
 	for k, v := range map[string]string{
 		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",

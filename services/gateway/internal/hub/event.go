@@ -5,7 +5,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // Event is one event on its way to many subscriptions.
@@ -28,7 +28,7 @@ func (e *Event) Size() int { return len(e.body) }
 func (e *Event) Raw() []byte { return e.body[:len(e.body)-1] }
 
 // Fresh builds a frame of the event for one recipient; any goroutine may call it.
-func (e *Event) Fresh(prefix []byte) cork.Frame { return cork.Text(prefix, e.body) }
+func (e *Event) Fresh(prefix []byte) wsframe.Frame { return wsframe.Text(prefix, e.body) }
 
 // Body returns the part of an EVENT frame that does not depend on the subscription: the raw event
 // and the closing bracket.
@@ -43,8 +43,8 @@ func Prefix(subID string) []byte {
 }
 
 // Stored builds the EVENT frame of a stored event for one recipient, in one piece if it is small.
-func Stored(prefix, raw []byte) cork.Frame {
-	return cork.Build(len(prefix)+len(raw)+1, func(dst []byte) []byte {
+func Stored(prefix, raw []byte) wsframe.Frame {
+	return wsframe.Build(len(prefix)+len(raw)+1, func(dst []byte) []byte {
 		dst = append(dst, prefix...)
 		dst = append(dst, raw...)
 		return append(dst, ']')

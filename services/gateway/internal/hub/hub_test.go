@@ -12,8 +12,8 @@ import (
 	"go.uber.org/goleak"
 
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -48,7 +48,7 @@ func TestHandlesAreNeverReused(t *testing.T) {
 	require.Zero(t, r.Len())
 }
 
-func bytesOf(f cork.Frame) string { return string(f.Head) + string(f.Body) }
+func bytesOf(f wsframe.Frame) string { return string(f.Head) + string(f.Body) }
 
 func event(size int) (*hub.Event, []byte) {
 	raw := []byte(`{"content":"` + strings.Repeat("x", size) + `"}`)

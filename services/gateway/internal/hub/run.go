@@ -1,6 +1,6 @@
 package hub
 
-import "github.com/apiary-relay/apiary/services/gateway/internal/cork"
+import "github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 
 // Bounds of a piece, several frames in one. A frame over flatLimit is never part of one: its
 // recipients share its body instead, which is one copy less.
@@ -19,14 +19,14 @@ type Run struct {
 	state  bool   // one is a channel's state
 
 	lastID string
-	last   []cork.Frame // the frames of lastID; nil: there is none
+	last   []wsframe.Frame // the frames of lastID; nil: there is none
 	known  map[string]*shared
 }
 
 // shared is the frames for one subscription id. They are put into pieces once a second recipient
 // asks for them.
 type shared struct {
-	frames []cork.Frame
+	frames []wsframe.Frame
 	joined bool
 }
 
@@ -59,7 +59,7 @@ func (r *Run) HasChannelState() bool { return r.state }
 
 // Frames returns the EVENT frames of the run for a subscription id, built once per distinct id; not
 // to be changed. prefix is Prefix(subID).
-func (r *Run) Frames(subID string, prefix []byte) []cork.Frame {
+func (r *Run) Frames(subID string, prefix []byte) []wsframe.Frame {
 	if r.last != nil && subID == r.lastID {
 		return r.last
 	}
@@ -69,7 +69,7 @@ func (r *Run) Frames(subID string, prefix []byte) []cork.Frame {
 		if r.known == nil {
 			r.known = make(map[string]*shared)
 		}
-		s = &shared{frames: make([]cork.Frame, len(r.events))}
+		s = &shared{frames: make([]wsframe.Frame, len(r.events))}
 		for i, ev := range r.events {
 			s.frames[i] = ev.Fresh(prefix)
 		}
@@ -83,8 +83,8 @@ func (r *Run) Frames(subID string, prefix []byte) []cork.Frame {
 }
 
 // join puts the frames of the events, given one by one, into pieces.
-func (r *Run) join(prefix []byte, single []cork.Frame) []cork.Frame {
-	joined := make([]cork.Frame, 0, 1+len(single)/8)
+func (r *Run) join(prefix []byte, single []wsframe.Frame) []wsframe.Frame {
+	joined := make([]wsframe.Frame, 0, 1+len(single)/8)
 	for i := 0; i < len(single); {
 		end, size := i, 0
 		for ; end < len(single) && end-i < pieceFrames; end++ {
@@ -101,9 +101,9 @@ func (r *Run) join(prefix []byte, single []cork.Frame) []cork.Frame {
 		}
 		piece := make([]byte, 0, size)
 		for _, ev := range r.events[i:end] {
-			piece = cork.AppendText(piece, prefix, ev.body)
+			piece = wsframe.AppendText(piece, prefix, ev.body)
 		}
-		joined = append(joined, cork.Frame{Head: piece, More: end - i - 1})
+		joined = append(joined, wsframe.Frame{Head: piece, More: end - i - 1})
 		i = end
 	}
 	return joined

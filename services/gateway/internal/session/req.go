@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // topic is what a subscription listens on, with the filters that concern it.
@@ -168,7 +168,7 @@ func (s *Session) req(f *wire.Frame, start time.Time) {
 	if len(q.filters) == 0 && len(q.topics) == 0 {
 		// Nothing can match, now or later: there is nothing to keep open.
 		s.close(f.SubID)
-		s.conn.Control(cork.Build(len(f.SubID)+16, func(b []byte) []byte { return wire.AppendEOSE(b, f.SubID) }))
+		s.conn.Control(wsframe.Build(len(f.SubID)+16, func(b []byte) []byte { return wire.AppendEOSE(b, f.SubID) }))
 		return
 	}
 	sub := newSubscription(s, f.SubID, q)
@@ -372,7 +372,7 @@ func (s *Session) count(f *wire.Frame, start time.Time) {
 }
 
 func (s *Session) counted(subID string, n uint64, hll []byte) {
-	s.conn.Control(cork.Build(len(subID)+2*len(hll)+48, func(b []byte) []byte {
+	s.conn.Control(wsframe.Build(len(subID)+2*len(hll)+48, func(b []byte) []byte {
 		return wire.AppendCountHLL(b, subID, n, hll)
 	}))
 }

@@ -19,9 +19,9 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // Session is one connection's state.
@@ -66,7 +66,7 @@ func (srv *Server) Start(
 	s.jobs.init(srv.cfg.Workers, max(srv.cfg.MaxSubs, srv.cfg.Workers)+srv.cfg.MaxCounts)
 	s.Rehost(community.Hosts)
 	s.auth.challenge = newChallenge()
-	s.conn.Control(cork.Build(80, func(b []byte) []byte { return wire.AppendAuth(b, s.auth.challenge) }))
+	s.conn.Control(wsframe.Build(80, func(b []byte) []byte { return wire.AppendAuth(b, s.auth.challenge) }))
 	s.startAuthTimer()
 	if !join(s) {
 		s.Restart(time.Time{})
@@ -149,7 +149,7 @@ func (s *Session) Revoke(reason string) {
 	}
 	clear(s.subs)
 	s.mu.Unlock()
-	s.conn.Control(cork.Build(64, func(b []byte) []byte { return wire.AppendNotice(b, reason) }))
+	s.conn.Control(wsframe.Build(64, func(b []byte) []byte { return wire.AppendNotice(b, reason) }))
 	s.depart(SettleTime, websocket.StatusPolicyViolation, reason, metrics.OutcomePolicy)
 }
 
@@ -290,11 +290,11 @@ func (s *Session) Room() {
 }
 
 func (s *Session) notice(text string) {
-	s.conn.Control(cork.Build(len(text)+16, func(b []byte) []byte { return wire.AppendNotice(b, text) }))
+	s.conn.Control(wsframe.Build(len(text)+16, func(b []byte) []byte { return wire.AppendNotice(b, text) }))
 }
 
 func (s *Session) closed(subID, text string) {
-	s.conn.Control(cork.Build(len(subID)+len(text)+16, func(b []byte) []byte {
+	s.conn.Control(wsframe.Build(len(subID)+len(text)+16, func(b []byte) []byte {
 		return wire.AppendClosed(b, subID, text)
 	}))
 }
@@ -307,7 +307,7 @@ func (s *Session) answer(id nostr.ID, reason fault.Reason, msg string, start tim
 
 func (s *Session) ok(id nostr.ID, reason fault.Reason, msg string) {
 	text := fault.FrameText(reason, msg)
-	s.conn.Control(cork.Build(len(text)+88, func(b []byte) []byte {
+	s.conn.Control(wsframe.Build(len(text)+88, func(b []byte) []byte {
 		return wire.AppendOK(b, id, fault.Succeeded(reason), text)
 	}))
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // lagged is what a client is told when its subscription could not be kept complete.
@@ -253,7 +253,7 @@ func (sub *subscription) setSnapshot(snap *commonv1.Snapshot) {
 }
 
 // send queues a frame that the caller has made room for; false when the subscription has ended.
-func (sub *subscription) send(f cork.Frame) bool {
+func (sub *subscription) send(f wsframe.Frame) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	if sub.phase == closed {
@@ -271,7 +271,7 @@ func (sub *subscription) eose() bool {
 		return false
 	}
 	sub.phase = catchingUp
-	sub.s.conn.Control(cork.Build(len(sub.id)+16, func(b []byte) []byte { return wire.AppendEOSE(b, sub.id) }))
+	sub.s.conn.Control(wsframe.Build(len(sub.id)+16, func(b []byte) []byte { return wire.AppendEOSE(b, sub.id) }))
 	return true
 }
 

@@ -9,4 +9,4 @@
 // a query passes the same gates as a REQ.
 //
 // Requests run on the HTTP server's goroutines, a bounded number at a time; there are no others.
-package bridge
+package httpapi

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package cork
+package wsframe
 
 // writeNow leaves everything to the write that may wait.
 func writeNow(uintptr, [][]byte) int { return 0 }

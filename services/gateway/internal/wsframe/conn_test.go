@@ -1,4 +1,4 @@
-package cork_test
+package wsframe_test
 
 import (
 	"bufio"
@@ -19,13 +19,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/cork"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // tcpPair returns both ends of a TCP connection; the first is wrapped and past the handshake.
-func tcpPair(t *testing.T, timeout time.Duration) (*cork.Conn, net.Conn) {
+func tcpPair(t *testing.T, timeout time.Duration) (*wsframe.Conn, net.Conn) {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -33,10 +33,10 @@ func tcpPair(t *testing.T, timeout time.Duration) (*cork.Conn, net.Conn) {
 	client, err := new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
 	require.NoError(t, err)
 	t.Cleanup(func() { client.Close() })
-	c, err := cork.Listen(l, timeout, 0).Accept()
+	c, err := wsframe.Listen(l, timeout, 0).Accept()
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
-	server := c.(*cork.Conn)
+	server := c.(*wsframe.Conn)
 	server.BeginFrames()
 	return server, client
 }
@@ -79,11 +79,11 @@ func readFrame(r *bufio.Reader) (opcode byte, payload []byte, err error) {
 func TestHeaders(t *testing.T) {
 	for _, n := range []int{0, 1, 125, 126, 65535, 65536, 100_000} {
 		body := bytes.Repeat([]byte{'b'}, n)
-		for _, f := range []cork.Frame{
-			cork.Text(nil, body),
-			cork.Text(body, nil),
-			cork.Text(body[:n/2], body[n/2:]),
-			cork.Build(3, func(dst []byte) []byte { return append(dst, body...) }),
+		for _, f := range []wsframe.Frame{
+			wsframe.Text(nil, body),
+			wsframe.Text(body, nil),
+			wsframe.Text(body[:n/2], body[n/2:]),
+			wsframe.Build(3, func(dst []byte) []byte { return append(dst, body...) }),
 		} {
 			wire := append(append([]byte(nil), f.Head...), f.Body...)
 			require.Len(t, wire, f.Size())
@@ -93,10 +93,10 @@ func TestHeaders(t *testing.T) {
 			require.True(t, bytes.Equal(body, payload))
 		}
 	}
-	op, payload, err := readFrame(bufio.NewReader(bytes.NewReader(cork.Pong(bytes.Repeat([]byte{'p'}, 500)).Head)))
+	op, payload, err := readFrame(bufio.NewReader(bytes.NewReader(wsframe.Pong(bytes.Repeat([]byte{'p'}, 500)).Head)))
 	require.NoError(t, err)
 	require.Equal(t, byte(10), op)
-	require.Len(t, payload, cork.MaxControlPayload)
+	require.Len(t, payload, wsframe.MaxControlPayload)
 }
 
 // Two writers, frames from one byte to many segments, a reader that takes little at a time: every
@@ -108,13 +108,13 @@ func TestFramesNeverInterleave(t *testing.T) {
 	writers.Go(func() {
 		n := 0
 		for range batches {
-			var frames []cork.Frame
+			var frames []wsframe.Frame
 			for range 1 + rand.N(64) {
 				size := rand.N(200)
 				if rand.N(100) == 0 {
 					size = rand.N(200_000)
 				}
-				frames = append(frames, cork.Text(fmt.Appendf(nil, "%d:", n), bytes.Repeat([]byte{byte('a' + n%26)}, size)))
+				frames = append(frames, wsframe.Text(fmt.Appendf(nil, "%d:", n), bytes.Repeat([]byte{byte('a' + n%26)}, size)))
 				n++
 			}
 			if err := server.WriteFrames(frames, nil); err != nil {
@@ -122,13 +122,13 @@ func TestFramesNeverInterleave(t *testing.T) {
 				return
 			}
 		}
-		if err := server.WriteFrames([]cork.Frame{cork.Text([]byte("end"), nil)}, nil); err != nil {
+		if err := server.WriteFrames([]wsframe.Frame{wsframe.Text([]byte("end"), nil)}, nil); err != nil {
 			t.Error(err)
 		}
 	})
 	writers.Go(func() {
 		for n := range pings { // as the library does: one Write per control frame
-			if _, err := server.Write(cork.Pong(fmt.Append(nil, n)).Head); err != nil {
+			if _, err := server.Write(wsframe.Pong(fmt.Append(nil, n)).Head); err != nil {
 				t.Error(err)
 				return
 			}
@@ -160,9 +160,9 @@ func TestNothingFollowsAClose(t *testing.T) {
 	server, client := tcpPair(t, time.Minute)
 	_, err := server.Write([]byte{0x88, 0})
 	require.NoError(t, err)
-	require.ErrorIs(t, server.WriteFrames([]cork.Frame{cork.Text([]byte("late"), nil)}, nil), cork.ErrClosing)
+	require.ErrorIs(t, server.WriteFrames([]wsframe.Frame{wsframe.Text([]byte("late"), nil)}, nil), wsframe.ErrClosing)
 	_, err = server.Write([]byte{0x89, 0})
-	require.ErrorIs(t, err, cork.ErrClosing)
+	require.ErrorIs(t, err, wsframe.ErrClosing)
 	server.Close()
 	all, err := io.ReadAll(client)
 	require.NoError(t, err)
@@ -174,7 +174,7 @@ func TestReadingIsMeteredUntilTheEnd(t *testing.T) {
 		a, b := net.Pipe()
 		defer a.Close()
 		defer b.Close()
-		c := cork.New(a, time.Minute)
+		c := wsframe.New(a, time.Minute)
 		var told []int
 		c.Meter(func(read int) time.Duration { told = append(told, read); return time.Second })
 		go func() {
@@ -203,13 +203,13 @@ func TestBeforeTheHandshakeBytesPass(t *testing.T) {
 	a, b := net.Pipe()
 	defer a.Close()
 	defer b.Close()
-	c := cork.New(a, time.Minute)
+	c := wsframe.New(a, time.Minute)
 	go func() { _, _ = c.Write([]byte{0x88, 'x'}) }()
 	got := make([]byte, 2)
 	_, err := io.ReadFull(b, got)
 	require.NoError(t, err)
 	require.Equal(t, []byte{0x88, 'x'}, got)
-	go func() { _ = c.WriteFrames([]cork.Frame{cork.Ping()}, nil) }()
+	go func() { _ = c.WriteFrames([]wsframe.Frame{wsframe.Ping()}, nil) }()
 	_, err = io.ReadFull(b, got)
 	require.NoError(t, err)
 	require.Equal(t, []byte{0x89, 0}, got)
@@ -220,13 +220,13 @@ func TestASilentPeerIsGivenUp(t *testing.T) {
 		a, b := net.Pipe()
 		defer a.Close()
 		defer b.Close()
-		c := cork.New(a, 10*time.Second)
+		c := wsframe.New(a, 10*time.Second)
 		c.BeginFrames()
 		began := time.Now()
-		err := c.WriteFrames([]cork.Frame{cork.Text([]byte("nobody reads"), nil)}, nil)
+		err := c.WriteFrames([]wsframe.Frame{wsframe.Text([]byte("nobody reads"), nil)}, nil)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		require.Equal(t, 10*time.Second, time.Since(began))
-		require.ErrorIs(t, c.WriteFrames([]cork.Frame{cork.Ping()}, nil), cork.ErrClosing)
+		require.ErrorIs(t, c.WriteFrames([]wsframe.Frame{wsframe.Ping()}, nil), wsframe.ErrClosing)
 	})
 }
 
@@ -235,7 +235,7 @@ func TestASlowPeerIsNotGivenUp(t *testing.T) {
 		a, b := net.Pipe()
 		defer a.Close()
 		defer b.Close()
-		c := cork.New(a, 10*time.Second)
+		c := wsframe.New(a, 10*time.Second)
 		c.BeginFrames()
 		body := bytes.Repeat([]byte{'x'}, 100)
 		var got []byte
@@ -254,7 +254,7 @@ func TestASlowPeerIsNotGivenUp(t *testing.T) {
 				got = append(got, buf[:n]...)
 			}
 		}()
-		require.NoError(t, c.WriteFrames([]cork.Frame{cork.Text(body[:4], body[4:]), cork.Ping()}, nil))
+		require.NoError(t, c.WriteFrames([]wsframe.Frame{wsframe.Text(body[:4], body[4:]), wsframe.Ping()}, nil))
 		<-done
 		_, payload, err := readFrame(bufio.NewReader(bytes.NewReader(got)))
 		require.NoError(t, err)
@@ -266,7 +266,7 @@ func TestAPeerThatTricklesIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := net.Pipe()
 		defer b.Close()
-		c := cork.New(a, 10*time.Second)
+		c := wsframe.New(a, 10*time.Second)
 		c.BeginFrames()
 		done := make(chan struct{})
 		go func() {
@@ -280,7 +280,7 @@ func TestAPeerThatTricklesIsGivenUp(t *testing.T) {
 			}
 		}()
 		began := time.Now()
-		err := c.WriteFrames([]cork.Frame{cork.Text(nil, bytes.Repeat([]byte{'x'}, 100))}, nil)
+		err := c.WriteFrames([]wsframe.Frame{wsframe.Text(nil, bytes.Repeat([]byte{'x'}, 100))}, nil)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		require.Equal(t, 2*time.Minute, time.Since(began))
 		require.True(t, c.Ended())
@@ -292,7 +292,7 @@ func TestAPeerThatTricklesIsGivenUp(t *testing.T) {
 func TestTheListenerLimitsConnections(t *testing.T) {
 	inner, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	l := cork.Listen(inner, time.Minute, 2)
+	l := wsframe.Listen(inner, time.Minute, 2)
 	accepted := make(chan net.Conn)
 	var wg sync.WaitGroup
 	wg.Go(func() {

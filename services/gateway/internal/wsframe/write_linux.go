@@ -1,4 +1,4 @@
-package cork
+package wsframe
 
 import "golang.org/x/sys/unix"
 

@@ -9,4 +9,4 @@
 // of Nostr. It must never buffer, drop or reorder what it was asked to write.
 //
 // Any goroutine may call any method of Conn; Listener is used by the HTTP server alone.
-package cork
+package wsframe
