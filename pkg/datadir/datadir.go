@@ -22,8 +22,8 @@ const openings = 10
 // errDiscarded says that another process has removed what it had made while this one opened it.
 var errDiscarded = errors.New("another process has just removed it")
 
-// HeldError says that another process holds the directory.
-type HeldError struct {
+// LockedError says that another process holds the directory.
+type LockedError struct {
 	// Path is the directory.
 	Path string
 	// PID is the holder's process id, 0 when it could not be read.
@@ -31,7 +31,7 @@ type HeldError struct {
 }
 
 // Error names the directory and, if known, the process that holds it.
-func (e *HeldError) Error() string {
+func (e *LockedError) Error() string {
 	if e.PID == 0 {
 		return fmt.Sprintf("data directory %s is in use by another process", e.Path)
 	}
@@ -116,7 +116,7 @@ func open(path string) (d *Dir, err error) {
 	}
 	if err := syscall.Flock(int(d.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return d, &HeldError{Path: path, PID: readPID(d.lock)}
+			return d, &LockedError{Path: path, PID: readPID(d.lock)}
 		}
 		return d, fmt.Errorf("lock data directory %s: %w", path, err)
 	}

@@ -22,7 +22,7 @@ func TestOpenHoldsTheDirectory(t *testing.T) {
 	require.Equal(t, filepath.Join(path, "x", "y"), dir.Path("x", "y"))
 
 	_, err = datadir.Open(path)
-	var held *datadir.HeldError
+	var held *datadir.LockedError
 	require.ErrorAs(t, err, &held)
 	require.Equal(t, os.Getpid(), held.PID)
 	require.ErrorContains(t, err, path)

@@ -95,7 +95,7 @@ func From(err error) *Error {
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
-		return Wrap(Cancelled, "", err)
+		return Wrap(Canceled, "", err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return Wrap(Timeout, table[Timeout].fallback, err)
 	}

@@ -42,7 +42,7 @@ func TestTable(t *testing.T) {
 		{fault.Conflict, "error: x", codes.Aborted, 409, true},
 		{fault.Overloaded, "error: x", codes.Unavailable, 503, true},
 		{fault.Timeout, "error: x", codes.DeadlineExceeded, 504, true},
-		{fault.Cancelled, "", codes.Canceled, 499, false},
+		{fault.Canceled, "", codes.Canceled, 499, false},
 		{fault.InternalFault, "error: x", codes.Internal, 500, false},
 		{fault.Exists, "duplicate: x", codes.AlreadyExists, 409, false},
 	} {
@@ -58,7 +58,7 @@ func TestTable(t *testing.T) {
 
 func TestTableCoversTheEnum(t *testing.T) {
 	for n := range commonv1.Reason_name {
-		if r := fault.Reason(n); r != fault.Accepted && r != fault.Cancelled {
+		if r := fault.Reason(n); r != fault.Accepted && r != fault.Canceled {
 			require.NotEmpty(t, fault.FrameText(r, ""), r.String())
 		}
 	}
@@ -94,7 +94,7 @@ func TestForeignErrors(t *testing.T) {
 	}{
 		{nil, fault.Accepted, ""},
 		{errDriver, fault.InternalFault, "error: internal"},
-		{context.Canceled, fault.Cancelled, ""},
+		{context.Canceled, fault.Canceled, ""},
 		{fmt.Errorf("read: %w", context.DeadlineExceeded), fault.Timeout, "error: timed out, try again"},
 		{status.Error(codes.Unavailable, "dial tcp 10.0.0.7"), fault.Overloaded, "error: temporarily unavailable, try again"},
 		{
@@ -102,7 +102,7 @@ func TestForeignErrors(t *testing.T) {
 			"error: temporarily unavailable, try again",
 		},
 		{status.Error(codes.PermissionDenied, "hunter2"), fault.InternalFault, "error: internal"},
-		{status.Error(codes.Canceled, ""), fault.Cancelled, ""},
+		{status.Error(codes.Canceled, ""), fault.Canceled, ""},
 		{fmt.Errorf("ask: %w", status.Error(codes.DeadlineExceeded, "")), fault.Timeout, "error: timed out, try again"},
 		{status.Error(codes.Unimplemented, "unknown method"), fault.Unsupported, "unsupported: not supported"},
 		{status.Error(codes.NotFound, "row"), fault.NotFound, "error: not found"},
@@ -146,7 +146,7 @@ func TestLogValue(t *testing.T) {
 	slog.New(slog.NewTextHandler(&out, nil)).Info("x", slog.Any("error", e))
 	require.Contains(t, out.String(), "error.ref="+e.Ref)
 	require.Contains(t, out.String(), "hunter2")
-	require.Equal(t, "cancelled", fault.New(fault.Cancelled, "").Error())
+	require.Equal(t, "cancelled", fault.New(fault.Canceled, "").Error())
 }
 
 // call runs the unary and the stream interceptor around fn and returns what each sends and logs.

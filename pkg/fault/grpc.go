@@ -80,7 +80,7 @@ func reasonOfCode(c codes.Code) Reason {
 	case codes.OK:
 		return Accepted
 	case codes.Canceled:
-		return Cancelled
+		return Canceled
 	case codes.DeadlineExceeded:
 		return Timeout
 	case codes.Unavailable, codes.ResourceExhausted:

@@ -43,8 +43,8 @@ const (
 	Overloaded = commonv1.Reason_REASON_OVERLOADED
 	// Timeout is a deadline that passed.
 	Timeout = commonv1.Reason_REASON_TIMEOUT
-	// Cancelled means that the caller left; nothing is sent to it.
-	Cancelled = commonv1.Reason_REASON_CANCELLED
+	// Canceled means that the caller left; nothing is sent to it.
+	Canceled = commonv1.Reason_REASON_CANCELLED
 	// InternalFault is a fault of the relay. Make it with Internal, which adds the log reference.
 	InternalFault = commonv1.Reason_REASON_INTERNAL
 	// Exists refuses an event because another one has done what it is for. It has the prefix of
@@ -81,7 +81,7 @@ var table = [...]row{
 	Conflict:      {"error", "conflicting change, try again", codes.Aborted, http.StatusConflict, true},
 	Overloaded:    {"error", "temporarily unavailable, try again", codes.Unavailable, http.StatusServiceUnavailable, true},
 	Timeout:       {"error", "timed out, try again", codes.DeadlineExceeded, http.StatusGatewayTimeout, true},
-	Cancelled:     {"", "", codes.Canceled, statusClientClosed, false},
+	Canceled:      {"", "", codes.Canceled, statusClientClosed, false},
 	InternalFault: {"error", "internal", codes.Internal, http.StatusInternalServerError, false},
 	Exists:        {"duplicate", "this exists already", codes.AlreadyExists, http.StatusConflict, false},
 }
@@ -116,7 +116,7 @@ func Prefix(r Reason) string { return lookup(r).prefix }
 func FrameText(r Reason, msg string) string {
 	t := lookup(r)
 	switch {
-	case r == Cancelled:
+	case r == Canceled:
 		return ""
 	case t.prefix == "":
 		return msg

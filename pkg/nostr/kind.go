@@ -135,7 +135,7 @@ const (
 	KindWorkflowStepFailed       Kind = 46004 // a step failed, signed by the relay
 	KindWorkflowCompleted        Kind = 46005 // a run ended, signed by the relay
 	KindWorkflowFailed           Kind = 46006 // a run failed, signed by the relay
-	KindWorkflowCancelled        Kind = 46007 // a run was cancelled, signed by the relay
+	KindWorkflowCanceled         Kind = 46007 // a run was cancelled, signed by the relay
 	KindApprovalRequested        Kind = 46010 // a run waits for an approval, signed by the relay
 	KindApprovalGranted          Kind = 46011 // an approval was granted, signed by the relay
 	KindApprovalDenied           Kind = 46012 // an approval was denied, signed by the relay

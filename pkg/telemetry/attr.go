@@ -18,7 +18,7 @@ const (
 	KeyEventID   = "event_id"
 	KeyConn      = "conn"
 	KeySub       = "sub"
-	KeyTook      = "took"
+	KeyDuration  = "took"
 )
 
 // ServiceBuckets are the histogram boundaries, in seconds, for calls between services.

@@ -57,7 +57,7 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 		if errors.Is(err, io.EOF) {
 			return nil // drained: everything that was queued has been sent
 		}
-		return fault.Wrap(fault.Cancelled, "", err)
+		return fault.Wrap(fault.Canceled, "", err)
 	case err := <-received:
 		if errors.Is(err, io.EOF) {
 			return nil // the gateway has nothing more to ask, and so no handles
@@ -103,7 +103,7 @@ func (r *receiver) receive(
 			return io.EOF
 		}
 		if err != nil {
-			return fault.Wrap(fault.Cancelled, "", err) // the stream is broken, there is nobody to tell
+			return fault.Wrap(fault.Canceled, "", err) // the stream is broken, there is nobody to tell
 		}
 		if n := len(req.GetCommands()); n > maxCommands {
 			return fault.New(fault.Invalid, fmt.Sprintf("%d commands in one request, at most %d", n, maxCommands))

@@ -42,7 +42,7 @@ func (s *Service) listen(ctx context.Context) {
 		default:
 			next = pulseAgain
 		}
-		if !lifecycle.Pause(ctx, next) {
+		if !lifecycle.Sleep(ctx, next) {
 			return
 		}
 	}

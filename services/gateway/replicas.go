@@ -141,7 +141,7 @@ func (b *balanced) attempt(ctx context.Context, do func(grpc.ClientConnInterface
 	var tried []string
 	err := error(fault.New(fault.Overloaded, ""))
 	for n := range callAttempts {
-		if wait := callPause << n; n > 0 && !lifecycle.Pause(ctx, wait/2+rand.N(wait)) { //nolint:gosec // jitter
+		if wait := callPause << n; n > 0 && !lifecycle.Sleep(ctx, wait/2+rand.N(wait)) { //nolint:gosec // jitter
 			return err
 		}
 		peer, ok := b.peers.Pick(tried...)

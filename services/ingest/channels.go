@@ -89,7 +89,7 @@ func (s *Service) keep(ctx context.Context, ready func(), interval time.Duration
 				}
 			}
 		}
-		if !lifecycle.Pause(ctx, interval) {
+		if !lifecycle.Sleep(ctx, interval) {
 			break
 		}
 	}

@@ -43,7 +43,7 @@ func (s *Service) drainDeleted(ctx context.Context, ready func()) error {
 		case err != nil && ctx.Err() == nil:
 			s.log.LogAttrs(ctx, slog.LevelWarn, "deleted community not drained", slog.Any("error", err))
 		case more:
-			if !lifecycle.Pause(ctx, time.Since(began)) {
+			if !lifecycle.Sleep(ctx, time.Since(began)) {
 				return nil
 			}
 			continue

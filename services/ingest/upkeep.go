@@ -88,7 +88,7 @@ func (s *Service) keepPartitions(ctx context.Context, ready func()) error {
 		case made > 0:
 			s.log.LogAttrs(ctx, slog.LevelInfo, "event partitions made", slog.Int("tables", made))
 		}
-		if !lifecycle.Pause(ctx, next) {
+		if !lifecycle.Sleep(ctx, next) {
 			return nil
 		}
 	}
@@ -112,7 +112,7 @@ func (s *Service) watchSettings(ctx context.Context, ready func()) error {
 				"a crash of the database server's machine may lose acknowledged events and damage the database",
 				slog.Any("settings_off", unsafe))
 		}
-		if !lifecycle.Pause(ctx, next) {
+		if !lifecycle.Sleep(ctx, next) {
 			return nil
 		}
 	}
@@ -125,7 +125,7 @@ func (s *Service) sweepExpired(ctx context.Context, ready func()) error {
 		<-ctx.Done()
 		return nil
 	}
-	for lifecycle.Pause(ctx, s.cfg.ExpiryInterval) {
+	for lifecycle.Sleep(ctx, s.cfg.ExpiryInterval) {
 		for ctx.Err() == nil {
 			within, cancel := context.WithTimeout(ctx, upkeepTimeout)
 			removed, err := s.byDatabase(within, func(now time.Time) (int, error) {
@@ -206,7 +206,7 @@ func (s *Service) sweepVanished(ctx context.Context, ready func()) error {
 // (NIP-98), likewise commands, invites, and bans and timeouts that have ended.
 func (s *Service) sweepOutdated(ctx context.Context, ready func()) error {
 	ready()
-	for lifecycle.Pause(ctx, outdatedInterval) {
+	for lifecycle.Sleep(ctx, outdatedInterval) {
 		for what, forget := range map[string]func(context.Context, time.Time, int) (int, error){
 			"tokens": s.store.ExpireTokens, "tokens of operators": s.store.ExpireOperatorTokens,
 			"commands": s.store.ForgetCommands, "invites": s.store.ForgetInvites,

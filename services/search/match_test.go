@@ -49,7 +49,7 @@ var (
 
 // private are the kinds that are not for everybody, as far as they are stored.
 var private = kind.List(func(r kind.Rules) bool {
-	return r.Readers != kind.Everybody && r.Class != kind.Ephemeral
+	return r.Readers != kind.Public && r.Class != kind.Ephemeral
 })
 
 // drawPartyTag draws a tag that has to do with who may read an event of a private kind.
@@ -182,7 +182,7 @@ func (w *world) visible(e *nostr.Event, r access.Reader) bool {
 		}
 	}
 	audience := kind.AudienceOf(e)
-	return audience.IsEverybody() || slices.ContainsFunc(keys, func(k nostr.PubKey) bool {
+	return audience.IsPublic() || slices.ContainsFunc(keys, func(k nostr.PubKey) bool {
 		if e.PubKey != k && e.Kind == nostr.KindGiftWrap && w.gone(k, e) {
 			return false
 		}

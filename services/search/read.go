@@ -164,7 +164,7 @@ func send(
 	for e := range events {
 		if size > 0 && size+len(e.Raw) > rpc.BatchBytes {
 			if err := stream.Send(resp); err != nil {
-				return fault.Wrap(fault.Cancelled, "", err) // the stream is broken, there is nobody to tell
+				return fault.Wrap(fault.Canceled, "", err) // the stream is broken, there is nobody to tell
 			}
 			resp, size = &searchv1.QueryResponse{}, 0
 		}
@@ -172,7 +172,7 @@ func send(
 		size += len(e.Raw)
 	}
 	if err := stream.Send(resp); err != nil {
-		return fault.Wrap(fault.Cancelled, "", err)
+		return fault.Wrap(fault.Canceled, "", err)
 	}
 	return nil
 }

@@ -160,7 +160,7 @@ func (g *goodClients) run(ctx context.Context, length time.Duration, seen *obser
 	}
 	for i, p := range g.pairs {
 		group.Go(func() error {
-			if !lifecycle.Pause(gctx, at(2*i, 2*len(g.pairs), publishEvery)) {
+			if !lifecycle.Sleep(gctx, at(2*i, 2*len(g.pairs), publishEvery)) {
 				return gctx.Err()
 			}
 			lost, doubled, err := p.run(gctx, int(length/publishEvery), seen)
@@ -173,7 +173,7 @@ func (g *goodClients) run(ctx context.Context, length time.Duration, seen *obser
 	}
 	for i, r := range g.readers {
 		group.Go(func() error {
-			if !lifecycle.Pause(gctx, at(2*i+1, 2*len(g.readers), queryEvery)) {
+			if !lifecycle.Sleep(gctx, at(2*i+1, 2*len(g.readers), queryEvery)) {
 				return gctx.Err()
 			}
 			return query(gctx, r, i, g.stored, end, seen)

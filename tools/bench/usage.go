@@ -62,7 +62,7 @@ const (
 // resident sets do not change any more, and returns what each has in use. Without the collections
 // the figure would depend on when the last one was.
 func settled(ctx context.Context, processes []watched, idle time.Duration) ([]usage, error) {
-	if !lifecycle.Pause(ctx, idle) {
+	if !lifecycle.Sleep(ctx, idle) {
 		return nil, ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

@@ -35,7 +35,7 @@ func brokenPrograms(t *testing.T) (bin string) {
 	for _, program := range []string{"gateway", "fanout"} {
 		require.NoError(t, os.Remove(filepath.Join(bin, program)))
 	}
-	programs.Build(t, bin, []string{"gateway", "fanout"}, "-trimpath", "-tags", "broken")
+	programs.Build(t, bin, []string{"gateway", "fanout"}, "-trimpath", "-tags", "failpoint")
 	return bin
 }
 
@@ -108,7 +108,7 @@ func TestFaultsAreFound(t *testing.T) {
 	// One of each: every process goes wrong once.
 	opts.gateways, opts.fanouts, opts.seconds = 1, 1, 1
 	opts.settling = 10 * time.Second // what is missing is not waited for; everything else must have come by then
-	opts.marks = []string{failpoint.MarkDrop, failpoint.MarkRepeat, failpoint.MarkLeak, failpoint.MarkClose}
+	opts.marks = []string{failpoint.MarkDrop, failpoint.MarkDuplicate, failpoint.MarkLeak, failpoint.MarkClose}
 	opts.add(t, "calm", "load: {subscribers: 18, rate: 10, public: 1, private: 4, churners: 1}\n")
 	var out strings.Builder
 	err := run(t.Context(), opts, &out)

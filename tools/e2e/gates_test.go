@@ -153,7 +153,7 @@ func (g *gates) send(k nostr.Kind, channel string, opts ...nostrtest.Option) *no
 	opts = append(opts, nostrtest.Kind(k), pubkey(who(g.T, "party")), nostrtest.Tag("d", gateName),
 		nostrtest.Content(gateWord), unique(),
 		nostrtest.Tag("agent", nostrtest.PubKey(who(g.T, "author")).String()), nostrtest.Tag("frame", "telemetry"))
-	if kind.Of(k).Form.Sealed {
+	if kind.Of(k).Shape.Encrypted {
 		opts = append(opts, sealed(gateWord))
 	}
 	if channel != "" {
@@ -181,7 +181,7 @@ func (g *gates) fill() {
 		}
 	}
 	g.send(nostr.KindText, "")
-	kinds := kind.List(func(r kind.Rules) bool { return r.Readers != kind.Everybody && r.Class != kind.Unstored })
+	kinds := kind.List(func(r kind.Rules) bool { return r.Readers != kind.Public && r.Class != kind.Unstored })
 	slices.SortStableFunc(kinds, func(x, y nostr.Kind) int { // what the relay says follows from what others do
 		return cmp.Compare(kind.Of(x).Sender, kind.Of(y).Sender)
 	})
@@ -294,13 +294,13 @@ func (g *gates) questions(reader string) []question {
 		{"channels", nostr.Filter{Tags: tag('h', g.open, g.private, g.lobby)}},
 		{
 			"kinds", nostr.Filter{
-				Kinds: kind.List(func(r kind.Rules) bool { return r.Readers != kind.Everybody && r.Ask == kind.Nothing }),
+				Kinds: kind.List(func(r kind.Rules) bool { return r.Readers != kind.Public && r.Constraint == kind.Unconstrained }),
 			},
 		},
 	}
-	for _, k := range kind.List(func(r kind.Rules) bool { return r.Ask != kind.Nothing }) {
+	for _, k := range kind.List(func(r kind.Rules) bool { return r.Constraint != kind.Unconstrained }) {
 		f := nostr.Filter{Kinds: []nostr.Kind{k}, Tags: tag('p', self.String())}
-		if kind.Of(k).Ask == kind.OwnAuthor {
+		if kind.Of(k).Constraint == kind.OwnAuthor {
 			f = nostr.Filter{Kinds: []nostr.Kind{k}, Authors: []nostr.PubKey{self}}
 		}
 		list = append(list, question{"kind " + strconv.Itoa(int(k)), f})
@@ -373,9 +373,9 @@ func (g *gates) stored() {
 		}
 	}
 	// Without saying whose, a filter that names such a kind is refused by every door.
-	for _, k := range kind.List(func(r kind.Rules) bool { return r.Ask != kind.Nothing }) {
+	for _, k := range kind.List(func(r kind.Rules) bool { return r.Constraint != kind.Unconstrained }) {
 		f := nostr.Filter{Kinds: []nostr.Kind{k}}
-		why := kind.Refusal(&f, nil)
+		why := kind.FilterRejection(&f, nil)
 		require.Equal(g, "restricted: "+why, g.clients["other"].Refused(f))
 		for _, path := range []string{"/query", "/count"} {
 			status, answer := ask(g.T, g.c.Gateway(0), g.host, who(g.T, "other"), path, "["+string(f.AppendJSON(nil))+"]")

@@ -19,8 +19,8 @@ func page() []byte {
 	b.WriteString("| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, row := range kind.All() {
 		for _, cell := range []string{
-			numbers(row), row.Name, row.Meaning, row.Source, classes[row.Class], scopes[row.Scope],
-			senders[row.Sender], readers[row.Readers], asks[row.Ask], form(row.Form), marks(row.Rules),
+			numbers(row), row.Name, row.Description, row.Source, classes[row.Class], scopes[row.Scope],
+			senders[row.Sender], readers[row.Readers], asks[row.Constraint], form(row.Shape), marks(row.Rules),
 		} {
 			b.WriteString("| ")
 			if cell != "" {
@@ -40,7 +40,7 @@ func numbers(row kind.Info) string {
 }
 
 // form is what an event has to be like.
-func form(f kind.Form) string {
+func form(f kind.Shape) string {
 	var words []string
 	if w := namings[f.D]; w != "" {
 		words = append(words, w)
@@ -48,7 +48,7 @@ func form(f kind.Form) string {
 	if f.OneP {
 		words = append(words, "one `p`")
 	}
-	if f.Sealed {
+	if f.Encrypted {
 		words = append(words, "encrypted")
 	}
 	return strings.Join(words, ", ")
@@ -85,17 +85,17 @@ var (
 		kind.Optional: "", kind.Global: "none", kind.Channel: "needed", kind.Target: "its target's", kind.State: "of `d`",
 	}
 	senders = map[kind.Sender]string{
-		kind.Anybody: "", kind.Socket: "WebSocket", kind.Command: "command", kind.Relay: "relay", kind.Proof: "never",
+		kind.AnyWriter: "", kind.WebSocketOnly: "WebSocket", kind.Command: "command", kind.Relay: "relay", kind.AuthToken: "never",
 		kind.Reserved: "nobody",
 	}
 	readers = map[kind.Readers]string{
-		kind.Everybody: "", kind.Parties: "parties", kind.Author: "author", kind.Shared: "if shared", kind.Owner: "owner",
+		kind.Public: "", kind.Parties: "parties", kind.Author: "author", kind.Shared: "if shared", kind.Owner: "owner",
 		kind.Moderators: "moderators",
 	}
-	namings = map[kind.Naming]string{
-		kind.AnyName: "", kind.OneName: "one `d`", kind.Slug: "`d` a slug", kind.Hash: "`d` a hash",
+	namings = map[kind.DTagRule]string{
+		kind.AnyDTag: "", kind.NonEmptyDTag: "one `d`", kind.SlugDTag: "`d` a slug", kind.HashDTag: "`d` a hash",
 	}
-	asks = map[kind.Ask]string{
-		kind.Nothing: "", kind.OwnP: "own `#p`", kind.OwnAuthor: "own `authors`", kind.OwnAuthorOrP: "own `#p` or `authors`",
+	asks = map[kind.Constraint]string{
+		kind.Unconstrained: "", kind.OwnP: "own `#p`", kind.OwnAuthor: "own `authors`", kind.OwnAuthorOrP: "own `#p` or `authors`",
 	}
 )

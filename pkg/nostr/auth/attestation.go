@@ -42,9 +42,9 @@ type Attestation struct {
 	after, before int64
 }
 
-// Attested returns what an event's auth tag attests of its author. It looks at the tag alone: the
+// AttestationOf returns what an event's auth tag attests of its author. It looks at the tag alone: the
 // caller has verified the event. The error is one of those above.
-func Attested(ev *nostr.Event) (Attestation, error) {
+func AttestationOf(ev *nostr.Event) (Attestation, error) {
 	if ev.Tags.Count(AttestationTag) != 1 {
 		return Attestation{}, ErrNoAttestation
 	}

@@ -144,7 +144,7 @@ func TestAttestationConditions(t *testing.T) {
 func TestAttested(t *testing.T) {
 	t.Parallel()
 	tag := nostrtest.Tag(attest(t, "alice", "bot", "")...)
-	a, err := auth.Attested(nostrtest.Event(t, "bot", tag))
+	a, err := auth.AttestationOf(nostrtest.Event(t, "bot", tag))
 	require.NoError(t, err)
 	require.Equal(t, nostrtest.PubKey("alice"), a.Owner)
 	for name, opts := range map[string][]nostrtest.Option{
@@ -152,10 +152,10 @@ func TestAttested(t *testing.T) {
 		"two":                 {tag, tag},
 		"one and a malformed": {tag, nostrtest.Tag("auth")},
 	} {
-		_, err := auth.Attested(nostrtest.Event(t, "bot", opts...))
+		_, err := auth.AttestationOf(nostrtest.Event(t, "bot", opts...))
 		require.ErrorIs(t, err, auth.ErrNoAttestation, name)
 	}
-	_, err = auth.Attested(nostrtest.Event(t, "mallory", tag))
+	_, err = auth.AttestationOf(nostrtest.Event(t, "mallory", tag))
 	require.ErrorIs(t, err, auth.ErrOwner)
 }
 

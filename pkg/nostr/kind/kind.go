@@ -49,17 +49,17 @@ type Sender uint8
 
 // The senders.
 const (
-	// Anybody who may write may send them.
-	Anybody Sender = iota
-	// Socket is anybody who may write, over a WebSocket and not over HTTP.
-	Socket
+	// AnyWriter who may write may send them.
+	AnyWriter Sender = iota
+	// WebSocketOnly is anybody who may write, over a WebSocket and not over HTTP.
+	WebSocketOnly
 	// Command events ask the relay to do something: it does that or refuses them.
 	Command
 	// Relay events are signed with the relay's own key. Clients take them for the relay's word.
 	Relay
-	// Proof events authorize a connection or a request that carries them, and must not be published:
+	// AuthToken events authorize a connection or a request that carries them, and must not be published:
 	// whoever gets one could use it.
-	Proof
+	AuthToken
 	// Reserved events may not be sent by anybody.
 	Reserved
 )
@@ -88,11 +88,11 @@ type Rules struct {
 	Sender Sender
 	// Readers says who may read them, of those who may read their channel or the community.
 	Readers Readers
-	// Ask says what a filter has to say that names the kind.
-	Ask Ask
-	// Form is what they have to be like. Shared events have to say whether they are in no other than
+	// Constraint says what a filter has to say that names the kind.
+	Constraint Constraint
+	// Shape is what they have to be like. Shared events have to say whether they are in no other than
 	// the one way.
-	Form Form
+	Shape Shape
 	// Searchable kinds hold text for people and are in the text index (NIP-50).
 	Searchable bool
 	// Audited kinds have an entry in the community's audit log.
@@ -112,8 +112,8 @@ type Info struct {
 	// Name is that of the constant in package nostr without "Kind", empty for numbers that are set
 	// aside.
 	Name string
-	// Meaning is what the kind is for, in a few words.
-	Meaning string
+	// Description is what the kind is for, in a few words.
+	Description string
 	// Source is the NIP or BUD that defines it, empty for the product's own.
 	Source string
 	Rules

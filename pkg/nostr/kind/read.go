@@ -11,8 +11,8 @@ type Readers uint8
 
 // The readers.
 const (
-	// Everybody may read them.
-	Everybody Readers = iota
+	// Public may read them.
+	Public Readers = iota
 	// Parties are the author and whom a p tag names.
 	Parties
 	// Author is the author alone.
@@ -52,8 +52,8 @@ func AudienceOf(e *nostr.Event) Audience {
 	}
 }
 
-// IsEverybody reports whether there is nobody whom the event is kept from.
-func (a Audience) IsEverybody() bool { return a.everybody }
+// IsPublic reports whether there is nobody whom the event is kept from.
+func (a Audience) IsPublic() bool { return a.everybody }
 
 // Has reports whether a key, which may moderate the community, is of the audience.
 func (a Audience) Has(key nostr.PubKey, moderates bool) bool {
@@ -74,8 +74,8 @@ func (a Audience) MayHave(keys []nostr.PubKey) bool {
 // It is longer than a letter, so that no filter can ask for it.
 const MarkName = "audience"
 
-// MarkEverybody marks an event of a Shared kind that is everybody's.
-const MarkEverybody = "*"
+// MarkPublic marks an event of a Shared kind that is everybody's.
+const MarkPublic = "*"
 
 // Mark returns what has to be stored with an event to find out about its audience without reading
 // it, where single tags do not tell: that it is shared, or the key of its owner in hexadecimal. It
@@ -83,7 +83,7 @@ const MarkEverybody = "*"
 func Mark(e *nostr.Event) (string, bool) {
 	switch Of(e.Kind).Readers {
 	case Shared:
-		return MarkEverybody, isShared(e.Tags)
+		return MarkPublic, isShared(e.Tags)
 	case Owner:
 		for owner := range ownerOf(e) {
 			return owner.String(), true
@@ -141,13 +141,13 @@ func isShared(tags nostr.Tags) bool {
 	return shared
 }
 
-// Ask says what a filter has to say about who reads, if it names the kind.
-type Ask uint8
+// Constraint says what a filter has to say about who reads, if it names the kind.
+type Constraint uint8
 
 // What filters have to say.
 const (
-	// Nothing has to be said.
-	Nothing Ask = iota
+	// Unconstrained has to be said.
+	Unconstrained Constraint = iota
 	// OwnP is that all values of #p are the reader's keys, and that there is one.
 	OwnP
 	// OwnAuthor is that all authors are the reader's keys, and that there is one.
@@ -163,7 +163,7 @@ const (
 	refusedEither = "agent-engram reads require authors=[self] or #p=[self]"
 )
 
-// Refusal returns why a filter of who reads with these keys is not accepted, empty if it is; the
+// FilterRejection returns why a filter of who reads with these keys is not accepted, empty if it is; the
 // reason is that of NIP-01's "restricted:".
 //
 // It concerns filters that name a kind whose events are not for everybody without saying whose they
@@ -171,17 +171,17 @@ const (
 // left out of every answer (AudienceOf), and so a filter without kinds is never refused. One with
 // ids is refused only if it names a kind of Owner. One that names author-only kinds and others as
 // well is for the others.
-func Refusal(f *nostr.Filter, keys []nostr.PubKey) string {
+func FilterRejection(f *nostr.Filter, keys []nostr.PubKey) string {
 	ownP, ownAuthor := isOwnP(f, keys), isOwn(f.Authors, keys)
 	others := false
 	for _, k := range f.Kinds {
 		r := Of(k)
-		others = others || r.Ask != OwnAuthor
+		others = others || r.Constraint != OwnAuthor
 		switch {
 		case len(f.IDs) > 0 && r.Readers != Owner:
-		case r.Ask == OwnP && !ownP:
+		case r.Constraint == OwnP && !ownP:
 			return refusedP
-		case r.Ask == OwnAuthorOrP && !ownP && !ownAuthor:
+		case r.Constraint == OwnAuthorOrP && !ownP && !ownAuthor:
 			return refusedEither
 		}
 	}

@@ -53,7 +53,7 @@ func TestAudience(t *testing.T) {
 			require.Equal(t, c.want, may{
 				a.Has(author, false), a.Has(alice, false), a.Has(bob, false), a.Has(nostr.PubKey{9}, true),
 			})
-			require.Equal(t, c.want == all, a.IsEverybody())
+			require.Equal(t, c.want == all, a.IsPublic())
 			require.Equal(t, c.want.alice || c.want.moderator, a.MayHave([]nostr.PubKey{alice}))
 			require.Equal(t, c.want.alice || c.want.bob || c.want.moderator, a.MayHave([]nostr.PubKey{alice, bob}))
 
@@ -61,7 +61,7 @@ func TestAudience(t *testing.T) {
 			switch kind.Of(c.kind).Readers {
 			case kind.Shared:
 				require.Equal(t, c.want == all, marked)
-				require.Equal(t, kind.MarkEverybody, mark)
+				require.Equal(t, kind.MarkPublic, mark)
 			case kind.Owner:
 				require.Equal(t, c.want.alice || c.want.bob, marked)
 				require.True(t, !marked || mark == alice.String() || mark == bob.String())
@@ -115,9 +115,9 @@ func TestRefusal(t *testing.T) {
 		{"reports", nostr.Filter{Kinds: []nostr.Kind{1984}}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			require.Equal(t, c.want, kind.Refusal(&c.filter, me))
+			require.Equal(t, c.want, kind.FilterRejection(&c.filter, me))
 		})
 	}
-	require.Equal(t, byP, kind.Refusal(&nostr.Filter{Kinds: []nostr.Kind{44100}, Tags: ofP(alice.String())}, nil),
+	require.Equal(t, byP, kind.FilterRejection(&nostr.Filter{Kinds: []nostr.Kind{44100}, Tags: ofP(alice.String())}, nil),
 		"nobody")
 }

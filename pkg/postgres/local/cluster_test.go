@@ -75,7 +75,7 @@ func TestStartStopStart(t *testing.T) {
 	END $$`)
 
 	_, err = Start(t.Context(), Config{DataDir: dir})
-	var held *datadir.HeldError
+	var held *datadir.LockedError
 	require.ErrorAs(t, err, &held)
 	require.Equal(t, os.Getpid(), held.PID)
 	require.ErrorContains(t, err, "in use by process "+strconv.Itoa(os.Getpid()))
@@ -283,7 +283,7 @@ func TestParentKilled(t *testing.T) {
 	exec1(t, url, `CREATE TABLE kept (x int)`)
 
 	_, err = Start(t.Context(), Config{DataDir: dir, Throwaway: true})
-	var held *datadir.HeldError
+	var held *datadir.LockedError
 	require.ErrorAs(t, err, &held)
 	require.Equal(t, parent.Process.Pid, held.PID)
 

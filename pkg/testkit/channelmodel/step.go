@@ -70,7 +70,7 @@ var commands = []struct {
 	{2, func(c *Channel, t *rapid.T, actor, _ string) Step {
 		return c.Edit(actor, "archived", Pick(t, "archived", "false", "false", "true"))
 	}},
-	{2, func(c *Channel, _ *rapid.T, actor, _ string) Step { return c.Say(actor) }},
+	{2, func(c *Channel, _ *rapid.T, actor, _ string) Step { return c.Post(actor) }},
 	{1, func(c *Channel, _ *rapid.T, actor, _ string) Step { return c.Delete(actor) }},
 }
 
@@ -223,8 +223,8 @@ func (c *Channel) Edit(actor, tag, value string) Step {
 	})
 }
 
-// Say writes a message (kind 9).
-func (c *Channel) Say(actor string) Step {
+// Post writes a message (kind 9).
+func (c *Channel) Post(actor string) Step {
 	return c.step(actor, nostr.KindChat, nil, c.Visible(actor) && !c.Archived, nil, func(*Channel) {})
 }
 

@@ -22,9 +22,9 @@ type Session interface {
 type Scan struct {
 	// Node is the sort of scan, as EXPLAIN has it; Table and Index are what is read.
 	Node, Table, Index string
-	// Whole is set when nothing bounds what is read: neither a condition of the index, nor a limit
+	// Unbounded is set when nothing bounds what is read: neither a condition of the index, nor a limit
 	// that ends the scan.
-	Whole bool
+	Unbounded bool
 }
 
 // String names the scan for people.
@@ -138,7 +138,7 @@ func (n *scanNode) collect(wholes map[string]string, limited bool, scans *[]Scan
 	case n.Relation != "" || n.Index != "":
 		node := strings.Replace(n.Type, "Index Only Scan", "Index Scan", 1) // that depends on vacuum
 		*scans = append(*scans, Scan{
-			Node: node, Table: whole(n.Relation), Index: whole(n.Index), Whole: n.Cond == "" && !limited,
+			Node: node, Table: whole(n.Relation), Index: whole(n.Index), Unbounded: n.Cond == "" && !limited,
 		})
 	}
 	for i := range n.Plans {

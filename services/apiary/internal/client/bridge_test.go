@@ -56,7 +56,7 @@ func (h *hive) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.seen[token.ID] = true
-	if a, err := auth.Attested(token); err == nil {
+	if a, err := auth.AttestationOf(token); err == nil {
 		h.owner = a.Owner
 	}
 	h.asked = append(h.asked, r.URL.Path+" "+string(body))

@@ -88,7 +88,7 @@ func label(event *nostr.Event) string {
 	}
 	text := fmt.Sprintf("[kind %d", event.Kind)
 	if info, ok := kind.Lookup(event.Kind); ok {
-		text += ": " + info.Meaning
+		text += ": " + info.Description
 		if info.Sender == kind.Relay {
 			text += ", signed by the relay"
 		}

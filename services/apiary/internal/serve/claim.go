@@ -78,7 +78,7 @@ func takeClaim(ctx context.Context, url config.Secret, log *slog.Logger) (*claim
 		if err == nil {
 			return c, nil
 		}
-		if !errors.As(err, &claimed) || time.Now().After(deadline) || !lifecycle.Pause(ctx, claimPause) {
+		if !errors.As(err, &claimed) || time.Now().After(deadline) || !lifecycle.Sleep(ctx, claimPause) {
 			return nil, err
 		}
 	}
@@ -199,7 +199,7 @@ func (c *claim) again(ctx context.Context) error {
 			return claimed
 		}
 		c.log.LogAttrs(ctx, slog.LevelDebug, "database not claimed yet", slog.Any("error", err))
-		if !lifecycle.Pause(ctx, claimPause) {
+		if !lifecycle.Sleep(ctx, claimPause) {
 			return nil
 		}
 	}

@@ -64,7 +64,7 @@ func leave(dir *datadir.Dir, p *process) error {
 
 // explainData says what to do when the directory cannot be had.
 func explainData(err error) error {
-	var held *datadir.HeldError
+	var held *datadir.LockedError
 	if errors.As(err, &held) {
 		return fmt.Errorf("%w: stop that one, or choose another directory (make up DATA=dir, apiary serve --data dir)", held)
 	}

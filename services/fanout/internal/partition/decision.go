@@ -82,7 +82,7 @@ func (pt *part) counts(g *access.Grant) bool { return pt.audience.Has(g.Key(), t
 // with several keys may read what one of them may; that one must by itself be of the event's
 // audience, because another that is may be banned by now.
 func (pt *part) verdict(i int) (allowed, known bool) {
-	if grants := pt.grantsOf(i); len(grants) == 1 && pt.audience.IsEverybody() && grants[0].Fresh(pt.versions) {
+	if grants := pt.grantsOf(i); len(grants) == 1 && pt.audience.IsPublic() && grants[0].Fresh(pt.versions) {
 		return grants[0].Allowed(), true // nearly every delivery
 	}
 	known = true

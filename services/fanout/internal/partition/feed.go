@@ -92,7 +92,7 @@ func (p *Partition) readHeads(ctx context.Context, f *feed) {
 			return
 		}
 		log.LogAttrs(ctx, slog.LevelWarn, "cannot read the streams' heads, trying again", slog.Any(telemetry.KeyError, err))
-		if !lifecycle.Pause(ctx, pause) {
+		if !lifecycle.Sleep(ctx, pause) {
 			return
 		}
 	}

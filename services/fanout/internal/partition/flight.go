@@ -115,7 +115,7 @@ func (p *Partition) noteVersions(t *topic, v access.Versions) {
 // never could is left alone: it must not learn that there is a channel.
 func (p *Partition) revoke(ctx context.Context, of *access.Topic) {
 	t := p.topics[topicKey{of.Community, of.Channel}]
-	if t == nil || t.access != of || t.key.channel == "" || failpoint.Build {
+	if t == nil || t.access != of || t.key.channel == "" || failpoint.Enabled {
 		return // a question about a single envelope
 	}
 	for _, q := range p.peers {

@@ -40,7 +40,7 @@ func (p *Partition) readJournal(
 			&searchv1.ReadJournalRequest{Partition: p.number, After: next, Upto: upto.Proto()})
 		cancel()
 		if err != nil {
-			if fault.ReasonOf(err) == fault.NotFound || !lifecycle.Pause(ctx, pause) {
+			if fault.ReasonOf(err) == fault.NotFound || !lifecycle.Sleep(ctx, pause) {
 				return fmt.Errorf("%w: %w", errGone, err)
 			}
 			pause = min(2*pause, maxAskBackoff)

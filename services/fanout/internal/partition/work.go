@@ -228,7 +228,7 @@ func (p *Partition) find(
 		switch {
 		case !at.IsAfter(s.from[w.stream]):
 		case w.replay != nil && at.IsAfter(w.replay.upto[w.stream]):
-		case !audience.IsEverybody() && !audience.MayHave(s.Keys):
+		case !audience.IsPublic() && !audience.MayHave(s.Keys):
 			p.deps.Metrics.drop(ctx, dropDenied, 1)
 		default:
 			kept = append(kept, s)
@@ -277,7 +277,7 @@ func (p *Partition) collect(ctx context.Context, w *work, d *decision) {
 				continue
 			}
 			allowed, known := pt.verdict(j)
-			if failpoint.Build && !allowed {
+			if failpoint.Enabled && !allowed {
 				allowed = failpoint.Leaks(d.envelope.GetRaw())
 			}
 			if !allowed || !known {

@@ -273,7 +273,7 @@ func outcome(r fault.Reason) string {
 		return metrics.OutcomePolicy
 	case fault.Overloaded, fault.Timeout, fault.InternalFault, fault.Conflict:
 		return metrics.OutcomeUnavailable
-	case fault.Cancelled:
+	case fault.Canceled:
 		return metrics.OutcomePeer
 	default:
 		return metrics.OutcomeInvalid

@@ -57,7 +57,7 @@ const attestationHeader = "X-Auth-Tag"
 // attested returns what a request attests of the key that signs it, nil if that is nothing, or does
 // not hold now. An attestation that is not valid counts as none.
 func attested(r *http.Request, proof *nostr.Event) *auth.Attestation {
-	a, err := auth.Attested(proof)
+	a, err := auth.AttestationOf(proof)
 	if headers := r.Header.Values(attestationHeader); proof.Tags.Count(auth.AttestationTag) == 0 && len(headers) == 1 {
 		a, err = auth.DecodeAttestation(headers[0], proof.PubKey)
 	}
@@ -85,7 +85,7 @@ func (b *Bridge) consume(ctx context.Context, community int64, ev *nostr.Event) 
 		Community: community, EventId: ev.ID[:], ExpiresAt: timestamppb.New(expires),
 	})
 	switch fault.ReasonOf(err) {
-	case fault.Accepted, fault.Cancelled:
+	case fault.Accepted, fault.Canceled:
 		return err
 	case fault.Restricted:
 		return fault.New(fault.AuthRequired, "this authentication event was used before")

@@ -32,7 +32,7 @@ type run struct {
 
 // takes reports whether a delivery continues the run. A broken build goes wrong event by event.
 func (r *run) takes(d *fanoutv1.Delivery, from origin, at position) bool {
-	return r.items > 0 && !failpoint.Build && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch &&
+	return r.items > 0 && !failpoint.Enabled && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch &&
 		at.compare(r.at) > 0 &&
 		slices.Equal(r.handles, d.GetHandles())
 }
@@ -77,7 +77,7 @@ func (l *link) deliver(lv *Live) {
 			if !ok || s.link != l {
 				continue // forgotten meanwhile
 			}
-			if failpoint.Build && failpoint.Drops(r.events[0].Raw()) {
+			if failpoint.Enabled && failpoint.Drops(r.events[0].Raw()) {
 				continue
 			}
 			n := s.att.deliver(&r, whole)
@@ -86,10 +86,10 @@ func (l *link) deliver(lv *Live) {
 			}
 			fresh += int64(n)
 			stale += int64(len(r.events) - n)
-			if failpoint.Build && n > 0 && failpoint.Repeats(r.events[0].Raw()) {
+			if failpoint.Enabled && n > 0 && failpoint.Duplicates(r.events[0].Raw()) {
 				s.att.spec.Target.Deliver(whole)
 			}
-			if failpoint.Build && n > 0 && failpoint.Closes(r.events[0].Raw()) {
+			if failpoint.Enabled && n > 0 && failpoint.Closes(r.events[0].Raw()) {
 				lv.tell(op{kind: opLost, seat: s, reason: fault.NotFound})
 			}
 		}

@@ -73,7 +73,7 @@ func (srv *Server) attest(ctx context.Context, c Community, a auth.Attestation) 
 // attested returns what a proof attests of its author, nil if that is nothing, or does not hold
 // now: an attestation that is not valid counts as none (NIP-OA).
 func attested(proof *nostr.Event) *auth.Attestation {
-	a, err := auth.Attested(proof)
+	a, err := auth.AttestationOf(proof)
 	if err != nil || !a.Covers(proof.CreatedAt) {
 		return nil
 	}

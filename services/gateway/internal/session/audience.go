@@ -20,7 +20,7 @@ func (srv *Server) planFor(p *commonv1.Principal, filters []nostr.Filter) (query
 		keys = append(keys, nostr.PubKey(k))
 	}
 	for i := range filters {
-		if why := kind.Refusal(&filters[i], keys); why != "" {
+		if why := kind.FilterRejection(&filters[i], keys); why != "" {
 			return q, fault.New(fault.Restricted, why)
 		}
 	}

@@ -29,7 +29,7 @@ func (srv *Server) MayPublish(
 		}
 		return err
 	}
-	if kind.Of(ev.Kind).Sender == kind.Socket {
+	if kind.Of(ev.Kind).Sender == kind.WebSocketOnly {
 		return fault.New(fault.Invalid, fmt.Sprintf("kind %d is only accepted via WebSocket", ev.Kind))
 	}
 	if !owner.IsZero() && ev.PubKey == key {

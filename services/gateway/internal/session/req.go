@@ -238,7 +238,7 @@ func (s *Session) closeAll() {
 }
 
 // errEnded is the cause of a context whose subscription has ended.
-var errEnded = fault.New(fault.Cancelled, "")
+var errEnded = fault.New(fault.Canceled, "")
 
 // run takes a subscription from opening to live. It returns the text to close it with, empty when
 // it is live or has ended by itself.

@@ -38,7 +38,7 @@ var errLeft = errors.New("replica left and owes nothing")
 func (st *stream) enqueue(j *job) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	st.queue.Add(j.Affinity, j)
+	st.queue.Push(j.Affinity, j)
 	st.notify()
 }
 
@@ -56,11 +56,11 @@ func (st *stream) take(cfg Config) *ingestv1.PublishRequest {
 	defer st.mu.Unlock()
 	var batch []*job
 	for most, bytes := min(cfg.BatchEvents, cfg.Window-len(st.pending)), 0; len(batch) < most && !st.queue.Empty(); {
-		bytes += proto.Size(st.queue.Next().Event)
+		bytes += proto.Size(st.queue.Peek().Event)
 		if len(batch) > 0 && bytes > cfg.BatchBytes {
 			break
 		}
-		batch = append(batch, st.queue.Take())
+		batch = append(batch, st.queue.Pop())
 	}
 	n := len(batch)
 	if n == 0 {

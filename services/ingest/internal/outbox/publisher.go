@@ -208,7 +208,7 @@ func (p *Publisher) retire(ctx context.Context) {
 		case s := <-p.acked:
 			batch = append(batch, s)
 		}
-		if !behind && !lifecycle.Pause(ctx, retireDelay) {
+		if !behind && !lifecycle.Sleep(ctx, retireDelay) {
 			return
 		}
 		for bytes := batch[0].row.Size(); len(p.acked) > 0 && len(batch) < retireRows && bytes < retireBytes; {
@@ -216,7 +216,7 @@ func (p *Publisher) retire(ctx context.Context) {
 			batch, bytes = append(batch, s), bytes+s.row.Size()
 		}
 		for !p.retireOnce(ctx, batch) {
-			if !lifecycle.Pause(ctx, retirePause) {
+			if !lifecycle.Sleep(ctx, retirePause) {
 				return
 			}
 		}

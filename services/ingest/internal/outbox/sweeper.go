@@ -79,7 +79,7 @@ func (s *Sweeper) Stuck() int64 { return s.stuck.Load() }
 // Run sweeps until ctx is done. It implements lifecycle.Service.
 func (s *Sweeper) Run(ctx context.Context, ready func()) error {
 	ready()
-	for lifecycle.Pause(ctx, s.cfg.Interval) {
+	for lifecycle.Sleep(ctx, s.cfg.Interval) {
 		s.look(ctx)
 		// While the bus is away there is nothing to be done about the rows.
 		for s.stream.bus.Connected() && s.page(ctx) {

@@ -136,7 +136,7 @@ func TestForms(t *testing.T) {
 		require.Equal(t, c.want, got, "kind %d: %s", c.kind, fmt.Sprint(nostrtest.Event(t, "bot", c.opts...).Tags))
 	}
 	for _, k := range kind.List(func(r kind.Rules) bool {
-		return r.Form != kind.Form{} && r.Sender != kind.Command && r.Sender != kind.Relay
+		return r.Shape != kind.Shape{} && r.Sender != kind.Command && r.Sender != kind.Relay
 	}) {
 		_, got := read(t, k)
 		require.NotEmpty(t, got, "kind %d", k)

@@ -50,7 +50,7 @@ func (*DeleteEvent) Judge(g Group, actor nostr.PubKey, found *Found) Verdict {
 		return notDeletable
 	case found.Author == actor:
 		return Verdict{}
-	case rules.Readers == kind.Everybody && (found.Owned || g.Actor.Manages()):
+	case rules.Readers == kind.Public && (found.Owned || g.Actor.Manages()):
 		return Verdict{}
 	}
 	return notDeletable

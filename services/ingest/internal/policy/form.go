@@ -22,13 +22,13 @@ const (
 // checkForm refuses an event that is not what the registry says that its kind has to be like.
 func checkForm(ev *nostr.Event) Verdict {
 	rules := kind.Of(ev.Kind)
-	if v := checkName(ev, rules.Form.D); !v.Accepted() {
+	if v := checkName(ev, rules.Shape.D); !v.Accepted() {
 		return v
 	}
 	switch {
-	case rules.Form.OneP && !hasOneKey(ev, "p"):
+	case rules.Shape.OneP && !hasOneKey(ev, "p"):
 		return invalid(fmt.Sprintf("kind:%d must have exactly one p tag, with a public key", ev.Kind))
-	case rules.Form.Sealed && !isSealed(ev.Content):
+	case rules.Shape.Encrypted && !isSealed(ev.Content):
 		return invalid(fmt.Sprintf("kind:%d content must be encrypted (NIP-44)", ev.Kind))
 	case rules.Readers == kind.Shared && !sharesPlainly(ev.Tags):
 		return invalid(`a shared tag must be exactly ["shared","true"], and there only once`)
@@ -36,8 +36,8 @@ func checkForm(ev *nostr.Event) Verdict {
 	return Verdict{}
 }
 
-func checkName(ev *nostr.Event, naming kind.Naming) Verdict {
-	if naming == kind.AnyName {
+func checkName(ev *nostr.Event, naming kind.DTagRule) Verdict {
+	if naming == kind.AnyDTag {
 		return Verdict{}
 	}
 	switch n := ev.Tags.Count("d"); {
@@ -47,9 +47,9 @@ func checkName(ev *nostr.Event, naming kind.Naming) Verdict {
 		return invalid("duplicate d tag")
 	case ev.DTag() == "":
 		return invalid("empty d tag")
-	case naming == kind.Slug && !isSlug(ev.DTag()):
+	case naming == kind.SlugDTag && !isSlug(ev.DTag()):
 		return invalid("d tag must be a slug: 1 to 64 of a-z, 0-9, and after the first also _ and -")
-	case naming == kind.Hash && nostr.ParseHex(make([]byte, 32), ev.DTag()) != nil:
+	case naming == kind.HashDTag && nostr.ParseHex(make([]byte, 32), ev.DTag()) != nil:
 		return invalid("d tag must be 64 lower-case hexadecimal digits")
 	}
 	return Verdict{}

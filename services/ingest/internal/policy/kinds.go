@@ -12,7 +12,7 @@ import (
 // signature is looked at.
 func CheckKind(k nostr.Kind) Verdict {
 	switch kind.Of(k).Sender {
-	case kind.Proof:
+	case kind.AuthToken:
 		if k == nostr.KindAuth {
 			return invalid("AUTH events cannot be submitted")
 		}

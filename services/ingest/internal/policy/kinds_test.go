@@ -19,7 +19,7 @@ func TestCheckKindReadsTheTable(t *testing.T) {
 		k := nostr.Kind(n)
 		v := policy.CheckKind(k)
 		switch kind.Of(k).Sender {
-		case kind.Relay, kind.Proof, kind.Reserved:
+		case kind.Relay, kind.AuthToken, kind.Reserved:
 			require.False(t, v.Accepted(), "kind %d", k)
 		default:
 			require.True(t, v.Accepted(), "kind %d", k)

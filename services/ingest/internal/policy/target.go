@@ -74,7 +74,7 @@ func Settle(c *Candidate, st *State) *Candidate {
 // of those nobody is told whether they are there.
 func (st *State) target(community int64, id nostr.ID) (Target, bool) {
 	t, ok := st.Targets[EventKey{community, id}]
-	return t, ok && kind.Of(t.Kind).Readers == kind.Everybody
+	return t, ok && kind.Of(t.Kind).Readers == kind.Public
 }
 
 // admitTargets decides whether the candidate's targets allow it. What is stored already passes: its

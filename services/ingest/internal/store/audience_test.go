@@ -26,8 +26,8 @@ func TestAudiencesAreMarked(t *testing.T) {
 		return f.count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1 AND name = $2 AND value = $3`, c.Event.ID[:],
 			kind.MarkName, []byte(mark))
 	}
-	require.Equal(t, 1, marked(shared, kind.MarkEverybody))
-	require.Zero(t, marked(hidden, kind.MarkEverybody))
+	require.Equal(t, 1, marked(shared, kind.MarkPublic))
+	require.Zero(t, marked(hidden, kind.MarkPublic))
 	require.Equal(t, 1, marked(metric, nostrtest.PubKey("bob").String()))
 
 	f.accept(f.candidate("alice", nostrtest.Kind(5), nostrtest.Tag("e", shared.Event.ID.String())))

@@ -21,7 +21,7 @@ WHERE EXISTS (
         AND e.kind <> ALL ($5::integer[]))`
 
 // withheld are the kinds that are not for everybody who may read their channel.
-var withheld = kind.List(func(r kind.Rules) bool { return r.Readers != kind.Everybody })
+var withheld = kind.List(func(r kind.Rules) bool { return r.Readers != kind.Public })
 
 // queueReferences asks which earlier events of their channels candidates refer to (NIP-29).
 func (q *question) queueReferences(b *pgx.Batch, st *policy.State) {

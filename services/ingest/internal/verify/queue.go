@@ -30,7 +30,7 @@ func (q *queue) add(ctx context.Context, j *Job) error {
 		return context.Cause(ctx)
 	}
 	q.mu.Lock()
-	q.jobs.Add(j.Submission.Client(), j)
+	q.jobs.Push(j.Submission.Client(), j)
 	q.mu.Unlock()
 	q.queued <- struct{}{}
 	return nil
@@ -39,7 +39,7 @@ func (q *queue) add(ctx context.Context, j *Job) error {
 // take returns the next job. Called once for each element received from queued.
 func (q *queue) take() *Job {
 	q.mu.Lock()
-	j := q.jobs.Take()
+	j := q.jobs.Pop()
 	q.mu.Unlock()
 	<-q.places
 	return j

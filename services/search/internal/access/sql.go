@@ -81,7 +81,7 @@ var Party = `(e.kind <> ALL (` + kinds(kind.Parties, kind.Author, kind.Shared, k
         OR (e.kind = ANY (` + kinds(kind.Moderators) + `) AND (SELECT moderates FROM reader))
         OR (e.kind = ANY (` + kinds(kind.Shared) + `) AND EXISTS (
             SELECT FROM ingest.event_tags s
-            WHERE s.community_id = @community AND s.name = '` + kind.MarkName + `' AND s.value = '` + kind.MarkEverybody + `'
+            WHERE s.community_id = @community AND s.name = '` + kind.MarkName + `' AND s.value = '` + kind.MarkPublic + `'
                 AND s.created_at = e.created_at AND s.id = e.id OFFSET 0))
         OR (e.kind = ANY (` + kinds(kind.Parties, kind.Owner) + `) AND EXISTS (
             SELECT FROM unnest((SELECT keys FROM reader)::bytea[]) AS q (key)

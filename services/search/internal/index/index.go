@@ -223,7 +223,7 @@ func pages(ctx context.Context, full int, page func(store.Place) (store.Place, i
 			return err
 		}
 		after = last
-		if !lifecycle.Pause(ctx, time.Since(began)) {
+		if !lifecycle.Sleep(ctx, time.Since(began)) {
 			return context.Cause(ctx)
 		}
 	}

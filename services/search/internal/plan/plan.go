@@ -245,7 +245,7 @@ func allAddressed(kinds []nostr.Kind) bool {
 // partyPossible reports whether events of a kind that is not for everybody can match.
 func partyPossible(kinds []nostr.Kind) bool {
 	return len(kinds) == 0 || slices.ContainsFunc(kinds, func(k nostr.Kind) bool {
-		return kind.Of(k).Readers != kind.Everybody
+		return kind.Of(k).Readers != kind.Public
 	})
 }
 

@@ -134,7 +134,7 @@ func TestStatementsGoAlongIndexes(t *testing.T) {
 			b.WriteString(name + "\n")
 			for _, scan := range pgtest.Scans(t, conn, all[name]) {
 				require.NotEqual(t, "Seq Scan", scan.Node, "%s: %s", name, scan)
-				if scan.Whole {
+				if scan.Unbounded {
 					b.WriteString("  from end to end:")
 				}
 				b.WriteString("  " + scan.String() + "\n")

@@ -180,7 +180,7 @@ func failure(ctx context.Context, err error) error {
 	case errors.Is(err, errNoConnection):
 		return fault.Wrap(fault.Overloaded, "", err)
 	case errors.Is(ctx.Err(), context.Canceled):
-		return fault.Wrap(fault.Cancelled, "", err)
+		return fault.Wrap(fault.Canceled, "", err)
 	case postgres.IsTimeout(err):
 		return fault.Wrap(fault.Timeout, "query timed out", err)
 	case postgres.IsUnavailable(err), postgres.IsRetryable(err):

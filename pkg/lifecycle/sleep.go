@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Pause waits for d, and reports false as soon as ctx is done instead.
-func Pause(ctx context.Context, d time.Duration) bool {
+// Sleep waits for d, and reports false as soon as ctx is done instead.
+func Sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -1,4 +1,4 @@
-//go:build broken
+//go:build failpoint
 
 package failpoint
 
@@ -7,16 +7,16 @@ import (
 	"sync/atomic"
 )
 
-// Build says whether this is such a build.
-const Build = true
+// Enabled says whether this is such a build.
+const Enabled = true
 
 var dropped, repeated, leaked, closed atomic.Bool
 
 // Drops reports whether an event, given as its JSON, is to be kept from a subscription.
 func Drops(raw []byte) bool { return once(raw, MarkDrop, &dropped) }
 
-// Repeats reports whether it is to be delivered again.
-func Repeats(raw []byte) bool { return once(raw, MarkRepeat, &repeated) }
+// Duplicates reports whether it is to be delivered again.
+func Duplicates(raw []byte) bool { return once(raw, MarkDuplicate, &repeated) }
 
 // Leaks reports whether it is to be delivered to who may not have it.
 func Leaks(raw []byte) bool { return once(raw, MarkLeak, &leaked) }

@@ -1,15 +1,15 @@
-//go:build !broken
+//go:build !failpoint
 
 package failpoint
 
-// Build says whether this is such a build.
-const Build = false
+// Enabled says whether this is such a build.
+const Enabled = false
 
 // Drops reports whether an event, given as its JSON, is to be kept from a subscription.
 func Drops([]byte) bool { return false }
 
-// Repeats reports whether it is to be delivered again.
-func Repeats([]byte) bool { return false }
+// Duplicates reports whether it is to be delivered again.
+func Duplicates([]byte) bool { return false }
 
 // Leaks reports whether it is to be delivered to who may not have it.
 func Leaks([]byte) bool { return false }

@@ -14,13 +14,13 @@ import (
 func TestPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		require.True(t, lifecycle.Pause(t.Context(), time.Minute))
+		require.True(t, lifecycle.Sleep(t.Context(), time.Minute))
 		require.Equal(t, time.Minute, time.Since(began))
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		began = time.Now()
-		require.False(t, lifecycle.Pause(ctx, time.Minute))
+		require.False(t, lifecycle.Sleep(ctx, time.Minute))
 		require.Equal(t, time.Second, time.Since(began))
 	})
 }

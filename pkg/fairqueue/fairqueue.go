@@ -12,8 +12,8 @@ type Queue[K comparable, V any] struct {
 	order []K       // each key that has a line, once
 }
 
-// Add appends a value to the line of its key.
-func (q *Queue[K, V]) Add(of K, value V) {
+// Push appends a value to the line of its key.
+func (q *Queue[K, V]) Push(of K, value V) {
 	if q.lines == nil {
 		q.lines = make(map[K][]V)
 	}
@@ -27,11 +27,11 @@ func (q *Queue[K, V]) Add(of K, value V) {
 // Empty reports whether nothing waits.
 func (q *Queue[K, V]) Empty() bool { return len(q.order) == 0 }
 
-// Next returns whose turn it is. It panics if the queue is empty.
-func (q *Queue[K, V]) Next() V { return q.lines[q.order[0]][0] }
+// Peek returns whose turn it is. It panics if the queue is empty.
+func (q *Queue[K, V]) Peek() V { return q.lines[q.order[0]][0] }
 
-// Take takes out what Next returns. It panics if the queue is empty.
-func (q *Queue[K, V]) Take() V {
+// Pop takes out what Next returns. It panics if the queue is empty.
+func (q *Queue[K, V]) Pop() V {
 	who := q.order[0]
 	line := q.lines[who]
 	value := line[0]
