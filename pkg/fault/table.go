@@ -44,7 +44,7 @@ const (
 	// Timeout is a deadline that passed.
 	Timeout = commonv1.Reason_REASON_TIMEOUT
 	// Canceled means that the caller left; nothing is sent to it.
-	Canceled = commonv1.Reason_REASON_CANCELLED
+	Canceled = commonv1.Reason_REASON_CANCELED
 	// InternalFault is a fault of the relay. Make it with Internal, which adds the log reference.
 	InternalFault = commonv1.Reason_REASON_INTERNAL
 	// Exists refuses an event because another one has done what it is for. It has the prefix of

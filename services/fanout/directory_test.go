@@ -160,7 +160,7 @@ func (d *directory) CheckAccess(
 		} else if ok {
 			allowed = !t.allowed
 		}
-		out.Allowed, out.Until = append(out.Allowed, allowed), append(out.Until, until)
+		out.Allowed, out.ValidUntil = append(out.Allowed, allowed), append(out.ValidUntil, until)
 		out.Moderator = append(out.Moderator, d.mods[nostr.PubKey(k)])
 	}
 	return out, nil

@@ -162,7 +162,7 @@ func (g *gateway) collect() {
 		for _, item := range resp.GetItems() {
 			if item.GetBus() != nil {
 				select {
-				case g.away <- item.GetBus().GetAway():
+				case g.away <- item.GetBus().GetUnavailable():
 				default: // nobody listens
 				}
 				continue
@@ -300,7 +300,7 @@ func versions(community, channel uint64) eventOption {
 
 // judged sets when ingest looked who may do what.
 func judged(at int64) eventOption {
-	return func(e *event) { e.envelope.Header.JudgedAt = at }
+	return func(e *event) { e.envelope.Header.AuthorizedAt = at }
 }
 
 func traced(parent string) eventOption {

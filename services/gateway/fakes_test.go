@@ -264,7 +264,7 @@ func (l *link) bus(away bool) {
 func (l *link) hush() { l.says.Store(nil) }
 
 func (l *link) tell(away bool) {
-	l.send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Away: away}}})
+	l.send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Unavailable: away}}})
 }
 
 func (l *link) watermark(topic *fanoutv1.Subscribe, sequence uint64) {
@@ -391,7 +391,7 @@ func (s *search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingSe
 	s.mu.Unlock()
 	if on != nil {
 		return on(req, func(resp *searchv1.QueryResponse) error {
-			resp.Cut = cut
+			resp.Truncated = cut
 			return stream.Send(resp)
 		})
 	}
@@ -425,7 +425,7 @@ func (s *search) CheckAccess(
 		return nil, s.accessErr
 	}
 	s.leastVersion = req.GetMinCommunityAclVersion()
-	resp := &searchv1.CheckAccessResponse{Gone: s.gone[req.GetCommunity()]}
+	resp := &searchv1.CheckAccessResponse{CommunityNotFound: s.gone[req.GetCommunity()]}
 	if s.versions != nil && req.GetChannel() != "" {
 		resp.ChannelAclVersion = s.versions()
 	}

@@ -185,7 +185,7 @@ func (s *Service) access(ctx context.Context, community int64, keys [][]byte, ve
 		return nil, fmt.Errorf("check access of %d keys: %d answers", len(keys), len(resp.GetAllowed()))
 	}
 	a := &access{
-		gone: resp.GetGone(), allowed: make(map[string]bool, len(keys)), banned: make(map[string]bool, len(resp.GetBanned())),
+		gone: resp.GetCommunityNotFound(), allowed: make(map[string]bool, len(keys)), banned: make(map[string]bool, len(resp.GetBanned())),
 	}
 	for i, k := range keys {
 		a.allowed[string(k)] = resp.GetAllowed()[i]

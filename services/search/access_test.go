@@ -73,9 +73,9 @@ func TestCheckAccess(t *testing.T) {
 			slices.SortFunc(resp.Banned, bytes.Compare)
 			slices.SortFunc(banned, bytes.Compare)
 			require.Empty(t, cmp.Diff(&searchv1.CheckAccessResponse{
-				Allowed: tt.allowed, Banned: banned, Moderator: moderator, Until: make([]int64, 3),
+				Allowed: tt.allowed, Banned: banned, Moderator: moderator, ValidUntil: make([]int64, 3),
 				CommunityAclVersion: tt.versions[0], ChannelAclVersion: tt.versions[1],
-				Gone: tt.name == "no such community",
+				CommunityNotFound: tt.name == "no such community",
 			}, resp, protocmp.Transform()))
 		})
 	}
@@ -131,14 +131,14 @@ func TestAnArchivedCommunityIsMissing(t *testing.T) {
 			Community: int64(archived), Channel: channel, Pubkeys: [][]byte{alice[:]}, MinCommunityAclVersion: 7,
 		})
 		require.NoError(t, err)
-		require.True(t, access.GetGone())
+		require.True(t, access.GetCommunityNotFound())
 		require.Equal(t, []bool{false}, access.GetAllowed())
 		require.Equal(t, []bool{false}, access.GetModerator())
 		require.EqualValues(t, 7, access.GetCommunityAclVersion())
 	}
 	access, err := c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{Community: int64(other)})
 	require.NoError(t, err)
-	require.False(t, access.GetGone())
+	require.False(t, access.GetCommunityNotFound())
 	_, err = c.ListModeration(t.Context(), &searchv1.ListModerationRequest{
 		Community: int64(archived), Actor: alice[:], List: searchv1.ModerationList_MODERATION_LIST_BANNED_PUBKEYS,
 	})
@@ -225,10 +225,10 @@ func TestAccessSaysHowLongItHolds(t *testing.T) {
 		}
 		for i, want := range []time.Duration{0, 0, time.Hour, time.Minute, time.Minute, time.Minute, 0, 0} {
 			if want == 0 {
-				require.Zero(t, resp.GetUntil()[i], names[i])
+				require.Zero(t, resp.GetValidUntil()[i], names[i])
 				continue
 			}
-			require.WithinDuration(t, before.Add(want), time.UnixMicro(resp.GetUntil()[i]), 30*time.Second, names[i])
+			require.WithinDuration(t, before.Add(want), time.UnixMicro(resp.GetValidUntil()[i]), 30*time.Second, names[i])
 		}
 	}
 	_, err := c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{

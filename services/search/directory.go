@@ -57,8 +57,8 @@ func (s *Service) CheckAccess(
 		return nil, err
 	}
 	resp = &searchv1.CheckAccessResponse{
-		Allowed: topic.Decide(req.GetChannel(), keys), Moderator: topic.Moderate(keys), Until: topic.Until(keys),
-		CommunityAclVersion: topic.CommunityVersion, Gone: !topic.Exists,
+		Allowed: topic.Decide(req.GetChannel(), keys), Moderator: topic.Moderate(keys), ValidUntil: topic.Until(keys),
+		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Exists,
 	}
 	for _, key := range topic.Banned {
 		resp.Banned = append(resp.Banned, key[:])

@@ -61,7 +61,7 @@ func TestQueryBytesOfAnAnswer(t *testing.T) {
 		alice.Limit = &n
 		answer, err := collect(c.Query(t.Context(), queryFor(community, principal(), alice)))
 		require.NoError(t, err)
-		require.Equal(t, want, answer[0].GetCut(), "a limit of %d", n)
+		require.Equal(t, want, answer[0].GetTruncated(), "a limit of %d", n)
 	}
 	alice.Limit = nil
 	require.Equal(t, raws(large[:2]...),

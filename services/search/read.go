@@ -40,7 +40,7 @@ func (s *Service) Query(
 		return err
 	}
 	cut := slices.ContainsFunc(slices.Concat(found, answers), s.fills(len(filters)))
-	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Cut: cut}, join(found, merge(answers)))
+	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Truncated: cut}, join(found, merge(answers)))
 }
 
 // query answers each filter that can match something from one snapshot: those with a search in

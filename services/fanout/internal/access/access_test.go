@@ -141,15 +141,15 @@ func TestAsk(t *testing.T) {
 		},
 		{
 			"one that holds for longer", &searchv1.CheckAccessResponse{
-				Allowed: []bool{true, true}, Until: []int64{0, 101}, ChannelAclVersion: 3,
+				Allowed: []bool{true, true}, ValidUntil: []int64{0, 101}, ChannelAclVersion: 3,
 			}, nil, nil, Versions{Channel: 3},
 		},
 		{
-			"one that has ended", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, Until: []int64{0, 100}}, nil,
+			"one that has ended", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, ValidUntil: []int64{0, 100}}, nil,
 			ErrUndecided, Versions{},
 		},
 		{
-			"half an answer about ends", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, Until: []int64{0}}, nil,
+			"half an answer about ends", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, ValidUntil: []int64{0}}, nil,
 			ErrUndecided, Versions{},
 		},
 		{"no answer", nil, down, down, Versions{}},

@@ -69,7 +69,7 @@ func Ask(ctx context.Context, c Checker, q Question) (Answer, error) {
 	if len(moderator) == 0 {
 		moderator = make([]bool, len(q.Keys)) // a replica of an older release: what is not known is not allowed
 	}
-	until := out.GetUntil()
+	until := out.GetValidUntil()
 	if len(until) == 0 {
 		until = make([]int64, len(q.Keys)) // likewise: ingest raises the version once it notices that something has ended
 	}

@@ -228,9 +228,9 @@ func (l *Link) Bus(away bool) {
 	switch {
 	case l.closed:
 	case l.bus != nil:
-		l.bus.Away = away
+		l.bus.Unavailable = away
 	default:
-		l.bus = &fanoutv1.Bus{Away: away}
+		l.bus = &fanoutv1.Bus{Unavailable: away}
 		l.pushLocked(element{size: itemBytes, item: &fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: l.bus}}})
 	}
 }

@@ -71,10 +71,10 @@ func TestTheLastWordAboutTheBusCounts(t *testing.T) {
 	}
 	items := next(t, l)
 	require.Len(t, items, 1)
-	require.True(t, items[0].GetBus().GetAway())
+	require.True(t, items[0].GetBus().GetUnavailable())
 	l.Bus(false)
-	require.True(t, items[0].GetBus().GetAway(), "what has been taken stays as it is")
-	require.False(t, next(t, l)[0].GetBus().GetAway())
+	require.True(t, items[0].GetBus().GetUnavailable(), "what has been taken stays as it is")
+	require.False(t, next(t, l)[0].GetBus().GetUnavailable())
 }
 
 func TestOverflowLosesWhatItWasFor(t *testing.T) {

@@ -141,7 +141,7 @@ func (p *Partition) match(ctx context.Context, w *work, envelope *commonv1.Envel
 	h := envelope.GetHeader()
 	key := topicKey{h.GetCommunity(), h.GetChannel()}
 	versions := access.Versions{
-		Community: h.GetCommunityAclVersion(), Channel: h.GetChannelAclVersion(), Time: h.GetJudgedAt(),
+		Community: h.GetCommunityAclVersion(), Channel: h.GetChannelAclVersion(), Time: h.GetAuthorizedAt(),
 	}
 	if w.replay == nil {
 		p.noteVersions(p.topics[key], versions)

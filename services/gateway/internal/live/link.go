@@ -212,7 +212,7 @@ func (l *link) receive(lv *Live) error {
 			case *fanoutv1.Item_Lost:
 				l.lost(lv, it.Lost)
 			case *fanoutv1.Item_Bus:
-				l.bus(lv, it.Bus.GetAway())
+				l.bus(lv, it.Bus.GetUnavailable())
 			}
 		}
 		l.deliver(lv)

@@ -55,7 +55,7 @@ func (srv *Server) StoredPage(
 	}
 	q.paging = []*searchv1.Paging{paging}
 	err = srv.stored(ctx, asker(community, p), community, q, p,
-		func(first *searchv1.QueryResponse) { cut = first.GetCut() }, func(_ context.Context, raw []byte) error {
+		func(first *searchv1.QueryResponse) { cut = first.GetTruncated() }, func(_ context.Context, raw []byte) error {
 			return each(raw)
 		})
 	return cut, err

@@ -45,8 +45,8 @@ func TestWhatWaitsIsJudgedAfterwards(t *testing.T) {
 			ended := f.clock()
 			release()
 			for _, list := range envelopes(t, <-done) {
-				require.Greater(t, list[0].GetHeader().GetJudgedAt(), ended)
-				require.LessOrEqual(t, list[0].GetHeader().GetJudgedAt(), f.clock())
+				require.Greater(t, list[0].GetHeader().GetAuthorizedAt(), ended)
+				require.LessOrEqual(t, list[0].GetHeader().GetAuthorizedAt(), f.clock())
 			}
 		})
 	}

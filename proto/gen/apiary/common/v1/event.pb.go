@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: apiary/common/v1/event.proto
 
-// Package apiary.common.v1 holds the messages that more than one service speaks: events with their
-// parsed header, filters, principals, positions and reasons.
+// Package apiary.common.v1 defines the messages shared by all services: events, filters,
+// principals, stream positions and error reasons.
 
 package commonv1
 
@@ -77,51 +77,50 @@ func (Stream) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_common_v1_event_proto_rawDescGZIP(), []int{0}
 }
 
-// Header is what the services need to know of an event without parsing its JSON again. Ingest fills
-// it in once, after verification; nobody changes it later.
+// Header holds the metadata that services need to route an event without parsing its JSON. Ingest
+// sets it after verification; other services must not modify it.
 type Header struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// id is the event id, 32 bytes (NIP-01).
+	// id is the event ID, 32 bytes (NIP-01).
 	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// pubkey is the author's x-only public key, 32 bytes (BIP-340).
 	Pubkey []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	// created_at is the signed timestamp in Unix seconds. Signed content, so not a Timestamp.
+	// created_at is the event's signed timestamp, in Unix seconds.
 	CreatedAt int64 `protobuf:"varint,3,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	// kind is the event kind, 0 to 65535.
 	Kind uint32 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`
 	// community is the surrogate key of the tenant the event belongs to; never 0.
 	Community int64 `protobuf:"varint,5,opt,name=community,proto3" json:"community,omitempty"`
-	// channel is the NIP-29 group id the event is delivered on, empty for the global topic.
+	// channel is the NIP-29 group ID the event is delivered on, empty for the global topic.
 	Channel string `protobuf:"bytes,6,opt,name=channel,proto3" json:"channel,omitempty"`
 	// partition is the partition of the topic (community, channel).
 	Partition uint32 `protobuf:"varint,7,opt,name=partition,proto3" json:"partition,omitempty"`
-	// community_acl_version is the community's access version the event was committed under.
+	// community_acl_version is the community's ACL version when the event was committed.
 	CommunityAclVersion uint64 `protobuf:"varint,8,opt,name=community_acl_version,json=communityAclVersion,proto3" json:"community_acl_version,omitempty"`
-	// channel_acl_version is the channel's access version the event was committed under, 0 on the
+	// channel_acl_version is the channel's ACL version when the event was committed, or 0 on the
 	// global topic.
 	ChannelAclVersion uint64 `protobuf:"varint,9,opt,name=channel_acl_version,json=channelAclVersion,proto3" json:"channel_acl_version,omitempty"`
-	// commit_xid is the Postgres transaction id (xid8) that made the event durable, 0 for ephemeral
-	// events. Together with a Snapshot it decides whether a stored query has already seen the event.
+	// commit_xid is the ID (xid8) of the Postgres transaction that stored the event, or 0 for
+	// ephemeral events. Compare it with a Snapshot to learn whether a query could see the event.
 	CommitXid uint64 `protobuf:"varint,10,opt,name=commit_xid,json=commitXid,proto3" json:"commit_xid,omitempty"`
 	// database_id identifies the Postgres cluster that commit_xid belongs to.
 	DatabaseId uint64 `protobuf:"varint,11,opt,name=database_id,json=databaseId,proto3" json:"database_id,omitempty"`
 	// traceparent is the W3C trace context of the submission, empty when it is not sampled.
 	Traceparent string `protobuf:"bytes,12,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	// begun_at is when the transaction of commit_xid began, in microseconds since the Unix epoch by the
-	// database's clock; 0 for ephemeral events. Not a Timestamp, because it is only ever compared with
-	// Snapshot.taken_at.
+	// begun_at is the start time of transaction commit_xid, in Unix microseconds on the database
+	// clock, or 0 for ephemeral events. It is compared with Snapshot.taken_at.
 	BegunAt int64 `protobuf:"varint,13,opt,name=begun_at,json=begunAt,proto3" json:"begun_at,omitempty"`
-	// subject is whose presence a relay-signed event tells (kind 20001), 32 bytes, empty for every other event. A live
-	// filter that asks for the author subject matches it too.
+	// subject is the 32-byte public key that a relay-signed presence event (kind 20001) describes.
+	// Live filters treat it as a second author. It is empty for all other events.
 	Subject []byte `protobuf:"bytes,14,opt,name=subject,proto3" json:"subject,omitempty"`
-	// due_at is set where a stored reminder (kind 30300, NIP-ER) is passed on once more because its time has come: that time
-	// in Unix seconds, signed content. 0 everywhere else. The event was passed on before, so whoever drops repeats tells
-	// events apart by community, id and due_at, and who has an effect of each event has it already.
+	// due_at is the due time, in Unix seconds, of a stored reminder (kind 30300, NIP-ER) that is
+	// being republished because it is due. It is 0 otherwise. Live delivery must deduplicate by
+	// (community, id, due_at). Consumers that act once per event have already processed this one.
 	DueAt int64 `protobuf:"varint,15,opt,name=due_at,json=dueAt,proto3" json:"due_at,omitempty"`
-	// judged_at is when it was last looked at, under the locks, who may do what, in microseconds since the Unix epoch by the
-	// database's clock: for whatever ends at a time the event counts as committed then, which is milliseconds before the
-	// commit. Compared only with times that CheckAccess says; 0 if a replica of an older release did not say it.
-	JudgedAt      int64 `protobuf:"varint,16,opt,name=judged_at,json=judgedAt,proto3" json:"judged_at,omitempty"`
+	// authorized_at is when ingest last checked permissions under its locks, shortly before the
+	// commit, in Unix microseconds on the database clock; 0 if unknown. Time-limited grants and bans
+	// apply to the event as of this time. See CheckAccessResponse.valid_until.
+	AuthorizedAt  int64 `protobuf:"varint,16,opt,name=authorized_at,json=authorizedAt,proto3" json:"authorized_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,20 +260,20 @@ func (x *Header) GetDueAt() int64 {
 	return 0
 }
 
-func (x *Header) GetJudgedAt() int64 {
+func (x *Header) GetAuthorizedAt() int64 {
 	if x != nil {
-		return x.JudgedAt
+		return x.AuthorizedAt
 	}
 	return 0
 }
 
-// Envelope is one event on its way through the cluster.
+// Envelope is an event with its routing metadata.
 type Envelope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// header is the parsed header.
 	Header *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// raw is the event's JSON object exactly as the client sent it, never re-encoded; only keys besides the seven
-	// of NIP-01, which nobody has signed, make ingest write it anew without them.
+	// raw is the event's JSON exactly as the client sent it. Ingest re-encodes it only to strip keys
+	// other than the seven of NIP-01, which the signature does not cover.
 	Raw           []byte `protobuf:"bytes,2,opt,name=raw,proto3" json:"raw,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -324,11 +323,11 @@ func (x *Envelope) GetRaw() []byte {
 	return nil
 }
 
-// Principal is who a connection or a request acts for.
+// Principal is the authenticated identity of a connection or request.
 type Principal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// pubkeys are the keys authenticated by NIP-42 or NIP-98, 32 bytes each, at most 16; empty for an
-	// unauthenticated reader of a community that allows one.
+	// pubkeys are the keys authenticated by NIP-42 or NIP-98: at most 16, 32 bytes each. The list is
+	// empty for an anonymous reader.
 	Pubkeys       [][]byte `protobuf:"bytes,1,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -371,7 +370,7 @@ func (x *Principal) GetPubkeys() [][]byte {
 	return nil
 }
 
-// Position is a place in one stream: after the envelope that it names.
+// Position identifies an envelope in a stream. Reading resumes after that envelope.
 type Position struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// epoch identifies the stream's incarnation (its creation time in Unix nanoseconds). Positions of
@@ -379,7 +378,7 @@ type Position struct {
 	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// sequence is the JetStream stream sequence of the message that holds the envelope.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// index is the envelope's place in that message, from 0.
+	// index is the envelope's zero-based index in that message.
 	Index         uint32 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -436,7 +435,7 @@ func (x *Position) GetIndex() uint32 {
 	return 0
 }
 
-// Cursor is a place in both streams of one partition.
+// Cursor is a partition's position in both streams.
 type Cursor struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// events is the position in STREAM_EVENTS.
@@ -491,21 +490,21 @@ func (x *Cursor) GetEphemeral() *Position {
 	return nil
 }
 
-// Snapshot is the Postgres snapshot under which a stored query ran (pg_current_snapshot). An event
-// whose commit_xid it can see was in the query's view and need not be delivered live.
+// Snapshot is the Postgres snapshot of a query (pg_current_snapshot). An event whose commit_xid is
+// visible in the snapshot was covered by the query and need not be delivered live.
 type Snapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// database_id identifies the Postgres cluster; xids of another cluster cannot be compared.
 	DatabaseId uint64 `protobuf:"varint,1,opt,name=database_id,json=databaseId,proto3" json:"database_id,omitempty"`
-	// xmin: every transaction below it had ended.
+	// xmin is the lowest running transaction ID. All lower IDs had completed.
 	Xmin uint64 `protobuf:"varint,2,opt,name=xmin,proto3" json:"xmin,omitempty"`
-	// xmax: every transaction at or above it had not begun.
+	// xmax is one past the highest completed transaction ID. IDs from xmax up are not visible.
 	Xmax uint64 `protobuf:"varint,3,opt,name=xmax,proto3" json:"xmax,omitempty"`
-	// in_progress are the transactions between xmin and xmax that had not ended, ascending.
+	// in_progress lists the running transactions between xmin and xmax, in ascending order.
 	InProgress []uint64 `protobuf:"varint,4,rep,packed,name=in_progress,json=inProgress,proto3" json:"in_progress,omitempty"`
-	// taken_at is when the snapshot was taken, or a moment later, in microseconds since the Unix epoch by
-	// the database's clock. A transaction that began later is not in the snapshot, whatever its id: after a
-	// crash Postgres gives ids again whose transactions left nothing in the log.
+	// taken_at is an upper bound on when the snapshot was taken, in Unix microseconds on the database
+	// clock. A transaction that began later is never visible, regardless of its ID. This matters
+	// after a crash, when Postgres reuses the IDs of transactions that wrote no WAL.
 	TakenAt       int64 `protobuf:"varint,5,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -580,7 +579,7 @@ var File_apiary_common_v1_event_proto protoreflect.FileDescriptor
 
 const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\n" +
-	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\xe8\x03\n" +
+	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\xf0\x03\n" +
 	"\x06Header\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x1d\n" +
@@ -600,8 +599,8 @@ const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\vtraceparent\x18\f \x01(\tR\vtraceparent\x12\x19\n" +
 	"\bbegun_at\x18\r \x01(\x03R\abegunAt\x12\x18\n" +
 	"\asubject\x18\x0e \x01(\fR\asubject\x12\x15\n" +
-	"\x06due_at\x18\x0f \x01(\x03R\x05dueAt\x12\x1b\n" +
-	"\tjudged_at\x18\x10 \x01(\x03R\bjudgedAt\"N\n" +
+	"\x06due_at\x18\x0f \x01(\x03R\x05dueAt\x12#\n" +
+	"\rauthorized_at\x18\x10 \x01(\x03R\fauthorizedAt\"N\n" +
 	"\bEnvelope\x120\n" +
 	"\x06header\x18\x01 \x01(\v2\x18.apiary.common.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03raw\x18\x02 \x01(\fR\x03raw\"%\n" +

@@ -21,26 +21,27 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Filter is a NIP-01 filter that can match something: the gateway drops filters with an empty list
-// (`kinds: []` matches nothing), so an empty field here means that the attribute is not restricted.
+// Filter is a NIP-01 filter. An empty field imposes no restriction. A client filter with an empty
+// list, such as `kinds: []`, matches nothing, so the gateway never forwards it.
 type Filter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ids are event ids, 32 bytes each.
+	// ids are event IDs, 32 bytes each.
 	Ids [][]byte `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
 	// authors are public keys, 32 bytes each.
 	Authors [][]byte `protobuf:"bytes,2,rep,name=authors,proto3" json:"authors,omitempty"`
 	// kinds are event kinds, 0 to 65535.
 	Kinds []uint32 `protobuf:"varint,3,rep,packed,name=kinds,proto3" json:"kinds,omitempty"`
-	// tags are the `#x` conditions, all of which must hold; one entry per letter.
+	// tags are the `#x` conditions, one per letter. An event must match all of them.
 	Tags []*TagCondition `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty"`
-	// since is the least created_at that matches, inclusive.
+	// since is the minimum created_at, inclusive.
 	Since *int64 `protobuf:"varint,5,opt,name=since,proto3,oneof" json:"since,omitempty"`
-	// until is the greatest created_at that matches, inclusive.
+	// until is the maximum created_at, inclusive.
 	Until *int64 `protobuf:"varint,6,opt,name=until,proto3,oneof" json:"until,omitempty"`
-	// limit bounds the stored events returned; it does not affect live delivery. 0 means none stored.
+	// limit is the maximum number of stored events to return; 0 returns none. It does not affect live
+	// delivery.
 	Limit *uint32 `protobuf:"varint,7,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
-	// search is a NIP-50 query, at most 256 bytes; empty means none. It restricts stored events only:
-	// a filter with it delivers nothing live.
+	// search is an optional NIP-50 query of at most 256 bytes. A filter with a query matches only
+	// stored events, never live ones.
 	Search        string `protobuf:"bytes,8,opt,name=search,proto3" json:"search,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -137,7 +138,7 @@ type TagCondition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// name is one letter, a-z or A-Z.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// values are compared byte by byte; they may hold any UTF-8, NUL included.
+	// values are compared bytewise. They may contain any UTF-8, including NUL.
 	Values        [][]byte `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

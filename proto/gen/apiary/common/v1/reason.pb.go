@@ -21,16 +21,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Reason says why something was refused or failed. Its NIP-01 prefix, gRPC code and HTTP status are
-// one table in pkg/fault.
+// Reason classifies a rejection or failure. pkg/fault maps each reason to a NIP-01 prefix, a gRPC
+// code and an HTTP status.
 type Reason int32
 
 const (
 	// REASON_UNSPECIFIED in a verdict means accepted.
 	Reason_REASON_UNSPECIFIED Reason = 0
-	// REASON_DUPLICATE: already stored, or superseded by a newer version; a success for the writer.
+	// REASON_DUPLICATE: the event is already stored or superseded. The client receives OK true.
 	Reason_REASON_DUPLICATE Reason = 1
-	// REASON_INVALID: the input is malformed, out of limits, or its id or signature is wrong.
+	// REASON_INVALID: the input is malformed, exceeds a limit, or has a bad ID or signature.
 	Reason_REASON_INVALID Reason = 2
 	// REASON_POW: more proof of work is needed (NIP-13).
 	Reason_REASON_POW Reason = 3
@@ -38,28 +38,29 @@ const (
 	Reason_REASON_AUTH_REQUIRED Reason = 4
 	// REASON_RESTRICTED: authenticated but not allowed.
 	Reason_REASON_RESTRICTED Reason = 5
-	// REASON_BLOCKED: banned, or deleted before.
+	// REASON_BLOCKED: the user or event is banned, or the event was previously deleted.
 	Reason_REASON_BLOCKED Reason = 6
-	// REASON_RATE_LIMITED: too much in too short a time; may be retried later.
+	// REASON_RATE_LIMITED: a rate limit was exceeded. Retryable.
 	Reason_REASON_RATE_LIMITED Reason = 7
-	// REASON_MUTE: nobody listens to this ephemeral event.
+	// REASON_MUTE: the ephemeral event has no subscribers.
 	Reason_REASON_MUTE Reason = 8
-	// REASON_UNSUPPORTED: the relay does not do this.
+	// REASON_UNSUPPORTED: the relay does not implement the operation.
 	Reason_REASON_UNSUPPORTED Reason = 9
-	// REASON_NOT_FOUND: missing, or hidden from the caller; the two are not told apart.
+	// REASON_NOT_FOUND: the resource is missing or hidden. Callers cannot distinguish the two.
 	Reason_REASON_NOT_FOUND Reason = 10
-	// REASON_CONFLICT: a concurrent change won after all retries; may be retried.
+	// REASON_CONFLICT: every attempt conflicted with a concurrent change. Retryable.
 	Reason_REASON_CONFLICT Reason = 11
-	// REASON_OVERLOADED: shed load, dependency down or draining; may be retried.
+	// REASON_OVERLOADED: the service is shedding load or draining, or a dependency is down.
+	// Retryable.
 	Reason_REASON_OVERLOADED Reason = 12
 	// REASON_TIMEOUT: the deadline passed.
 	Reason_REASON_TIMEOUT Reason = 13
-	// REASON_CANCELLED: the caller left.
-	Reason_REASON_CANCELLED Reason = 14
-	// REASON_INTERNAL: a fault of the relay; the message carries a reference to the log.
+	// REASON_CANCELED: the caller canceled the request.
+	Reason_REASON_CANCELED Reason = 14
+	// REASON_INTERNAL: an unexpected relay error. The message includes a log reference.
 	Reason_REASON_INTERNAL Reason = 15
-	// REASON_EXISTS: another event has done already what this one is for, and it was not stored; unlike
-	// REASON_DUPLICATE no success for the writer.
+	// REASON_EXISTS: the event was rejected because another event already had the same effect. Unlike
+	// with REASON_DUPLICATE, the client receives OK false.
 	Reason_REASON_EXISTS Reason = 16
 )
 
@@ -80,7 +81,7 @@ var (
 		11: "REASON_CONFLICT",
 		12: "REASON_OVERLOADED",
 		13: "REASON_TIMEOUT",
-		14: "REASON_CANCELLED",
+		14: "REASON_CANCELED",
 		15: "REASON_INTERNAL",
 		16: "REASON_EXISTS",
 	}
@@ -99,7 +100,7 @@ var (
 		"REASON_CONFLICT":      11,
 		"REASON_OVERLOADED":    12,
 		"REASON_TIMEOUT":       13,
-		"REASON_CANCELLED":     14,
+		"REASON_CANCELED":      14,
 		"REASON_INTERNAL":      15,
 		"REASON_EXISTS":        16,
 	}
@@ -136,7 +137,7 @@ var File_apiary_common_v1_reason_proto protoreflect.FileDescriptor
 
 const file_apiary_common_v1_reason_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/common/v1/reason.proto\x12\x10apiary.common.v1*\xf5\x02\n" +
+	"\x1dapiary/common/v1/reason.proto\x12\x10apiary.common.v1*\xf4\x02\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10REASON_DUPLICATE\x10\x01\x12\x12\n" +
@@ -153,8 +154,8 @@ const file_apiary_common_v1_reason_proto_rawDesc = "" +
 	"\x12\x13\n" +
 	"\x0fREASON_CONFLICT\x10\v\x12\x15\n" +
 	"\x11REASON_OVERLOADED\x10\f\x12\x12\n" +
-	"\x0eREASON_TIMEOUT\x10\r\x12\x14\n" +
-	"\x10REASON_CANCELLED\x10\x0e\x12\x13\n" +
+	"\x0eREASON_TIMEOUT\x10\r\x12\x13\n" +
+	"\x0fREASON_CANCELED\x10\x0e\x12\x13\n" +
 	"\x0fREASON_INTERNAL\x10\x0f\x12\x11\n" +
 	"\rREASON_EXISTS\x10\x10BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/common/v1;commonv1b\x06proto3"
 

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: apiary/fanout/v1/fanout.proto
 
-// Package apiary.fanout.v1 is the contract between gateways and fan-out nodes.
+// Package apiary.fanout.v1 defines the API between gateways and fan-out nodes.
 
 package fanoutv1
 
@@ -24,10 +24,10 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// AttachRequest carries whatever commands were waiting, in order.
+// AttachRequest is a batch of commands.
 type AttachRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// commands are executed in order, at most 1,024.
+	// commands are executed in order. The maximum is 1,024.
 	Commands      []*Command `protobuf:"bytes,1,rep,name=commands,proto3" json:"commands,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -70,10 +70,10 @@ func (x *AttachRequest) GetCommands() []*Command {
 	return nil
 }
 
-// Command is one instruction of a gateway.
+// Command adds or removes a subscription.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// command is the instruction.
+	// command is the operation to execute.
 	//
 	// Types that are valid to be assigned to Command:
 	//
@@ -144,12 +144,12 @@ type isCommand_Command interface {
 }
 
 type Command_Subscribe struct {
-	// subscribe registers a handle.
+	// subscribe adds a subscription.
 	Subscribe *Subscribe `protobuf:"bytes,1,opt,name=subscribe,proto3,oneof"`
 }
 
 type Command_Unsubscribe struct {
-	// unsubscribe forgets a handle.
+	// unsubscribe removes a subscription.
 	Unsubscribe *Unsubscribe `protobuf:"bytes,2,opt,name=unsubscribe,proto3,oneof"`
 }
 
@@ -160,19 +160,18 @@ func (*Command_Unsubscribe) isCommand_Command() {}
 // Subscribe registers filters on one topic under a handle; an existing handle is replaced.
 type Subscribe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// handle is chosen by the gateway, unique on the stream, never reused.
+	// handle identifies the subscription on this stream. The gateway assigns it and never reuses it.
 	Handle uint64 `protobuf:"varint,1,opt,name=handle,proto3" json:"handle,omitempty"`
 	// community is the topic's tenant.
 	Community int64 `protobuf:"varint,2,opt,name=community,proto3" json:"community,omitempty"`
 	// channel is the topic's channel, empty for the global topic.
 	Channel string `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
-	// filters are OR-ed; since, until and limit do not restrict what is live, except that since and
-	// until are matched.
+	// filters are combined with OR. since and until apply to live events; limit is ignored.
 	Filters []*v1.Filter `protobuf:"bytes,4,rep,name=filters,proto3" json:"filters,omitempty"`
-	// principal is who would receive the events.
+	// principal is the subscriber's identity.
 	Principal *v1.Principal `protobuf:"bytes,5,opt,name=principal,proto3" json:"principal,omitempty"`
-	// resume_after, when set, asks for everything after this cursor; otherwise delivery starts with
-	// what is published after the node answers Attached.
+	// resume_after replays all events after this cursor. If it is unset, delivery starts at the
+	// current end of the streams.
 	ResumeAfter   *v1.Cursor `protobuf:"bytes,6,opt,name=resume_after,json=resumeAfter,proto3" json:"resume_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -250,10 +249,10 @@ func (x *Subscribe) GetResumeAfter() *v1.Cursor {
 	return nil
 }
 
-// Unsubscribe forgets a handle. Deliveries already on the way may still arrive.
+// Unsubscribe removes a subscription. In-flight deliveries may still arrive.
 type Unsubscribe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// handle is the one of Subscribe.
+	// handle identifies the subscription.
 	Handle        uint64 `protobuf:"varint,1,opt,name=handle,proto3" json:"handle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -296,7 +295,7 @@ func (x *Unsubscribe) GetHandle() uint64 {
 	return 0
 }
 
-// AttachResponse carries whatever was ready, in order.
+// AttachResponse is a batch of items.
 type AttachResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// items are in order per partition and stream.
@@ -342,10 +341,10 @@ func (x *AttachResponse) GetItems() []*Item {
 	return nil
 }
 
-// Item is one thing a node tells a gateway.
+// Item is a message from a node to a gateway.
 type Item struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// item is what is told.
+	// item is the payload.
 	//
 	// Types that are valid to be assigned to Item:
 	//
@@ -446,7 +445,7 @@ type isItem_Item interface {
 }
 
 type Item_Attached struct {
-	// attached answers Subscribe.
+	// attached acknowledges a Subscribe.
 	Attached *Attached `protobuf:"bytes,1,opt,name=attached,proto3,oneof"`
 }
 
@@ -456,17 +455,17 @@ type Item_Delivery struct {
 }
 
 type Item_Watermark struct {
-	// watermark says how far a partition has been delivered.
+	// watermark reports a partition's delivery progress.
 	Watermark *Watermark `protobuf:"bytes,3,opt,name=watermark,proto3,oneof"`
 }
 
 type Item_Lost struct {
-	// lost says that handles are no longer served.
+	// lost reports subscriptions that the node has dropped.
 	Lost *Lost `protobuf:"bytes,4,opt,name=lost,proto3,oneof"`
 }
 
 type Item_Bus struct {
-	// bus says whether the node reaches the streams.
+	// bus reports the node's connectivity to NATS.
 	Bus *Bus `protobuf:"bytes,5,opt,name=bus,proto3,oneof"`
 }
 
@@ -480,14 +479,14 @@ func (*Item_Lost) isItem_Item() {}
 
 func (*Item_Bus) isItem_Item() {}
 
-// Attached says that the handle is registered and from where it will be served.
+// Attached confirms a subscription and reports its starting cursor.
 type Attached struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// handle is the one of Subscribe.
+	// handle identifies the subscription.
 	Handle uint64 `protobuf:"varint,1,opt,name=handle,proto3" json:"handle,omitempty"`
 	// partition is the topic's partition.
 	Partition uint32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// from is the cursor after which everything is delivered.
+	// from is the starting cursor. Every matching event after it is delivered.
 	From          *v1.Cursor `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -544,21 +543,22 @@ func (x *Attached) GetFrom() *v1.Cursor {
 	return nil
 }
 
-// Delivery is one event, once per gateway, for all the handles that it matches there.
+// Delivery carries one event for all of a gateway's matching subscriptions.
 type Delivery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// partition is the topic's partition.
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// stream tells which stream the event came on.
+	// stream is the stream that carried the event.
 	Stream v1.Stream `protobuf:"varint,2,opt,name=stream,proto3,enum=apiary.common.v1.Stream" json:"stream,omitempty"`
-	// position is the event's position on it.
+	// position is the event's position in that stream.
 	Position *v1.Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// handles are the subscriptions to deliver to.
 	Handles []uint64 `protobuf:"varint,4,rep,packed,name=handles,proto3" json:"handles,omitempty"`
 	// envelope is the event.
 	Envelope *v1.Envelope `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"`
-	// recovered says that the stream of the position was lost, and that the event is from the journal in Postgres. Events before it
-	// may be missing there: those come in a later epoch, also to handles that have had them.
+	// recovered is true if the stream was lost and the event was read from the journal in Postgres.
+	// The journal may lack earlier events. Those are republished in a later epoch, so the gateway may
+	// receive them twice.
 	Recovered     bool `protobuf:"varint,6,opt,name=recovered,proto3" json:"recovered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -636,12 +636,12 @@ func (x *Delivery) GetRecovered() bool {
 	return false
 }
 
-// Watermark says that everything up to the cursor has been delivered on this stream.
+// Watermark reports that all of a partition's events up to a cursor have been sent to the gateway.
 type Watermark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// partition is the partition.
+	// partition is the partition number.
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// cursor is how far it has come.
+	// cursor is the last processed position.
 	Cursor        *v1.Cursor `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -691,15 +691,17 @@ func (x *Watermark) GetCursor() *v1.Cursor {
 	return nil
 }
 
-// Lost says that the node cannot serve handles any more; the gateway resumes them elsewhere from
-// the last position it knows.
+// Lost reports that the node has dropped subscriptions. Depending on the reason, the gateway
+// resumes them from their last known position or closes them.
 type Lost struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// handles are the subscriptions affected.
 	Handles []uint64 `protobuf:"varint,1,rep,packed,name=handles,proto3" json:"handles,omitempty"`
-	// reason is OVERLOADED when trying again (elsewhere) is useful, NOT_FOUND when what is needed is
-	// neither in the stream nor in the journal, INVALID when the request was wrong, BLOCKED when no key of the principal may read the
-	// channel any more although one could before.
+	// reason is one of:
+	//   - OVERLOADED: retry, preferably on another node.
+	//   - NOT_FOUND: the required events are in neither the stream nor the journal.
+	//   - INVALID: the request was malformed.
+	//   - BLOCKED: the principal's access to the channel was revoked.
 	Reason v1.Reason `protobuf:"varint,2,opt,name=reason,proto3,enum=apiary.common.v1.Reason" json:"reason,omitempty"`
 	// message is for the gateway's log.
 	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
@@ -758,13 +760,13 @@ func (x *Lost) GetMessage() string {
 	return ""
 }
 
-// Bus says whether the node reaches the streams. It is sent when a stream begins and then at least once a second, so that a
-// gateway that hears nothing of a node can tell that from a node that has nothing to say. What a node serves while it does not
-// reach the streams is late, not lost: a gateway that has another node resumes there meanwhile.
+// Bus reports whether the node can reach JetStream. It doubles as a heartbeat: the node sends it
+// when the stream opens and then at least once per second. While JetStream is unavailable,
+// deliveries are delayed but not lost, and the gateway may move subscriptions to another node.
 type Bus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// away is set when the node has not heard of the streams for longer than it should.
-	Away          bool `protobuf:"varint,1,opt,name=away,proto3" json:"away,omitempty"`
+	// unavailable is true if JetStream has not responded to the node within the timeout.
+	Unavailable   bool `protobuf:"varint,1,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -799,9 +801,9 @@ func (*Bus) Descriptor() ([]byte, []int) {
 	return file_apiary_fanout_v1_fanout_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *Bus) GetAway() bool {
+func (x *Bus) GetUnavailable() bool {
 	if x != nil {
-		return x.Away
+		return x.Unavailable
 	}
 	return false
 }
@@ -852,9 +854,9 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\x04Lost\x12\x18\n" +
 	"\ahandles\x18\x01 \x03(\x04R\ahandles\x120\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x18.apiary.common.v1.ReasonR\x06reason\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\x19\n" +
-	"\x03Bus\x12\x12\n" +
-	"\x04away\x18\x01 \x01(\bR\x04away2`\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"'\n" +
+	"\x03Bus\x12 \n" +
+	"\vunavailable\x18\x01 \x01(\bR\vunavailable2`\n" +
 	"\rFanoutService\x12O\n" +
 	"\x06Attach\x12\x1f.apiary.fanout.v1.AttachRequest\x1a .apiary.fanout.v1.AttachResponse(\x010\x01BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1;fanoutv1b\x06proto3"
 

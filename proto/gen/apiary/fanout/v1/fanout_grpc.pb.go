@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: apiary/fanout/v1/fanout.proto
 
-// Package apiary.fanout.v1 is the contract between gateways and fan-out nodes.
+// Package apiary.fanout.v1 defines the API between gateways and fan-out nodes.
 
 package fanoutv1
 
@@ -31,8 +31,8 @@ const (
 // FanoutService matches committed events against live subscriptions. Any node can serve any
 // partition.
 type FanoutServiceClient interface {
-	// Attach is one gateway's stream to one node, for as long as both live. Handles are the gateway's
-	// and belong to the stream: when it ends, the node forgets them all.
+	// Attach opens a long-lived stream from a gateway to a node. Subscriptions are scoped to the
+	// stream: the node removes all of them when it ends.
 	Attach(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[AttachRequest, AttachResponse], error)
 }
 
@@ -64,8 +64,8 @@ type FanoutService_AttachClient = grpc.BidiStreamingClient[AttachRequest, Attach
 // FanoutService matches committed events against live subscriptions. Any node can serve any
 // partition.
 type FanoutServiceServer interface {
-	// Attach is one gateway's stream to one node, for as long as both live. Handles are the gateway's
-	// and belong to the stream: when it ends, the node forgets them all.
+	// Attach opens a long-lived stream from a gateway to a node. Subscriptions are scoped to the
+	// stream: the node removes all of them when it ends.
 	Attach(grpc.BidiStreamingServer[AttachRequest, AttachResponse]) error
 	mustEmbedUnimplementedFanoutServiceServer()
 }

@@ -22,12 +22,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ListCommunitiesRequest asks for one page.
+// ListCommunitiesRequest selects a page of communities.
 type ListCommunitiesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// page_size is the most communities in the answer, at most 100; 0 is 100.
+	// page_size is the maximum number of results. The default and upper limit is 100.
 	PageSize uint32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// page_token is next_page_token of the page before, empty for the first one.
+	// page_token is the previous response's next_page_token, or empty for the first page.
 	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -77,12 +77,12 @@ func (x *ListCommunitiesRequest) GetPageToken() string {
 	return ""
 }
 
-// ListCommunitiesResponse is one page.
+// ListCommunitiesResponse is a page of communities.
 type ListCommunitiesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// communities are in order of their creation.
+	// communities are ordered by creation time.
 	Communities []*CommunityEntry `protobuf:"bytes,1,rep,name=communities,proto3" json:"communities,omitempty"`
-	// next_page_token asks for the page after this one; empty on the last one.
+	// next_page_token selects the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -132,24 +132,24 @@ func (x *ListCommunitiesResponse) GetNextPageToken() string {
 	return ""
 }
 
-// CommunityEntry is a community in a list.
+// CommunityEntry summarizes a community.
 type CommunityEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// hosts are its authorities, the primary one first, then by name; at most 100.
+	// hosts lists the primary host, then the aliases in alphabetical order; at most 100.
 	Hosts []string `protobuf:"bytes,1,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	// name is shown in NIP-11.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// closed is true when only members may read and write.
 	Closed bool `protobuf:"varint,3,opt,name=closed,proto3" json:"closed,omitempty"`
-	// members is how many it has; no more than 100,000 are counted.
+	// members is the member count, capped at 100,000.
 	Members uint32 `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"`
-	// create_time is when it was created.
+	// create_time is when the community was created.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// archive_time is when it was archived, absent if it is not.
+	// archive_time is when the community was archived. It is unset for an active community.
 	ArchiveTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=archive_time,json=archiveTime,proto3" json:"archive_time,omitempty"`
-	// deleting is true when it is being deleted.
+	// deleting is true while the community is being deleted.
 	Deleting bool `protobuf:"varint,7,opt,name=deleting,proto3" json:"deleting,omitempty"`
-	// uuid is its name for clients and operators.
+	// uuid is the community's public identifier.
 	Uuid          string `protobuf:"bytes,8,opt,name=uuid,proto3" json:"uuid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -241,14 +241,14 @@ func (x *CommunityEntry) GetUuid() string {
 	return ""
 }
 
-// ListMembersRequest asks for one page.
+// ListMembersRequest selects a page of members.
 type ListMembersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host chooses the community; it is normalised.
+	// host identifies the community. The server normalizes it.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	// page_size is the most members in the answer, at most 1,000; 0 is 1,000.
+	// page_size is the maximum number of results. The default and upper limit is 1,000.
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// page_token is next_page_token of the page before, empty for the first one.
+	// page_token is the previous response's next_page_token, or empty for the first page.
 	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -305,12 +305,12 @@ func (x *ListMembersRequest) GetPageToken() string {
 	return ""
 }
 
-// ListMembersResponse is one page.
+// ListMembersResponse is a page of members.
 type ListMembersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// members are in order of their keys.
+	// members are ordered by public key.
 	Members []*MemberEntry `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
-	// next_page_token asks for the page after this one; empty on the last one.
+	// next_page_token selects the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -360,14 +360,14 @@ func (x *ListMembersResponse) GetNextPageToken() string {
 	return ""
 }
 
-// MemberEntry is a member in a list.
+// MemberEntry describes a community member.
 type MemberEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// pubkey is the member's key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	// role is owner, admin or member.
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
-	// add_time is when it became a member.
+	// add_time is when the member was added.
 	AddTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=add_time,json=addTime,proto3" json:"add_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -27,12 +27,13 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// DirectoryService lists communities and their members. Called by the operator's command line; it shows every
-// community, and so never serves a client. Calls are idempotent and may be retried on any replica.
+// DirectoryService lists communities and members for the operator CLI. It spans all communities and
+// must not be exposed to clients. Calls are idempotent and may be retried on any replica.
 type DirectoryServiceClient interface {
-	// ListCommunities returns a page of all communities, the oldest first.
+	// ListCommunities returns a page of communities, oldest first.
 	ListCommunities(ctx context.Context, in *ListCommunitiesRequest, opts ...grpc.CallOption) (*ListCommunitiesResponse, error)
-	// ListMembers returns a page of a community's members, ordered by key. NOT_FOUND if no community has the host.
+	// ListMembers returns a page of a community's members, ordered by key. It fails with NOT_FOUND if
+	// the host is unknown.
 	ListMembers(ctx context.Context, in *ListMembersRequest, opts ...grpc.CallOption) (*ListMembersResponse, error)
 }
 
@@ -68,12 +69,13 @@ func (c *directoryServiceClient) ListMembers(ctx context.Context, in *ListMember
 // All implementations must embed UnimplementedDirectoryServiceServer
 // for forward compatibility.
 //
-// DirectoryService lists communities and their members. Called by the operator's command line; it shows every
-// community, and so never serves a client. Calls are idempotent and may be retried on any replica.
+// DirectoryService lists communities and members for the operator CLI. It spans all communities and
+// must not be exposed to clients. Calls are idempotent and may be retried on any replica.
 type DirectoryServiceServer interface {
-	// ListCommunities returns a page of all communities, the oldest first.
+	// ListCommunities returns a page of communities, oldest first.
 	ListCommunities(context.Context, *ListCommunitiesRequest) (*ListCommunitiesResponse, error)
-	// ListMembers returns a page of a community's members, ordered by key. NOT_FOUND if no community has the host.
+	// ListMembers returns a page of a community's members, ordered by key. It fails with NOT_FOUND if
+	// the host is unknown.
 	ListMembers(context.Context, *ListMembersRequest) (*ListMembersResponse, error)
 	mustEmbedUnimplementedDirectoryServiceServer()
 }

@@ -22,19 +22,19 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ReportStatus is what became of a report.
+// ReportStatus is the review status of a report.
 type ReportStatus int32
 
 const (
-	// REPORT_STATUS_UNSPECIFIED asks for reports whatever became of them.
+	// REPORT_STATUS_UNSPECIFIED matches any status in a request.
 	ReportStatus_REPORT_STATUS_UNSPECIFIED ReportStatus = 0
-	// REPORT_STATUS_OPEN: nobody has decided.
+	// REPORT_STATUS_OPEN: the report awaits review.
 	ReportStatus_REPORT_STATUS_OPEN ReportStatus = 1
-	// REPORT_STATUS_RESOLVED: something was done about it, or about its target without naming the report.
+	// REPORT_STATUS_RESOLVED: a moderator acted on the report or directly on its target.
 	ReportStatus_REPORT_STATUS_RESOLVED ReportStatus = 2
-	// REPORT_STATUS_DISMISSED: nothing was to be done.
+	// REPORT_STATUS_DISMISSED: a moderator decided that no action was needed.
 	ReportStatus_REPORT_STATUS_DISMISSED ReportStatus = 3
-	// REPORT_STATUS_ESCALATED: it waits for somebody else's decision.
+	// REPORT_STATUS_ESCALATED: a moderator referred the report for further review.
 	ReportStatus_REPORT_STATUS_ESCALATED ReportStatus = 4
 )
 
@@ -83,16 +83,16 @@ func (ReportStatus) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_search_v1_moderation_proto_rawDescGZIP(), []int{0}
 }
 
-// ListReportsRequest asks for the newest reports.
+// ListReportsRequest selects recent reports.
 type ListReportsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// actor is the authenticated key, 32 bytes.
 	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// limit is the most reports in the answer, 1 to 500. They are looked for among the newest 10,000.
+	// limit is the maximum number of results, 1 to 500. Only the newest 10,000 reports are searched.
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	// status chooses.
+	// status filters the reports by status.
 	Status        ReportStatus `protobuf:"varint,4,opt,name=status,proto3,enum=apiary.search.v1.ReportStatus" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -156,10 +156,10 @@ func (x *ListReportsRequest) GetStatus() ReportStatus {
 	return ReportStatus_REPORT_STATUS_UNSPECIFIED
 }
 
-// ListReportsResponse holds them.
+// ListReportsResponse is the result of ListReports.
 type ListReportsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// reports are the newest first.
+	// reports are ordered newest first.
 	Reports       []*ReportEntry `protobuf:"bytes,1,rep,name=reports,proto3" json:"reports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -202,18 +202,18 @@ func (x *ListReportsResponse) GetReports() []*ReportEntry {
 	return nil
 }
 
-// ReportEntry is a report.
+// ReportEntry is a report and its outcome.
 type ReportEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// event is the report as it was signed, in JSON.
+	// event is the signed report, as JSON.
 	Event []byte `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
-	// status is what became of it, never unspecified.
+	// status is the review status. It is never unspecified.
 	Status ReportStatus `protobuf:"varint,2,opt,name=status,proto3,enum=apiary.search.v1.ReportStatus" json:"status,omitempty"`
-	// action is what was done because of it (kind 9044); empty while nobody has decided on the report itself.
+	// action is the action taken by the report's resolution (kind 9044), if there is one.
 	Action string `protobuf:"bytes,3,opt,name=action,proto3" json:"action,omitempty"`
-	// decided_by is the moderator's key, 32 bytes; empty likewise.
+	// decided_by is the 32-byte key of the resolution's author, if there is one.
 	DecidedBy []byte `protobuf:"bytes,4,opt,name=decided_by,json=decidedBy,proto3" json:"decided_by,omitempty"`
-	// decide_time is when; unset likewise.
+	// decide_time is the time of the resolution, if there is one.
 	DecideTime    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=decide_time,json=decideTime,proto3" json:"decide_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -284,14 +284,14 @@ func (x *ReportEntry) GetDecideTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// ListActionsRequest asks for the latest actions.
+// ListActionsRequest selects recent moderator actions.
 type ListActionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// actor is the authenticated key, 32 bytes.
 	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// limit is the most actions in the answer, 1 to 500.
+	// limit is the maximum number of results, 1 to 500.
 	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -348,10 +348,10 @@ func (x *ListActionsRequest) GetLimit() uint32 {
 	return 0
 }
 
-// ListActionsResponse holds them.
+// ListActionsResponse is the result of ListActions.
 type ListActionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// actions are the latest first.
+	// actions are ordered newest first.
 	Actions       []*ActionEntry `protobuf:"bytes,1,rep,name=actions,proto3" json:"actions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -394,28 +394,28 @@ func (x *ListActionsResponse) GetActions() []*ActionEntry {
 	return nil
 }
 
-// ActionEntry is what a moderator has done.
+// ActionEntry records a moderator action.
 type ActionEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// action is its name, such as ban.
+	// action is the name of the action, such as "ban".
 	Action string `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"`
 	// actor is the moderator's key, 32 bytes.
 	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// command_id is the event that asked for it, 32 bytes; empty for a call of the management API (NIP-86).
+	// command_id is the 32-byte ID of the command event. It is empty for a NIP-86 call.
 	CommandId []byte `protobuf:"bytes,3,opt,name=command_id,json=commandId,proto3" json:"command_id,omitempty"`
-	// pubkey is the key that it was done to, 32 bytes; may be empty.
+	// pubkey is the 32-byte key of the target user, if any.
 	Pubkey []byte `protobuf:"bytes,4,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	// event_id is the event that it was done to, 32 bytes; may be empty.
+	// event_id is the 32-byte ID of the target event, if any.
 	EventId []byte `protobuf:"bytes,5,opt,name=event_id,json=eventId,proto3" json:"event_id,omitempty"`
-	// report_id is the report that it was done because of, 32 bytes; may be empty.
+	// report_id is the 32-byte ID of the report that prompted the action, if any.
 	ReportId []byte `protobuf:"bytes,6,opt,name=report_id,json=reportId,proto3" json:"report_id,omitempty"`
-	// subject is what else it was about: a kind, a network; may be empty.
+	// subject is any other target, such as a kind or a network.
 	Subject string `protobuf:"bytes,7,opt,name=subject,proto3" json:"subject,omitempty"`
-	// reason is the moderator's, at most 1,024 bytes.
+	// reason is the moderator's explanation, at most 1,024 bytes.
 	Reason string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	// expire_time is when it ends by itself; unset if it does not.
+	// expire_time is when the action expires. It is unset for a permanent action.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	// decide_time is when it was done.
+	// decide_time is when the action was taken.
 	DecideTime    *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=decide_time,json=decideTime,proto3" json:"decide_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -521,14 +521,14 @@ func (x *ActionEntry) GetDecideTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// ListRestrictionsRequest asks for the latest restrictions.
+// ListRestrictionsRequest selects recent restrictions.
 type ListRestrictionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// actor is the authenticated key, 32 bytes.
 	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// limit is the most restrictions in the answer, 1 to 500.
+	// limit is the maximum number of results, 1 to 500.
 	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -585,10 +585,10 @@ func (x *ListRestrictionsRequest) GetLimit() uint32 {
 	return 0
 }
 
-// ListRestrictionsResponse holds them.
+// ListRestrictionsResponse is the result of ListRestrictions.
 type ListRestrictionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// restrictions are the latest first.
+	// restrictions are ordered newest first.
 	Restrictions  []*RestrictionEntry `protobuf:"bytes,1,rep,name=restrictions,proto3" json:"restrictions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -631,20 +631,20 @@ func (x *ListRestrictionsResponse) GetRestrictions() []*RestrictionEntry {
 	return nil
 }
 
-// RestrictionEntry is a key that may not do everything.
+// RestrictionEntry is an active ban or timeout.
 type RestrictionEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// pubkey is whose, 32 bytes.
+	// pubkey is the restricted user's key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	// banned is true for a ban, false for a timeout.
 	Banned bool `protobuf:"varint,2,opt,name=banned,proto3" json:"banned,omitempty"`
-	// reason is the moderator's, at most 1,024 bytes.
+	// reason is the moderator's explanation, at most 1,024 bytes.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// decided_by is the moderator's key, 32 bytes.
 	DecidedBy []byte `protobuf:"bytes,4,opt,name=decided_by,json=decidedBy,proto3" json:"decided_by,omitempty"`
-	// decide_time is when.
+	// decide_time is when the restriction was imposed.
 	DecideTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=decide_time,json=decideTime,proto3" json:"decide_time,omitempty"`
-	// expire_time is when it ends by itself; unset if it does not.
+	// expire_time is when the restriction expires. It is unset for a permanent one.
 	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

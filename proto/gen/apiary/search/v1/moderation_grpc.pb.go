@@ -28,15 +28,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ModerationService shows moderators what is reported, what was done, and who is restricted. Called by gateways for an
-// authenticated key. Each call is RESTRICTED unless the actor is an owner or admin of the community, and not banned. Calls
-// are idempotent and may be retried on any replica.
+// ModerationService lists a community's reports, moderator actions and active restrictions.
+// Gateways call it on behalf of an authenticated user. Calls fail with RESTRICTED unless the actor
+// is an owner or admin and is not banned. They are idempotent and may be retried on any replica.
 type ModerationServiceClient interface {
-	// ListReports returns reports (NIP-56) with what became of them, the newest first.
+	// ListReports returns NIP-56 reports and their status, newest first.
 	ListReports(ctx context.Context, in *ListReportsRequest, opts ...grpc.CallOption) (*ListReportsResponse, error)
-	// ListActions returns what moderators have done, the latest first.
+	// ListActions returns moderator actions, newest first.
 	ListActions(ctx context.Context, in *ListActionsRequest, opts ...grpc.CallOption) (*ListActionsResponse, error)
-	// ListRestrictions returns who is banned or timed out now, the latest decision first.
+	// ListRestrictions returns active bans and timeouts, newest first.
 	ListRestrictions(ctx context.Context, in *ListRestrictionsRequest, opts ...grpc.CallOption) (*ListRestrictionsResponse, error)
 }
 
@@ -82,15 +82,15 @@ func (c *moderationServiceClient) ListRestrictions(ctx context.Context, in *List
 // All implementations must embed UnimplementedModerationServiceServer
 // for forward compatibility.
 //
-// ModerationService shows moderators what is reported, what was done, and who is restricted. Called by gateways for an
-// authenticated key. Each call is RESTRICTED unless the actor is an owner or admin of the community, and not banned. Calls
-// are idempotent and may be retried on any replica.
+// ModerationService lists a community's reports, moderator actions and active restrictions.
+// Gateways call it on behalf of an authenticated user. Calls fail with RESTRICTED unless the actor
+// is an owner or admin and is not banned. They are idempotent and may be retried on any replica.
 type ModerationServiceServer interface {
-	// ListReports returns reports (NIP-56) with what became of them, the newest first.
+	// ListReports returns NIP-56 reports and their status, newest first.
 	ListReports(context.Context, *ListReportsRequest) (*ListReportsResponse, error)
-	// ListActions returns what moderators have done, the latest first.
+	// ListActions returns moderator actions, newest first.
 	ListActions(context.Context, *ListActionsRequest) (*ListActionsResponse, error)
-	// ListRestrictions returns who is banned or timed out now, the latest decision first.
+	// ListRestrictions returns active bans and timeouts, newest first.
 	ListRestrictions(context.Context, *ListRestrictionsRequest) (*ListRestrictionsResponse, error)
 	mustEmbedUnimplementedModerationServiceServer()
 }

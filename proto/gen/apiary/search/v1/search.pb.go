@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: apiary/search/v1/search.proto
 
-// Package apiary.search.v1 is the contract of the reader.
+// Package apiary.search.v1 defines the read API.
 
 package searchv1
 
@@ -24,21 +24,21 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ModerationList names a list of NIP-86.
+// ModerationList identifies a NIP-86 list.
 type ModerationList int32
 
 const (
-	// MODERATION_LIST_UNSPECIFIED is refused.
+	// MODERATION_LIST_UNSPECIFIED is invalid.
 	ModerationList_MODERATION_LIST_UNSPECIFIED ModerationList = 0
 	// MODERATION_LIST_BANNED_PUBKEYS: keys that may neither read nor write.
 	ModerationList_MODERATION_LIST_BANNED_PUBKEYS ModerationList = 1
 	// MODERATION_LIST_ALLOWED_PUBKEYS: the members.
 	ModerationList_MODERATION_LIST_ALLOWED_PUBKEYS ModerationList = 2
-	// MODERATION_LIST_BANNED_EVENTS: event ids that were removed and may not come back.
+	// MODERATION_LIST_BANNED_EVENTS: IDs of removed events that cannot be resubmitted.
 	ModerationList_MODERATION_LIST_BANNED_EVENTS ModerationList = 3
-	// MODERATION_LIST_REPORTED_EVENTS: targets of reports (NIP-56) that nobody has decided on.
+	// MODERATION_LIST_REPORTED_EVENTS: targets of open NIP-56 reports.
 	ModerationList_MODERATION_LIST_REPORTED_EVENTS ModerationList = 4
-	// MODERATION_LIST_ALLOWED_KINDS: the only kinds taken, if there are any.
+	// MODERATION_LIST_ALLOWED_KINDS: the kind allowlist. An empty list imposes no restriction.
 	ModerationList_MODERATION_LIST_ALLOWED_KINDS ModerationList = 5
 	// MODERATION_LIST_BLOCKED_IPS: addresses or networks that are refused.
 	ModerationList_MODERATION_LIST_BLOCKED_IPS ModerationList = 6
@@ -93,17 +93,16 @@ func (ModerationList) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
 }
 
-// QueryRequest is a stored query.
+// QueryRequest selects stored events.
 type QueryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// principal is who reads.
+	// principal is the reader's identity.
 	Principal *v1.Principal `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
-	// filters are OR-ed, each with its own limit; at most 10.
+	// filters are combined with OR, and each has its own limit. The maximum is 10 filters.
 	Filters []*v1.Filter `protobuf:"bytes,3,rep,name=filters,proto3" json:"filters,omitempty"`
-	// paging says for each filter, in order, which of its stored events are wanted; empty where it is the first of
-	// them for every filter.
+	// paging is either empty or has one entry per filter, in the same order.
 	Paging        []*Paging `protobuf:"bytes,4,rep,name=paging,proto3" json:"paging,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -167,17 +166,18 @@ func (x *QueryRequest) GetPaging() []*Paging {
 	return nil
 }
 
-// Paging is where the page of a filter begins, and what is on it.
+// Paging holds a filter's pagination and matching options.
 type Paging struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// after_id is an event id, 32 bytes: of the events at exactly `until`, which the filter must have, only those are
-	// wanted that come after it. Empty: all. Not for filters with a search.
+	// after_id is an optional 32-byte event ID. Events created exactly at the filter's `until` match
+	// only if their ID is greater. The filter must have `until` and no search query.
 	AfterId []byte `protobuf:"bytes,1,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
-	// offset is how many events are passed over. Together with the limit it is at most 5,000.
+	// offset is the number of events to skip. Offset plus limit must not exceed 5,000.
 	Offset uint32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	// top_level leaves out what is a reply and was not broadcast. The filter must have one channel (#h), and no search.
+	// top_level excludes replies unless they were broadcast to the channel. The filter must have
+	// exactly one channel (#h) and no search query.
 	TopLevel bool `protobuf:"varint,3,opt,name=top_level,json=topLevel,proto3" json:"top_level,omitempty"`
-	// prefix has the last word of the filter's search stand for all words that begin with it.
+	// prefix matches the last word of the search query as a prefix.
 	Prefix        bool `protobuf:"varint,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -241,16 +241,16 @@ func (x *Paging) GetPrefix() bool {
 	return false
 }
 
-// QueryResponse is a part of the answer.
+// QueryResponse is one chunk of a query's results.
 type QueryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// snapshot is set in the first response and only there.
+	// snapshot is set only in the first response.
 	Snapshot *v1.Snapshot `protobuf:"bytes,1,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// events are raw JSON objects as they were submitted.
 	Events [][]byte `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
-	// cut is set in the first response where the events of some filter have used up its share of the answer's bytes: there
-	// may be more than it got, whatever its limit was.
-	Cut           bool `protobuf:"varint,3,opt,name=cut,proto3" json:"cut,omitempty"`
+	// truncated is set in the first response if any filter exhausted its share of the response size
+	// limit. More events may match even if that filter returned fewer than its limit.
+	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,21 +299,21 @@ func (x *QueryResponse) GetEvents() [][]byte {
 	return nil
 }
 
-func (x *QueryResponse) GetCut() bool {
+func (x *QueryResponse) GetTruncated() bool {
 	if x != nil {
-		return x.Cut
+		return x.Truncated
 	}
 	return false
 }
 
-// DescribeThreadsRequest asks about threads.
+// DescribeThreadsRequest selects threads by root event.
 type DescribeThreadsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// principal is who reads.
+	// principal is the reader's identity.
 	Principal *v1.Principal `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
-	// roots are the ids of their first events, 32 bytes each, at most 200.
+	// roots are the root event IDs: at most 200, 32 bytes each.
 	Roots         [][]byte `protobuf:"bytes,3,rep,name=roots,proto3" json:"roots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -370,10 +370,10 @@ func (x *DescribeThreadsRequest) GetRoots() [][]byte {
 	return nil
 }
 
-// DescribeThreadsResponse is the answer.
+// DescribeThreadsResponse is the result of DescribeThreads.
 type DescribeThreadsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// threads are those of the roots that have replies and may be read, in no order.
+	// threads has one entry for each readable root that has replies, in unspecified order.
 	Threads       []*Thread `protobuf:"bytes,1,rep,name=threads,proto3" json:"threads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -416,20 +416,20 @@ func (x *DescribeThreadsResponse) GetThreads() []*Thread {
 	return nil
 }
 
-// Thread is what is known of a thread.
+// Thread summarizes a thread.
 type Thread struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// root is the id of its first event, 32 bytes.
+	// root is the root event's ID, 32 bytes.
 	Root []byte `protobuf:"bytes,1,opt,name=root,proto3" json:"root,omitempty"`
-	// replies is how many answer the root itself.
+	// replies is the number of direct replies to the root.
 	Replies uint32 `protobuf:"varint,2,opt,name=replies,proto3" json:"replies,omitempty"`
-	// descendants is how many are in the thread.
+	// descendants is the number of replies at any depth.
 	Descendants uint32 `protobuf:"varint,3,opt,name=descendants,proto3" json:"descendants,omitempty"`
-	// last_reply_at is created_at of the newest.
+	// last_reply_at is the created_at of the newest reply.
 	LastReplyAt int64 `protobuf:"varint,4,opt,name=last_reply_at,json=lastReplyAt,proto3" json:"last_reply_at,omitempty"`
-	// participants are the authors of the newest 32, at most 10, the latest first.
+	// participants lists up to 10 authors of the newest 32 replies, most recent first.
 	Participants [][]byte `protobuf:"bytes,5,rep,name=participants,proto3" json:"participants,omitempty"`
-	// summary_at is created_at of the summary that was published last.
+	// summary_at is the created_at of the last published thread summary.
 	SummaryAt     int64 `protobuf:"varint,6,opt,name=summary_at,json=summaryAt,proto3" json:"summary_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -507,29 +507,29 @@ func (x *Thread) GetSummaryAt() int64 {
 	return 0
 }
 
-// QueryThreadRequest asks for replies.
+// QueryThreadRequest selects a page of replies.
 type QueryThreadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// principal is who reads.
+	// principal is the reader's identity.
 	Principal *v1.Principal `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
-	// root is the id of the thread's first event, 32 bytes.
+	// root is the root event's ID, 32 bytes.
 	Root []byte `protobuf:"bytes,3,opt,name=root,proto3" json:"root,omitempty"`
-	// depth is how deep the replies are at most; 1 are the replies to the root.
+	// depth is the maximum reply depth. Direct replies have depth 1.
 	Depth uint32 `protobuf:"varint,4,opt,name=depth,proto3" json:"depth,omitempty"`
-	// channel is the channel that they are in, empty for any.
+	// channel, if set, restricts the replies to that channel.
 	Channel string `protobuf:"bytes,5,opt,name=channel,proto3" json:"channel,omitempty"`
-	// kinds are those wanted, empty for all.
+	// kinds, if set, restricts the replies to those kinds.
 	Kinds []uint32 `protobuf:"varint,6,rep,packed,name=kinds,proto3" json:"kinds,omitempty"`
-	// after_created_at and after_id, 32 bytes, are the place of the reply before the first; without after_id it is the
-	// first of all, or, of the oldest first, of those that are not older than after_created_at.
+	// after_created_at is the created_at of the previous page's last reply. Without after_id, it is
+	// an inclusive lower bound in oldest-first order and is ignored in newest-first order.
 	AfterCreatedAt int64 `protobuf:"varint,7,opt,name=after_created_at,json=afterCreatedAt,proto3" json:"after_created_at,omitempty"`
-	// after_id belongs to after_created_at.
+	// after_id is the 32-byte ID of the previous page's last reply, or empty for the first page.
 	AfterId []byte `protobuf:"bytes,8,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
-	// limit is how many are returned at most, 1 to 500; fewer when they are larger than 6 MiB together.
+	// limit is the maximum number of replies, 1 to 500. A page is also limited to 6 MiB.
 	Limit uint32 `protobuf:"varint,9,opt,name=limit,proto3" json:"limit,omitempty"`
-	// newest_first has the newest come first.
+	// newest_first reverses the default oldest-first order.
 	NewestFirst   bool `protobuf:"varint,10,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -635,12 +635,12 @@ func (x *QueryThreadRequest) GetNewestFirst() bool {
 	return false
 }
 
-// QueryThreadResponse is the answer.
+// QueryThreadResponse is a page of replies.
 type QueryThreadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// events are raw JSON objects as they were submitted.
 	Events [][]byte `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
-	// more is set where there are others behind the last of them.
+	// more is true if another page follows.
 	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -690,14 +690,14 @@ func (x *QueryThreadResponse) GetMore() bool {
 	return false
 }
 
-// CountRequest is a stored count.
+// CountRequest selects the stored events to count.
 type CountRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// principal is who counts.
+	// principal is the reader's identity.
 	Principal *v1.Principal `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
-	// filters are OR-ed; limits are ignored; at most 10.
+	// filters are combined with OR, and their limits are ignored. The maximum is 10 filters.
 	Filters       []*v1.Filter `protobuf:"bytes,3,rep,name=filters,proto3" json:"filters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -754,13 +754,14 @@ func (x *CountRequest) GetFilters() []*v1.Filter {
 	return nil
 }
 
-// CountResponse is the answer.
+// CountResponse is the result of Count.
 type CountResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// count is the number of distinct events.
 	Count uint64 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	// hll holds 256 HyperLogLog registers over the authors of the matching events (NIP-45). It is set when
-	// the request is one filter with exactly one tag condition of one value, from which NIP-45 derives the offset.
+	// hll holds 256 HyperLogLog registers over the authors of the matching events (NIP-45). It is set
+	// when the request is one filter with exactly one tag condition of one value, from which NIP-45
+	// derives the offset.
 	Hll           []byte `protobuf:"bytes,2,opt,name=hll,proto3" json:"hll,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -810,15 +811,15 @@ func (x *CountResponse) GetHll() []byte {
 	return nil
 }
 
-// ResolveCommunityRequest asks for a host's community.
+// ResolveCommunityRequest identifies a community by host.
 type ResolveCommunityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host is the normalised authority, with its port if the client named one.
+	// host is the normalized authority, including the port if the client sent one.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	// community is one of which the caller knows an access version, 0 if it knows none.
+	// community is the community that min_acl_version applies to, or 0 for none.
 	Community int64 `protobuf:"varint,2,opt,name=community,proto3" json:"community,omitempty"`
-	// min_acl_version is the least access version of that community which an answer that names it must come from: a replica
-	// that is behind would name it for a host that was taken from it, or while it is archived.
+	// min_acl_version is the minimum ACL version required if the host resolves to that community. It
+	// keeps a lagging read replica from resolving a removed host or an archived community.
 	MinAclVersion uint64 `protobuf:"varint,3,opt,name=min_acl_version,json=minAclVersion,proto3" json:"min_acl_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -878,7 +879,7 @@ func (x *ResolveCommunityRequest) GetMinAclVersion() uint64 {
 // ResolveCommunityResponse describes a community.
 type ResolveCommunityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is its surrogate key.
+	// community is the surrogate key.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// name is shown in NIP-11.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
@@ -890,15 +891,17 @@ type ResolveCommunityResponse struct {
 	Closed bool `protobuf:"varint,5,opt,name=closed,proto3" json:"closed,omitempty"`
 	// hosts are all the authorities of the community, for NIP-42 and NIP-98 checks.
 	Hosts []string `protobuf:"bytes,6,rep,name=hosts,proto3" json:"hosts,omitempty"`
-	// acl_version is the community's access version.
+	// acl_version is the community's ACL version.
 	AclVersion uint64 `protobuf:"varint,7,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
-	// min_pow is the least NIP-13 difficulty of an event, in bits; 0 asks for none.
+	// min_pow is the minimum NIP-13 difficulty of an event, in bits; 0 disables the check.
 	MinPow uint32 `protobuf:"varint,8,opt,name=min_pow,json=minPow,proto3" json:"min_pow,omitempty"`
 	// blocked_networks are CIDR prefixes whose clients are refused, at most 1,024.
 	BlockedNetworks []string `protobuf:"bytes,9,rep,name=blocked_networks,json=blockedNetworks,proto3" json:"blocked_networks,omitempty"`
-	// owner is the key of an owner, 32 bytes, empty if there is none; shown as the NIP-11 contact key.
+	// owner is the key of an owner, 32 bytes, empty if there is none; shown as the NIP-11 contact
+	// key.
 	Owner []byte `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"`
-	// uuid is its name for clients, which says nothing of other communities.
+	// uuid is the public identifier. Unlike the surrogate key, it reveals nothing about other
+	// communities.
 	Uuid          string `protobuf:"bytes,11,opt,name=uuid,proto3" json:"uuid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1011,14 +1014,14 @@ func (x *ResolveCommunityResponse) GetUuid() string {
 	return ""
 }
 
-// ResolveNameRequest asks for a name.
+// ResolveNameRequest holds a NIP-05 identifier.
 type ResolveNameRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// name is the part before the @, in lower case: 1 to 64 of a-z, 0-9, -, _ and dot.
+	// name is the local part: 1 to 64 characters from [a-z0-9._-].
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// host is the part behind it, normalised: one of the community's.
+	// host is the normalized domain part. It must be one of the community's hosts.
 	Host          string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1075,7 +1078,7 @@ func (x *ResolveNameRequest) GetHost() string {
 	return ""
 }
 
-// ResolveNameResponse is the answer.
+// ResolveNameResponse is the result of ResolveName.
 type ResolveNameResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// pubkey is the public key, 32 bytes.
@@ -1121,21 +1124,21 @@ func (x *ResolveNameResponse) GetPubkey() []byte {
 	return nil
 }
 
-// CheckAccessRequest asks about one topic.
+// CheckAccessRequest identifies a topic and the keys to check.
 type CheckAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// channel is the channel, empty for the global topic.
+	// channel is the channel ID, or empty for the global topic.
 	Channel string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
-	// pubkeys are the keys asked about, 32 bytes each, at most 4,096.
+	// pubkeys are the keys to check: at most 4,096, 32 bytes each.
 	Pubkeys [][]byte `protobuf:"bytes,3,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
-	// min_community_acl_version is the least community version the answer must come from.
+	// min_community_acl_version is the minimum community ACL version of the response.
 	MinCommunityAclVersion uint64 `protobuf:"varint,4,opt,name=min_community_acl_version,json=minCommunityAclVersion,proto3" json:"min_community_acl_version,omitempty"`
-	// min_channel_acl_version is the least channel version the answer must come from.
+	// min_channel_acl_version is the minimum channel ACL version of the response.
 	MinChannelAclVersion uint64 `protobuf:"varint,5,opt,name=min_channel_acl_version,json=minChannelAclVersion,proto3" json:"min_channel_acl_version,omitempty"`
-	// min_time is the least time the answer must hold at, in microseconds since the Unix epoch by the database's clock
-	// (Header.judged_at); 0 for any.
+	// min_time is the earliest time at which to evaluate expirations, in Unix microseconds on the
+	// database clock (see Header.authorized_at); 0 for no minimum.
 	MinTime       int64 `protobuf:"varint,6,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1213,29 +1216,30 @@ func (x *CheckAccessRequest) GetMinTime() int64 {
 	return 0
 }
 
-// CheckAccessResponse is the answer.
+// CheckAccessResponse is the result of CheckAccess. The allowed, moderator and valid_until lists
+// have one entry per requested key, in request order.
 type CheckAccessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// allowed tells for each key of the request, in order, whether it may read the topic.
+	// allowed reports whether each key can read the topic.
 	Allowed []bool `protobuf:"varint,1,rep,packed,name=allowed,proto3" json:"allowed,omitempty"`
-	// community_acl_version is the version the answer comes from.
+	// community_acl_version is the community ACL version that was read.
 	CommunityAclVersion uint64 `protobuf:"varint,2,opt,name=community_acl_version,json=communityAclVersion,proto3" json:"community_acl_version,omitempty"`
-	// channel_acl_version is the version the answer comes from; 0 if there is no such channel.
+	// channel_acl_version is the channel ACL version that was read, or 0 for an unknown channel.
 	ChannelAclVersion uint64 `protobuf:"varint,3,opt,name=channel_acl_version,json=channelAclVersion,proto3" json:"channel_acl_version,omitempty"`
-	// moderator tells for each key of the request, in order, whether it is an owner or admin of the community,
-	// and so may read reports (NIP-56) on a topic that it may read.
+	// moderator reports whether each key is a community owner or admin. Moderators can read NIP-56
+	// reports on the topics that they have access to.
 	Moderator []bool `protobuf:"varint,4,rep,packed,name=moderator,proto3" json:"moderator,omitempty"`
-	// banned are those keys of the request that are banned from the community, which may not even ask to join: by
-	// themselves, or with their owner.
+	// banned lists the requested keys that are banned from the community, directly or through their
+	// owner. Banned keys cannot send join requests.
 	Banned [][]byte `protobuf:"bytes,5,rep,name=banned,proto3" json:"banned,omitempty"`
-	// agents are those keys of the request that are agents (NIP-OA), only when the global topic is asked about.
+	// agents lists the requested keys that are NIP-OA agents. It is set only for the global topic.
 	Agents []*Agent `protobuf:"bytes,6,rep,name=agents,proto3" json:"agents,omitempty"`
-	// gone is true when there is no such community, or it is archived: it is served to nobody.
-	Gone bool `protobuf:"varint,7,opt,name=gone,proto3" json:"gone,omitempty"`
-	// until tells for each key of the request, in order, how long the answer about it holds by itself, while the versions
-	// stay: to before this time, in microseconds since the Unix epoch by the database's clock; 0 for as long as they stay. Then
-	// something ends that counts for the key, such as an attestation (NIP-OA) or a ban.
-	Until         []int64 `protobuf:"varint,8,rep,packed,name=until,proto3" json:"until,omitempty"`
+	// community_not_found is true if the community does not exist or is archived.
+	CommunityNotFound bool `protobuf:"varint,7,opt,name=community_not_found,json=communityNotFound,proto3" json:"community_not_found,omitempty"`
+	// valid_until is when each key's result expires even without an ACL change, for example because
+	// an attestation (NIP-OA) or a ban ends. It is exclusive, in Unix microseconds on the database
+	// clock; 0 means no expiry.
+	ValidUntil    []int64 `protobuf:"varint,8,rep,packed,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1312,26 +1316,26 @@ func (x *CheckAccessResponse) GetAgents() []*Agent {
 	return nil
 }
 
-func (x *CheckAccessResponse) GetGone() bool {
+func (x *CheckAccessResponse) GetCommunityNotFound() bool {
 	if x != nil {
-		return x.Gone
+		return x.CommunityNotFound
 	}
 	return false
 }
 
-func (x *CheckAccessResponse) GetUntil() []int64 {
+func (x *CheckAccessResponse) GetValidUntil() []int64 {
 	if x != nil {
-		return x.Until
+		return x.ValidUntil
 	}
 	return nil
 }
 
-// Agent says whose agent a key is.
+// Agent links an agent to its owner.
 type Agent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// pubkey is the agent's key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	// owner is its owner's, 32 bytes.
+	// owner is the owner's key, 32 bytes.
 	Owner         []byte `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1381,14 +1385,14 @@ func (x *Agent) GetOwner() []byte {
 	return nil
 }
 
-// ListModerationRequest asks for one list.
+// ListModerationRequest selects a moderation list.
 type ListModerationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// actor is the authenticated key that asks, 32 bytes.
+	// actor is the caller's authenticated key, 32 bytes.
 	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// list chooses what is listed.
+	// list is the list to return.
 	List          ModerationList `protobuf:"varint,3,opt,name=list,proto3,enum=apiary.search.v1.ModerationList" json:"list,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1445,10 +1449,10 @@ func (x *ListModerationRequest) GetList() ModerationList {
 	return ModerationList_MODERATION_LIST_UNSPECIFIED
 }
 
-// ListModerationResponse is the list, at most 10,000 entries, newest first.
+// ListModerationResponse is the result of ListModeration.
 type ListModerationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// entries are what is listed.
+	// entries holds at most 10,000 entries, newest first.
 	Entries       []*ModerationEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1491,12 +1495,12 @@ func (x *ListModerationResponse) GetEntries() []*ModerationEntry {
 	return nil
 }
 
-// ModerationEntry is one line of a list.
+// ModerationEntry is an entry in a moderation list.
 type ModerationEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// value is a key or id in hex, a kind in decimal, or a network in CIDR form.
+	// value is a key or ID in hex, a kind in decimal, or a network in CIDR form.
 	Value string `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
-	// reason is what the moderator, or the reporter, gave.
+	// reason is the explanation given by the moderator or reporter.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1560,11 +1564,11 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x1b\n" +
 	"\ttop_level\x18\x03 \x01(\bR\btopLevel\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"q\n" +
+	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"}\n" +
 	"\rQueryResponse\x126\n" +
 	"\bsnapshot\x18\x01 \x01(\v2\x1a.apiary.common.v1.SnapshotR\bsnapshot\x12\x16\n" +
-	"\x06events\x18\x02 \x03(\fR\x06events\x12\x10\n" +
-	"\x03cut\x18\x03 \x01(\bR\x03cut\"\x87\x01\n" +
+	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x87\x01\n" +
 	"\x16DescribeThreadsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12\x14\n" +
@@ -1631,16 +1635,17 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\apubkeys\x18\x03 \x03(\fR\apubkeys\x129\n" +
 	"\x19min_community_acl_version\x18\x04 \x01(\x04R\x16minCommunityAclVersion\x125\n" +
 	"\x17min_channel_acl_version\x18\x05 \x01(\x04R\x14minChannelAclVersion\x12\x19\n" +
-	"\bmin_time\x18\x06 \x01(\x03R\aminTime\"\xa4\x02\n" +
+	"\bmin_time\x18\x06 \x01(\x03R\aminTime\"\xcb\x02\n" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x03(\bR\aallowed\x122\n" +
 	"\x15community_acl_version\x18\x02 \x01(\x04R\x13communityAclVersion\x12.\n" +
 	"\x13channel_acl_version\x18\x03 \x01(\x04R\x11channelAclVersion\x12\x1c\n" +
 	"\tmoderator\x18\x04 \x03(\bR\tmoderator\x12\x16\n" +
 	"\x06banned\x18\x05 \x03(\fR\x06banned\x12/\n" +
-	"\x06agents\x18\x06 \x03(\v2\x17.apiary.search.v1.AgentR\x06agents\x12\x12\n" +
-	"\x04gone\x18\a \x01(\bR\x04gone\x12\x14\n" +
-	"\x05until\x18\b \x03(\x03R\x05until\"5\n" +
+	"\x06agents\x18\x06 \x03(\v2\x17.apiary.search.v1.AgentR\x06agents\x12.\n" +
+	"\x13community_not_found\x18\a \x01(\bR\x11communityNotFound\x12\x1f\n" +
+	"\vvalid_until\x18\b \x03(\x03R\n" +
+	"validUntil\"5\n" +
 	"\x05Agent\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\fR\x05owner\"\x81\x01\n" +

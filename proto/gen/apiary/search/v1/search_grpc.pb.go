@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: apiary/search/v1/search.proto
 
-// Package apiary.search.v1 is the contract of the reader.
+// Package apiary.search.v1 defines the read API.
 
 package searchv1
 
@@ -35,28 +35,27 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// SearchService answers every read. All calls are idempotent and may be retried on any replica.
+// SearchService serves reads. All calls are idempotent and may be retried on any replica.
 type SearchServiceClient interface {
-	// Query returns the stored events that match, newest first, ties by lowest id, each once. Those that a
-	// filter with a search (NIP-50) found come before the others, the best first. What the principal may not
-	// read is left out without a trace.
+	// Query returns the distinct stored events that match, newest first, with ties broken by lowest
+	// ID. Full-text (NIP-50) matches come before all others, in order of relevance. Events that the
+	// principal cannot read are silently omitted.
 	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryResponse], error)
-	// DescribeThreads says how long threads are, of those that the principal may read.
+	// DescribeThreads returns reply statistics for threads that the principal can read.
 	DescribeThreads(ctx context.Context, in *DescribeThreadsRequest, opts ...grpc.CallOption) (*DescribeThreadsResponse, error)
-	// QueryThread returns replies of a thread, those that the principal may read, the oldest or the newest first, ties by
-	// lowest id either way.
+	// QueryThread returns a page of the replies in a thread that the principal can read. Replies are
+	// ordered by created_at in either direction, with ties always broken by lowest ID.
 	QueryThread(ctx context.Context, in *QueryThreadRequest, opts ...grpc.CallOption) (*QueryThreadResponse, error)
-	// Count returns how many stored events match, each counted once.
+	// Count returns the number of distinct stored events that match.
 	Count(ctx context.Context, in *CountRequest, opts ...grpc.CallOption) (*CountResponse, error)
-	// ResolveCommunity finds the community of a host. NOT_FOUND if there is none.
+	// ResolveCommunity returns the community for a host, or fails with NOT_FOUND.
 	ResolveCommunity(ctx context.Context, in *ResolveCommunityRequest, opts ...grpc.CallOption) (*ResolveCommunityResponse, error)
-	// ResolveName finds the key that has a name at a host (NIP-05): a member whose profile claims it. NOT_FOUND if
-	// there is none.
+	// ResolveName returns the member whose profile has a NIP-05 identifier, or fails with NOT_FOUND.
 	ResolveName(ctx context.Context, in *ResolveNameRequest, opts ...grpc.CallOption) (*ResolveNameResponse, error)
-	// CheckAccess says which keys may read a topic, from a state at least as new as asked for.
+	// CheckAccess reports which keys can read a topic, as of the requested ACL versions or later.
 	CheckAccess(ctx context.Context, in *CheckAccessRequest, opts ...grpc.CallOption) (*CheckAccessResponse, error)
-	// ListModeration returns what moderators decided in a community (NIP-86). Admins and owners only:
-	// RESTRICTED for everybody else.
+	// ListModeration returns a NIP-86 moderation list. It fails with RESTRICTED unless the actor is
+	// an owner or admin.
 	ListModeration(ctx context.Context, in *ListModerationRequest, opts ...grpc.CallOption) (*ListModerationResponse, error)
 }
 
@@ -161,28 +160,27 @@ func (c *searchServiceClient) ListModeration(ctx context.Context, in *ListModera
 // All implementations must embed UnimplementedSearchServiceServer
 // for forward compatibility.
 //
-// SearchService answers every read. All calls are idempotent and may be retried on any replica.
+// SearchService serves reads. All calls are idempotent and may be retried on any replica.
 type SearchServiceServer interface {
-	// Query returns the stored events that match, newest first, ties by lowest id, each once. Those that a
-	// filter with a search (NIP-50) found come before the others, the best first. What the principal may not
-	// read is left out without a trace.
+	// Query returns the distinct stored events that match, newest first, with ties broken by lowest
+	// ID. Full-text (NIP-50) matches come before all others, in order of relevance. Events that the
+	// principal cannot read are silently omitted.
 	Query(*QueryRequest, grpc.ServerStreamingServer[QueryResponse]) error
-	// DescribeThreads says how long threads are, of those that the principal may read.
+	// DescribeThreads returns reply statistics for threads that the principal can read.
 	DescribeThreads(context.Context, *DescribeThreadsRequest) (*DescribeThreadsResponse, error)
-	// QueryThread returns replies of a thread, those that the principal may read, the oldest or the newest first, ties by
-	// lowest id either way.
+	// QueryThread returns a page of the replies in a thread that the principal can read. Replies are
+	// ordered by created_at in either direction, with ties always broken by lowest ID.
 	QueryThread(context.Context, *QueryThreadRequest) (*QueryThreadResponse, error)
-	// Count returns how many stored events match, each counted once.
+	// Count returns the number of distinct stored events that match.
 	Count(context.Context, *CountRequest) (*CountResponse, error)
-	// ResolveCommunity finds the community of a host. NOT_FOUND if there is none.
+	// ResolveCommunity returns the community for a host, or fails with NOT_FOUND.
 	ResolveCommunity(context.Context, *ResolveCommunityRequest) (*ResolveCommunityResponse, error)
-	// ResolveName finds the key that has a name at a host (NIP-05): a member whose profile claims it. NOT_FOUND if
-	// there is none.
+	// ResolveName returns the member whose profile has a NIP-05 identifier, or fails with NOT_FOUND.
 	ResolveName(context.Context, *ResolveNameRequest) (*ResolveNameResponse, error)
-	// CheckAccess says which keys may read a topic, from a state at least as new as asked for.
+	// CheckAccess reports which keys can read a topic, as of the requested ACL versions or later.
 	CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error)
-	// ListModeration returns what moderators decided in a community (NIP-86). Admins and owners only:
-	// RESTRICTED for everybody else.
+	// ListModeration returns a NIP-86 moderation list. It fails with RESTRICTED unless the actor is
+	// an owner or admin.
 	ListModeration(context.Context, *ListModerationRequest) (*ListModerationResponse, error)
 	mustEmbedUnimplementedSearchServiceServer()
 }
