@@ -213,7 +213,6 @@ func group(
 	})
 	g.Add("admin", server)
 	g.Add("checks", env.Health, "admin")
-	g.Add("garbage", newGarbage())
 	g.Add(env.Name, service, "admin")
 	return g
 }

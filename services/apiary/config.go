@@ -47,19 +47,19 @@ func (c *Config) Validate() error {
 			c.Gateway.Partitions, p, c.Fanout.Partitions))
 	}
 	// What the gateway tells clients is what the others enforce.
-	if c.Gateway.MaxContent != c.Ingest.MaxContent {
-		errs = append(errs, fmt.Errorf("gateway.max-content is %d and ingest.max-content is %d", c.Gateway.MaxContent,
-			c.Ingest.MaxContent))
+	if c.Gateway.MaxContentSize != c.Ingest.MaxContentSize {
+		errs = append(errs, fmt.Errorf("gateway.max-content is %d and ingest.max-content is %d", c.Gateway.MaxContentSize,
+			c.Ingest.MaxContentSize))
 	}
-	if c.Gateway.CreatedAtWindow != c.Ingest.MaxSkew {
-		errs = append(errs, fmt.Errorf("gateway.created-at-window is %s and ingest.max-skew is %s", c.Gateway.CreatedAtWindow,
-			c.Ingest.MaxSkew))
+	if c.Gateway.MaxClockSkew != c.Ingest.MaxClockSkew {
+		errs = append(errs, fmt.Errorf("gateway.created-at-window is %s and ingest.max-skew is %s", c.Gateway.MaxClockSkew,
+			c.Ingest.MaxClockSkew))
 	}
 	if err := c.checkRelayKey(); err != nil {
 		errs = append(errs, err)
 	}
-	if c.Gateway.Limit != c.Search.Limit {
-		errs = append(errs, fmt.Errorf("gateway.limit is %d and search.limit is %d", c.Gateway.Limit, c.Search.Limit))
+	if c.Gateway.MaxLimit != c.Search.MaxLimit {
+		errs = append(errs, fmt.Errorf("gateway.limit is %d and search.limit is %d", c.Gateway.MaxLimit, c.Search.MaxLimit))
 	}
 	return errors.Join(errs...)
 }
@@ -69,7 +69,7 @@ func (c *Config) Validate() error {
 func (c *Config) checkRelayKey() error {
 	self := c.self()
 	switch {
-	case c.Gateway.Self == "" || c.Gateway.Self == self:
+	case c.Gateway.RelayPubkey == "" || c.Gateway.RelayPubkey == self:
 		return nil
 	case !c.Ingest.RelayKey.IsSet():
 		return errors.New("gateway.self is the public key of ingest.relay-key, which is not given: give both, or neither")

@@ -26,7 +26,7 @@ func TestSelfIsTheRelaysKey(t *testing.T) {
 		{"only the public part", config.Secret{}, self, false},
 	} {
 		cfg := apiary.DefaultConfig()
-		cfg.Ingest.RelayKey, cfg.Gateway.Self = c.secret, c.self
+		cfg.Ingest.RelayKey, cfg.Gateway.RelayPubkey = c.secret, c.self
 		err := cfg.Validate()
 		require.Equal(t, c.ok, err == nil, c.name)
 		if c.name == "another's" {

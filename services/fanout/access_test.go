@@ -145,7 +145,7 @@ func TestTheHoldEndsWithLost(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
 	n := c.node(func(cfg *Config, _ *Deps) {
-		cfg.AccessTimeout, cfg.AccessHold = 10*time.Millisecond, 100*time.Millisecond
+		cfg.AccessTimeout, cfg.AccessRetryTimeout = 10*time.Millisecond, 100*time.Millisecond
 	})
 	g := n.attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))

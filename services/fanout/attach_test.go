@@ -241,7 +241,7 @@ func TestBadRequestsAreRefused(t *testing.T) {
 func TestTooManyHandles(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
-	g := c.node(func(cfg *Config, _ *Deps) { cfg.MaxHandles = 1 }).attach()
+	g := c.node(func(cfg *Config, _ *Deps) { cfg.MaxSubscriptions = 1 }).attach()
 	g.send(subscribe(1, "hive", chats))
 	g.attached(1)
 	g.send(subscribe(2, "hive", chats))

@@ -137,7 +137,7 @@ type worldLink struct {
 }
 
 func (w *world) newLink() *worldLink {
-	n := w.cell.node(func(cfg *Config, d *Deps) { cfg.Watermark, d.Bus = time.Millisecond, w.bus })
+	n := w.cell.node(func(cfg *Config, d *Deps) { cfg.WatermarkInterval, d.Bus = time.Millisecond, w.bus })
 	l := &worldLink{
 		node: n, g: n.attach(), done: make(chan struct{}),
 		seats: make(map[uint64]*seat), marks: make(map[uint32]position.Cursor),

@@ -100,7 +100,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	shared := partition.Deps{
 		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search,
 		Journal: deps.Search,
-		Metrics: m, Replays: make(chan struct{}, cfg.Replays),
+		Metrics: m, Replays: make(chan struct{}, cfg.MaxReplays),
 	}
 	s := &Service{
 		cfg: cfg, log: deps.Log, bus: deps.Bus, draining: deps.Draining,

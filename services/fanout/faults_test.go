@@ -55,7 +55,7 @@ func (b *gatedBus) Replay(
 func TestAStalledGatewayDelaysNobody(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
-	n := c.node(func(cfg *Config, _ *Deps) { cfg.QueueBytes = 256 << 10 })
+	n := c.node(func(cfg *Config, _ *Deps) { cfg.QueueSize = 256 << 10 })
 	stalled, g := n.attachStalled(), n.attach()
 	stalled.send(subscribe(1, "hive", chats), subscribe(2, "hive", reactions))
 	// Until the stalled one has been attached nothing is owed to it: wait for that without reading.

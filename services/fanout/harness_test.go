@@ -82,7 +82,7 @@ func (c *cell) node(opts ...nodeOption) *node {
 	name := fmt.Sprintf("fanout-%d", c.nodes)
 	c.mu.Unlock()
 	cfg := DefaultConfig()
-	cfg.Partitions, cfg.Watermark, cfg.DrainGrace = testPartitions, 20*time.Millisecond, 0
+	cfg.Partitions, cfg.WatermarkInterval, cfg.DrainGrace = testPartitions, 20*time.Millisecond, 0
 	deps := Deps{Bus: c.bus, Search: c.directory, Log: slog.New(slog.DiscardHandler)}
 	for _, opt := range opts {
 		opt(&cfg, &deps)

@@ -22,7 +22,7 @@ const (
 // gateways do not hear that, because it is frozen or cut off from them, they leave.
 func (s *Service) listen(ctx context.Context) {
 	for heard := time.Now(); ctx.Err() == nil; {
-		asking, cancel := context.WithTimeout(ctx, s.cfg.BusSilence)
+		asking, cancel := context.WithTimeout(ctx, s.cfg.BusTimeout)
 		err := s.bus.Ping(asking)
 		cancel()
 		next := pulse
@@ -34,7 +34,7 @@ func (s *Service) listen(ctx context.Context) {
 			if s.links.bus(false) {
 				s.log.LogAttrs(ctx, slog.LevelInfo, "the bus is back")
 			}
-		case time.Since(heard) >= s.cfg.BusSilence:
+		case time.Since(heard) >= s.cfg.BusTimeout:
 			if s.links.bus(true) {
 				s.log.LogAttrs(ctx, slog.LevelWarn, "the bus is away: gateways may go elsewhere", slog.Any(telemetry.KeyError, err))
 			}

@@ -43,7 +43,7 @@ func TestABusOutOfReachIsTold(t *testing.T) {
 			cfg := bustest.Config()
 			cfg.URL = config.NewSecret("nats://" + proxy.Addr())
 			n := c.node(func(nc *Config, d *Deps) {
-				nc.BusSilence = 300 * time.Millisecond
+				nc.BusTimeout = 300 * time.Millisecond
 				d.Bus = c.server.ConnectWith(t, cfg)
 			})
 			g := n.attach()

@@ -88,7 +88,7 @@ func TestResumeBehindOthers(t *testing.T) {
 func TestWatermarksWaitForTheReplay(t *testing.T) {
 	t.Parallel()
 	c := newCell(t)
-	n := c.node(func(cfg *Config, _ *Deps) { cfg.Replays, cfg.Watermark = 1, time.Millisecond })
+	n := c.node(func(cfg *Config, _ *Deps) { cfg.MaxReplays, cfg.WatermarkInterval = 1, time.Millisecond })
 	busy := n.attach()
 	busy.send(subscribe(1, "hive", chats))
 	busy.attached(1)

@@ -48,7 +48,7 @@ func TestAccessThatEndsWhileNobodyCanBeAsked(t *testing.T) {
 	c := newCell(t)
 	c.directory.turnAt("hive", alice, turn{at: 1000, allowed: true})
 	g := c.node(func(cfg *Config, _ *Deps) {
-		cfg.AccessTimeout, cfg.AccessHold = 10*time.Millisecond, 100*time.Millisecond
+		cfg.AccessTimeout, cfg.AccessRetryTimeout = 10*time.Millisecond, 100*time.Millisecond
 	}).attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)))
 	g.attached(1)

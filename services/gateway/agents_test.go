@@ -114,7 +114,7 @@ func TestAnAttestationIsPassedOn(t *testing.T) {
 // New agents of one address are as many in a minute as attempts to join; who may use the community
 // is not kept from it.
 func TestNewAgentsAreLimited(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.OffenceRate = 0 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.ViolationRate = 0 }))
 	for range 60 {
 		_, f := w.show(openHost, "bot", "bob", "")
 		require.True(t, f.OK)

@@ -129,7 +129,7 @@ func TestTheTimeToAuthenticateIsTheClients(t *testing.T) {
 }
 
 func TestClosedCommunitiesAreForMembers(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.Revalidate = 20 * time.Millisecond }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.RevalidateInterval = 20 * time.Millisecond }))
 	member := nostrtest.PubKey("alice")
 	w.search.set(func() { w.search.onAccess = func(k []byte) bool { return string(k) == string(member[:]) } })
 
@@ -194,7 +194,7 @@ func TestGuestsMayJoinAndNothingElse(t *testing.T) {
 // A community that is closed while strangers are connected loses them, but not those with one good
 // key.
 func TestACommunityThatBecomesClosed(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.Revalidate = 20 * time.Millisecond }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.RevalidateInterval = 20 * time.Millisecond }))
 	member := nostrtest.PubKey("alice")
 	everybody := func([]byte) bool { return true }
 	w.search.set(func() { w.search.onAccess = everybody })

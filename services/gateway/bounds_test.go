@@ -30,7 +30,7 @@ func list(n int, format string) string {
 // A REQ may be large and listen on many channels: together its commands are far more than one
 // message between services may hold. A message that is refused would end the link of everybody.
 func TestWhatOneClientAsksForBreaksNoLink(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxSubValues = 0 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxFilterValues = 0 }))
 	other := w.login(openHost, "bob")
 	other.send(`["REQ","s",{"limit":0}]`)
 	other.eose("s")
@@ -82,7 +82,7 @@ func TestATopicGetsItsOwnPartOfAFilter(t *testing.T) {
 // subscriptions.
 func TestValuesOfAllSubscriptionsAreBounded(t *testing.T) {
 	const refusal = "error: too many values in the filters of all subscriptions"
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxSubValues = 100 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxFilterValues = 100 }))
 	c := w.login(openHost, "alice")
 	c.send(`["REQ","a",{"limit":0,"#h":["x","y"],"#t":[` + list(20, "%d") + `]}]`) // 2 × (16 + 1 + 20)
 	c.eose("a")
@@ -126,7 +126,7 @@ func TestValuesOfOneRequestAreBounded(t *testing.T) {
 
 // However much one client asks for at a time, others are asked about too.
 func TestOneConnectionLeavesQueriesToOthers(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxQueries, c.ConnQueries = 5, 4 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxQueries, c.MaxQueriesPerConn = 5, 4 }))
 	release := make(chan struct{})
 	defer sync.OnceFunc(func() { close(release) })()
 	w.search.set(func() {

@@ -216,7 +216,7 @@ func TestCountsOverHTTP(t *testing.T) {
 }
 
 func TestCallsAreBounded(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxCalls, c.MaxFrame = 1, 100 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxHTTPRequests, c.MaxMessageSize = 1, 100 }))
 	status, answer := w.post("alice", "/count", `[{"search":"`+strings.Repeat("x", 100)+`"}]`)
 	require.Equal(t, http.StatusRequestEntityTooLarge, status)
 	require.JSONEq(t, `{"error":"the body is too large"}`, answer)
@@ -243,7 +243,7 @@ func TestCallsAreBounded(t *testing.T) {
 
 // Clients that send their bodies slowly take no call from others, and are not waited for long.
 func TestSlowBodiesTakeNoCalls(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxCalls = 2 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxHTTPRequests = 2 }))
 	var slow []net.Conn
 	for range 10 {
 		c, err := (&net.Dialer{Timeout: patience}).DialContext(t.Context(), "tcp", w.addr)

@@ -94,7 +94,7 @@ func (r *replayer) publish(env *commonv1.Envelope) {
 func TestExactlyOnceWhateverFanoutDoes(t *testing.T) {
 	const subs, events = 5, 3000
 	// The client's queue is not what is tested here.
-	w := newWorld(t, fanouts(3), with(func(c *gateway.Config) { c.QueueFrames = subs * events }))
+	w := newWorld(t, fanouts(3), with(func(c *gateway.Config) { c.SendQueueFrames = subs * events }))
 	w.linked()
 	var nodes []*replayer
 	for _, f := range w.fanouts {

@@ -27,7 +27,7 @@ type control struct {
 // controlled has a gateway that only hears of revocations, and checks nothing by itself.
 func controlled() (*control, option) {
 	c := &control{messages: make(chan bus.Msg), lost: make(chan struct{})}
-	return c, func(w *world, cfg *gateway.Config) { w.control, cfg.Revalidate = c, 0 }
+	return c, func(w *world, cfg *gateway.Config) { w.control, cfg.RevalidateInterval = c, 0 }
 }
 
 // Listen implements gateway.Control.
@@ -115,7 +115,7 @@ func TestRevocations(t *testing.T) {
 // and has the host asked about again at once.
 func TestArchivedCommunities(t *testing.T) {
 	c, option := controlled()
-	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = 5 * time.Second }))
+	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
 	w.search.set(func() { w.search.onAccess = func([]byte) bool { return true } })
 	member, stranger, elsewhere := w.login(openHost, "bob"), w.dial(openHost), w.login(closedHost, "bob")
 	member.send(`["REQ","s",{"#h":["lobby"]}]`)
@@ -156,7 +156,7 @@ func TestArchivedCommunities(t *testing.T) {
 // the clock.
 func TestLostRevocations(t *testing.T) {
 	c, option := controlled()
-	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = time.Nanosecond }))
+	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = time.Nanosecond }))
 	w.search.set(func() { w.search.onAccess = func([]byte) bool { return true } })
 	bob := nostrtest.PubKey("bob")
 	banned, stranger, other := w.login(openHost, "bob"), w.dial(openHost), w.login(closedHost, "alice")

@@ -128,9 +128,9 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 		waiting  = 100
 	)
 	w := newWorld(t, with(func(c *gateway.Config) {
-		c.QueueFrames = waiting
-		c.AuthTimeout, c.Revalidate, c.PingInterval = 0, 0, 0 // a machine that is busy is not what is tested,
-		c.SlowStrikes, c.WriteTimeout = 600, patience         // nor is how long somebody may be slow
+		c.SendQueueFrames = waiting
+		c.AuthTimeout, c.RevalidateInterval, c.PingInterval = 0, 0, 0 // a machine that is busy is not what is tested,
+		c.SlowStrikes, c.WriteTimeout = 600, patience                 // nor is how long somebody may be slow
 	}))
 	members := make([]*member, clients)
 	joining, ctx := errgroup.WithContext(t.Context())

@@ -58,7 +58,7 @@ func TestHostsAreRememberedForAWhile(t *testing.T) {
 }
 
 func TestHostsAreForgottenInTime(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.HostTTL = time.Millisecond }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.HostCacheTTL = time.Millisecond }))
 	status, _, _ := w.request(http.MethodGet, openHost, "/", nil)
 	require.Equal(t, http.StatusOK, status)
 	w.search.set(func() { delete(w.search.hosts, openHost) })
@@ -108,7 +108,7 @@ func TestRelayInformationSaysWhereWritesAreRestricted(t *testing.T) {
 
 func TestRelayInformationFollowsTheConfiguration(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) {
-		c.MaxFrame, c.MaxSubs, c.Limit, c.CreatedAtWindow = 1000, 3, 7, 0
+		c.MaxMessageSize, c.MaxSubscriptions, c.MaxLimit, c.MaxClockSkew = 1000, 3, 7, 0
 	}))
 	_, _, body := w.request(http.MethodGet, openHost, "/", http.Header{"Accept": {"application/nostr+json"}})
 	require.Contains(t, body, `"max_message_length":1000`)
@@ -119,7 +119,7 @@ func TestRelayInformationFollowsTheConfiguration(t *testing.T) {
 
 func TestRelayInformationOfACommunity(t *testing.T) {
 	owner, self := nostrtest.PubKey("owner"), nostrtest.PubKey("relay").String()
-	w := newWorld(t, with(func(c *gateway.Config) { c.Self, c.Contact = self, nostrtest.PubKey("operator").String() }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.RelayPubkey, c.Contact = self, nostrtest.PubKey("operator").String() }))
 	w.search.set(func() { w.search.hosts[closedHost].Owner, w.search.hosts[closedHost].MinPow = owner[:], 12 })
 	accept := http.Header{"Accept": {"application/nostr+json"}}
 	type document struct {
@@ -149,7 +149,7 @@ func TestRelayInformationOfACommunity(t *testing.T) {
 }
 
 func TestRelayInformationIsRevalidated(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.HostTTL = time.Millisecond }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.HostCacheTTL = time.Millisecond }))
 	ask := func(match string) (int, http.Header, string) {
 		h := http.Header{"Accept": {"application/nostr+json"}}
 		if match != "" {
@@ -179,7 +179,7 @@ func TestRelayInformationIsRevalidated(t *testing.T) {
 }
 
 func TestBlockedNetworks(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.HostTTL = time.Millisecond }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.HostCacheTTL = time.Millisecond }))
 	w.search.set(func() { w.search.hosts[openHost].BlockedNetworks = []string{"192.0.2.0/24", "127.0.0.0/8"} })
 	status, head, want := w.request(http.MethodGet, openHost, "/", nil)
 	require.Equal(t, http.StatusForbidden, status)

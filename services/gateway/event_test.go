@@ -230,7 +230,7 @@ func TestOneOKEach(t *testing.T) {
 
 // A client that sends without reading its OKs is held back, and nobody else is.
 func TestAClientThatDoesNotReadIsHeldBack(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxEvents = 4 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxPendingEvents = 4 }))
 	hold := nostrtest.PubKey("alice")
 	w.ingests[0].answer(func(s *ingestv1.Submission) *ingestv1.Verdict {
 		if string(s.GetPrincipal().GetPubkeys()[0]) == string(hold[:]) {

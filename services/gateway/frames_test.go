@@ -85,7 +85,7 @@ func TestBinaryFramesAreRefused(t *testing.T) {
 }
 
 func TestFramesThatAreTooLarge(t *testing.T) {
-	limit := with(func(c *gateway.Config) { c.MaxFrame = 2000 })
+	limit := with(func(c *gateway.Config) { c.MaxMessageSize = 2000 })
 	ev := nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("x", 5000)))
 	for _, tt := range []struct {
 		name, send string

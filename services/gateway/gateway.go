@@ -144,9 +144,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Gate:               gate,
 		OperatorHosts:      s.bridge.OperatorHosts(),
 		Info: edge.Info{
-			Software: software, Version: deps.Version, PubKey: cfg.Contact, Self: cfg.Self,
-			Wire: cfg.wire(), MaxSubs: cfg.MaxSubs, MaxLimit: cfg.Limit, DefaultLimit: cfg.Limit,
-			CreatedAtWindow: cfg.CreatedAtWindow,
+			Software: software, Version: deps.Version, PubKey: cfg.Contact, Self: cfg.RelayPubkey,
+			Wire: cfg.wire(), MaxSubs: cfg.MaxSubscriptions, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.MaxLimit,
+			CreatedAtWindow: cfg.MaxClockSkew,
 		},
 	}
 	return s, nil

@@ -131,7 +131,7 @@ func TestAHostThatIsTakenAway(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, option := controlled()
-			w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = 5 * time.Second }))
+			w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
 			aliased(w)
 			member, stranger, stays := w.login(aliasHost, "bob"), w.dial(aliasHost), w.login(openHost, "bob")
 			named := func(one *client) bool {
@@ -165,7 +165,7 @@ func TestAHostThatIsTakenAway(t *testing.T) {
 // comes in.
 func TestAReplicaThatIsBehindLetsNobodyIn(t *testing.T) {
 	c, option := controlled()
-	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = 5 * time.Second }))
+	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
 	aliased(w)
 	member, stays := w.login(aliasHost, "bob"), w.login(openHost, "bob")
 	w.search.set(func() {
@@ -183,7 +183,7 @@ func TestAReplicaThatIsBehindLetsNobodyIn(t *testing.T) {
 // A host that has become another community's is not the one that its sockets were opened by.
 func TestAHostThatIsGivenToOthers(t *testing.T) {
 	c, option := controlled()
-	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = 5 * time.Second }))
+	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
 	aliased(w)
 	one := w.login(aliasHost, "bob")
 	w.search.set(func() {
@@ -205,7 +205,7 @@ func TestAHostThatIsTakenWhileSomebodyConnects(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, option := controlled()
-			w := newWorld(t, option, with(func(c *gateway.Config) { c.HostTTL = 5 * time.Second }))
+			w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
 			aliased(w)
 			w.search.set(func() {
 				w.search.hosts[aliasHost].AclVersion = version

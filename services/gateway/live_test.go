@@ -329,7 +329,7 @@ func TestAGapIsSaid(t *testing.T) {
 		c.eose("s")
 	})
 	t.Run("no node for too long", func(t *testing.T) {
-		w := newWorld(t, with(func(c *gateway.Config) { c.LiveWait = 300 * time.Millisecond }))
+		w := newWorld(t, with(func(c *gateway.Config) { c.ResumeTimeout = 300 * time.Millisecond }))
 		c := w.login(openHost, "alice")
 		c.send(`["REQ","s",{"limit":0}]`)
 		c.eose("s")

@@ -77,7 +77,7 @@ func TestWhoIsTooFastIsTold(t *testing.T) {
 // Who sends what is broken is not cut off, but read slowly, and connecting anew is no way out; who
 // sends nothing broken is not concerned, from the same address.
 func TestOffendersAreReadSlowly(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.OffenceRate, c.OffenceBurst = 1, 1 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.ViolationRate, c.ViolationBurst = 1, 1 }))
 	good := w.login(openHost, "alice")
 	for range 2 {
 		c := w.login(openHost, "bob")
@@ -113,7 +113,7 @@ func TestFramesAreReadAtARate(t *testing.T) {
 // Connections of one address that send much share what the address may send; one that sends little
 // does not wait.
 func TestFloodsOfAnAddressAreReadAtARate(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.AddressReadRate, c.AddressReadBurst = 4<<10, 4<<10 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.IPReadRate, c.IPReadBurst = 4<<10, 4<<10 }))
 	c, calm := w.login(openHost, "alice"), w.login(openHost, "bob")
 	flood := time.Now()
 	for range 64 { // 1 KiB each: what each connection may send that has just come, what the address may, and some more

@@ -249,7 +249,7 @@ func TestCloseStopsAQuery(t *testing.T) {
 }
 
 func TestSubscriptionLimit(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxSubs = 3 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxSubscriptions = 3 }))
 	c := w.login(openHost, "alice")
 	for i := range 3 {
 		c.send(fmt.Sprintf(`["REQ","s%d",{"limit":0}]`, i))
@@ -311,7 +311,7 @@ func TestSearchIsRetriedBeforeItAnswered(t *testing.T) {
 }
 
 func TestSearchThatDoesNotAnswer(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.CallTimeout = 100 * time.Millisecond }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.RPCTimeout = 100 * time.Millisecond }))
 	release := make(chan struct{})
 	defer close(release)
 	w.search.set(func() {
@@ -351,7 +351,7 @@ func TestCount(t *testing.T) {
 
 func TestALongHistoryComesWhole(t *testing.T) {
 	const n = 3000
-	w := newWorld(t, with(func(c *gateway.Config) { c.QueueFrames = 20 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.SendQueueFrames = 20 }))
 	var stored []*commonv1.Envelope
 	body := strings.Repeat("x", 500)
 	for i := range n {

@@ -28,8 +28,8 @@ const maxCheckedKeys = 4096
 // once at those that came to be while one was heard.
 func (s *Service) revalidate(ctx context.Context) {
 	var tick <-chan time.Time
-	if s.cfg.Revalidate > 0 {
-		ticker := time.NewTicker(s.cfg.Revalidate)
+	if s.cfg.RevalidateInterval > 0 {
+		ticker := time.NewTicker(s.cfg.RevalidateInterval)
 		defer ticker.Stop()
 		tick = ticker.C
 	}
@@ -173,7 +173,7 @@ func (a *access) refusal(one *session.Session) error {
 
 // access returns which of the keys may use the community, and which are banned from it.
 func (s *Service) access(ctx context.Context, community int64, keys [][]byte, version uint64) (*access, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.RPCTimeout)
 	defer cancel()
 	resp, err := s.search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
 		Community: community, Pubkeys: keys, MinCommunityAclVersion: version,

@@ -92,7 +92,7 @@ func TestDeliveriesOfOneMessage(t *testing.T) {
 // A run that is larger than what may wait for a client ends its subscription, and what was sent
 // before is its beginning.
 func TestARunThatFindsNoRoomIsLagged(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.QueueFrames = 100 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.SendQueueFrames = 100 }))
 	c := w.login(openHost, "alice")
 	c.send(`["REQ","s",{"limit":0}]`)
 	c.eose("s")

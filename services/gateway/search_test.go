@@ -79,7 +79,7 @@ func TestCountsCarryTheirRegisters(t *testing.T) {
 
 // A banned key is refused in an open community too, and loses its connection.
 func TestBannedKeys(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.Revalidate = 20 * time.Millisecond }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.RevalidateInterval = 20 * time.Millisecond }))
 	bob := nostrtest.PubKey("bob")
 	here, other := w.login(openHost, "bob"), w.login(openHost, "alice")
 	w.search.set(func() { w.search.onAccess = func(k []byte) bool { return string(k) != string(bob[:]) } })

@@ -51,7 +51,7 @@ func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			revocations, option := controlled()
-			w := newWorld(t, option, with(func(c *gateway.Config) { c.MaxFrame, c.DrainWindow = 2000, 0 }))
+			w := newWorld(t, option, with(func(c *gateway.Config) { c.MaxMessageSize, c.DrainWindow = 2000, 0 }))
 			answer := make(chan struct{})
 			came := make(chan struct{}, events+1)
 			wait := func() {
@@ -98,7 +98,7 @@ func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 
 // A verdict that does not come keeps nobody for ever.
 func TestAConnectionIsClosedWithoutAVerdict(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxFrame = 2000 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxMessageSize = 2000 }))
 	w.ingests[0].answer(func(*ingestv1.Submission) *ingestv1.Verdict { return nil })
 	c := w.login(openHost, "alice")
 	c.publish(nostrtest.Event(t, "alice"))

@@ -83,7 +83,7 @@ func flood(w *world, env *commonv1.Envelope, done func(sent int) bool) int {
 // A client that does not read loses nothing silently and disturbs nobody: others get everything,
 // and once it reads again it gets what was queued and then CLOSED.
 func TestASlowClientLagsAlone(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.QueueFrames = 50 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.SendQueueFrames = 50 }))
 	slow := w.slowLogin(t, `["REQ","slow",{"limit":0}]`)
 	quick := w.login(openHost, "alice")
 	quick.send(`["REQ","quick",{"limit":0}]`)
@@ -123,7 +123,7 @@ func TestASlowClientLagsAlone(t *testing.T) {
 
 // OKs are never dropped, however full the queue of events is.
 func TestControlFramesAreNotDropped(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.QueueFrames = 20 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.SendQueueFrames = 20 }))
 	slow := w.slowLogin(t, `["REQ","slow",{"limit":0}]`)
 	take(t, w.fanouts[0].subscribed)
 	env := envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 20_000)))
@@ -156,7 +156,7 @@ func TestControlFramesAreNotDropped(t *testing.T) {
 }
 
 func TestAClientThatStaysFullIsDisconnected(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.QueueFrames, c.SlowStrikes = 20, 1 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.SendQueueFrames, c.SlowStrikes = 20, 1 }))
 	slow := w.slowLogin(t, `["REQ","slow",{"limit":0}]`)
 	take(t, w.fanouts[0].subscribed)
 	env := envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 400_000)))
@@ -196,7 +196,7 @@ func TestAStuckClientIsDropped(t *testing.T) {
 
 // What arrives while history is sent is held in bounds.
 func TestTooMuchHeldIsLagged(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.HeldEvents = 10 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.LiveBufferEvents = 10 }))
 	asked, answer := make(chan struct{}), make(chan struct{})
 	w.search.set(func() {
 		w.search.onQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
@@ -279,7 +279,7 @@ func (w *world) bigHistory(n int) {
 // what they asked for waits for them.
 func TestSlowReadersOfHistoryHoldNobodyUp(t *testing.T) {
 	const events = 100
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxQueries, c.QueueBytes = 1, 512<<10 }))
+	w := newWorld(t, with(func(c *gateway.Config) { c.MaxQueries, c.SendQueueSize = 1, 512<<10 }))
 	w.bigHistory(events)
 	var slow []*sluggish
 	for range 2 {
@@ -308,7 +308,7 @@ func TestSlowReadersOfHistoryHoldNobodyUp(t *testing.T) {
 // that.
 func TestWhatWaitsForSlowReadersOfHistoryIsBounded(t *testing.T) {
 	w := newWorld(t, with(func(c *gateway.Config) {
-		c.MaxQueries, c.QueueBytes, c.HistoryBytes = 1, 512<<10, 512<<10
+		c.MaxQueries, c.SendQueueSize, c.HistoryBufferSize = 1, 512<<10, 512<<10
 	}))
 	w.bigHistory(100)
 	s := w.slowLogin(t, `["REQ","live",{"kinds":[1],"limit":0}]`)

@@ -21,46 +21,46 @@ type Config struct {
 
 	RelayKey config.Secret `help:"Secret key in hexadecimal with which the relay signs; self of the gateway is its public key. Without one, what the relay would have to sign is refused or left out; apiary serve makes one in its data directory." placeholder:"HEX"`
 
-	MaxEvent   int           `help:"Largest event in bytes of JSON." default:"524288"`
-	MaxContent int           `help:"Largest content of an event in bytes; 0 is no limit but max-event." default:"262144"`
-	MaxSkew    time.Duration `help:"How far an event's created_at may be from now, either way; 0 is no limit." default:"15m"`
+	MaxEventSize   int           `help:"Largest event in bytes of JSON." default:"524288"`
+	MaxContentSize int           `help:"Largest content of an event in bytes; 0 is no limit but max-event." default:"262144"`
+	MaxClockSkew   time.Duration `help:"How far an event's created_at may be from now, either way; 0 is no limit." default:"15m"`
 
 	AgentsPerOwner       int `help:"Agents that one owner may have in a community (NIP-OA)." default:"100"`
 	AgentFramesPerSecond int `help:"Observer frames (NIP-AO) that one agent may send in a second; further ones are refused as rate-limited. 0 is no limit." default:"100"`
 
-	VerifyWorkers int   `help:"Events verified at once, besides a third as many of more than 16 KiB; 0 is three quarters of the cores." default:"0"`
-	StreamWindow  int   `help:"Submissions of one stream that may wait for their verdicts." default:"1024"`
-	InFlightBytes int64 `help:"Bytes of all submissions that may wait for their verdicts." default:"134217728"`
-	QueueEvents   int   `help:"Verified events that may wait for the batch after the next one." default:"4096"`
-	BatchEvents   int   `help:"Most events in one transaction." default:"1024"`
-	BatchBytes    int   `help:"Most bytes of events in one transaction; fewer where NATS takes only smaller messages (max_payload)." default:"917504"`
+	VerifyWorkers    int   `help:"Events verified at once, besides a third as many of more than 16 KiB; 0 is three quarters of the cores." default:"0"`
+	StreamWindow     int   `help:"Submissions of one stream that may wait for their verdicts." default:"1024"`
+	TotalPendingSize int64 `help:"Bytes of all submissions that may wait for their verdicts." default:"134217728"`
+	QueueEvents      int   `help:"Verified events that may wait for the batch after the next one." default:"4096"`
+	BatchEvents      int   `help:"Most events in one transaction." default:"1024"`
+	BatchSize        int   `help:"Most bytes of events in one transaction; fewer where NATS takes only smaller messages (max_payload)." default:"917504"`
 
 	CommitTimeout time.Duration `help:"Longest time a batch may take, retries included." default:"10s"`
 
-	OutboxAge       time.Duration `help:"Age from which an outbox row is overdue and any replica publishes it." default:"3s"`
-	OutboxInterval  time.Duration `help:"Time between two looks for overdue outbox rows." default:"1s"`
-	JournalKept     time.Duration `help:"How long Postgres keeps a copy of what was published, from which live subscriptions go on when NATS loses its data." default:"2m"`
-	ExpiryInterval  time.Duration `help:"Time between two sweeps of expired events (NIP-40); 0 switches them off." default:"30s"`
-	ModerationKept  time.Duration `help:"How long the log of moderation is kept; the last 500 entries of each community are, however old. 0 keeps all." default:"8760h"`
-	PartitionMonths int           `help:"Monthly table partitions to have ready, the current month included." default:"4"`
+	OutboxAge           time.Duration `help:"Age from which an outbox row is overdue and any replica publishes it." default:"3s"`
+	OutboxInterval      time.Duration `help:"Time between two looks for overdue outbox rows." default:"1s"`
+	JournalKept         time.Duration `help:"How long Postgres keeps a copy of what was published, from which live subscriptions go on when NATS loses its data." default:"2m"`
+	ExpiryInterval      time.Duration `help:"Time between two sweeps of expired events (NIP-40); 0 switches them off." default:"30s"`
+	ModerationRetention time.Duration `help:"How long the log of moderation is kept; the last 500 entries of each community are, however old. 0 keeps all." default:"8760h"`
+	PartitionMonths     int           `help:"Monthly table partitions to have ready, the current month included." default:"4"`
 
 	ChannelsPerMember         int `help:"Channels of a community that one key and its agents may have made; owners and admins of the community may make more. 0 is no limit. The same in every replica, as the next three." default:"500"`
 	ChannelsPerCommunity      int `help:"Channels that a community may have, archived ones included; 0 is no limit." default:"10000"`
 	ConversationsPerMember    int `help:"Conversations (direct messages) of a community that one key and its agents may have opened first; owners and admins of the community may open more. 0 is no limit." default:"1000"`
 	ConversationsPerCommunity int `help:"Conversations (direct messages) that a community may have; 0 is no limit." default:"100000"`
 
-	MaxCommunitiesPerOwner int `help:"Communities that one key can own, archived ones included; 0 is no limit. The same in every replica." default:"100"`
+	CommunitiesPerOwner int `help:"Communities that one key can own, archived ones included; 0 is no limit. The same in every replica." default:"100"`
 
 	JoinTerms          string `help:"Terms of use, in Markdown, that whoever joins with an invite has to accept first; the same in every replica, as the next two. Needs relay-key, which apiary serve has by itself." placeholder:"MARKDOWN"`
 	JoinPrivacy        string `help:"Privacy policy, in Markdown, likewise." placeholder:"MARKDOWN"`
 	JoinAgeAttestation bool   `help:"Whoever joins with an invite has to confirm that they are old enough; likewise."`
 
-	PresenceTTL      time.Duration `name:"presence-ttl" help:"How long a user is present after the gateway that has the connection was heard of last; the same in every replica." default:"3m"`
-	PresenceMaxBytes int64         `help:"Most bytes that the bucket of presence keeps in memory; what does not fit is not recorded." default:"67108864"`
+	PresenceTTL        time.Duration `name:"presence-ttl" help:"How long a user is present after the gateway that has the connection was heard of last; the same in every replica." default:"3m"`
+	PresenceBucketSize int64         `help:"Most bytes that the bucket of presence keeps in memory; what does not fit is not recorded." default:"67108864"`
 
-	StreamReplicas    int   `help:"Copies of each NATS stream: 3 in a NATS cluster, 1 alone." default:"1"`
-	EventsMaxBytes    int64 `help:"Most bytes that the stream of committed events keeps on disk; the oldest go first." default:"8589934592"`
-	EphemeralMaxBytes int64 `help:"Most bytes that the stream of ephemeral events keeps in memory; the oldest go first." default:"268435456"`
+	StreamReplicas      int   `help:"Copies of each NATS stream: 3 in a NATS cluster, 1 alone." default:"1"`
+	EventStreamSize     int64 `help:"Most bytes that the stream of committed events keeps on disk; the oldest go first." default:"8589934592"`
+	EphemeralStreamSize int64 `help:"Most bytes that the stream of ephemeral events keeps in memory; the oldest go first." default:"268435456"`
 }
 
 // maxAgentsPerOwner bounds what the removal of one member costs, which takes its agents with it.
@@ -82,13 +82,13 @@ func (c *Config) Validate() error {
 	}
 	check(c.Partitions > 0, "partitions must be positive")
 	check(c.PresenceTTL >= minPresenceTTL, "presence-ttl must be at least %s, not %s", minPresenceTTL, c.PresenceTTL)
-	check(c.PresenceMaxBytes > 0, "presence-max-bytes must be positive")
+	check(c.PresenceBucketSize > 0, "presence-max-bytes must be positive")
 	if _, err := c.relayKey(); err != nil {
 		errs = append(errs, err)
 	}
-	check(c.MaxEvent > 0, "max-event must be positive")
-	check(c.MaxContent >= 0, "max-content must not be negative")
-	check(c.MaxSkew >= 0, "max-skew must not be negative")
+	check(c.MaxEventSize > 0, "max-event must be positive")
+	check(c.MaxContentSize >= 0, "max-content must not be negative")
+	check(c.MaxClockSkew >= 0, "max-skew must not be negative")
 	check(c.AgentsPerOwner > 0 && c.AgentsPerOwner <= maxAgentsPerOwner, "agents-per-owner must be between 1 and %d",
 		maxAgentsPerOwner)
 	check(c.AgentFramesPerSecond >= 0, "agent-frames-per-second must not be negative")
@@ -96,14 +96,14 @@ func (c *Config) Validate() error {
 	check(c.StreamWindow > 0, "stream-window must be positive")
 	check(c.QueueEvents > 0, "queue-events must be positive")
 	check(c.BatchEvents > 0, "batch-events must be positive")
-	check(c.BatchBytes >= c.MaxEvent, "batch-bytes must be at least max-event (%d), not %d", c.MaxEvent, c.BatchBytes)
-	check(c.InFlightBytes >= int64(c.BatchBytes), "in-flight-bytes must be at least batch-bytes (%d), not %d",
-		c.BatchBytes, c.InFlightBytes)
+	check(c.BatchSize >= c.MaxEventSize, "batch-bytes must be at least max-event (%d), not %d", c.MaxEventSize, c.BatchSize)
+	check(c.TotalPendingSize >= int64(c.BatchSize), "in-flight-bytes must be at least batch-bytes (%d), not %d",
+		c.BatchSize, c.TotalPendingSize)
 	check(c.CommitTimeout > 0, "commit-timeout must be positive")
 	check(c.JournalKept > 0, "journal-kept must be positive")
 	check(c.OutboxAge > 0, "outbox-age must be positive")
 	check(c.OutboxInterval > 0, "outbox-interval must be positive")
-	check(c.MaxCommunitiesPerOwner >= 0, "max-communities-per-owner must not be negative")
+	check(c.CommunitiesPerOwner >= 0, "max-communities-per-owner must not be negative")
 	check(isJoinText(c.JoinTerms), "join-terms must be text of at most %d bytes", policy.MaxJoinText)
 	check(isJoinText(c.JoinPrivacy), "join-privacy must be text of at most %d bytes", policy.MaxJoinText)
 	check(c.ChannelsPerMember >= 0, "channels-per-member must not be negative")
@@ -111,11 +111,11 @@ func (c *Config) Validate() error {
 	check(c.ConversationsPerMember >= 0, "conversations-per-member must not be negative")
 	check(c.ConversationsPerCommunity >= 0, "conversations-per-community must not be negative")
 	check(c.ExpiryInterval >= 0, "expiry-interval must not be negative")
-	check(c.ModerationKept >= 0, "moderation-kept must not be negative")
+	check(c.ModerationRetention >= 0, "moderation-kept must not be negative")
 	check(c.PartitionMonths >= 1 && c.PartitionMonths <= 120, "partition-months must be between 1 and 120")
 	check(c.StreamReplicas >= 1 && c.StreamReplicas <= 5, "stream-replicas must be between 1 and 5")
-	check(c.EventsMaxBytes > 0, "events-max-bytes must be positive")
-	check(c.EphemeralMaxBytes > 0, "ephemeral-max-bytes must be positive")
+	check(c.EventStreamSize > 0, "events-max-bytes must be positive")
+	check(c.EphemeralStreamSize > 0, "ephemeral-max-bytes must be positive")
 	return errors.Join(errs...)
 }
 

@@ -129,7 +129,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		cfg: cfg, log: deps.Log, faults: telemetry.Sampled(deps.Log, faultInterval), tracer: deps.Tracer,
 		metrics: x, now: deps.Now,
 		bus:      deps.Bus,
-		inFlight: semaphore.NewWeighted(cfg.InFlightBytes),
+		inFlight: semaphore.NewWeighted(cfg.TotalPendingSize),
 		draining: make(chan struct{}),
 		left:     make(chan struct{}, 1),
 		doomed:   make(chan struct{}, 1),
@@ -141,17 +141,17 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	joins := cfg.joinPolicy(key)
 	s.store = store.New(deps.DB, cfg.Partitions, store.WithKey(key), store.WithMessageBytes(s.messageBytes),
-		store.WithMaxOwned(cfg.MaxCommunitiesPerOwner), store.WithJoinPolicy(joins), store.WithMost(
+		store.WithMaxOwned(cfg.CommunitiesPerOwner), store.WithJoinPolicy(joins), store.WithMost(
 			policy.Most{Member: cfg.ChannelsPerMember, Community: cfg.ChannelsPerCommunity},
 			policy.Most{Member: cfg.ConversationsPerMember, Community: cfg.ConversationsPerCommunity}),
 		store.WithRevoked(func(ctx context.Context, r store.Revocation) { _ = s.announce(ctx, r) }), // it has logged
 		store.WithPublish(func(ctx context.Context, row *store.Row) { s.publisher.Publish(ctx, row) }))
 	limits := wire.DefaultLimits()
-	limits.Frame = cfg.MaxEvent
+	limits.Frame = cfg.MaxEventSize
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
 		Workers: workers, Large: large, Wire: limits, Now: deps.Now,
-		Policy:  policy.Limits{Content: cfg.MaxContent, Skew: cfg.MaxSkew},
+		Policy:  policy.Limits{Content: cfg.MaxContentSize, Skew: cfg.MaxClockSkew},
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})
 	s.presence = presence.New(presence.Config{TTL: cfg.PresenceTTL, Partitions: cfg.Partitions}, presence.Deps{
@@ -166,7 +166,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.server.Register(func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterDirectoryServiceServer(r, directory.New(directory.Deps{
-			Store: s.store, Announce: s.announce, Drain: s.drainLater, MaxOwned: cfg.MaxCommunitiesPerOwner,
+			Store: s.store, Announce: s.announce, Drain: s.drainLater, MaxOwned: cfg.CommunitiesPerOwner,
 		}))
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterModerationServiceServer(r, moderation.New(s.store, s.now))
@@ -194,7 +194,7 @@ func (s *Service) buildQueues(deps Deps) {
 	})
 	limits := func() commit.Limits {
 		return commit.Limits{
-			Events: s.cfg.BatchEvents, Bytes: min(s.cfg.BatchBytes, s.messageBytes()), Erasures: maxErasures, Topics: maxTopics,
+			Events: s.cfg.BatchEvents, Bytes: min(s.cfg.BatchSize, s.messageBytes()), Erasures: maxErasures, Topics: maxTopics,
 		}
 	}
 	committer := &commit.Committer{
@@ -262,7 +262,7 @@ func (s *Service) messageBytes() int {
 // maxEvent is how many bytes of JSON an event may have. A reply goes in one message with the
 // summary of its thread.
 func (s *Service) maxEvent() int {
-	return min(s.cfg.MaxEvent, s.messageBytes()-policy.SummaryBytes-2*policy.EnvelopeOverhead)
+	return min(s.cfg.MaxEventSize, s.messageBytes()-policy.SummaryBytes-2*policy.EnvelopeOverhead)
 }
 
 // checkRoom refuses an event that would not go in one message with what the relay may sign because

@@ -235,10 +235,10 @@ func (s *Service) sweepOutdated(ctx context.Context, ready func()) error {
 // forgetModeration removes old entries of the log of moderation.
 func (s *Service) forgetModeration(ctx context.Context, ready func()) error {
 	var chores []chore
-	if s.cfg.ModerationKept > 0 {
+	if s.cfg.ModerationRetention > 0 {
 		chores = []chore{{"forget moderation", outdatedPage, func(ctx context.Context) (int, error) {
 			return s.byDatabase(ctx, func(now time.Time) (int, error) {
-				return s.store.ForgetActions(ctx, now.Add(-s.cfg.ModerationKept), outdatedPage)
+				return s.store.ForgetActions(ctx, now.Add(-s.cfg.ModerationRetention), outdatedPage)
 			})
 		}}}
 	}
@@ -267,12 +267,12 @@ func (s *Service) ensureStreams(ctx context.Context, ready func(), b *bus.Bus) e
 			within, cancel := context.WithTimeout(ctx, upkeepTimeout)
 			err := b.EnsureStreams(within, bus.StreamOptions{
 				Replicas: s.cfg.StreamReplicas, Partitions: s.cfg.Partitions,
-				EventsMaxBytes: s.cfg.EventsMaxBytes, EphemeralMaxBytes: s.cfg.EphemeralMaxBytes,
+				EventsMaxBytes: s.cfg.EventStreamSize, EphemeralMaxBytes: s.cfg.EphemeralStreamSize,
 			})
 			if err == nil {
 				err = b.EnsureBucket(within, bus.BucketOptions{
 					Name: subject.BucketPresence, Description: "Who is online: one key for each gateway and public key.",
-					TTL: s.cfg.PresenceTTL, MaxBytes: s.cfg.PresenceMaxBytes, Replicas: s.cfg.StreamReplicas,
+					TTL: s.cfg.PresenceTTL, MaxBytes: s.cfg.PresenceBucketSize, Replicas: s.cfg.StreamReplicas,
 				})
 			}
 			if err == nil {

@@ -56,7 +56,7 @@ func TestStreamsComeBack(t *testing.T) {
 func TestConfig(t *testing.T) {
 	cfg := ingest.DefaultConfig()
 	require.NoError(t, cfg.Validate())
-	bad := ingest.Config{MaxContent: -1, BatchBytes: 5, MaxEvent: 10, ExpiryInterval: -1}
+	bad := ingest.Config{MaxContentSize: -1, BatchSize: 5, MaxEventSize: 10, ExpiryInterval: -1}
 	err := bad.Validate()
 	require.ErrorContains(t, err, "partitions must be positive")
 	require.ErrorContains(t, err, "batch-bytes must be at least max-event (10), not 5")
@@ -81,7 +81,7 @@ func TestWhatIsDueGoesByTheDatabase(t *testing.T) {
 			t.Parallel()
 			h := newHarness(t)
 			r := h.start("one", func(o *options) {
-				o.cfg.ExpiryInterval, o.cfg.MaxSkew = 20*time.Millisecond, 0
+				o.cfg.ExpiryInterval, o.cfg.MaxClockSkew = 20*time.Millisecond, 0
 				o.now = func() time.Time { return time.Now().Add(off) }
 			})
 			community := h.community(r, "one.example", open)

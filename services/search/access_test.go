@@ -192,7 +192,7 @@ func TestResolveCommunity(t *testing.T) {
 // What is said of a key whose attestation ends, or a ban of it or of its owner, is said until then.
 func TestAccessSaysHowLongItHolds(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.AccessWait = 50 * time.Millisecond
+	cfg.ReplicaLagTimeout = 50 * time.Millisecond
 	s, db := newService(t, cfg)
 	c := serve(t, s)
 	owner := nostrtest.PubKey("owner")

@@ -11,9 +11,9 @@ import (
 func TestConfig(t *testing.T) {
 	cfg := DefaultConfig()
 	require.NoError(t, cfg.Validate())
-	require.Equal(t, 500, cfg.Limit)
+	require.Equal(t, 500, cfg.MaxLimit)
 
-	bad := Config{Limit: maxLimit + 1}
+	bad := Config{MaxLimit: maxLimit + 1}
 	err := bad.Validate()
 	require.ErrorContains(t, err, "limit must be at most 10000, not 10001")
 	for _, name := range []string{

@@ -267,7 +267,7 @@ func addCondition(tags []nostr.TagCondition, name byte, values []string) []nostr
 // limit, and count the same.
 func TestQueryEqualsMatch(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.Limit = 8
+	cfg.MaxLimit = 8
 	narrow, db := newService(t, cfg)
 	wide, err := New(DefaultConfig(), Deps{DB: narrow.db, Now: narrow.now})
 	require.NoError(t, err)

@@ -56,5 +56,5 @@ func (s *Service) moderation(
 	if list != searchv1.ModerationList_MODERATION_LIST_REPORTED_EVENTS {
 		return nil, fault.New(fault.Invalid, "no such list")
 	}
-	return s.store.Reported(ctx, community, actor, s.now().Unix(), s.cfg.AnswerBytes)
+	return s.store.Reported(ctx, community, actor, s.now().Unix(), s.cfg.MaxResponseSize)
 }

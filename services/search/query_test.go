@@ -46,7 +46,7 @@ func TestQueryStreamsBoundedResponses(t *testing.T) {
 
 func TestQueryBytesOfAnAnswer(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.AnswerBytes = 100_000
+	cfg.MaxResponseSize = 100_000
 	s, db := newService(t, cfg)
 	c := serve(t, s)
 	community := db.Community(t, "open")
@@ -68,7 +68,7 @@ func TestQueryBytesOfAnAnswer(t *testing.T) {
 		read(t, c, queryFor(community, principal(), alice, nostr.Filter{Kinds: []nostr.Kind{30}})),
 		"filters share them")
 
-	cfg.AnswerBytes = 1
+	cfg.MaxResponseSize = 1
 	s, err := New(cfg, Deps{DB: s.db})
 	require.NoError(t, err)
 	require.Equal(t, raws(large[0]), read(t, serve(t, s), queryFor(community, principal(), alice)), "at least one event")
@@ -83,7 +83,7 @@ func byOrder(a, b *nostr.Event) int {
 
 func TestQueryLimits(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.Limit = 5
+	cfg.MaxLimit = 5
 	s, db := newService(t, cfg)
 	c := serve(t, s)
 	community := db.Community(t, "open")
@@ -224,7 +224,7 @@ func at(sec int64) *int64 { return &sec }
 
 func TestCountRefusesWhatIsTooMuch(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.CountLimit = 5
+	cfg.MaxCount = 5
 	s, db := newService(t, cfg)
 	c := serve(t, s)
 	community := db.Community(t, "open")

@@ -64,7 +64,7 @@ func (s *Service) ListReports(
 	}
 	list, err := queue(ctx, s, req,
 		func(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]store.Report, error) {
-			return s.store.Reports(ctx, community, actor, s.now().Unix(), s.cfg.AnswerBytes, status, limit)
+			return s.store.Reports(ctx, community, actor, s.now().Unix(), s.cfg.MaxResponseSize, status, limit)
 		})
 	if err != nil {
 		return nil, err

@@ -104,7 +104,7 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 // what others have reported stays in both lists, and a ban takes the flood out of them.
 func TestNobodyCrowdsOutReports(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.AnswerBytes = 4 << 20
+	cfg.MaxResponseSize = 4 << 20
 	s, db := newService(t, cfg)
 	serve(t, s)
 	alice, mallory, bot := nostrtest.PubKey("alice"), nostrtest.PubKey("mallory"), nostrtest.PubKey("bot")

@@ -75,7 +75,7 @@ func (s *Service) query(
 }
 
 // share is how many bytes of raw JSON each of so many filters may have.
-func (s *Service) share(filters int) int64 { return s.cfg.AnswerBytes / int64(max(filters, 1)) }
+func (s *Service) share(filters int) int64 { return s.cfg.MaxResponseSize / int64(max(filters, 1)) }
 
 // fills returns whether the answer to one of so many filters has used up its share, so that others
 // may have been left out.
@@ -119,9 +119,9 @@ func join(found [][]store.Event, rest iter.Seq[*store.Event]) iter.Seq[*store.Ev
 // limit returns how many events a filter may have.
 func (s *Service) limit(f *nostr.Filter) int {
 	if f.Limit == nil {
-		return s.cfg.Limit
+		return s.cfg.MaxLimit
 	}
-	return min(*f.Limit, s.cfg.Limit)
+	return min(*f.Limit, s.cfg.MaxLimit)
 }
 
 // merge yields the events of answers, each of them newest first, newest first and each event once.
@@ -204,7 +204,7 @@ func (s *Service) estimate(
 	ctx context.Context, r access.Reader, f *nostr.Filter, offset int,
 ) (*searchv1.CountResponse, error) {
 	var registers hll.Registers
-	tooMany := s.cfg.CountLimit + 1
+	tooMany := s.cfg.MaxCount + 1
 	n := 0
 	if p, ok := plan.Authors(f, r, tooMany); ok {
 		var err error
@@ -223,7 +223,7 @@ var errTooMany = fault.New(fault.Restricted, "count filter requires narrower con
 
 // count counts the distinct events that filters match.
 func (s *Service) count(ctx context.Context, r access.Reader, filters []*nostr.Filter) (int, error) {
-	tooMany := s.cfg.CountLimit + 1
+	tooMany := s.cfg.MaxCount + 1
 	build := plan.Count
 	if len(filters) > 1 {
 		build = plan.IDs

@@ -92,7 +92,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	return &Service{
 		cfg: cfg, db: deps.DB, log: deps.Log, now: deps.Now, store: st,
-		directory: directory.New(st, cfg.AccessWait),
+		directory: directory.New(st, cfg.ReplicaLagTimeout),
 		places:    semaphore.NewWeighted(cfg.MaxRequests),
 		questions: semaphore.NewWeighted(cfg.MaxRequests),
 		hosts:     semaphore.NewWeighted(cfg.MaxRequests),

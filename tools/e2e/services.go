@@ -51,7 +51,7 @@ func (c *Cluster) settings(address string) apiary.Config {
 	}
 	cfg.Gateway.AuthTimeout = patience
 	cfg.Ingest.RelayKey = config.NewSecret(nostrtest.Key(RelayKey).Hex())
-	cfg.Gateway.Self = nostrtest.PubKey(RelayKey).String()
+	cfg.Gateway.RelayPubkey = nostrtest.PubKey(RelayKey).String()
 	cfg.Gateway.OperatorHosts = []string{OperatorHost}
 	cfg.Gateway.OperatorKeys = []string{nostrtest.PubKey(OperatorKey).String()}
 	cfg.Ingest.JoinTerms, cfg.Ingest.JoinAgeAttestation = c.joinTerms, c.joinTerms != ""
