@@ -1,0 +1,101 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+)
+
+const (
+	// maxFrameBytes is the maximum size of one frame from the relay.
+	maxFrameBytes = 16 << 20
+	// maxBufferBytes is the maximum size of an HTTP response, a subscription's stored events, or its
+	// unread frames.
+	maxBufferBytes = 64 << 20
+)
+
+// Config describes a relay and the identity to use with it.
+type Config struct {
+	// URL is the relay's ws://, wss://, http:// or https:// URL. Its host selects the community.
+	// Required.
+	URL string
+	// Addr, if set, is the host:port to connect to instead of the URL's host or an HTTP proxy.
+	Addr string
+	// DialContext, if set, opens TCP connections in place of a default [net.Dialer].
+	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// Key signs authentication events. A client without a key is anonymous.
+	Key *nostr.SecretKey
+	// Attestation, if set, is the NIP-OA tag that identifies Key as another key's agent. It is added
+	// to every authentication event.
+	Attestation nostr.Tag
+
+	// OnNotice, if set, is called with each NOTICE that a Client receives. It must not block.
+	OnNotice func(message string)
+	// OnInvalid, if set, is called for each malformed frame or forged event that a Client or
+	// HTTPClient discards. It may be called concurrently and must not block.
+	OnInvalid func(err error)
+}
+
+func (c Config) transport() *http.Transport {
+	dial := c.DialContext
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	t := &http.Transport{
+		IdleConnTimeout: 30 * time.Second,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return dial(ctx, network, cmp.Or(c.Addr, addr))
+		},
+	}
+	if c.Addr == "" {
+		t.Proxy = http.ProxyFromEnvironment
+	}
+	return t
+}
+
+// signAuth signs a NIP-42 or NIP-98 authentication event.
+func (c Config) signAuth(kind nostr.Kind, tags nostr.Tags) (*nostr.Event, error) {
+	if c.Key == nil {
+		return nil, errors.New("sign authentication event: Config.Key is not set")
+	}
+	if c.Attestation != nil {
+		tags = append(tags, c.Attestation)
+	}
+	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Tags: tags}
+	if err := event.Sign(c.Key); err != nil {
+		return nil, fmt.Errorf("sign authentication event: %w", err)
+	}
+	return event, nil
+}
+
+// AuthEvent returns the signed NIP-42 response to a challenge.
+func (c Config) AuthEvent(challenge string) (*nostr.Event, error) {
+	return c.signAuth(nostr.KindAuth, nostr.Tags{{"relay", c.URL}, {"challenge", challenge}})
+}
+
+// Event is a verified event received from the relay.
+type Event struct {
+	*nostr.Event
+	// Raw is the event's JSON, exactly as the relay sent it.
+	Raw []byte
+}
+
+// verify decodes an event and checks its ID and signature. Failures go to OnInvalid.
+func (c Config) verify(raw []byte) (Event, bool) {
+	event, err := wire.DecodeEvent(raw, wire.DefaultLimits())
+	if err == nil {
+		err = event.Verify()
+	}
+	if err != nil && c.OnInvalid != nil {
+		c.OnInvalid(fmt.Errorf("invalid event %.200q: %w", raw, err))
+	}
+	return Event{Event: event, Raw: raw}, err == nil
+}

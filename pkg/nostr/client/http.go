@@ -1,0 +1,168 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Authorization returns the NIP-98 Authorization header for one request to an absolute URL. Pass a
+// nil body for a request that has none. Apiary accepts each header once, within 60 seconds.
+func (c Config) Authorization(method, url string, body []byte) (string, error) {
+	// Without the nonce, two identical requests in the same second would look like a replay.
+	tags := nostr.Tags{{"u", url}, {"method", method}, {"nonce", rand.Text()}}
+	if body != nil {
+		sum := sha256.Sum256(body)
+		tags = append(tags, nostr.Tag{"payload", hex.EncodeToString(sum[:])})
+	}
+	event, err := c.signAuth(nostr.KindHTTPAuth, tags)
+	if err != nil {
+		return "", err
+	}
+	return "Nostr " + base64.StdEncoding.EncodeToString(event.AppendJSON(nil)), nil
+}
+
+// HTTPClient calls a relay's HTTP API and signs each request with Config.Key, if set (NIP-98). It
+// has no timeout other than the request's context. It is safe for concurrent use.
+type HTTPClient struct {
+	cfg  Config
+	http *http.Client
+}
+
+// NewHTTP returns an HTTPClient. It treats a ws:// or wss:// URL as http:// or https://.
+func NewHTTP(cfg Config) *HTTPClient {
+	if rest, ok := strings.CutPrefix(cfg.URL, "ws"); ok {
+		cfg.URL = "http" + rest
+	}
+	return &HTTPClient{cfg: cfg, http: &http.Client{
+		Transport: cfg.transport(),
+		// A token is valid for one URL and must not leak to another.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+}
+
+// Close closes idle connections.
+func (c *HTTPClient) Close() { c.http.CloseIdleConnections() }
+
+// URL returns the absolute URL for path, which starts with a slash and may include a query.
+func (c *HTTPClient) URL(path string) string { return strings.TrimSuffix(c.cfg.URL, "/") + path }
+
+// Response is an HTTP response whose body has been read.
+type Response struct {
+	StatusCode int
+	Header     http.Header
+	Body       []byte
+}
+
+// Do sends a request and returns the response, whatever its status. header and body may be nil.
+// Redirects are not followed. A response body over 64 MiB yields ErrOverflow.
+func (c *HTTPClient) Do(ctx context.Context, method, path string, header http.Header, body []byte) (Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.URL(path), bytes.NewReader(body))
+	if err != nil {
+		return Response{}, err
+	}
+	maps.Copy(req.Header, header)
+	if c.cfg.Key != nil {
+		token, err := c.cfg.Authorization(method, req.URL.String(), body)
+		if err != nil {
+			return Response{}, err
+		}
+		req.Header.Set("Authorization", token)
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return Response{}, err
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxBufferBytes+1))
+	if err != nil {
+		return Response{}, fmt.Errorf("read response: %w", err)
+	}
+	if len(data) > maxBufferBytes {
+		return Response{}, ErrOverflow
+	}
+	return Response{StatusCode: resp.StatusCode, Header: resp.Header, Body: data}, nil
+}
+
+// Call sends a JSON body, which may be nil, and decodes a 2xx JSON response into result. An error
+// response of the form {"error": reason} is a *RejectedError, wrapped with ErrAuth for status 401.
+// Any other response is a *StatusError.
+func (c *HTTPClient) Call(ctx context.Context, method, path string, body []byte, result any) error {
+	var header http.Header
+	if body != nil {
+		header = http.Header{"Content-Type": {"application/json"}}
+	}
+	resp, err := c.Do(ctx, method, path, header, body)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode >= http.StatusMultipleChoices {
+		return responseError(resp)
+	}
+	if err := json.Unmarshal(resp.Body, result); err != nil {
+		return fmt.Errorf("decode response: %w", err)
+	}
+	return nil
+}
+
+func responseError(resp Response) error {
+	var body struct {
+		Error string `json:"error"`
+	}
+	if json.Unmarshal(resp.Body, &body) != nil || body.Error == "" {
+		return &StatusError{resp}
+	}
+	rejected := &RejectedError{Message: body.Error, StatusCode: resp.StatusCode}
+	if resp.StatusCode == http.StatusUnauthorized {
+		return fmt.Errorf("%w: %w", ErrAuth, rejected)
+	}
+	return rejected
+}
+
+// Publish is like [Client.Publish] but uses POST /events.
+func (c *HTTPClient) Publish(ctx context.Context, event *nostr.Event) (string, error) {
+	var verdict struct {
+		Accepted bool   `json:"accepted"`
+		Message  string `json:"message"`
+	}
+	if err := c.Call(ctx, http.MethodPost, "/events", event.AppendJSON(nil), &verdict); err != nil {
+		return "", err
+	}
+	if !verdict.Accepted {
+		return "", &RejectedError{Message: verdict.Message, StatusCode: http.StatusOK}
+	}
+	return verdict.Message, nil
+}
+
+// Query is like [Client.Query] but uses POST /query.
+func (c *HTTPClient) Query(ctx context.Context, filters ...nostr.Filter) ([]Event, error) {
+	body := []byte{'['}
+	for i := range filters {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		body = filters[i].AppendJSON(body)
+	}
+	var results []json.RawMessage
+	if err := c.Call(ctx, http.MethodPost, "/query", append(body, ']'), &results); err != nil {
+		return nil, err
+	}
+	var events []Event
+	for _, raw := range results {
+		if event, ok := c.cfg.verify(raw); ok {
+			events = append(events, event)
+		}
+	}
+	return events, nil
+}
