@@ -1,8 +1,6 @@
 package gateway_test
 
 import (
-	"context"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,47 +11,19 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// agents answers attestations as the test says, and remembers them.
-type agents struct {
-	ingestv1.UnimplementedAgentServiceServer
-
-	mu    sync.Mutex
-	err   error                     // guarded by mu
-	asked []*ingestv1.AttestRequest // guarded by mu
-}
-
-func (a *agents) Attest(_ context.Context, req *ingestv1.AttestRequest) (*ingestv1.AttestResponse, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.asked = append(a.asked, req)
-	if a.err != nil {
-		return nil, a.err
-	}
-	return &ingestv1.AttestResponse{AclVersion: 9}, nil
-}
-
-// set says what is answered from now on, and returns what was asked until then.
-func (a *agents) set(err error) []*ingestv1.AttestRequest {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	asked := a.asked
-	a.err, a.asked = err, nil
-	return asked
-}
-
 // show connects as an agent and shows whose it is.
-func (w *world) show(host, agent, owner, conditions string) (*client, wire.RelayFrame) {
-	w.tb.Helper()
+func show(gw *gatewaytest.Harness, host, agent, owner, conditions string) (*gatewaytest.Client, wire.RelayFrame) {
+	gw.TB.Helper()
 	tag, err := auth.Attest(nostrtest.Key(owner), nostrtest.PubKey(agent), conditions)
-	require.NoError(w.tb, err)
-	c := w.dial(host)
-	ev := nostrtest.Auth(w.tb, agent, c.challenge, "ws://"+host+"/", time.Now().Unix(), nostrtest.Tag(tag...))
-	c.send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
-	return c, c.expect(wire.LabelOK)
+	require.NoError(gw.TB, err)
+	c := gw.Dial(host)
+	ev := nostrtest.Auth(gw.TB, agent, c.Challenge, "ws://"+host+"/", time.Now().Unix(), nostrtest.Tag(tag...))
+	c.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
+	return c, c.Expect(wire.LabelOK)
 }
 
 // Whatever becomes of an attestation, a key that may use the community without it does, unless its
@@ -78,12 +48,12 @@ func TestWhatComesOfAnAttestation(t *testing.T) {
 		"remembered": {nil, "", "restricted: not a relay member"}, // search lets nobody in here
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.agents.set(c.err)
-			_, f := w.show(openHost, "bot", "bob", "")
+			gw := gatewaytest.New(t)
+			gw.Agents.Reset(c.err)
+			_, f := show(gw, gatewaytest.OpenHost, "bot", "bob", "")
 			require.Equal(t, c.open, f.Message)
 			require.Equal(t, c.open == "", f.OK)
-			_, f = w.show(closedHost, "bot", "bob", "")
+			_, f = show(gw, gatewaytest.ClosedHost, "bot", "bob", "")
 			require.False(t, f.OK)
 			require.Equal(t, c.shut, f.Message)
 		})
@@ -93,71 +63,71 @@ func TestWhatComesOfAnAttestation(t *testing.T) {
 // An agent is asked about by a state in which its attestation counts, and what it has shown is
 // passed on as it is.
 func TestAnAttestationIsPassedOn(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	bot, bob := nostrtest.PubKey("bot"), nostrtest.PubKey("bob")
-	_, f := w.show(openHost, "bot", "bob", "kind=9&created_at<4294967295")
+	_, f := show(gw, gatewaytest.OpenHost, "bot", "bob", "kind=9&created_at<4294967295")
 	require.True(t, f.OK)
-	asked := w.agents.set(nil)
+	asked := gw.Agents.Reset(nil)
 	require.Len(t, asked, 1)
 	require.Equal(t, bot[:], asked[0].GetAgent())
 	require.Equal(t, bob[:], asked[0].GetOwner())
-	require.Equal(t, int64(openCommunity), asked[0].GetCommunity())
+	require.Equal(t, int64(gatewaytest.OpenCommunity), asked[0].GetCommunity())
 	require.Equal(t, int64(4294967295), asked[0].GetUntil().GetSeconds())
-	w.search.set(func() { require.Equal(t, uint64(9), w.search.leastVersion) })
+	gw.Search.WithLock(func() { require.Equal(t, uint64(9), gw.Search.MinACLVersion) })
 
-	_, f = w.show(openHost, "bot", "bob", "created_at<5")
+	_, f = show(gw, gatewaytest.OpenHost, "bot", "bob", "created_at<5")
 	require.True(t, f.OK, "what does not hold is none")
-	w.login(openHost, "bot")
-	require.Empty(t, w.agents.set(nil))
+	gw.Login(gatewaytest.OpenHost, "bot")
+	require.Empty(t, gw.Agents.Reset(nil))
 }
 
 // New agents of one address are as many in a minute as attempts to join; who may use the community
 // is not kept from it.
 func TestNewAgentsAreLimited(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.ViolationRate = 0 }))
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.ViolationRate = 0 }))
 	for range 60 {
-		_, f := w.show(openHost, "bot", "bob", "")
+		_, f := show(gw, gatewaytest.OpenHost, "bot", "bob", "")
 		require.True(t, f.OK)
 	}
-	require.Len(t, w.agents.set(nil), 60)
+	require.Len(t, gw.Agents.Reset(nil), 60)
 	var f wire.RelayFrame
 	for range 60 { // one a second is given back meanwhile
-		if _, f = w.show(closedHost, "bot", "bob", ""); f.Message != "restricted: not a relay member" {
+		if _, f = show(gw, gatewaytest.ClosedHost, "bot", "bob", ""); f.Message != "restricted: not a relay member" {
 			break
 		}
 	}
 	require.Equal(t, "rate-limited: too many agents are new here, try again in a minute", f.Message)
-	_, f = w.show(openHost, "bot", "bob", "")
+	_, f = show(gw, gatewaytest.OpenHost, "bot", "bob", "")
 	require.True(t, f.OK)
 }
 
 // An agent's quota is of all that is kept, gift wraps included, which are signed by keys that are
 // thrown away.
 func TestAgentsHaveAQuotaOfEvents(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.AgentEventsPerMinute = 2 }))
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AgentEventsPerMinute = 2 }))
 	bot, wrapper := nostrtest.PubKey("bot"), nostrtest.PubKey("wrapper")
-	w.search.set(func() {
-		w.search.owners = map[string]nostr.PubKey{
+	gw.Search.WithLock(func() {
+		gw.Search.Owners = map[string]nostr.PubKey{
 			string(bot[:]): nostrtest.PubKey("bob"), string(wrapper[:]): nostrtest.PubKey("bob"),
 		}
 	})
-	say := func(c *client, author string, kind nostr.Kind) string {
+	say := func(c *gatewaytest.Client, author string, kind nostr.Kind) string {
 		ev := nostrtest.Event(t, author, nostrtest.Kind(kind))
-		c.publish(ev)
-		return c.expect(wire.LabelOK).Message
+		c.Publish(ev)
+		return c.Expect(wire.LabelOK).Message
 	}
 	const exceeded = "rate-limited: quota exceeded; retry in "
 	for agent, kind := range map[string]nostr.Kind{"bot": nostr.KindText, "wrapper": nostr.KindGiftWrap} {
-		c, author := w.login(openHost, agent), agent
+		c, author := gw.Login(gatewaytest.OpenHost, agent), agent
 		if kind == nostr.KindGiftWrap {
 			author = "thrown away"
 		}
 		require.Empty(t, say(c, author, kind))
 		require.Empty(t, say(c, author, kind))
 		require.Contains(t, say(c, author, kind), exceeded)
-		require.Contains(t, say(w.login(openHost, agent), author, kind), exceeded, "over all connections")
+		require.Contains(t, say(gw.Login(gatewaytest.OpenHost, agent), author, kind), exceeded, "over all connections")
 		require.Empty(t, say(c, agent, nostr.KindTyping), "what is not kept does not count")
 	}
-	c := w.login(openHost, "alice", "bot")
+	c := gw.Login(gatewaytest.OpenHost, "alice", "bot")
 	require.Empty(t, say(c, "thrown away", nostr.KindGiftWrap), "who sends it is the first key of the connection")
 }

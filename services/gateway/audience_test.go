@@ -9,15 +9,16 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 // Filters that name kinds that are not for everybody have to say that the reader's own are wanted,
 // in every kind of request; others are answered, and what is not for the reader is not in the
 // answer.
 func TestFiltersForTheEventsOfOthersAreRefused(t *testing.T) {
-	w := newWorld(t)
-	w.stores(snapshot(10, 10))
-	c := w.login(openHost, "alice")
+	gw := gatewaytest.New(t)
+	gw.SetHistory(gatewaytest.Snapshot(10, 10))
+	c := gw.Login(gatewaytest.OpenHost, "alice")
 	alice, bob := nostrtest.PubKey("alice").String(), nostrtest.PubKey("bob").String()
 	const byP = "p-gated events require #p matching your pubkey"
 	for _, tt := range []struct{ filters, why string }{
@@ -31,21 +32,21 @@ func TestFiltersForTheEventsOfOthersAreRefused(t *testing.T) {
 		{`{"kinds":[30174],"authors":["` + bob + `"]}`, "agent-engram reads require authors=[self] or #p=[self]"},
 	} {
 		for _, verb := range []string{"REQ", "COUNT"} {
-			c.send(fmt.Sprintf(`[%q,"s",%s]`, verb, tt.filters))
-			require.Equal(t, "restricted: "+tt.why, c.expect(wire.LabelClosed).Message, tt.filters)
+			c.Send(fmt.Sprintf(`[%q,"s",%s]`, verb, tt.filters))
+			require.Equal(t, "restricted: "+tt.why, c.Expect(wire.LabelClosed).Message, tt.filters)
 		}
 		for _, path := range []string{"/query", "/count"} {
-			status, answer := w.post("alice", path, "["+tt.filters+"]")
+			status, answer := gw.Post("alice", path, "["+tt.filters+"]")
 			require.Equal(t, http.StatusForbidden, status, tt.filters)
 			require.JSONEq(t, `{"error":"restricted: `+tt.why+`"}`, answer)
 		}
 	}
-	require.Empty(t, w.search.asked())
+	require.Empty(t, gw.Search.Queries())
 	for _, filters := range []string{
 		`{}`, `{"kinds":[44100],"#p":["` + alice + `"]}`, `{"kinds":[1059],"ids":["` + bob + `"]}`,
 		`{"kinds":[30300],"authors":["` + alice + `"]}`, `{"kinds":[1,30300]}`, `{"kinds":[4]}`,
 	} {
-		c.send(`["REQ","s",` + filters + `]`)
-		c.eose("s")
+		c.Send(`["REQ","s",` + filters + `]`)
+		c.ExpectEOSE("s")
 	}
 }

@@ -8,146 +8,102 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
-
-// control is the bus as the gateway hears it.
-type control struct {
-	messages chan bus.Msg
-	lost     chan struct{}
-}
-
-// controlled has a gateway that only hears of revocations, and checks nothing by itself.
-func controlled() (*control, option) {
-	c := &control{messages: make(chan bus.Msg), lost: make(chan struct{})}
-	return c, func(w *world, cfg *gateway.Config) { w.control, cfg.RevalidateInterval = c, 0 }
-}
-
-// Listen implements gateway.Control.
-func (c *control) Listen(
-	ctx context.Context, pattern string, handle func(context.Context, bus.Msg), resync func(context.Context),
-) error {
-	if pattern != subject.AllControl {
-		return context.Canceled
-	}
-	for {
-		select {
-		case m := <-c.messages:
-			handle(ctx, m)
-		case <-c.lost:
-			resync(ctx)
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
-func (c *control) revoke(t *testing.T, community int64, r *busv1.Revocation) {
-	t.Helper()
-	data, err := proto.Marshal(r)
-	require.NoError(t, err)
-	c.messages <- bus.Msg{Subject: subject.Control(community), Data: data}
-}
-
-// handled returns when the gateway is done with all messages before.
-func (c *control) handled(community int64) {
-	c.messages <- bus.Msg{Subject: subject.Control(community), Data: []byte("nonsense")}
-}
-
-func alive(c *client) {
-	c.send(`["COUNT","alive",{}]`)
-	for c.next().Label != wire.LabelCount { // what was on its way comes first
-	}
-}
 
 // TestRevocations has messages about keys: they close the sockets of those keys in that community,
 // if search agrees.
 func TestRevocations(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option)
-	w.search.set(func() { w.search.onAccess = func([]byte) bool { return true } })
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option)
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
-	banned, twice, both := w.login(openHost, "bob"), w.login(openHost, "bob"), w.login(openHost, "bob", "alice")
-	other, elsewhere := w.login(openHost, "alice"), w.login(closedHost, "bob")
-	banned.send(`["REQ","s",{"#h":["lobby"]}]`)
-	banned.expect(wire.LabelEOSE)
+	banned, twice, both := gw.Login(gatewaytest.OpenHost, "bob"), gw.Login(gatewaytest.OpenHost, "bob"),
+		gw.Login(gatewaytest.OpenHost, "bob", "alice")
+	other, elsewhere := gw.Login(gatewaytest.OpenHost, "alice"), gw.Login(gatewaytest.ClosedHost, "bob")
+	banned.Send(`["REQ","s",{"#h":["lobby"]}]`)
+	banned.Expect(wire.LabelEOSE)
 	message := &busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7}
 
-	c.revoke(t, openCommunity, message) // of a ban that was lifted meanwhile
-	c.handled(openCommunity)
-	alive(banned)
+	c.Revoke(t, gatewaytest.OpenCommunity, message) // of a ban that was lifted meanwhile
+	c.Flush(gatewaytest.OpenCommunity)
+	banned.ExpectOpen()
 
-	w.search.set(func() { w.search.onAccess = func(k []byte) bool { return string(k) != string(bob[:]) } })
-	c.revoke(t, openCommunity, &busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: alice[:]}, AclVersion: 7})
-	c.handled(openCommunity)
-	alive(banned) // nobody has said anything about bob
-	c.revoke(t, openCommunity, message)
-	f := banned.expect(wire.LabelClosed)
+	gw.Search.WithLock(func() { gw.Search.Allow = func(k []byte) bool { return string(k) != string(bob[:]) } })
+	c.Revoke(t, gatewaytest.OpenCommunity,
+		&busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: alice[:]}, AclVersion: 7})
+	c.Flush(gatewaytest.OpenCommunity)
+	banned.ExpectOpen() // nobody has said anything about bob
+	c.Revoke(t, gatewaytest.OpenCommunity, message)
+	f := banned.Expect(wire.LabelClosed)
 	require.Equal(t, "s", f.SubID)
 	require.Equal(t, "blocked: you are banned from this community", f.Message)
-	require.Equal(t, f.Message, banned.expect(wire.LabelNotice).Message)
-	code, reason := banned.closed()
+	require.Equal(t, f.Message, banned.Expect(wire.LabelNotice).Message)
+	code, reason := banned.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 	require.Equal(t, "blocked: you are banned from this community", reason)
-	code, _ = twice.closed()
+	code, _ = twice.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
-	w.search.set(func() { require.EqualValues(t, 7, w.search.leastVersion, "a replica that is behind must not answer") })
-	for _, c := range []*client{both, other, elsewhere} {
-		alive(c)
+	gw.Search.WithLock(func() {
+		require.EqualValues(t, 7, gw.Search.MinACLVersion, "a replica that is behind must not answer")
+	})
+	for _, c := range []*gatewaytest.Client{both, other, elsewhere} {
+		c.ExpectOpen()
 	}
 
 	// A banned key is told at once, and cannot stay.
-	again := w.dial(openHost)
-	again.auth("bob")
-	require.Equal(t, "blocked: you are banned from this community", again.expect(wire.LabelOK).Message)
-	code, _ = again.closed()
+	again := gw.Dial(gatewaytest.OpenHost)
+	again.Auth("bob")
+	require.Equal(t, "blocked: you are banned from this community", again.Expect(wire.LabelOK).Message)
+	code, _ = again.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 }
 
 // TestArchivedCommunities closes everybody's sockets, also of who has no key yet, if search agrees,
 // and has the host asked about again at once.
 func TestArchivedCommunities(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
-	w.search.set(func() { w.search.onAccess = func([]byte) bool { return true } })
-	member, stranger, elsewhere := w.login(openHost, "bob"), w.dial(openHost), w.login(closedHost, "bob")
-	member.send(`["REQ","s",{"#h":["lobby"]}]`)
-	member.expect(wire.LabelEOSE)
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
+	member, stranger, elsewhere := gw.Login(gatewaytest.OpenHost, "bob"), gw.Dial(gatewaytest.OpenHost),
+		gw.Login(gatewaytest.ClosedHost, "bob")
+	member.Send(`["REQ","s",{"#h":["lobby"]}]`)
+	member.Expect(wire.LabelEOSE)
 	message := &busv1.Revocation{Target: &busv1.Revocation_Community{Community: true}, AclVersion: 7}
-	c.revoke(t, openCommunity, message) // of one that was taken back meanwhile
-	c.handled(openCommunity)
-	alive(member)
-	w.search.set(func() {
-		w.search.gone = map[int64]bool{openCommunity: true}
-		delete(w.search.hosts, openHost)
+	c.Revoke(t, gatewaytest.OpenCommunity, message) // of one that was taken back meanwhile
+	c.Flush(gatewaytest.OpenCommunity)
+	member.ExpectOpen()
+	gw.Search.WithLock(func() {
+		gw.Search.Archived = map[int64]bool{gatewaytest.OpenCommunity: true}
+		delete(gw.Search.Hosts, gatewaytest.OpenHost)
 	})
-	c.revoke(t, closedCommunity, message)
-	c.handled(closedCommunity)
-	alive(elsewhere)
-	c.revoke(t, openCommunity, message)
-	require.Equal(t, "error: this community is not served any more", member.expect(wire.LabelClosed).Message)
-	for _, c := range []*client{member, stranger} {
-		code, reason := c.closed()
+	c.Revoke(t, gatewaytest.ClosedCommunity, message)
+	c.Flush(gatewaytest.ClosedCommunity)
+	elsewhere.ExpectOpen()
+	c.Revoke(t, gatewaytest.OpenCommunity, message)
+	require.Equal(t, "error: this community is not served any more", member.Expect(wire.LabelClosed).Message)
+	for _, c := range []*gatewaytest.Client{member, stranger} {
+		code, reason := c.WaitClosed()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
 		require.Equal(t, "error: this community is not served any more", reason)
 	}
-	w.search.set(func() { require.EqualValues(t, 7, w.search.leastVersion, "a replica that is behind must not answer") })
-	status, _, _ := w.request(http.MethodGet, openHost, "/", nil)
+	gw.Search.WithLock(func() {
+		require.EqualValues(t, 7, gw.Search.MinACLVersion, "a replica that is behind must not answer")
+	})
+	status, _, _ := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 	require.Equal(t, http.StatusNotFound, status)
 
 	// Where the message was lost, it is found out when everybody is checked.
-	again := w.dial(closedHost)
-	w.search.set(func() { w.search.gone[closedCommunity] = true })
-	c.lost <- struct{}{}
-	for _, c := range []*client{elsewhere, again} {
-		code, _ := c.closed()
+	again := gw.Dial(gatewaytest.ClosedHost)
+	gw.Search.WithLock(func() { gw.Search.Archived[gatewaytest.ClosedCommunity] = true })
+	c.Resync <- struct{}{}
+	for _, c := range []*gatewaytest.Client{elsewhere, again} {
+		code, _ := c.WaitClosed()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
 	}
 }
@@ -155,54 +111,56 @@ func TestArchivedCommunities(t *testing.T) {
 // TestLostRevocations has everybody checked when messages may have been lost, without waiting for
 // the clock.
 func TestLostRevocations(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = time.Nanosecond }))
-	w.search.set(func() { w.search.onAccess = func([]byte) bool { return true } })
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = time.Nanosecond }))
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
 	bob := nostrtest.PubKey("bob")
-	banned, stranger, other := w.login(openHost, "bob"), w.dial(openHost), w.login(closedHost, "alice")
-	w.search.set(func() {
-		w.search.onAccess = func(k []byte) bool { return string(k) != string(bob[:]) }
-		w.search.hosts[closedHost].BlockedNetworks = []string{"127.0.0.0/8", "::1/128"}
+	banned, stranger, other := gw.Login(gatewaytest.OpenHost, "bob"), gw.Dial(gatewaytest.OpenHost),
+		gw.Login(gatewaytest.ClosedHost, "alice")
+	gw.Search.WithLock(func() {
+		gw.Search.Allow = func(k []byte) bool { return string(k) != string(bob[:]) }
+		gw.Search.Hosts[gatewaytest.ClosedHost].BlockedNetworks = []string{"127.0.0.0/8", "::1/128"}
 	})
-	c.lost <- struct{}{}
-	code, _ := banned.closed()
+	c.Resync <- struct{}{}
+	code, _ := banned.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
-	_, reason := other.closed()
+	_, reason := other.WaitClosed()
 	require.Equal(t, "blocked: your network is blocked by this community", reason)
-	stranger.auth("carol")
-	require.True(t, stranger.expect(wire.LabelOK).OK)
+	stranger.Auth("carol")
+	require.True(t, stranger.Expect(wire.LabelOK).OK)
 }
 
 // TestBlockedNetworksLoseTheirSockets closes those of who has authenticated as of who has not.
 func TestBlockedNetworksLoseTheirSockets(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option)
-	w.search.set(func() { w.search.onAccess = func([]byte) bool { return true } })
-	one, stranger, elsewhere := w.login(openHost, "bob"), w.dial(openHost), w.login(closedHost, "bob")
-	c.revoke(t, openCommunity, &busv1.Revocation{Target: &busv1.Revocation_Network{Network: "192.0.2.0/24"}})
-	c.revoke(t, openCommunity, &busv1.Revocation{Target: &busv1.Revocation_Network{Network: "everywhere"}})
-	c.handled(openCommunity)
-	alive(one)
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option)
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
+	one, stranger, elsewhere := gw.Login(gatewaytest.OpenHost, "bob"), gw.Dial(gatewaytest.OpenHost),
+		gw.Login(gatewaytest.ClosedHost, "bob")
+	c.Revoke(t, gatewaytest.OpenCommunity, &busv1.Revocation{Target: &busv1.Revocation_Network{Network: "192.0.2.0/24"}})
+	c.Revoke(t, gatewaytest.OpenCommunity, &busv1.Revocation{Target: &busv1.Revocation_Network{Network: "everywhere"}})
+	c.Flush(gatewaytest.OpenCommunity)
+	one.ExpectOpen()
 	for _, network := range []string{"127.0.0.0/8", "::1/128"} {
-		c.revoke(t, openCommunity, &busv1.Revocation{Target: &busv1.Revocation_Network{Network: network}})
+		c.Revoke(t, gatewaytest.OpenCommunity, &busv1.Revocation{Target: &busv1.Revocation_Network{Network: network}})
 	}
-	for _, c := range []*client{one, stranger} {
-		code, reason := c.closed()
+	for _, c := range []*gatewaytest.Client{one, stranger} {
+		code, reason := c.WaitClosed()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
 		require.Equal(t, "blocked: your network is blocked by this community", reason)
 	}
-	alive(elsewhere)
+	elsewhere.ExpectOpen()
 }
 
 // TestWhoIsBannedIsGoneAtOnce has a client that does not go when it is told to: nobody sees its key
 // there meanwhile.
 func TestWhoIsBannedIsGoneAtOnce(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option)
-	w.search.set(func() { w.search.onAccess = func([]byte) bool { return true } })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option)
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
+	ctx, cancel := context.WithTimeout(t.Context(), gatewaytest.Timeout)
 	defer cancel()
-	ws, resp, err := websocket.Dial(ctx, "ws://"+w.addr, &websocket.DialOptions{Host: openHost})
+	ws, resp, err := websocket.Dial(ctx, "ws://"+gw.Addr, &websocket.DialOptions{Host: gatewaytest.OpenHost})
 	if resp != nil && resp.Body != nil {
 		defer resp.Body.Close()
 	}
@@ -215,16 +173,17 @@ func TestWhoIsBannedIsGoneAtOnce(t *testing.T) {
 		require.NoError(t, err)
 		return f
 	}
-	ev := nostrtest.Auth(t, "bob", read().Message, "ws://"+openHost+"/", time.Now().Unix())
+	ev := nostrtest.Auth(t, "bob", read().Message, "ws://"+gatewaytest.OpenHost+"/", time.Now().Unix())
 	require.NoError(t, ws.Write(ctx, websocket.MessageText, wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
 	require.True(t, read().OK)
 	bob := nostrtest.PubKey("bob")
-	require.False(t, take(t, w.roster.sessions).GetGone())
+	require.False(t, gatewaytest.Receive(t, gw.Presence.Sessions).GetGone())
 
-	w.search.set(func() { w.search.onAccess = func([]byte) bool { return false } })
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	told := time.Now()
-	c.revoke(t, openCommunity, &busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7})
-	gone := take(t, w.roster.sessions)
+	c.Revoke(t, gatewaytest.OpenCommunity,
+		&busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7})
+	gone := gatewaytest.Receive(t, gw.Presence.Sessions)
 	require.True(t, gone.GetGone())
 	require.Equal(t, bob[:], gone.GetPubkey())
 	require.Less(t, time.Since(told), 4*time.Second, "the closing handshake takes 5")

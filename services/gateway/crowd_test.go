@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 // member is one of a crowd. It keeps nothing of what it reads.
@@ -23,9 +24,9 @@ type member struct{ ws *websocket.Conn }
 
 // join connects a member whose receive buffer has so many bytes, with so many subscriptions to
 // everything.
-func (w *world) join(ctx context.Context, buffer, subs int) (*member, error) {
-	ws, resp, err := websocket.Dial(ctx, "ws://"+w.addr,
-		&websocket.DialOptions{Host: openHost, HTTPClient: (&netDialer{buffer: buffer}).client()})
+func join(ctx context.Context, gw *gatewaytest.Harness, buffer, subs int) (*member, error) {
+	ws, resp, err := websocket.Dial(ctx, "ws://"+gw.Addr,
+		&websocket.DialOptions{Host: gatewaytest.OpenHost, HTTPClient: gatewaytest.SmallBufferClient(buffer)})
 	if err != nil {
 		return nil, err
 	}
@@ -33,13 +34,13 @@ func (w *world) join(ctx context.Context, buffer, subs int) (*member, error) {
 		resp.Body.Close()
 	}
 	ws.SetReadLimit(-1)
-	w.tb.Cleanup(func() { ws.CloseNow() })
+	gw.TB.Cleanup(func() { ws.CloseNow() })
 	m := &member{ws: ws}
 	hello, err := m.read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	auth := nostrtest.Auth(w.tb, "alice", hello.Message, "ws://"+openHost, time.Now().Unix())
+	auth := nostrtest.Auth(gw.TB, "alice", hello.Message, "ws://"+gatewaytest.OpenHost, time.Now().Unix())
 	if err := ws.Write(ctx, websocket.MessageText, wire.AppendClientAuth(nil, nostrtest.Raw(auth))); err != nil {
 		return nil, err
 	}
@@ -100,7 +101,7 @@ func (m *member) catchUp(ctx context.Context, tb testing.TB, subs int, want []no
 		case err != nil:
 			tb.Errorf("a client that reads again after %d events: %v", events, err)
 			return events
-		case f.Label == wire.LabelClosed && f.Message == lagged:
+		case f.Label == wire.LabelClosed && f.Message == gatewaytest.Lagged:
 			got[f.SubID] = len(want) // nothing comes any more
 			closed++
 		case f.Label == wire.LabelEvent && got[f.SubID] < len(want) && f.EventID == want[got[f.SubID]]:
@@ -127,10 +128,10 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 		length   = 24
 		waiting  = 100
 	)
-	w := newWorld(t, with(func(c *gateway.Config) {
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.SendQueueFrames = waiting
 		c.AuthTimeout, c.RevalidateInterval, c.PingInterval = 0, 0, 0 // a machine that is busy is not what is tested,
-		c.SlowStrikes, c.WriteTimeout = 600, patience                 // nor is how long somebody may be slow
+		c.SlowStrikes, c.WriteTimeout = 600, gatewaytest.Timeout      // nor is how long somebody may be slow
 	}))
 	members := make([]*member, clients)
 	joining, ctx := errgroup.WithContext(t.Context())
@@ -141,7 +142,7 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 			if i < slow {
 				buffer, subs = 256<<10, slowSubs
 			}
-			members[i], err = w.join(ctx, buffer, subs)
+			members[i], err = join(ctx, gw, buffer, subs)
 			return err
 		})
 	}
@@ -150,7 +151,7 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 	var events []*commonv1.Envelope
 	var ids []nostr.ID
 	for n := range length {
-		env := envelope(t, "", uint64(100+n), nostrtest.Content(strconv.Itoa(n)+strings.Repeat("x", 10_000)))
+		env := gatewaytest.Envelope(t, "", uint64(100+n), nostrtest.Content(strconv.Itoa(n)+strings.Repeat("x", 10_000)))
 		events, ids = append(events, env), append(ids, nostr.ID(env.GetHeader().GetId()))
 	}
 	var following errgroup.Group
@@ -164,9 +165,9 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 		})
 	}
 	for n, env := range events {
-		w.fanouts[0].publish(uint64(n+1), env)
+		gw.Fanouts[0].Publish(uint64(n+1), env)
 		for range clients - slow {
-			take(t, arrived)
+			gatewaytest.Receive(t, arrived)
 		}
 	}
 	require.NoError(t, following.Wait())
@@ -174,12 +175,12 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 	// What each of the few may have waiting is full, so nothing is served to it any more, and that is
 	// so for nobody else.
 	for range slow * slowSubs {
-		take(t, w.fanouts[0].forgotten)
+		gatewaytest.Receive(t, gw.Fanouts[0].Unsubscribed)
 	}
 	var late errgroup.Group
 	for _, m := range members[:slow] {
 		late.Go(func() error {
-			ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 3*gatewaytest.Timeout)
 			defer cancel()
 			if got := m.catchUp(ctx, t, slowSubs, ids); got >= slowSubs*length {
 				t.Errorf("a client that did not read got all %d events", got)
@@ -188,5 +189,5 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 		})
 	}
 	require.NoError(t, late.Wait())
-	require.Empty(t, w.fanouts[0].forgotten)
+	require.Empty(t, gw.Fanouts[0].Unsubscribed)
 }

@@ -15,38 +15,39 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 func TestDrain(t *testing.T) {
 	const n = 20
-	w := newWorld(t, with(func(c *gateway.Config) { c.DrainWindow = time.Second }))
-	clients := make([]*client, n)
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.DrainWindow = time.Second }))
+	clients := make([]*gatewaytest.Client, n)
 	for i := range clients {
-		clients[i] = w.login(openHost, "alice")
-		clients[i].send(`["REQ","s",{"limit":0}]`)
-		clients[i].eose("s")
+		clients[i] = gw.Login(gatewaytest.OpenHost, "alice")
+		clients[i].Send(`["REQ","s",{"limit":0}]`)
+		clients[i].ExpectEOSE("s")
 	}
-	e := envelope(t, "", 1)
+	e := gatewaytest.Envelope(t, "", 1)
 	for range 50 {
-		w.fanouts[0].publish(uint64(1+len(w.fanouts[0].forgotten)), e)
+		gw.Fanouts[0].Publish(uint64(1+len(gw.Fanouts[0].Unsubscribed)), e)
 	}
 	began := time.Now()
 	drained := make(chan error, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), gatewaytest.Timeout)
 	defer cancel()
-	go func() { drained <- w.service.Drain(ctx) }()
+	go func() { drained <- gw.Service.Drain(ctx) }()
 
 	var last time.Duration
 	for _, c := range clients {
-		code, reason := c.closed()
+		code, reason := c.WaitClosed()
 		require.Equal(t, websocket.StatusServiceRestart, code)
 		require.Equal(t, "service restart", reason)
 		last = max(last, time.Since(began))
 	}
-	require.NoError(t, take(t, drained))
+	require.NoError(t, gatewaytest.Receive(t, drained))
 	require.Greater(t, last, 500*time.Millisecond, "connections leave in waves")
 
-	_, resp, err := w.tryDial(openHost)
+	_, resp, err := gw.TryDial(gatewaytest.OpenHost)
 	require.Error(t, err)
 	defer resp.Body.Close()
 	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
@@ -55,20 +56,20 @@ func TestDrain(t *testing.T) {
 
 // What is queued goes out before the close.
 func TestDrainFlushes(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.DrainWindow = 0 }))
-	c := w.login(openHost, "alice")
-	c.send(`["REQ","s",{"limit":0}]`)
-	c.eose("s")
-	e := envelope(t, "", 1, nostrtest.Content(strings.Repeat("x", 5000)))
-	handle := take(t, w.fanouts[0].subscribed).GetHandle()
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.DrainWindow = 0 }))
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Send(`["REQ","s",{"limit":0}]`)
+	c.ExpectEOSE("s")
+	e := gatewaytest.Envelope(t, "", 1, nostrtest.Content(strings.Repeat("x", 5000)))
+	handle := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed).GetHandle()
 	for n := range 200 {
-		w.fanouts[0].link(t).deliver(uint64(n+1), another(e, n), handle)
+		gw.Fanouts[0].Link(t).Deliver(uint64(n+1), gatewaytest.CloneWithID(e, n), handle)
 	}
 	for range 100 {
-		c.expect(wire.LabelEvent)
+		c.Expect(wire.LabelEvent)
 	}
-	require.NoError(t, w.service.Drain(t.Context()))
-	code, _ := c.closed()
+	require.NoError(t, gw.Service.Drain(t.Context()))
+	code, _ := c.WaitClosed()
 	require.Equal(t, websocket.StatusServiceRestart, code)
 }
 
@@ -80,55 +81,55 @@ func TestDrainSettles(t *testing.T) {
 		ok      bool
 	}{"in time": {700 * time.Millisecond, true}, "never": {0, false}} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			gw := gatewaytest.New(t)
 			answer := make(chan struct{})
-			w.ingests[0].answer(func(*ingestv1.Submission) *ingestv1.Verdict {
+			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
 				if tt.verdict == 0 {
 					return nil
 				}
 				<-answer
 				return &ingestv1.Verdict{}
 			})
-			clients := make([]*client, 10)
+			clients := make([]*gatewaytest.Client, 10)
 			for i := range clients {
-				clients[i] = w.login(openHost, "alice")
-				clients[i].publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
-				clients[i].send(`["REQ","s",{"limit":0}]`)
-				clients[i].eose("s") // so the event before it is in hand
+				clients[i] = gw.Login(gatewaytest.OpenHost, "alice")
+				clients[i].Publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
+				clients[i].Send(`["REQ","s",{"limit":0}]`)
+				clients[i].ExpectEOSE("s") // so the event before it is in hand
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // about what it has in the all-in-one
 			defer cancel()
 			time.AfterFunc(tt.verdict, func() { close(answer) })
 			drained := make(chan error, 1)
-			go func() { drained <- w.service.Drain(ctx) }()
+			go func() { drained <- gw.Service.Drain(ctx) }()
 			for _, c := range clients {
 				if tt.ok {
-					require.True(t, c.expect(wire.LabelOK).OK)
+					require.True(t, c.Expect(wire.LabelOK).OK)
 				}
-				code, reason := c.closed()
+				code, reason := c.WaitClosed()
 				require.Equal(t, websocket.StatusServiceRestart, code, reason)
 			}
-			require.NoError(t, take(t, drained))
+			require.NoError(t, gatewaytest.Receive(t, drained))
 		})
 	}
 }
 
 // Who does not answer the close is cut off in time: nothing is left when the drain is over.
 func TestDrainCutsOff(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.DrainWindow = 0 }))
-	w.slowLogin(t, `["REQ","s",{"limit":0}]`)                      // and reads nothing any more
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.DrainWindow = 0 }))
+	gw.SlowLogin(t, `["REQ","s",{"limit":0}]`)                     // and reads nothing any more
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // the closing handshake alone waits for five
 	defer cancel()
-	require.NoError(t, w.service.Drain(ctx))
+	require.NoError(t, gw.Service.Drain(ctx))
 	require.NoError(t, ctx.Err())
 }
 
 func TestStopWithoutDrain(t *testing.T) {
-	w := newWorld(t)
-	c := w.login(openHost, "alice")
-	c.send(`["REQ","s",{"limit":0}]`)
-	c.eose("s")
-	w.stop("gateway")
-	code, _ := c.closed()
+	gw := gatewaytest.New(t)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Send(`["REQ","s",{"limit":0}]`)
+	c.ExpectEOSE("s")
+	gw.Stop("gateway")
+	code, _ := c.WaitClosed()
 	require.Equal(t, websocket.StatusServiceRestart, code)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 func TestVerdictsBecomeOKs(t *testing.T) {
@@ -35,21 +36,21 @@ func TestVerdictsBecomeOKs(t *testing.T) {
 		{"internal", fault.InternalFault, "internal (ref 1a2b3c4d)", false, "error: internal (ref 1a2b3c4d)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			w := newWorld(t)
-			w.ingests[0].answer(func(*ingestv1.Submission) *ingestv1.Verdict {
+			gw := gatewaytest.New(t)
+			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
 				return &ingestv1.Verdict{Reason: tt.reason, Message: tt.msg}
 			})
-			c := w.login(openHost, "alice")
+			c := gw.Login(gatewaytest.OpenHost, "alice")
 			ev := nostrtest.Event(t, "alice", nostrtest.Content("raw \"bytes\" é"))
-			c.publish(ev)
-			f := c.expect(wire.LabelOK)
+			c.Publish(ev)
+			f := c.Expect(wire.LabelOK)
 			require.Equal(t, ev.ID, f.EventID)
 			require.Equal(t, tt.ok, f.OK)
 			require.Equal(t, tt.want, f.Message)
-			got := w.ingests[0].received()
+			got := gw.Ingests[0].Received()
 			require.Len(t, got, 1)
 			require.Equal(t, string(nostrtest.Raw(ev)), string(got[0].GetRaw()))
-			require.Equal(t, int64(openCommunity), got[0].GetCommunity())
+			require.Equal(t, int64(gatewaytest.OpenCommunity), got[0].GetCommunity())
 			pk := nostrtest.PubKey("alice")
 			require.Equal(t, [][]byte{pk[:]}, got[0].GetPrincipal().GetPubkeys())
 		})
@@ -57,22 +58,22 @@ func TestVerdictsBecomeOKs(t *testing.T) {
 }
 
 func TestRawBytesTravelAsTheyAre(t *testing.T) {
-	w := newWorld(t)
-	c := w.login(openHost, "alice")
+	gw := gatewaytest.New(t)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
 	raw := strings.Replace(string(nostrtest.Raw(nostrtest.Event(t, "alice"))), `"content":""`, `  "content" : ""`, 1)
-	c.send(`[ "EVENT" , ` + raw + ` ]`)
-	require.True(t, c.expect(wire.LabelOK).OK)
-	require.Equal(t, raw, string(w.ingests[0].received()[0].GetRaw()))
+	c.Send(`[ "EVENT" , ` + raw + ` ]`)
+	require.True(t, c.Expect(wire.LabelOK).OK)
+	require.Equal(t, raw, string(gw.Ingests[0].Received()[0].GetRaw()))
 }
 
 // A stream that breaks while an event waits for its verdict costs a retry on another replica, not
 // an error.
 func TestASubmissionIsRetriedElsewhere(t *testing.T) {
-	w := newWorld(t, ingests(2))
+	gw := gatewaytest.New(t, gatewaytest.WithIngests(2))
 	var first atomic.Bool
-	victim := make(chan *ingest, 2)
-	for _, in := range w.ingests {
-		in.answer(func(*ingestv1.Submission) *ingestv1.Verdict {
+	victim := make(chan *gatewaytest.Ingest, 2)
+	for _, in := range gw.Ingests {
+		in.OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
 			if first.CompareAndSwap(false, true) {
 				victim <- in
 				return nil
@@ -80,87 +81,89 @@ func TestASubmissionIsRetriedElsewhere(t *testing.T) {
 			return &ingestv1.Verdict{}
 		})
 	}
-	c := w.login(openHost, "alice")
+	c := gw.Login(gatewaytest.OpenHost, "alice")
 	ev := nostrtest.Event(t, "alice")
-	c.publish(ev)
-	dead := take(t, victim)
-	dead.breakAll()
-	f := c.expect(wire.LabelOK)
+	c.Publish(ev)
+	dead := gatewaytest.Receive(t, victim)
+	dead.BreakStreams()
+	f := c.Expect(wire.LabelOK)
 	require.True(t, f.OK, f.Message)
 	require.Equal(t, ev.ID, f.EventID)
-	c.quiet()
+	c.ExpectNoFrame()
 }
 
 func TestASubmissionIsRetriedOnlyOnce(t *testing.T) {
-	w := newWorld(t)
-	in := w.ingests[0]
+	gw := gatewaytest.New(t)
+	in := gw.Ingests[0]
 	got := make(chan struct{}, 10)
-	in.answer(func(*ingestv1.Submission) *ingestv1.Verdict {
+	in.OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
 		got <- struct{}{}
 		return nil
 	})
-	c := w.login(openHost, "alice")
-	c.publish(nostrtest.Event(t, "alice"))
-	take(t, got)
-	in.breakAll()
-	take(t, got) // the same replica, after the stream came back
-	in.breakAll()
-	f := c.expect(wire.LabelOK)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Publish(nostrtest.Event(t, "alice"))
+	gatewaytest.Receive(t, got)
+	in.BreakStreams()
+	gatewaytest.Receive(t, got) // the same replica, after the stream came back
+	in.BreakStreams()
+	f := c.Expect(wire.LabelOK)
 	require.False(t, f.OK)
 	require.Equal(t, "error: temporarily unavailable, try again", f.Message)
-	c.quiet()
-	require.Len(t, in.received(), 2)
+	c.ExpectNoFrame()
+	require.Len(t, in.Received(), 2)
 }
 
 func TestVerdictsHaveADeadline(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.SubmitTimeout = 200 * time.Millisecond }))
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SubmitTimeout = 200 * time.Millisecond }))
 	late := make(chan *ingestv1.Submission, 1)
-	w.ingests[0].answer(func(s *ingestv1.Submission) *ingestv1.Verdict {
+	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
 		late <- s
 		return nil
 	})
-	c := w.login(openHost, "alice")
-	c.publish(nostrtest.Event(t, "alice"))
-	take(t, late)
-	f := c.expect(wire.LabelOK)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Publish(nostrtest.Event(t, "alice"))
+	gatewaytest.Receive(t, late)
+	f := c.Expect(wire.LabelOK)
 	require.False(t, f.OK)
 	require.Contains(t, f.Message, "error: timed out")
-	c.quiet()
+	c.ExpectNoFrame()
 }
 
 func TestWithoutIngestEventsFail(t *testing.T) {
-	w := newWorld(t, ingests(0), with(func(c *gateway.Config) { c.SubmitWait = 100 * time.Millisecond }))
-	c := w.login(openHost, "alice")
-	c.publish(nostrtest.Event(t, "alice"))
-	f := c.expect(wire.LabelOK)
+	gw := gatewaytest.New(t, gatewaytest.WithIngests(0), gatewaytest.WithConfig(func(c *gateway.Config) {
+		c.SubmitWait = 100 * time.Millisecond
+	}))
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Publish(nostrtest.Event(t, "alice"))
+	f := c.Expect(wire.LabelOK)
 	require.False(t, f.OK)
 	require.Equal(t, "error: temporarily unavailable, try again", f.Message)
 }
 
 func TestAnIngestRestartIsWaitedFor(t *testing.T) {
-	w := newWorld(t)
-	c := w.login(openHost, "alice")
-	w.stop("ingest-0")
-	c.publish(nostrtest.Event(t, "alice"))
-	w.start("ingest-0", w.ingestServer(w.ingests[0]))
-	f := c.expect(wire.LabelOK)
+	gw := gatewaytest.New(t)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	gw.Stop("ingest-0")
+	c.Publish(nostrtest.Event(t, "alice"))
+	gw.StartIngest(0)
+	f := c.Expect(wire.LabelOK)
 	require.True(t, f.OK, f.Message)
 }
 
 func TestWhatAClientPipelinesStaysInOrder(t *testing.T) {
 	const n = 500
-	w := newWorld(t, ingests(2))
-	c := w.login(openHost, "alice")
-	events := unsigned(n, "a")
+	gw := gatewaytest.New(t, gatewaytest.WithIngests(2))
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	events := gatewaytest.UnsignedEvents(n, "a")
 	go func() {
 		for _, ev := range events {
-			_ = c.ws.Write(t.Context(), 1, wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
+			_ = c.WS.Write(t.Context(), 1, wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
 		}
 	}()
 	for range n {
-		require.True(t, c.expect(wire.LabelOK).OK)
+		require.True(t, c.Expect(wire.LabelOK).OK)
 	}
-	got := append(w.ingests[0].received(), w.ingests[1].received()...)
+	got := append(gw.Ingests[0].Received(), gw.Ingests[1].Received()...)
 	require.Len(t, got, n)
 	for i, s := range got {
 		require.Equal(t, string(nostrtest.Raw(events[i])), string(s.GetRaw()),
@@ -168,20 +171,10 @@ func TestWhatAClientPipelinesStaysInOrder(t *testing.T) {
 	}
 }
 
-// unsigned returns n distinct events that nobody has signed: the gateway does not look.
-func unsigned(n int, content string) []*nostr.Event {
-	events := make([]*nostr.Event, n)
-	for i := range events {
-		events[i] = &nostr.Event{Kind: nostr.KindText, CreatedAt: int64(i), Tags: nostr.Tags{}, Content: content}
-		events[i].ID = events[i].ComputeID()
-	}
-	return events
-}
-
 // Every EVENT gets exactly one OK, whatever happens to the streams meanwhile.
 func TestOneOKEach(t *testing.T) {
 	const clients, each = 8, 500
-	w := newWorld(t, ingests(3))
+	gw := gatewaytest.New(t, gatewaytest.WithIngests(3))
 	stop := make(chan struct{})
 	var chaos sync.WaitGroup
 	chaos.Go(func() {
@@ -192,28 +185,28 @@ func TestOneOKEach(t *testing.T) {
 			case <-stop:
 				return
 			case <-tick.C:
-				w.ingests[i%len(w.ingests)].breakAll()
+				gw.Ingests[i%len(gw.Ingests)].BreakStreams()
 			}
 		}
 	})
 	var wg sync.WaitGroup
 	for i := range clients {
-		c := w.login(openHost, "alice")
-		events := unsigned(each, strconv.Itoa(i))
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		events := gatewaytest.UnsignedEvents(each, strconv.Itoa(i))
 		wg.Go(func() {
 			for _, ev := range events {
-				_ = c.ws.Write(t.Context(), 1, wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
+				_ = c.WS.Write(t.Context(), 1, wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
 			}
 		})
 		wg.Go(func() {
 			seen := make(map[nostr.ID]int)
 			for range each {
 				select {
-				case f, ok := <-c.frames:
+				case f, ok := <-c.Frames:
 					if ok && f.Label == wire.LabelOK {
 						seen[f.EventID]++
 					}
-				case <-time.After(patience):
+				case <-time.After(gatewaytest.Timeout):
 				}
 			}
 			for _, ev := range events {
@@ -230,20 +223,20 @@ func TestOneOKEach(t *testing.T) {
 
 // A client that sends without reading its OKs is held back, and nobody else is.
 func TestAClientThatDoesNotReadIsHeldBack(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxPendingEvents = 4 }))
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxPendingEvents = 4 }))
 	hold := nostrtest.PubKey("alice")
-	w.ingests[0].answer(func(s *ingestv1.Submission) *ingestv1.Verdict {
+	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
 		if string(s.GetPrincipal().GetPubkeys()[0]) == string(hold[:]) {
 			return nil
 		}
 		return &ingestv1.Verdict{}
 	})
-	c := w.login(openHost, "alice")
-	for _, ev := range unsigned(20, "a") {
-		c.publish(ev)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	for _, ev := range gatewaytest.UnsignedEvents(20, "a") {
+		c.Publish(ev)
 	}
-	other := w.login(openHost, "bob")
-	other.publish(nostrtest.Event(t, "bob"))
-	require.True(t, other.expect(wire.LabelOK).OK)
-	require.Len(t, w.ingests[0].received(), 4+1, "four of the first client may be in flight")
+	other := gw.Login(gatewaytest.OpenHost, "bob")
+	other.Publish(nostrtest.Event(t, "bob"))
+	require.True(t, other.Expect(wire.LabelOK).OK)
+	require.Len(t, gw.Ingests[0].Received(), 4+1, "four of the first client may be in flight")
 }

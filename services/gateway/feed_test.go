@@ -11,15 +11,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 // Feeds share a limit in the order in which they were asked for, and no event is in two of them.
 func TestFeedsOverHTTP(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	event := func(name string, at int64) *nostr.Event { return nostrtest.Event(t, name, nostrtest.CreatedAt(at)) }
 	toMe, both, busy, late := event("bob", 5), event("bob", 4), event("bob", 6), event("bob", 7)
-	w.search.set(func() {
-		w.search.onQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+	gw.Search.WithLock(func() {
+		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 			answer := []*nostr.Event{late, busy, both} // activity
 			switch f := req.GetFilters()[0]; {
 			case f.GetKinds()[0] == 40007:
@@ -36,8 +37,8 @@ func TestFeedsOverHTTP(t *testing.T) {
 	})
 	ask := func(fields string) (events []*nostr.Event, asked []*commonv1.Filter) {
 		t.Helper()
-		before := len(w.search.asked())
-		status, answer := w.post("alice", "/query", "[{"+fields+"}]")
+		before := len(gw.Search.Queries())
+		status, answer := gw.Post("alice", "/query", "[{"+fields+"}]")
 		require.Equal(t, http.StatusOK, status, answer)
 		for _, ev := range []*nostr.Event{toMe, both, busy, late} {
 			if i := strings.Index(answer, ev.ID.String()); i >= 0 {
@@ -45,7 +46,7 @@ func TestFeedsOverHTTP(t *testing.T) {
 				require.Equal(t, i, strings.LastIndex(answer, ev.ID.String()), "once")
 			}
 		}
-		for _, req := range w.search.asked()[before:] {
+		for _, req := range gw.Search.Queries()[before:] {
 			require.Empty(t, req.GetPaging())
 			asked = append(asked, req.GetFilters()...)
 		}
@@ -106,7 +107,7 @@ func TestFeedsOverHTTP(t *testing.T) {
 		`"feed_types":["mentions"],"kinds":[1059]`: "restricted: p-gated events require #p " +
 			"matching your pubkey",
 	} {
-		status, answer := w.post("alice", "/query", "[{"+fields+"}]")
+		status, answer := gw.Post("alice", "/query", "[{"+fields+"}]")
 		require.GreaterOrEqual(t, status, http.StatusBadRequest, fields)
 		require.Contains(t, answer, message, fields)
 	}

@@ -11,11 +11,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 func TestMalformedFrames(t *testing.T) {
-	w := newWorld(t)
-	c := w.login(openHost, "alice")
+	gw := gatewaytest.New(t)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
 	id := strings.Repeat("ab", 32)
 	for _, tt := range []struct {
 		name, send string
@@ -48,44 +49,44 @@ func TestMalformedFrames(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c.send(tt.send)
-			f := c.expect(tt.label)
+			c.Send(tt.send)
+			f := c.Expect(tt.label)
 			require.Equal(t, tt.sub, f.SubID)
 			require.True(t, strings.HasPrefix(f.Message, tt.msg), f.Message)
 			require.False(t, f.OK)
 		})
 	}
-	require.Empty(t, w.ingests[0].received())
-	require.Empty(t, w.search.asked())
+	require.Empty(t, gw.Ingests[0].Received())
+	require.Empty(t, gw.Search.Queries())
 }
 
 func TestBinaryFramesAreRefused(t *testing.T) {
 	const refused = "invalid: binary frames are not accepted"
-	w := newWorld(t)
-	c := w.login(openHost, "alice")
+	gw := gatewaytest.New(t)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
 	send := func(frame string) {
-		require.NoError(t, c.ws.Write(t.Context(), websocket.MessageBinary, []byte(frame)))
+		require.NoError(t, c.WS.Write(t.Context(), websocket.MessageBinary, []byte(frame)))
 	}
 	for _, frame := range []string{`["COUNT","n",{}]`, `["REQ","n",{}]`} {
 		send(frame)
-		f := c.expect(wire.LabelClosed)
+		f := c.Expect(wire.LabelClosed)
 		require.Equal(t, "n", f.SubID)
 		require.Equal(t, refused, f.Message)
 	}
 	ev := nostrtest.Event(t, "alice")
 	send(string(wire.AppendClientEvent(nil, nostrtest.Raw(ev))))
-	f := c.expect(wire.LabelOK)
+	f := c.Expect(wire.LabelOK)
 	require.Equal(t, ev.ID, f.EventID)
 	require.Equal(t, refused, f.Message)
 	send(`["CLOSE","n"]`)
-	require.Equal(t, refused, c.expect(wire.LabelNotice).Message)
-	require.Empty(t, w.ingests[0].received())
-	c.send(`["COUNT","n",{}]`)
-	c.expect(wire.LabelCount)
+	require.Equal(t, refused, c.Expect(wire.LabelNotice).Message)
+	require.Empty(t, gw.Ingests[0].Received())
+	c.Send(`["COUNT","n",{}]`)
+	c.Expect(wire.LabelCount)
 }
 
 func TestFramesThatAreTooLarge(t *testing.T) {
-	limit := with(func(c *gateway.Config) { c.MaxMessageSize = 2000 })
+	limit := gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxMessageSize = 2000 })
 	ev := nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("x", 5000)))
 	for _, tt := range []struct {
 		name, send string
@@ -123,28 +124,28 @@ func TestFramesThatAreTooLarge(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := newWorld(t, limit).login(openHost, "alice")
-			c.send(tt.send)
-			f := c.next()
+			c := gatewaytest.New(t, limit).Login(gatewaytest.OpenHost, "alice")
+			c.Send(tt.send)
+			f := c.Next()
 			require.True(t, strings.HasPrefix(f.Message, "invalid: "), f.Message)
 			tt.check(t, f)
-			code, _ := c.closed()
+			code, _ := c.WaitClosed()
 			require.Equal(t, websocket.StatusMessageTooBig, code)
 		})
 	}
 	t.Run("just fits", func(t *testing.T) {
-		c := newWorld(t, limit).login(openHost, "alice")
+		c := gatewaytest.New(t, limit).Login(gatewaytest.OpenHost, "alice")
 		pad := 2000 - len(`["COUNT","n",{"#t":[""]}]`)
-		c.send(`["COUNT","n",{"#t":["` + strings.Repeat("x", pad) + `"]}]`)
-		c.expect(wire.LabelCount)
+		c.Send(`["COUNT","n",{"#t":["` + strings.Repeat("x", pad) + `"]}]`)
+		c.Expect(wire.LabelCount)
 	})
 }
 
 func TestPingsAreAnswered(t *testing.T) {
-	c := newWorld(t).login(openHost, "alice")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := gatewaytest.New(t).Login(gatewaytest.OpenHost, "alice")
+	ctx, cancel := context.WithTimeout(t.Context(), gatewaytest.Timeout)
 	defer cancel()
 	for range 3 {
-		require.NoError(t, c.ws.Ping(ctx))
+		require.NoError(t, c.WS.Ping(ctx))
 	}
 }

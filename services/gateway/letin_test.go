@@ -16,6 +16,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 func without(keys ...string) func([]byte) bool {
@@ -32,36 +33,37 @@ func without(keys ...string) func([]byte) bool {
 // by the clock.
 func TestABanWhileAKeyIsLetIn(t *testing.T) {
 	bob := nostrtest.PubKey("bob")
-	for name, hear := range map[string]func(*testing.T, *control){
-		"told": func(t *testing.T, c *control) {
+	for name, hear := range map[string]func(*testing.T, *gatewaytest.Control){
+		"told": func(t *testing.T, c *gatewaytest.Control) {
 			t.Helper()
-			c.revoke(t, openCommunity, &busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7})
-			c.handled(openCommunity)
+			c.Revoke(t, gatewaytest.OpenCommunity,
+				&busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7})
+			c.Flush(gatewaytest.OpenCommunity)
 		},
-		"lost": func(_ *testing.T, c *control) {
-			c.lost <- struct{}{}
-			c.handled(openCommunity)
+		"lost": func(_ *testing.T, c *gatewaytest.Control) {
+			c.Resync <- struct{}{}
+			c.Flush(gatewaytest.OpenCommunity)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, option := controlled()
-			w := newWorld(t, option)
-			w.search.set(func() {
-				w.search.onAccess = without()
-				w.search.onDecided = func() {
-					w.search.set(func() { w.search.onAccess, w.search.onDecided = without("bob"), nil })
+			c, option := gatewaytest.NewControl()
+			gw := gatewaytest.New(t, option)
+			gw.Search.WithLock(func() {
+				gw.Search.Allow = without()
+				gw.Search.AfterCheck = func() {
+					gw.Search.WithLock(func() { gw.Search.Allow, gw.Search.AfterCheck = without("bob"), nil })
 					hear(t, c)
 				}
 			})
-			banned := w.dial(openHost)
-			banned.auth("bob")
-			require.True(t, banned.expect(wire.LabelOK).OK)
-			code, reason := banned.closed()
+			banned := gw.Dial(gatewaytest.OpenHost)
+			banned.Auth("bob")
+			require.True(t, banned.Expect(wire.LabelOK).OK)
+			code, reason := banned.WaitClosed()
 			require.Equal(t, websocket.StatusPolicyViolation, code)
 			require.Equal(t, "blocked: you are banned from this community", reason)
 			if name == "told" {
-				w.search.set(func() {
-					require.EqualValues(t, 7, w.search.leastVersion, "a replica that is behind must not answer")
+				gw.Search.WithLock(func() {
+					require.EqualValues(t, 7, gw.Search.MinACLVersion, "a replica that is behind must not answer")
 				})
 			}
 		})
@@ -70,37 +72,39 @@ func TestABanWhileAKeyIsLetIn(t *testing.T) {
 
 // A message about somebody else makes nobody leave who is let in meanwhile.
 func TestOthersAreLetInMeanwhile(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option)
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option)
 	bob := nostrtest.PubKey("bob")
-	w.search.set(func() {
-		w.search.onAccess = without("bob")
-		w.search.onDecided = func() {
-			w.search.set(func() { w.search.onDecided = nil })
-			c.revoke(t, openCommunity, &busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7})
-			c.handled(openCommunity)
+	gw.Search.WithLock(func() {
+		gw.Search.Allow = without("bob")
+		gw.Search.AfterCheck = func() {
+			gw.Search.WithLock(func() { gw.Search.AfterCheck = nil })
+			c.Revoke(t, gatewaytest.OpenCommunity,
+				&busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7})
+			c.Flush(gatewaytest.OpenCommunity)
 		}
 	})
-	alive(w.login(openHost, "alice"))
+	gw.Login(gatewaytest.OpenHost, "alice").ExpectOpen()
 }
 
 // TestAGuestThatIsRemovedWhileItJoins is told between the answer that it has joined and what the
 // gateway makes of it.
 func TestAGuestThatIsRemovedWhileItJoins(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option)
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option)
 	bob := nostrtest.PubKey("bob")
-	w.search.set(func() { w.search.onAccess = without("bob") })
-	w.ingests[0].answer(func(s *ingestv1.Submission) *ingestv1.Verdict {
-		c.revoke(t, closedCommunity, &busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7})
-		c.handled(closedCommunity)
+	gw.Search.WithLock(func() { gw.Search.Allow = without("bob") })
+	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
+		c.Revoke(t, gatewaytest.ClosedCommunity,
+			&busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: bob[:]}, AclVersion: 7})
+		c.Flush(gatewaytest.ClosedCommunity)
 		return &ingestv1.Verdict{Ref: s.GetRef()}
 	})
-	guest := w.login(closedHost, "bob")
-	guest.publish(nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindRelayJoinRequest),
+	guest := gw.Login(gatewaytest.ClosedHost, "bob")
+	guest.Publish(nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindRelayJoinRequest),
 		nostrtest.CreatedAt(time.Now().Unix()), nostrtest.Tag("claim", "x")))
-	require.True(t, guest.expect(wire.LabelOK).OK)
-	code, reason := guest.closed()
+	require.True(t, guest.Expect(wire.LabelOK).OK)
+	code, reason := guest.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 	require.Equal(t, "restricted: not a relay member", reason)
 }
@@ -108,11 +112,11 @@ func TestAGuestThatIsRemovedWhileItJoins(t *testing.T) {
 const aliasHost = "alias.example"
 
 // aliased gives the open community another host.
-func aliased(w *world) {
-	w.search.set(func() {
-		open := w.search.hosts[openHost]
-		open.Hosts = []string{openHost, aliasHost}
-		w.search.hosts[aliasHost] = open
+func aliased(gw *gatewaytest.Harness) {
+	gw.Search.WithLock(func() {
+		open := gw.Search.Hosts[gatewaytest.OpenHost]
+		open.Hosts = []string{gatewaytest.OpenHost, aliasHost}
+		gw.Search.Hosts[aliasHost] = open
 	})
 }
 
@@ -122,39 +126,39 @@ var changed = &busv1.Revocation{Target: &busv1.Revocation_Community{Community: t
 // told, or when everybody is checked. Who is connected by another host authenticates for it no
 // more: what is signed for it may be for its new owner.
 func TestAHostThatIsTakenAway(t *testing.T) {
-	for name, hear := range map[string]func(*testing.T, *control){
-		"told": func(t *testing.T, c *control) {
+	for name, hear := range map[string]func(*testing.T, *gatewaytest.Control){
+		"told": func(t *testing.T, c *gatewaytest.Control) {
 			t.Helper()
-			c.revoke(t, openCommunity, changed)
+			c.Revoke(t, gatewaytest.OpenCommunity, changed)
 		},
-		"lost": func(_ *testing.T, c *control) { c.lost <- struct{}{} },
+		"lost": func(_ *testing.T, c *gatewaytest.Control) { c.Resync <- struct{}{} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, option := controlled()
-			w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
-			aliased(w)
-			member, stranger, stays := w.login(aliasHost, "bob"), w.dial(aliasHost), w.login(openHost, "bob")
-			named := func(one *client) bool {
-				one.host = aliasHost
-				one.auth("carol")
-				return one.expect(wire.LabelOK).OK
+			c, option := gatewaytest.NewControl()
+			gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
+			aliased(gw)
+			member, stranger, stays := gw.Login(aliasHost, "bob"), gw.Dial(aliasHost), gw.Login(gatewaytest.OpenHost, "bob")
+			named := func(one *gatewaytest.Client) bool {
+				one.Host = aliasHost
+				one.Auth("carol")
+				return one.Expect(wire.LabelOK).OK
 			}
-			require.True(t, named(w.dial(openHost)))
-			late := w.dial(openHost)
-			w.search.set(func() {
-				delete(w.search.hosts, aliasHost)
-				w.search.hosts[openHost].Hosts = []string{openHost}
+			require.True(t, named(gw.Dial(gatewaytest.OpenHost)))
+			late := gw.Dial(gatewaytest.OpenHost)
+			gw.Search.WithLock(func() {
+				delete(gw.Search.Hosts, aliasHost)
+				gw.Search.Hosts[gatewaytest.OpenHost].Hosts = []string{gatewaytest.OpenHost}
 			})
 			hear(t, c)
-			for _, one := range []*client{member, stranger} {
-				code, reason := one.closed()
+			for _, one := range []*gatewaytest.Client{member, stranger} {
+				code, reason := one.WaitClosed()
 				require.Equal(t, websocket.StatusPolicyViolation, code)
 				require.Equal(t, "error: this community is not served any more", reason)
 			}
-			alive(stays)
-			c.handled(openCommunity)
+			stays.ExpectOpen()
+			c.Flush(gatewaytest.OpenCommunity)
 			require.False(t, named(late))
-			status, _, _ := w.request(http.MethodGet, aliasHost, "/", nil)
+			status, _, _ := gw.Request(http.MethodGet, aliasHost, "/", nil)
 			require.Equal(t, http.StatusNotFound, status)
 		})
 	}
@@ -164,35 +168,37 @@ func TestAHostThatIsTakenAway(t *testing.T) {
 // the community as it was before it was archived: those who are connected by it go, and nobody
 // comes in.
 func TestAReplicaThatIsBehindLetsNobodyIn(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
-	aliased(w)
-	member, stays := w.login(aliasHost, "bob"), w.login(openHost, "bob")
-	w.search.set(func() {
-		w.search.behind = map[string]*searchv1.ResolveCommunityResponse{aliasHost: proto.CloneOf(w.search.hosts[aliasHost])}
-		delete(w.search.hosts, aliasHost)
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
+	aliased(gw)
+	member, stays := gw.Login(aliasHost, "bob"), gw.Login(gatewaytest.OpenHost, "bob")
+	gw.Search.WithLock(func() {
+		gw.Search.StaleHosts = map[string]*searchv1.ResolveCommunityResponse{
+			aliasHost: proto.CloneOf(gw.Search.Hosts[aliasHost]),
+		}
+		delete(gw.Search.Hosts, aliasHost)
 	})
-	c.revoke(t, openCommunity, changed)
-	_, reason := member.closed()
+	c.Revoke(t, gatewaytest.OpenCommunity, changed)
+	_, reason := member.WaitClosed()
 	require.Equal(t, "error: this community is not served any more", reason)
-	alive(stays)
-	status, _, _ := w.request(http.MethodGet, aliasHost, "/", nil)
+	stays.ExpectOpen()
+	status, _, _ := gw.Request(http.MethodGet, aliasHost, "/", nil)
 	require.Equal(t, http.StatusNotFound, status)
 }
 
 // A host that has become another community's is not the one that its sockets were opened by.
 func TestAHostThatIsGivenToOthers(t *testing.T) {
-	c, option := controlled()
-	w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
-	aliased(w)
-	one := w.login(aliasHost, "bob")
-	w.search.set(func() {
-		w.search.hosts[aliasHost] = &searchv1.ResolveCommunityResponse{
-			Community: closedCommunity, Hosts: []string{aliasHost}, Closed: true,
+	c, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
+	aliased(gw)
+	one := gw.Login(aliasHost, "bob")
+	gw.Search.WithLock(func() {
+		gw.Search.Hosts[aliasHost] = &searchv1.ResolveCommunityResponse{
+			Community: gatewaytest.ClosedCommunity, Hosts: []string{aliasHost}, Closed: true,
 		}
 	})
-	c.revoke(t, openCommunity, changed)
-	code, _ := one.closed()
+	c.Revoke(t, gatewaytest.OpenCommunity, changed)
+	code, _ := one.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 }
 
@@ -204,28 +210,28 @@ func TestAHostThatIsTakenWhileSomebodyConnects(t *testing.T) {
 		"older": changed.GetAclVersion() - 1, "not older": changed.GetAclVersion(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, option := controlled()
-			w := newWorld(t, option, with(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
-			aliased(w)
-			w.search.set(func() {
-				w.search.hosts[aliasHost].AclVersion = version
-				w.search.onResolved = func() {
-					w.search.set(func() {
-						w.search.onResolved = nil
-						delete(w.search.hosts, aliasHost)
+			c, option := gatewaytest.NewControl()
+			gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = 5 * time.Second }))
+			aliased(gw)
+			gw.Search.WithLock(func() {
+				gw.Search.Hosts[aliasHost].AclVersion = version
+				gw.Search.AfterResolve = func() {
+					gw.Search.WithLock(func() {
+						gw.Search.AfterResolve = nil
+						delete(gw.Search.Hosts, aliasHost)
 					})
-					c.revoke(t, openCommunity, changed)
-					c.handled(openCommunity)
+					c.Revoke(t, gatewaytest.OpenCommunity, changed)
+					c.Flush(gatewaytest.OpenCommunity)
 				}
 			})
 			if version < changed.GetAclVersion() {
-				status, _, _ := w.request(http.MethodGet, aliasHost, "/", nil)
+				status, _, _ := gw.Request(http.MethodGet, aliasHost, "/", nil)
 				require.Equal(t, http.StatusNotFound, status, "nobody is let in")
 			} else {
-				_, reason := w.dial(aliasHost).closed()
+				_, reason := gw.Dial(aliasHost).WaitClosed()
 				require.Equal(t, "error: this community is not served any more", reason)
 			}
-			status, _, _ := w.request(http.MethodGet, aliasHost, "/", nil)
+			status, _, _ := gw.Request(http.MethodGet, aliasHost, "/", nil)
 			require.Equal(t, http.StatusNotFound, status, "the late answer is not remembered")
 		})
 	}

@@ -13,19 +13,20 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 // manage calls the management API (NIP-86) as alice.
-func (w *world) manage(body string) (status int, answer string) {
-	w.tb.Helper()
-	head := token(w.tb, "alice", "/", body)
+func manage(gw *gatewaytest.Harness, body string) (status int, answer string) {
+	gw.TB.Helper()
+	head := gatewaytest.Token(gw.TB, "alice", "/", body)
 	head.Set("Content-Type", "application/nostr+json+rpc; charset=utf-8")
-	status, _, answer = w.requestBody(http.MethodPost, openHost, "/", head, body)
+	status, _, answer = gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/", head, body)
 	return status, answer
 }
 
 func TestManagementChanges(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	alice := nostrtest.PubKey("alice")
 	id := strings.Repeat("ab", 32)
 	raw, err := hex.DecodeString(id)
@@ -91,12 +92,12 @@ func TestManagementChanges(t *testing.T) {
 			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_MinPow{MinPow: 20}},
 		},
 	} {
-		status, answer := w.manage(tt.body)
+		status, answer := manage(gw, tt.body)
 		require.Equal(t, http.StatusOK, status, "%s: %s", tt.body, answer)
 		require.JSONEq(t, `{"result":true}`, answer)
-		got := w.moderation.take()
+		got := gw.Moderation.TakeChanges()
 		require.Len(t, got, 1)
-		require.EqualValues(t, openCommunity, got[0].GetCommunity())
+		require.EqualValues(t, gatewaytest.OpenCommunity, got[0].GetCommunity())
 		require.Equal(t, alice[:], got[0].GetActor())
 		require.Equal(t, tt.want.GetReason(), got[0].GetReason(), tt.body)
 		require.Equal(t, tt.want.GetChange(), got[0].GetChange(), tt.body)
@@ -105,24 +106,24 @@ func TestManagementChanges(t *testing.T) {
 
 // Who removes an agent that its owner admits all the same is told so, as by kind 9031.
 func TestManagementOfAgents(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	owner := nostrtest.PubKey("bob")
-	w.moderation.admittedBy = owner[:]
-	status, answer := w.manage(`{"method":"unallowpubkey","params":["` + strings.Repeat("ab", 32) + `"]}`)
+	gw.Moderation.AdmittedBy = owner[:]
+	status, answer := manage(gw, `{"method":"unallowpubkey","params":["`+strings.Repeat("ab", 32)+`"]}`)
 	require.Equal(t, http.StatusOK, status)
 	require.JSONEq(t, `{"result":true,"admitted_by":"`+owner.String()+`"}`, answer)
 }
 
 func TestManagementLists(t *testing.T) {
-	w := newWorld(t)
-	status, answer := w.manage(`{"method":"listbannedpubkeys","params":[]}`)
+	gw := gatewaytest.New(t)
+	status, answer := manage(gw, `{"method":"listbannedpubkeys","params":[]}`)
 	require.Equal(t, http.StatusForbidden, status)
 	require.JSONEq(t, `{"error":"not allowed"}`, answer)
 
 	alice := nostrtest.PubKey("alice")
-	w.search.set(func() {
-		w.search.onList = func(r *searchv1.ListModerationRequest) []*searchv1.ModerationEntry {
-			if r.GetCommunity() != openCommunity || string(r.GetActor()) != string(alice[:]) {
+	gw.Search.WithLock(func() {
+		gw.Search.OnList = func(r *searchv1.ListModerationRequest) []*searchv1.ModerationEntry {
+			if r.GetCommunity() != gatewaytest.OpenCommunity || string(r.GetActor()) != string(alice[:]) {
 				return nil
 			}
 			switch r.GetList() {
@@ -143,15 +144,15 @@ func TestManagementLists(t *testing.T) {
 		"listblockedips":              `{"result":[{"ip":"MODERATION_LIST_BLOCKED_IPS","reason":"why"},{"ip":"x"}]}`,
 		"listallowedkinds":            `{"result":[1,30023]}`,
 	} {
-		status, answer := w.manage(`{"method":"` + method + `","params":[]}`)
+		status, answer := manage(gw, `{"method":"`+method+`","params":[]}`)
 		require.Equal(t, http.StatusOK, status, answer)
 		require.JSONEq(t, want, answer, method)
 	}
 }
 
 func TestSupportedMethods(t *testing.T) {
-	w := newWorld(t)
-	status, answer := w.manage(`{"method":"supportedmethods","params":[]}`)
+	gw := gatewaytest.New(t)
+	status, answer := manage(gw, `{"method":"supportedmethods","params":[]}`)
 	require.Equal(t, http.StatusOK, status)
 	var got struct{ Result []string }
 	require.NoError(t, json.Unmarshal([]byte(answer), &got))
@@ -161,7 +162,7 @@ func TestSupportedMethods(t *testing.T) {
 }
 
 func TestManagementRefusals(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	id := strings.Repeat("ab", 32)
 	for body, part := range map[string]string{
 		`[]`:                                     "an object with a method",
@@ -178,21 +179,24 @@ func TestManagementRefusals(t *testing.T) {
 		`{"method":"blockip","params":["300.1.1.1"]}`:                     "an address or network",
 		`{"method":"blockip","params":["fe80::1%eth0"]}`:                  "an address or network",
 	} {
-		status, answer := w.manage(body)
+		status, answer := manage(gw, body)
 		require.Equal(t, http.StatusBadRequest, status, body)
 		require.Contains(t, answer, part, body)
 	}
-	require.Empty(t, w.moderation.take())
+	require.Empty(t, gw.Moderation.TakeChanges())
 
-	w.moderation.set(func() { w.moderation.err = fault.New(fault.Restricted, "only owners and admins may moderate") })
-	status, answer := w.manage(`{"method":"banpubkey","params":["` + id + `"]}`)
+	gw.Moderation.WithLock(func() {
+		gw.Moderation.Err = fault.New(fault.Restricted, "only owners and admins may moderate")
+	})
+	status, answer := manage(gw, `{"method":"banpubkey","params":["`+id+`"]}`)
 	require.Equal(t, http.StatusForbidden, status)
 	require.JSONEq(t, `{"error":"only owners and admins may moderate"}`, answer)
 
 	head := http.Header{"Content-Type": {"application/nostr+json+rpc"}}
-	status, _, answer = w.requestBody(http.MethodPost, openHost, "/", head, `{"method":"supportedmethods","params":[]}`)
+	status, _, answer = gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/", head,
+		`{"method":"supportedmethods","params":[]}`)
 	require.Equal(t, http.StatusUnauthorized, status)
 	require.Contains(t, answer, "NIP-98")
-	status, _ = w.manage(`{"method":"` + strings.Repeat("x", 40_000) + `"}`)
+	status, _ = manage(gw, `{"method":"`+strings.Repeat("x", 40_000)+`"}`)
 	require.Equal(t, http.StatusRequestEntityTooLarge, status)
 }

@@ -1,59 +1,27 @@
 package gateway_test
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// named is what the fake of search knows of names.
-type named struct {
-	mu    sync.Mutex
-	keys  map[string][]byte // by name@host
-	asked int
-	down  bool
-}
-
-func (n *named) set(change func()) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	change()
-}
-
-func (s *search) ResolveName(
-	_ context.Context, req *searchv1.ResolveNameRequest,
-) (*searchv1.ResolveNameResponse, error) {
-	n := &s.named
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.asked++
-	key := n.keys[req.GetName()+"@"+req.GetHost()]
-	switch {
-	case n.down:
-		return nil, fault.New(fault.Overloaded, "")
-	case key == nil:
-		return nil, fault.New(fault.NotFound, "")
-	}
-	return &searchv1.ResolveNameResponse{Pubkey: key}, nil
-}
-
 func TestNamesOfAHost(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	alice, other := nostrtest.PubKey("alice"), nostrtest.PubKey("other alice")
-	names := &w.search.named
-	names.set(func() { names.keys = map[string][]byte{"alice@" + openHost: alice[:], "alice@" + closedHost: other[:]} })
+	names := &gw.Search.Names
+	names.WithLock(func() {
+		names.Keys = map[string][]byte{"alice@" + gatewaytest.OpenHost: alice[:], "alice@" + gatewaytest.ClosedHost: other[:]}
+	})
 	ask := func(host, query string, head http.Header) string {
 		t.Helper()
-		status, headers, answer := w.request(http.MethodGet, host, "/.well-known/nostr.json"+query, head)
+		status, headers, answer := gw.Request(http.MethodGet, host, "/.well-known/nostr.json"+query, head)
 		require.Equal(t, http.StatusOK, status)
 		require.Equal(t, "*", headers.Get("Access-Control-Allow-Origin"))
 		require.Equal(t, "application/json", headers.Get("Content-Type"))
@@ -61,25 +29,25 @@ func TestNamesOfAHost(t *testing.T) {
 	}
 	key := alice.String()
 	require.JSONEq(t, `{"names":{"alice":"`+key+`"},"relays":{"`+key+`":["ws://open.example"]}}`,
-		ask(openHost, "?name=alice", nil))
+		ask(gatewaytest.OpenHost, "?name=alice", nil))
 	require.JSONEq(t, `{"names":{"Alice":"`+key+`"},"relays":{"`+key+`":["wss://open.example"]}}`,
-		ask(openHost, "?name=Alice", http.Header{"X-Forwarded-Proto": {"https"}}))
-	require.Contains(t, ask(closedHost, "?name=alice", nil), other.String(), "each host has names of its own")
-	names.set(func() { names.asked = 0 })
+		ask(gatewaytest.OpenHost, "?name=Alice", http.Header{"X-Forwarded-Proto": {"https"}}))
+	require.Contains(t, ask(gatewaytest.ClosedHost, "?name=alice", nil), other.String(), "each host has names of its own")
+	names.WithLock(func() { names.Calls = 0 })
 	for _, query := range []string{
 		"", "?name=", "?name=" + url.QueryEscape("a b"), "?name=" + strings.Repeat("a", 65), "?name=%00", "?nam=alice",
 	} {
-		require.JSONEq(t, `{"names":{},"relays":{}}`, ask(openHost, query, nil), query)
+		require.JSONEq(t, `{"names":{},"relays":{}}`, ask(gatewaytest.OpenHost, query, nil), query)
 	}
-	names.set(func() { require.Zero(t, names.asked, "what is no name costs no question") })
-	require.JSONEq(t, `{"names":{},"relays":{}}`, ask(openHost, "?name=bob", nil))
+	names.WithLock(func() { require.Zero(t, names.Calls, "what is no name costs no question") })
+	require.JSONEq(t, `{"names":{},"relays":{}}`, ask(gatewaytest.OpenHost, "?name=bob", nil))
 
-	status, _, _ := w.request(http.MethodGet, "nobody.example", "/.well-known/nostr.json?name=alice", nil)
+	status, _, _ := gw.Request(http.MethodGet, "nobody.example", "/.well-known/nostr.json?name=alice", nil)
 	require.Equal(t, http.StatusNotFound, status)
-	status, head, _ := w.request(http.MethodPost, openHost, "/.well-known/nostr.json?name=alice", nil)
+	status, head, _ := gw.Request(http.MethodPost, gatewaytest.OpenHost, "/.well-known/nostr.json?name=alice", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, status)
 	require.Equal(t, "GET, HEAD, OPTIONS", head.Get("Allow"))
-	names.set(func() { names.down = true })
-	status, _, _ = w.request(http.MethodGet, openHost, "/.well-known/nostr.json?name=alice", nil)
+	names.WithLock(func() { names.Down = true })
+	status, _, _ = gw.Request(http.MethodGet, gatewaytest.OpenHost, "/.well-known/nostr.json?name=alice", nil)
 	require.Equal(t, http.StatusServiceUnavailable, status)
 }

@@ -2,31 +2,12 @@ package gateway_test
 
 import (
 	"bufio"
-	"context"
 	"encoding/binary"
 	"io"
-	"net"
-	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
-
-// netDialer dials with a small receive buffer, so that a client that does not read is noticed soon.
-type netDialer struct{ buffer int }
-
-func (d *netDialer) client() *http.Client {
-	return &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			c, err := (&net.Dialer{}).DialContext(ctx, network, addr)
-			if err != nil {
-				return nil, err
-			}
-			return c, c.(*net.TCPConn).SetReadBuffer(d.buffer)
-		},
-	}}
-}
 
 // readFrame reads one unmasked frame.
 func readFrame(tb testing.TB, r *bufio.Reader) (opcode byte, payload []byte) {

@@ -10,25 +10,26 @@ import (
 
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 // What a filter says besides NIP-01 reaches search beside it; the others are asked as in a REQ,
 // first.
 func TestPagesOverHTTP(t *testing.T) {
-	w := newWorld(t)
-	w.search.set(func() {
-		w.search.onQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+	gw := gatewaytest.New(t)
+	gw.Search.WithLock(func() {
+		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 			name := []byte{'"', byte('0' + req.GetFilters()[0].GetKinds()[0]), '"'}
 			return send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{name}})
 		}
 	})
 	id := strings.Repeat("ab", 32)
-	status, answer := w.post("alice", "/query", `[
+	status, answer := gw.Post("alice", "/query", `[
 		{"kinds":[1],"until":7,"before_id":"`+id+`","limit":20},
 		{"kinds":[2]}, {"page":3,"kinds":[3],"limit":20}, {"kinds":[4],"page":2}, {"kinds":[5],"limit":9000,"page":2}]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	require.Equal(t, `["2","1","3","4","5"]`, answer)
-	asked := w.search.asked()
+	asked := gw.Search.Queries()
 	require.Len(t, asked, 5)
 	require.Empty(t, asked[0].GetPaging())
 	for i, want := range []*searchv1.Paging{
@@ -39,11 +40,11 @@ func TestPagesOverHTTP(t *testing.T) {
 		require.True(t, proto.Equal(want, asked[i+1].GetPaging()[0]), asked[i+1].GetPaging()[0])
 	}
 
-	status, answer = w.post("alice", "/query",
+	status, answer = gw.Post("alice", "/query",
 		`[{"kinds":[6],"search":"be","searchMode":"prefix","searchPage":2,"limit":10},{"kinds":[7],"search":"bees"}]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	require.Equal(t, `["7","6"]`, answer)
-	asked = w.search.asked()[5:]
+	asked = gw.Search.Queries()[5:]
 	require.EqualValues(t, 100, asked[0].GetFilters()[0].GetLimit(), "searches have fewer unless they ask")
 	require.True(t, proto.Equal(&searchv1.Paging{Prefix: true, Offset: 10}, asked[1].GetPaging()[0]),
 		asked[1].GetPaging()[0])
@@ -70,11 +71,11 @@ func TestPagesOverHTTP(t *testing.T) {
 		`[{"page":1},7]`:                   "a filter must be a JSON object",
 		`[{"kinds":[1],"page":1]`:          "",
 	} {
-		status, answer := w.post("alice", "/query", body)
+		status, answer := gw.Post("alice", "/query", body)
 		require.GreaterOrEqual(t, status, http.StatusBadRequest, body)
 		require.Contains(t, answer, message, body)
 	}
-	status, answer = w.post("alice", "/count", `[{"page":2}]`)
+	status, answer = gw.Post("alice", "/count", `[{"page":2}]`)
 	require.NotEqual(t, http.StatusOK, status, answer)
-	require.Len(t, w.search.asked(), 7)
+	require.Len(t, gw.Search.Queries(), 7)
 }

@@ -14,12 +14,14 @@ import (
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 func delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanoutv1.Item {
 	return &fanoutv1.Item{Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
-		Partition: partitionOf(openCommunity, ""), Stream: commonv1.Stream_STREAM_EVENTS, Position: at(sequence),
-		Handles: handles, Envelope: env,
+		Partition: gatewaytest.Partition(gatewaytest.OpenCommunity, ""), Stream: commonv1.Stream_STREAM_EVENTS,
+		Position: gatewaytest.Position(sequence),
+		Handles:  handles, Envelope: env,
 	}}}
 }
 
@@ -27,46 +29,47 @@ func delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanou
 // once, to whom it is for, without what a history has had, and up to the moment at which a handle
 // is lost.
 func TestDeliveriesOfOneMessage(t *testing.T) {
-	w := newWorld(t)
-	w.search.set(func() {
-		w.search.onQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			return send(&searchv1.QueryResponse{Snapshot: snapshot(15, 15)})
+	gw := gatewaytest.New(t)
+	gw.Search.WithLock(func() {
+		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+			return send(&searchv1.QueryResponse{Snapshot: gatewaytest.Snapshot(15, 15)})
 		}
 	})
-	var clients []*client
+	var clients []*gatewaytest.Client
 	var handles []uint64
 	for i, sub := range []string{"s", "s", "own", "s"} { // the last one has a history that saw what came before 15
-		c := w.login(openHost, "alice")
+		c := gw.Login(gatewaytest.OpenHost, "alice")
 		limit := `{"limit":0}`
 		if i == 3 {
 			limit = `{"limit":5}`
 		}
-		c.send(`["REQ","` + sub + `",` + limit + `]`)
-		c.eose(sub)
-		clients, handles = append(clients, c), append(handles, take(t, w.fanouts[0].subscribed).GetHandle())
+		c.Send(`["REQ","` + sub + `",` + limit + `]`)
+		c.ExpectEOSE(sub)
+		clients, handles = append(clients, c), append(handles, gatewaytest.Receive(t, gw.Fanouts[0].Subscribed).GetHandle())
 	}
 	numbers := func(first, last int) (all []string) {
 		for n := first; n <= last; n++ {
-			all = append(all, idOf(t, numbered(t, n)))
+			all = append(all, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, n)))
 		}
 		return all
 	}
 
 	var items []*fanoutv1.Item
 	for n := 10; n < 90; n++ {
-		items = append(items, delivery(uint64(n), numbered(t, n), handles...))
+		items = append(items, delivery(uint64(n), gatewaytest.NumberedEnvelope(t, n), handles...))
 	}
-	items = append(items, delivery(90, numbered(t, 50), handles...)) // published again
-	items = append(items, delivery(91, numbered(t, 91), handles...))
-	items = append(items, delivery(92, numbered(t, 92), handles[0]))
-	items = append(items, delivery(93, numbered(t, 93), handles...))
+	items = append(items, delivery(90, gatewaytest.NumberedEnvelope(t, 50), handles...)) // published again
+	items = append(items, delivery(91, gatewaytest.NumberedEnvelope(t, 91), handles...))
+	items = append(items, delivery(92, gatewaytest.NumberedEnvelope(t, 92), handles[0]))
+	items = append(items, delivery(93, gatewaytest.NumberedEnvelope(t, 93), handles...))
 	items = append(items, &fanoutv1.Item{
 		Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{Handles: handles[1:2], Reason: fault.NotFound}},
 	})
-	items = append(items, delivery(94, numbered(t, 94), handles...))
-	w.fanouts[0].link(t).send(items...)
+	items = append(items, delivery(94, gatewaytest.NumberedEnvelope(t, 94), handles...))
+	gw.Fanouts[0].Link(t).Send(items...)
 	// Others have a part of a run already: it is theirs from where they are.
-	w.fanouts[0].link(t).send(delivery(94, numbered(t, 94), handles[2:]...), delivery(95, numbered(t, 95), handles[2:]...))
+	gw.Fanouts[0].Link(t).Send(delivery(94, gatewaytest.NumberedEnvelope(t, 94), handles[2:]...),
+		delivery(95, gatewaytest.NumberedEnvelope(t, 95), handles[2:]...))
 
 	want := [][]string{
 		append(numbers(10, 89), numbers(91, 94)...),
@@ -80,31 +83,31 @@ func TestDeliveriesOfOneMessage(t *testing.T) {
 			sub = "own"
 		}
 		for _, id := range want[i] {
-			require.Equal(t, id, c.event(sub), "client %d", i)
+			require.Equal(t, id, c.ExpectEvent(sub), "client %d", i)
 		}
 		if i == 1 {
-			require.Equal(t, lagged, c.expect(wire.LabelClosed).Message)
+			require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
 		}
-		c.quiet()
+		c.ExpectNoFrame()
 	}
 }
 
 // A run that is larger than what may wait for a client ends its subscription, and what was sent
 // before is its beginning.
 func TestARunThatFindsNoRoomIsLagged(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.SendQueueFrames = 100 }))
-	c := w.login(openHost, "alice")
-	c.send(`["REQ","s",{"limit":0}]`)
-	c.eose("s")
-	handle := take(t, w.fanouts[0].subscribed).GetHandle()
-	env := envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 5_000)))
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames = 100 }))
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Send(`["REQ","s",{"limit":0}]`)
+	c.ExpectEOSE("s")
+	handle := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed).GetHandle()
+	env := gatewaytest.Envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 5_000)))
 	var items []*fanoutv1.Item
 	for n := 1; n <= 400; n++ {
-		items = append(items, delivery(uint64(n), another(env, n), handle))
+		items = append(items, delivery(uint64(n), gatewaytest.CloneWithID(env, n), handle))
 	}
-	w.fanouts[0].link(t).send(items...)
+	gw.Fanouts[0].Link(t).Send(items...)
 	events := 0
-	for f := c.next(); f.Label != wire.LabelClosed; f = c.next() {
+	for f := c.Next(); f.Label != wire.LabelClosed; f = c.Next() {
 		require.Equal(t, wire.LabelEvent, f.Label, strconv.Itoa(events))
 		events++
 	}

@@ -14,6 +14,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 // Whoever is disconnected, for whatever reason, hears first what became of the events that were on
@@ -21,76 +22,79 @@ import (
 func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 	const events = 3
 	for _, tt := range []struct {
-		name  string
-		end   func(t *testing.T, w *world, revocations *control, c *client) // and takes what is said at once
+		name string
+		// and takes what is said at once
+		end   func(t *testing.T, gw *gatewaytest.Harness, revocations *gatewaytest.Control, c *gatewaytest.Client)
 		code  websocket.StatusCode
 		count wire.Label
 	}{
-		{"too large", func(t *testing.T, _ *world, _ *control, c *client) {
+		{"too large", func(t *testing.T, _ *gatewaytest.Harness, _ *gatewaytest.Control, c *gatewaytest.Client) {
 			t.Helper()
-			c.send(strings.Repeat("x", 5000))
-			c.expect(wire.LabelNotice)
-			c.send(`["REQ","more",{}]`) // what follows is not taken up
+			c.Send(strings.Repeat("x", 5000))
+			c.Expect(wire.LabelNotice)
+			c.Send(`["REQ","more",{}]`) // what follows is not taken up
 		}, websocket.StatusMessageTooBig, wire.LabelCount},
-		{"drained", func(t *testing.T, w *world, _ *control, c *client) {
+		{"drained", func(t *testing.T, gw *gatewaytest.Harness, _ *gatewaytest.Control, c *gatewaytest.Client) {
 			t.Helper()
 			drained := make(chan error, 1)
-			go func() { drained <- w.service.Drain(t.Context()) }()
-			t.Cleanup(func() { require.NoError(t, take(t, drained)) })
+			go func() { drained <- gw.Service.Drain(t.Context()) }()
+			t.Cleanup(func() { require.NoError(t, gatewaytest.Receive(t, drained)) })
 		}, websocket.StatusServiceRestart, wire.LabelCount},
-		{"banned", func(t *testing.T, w *world, revocations *control, c *client) {
+		{"banned", func(t *testing.T, gw *gatewaytest.Harness, revocations *gatewaytest.Control, c *gatewaytest.Client) {
 			t.Helper()
-			w.search.set(func() { w.search.onAccess = func([]byte) bool { return false } })
+			gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 			alice := nostrtest.PubKey("alice")
-			revocations.revoke(t, openCommunity,
+			revocations.Revoke(t, gatewaytest.OpenCommunity,
 				&busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: alice[:]}, AclVersion: 7})
-			c.expect(wire.LabelClosed)
-			c.expect(wire.LabelClosed)
-			c.expect(wire.LabelNotice)
+			c.Expect(wire.LabelClosed)
+			c.Expect(wire.LabelClosed)
+			c.Expect(wire.LabelNotice)
 		}, websocket.StatusPolicyViolation, wire.LabelClosed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			revocations, option := controlled()
-			w := newWorld(t, option, with(func(c *gateway.Config) { c.MaxMessageSize, c.DrainWindow = 2000, 0 }))
+			revocations, option := gatewaytest.NewControl()
+			gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) {
+				c.MaxMessageSize, c.DrainWindow = 2000, 0
+			}))
 			answer := make(chan struct{})
 			came := make(chan struct{}, events+1)
 			wait := func() {
 				came <- struct{}{}
 				<-answer
 			}
-			w.ingests[0].answer(func(*ingestv1.Submission) *ingestv1.Verdict {
+			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
 				wait()
 				return &ingestv1.Verdict{}
 			})
-			w.search.set(func() {
-				w.search.onCount = func(*searchv1.CountRequest) (uint64, error) {
+			gw.Search.WithLock(func() {
+				gw.Search.OnCount = func(*searchv1.CountRequest) (uint64, error) {
 					wait()
 					return 0, nil
 				}
 			})
-			c := w.login(openHost, "alice")
-			c.send(`["REQ","s",{"limit":0}]`)
-			c.eose("s")
-			c.send(`["COUNT","n",{"kinds":[1]}]`)
-			take(t, came)
+			c := gw.Login(gatewaytest.OpenHost, "alice")
+			c.Send(`["REQ","s",{"limit":0}]`)
+			c.ExpectEOSE("s")
+			c.Send(`["COUNT","n",{"kinds":[1]}]`)
+			gatewaytest.Receive(t, came)
 			for i := range events {
-				c.publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
+				c.Publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
 			}
-			take(t, came)
-			c.send(`["REQ","last",{"limit":0}]`)
-			c.eose("last")
+			gatewaytest.Receive(t, came)
+			c.Send(`["REQ","last",{"limit":0}]`)
+			c.ExpectEOSE("last")
 
-			tt.end(t, w, revocations, c)
-			c.quiet()
+			tt.end(t, gw, revocations, c)
+			c.ExpectNoFrame()
 			close(answer)
 			labels := map[wire.Label]int{}
 			for range events + 1 {
-				f := c.next()
+				f := c.Next()
 				labels[f.Label]++
 				require.Equal(t, f.Label == wire.LabelOK, f.OK)
 			}
 			require.Equal(t, map[wire.Label]int{wire.LabelOK: events, tt.count: 1}, labels)
-			code, _ := c.closed()
+			code, _ := c.WaitClosed()
 			require.Equal(t, tt.code, code)
 		})
 	}
@@ -98,11 +102,11 @@ func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 
 // A verdict that does not come keeps nobody for ever.
 func TestAConnectionIsClosedWithoutAVerdict(t *testing.T) {
-	w := newWorld(t, with(func(c *gateway.Config) { c.MaxMessageSize = 2000 }))
-	w.ingests[0].answer(func(*ingestv1.Submission) *ingestv1.Verdict { return nil })
-	c := w.login(openHost, "alice")
-	c.publish(nostrtest.Event(t, "alice"))
-	c.send(strings.Repeat("x", 5000))
-	code, _ := c.closed()
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxMessageSize = 2000 }))
+	gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict { return nil })
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Publish(nostrtest.Event(t, "alice"))
+	c.Send(strings.Repeat("x", 5000))
+	code, _ := c.WaitClosed()
 	require.Equal(t, websocket.StatusMessageTooBig, code)
 }

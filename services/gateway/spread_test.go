@@ -9,37 +9,38 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 // A topic with more subscriptions than one node is given is spread over several, while it is used:
 // nothing that comes meanwhile is lost or repeated, and other topics stay where they are.
 func TestAHotTopicIsSpread(t *testing.T) {
 	const subs = 9
-	w := newWorld(t, fanouts(3), with(func(c *gateway.Config) { c.SpreadSubscriptions = subs / 3 }))
-	w.linked()
+	gw := gatewaytest.New(t, gatewaytest.WithFanouts(3), gatewaytest.WithConfig(func(c *gateway.Config) {
+		c.SpreadSubscriptions = subs / 3
+	}))
+	gw.WaitForLinks()
 	var nodes []*replayer
-	for _, f := range w.fanouts {
-		r := &replayer{node: f, live: make(map[*link][]uint64), dead: make(map[*link]bool), calm: true}
-		f.answer(r.subscribe)
+	for _, f := range gw.Fanouts {
+		r := &replayer{
+			node: f, live: make(map[*gatewaytest.Link][]uint64), dead: make(map[*gatewaytest.Link]bool), calm: true,
+		}
+		f.OnSubscribe(r.subscribe)
 		nodes = append(nodes, r)
 	}
-	c := w.login(openHost, "alice")
+	c := gw.Login(gatewaytest.OpenHost, "alice")
 	for i := range subs {
-		c.send(`["REQ","s` + strconv.Itoa(i) + `",{"limit":0}]`)
+		c.Send(`["REQ","s` + strconv.Itoa(i) + `",{"limit":0}]`)
 	}
 	for range subs {
-		c.expect(wire.LabelEOSE)
+		c.Expect(wire.LabelEOSE)
 	}
 	serving := func() (counts []int) {
-		for _, f := range w.fanouts {
+		for _, f := range gw.Fanouts {
 			n := 0
-			f.mu.Lock()
-			for _, l := range f.links {
-				l.mu.Lock()
-				n += len(l.subs)
-				l.mu.Unlock()
+			for _, l := range f.Links() {
+				n += l.NumSubscriptions()
 			}
-			f.mu.Unlock()
 			counts = append(counts, n)
 		}
 		return counts
@@ -53,7 +54,7 @@ func TestAHotTopicIsSpread(t *testing.T) {
 			r.publish(env)
 		}
 		for range subs {
-			f := c.expect(wire.LabelEvent)
+			f := c.Expect(wire.LabelEvent)
 			require.Contains(t, string(f.RawEvent), `"event `+strconv.Itoa(next[f.SubID])+`"`, "subscription %s", f.SubID)
 			next[f.SubID]++
 		}
@@ -62,7 +63,7 @@ func TestAHotTopicIsSpread(t *testing.T) {
 		publish()
 		counts := serving()
 		return counts[0] == 3 && counts[1] == 3 && counts[2] == 3
-	}, patience, 10*time.Millisecond, "it is measured, and moved while events come")
+	}, gatewaytest.Timeout, 10*time.Millisecond, "it is measured, and moved while events come")
 	publish()
-	c.quiet()
+	c.ExpectNoFrame()
 }

@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -17,13 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
-
-func (s *search) QueryThread(
-	_ context.Context, req *searchv1.QueryThreadRequest,
-) (*searchv1.QueryThreadResponse, error) {
-	return s.thread(req), nil
-}
 
 // replies makes the answer to a question about a thread.
 func replies(more bool, events ...*nostr.Event) *searchv1.QueryThreadResponse {
@@ -47,9 +41,9 @@ func array(events []*nostr.Event, more ...string) string {
 }
 
 // references answers queries with what refers to others: deletions where only they are asked for.
-func (w *world) references(reaction, deletion *nostr.Event) {
-	w.search.set(func() {
-		w.search.onQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+func references(gw *gatewaytest.Harness, reaction, deletion *nostr.Event) {
+	gw.Search.WithLock(func() {
+		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 			resp := &searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{nostrtest.Raw(deletion)}}
 			if len(req.GetFilters()[0].GetKinds()) == 4 {
 				resp.Events = [][]byte{nostrtest.Raw(reaction)}
@@ -75,14 +69,14 @@ func targets(asked []*searchv1.QueryRequest) (list []map[string][]string) {
 
 // A page of a thread is what search says it is, and what is about that and the first event.
 func TestThreadsOverHTTP(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	id := strings.Repeat("ab", 32)
 	first, second := nostrtest.Event(t, "alice"), nostrtest.Event(t, "bob")
 	reaction, deletion := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction)),
 		nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindDeletion))
-	w.references(reaction, deletion)
+	references(gw, reaction, deletion)
 	var asked []*searchv1.QueryThreadRequest
-	w.search.thread = func(req *searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
+	gw.Search.OnQueryThread = func(req *searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
 		asked = append(asked, req)
 		return replies(true, first, second)
 	}
@@ -99,7 +93,7 @@ func TestThreadsOverHTTP(t *testing.T) {
 			first, second, reaction, deletion,
 		}),
 	} {
-		status, answer := w.post("alice", "/query", `[{"#e":["`+id+`"],`+fields+`}]`)
+		status, answer := gw.Post("alice", "/query", `[{"#e":["`+id+`"],`+fields+`}]`)
 		require.Equal(t, http.StatusOK, status, answer)
 		require.Equal(t, want, answer, fields)
 	}
@@ -113,27 +107,28 @@ func TestThreadsOverHTTP(t *testing.T) {
 		{Depth: 5, Limit: 100, AfterCreatedAt: math.MinInt64},
 		{Depth: 2147483647, Limit: 2, AfterCreatedAt: -1},
 	} {
-		want.Root, want.Community, want.Principal = root, openCommunity, &commonv1.Principal{Pubkeys: [][]byte{key[:]}}
+		want.Root, want.Community, want.Principal = root, gatewaytest.OpenCommunity,
+			&commonv1.Principal{Pubkeys: [][]byte{key[:]}}
 		require.True(t, proto.Equal(want, asked[i]), asked[i])
 	}
 	about := []string{first.ID.String(), second.ID.String(), id}
 	require.ElementsMatch(t, []map[string][]string{
 		{"e": about, "h": {"lobby"}}, {"e": {reaction.ID.String()}, "h": {"lobby"}}, {"e": about},
 		{"e": {reaction.ID.String()}},
-	}, targets(w.search.asked()))
+	}, targets(gw.Search.Queries()))
 }
 
 // A window of a thread is its newest replies, what is about them and the first event, and what the
 // relay says about the page.
 func TestThreadWindows(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	root := strings.Repeat("ab", 32)
 	newer, older := nostrtest.Event(t, "alice", nostrtest.CreatedAt(8)), nostrtest.Event(t, "bob", nostrtest.CreatedAt(7))
 	reaction, deletion := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction)),
 		nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindDeletion))
-	w.references(reaction, deletion)
+	references(gw, reaction, deletion)
 	var asked []*searchv1.QueryThreadRequest
-	w.search.thread = func(req *searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
+	gw.Search.OnQueryThread = func(req *searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
 		asked = append(asked, req)
 		if req.GetLimit() == 1 {
 			return replies(true, newer)
@@ -142,7 +137,7 @@ func TestThreadWindows(t *testing.T) {
 	}
 	window := func(fields string) (answer, binding string) {
 		t.Helper()
-		status, answer := w.post("alice", "/query", `[{"thread_window":true,"#h":["lobby"],"#e":["`+root+`"]`+fields+`}]`)
+		status, answer := gw.Post("alice", "/query", `[{"thread_window":true,"#h":["lobby"],"#e":["`+root+`"]`+fields+`}]`)
 		require.Equal(t, http.StatusOK, status, answer)
 		_, binding, found := strings.Cut(answer, "39007 d=")
 		require.True(t, found, answer)
@@ -158,7 +153,7 @@ func TestThreadWindows(t *testing.T) {
 		bounds(head, `{"version":1,"direction":"older","has_more":false,"next_cursor":null}`)), answer)
 	require.Equal(t, []map[string][]string{
 		{"e": {newer.ID.String(), older.ID.String(), root}, "h": {"lobby"}}, {"e": {reaction.ID.String()}, "h": {"lobby"}},
-	}, targets(w.search.asked()))
+	}, targets(gw.Search.Queries()))
 	answer, binding := window(`,"limit":1,"depth_limit":2`)
 	require.Equal(t, array([]*nostr.Event{newer}, bounds(binding,
 		`{"version":1,"direction":"older","has_more":true,"next_cursor":{"created_at":8,"id":"`+newer.ID.String()+`"}}`)),
@@ -176,13 +171,13 @@ func TestThreadWindows(t *testing.T) {
 		{Depth: 100, Limit: 50, AfterCreatedAt: 8, AfterId: newer.ID[:]},
 	} {
 		want.Root, want.Channel, want.NewestFirst = []byte(strings.Repeat("\xab", 32)), "lobby", true
-		want.Community, want.Principal = openCommunity, &commonv1.Principal{Pubkeys: [][]byte{key[:]}}
+		want.Community, want.Principal = gatewaytest.OpenCommunity, &commonv1.Principal{Pubkeys: [][]byte{key[:]}}
 		require.True(t, proto.Equal(want, asked[i]), asked[i])
 	}
 }
 
 func TestThreadWindowsAreChecked(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	id := strings.Repeat("ab", 32)
 	const (
 		requires = "thread_window requires exactly one #h channel and one #e event id"
@@ -223,33 +218,33 @@ func TestThreadWindowsAreChecked(t *testing.T) {
 		of(`,"kinds":[1059]`):                      "restricted: p-gated events require #p matching your pubkey",
 		of(``) + strings.Repeat(","+of(``), 4):     "at most four thread windows per query",
 	} {
-		status, answer := w.post("alice", "/query", "["+filter+"]")
+		status, answer := gw.Post("alice", "/query", "["+filter+"]")
 		require.GreaterOrEqual(t, status, http.StatusBadRequest, filter)
 		require.Contains(t, answer, message, filter)
 	}
-	require.Empty(t, w.search.asked())
+	require.Empty(t, gw.Search.Queries())
 }
 
 // What the relay signs is about reads that all decided alike who may read: if that changed
 // meanwhile, they are made again, once.
 func TestAWindowWhoseReadersChangeIsMadeAnew(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	reply := nostrtest.Event(t, "bob", nostrtest.CreatedAt(8))
 	made := 0
-	w.search.thread = func(*searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
+	gw.Search.OnQueryThread = func(*searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse {
 		made++
 		return replies(false, reply)
 	}
-	w.search.set(func() {
-		w.search.onQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+	gw.Search.WithLock(func() {
+		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 			made++
 			return send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{nostrtest.Raw(reply)}})
 		}
 	})
 	versions := func(list ...uint64) {
 		made = 0
-		w.search.set(func() {
-			w.search.versions = func() uint64 {
+		gw.Search.WithLock(func() {
+			gw.Search.ChannelVersion = func() uint64 {
 				v := list[0]
 				list = list[1:]
 				return v
@@ -262,15 +257,15 @@ func TestAWindowWhoseReadersChangeIsMadeAnew(t *testing.T) {
 	} {
 		body := fmt.Sprintf(`[{"#h":["lobby"],%s}]`, fields)
 		versions(3, 3)
-		_, once := w.post("alice", "/query", body)
+		_, once := gw.Post("alice", "/query", body)
 		require.Equal(t, 1, made)
 		versions(3, 4, 4, 4)
-		status, answer := w.post("alice", "/query", body)
+		status, answer := gw.Post("alice", "/query", body)
 		require.Equal(t, http.StatusOK, status, answer)
 		require.Equal(t, once, answer, "nothing of the first try is left")
 		require.Equal(t, 2, made)
 		versions(3, 4, 4, 5)
-		status, answer = w.post("alice", "/query", body)
+		status, answer = gw.Post("alice", "/query", body)
 		require.Equal(t, http.StatusServiceUnavailable, status)
 		require.JSONEq(t, `{"error":"`+what+` authorization changed; retry query"}`, answer)
 		require.Equal(t, 2, made)

@@ -8,71 +8,72 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
 // An ephemeral event whose replica died before it answered is sent again, so the stream holds it
 // twice; one node has delivered the first copy, the next, which was not there then, takes the
 // second for news.
 func TestAnEventThatIsInTheStreamTwiceIsSentOnce(t *testing.T) {
-	w := newWorld(t, fanouts(2))
-	w.linked()
-	for _, f := range w.fanouts {
-		f.setHead(10)
+	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
+	gw.WaitForLinks()
+	for _, f := range gw.Fanouts {
+		f.SetHead(10)
 	}
-	c := w.login(openHost, "alice")
-	c.send(`["REQ","s",{"limit":0}]`)
-	c.eose("s")
-	first, _ := w.subscribed()
-	typed := envelope(t, "", 0, nostrtest.Content("typing"), nostrtest.Kind(20001))
-	w.fanouts[first].publish(11, typed)
-	require.Equal(t, idOf(t, typed), c.event("s"))
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Send(`["REQ","s",{"limit":0}]`)
+	c.ExpectEOSE("s")
+	first, _ := gw.NextSubscribe()
+	typed := gatewaytest.Envelope(t, "", 0, nostrtest.Content("typing"), nostrtest.Kind(20001))
+	gw.Fanouts[first].Publish(11, typed)
+	require.Equal(t, gatewaytest.EventID(t, typed), c.ExpectEvent("s"))
 
-	w.fanouts[1-first].answer(func(l *link, s *fanoutv1.Subscribe) bool {
-		l.attached(s, 13)
-		l.deliver(14, typed, s.GetHandle())
-		l.deliver(15, numbered(t, 15), s.GetHandle())
+	gw.Fanouts[1-first].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
+		l.SendAttached(s, 13)
+		l.Deliver(14, typed, s.GetHandle())
+		l.Deliver(15, gatewaytest.NumberedEnvelope(t, 15), s.GetHandle())
 		return true
 	})
-	w.stop("fanout-" + strconv.Itoa(first))
-	w.subscribed()
-	require.Equal(t, idOf(t, numbered(t, 15)), c.event("s"))
+	gw.Stop("fanout-" + strconv.Itoa(first))
+	gw.NextSubscribe()
+	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 15)), c.ExpectEvent("s"))
 }
 
 // The copy that comes second is a repeat only if it also stands behind the other in the stream:
 // somebody who is being brought up to date gets the first copy when others have long had it.
 func TestTheFirstCopyIsNoRepeatForWhoeverComesLater(t *testing.T) {
-	w := newWorld(t)
-	w.fanouts[0].setHead(10)
-	alice, bob := w.login(openHost, "alice"), w.login(openHost, "bob")
-	alice.send(`["REQ","a",{"limit":0}]`)
-	alice.eose("a")
-	a := take(t, w.fanouts[0].subscribed)
-	bob.send(`["REQ","b",{"limit":0}]`)
-	bob.eose("b")
-	b := take(t, w.fanouts[0].subscribed)
+	gw := gatewaytest.New(t)
+	gw.Fanouts[0].SetHead(10)
+	alice, bob := gw.Login(gatewaytest.OpenHost, "alice"), gw.Login(gatewaytest.OpenHost, "bob")
+	alice.Send(`["REQ","a",{"limit":0}]`)
+	alice.ExpectEOSE("a")
+	a := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
+	bob.Send(`["REQ","b",{"limit":0}]`)
+	bob.ExpectEOSE("b")
+	b := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
 
-	l, copied := w.fanouts[0].link(t), numbered(t, 11)
-	l.deliver(12, copied, a.GetHandle())
-	require.Equal(t, idOf(t, copied), alice.event("a"))
-	l.deliver(11, copied, b.GetHandle())
-	require.Equal(t, idOf(t, copied), bob.event("b"))
-	l.deliver(12, copied, b.GetHandle())
-	l.deliver(13, numbered(t, 13), a.GetHandle(), b.GetHandle())
-	require.Equal(t, idOf(t, numbered(t, 13)), alice.event("a"))
-	require.Equal(t, idOf(t, numbered(t, 13)), bob.event("b"))
+	l, copied := gw.Fanouts[0].Link(t), gatewaytest.NumberedEnvelope(t, 11)
+	l.Deliver(12, copied, a.GetHandle())
+	require.Equal(t, gatewaytest.EventID(t, copied), alice.ExpectEvent("a"))
+	l.Deliver(11, copied, b.GetHandle())
+	require.Equal(t, gatewaytest.EventID(t, copied), bob.ExpectEvent("b"))
+	l.Deliver(12, copied, b.GetHandle())
+	l.Deliver(13, gatewaytest.NumberedEnvelope(t, 13), a.GetHandle(), b.GetHandle())
+	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 13)), alice.ExpectEvent("a"))
+	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 13)), bob.ExpectEvent("b"))
 }
 
 // The same id in another community is another event.
 func TestOneEventInTwoCommunitiesIsTwo(t *testing.T) {
-	w := newWorld(t)
-	c := w.login(openHost, "alice")
-	c.send(`["REQ","s",{"limit":0}]`)
-	c.eose("s")
-	s := take(t, w.fanouts[0].subscribed)
-	l := w.fanouts[0].link(t)
-	here, there := numbered(t, 11), numbered(t, 11)
+	gw := gatewaytest.New(t)
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Send(`["REQ","s",{"limit":0}]`)
+	c.ExpectEOSE("s")
+	s := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
+	l := gw.Fanouts[0].Link(t)
+	here, there := gatewaytest.NumberedEnvelope(t, 11), gatewaytest.NumberedEnvelope(t, 11)
 	there.Header.Community++
-	l.deliver(11, there, 999_999)
-	l.deliver(12, here, s.GetHandle())
-	require.Equal(t, idOf(t, here), c.event("s"))
+	l.Deliver(11, there, 999_999)
+	l.Deliver(12, here, s.GetHandle())
+	require.Equal(t, gatewaytest.EventID(t, here), c.ExpectEvent("s"))
 }

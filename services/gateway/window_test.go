@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"context"
 	"net/http"
 	"strconv"
 	"strings"
@@ -12,48 +11,22 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
-
-// overlays answers with what was to be signed, in short.
-type overlays struct {
-	ingestv1.UnimplementedOverlayServiceServer
-}
-
-func (overlays) SignOverlays(
-	_ context.Context, req *ingestv1.SignOverlaysRequest,
-) (*ingestv1.SignOverlaysResponse, error) {
-	resp := &ingestv1.SignOverlaysResponse{}
-	for _, o := range req.GetOverlays() {
-		var tags []string
-		for _, t := range o.GetTags() {
-			tags = append(tags, strings.Join(t.GetValues(), "="))
-		}
-		resp.Events = append(resp.Events,
-			[]byte(strconv.Quote(strconv.Itoa(int(o.GetKind()))+" "+strings.Join(tags, " ")+" "+o.GetContent())))
-	}
-	return resp, nil
-}
-
-func (s *search) DescribeThreads(
-	_ context.Context, req *searchv1.DescribeThreadsRequest,
-) (*searchv1.DescribeThreadsResponse, error) {
-	return &searchv1.DescribeThreadsResponse{Threads: s.threads(req)}, nil
-}
 
 // A window is its rows, what is about them, what undoes that, each once, and what the relay says
 // about the page.
 func TestWindowsOfChannels(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	event := func(name string, kind nostr.Kind, at int64) *nostr.Event {
 		return nostrtest.Event(t, name, nostrtest.Kind(kind), nostrtest.CreatedAt(at), nostrtest.Channel("lobby"))
 	}
 	first, second, third := event("alice", 9, 30), event("alice", 9, 20), event("alice", 9, 10)
 	reaction, deletion := event("bob", nostr.KindReaction, 40), event("bob", nostr.KindDeletion, 41)
 	text := func(ev *nostr.Event) string { return string(nostrtest.Raw(ev)) }
-	w.search.set(func() {
-		w.search.onQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+	gw.Search.WithLock(func() {
+		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 			answer := []*nostr.Event{first, second, third}[:min(3, req.GetFilters()[0].GetLimit())]
 			switch kinds := req.GetFilters()[0].GetKinds(); {
 			case len(kinds) == 4:
@@ -68,14 +41,14 @@ func TestWindowsOfChannels(t *testing.T) {
 			return send(resp)
 		}
 	})
-	status, answer := w.post("alice", "/query",
+	status, answer := gw.Post("alice", "/query",
 		`[{"#h":["lobby"],"kinds":[9],"top_level":true,"limit":2,"include_aux":true}]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	bounds := strconv.Quote(`39006 d=lobby:head h=lobby {"has_more":true,"next_cursor":{"created_at":20,"id":"` +
 		second.ID.String() + `"}}`)
 	require.Equal(t, "["+strings.Join([]string{text(first), text(second), text(deletion), text(reaction), bounds}, ",")+
 		"]", answer)
-	asked := w.search.asked()
+	asked := gw.Search.Queries()
 	require.Len(t, asked, 3)
 	require.EqualValues(t, 3, asked[0].GetFilters()[0].GetLimit(), "one more tells whether there are more")
 	require.True(t, asked[0].GetPaging()[0].GetTopLevel())
@@ -90,13 +63,13 @@ func TestWindowsOfChannels(t *testing.T) {
 	}
 
 	// Summaries are of the threads that search knows of, in the order of the rows.
-	w.search.threads = func(req *searchv1.DescribeThreadsRequest) []*searchv1.Thread {
+	gw.Search.OnDescribeThreads = func(req *searchv1.DescribeThreadsRequest) []*searchv1.Thread {
 		require.Equal(t, [][]byte{first.ID[:], second.ID[:], third.ID[:]}, req.GetRoots())
 		return []*searchv1.Thread{{
 			Root: second.ID[:], Replies: 1, Descendants: 3, LastReplyAt: 70, Participants: [][]byte{first.PubKey[:]},
 		}}
 	}
-	status, answer = w.post("alice", "/query", `[{"#h":["lobby"],"kinds":[9],"top_level":true,"include_summaries":true}]`)
+	status, answer = gw.Post("alice", "/query", `[{"#h":["lobby"],"kinds":[9],"top_level":true,"include_summaries":true}]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	summary := strconv.Quote(`39005 e=` + second.ID.String() + ` d=` + second.ID.String() + ` h=lobby ` +
 		`{"reply_count":1,"descendant_count":3,"last_reply_at":70,"participants":["` + first.PubKey.String() + `"]}`)
@@ -105,34 +78,34 @@ func TestWindowsOfChannels(t *testing.T) {
 
 	// The next page begins behind the cursor. The limit is kept within its bounds.
 	id := second.ID.String()
-	status, answer = w.post("alice", "/query",
+	status, answer = gw.Post("alice", "/query",
 		`[{"#h":["lobby"],"top_level":true,"limit":9000,"until":20,"before_id":"`+id+`"}]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	require.Contains(t, answer, strconv.Quote(`39006 d=lobby:20:`+id+` h=lobby {"has_more":false,"next_cursor":null}`))
-	last := w.search.asked()[4]
+	last := gw.Search.Queries()[4]
 	require.EqualValues(t, 201, last.GetFilters()[0].GetLimit())
 	require.Equal(t, second.ID[:], last.GetPaging()[0].GetAfterId())
 
 	// A page that search has cut because of its size ends a row earlier, and is not taken for the last
 	// one.
-	w.search.set(func() { w.search.cut = true })
-	status, answer = w.post("alice", "/query", `[{"#h":["lobby"],"top_level":true,"limit":9}]`)
+	gw.Search.WithLock(func() { gw.Search.Truncated = true })
+	status, answer = gw.Post("alice", "/query", `[{"#h":["lobby"],"top_level":true,"limit":9}]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	bounds = strconv.Quote(`39006 d=lobby:head h=lobby {"has_more":true,"next_cursor":{"created_at":20,"id":"` + id +
 		`"}}`)
 	require.Equal(t, "["+strings.Join([]string{text(first), text(second), bounds}, ",")+"]", answer)
 
 	// Of what may not be read there are not even bounds.
-	w.search.set(func() {
-		w.search.onAccess = func([]byte) bool { return false }
+	gw.Search.WithLock(func() {
+		gw.Search.Allow = func([]byte) bool { return false }
 	})
-	status, answer = w.post("alice", "/query", `[{"#h":["lobby"],"top_level":true}]`)
+	status, answer = gw.Post("alice", "/query", `[{"#h":["lobby"],"top_level":true}]`)
 	require.NotEqual(t, http.StatusOK, status, answer)
-	require.Len(t, w.search.asked(), 6)
+	require.Len(t, gw.Search.Queries(), 6)
 }
 
 func TestWindowsAreChecked(t *testing.T) {
-	w := newWorld(t)
+	gw := gatewaytest.New(t)
 	id := strings.Repeat("ab", 32)
 	for body, message := range map[string]string{
 		`[{"top_level":true}]`: "top_level requires " +
@@ -169,9 +142,9 @@ func TestWindowsAreChecked(t *testing.T) {
 		`[{"top_level":true,"#h":["a"],"kinds":[1059]}]`: "p-gated events require " +
 			"#p matching your pubkey",
 	} {
-		status, answer := w.post("alice", "/query", body)
+		status, answer := gw.Post("alice", "/query", body)
 		require.GreaterOrEqual(t, status, http.StatusBadRequest, body)
 		require.Contains(t, answer, message, body)
 	}
-	require.Empty(t, w.search.asked())
+	require.Empty(t, gw.Search.Queries())
 }

@@ -1,0 +1,279 @@
+package gatewaytest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
+)
+
+// Fanout is a fake fanout node. By default it confirms every Subscribe at its head position. It
+// ignores filters.
+type Fanout struct {
+	fanoutv1.UnimplementedFanoutServiceServer
+
+	Subscribed   chan *fanoutv1.Subscribe // every Subscribe received
+	Unsubscribed chan uint64              // the handle of every Unsubscribe received
+
+	mu    sync.Mutex
+	hook  func(*Link, *fanoutv1.Subscribe) bool
+	links []*Link
+	head  uint64
+}
+
+func newFanout() *Fanout {
+	return &Fanout{Subscribed: make(chan *fanoutv1.Subscribe, 1<<16), Unsubscribed: make(chan uint64, 1<<16)}
+}
+
+// Attach implements fanoutv1.FanoutServiceServer.
+func (f *Fanout) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse]) error {
+	ctx, cancel := context.WithCancelCause(stream.Context())
+	l := &Link{stream: stream, Cancel: cancel, subs: make(map[uint64]*fanoutv1.Subscribe)}
+	f.mu.Lock()
+	f.links = append(f.links, l)
+	f.mu.Unlock()
+	defer f.drop(l)
+	done := make(chan error, 1)
+	go func() { done <- f.serve(l) }()
+	heartbeat := time.NewTicker(50 * time.Millisecond)
+	defer heartbeat.Stop()
+	for {
+		select {
+		case err := <-done:
+			if errors.Is(err, io.EOF) {
+				return nil
+			}
+			return err
+		case <-heartbeat.C:
+			if down := l.busDown.Load(); down != nil {
+				l.sendBusState(*down)
+			}
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (f *Fanout) drop(l *Link) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i, one := range f.links {
+		if one == l {
+			f.links = append(f.links[:i:i], f.links[i+1:]...)
+			return
+		}
+	}
+}
+
+func (f *Fanout) serve(l *Link) error {
+	for {
+		req, err := l.stream.Recv()
+		if err != nil {
+			return err
+		}
+		for _, c := range req.GetCommands() {
+			switch c := c.GetCommand().(type) {
+			case *fanoutv1.Command_Subscribe:
+				f.subscribe(l, c.Subscribe)
+			case *fanoutv1.Command_Unsubscribe:
+				l.mu.Lock()
+				delete(l.subs, c.Unsubscribe.GetHandle())
+				l.mu.Unlock()
+				f.Unsubscribed <- c.Unsubscribe.GetHandle()
+			}
+		}
+	}
+}
+
+func (f *Fanout) subscribe(l *Link, s *fanoutv1.Subscribe) {
+	l.mu.Lock()
+	l.subs[s.GetHandle()] = s
+	l.mu.Unlock()
+	f.mu.Lock()
+	hook, head := f.hook, f.head
+	f.mu.Unlock()
+	if hook == nil || !hook(l, s) {
+		l.SendAttached(s, head)
+	}
+	f.Subscribed <- s
+}
+
+// OnSubscribe sets a hook that runs for every Subscribe. If it returns true, the default
+// confirmation is not sent.
+func (f *Fanout) OnSubscribe(hook func(*Link, *fanoutv1.Subscribe) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.hook = hook
+}
+
+// SetHead sets the sequence number at which new subscriptions attach.
+func (f *Fanout) SetHead(sequence uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.head = sequence
+}
+
+// Links returns the open gateway streams, oldest first.
+func (f *Fanout) Links() []*Link {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.links)
+}
+
+// Link returns the newest gateway stream.
+func (f *Fanout) Link(tb testing.TB) *Link {
+	tb.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	require.NotEmpty(tb, f.links, "no gateway is linked")
+	return f.links[len(f.links)-1]
+}
+
+// Publish delivers env to all subscriptions on its topic and advances the head to sequence.
+func (f *Fanout) Publish(sequence uint64, env *commonv1.Envelope) {
+	f.mu.Lock()
+	links := append([]*Link(nil), f.links...)
+	f.head = max(f.head, sequence)
+	f.mu.Unlock()
+	for _, l := range links {
+		if handles := l.Handles(env.GetHeader().GetCommunity(), env.GetHeader().GetChannel()); len(handles) > 0 {
+			l.Deliver(sequence, env, handles...)
+		}
+	}
+}
+
+// Link is the fanout side of a gateway's Attach stream.
+type Link struct {
+	stream  grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
+	Cancel  context.CancelCauseFunc
+	mu      sync.Mutex // serializes Send and guards subs
+	subs    map[uint64]*fanoutv1.Subscribe
+	busDown atomic.Pointer[bool] // bus state sent in heartbeats; nil disables them
+}
+
+// SendAttached confirms s at sequence number head.
+func (l *Link) SendAttached(s *fanoutv1.Subscribe, head uint64) {
+	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Attached{Attached: &fanoutv1.Attached{
+		Handle: s.GetHandle(), Partition: Partition(s.GetCommunity(), s.GetChannel()), From: Cursor(head),
+	}}})
+}
+
+// Send sends items in one message.
+func (l *Link) Send(items ...*fanoutv1.Item) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_ = l.stream.Send(&fanoutv1.AttachResponse{Items: items}) // tests break streams on purpose
+}
+
+// SendLost reports that the node has dropped the given handles.
+func (l *Link) SendLost(reason fault.Reason, handles ...uint64) {
+	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{Handles: handles, Reason: reason}}})
+}
+
+// SetBusDown reports the node's bus state now and in every heartbeat.
+func (l *Link) SetBusDown(down bool) {
+	l.busDown.Store(&down)
+	l.sendBusState(down)
+}
+
+// StopHeartbeats stops the heartbeats started by SetBusDown.
+func (l *Link) StopHeartbeats() { l.busDown.Store(nil) }
+
+func (l *Link) sendBusState(down bool) {
+	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Unavailable: down}}})
+}
+
+// SendWatermark reports that the topic's partition has advanced to sequence.
+func (l *Link) SendWatermark(topic *fanoutv1.Subscribe, sequence uint64) {
+	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Watermark{Watermark: &fanoutv1.Watermark{
+		Partition: Partition(topic.GetCommunity(), topic.GetChannel()), Cursor: Cursor(sequence),
+	}}})
+}
+
+// NumSubscriptions returns the number of subscriptions on the link.
+func (l *Link) NumSubscriptions() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.subs)
+}
+
+// Handles returns the handles on a topic.
+func (l *Link) Handles(community int64, channel string) []uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []uint64
+	for h, s := range l.subs {
+		if s.GetCommunity() == community && s.GetChannel() == channel {
+			all = append(all, h)
+		}
+	}
+	return all
+}
+
+// Deliver sends an envelope at a position to handles.
+func (l *Link) Deliver(sequence uint64, env *commonv1.Envelope, handles ...uint64) {
+	h := env.GetHeader()
+	stream := commonv1.Stream_STREAM_EVENTS
+	if h.GetKind() >= 20000 && h.GetKind() < 30000 {
+		stream = commonv1.Stream_STREAM_EPHEMERAL
+	}
+	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
+		Partition: Partition(h.GetCommunity(), h.GetChannel()), Stream: stream, Position: Position(sequence),
+		Handles: handles, Envelope: env,
+	}}})
+}
+
+// NextSubscribe waits for a Subscribe on any node and returns it with the node's index.
+func (h *Harness) NextSubscribe() (node int, s *fanoutv1.Subscribe) {
+	h.TB.Helper()
+	deadline := time.After(Timeout)
+	for {
+		for i, f := range h.Fanouts {
+			select {
+			case s := <-f.Subscribed:
+				return i, s
+			default:
+			}
+		}
+		select {
+		case <-deadline:
+			require.FailNow(h.TB, "timed out waiting for a Subscribe")
+		case <-time.After(time.Millisecond):
+		}
+	}
+}
+
+// WaitForLinks waits until the gateway is connected to every node, so that placement is stable.
+func (h *Harness) WaitForLinks() {
+	h.TB.Helper()
+	require.Eventually(h.TB, func() bool {
+		for _, f := range h.Fanouts {
+			if len(f.Links()) == 0 {
+				return false
+			}
+		}
+		return true
+	}, Timeout, time.Millisecond)
+}
+
+// Flood publishes copies of env on the first node until done returns true, and returns their
+// number.
+func (h *Harness) Flood(env *commonv1.Envelope, done func(sent int) bool) int {
+	sent := 0
+	for !done(sent) {
+		sent++
+		h.Fanouts[0].Publish(uint64(sent), CloneWithID(env, sent))
+	}
+	return sent
+}

@@ -1,0 +1,222 @@
+// Package gatewaytest runs a real gateway on loopback against fake ingest, fanout and search
+// services. The fakes are in-memory gRPC servers whose responses the test controls.
+//
+// It imports the gateway, so only external test packages (package x_test) can use it.
+package gatewaytest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway"
+)
+
+// Hosts and IDs of the two communities that every Harness serves.
+const (
+	OpenHost   = "open.example"
+	ClosedHost = "closed.example"
+
+	OpenCommunity   = 11
+	ClosedCommunity = 12
+)
+
+// Timeout bounds every wait for an expected result. It is generous because CI machines are slow.
+const Timeout = 20 * time.Second
+
+// QuietPeriod is how long ExpectNoFrame waits for an unwanted frame.
+const QuietPeriod = 150 * time.Millisecond
+
+// Lagged is the CLOSED message for a subscription that missed events.
+const Lagged = "error: lagged, resubscribe"
+
+// Harness is a running gateway and its fake backends.
+type Harness struct {
+	TB     testing.TB
+	memory *rpc.Memory
+	stops  map[string]func()
+
+	Ingests         []*Ingest
+	Fanouts         []*Fanout
+	Search          *Search
+	ModerationLists *ModerationLists
+	// All ingest replicas share the next three fakes.
+	Moderation *Moderation
+	Agents     *Agents
+	Presence   *Presence
+
+	control gateway.Control // nil unless the Option from NewControl is used
+	Service *gateway.Service
+	Addr    string
+}
+
+// Option changes the configuration or the fakes before the gateway starts.
+type Option func(*Harness, *gateway.Config)
+
+// WithIngests sets the number of ingest replicas.
+func WithIngests(n int) Option {
+	return func(h *Harness, _ *gateway.Config) {
+		h.Ingests = nil
+		for range n {
+			h.Ingests = append(h.Ingests, &Ingest{})
+		}
+	}
+}
+
+// WithFanouts sets the number of fanout nodes.
+func WithFanouts(n int) Option {
+	return func(h *Harness, _ *gateway.Config) {
+		h.Fanouts = nil
+		for range n {
+			h.Fanouts = append(h.Fanouts, newFanout())
+		}
+	}
+}
+
+// WithConfig applies f to the default configuration.
+func WithConfig(f func(*gateway.Config)) Option {
+	return func(_ *Harness, c *gateway.Config) { f(c) }
+}
+
+// New starts a gateway with, by default, one replica of each backend. Everything stops when the
+// test ends.
+func New(tb testing.TB, opts ...Option) *Harness {
+	tb.Helper()
+	h := &Harness{
+		TB: tb, memory: rpc.NewMemory(), stops: make(map[string]func()),
+		Ingests: []*Ingest{{}}, Fanouts: []*Fanout{newFanout()}, Moderation: &Moderation{}, Agents: &Agents{},
+		Presence:        &Presence{Sessions: make(chan *ingestv1.Session, 16)},
+		ModerationLists: &ModerationLists{ReportRequests: make(chan *searchv1.ListReportsRequest, 16)},
+		Search: &Search{Hosts: map[string]*searchv1.ResolveCommunityResponse{
+			OpenHost: {
+				Community: OpenCommunity, Name: "Open", Description: "For everybody", Icon: "https://open.example/icon.png",
+				Hosts: []string{OpenHost},
+			},
+			ClosedHost: {Community: ClosedCommunity, Name: "Closed", Closed: true, Hosts: []string{ClosedHost}},
+		}},
+	}
+	cfg := gateway.DefaultConfig()
+	cfg.Listen = "127.0.0.1:0"
+	for _, o := range opts {
+		o(h, &cfg)
+	}
+	deps := gateway.Deps{Control: h.control, Version: "test"}
+	var targets []string
+	for i := range h.Ingests {
+		targets = append(targets, h.StartIngest(i))
+	}
+	deps.Ingest = h.peers(targets)
+	targets = nil
+	for i := range h.Fanouts {
+		targets = append(targets, h.StartFanout(i))
+	}
+	deps.Fanout = h.peers(targets)
+	deps.Search = h.peers([]string{h.serve("search-0", func(r grpc.ServiceRegistrar) {
+		searchv1.RegisterSearchServiceServer(r, h.Search)
+		searchv1.RegisterModerationServiceServer(r, h.ModerationLists)
+	})})
+
+	var err error
+	h.Service, err = gateway.New(cfg, deps)
+	require.NoError(tb, err)
+	h.run("gateway", h.Service.Run)
+	h.Addr = h.Service.Addr().String()
+	return h
+}
+
+// StartIngest starts ingest replica i, or restarts it after Stop, and returns its target.
+func (h *Harness) StartIngest(i int) string {
+	return h.serve(fmt.Sprintf("ingest-%d", i), func(r grpc.ServiceRegistrar) {
+		ingestv1.RegisterIngestServiceServer(r, h.Ingests[i])
+		ingestv1.RegisterModerationServiceServer(r, h.Moderation)
+		ingestv1.RegisterOverlayServiceServer(r, overlays{})
+		ingestv1.RegisterAgentServiceServer(r, h.Agents)
+		ingestv1.RegisterPresenceServiceServer(r, h.Presence)
+	})
+}
+
+// StartFanout starts fanout node i, or restarts it after Stop, and returns its target.
+func (h *Harness) StartFanout(i int) string {
+	return h.serve(fmt.Sprintf("fanout-%d", i), func(r grpc.ServiceRegistrar) {
+		fanoutv1.RegisterFanoutServiceServer(r, h.Fanouts[i])
+	})
+}
+
+// serve runs a gRPC server in memory and returns its target.
+func (h *Harness) serve(name string, register func(grpc.ServiceRegistrar)) string {
+	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: name})
+	server.Register(register)
+	h.run(name, server.Run)
+	return "mem:///" + name
+}
+
+// peers connects to targets and waits until all are healthy.
+func (h *Harness) peers(targets []string) *rpc.Peers {
+	if len(targets) == 0 {
+		targets = []string{"mem:///unreachable"}
+	}
+	// The long ping timeout keeps a CPU-starved test from marking its replicas unhealthy.
+	p, err := rpc.NewPeers(rpc.PeersConfig{
+		Targets: targets, PingInterval: 50 * time.Millisecond, PingTimeout: Timeout,
+	}, rpc.Deps{Memory: h.memory})
+	require.NoError(h.TB, err)
+	h.run("peers of "+targets[0], p.Run)
+	if targets[0] != "mem:///unreachable" {
+		ctx, cancel := context.WithTimeout(h.TB.Context(), Timeout)
+		defer cancel()
+		require.NoError(h.TB, p.Await(ctx, len(targets)))
+	}
+	return p
+}
+
+// run runs a component until the test ends or Stop is called with its name.
+func (h *Harness) run(name string, run func(context.Context, func()) error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(h.TB.Context()))
+	ready, done := make(chan struct{}), make(chan error, 1)
+	go func() { done <- run(ctx, sync.OnceFunc(func() { close(ready) })) }()
+	select {
+	case <-ready:
+	case err := <-done:
+		cancel()
+		require.NoError(h.TB, err, name)
+	case <-time.After(Timeout):
+		cancel()
+		require.FailNow(h.TB, "not ready", name)
+	}
+	stop := sync.OnceFunc(func() {
+		cancel()
+		select {
+		case err := <-done:
+			require.NoError(h.TB, err, name)
+		case <-time.After(Timeout):
+			require.FailNow(h.TB, "did not stop", name)
+		}
+	})
+	h.stops[name] = stop
+	h.TB.Cleanup(stop)
+}
+
+// Stop stops the named component: "gateway", "search-0", "ingest-N" or "fanout-N".
+func (h *Harness) Stop(name string) { h.stops[name]() }
+
+// Receive returns the next value from ch, or fails the test after Timeout.
+func Receive[T any](tb testing.TB, ch <-chan T) T {
+	tb.Helper()
+	select {
+	case v := <-ch:
+		return v
+	case <-time.After(Timeout):
+		require.FailNow(tb, "timed out waiting on channel")
+		var zero T
+		return zero
+	}
+}

@@ -1,0 +1,225 @@
+package gatewaytest
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+// Ingest is a fake ingest replica. By default it accepts every event.
+type Ingest struct {
+	ingestv1.UnimplementedIngestServiceServer
+
+	mu       sync.Mutex
+	hook     func(*ingestv1.Submission) *ingestv1.Verdict
+	received []*ingestv1.Submission
+	largest  int
+	cancels  []context.CancelCauseFunc
+}
+
+// Publish implements ingestv1.IngestServiceServer.
+func (s *Ingest) Publish(stream grpc.BidiStreamingServer[ingestv1.PublishRequest, ingestv1.PublishResponse]) error {
+	ctx, cancel := context.WithCancelCause(stream.Context())
+	s.mu.Lock()
+	s.cancels = append(s.cancels, cancel)
+	s.mu.Unlock()
+	done := make(chan error, 1)
+	go func() { done <- s.serve(stream) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (s *Ingest) serve(stream grpc.BidiStreamingServer[ingestv1.PublishRequest, ingestv1.PublishResponse]) error {
+	for {
+		req, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		resp := &ingestv1.PublishResponse{}
+		s.mu.Lock()
+		hook := s.hook
+		s.received = append(s.received, req.GetSubmissions()...)
+		s.largest = max(s.largest, len(req.GetSubmissions()))
+		s.mu.Unlock()
+		for _, sub := range req.GetSubmissions() {
+			v := &ingestv1.Verdict{}
+			if hook != nil {
+				v = hook(sub)
+			}
+			if v != nil {
+				v.Ref = sub.GetRef()
+				resp.Verdicts = append(resp.Verdicts, v)
+			}
+		}
+		if len(resp.GetVerdicts()) > 0 {
+			if err := stream.Send(resp); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// OnSubmit sets the hook that decides verdicts. If it returns nil, no verdict is sent.
+func (s *Ingest) OnSubmit(hook func(*ingestv1.Submission) *ingestv1.Verdict) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hook = hook
+}
+
+// BreakStreams ends all streams with an error.
+func (s *Ingest) BreakStreams() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, b := range s.cancels {
+		b(fault.New(fault.Overloaded, "broken by the test"))
+	}
+	s.cancels = nil
+}
+
+// Received returns all submissions so far, in arrival order.
+func (s *Ingest) Received() []*ingestv1.Submission {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return append([]*ingestv1.Submission(nil), s.received...)
+}
+
+// Presence is a fake presence service that records session reports.
+type Presence struct {
+	ingestv1.UnimplementedPresenceServiceServer
+
+	Sessions chan *ingestv1.Session // reported sessions; dropped when the buffer is full
+}
+
+// ReportSessions implements ingestv1.PresenceServiceServer.
+func (r *Presence) ReportSessions(
+	_ context.Context, req *ingestv1.ReportSessionsRequest,
+) (*ingestv1.ReportSessionsResponse, error) {
+	for _, one := range req.GetSessions() {
+		select {
+		case r.Sessions <- one:
+		default:
+		}
+	}
+	return &ingestv1.ReportSessionsResponse{}, nil
+}
+
+// Moderation is a fake moderation service. It records changes and rejects reused tokens. Access its
+// fields inside WithLock.
+type Moderation struct {
+	ingestv1.UnimplementedModerationServiceServer
+
+	mu      sync.Mutex
+	Down    bool
+	Err     error // returned by Moderate
+	Tokens  map[string]*ingestv1.ConsumeTokenRequest
+	changes []*ingestv1.ModerateRequest
+
+	AdmittedBy []byte
+}
+
+// Moderate implements ingestv1.ModerationServiceServer.
+func (m *Moderation) Moderate(_ context.Context, req *ingestv1.ModerateRequest) (*ingestv1.ModerateResponse, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.Err != nil {
+		return nil, m.Err
+	}
+	m.changes = append(m.changes, proto.CloneOf(req))
+	return &ingestv1.ModerateResponse{AdmittedBy: m.AdmittedBy}, nil
+}
+
+// ConsumeToken implements ingestv1.ModerationServiceServer.
+func (m *Moderation) ConsumeToken(
+	_ context.Context, req *ingestv1.ConsumeTokenRequest,
+) (*ingestv1.ConsumeTokenResponse, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.Down {
+		return nil, fault.New(fault.Overloaded, "")
+	}
+	id := string(req.GetEventId())
+	if m.Tokens[id] != nil {
+		return nil, fault.New(fault.Restricted, "")
+	}
+	if m.Tokens == nil {
+		m.Tokens = make(map[string]*ingestv1.ConsumeTokenRequest)
+	}
+	m.Tokens[id] = proto.CloneOf(req)
+	return &ingestv1.ConsumeTokenResponse{}, nil
+}
+
+// WithLock calls f with the fake locked.
+func (m *Moderation) WithLock(f func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f()
+}
+
+// TakeChanges returns and clears the recorded Moderate requests.
+func (m *Moderation) TakeChanges() []*ingestv1.ModerateRequest {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := m.changes
+	m.changes = nil
+	return all
+}
+
+// Agents is a fake agent service that records attestations.
+type Agents struct {
+	ingestv1.UnimplementedAgentServiceServer
+
+	mu       sync.Mutex
+	err      error                     // guarded by mu
+	requests []*ingestv1.AttestRequest // guarded by mu
+}
+
+// Attest implements ingestv1.AgentServiceServer.
+func (a *Agents) Attest(_ context.Context, req *ingestv1.AttestRequest) (*ingestv1.AttestResponse, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.requests = append(a.requests, req)
+	if a.err != nil {
+		return nil, a.err
+	}
+	return &ingestv1.AttestResponse{AclVersion: 9}, nil
+}
+
+// Reset sets the error that Attest returns. It returns and clears the recorded requests.
+func (a *Agents) Reset(err error) []*ingestv1.AttestRequest {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	requests := a.requests
+	a.err, a.requests = err, nil
+	return requests
+}
+
+// overlays is a fake signer. For each overlay it returns the JSON string "<kind> <tags> <content>".
+type overlays struct {
+	ingestv1.UnimplementedOverlayServiceServer
+}
+
+func (overlays) SignOverlays(
+	_ context.Context, req *ingestv1.SignOverlaysRequest,
+) (*ingestv1.SignOverlaysResponse, error) {
+	resp := &ingestv1.SignOverlaysResponse{}
+	for _, o := range req.GetOverlays() {
+		var tags []string
+		for _, t := range o.GetTags() {
+			tags = append(tags, strings.Join(t.GetValues(), "="))
+		}
+		resp.Events = append(resp.Events,
+			[]byte(strconv.Quote(strconv.Itoa(int(o.GetKind()))+" "+strings.Join(tags, " ")+" "+o.GetContent())))
+	}
+	return resp, nil
+}

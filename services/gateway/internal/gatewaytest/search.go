@@ -1,0 +1,282 @@
+package gatewaytest
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+)
+
+// Search is a fake search service. Access its fields inside WithLock. Unless Allow is set, every
+// key may access the open community and none may access the closed one.
+type Search struct {
+	Names             Names
+	OnDescribeThreads func(*searchv1.DescribeThreadsRequest) []*searchv1.Thread        // must be set before use
+	OnQueryThread     func(*searchv1.QueryThreadRequest) *searchv1.QueryThreadResponse // must be set before use
+	searchv1.UnimplementedSearchServiceServer
+
+	mu             sync.Mutex
+	Hosts          map[string]*searchv1.ResolveCommunityResponse
+	Down           bool
+	ResolveCalls   int
+	OnQuery        func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error
+	OnCount        func(*searchv1.CountRequest) (uint64, error)
+	HLL            []byte // returned with every count
+	OnList         func(*searchv1.ListModerationRequest) []*searchv1.ModerationEntry
+	MinACLVersion  uint64        // from the last CheckAccess request
+	ChannelVersion func() uint64 // channel ACL version returned by CheckAccess
+	Truncated      bool          // marks query responses as truncated
+	Allow          func(pubkey []byte) bool
+	BeforeCheck    func() // runs before CheckAccess decides; may block
+	AfterCheck     func() // runs after CheckAccess decides, before it responds; may block
+	AfterResolve   func() // runs before ResolveCommunity responds; may block
+	// StaleHosts simulates a lagging replica. Its entries override Hosts unless the request requires a
+	// newer ACL version.
+	StaleHosts map[string]*searchv1.ResolveCommunityResponse
+	queries    []*searchv1.QueryRequest
+	AccessErr  error
+	Archived   map[int64]bool          // by community ID
+	Owners     map[string]nostr.PubKey // by agent public key
+}
+
+// ResolveCommunity implements searchv1.SearchServiceServer.
+func (s *Search) ResolveCommunity(
+	_ context.Context, req *searchv1.ResolveCommunityRequest,
+) (*searchv1.ResolveCommunityResponse, error) {
+	defer s.runHook(func() func() { return s.AfterResolve })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ResolveCalls++
+	if s.Down {
+		return nil, fault.New(fault.Overloaded, "")
+	}
+	c := s.Hosts[req.GetHost()]
+	if stale := s.StaleHosts[req.GetHost()]; stale != nil &&
+		(req.GetCommunity() != stale.GetCommunity() || req.GetMinAclVersion() <= stale.GetAclVersion()) {
+		c = stale
+	}
+	if c == nil {
+		return nil, fault.New(fault.NotFound, "")
+	}
+	return proto.CloneOf(c), nil
+}
+
+// Query implements searchv1.SearchServiceServer.
+func (s *Search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse]) error {
+	s.mu.Lock()
+	hook, cut := s.OnQuery, s.Truncated
+	s.queries = append(s.queries, req)
+	s.mu.Unlock()
+	if hook != nil {
+		return hook(req, func(resp *searchv1.QueryResponse) error {
+			resp.Truncated = cut
+			return stream.Send(resp)
+		})
+	}
+	return stream.Send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}})
+}
+
+// Count implements searchv1.SearchServiceServer.
+func (s *Search) Count(_ context.Context, req *searchv1.CountRequest) (*searchv1.CountResponse, error) {
+	s.mu.Lock()
+	hook, hll := s.OnCount, s.HLL
+	s.mu.Unlock()
+	if hook == nil {
+		return &searchv1.CountResponse{Hll: hll}, nil
+	}
+	n, err := hook(req)
+	return &searchv1.CountResponse{Count: n, Hll: hll}, err
+}
+
+// CheckAccess implements searchv1.SearchServiceServer.
+func (s *Search) CheckAccess(
+	_ context.Context, req *searchv1.CheckAccessRequest,
+) (*searchv1.CheckAccessResponse, error) {
+	s.mu.Lock()
+	check := s.BeforeCheck
+	s.mu.Unlock()
+	if check != nil {
+		check()
+	}
+	defer s.runHook(func() func() { return s.AfterCheck })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.AccessErr != nil {
+		return nil, s.AccessErr
+	}
+	s.MinACLVersion = req.GetMinCommunityAclVersion()
+	resp := &searchv1.CheckAccessResponse{CommunityNotFound: s.Archived[req.GetCommunity()]}
+	if s.ChannelVersion != nil && req.GetChannel() != "" {
+		resp.ChannelAclVersion = s.ChannelVersion()
+	}
+	for _, k := range req.GetPubkeys() {
+		allowed := req.GetCommunity() == OpenCommunity
+		if s.Allow != nil {
+			allowed = s.Allow(k)
+		}
+		resp.Allowed = append(resp.Allowed, allowed)
+		if !allowed && req.GetCommunity() == OpenCommunity { // only a ban denies access to an open community
+			resp.Banned = append(resp.Banned, k)
+		}
+		if owner, ok := s.Owners[string(k)]; ok {
+			resp.Agents = append(resp.Agents, &searchv1.Agent{Pubkey: k, Owner: owner[:]})
+		}
+	}
+	return resp, nil
+}
+
+// runHook reads a hook under the lock and calls it after unlocking.
+func (s *Search) runHook(get func() func()) {
+	s.mu.Lock()
+	hook := get()
+	s.mu.Unlock()
+	if hook != nil {
+		hook()
+	}
+}
+
+// WithLock calls f with the fake locked.
+func (s *Search) WithLock(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+// Queries returns all Query requests so far.
+func (s *Search) Queries() []*searchv1.QueryRequest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return append([]*searchv1.QueryRequest(nil), s.queries...)
+}
+
+// ListModeration implements searchv1.SearchServiceServer.
+func (s *Search) ListModeration(
+	_ context.Context, req *searchv1.ListModerationRequest,
+) (*searchv1.ListModerationResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.OnList == nil {
+		return nil, fault.New(fault.Restricted, "")
+	}
+	return &searchv1.ListModerationResponse{Entries: s.OnList(req)}, nil
+}
+
+// QueryThread implements searchv1.SearchServiceServer.
+func (s *Search) QueryThread(
+	_ context.Context, req *searchv1.QueryThreadRequest,
+) (*searchv1.QueryThreadResponse, error) {
+	return s.OnQueryThread(req), nil
+}
+
+// DescribeThreads implements searchv1.SearchServiceServer.
+func (s *Search) DescribeThreads(
+	_ context.Context, req *searchv1.DescribeThreadsRequest,
+) (*searchv1.DescribeThreadsResponse, error) {
+	return &searchv1.DescribeThreadsResponse{Threads: s.OnDescribeThreads(req)}, nil
+}
+
+// ResolveName implements searchv1.SearchServiceServer.
+func (s *Search) ResolveName(
+	_ context.Context, req *searchv1.ResolveNameRequest,
+) (*searchv1.ResolveNameResponse, error) {
+	n := &s.Names
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.Calls++
+	key := n.Keys[req.GetName()+"@"+req.GetHost()]
+	switch {
+	case n.Down:
+		return nil, fault.New(fault.Overloaded, "")
+	case key == nil:
+		return nil, fault.New(fault.NotFound, "")
+	}
+	return &searchv1.ResolveNameResponse{Pubkey: key}, nil
+}
+
+// SetHistory makes every query return snap and envs.
+func (h *Harness) SetHistory(snap *commonv1.Snapshot, envs ...*commonv1.Envelope) {
+	h.Search.WithLock(func() {
+		h.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+			if err := send(&searchv1.QueryResponse{Snapshot: snap}); err != nil {
+				return err
+			}
+			for _, e := range envs {
+				if err := send(&searchv1.QueryResponse{Events: [][]byte{e.GetRaw()}}); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+	})
+}
+
+// Names is the NIP-05 directory of the fake search service.
+type Names struct {
+	mu    sync.Mutex
+	Keys  map[string][]byte // by name@host
+	Calls int
+	Down  bool
+}
+
+// WithLock calls f with the fake locked.
+func (n *Names) WithLock(f func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f()
+}
+
+// ModerationLists is a fake that serves fixed moderation lists. Only alice is a moderator.
+type ModerationLists struct {
+	searchv1.UnimplementedModerationServiceServer
+	ReportRequests chan *searchv1.ListReportsRequest
+}
+
+// ListReports implements searchv1.ModerationServiceServer.
+func (q *ModerationLists) ListReports(
+	_ context.Context, req *searchv1.ListReportsRequest,
+) (*searchv1.ListReportsResponse, error) {
+	q.ReportRequests <- req
+	return &searchv1.ListReportsResponse{Reports: []*searchv1.ReportEntry{
+		{Event: []byte(`{"id":"1"}`), Status: searchv1.ReportStatus_REPORT_STATUS_OPEN},
+		{
+			Event: []byte(`{"id":"2"}`), Status: searchv1.ReportStatus_REPORT_STATUS_ESCALATED, Action: "escalate",
+			DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0)),
+		},
+	}}, requireModerator(req.GetActor())
+}
+
+// ListActions implements searchv1.ModerationServiceServer.
+func (*ModerationLists) ListActions(
+	_ context.Context, req *searchv1.ListActionsRequest,
+) (*searchv1.ListActionsResponse, error) {
+	return &searchv1.ListActionsResponse{}, requireModerator(req.GetActor())
+}
+
+// ListRestrictions implements searchv1.ModerationServiceServer.
+func (*ModerationLists) ListRestrictions(
+	_ context.Context, req *searchv1.ListRestrictionsRequest,
+) (*searchv1.ListRestrictionsResponse, error) {
+	return &searchv1.ListRestrictionsResponse{Restrictions: []*searchv1.RestrictionEntry{
+		{Pubkey: []byte{2}, Banned: true, DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0))},
+		{
+			Pubkey: []byte{3}, Reason: "loud", DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0)),
+			ExpireTime: timestamppb.New(time.Unix(9, 0)),
+		},
+	}}, requireModerator(req.GetActor())
+}
+
+func requireModerator(actor []byte) error {
+	if alice := nostrtest.PubKey("alice"); string(actor) != string(alice[:]) {
+		return fault.New(fault.Restricted, "not an owner or admin of the community")
+	}
+	return nil
+}
