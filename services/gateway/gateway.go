@@ -17,7 +17,9 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
@@ -39,7 +41,7 @@ const software = "https://github.com/apiary-relay/apiary"
 // Deps is what the gateway is given.
 type Deps struct {
 	// Ingest, Fanout and Search are the replicas of the services that the gateway calls.
-	Ingest, Fanout, Search Peers
+	Ingest, Fanout, Search *rpc.Peers
 	// Control says whose access was taken. Without it sessions end when they are checked again
 	// (Config.Revalidate).
 	Control Control
@@ -106,25 +108,25 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("make metrics: %w", err)
 	}
 	log := telemetry.Sampled(deps.Log, time.Second)
-	id, online := rand.Text(), NewPresence(deps.Ingest)
+	id, online := rand.Text(), ingestv1.NewPresenceServiceClient(deps.Ingest)
 	s := &Service{
 		cfg: cfg, log: deps.Log, metrics: m,
-		search: NewSearch(deps.Search),
+		search: searchv1.NewSearchServiceClient(deps.Search),
 		conns:  hub.NewConns(cfg.MaxConnections),
-		submit: submit.New(cfg.submit(id), ingestClients(deps.Ingest), log, m),
+		submit: submit.New(cfg.submit(id), deps.Ingest, log, m),
 		roster: presence.New(cfg.presence(id), online, log),
-		live:   live.New(cfg.live(), fanoutClients(deps.Fanout), log, m),
+		live:   live.New(cfg.live(), deps.Fanout, log, m),
 
 		control: deps.Control, told: told.NewLog(), doubts: told.NewDoubts[*session.Session](),
 	}
 	s.directory = edge.NewDirectory(cfg.directory(), s.search, s.told)
-	invites := NewInvites(deps.Ingest)
+	invites := ingestv1.NewInviteServiceClient(deps.Ingest)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Tracer: deps.Tracer, Search: s.search, Submit: s.submit, Live: s.live,
 		Presence: online, Roster: s.roster,
 		Invites:  invites,
-		Agents:   NewAgents(deps.Ingest),
-		Overlays: NewOverlays(deps.Ingest),
+		Agents:   ingestv1.NewAgentServiceClient(deps.Ingest),
+		Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
 		Told:     s.told, Doubt: s.doubts.Add,
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
@@ -133,8 +135,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	gate := admit.New(cfg.admit())
 	s.bridge = httpapi.New(cfg.bridge(), httpapi.Deps{
-		Log: log, Metrics: m, Moderation: NewModeration(deps.Ingest), Invites: invites, Directory: NewDirectory(deps.Ingest),
-		Lists: s.search, Queue: NewQueue(deps.Search), Sessions: s.sessions,
+		Log: log, Metrics: m, Moderation: ingestv1.NewModerationServiceClient(deps.Ingest), Invites: invites,
+		Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
+		Lists:     s.search, Queue: searchv1.NewModerationServiceClient(deps.Search), Sessions: s.sessions,
 		Gate: gate, Addr: edge.ClientAddr(proxies),
 	})
 	s.edge = edge.Config{

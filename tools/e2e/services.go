@@ -195,7 +195,7 @@ func (c *Cluster) gateway(ingests, fanouts, searches []string) builder {
 		deps := gateway.Deps{Control: b, Log: c.log("gateway"), Tracer: c.tracers.Tracer("gateway")}
 		for _, of := range []struct {
 			names []string
-			peers *gateway.Peers
+			peers **rpc.Peers
 		}{{ingests, &deps.Ingest}, {fanouts, &deps.Fanout}, {searches, &deps.Search}} {
 			peers, err := c.peers(&p, of.names)
 			if err != nil {

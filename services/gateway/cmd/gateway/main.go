@@ -44,7 +44,7 @@ func main() {
 		for _, s := range []struct {
 			name  string
 			cfg   rpc.PeersConfig
-			peers *gateway.Peers
+			peers **rpc.Peers
 		}{
 			{"ingest", cfg.Ingest, &deps.Ingest}, {"fanout", cfg.Fanout, &deps.Fanout}, {"search", cfg.Search, &deps.Search},
 		} {

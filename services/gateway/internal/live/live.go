@@ -7,22 +7,15 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/placement"
+	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/replica"
 )
 
-// Client is what the package calls of a fan-out node; the generated client has it.
-type Client interface {
-	Attach(ctx context.Context, opts ...grpc.CallOption) (
-		grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse], error)
-}
 
 // Config is how attachments are kept.
 type Config struct {
@@ -44,7 +37,7 @@ type Live struct {
 	cfg   Config
 	log   *slog.Logger
 	m     *metrics.Metrics
-	nodes replica.Set[Client]
+	nodes *rpc.Peers
 	seats *hub.Registry[*seat]
 	// repeats are shared by the links.
 	repeats repeats
@@ -55,7 +48,7 @@ type Live struct {
 }
 
 // New returns a Live; Run makes it work. Attachments made before wait.
-func New(cfg Config, nodes replica.Set[Client], log *slog.Logger, m *metrics.Metrics) *Live {
+func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Live {
 	return &Live{
 		cfg: cfg, nodes: nodes, log: log, m: m,
 		seats: hub.NewRegistry[*seat](), repeats: newRepeats(cfg.Partitions),
@@ -149,7 +142,7 @@ const tick = 100 * time.Millisecond
 // Run keeps links to all nodes and serves attachments until ctx ends.
 func (lv *Live) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	wg.Go(func() { replica.Each(ctx, lv.nodes, lv.serve) })
+	wg.Go(func() { lv.nodes.Each(ctx, lv.serve) })
 	defer func() {
 		// The link goroutines still tell the loop that they are down; nobody listens any more.
 		lv.inbox.mu.Lock()
@@ -184,9 +177,9 @@ func (lv *Live) Run(ctx context.Context) {
 }
 
 // serve keeps a link to one node until it has left the set and serves nobody, or ctx ends.
-func (lv *Live) serve(ctx context.Context, n replica.Node[Client], left <-chan struct{}) {
+func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 	silent := false
-	replica.Keep(ctx, left, func() (bool, error) {
+	rpc.Reconnect(ctx, left, func() (bool, error) {
 		err := lv.link(ctx, n, left, silent)
 		silent = errors.Is(err, errSilent)
 		return errors.Is(err, errDrained), err
@@ -198,15 +191,15 @@ func (lv *Live) serve(ctx context.Context, n replica.Node[Client], left <-chan s
 
 // link opens one stream and uses it until it ends. When it returns, the loop has placed the seats
 // of the link elsewhere. A node that was silent gets nothing to serve before it has said something.
-func (lv *Live) link(ctx context.Context, n replica.Node[Client], left <-chan struct{}, silent bool) error {
+func (lv *Live) link(ctx context.Context, n rpc.Peer, left <-chan struct{}, silent bool) error {
 	linkCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	rpc, err := n.Client.Attach(linkCtx)
+	rpcStream, err := fanoutv1.NewFanoutServiceClient(n.Conn).Attach(linkCtx)
 	if err != nil {
 		return err
 	}
 	l := &link{
-		name: n.Name, rpc: rpc, cancel: cancel, wake: make(chan struct{}, 1), backlog: &lv.backlog,
+		name: n.Name, rpc: rpcStream, cancel: cancel, wake: make(chan struct{}, 1), backlog: &lv.backlog,
 		seats: make(map[uint64]*seat), parts: make(map[uint32]*progress), mute: silent,
 	}
 	var wg sync.WaitGroup

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/fairqueue"
+	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/replica"
 )
 
 // stream is one Publish stream.
@@ -141,8 +141,8 @@ func (st *stream) idle() bool {
 }
 
 // serve keeps a stream to one replica until it leaves the set or ctx ends.
-func (s *Submitter) serve(ctx context.Context, n replica.Node[Client], left <-chan struct{}) {
-	replica.Keep(ctx, left, func() (bool, error) {
+func (s *Submitter) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
+	rpc.Reconnect(ctx, left, func() (bool, error) {
 		err := s.stream(ctx, n, left)
 		return errors.Is(err, errLeft), err
 	}, func(err error) {
@@ -152,14 +152,14 @@ func (s *Submitter) serve(ctx context.Context, n replica.Node[Client], left <-ch
 }
 
 // stream opens one stream, uses it until it breaks, and passes on what was left on it.
-func (s *Submitter) stream(ctx context.Context, n replica.Node[Client], left <-chan struct{}) error {
+func (s *Submitter) stream(ctx context.Context, n rpc.Peer, left <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	rpc, err := n.Client.Publish(ctx)
+	rpcStream, err := ingestv1.NewIngestServiceClient(n.Conn).Publish(ctx)
 	if err != nil {
 		return err
 	}
-	st := &stream{name: n.Name, rpc: rpc, pending: make(map[uint64]*job), wake: make(chan struct{}, 1)}
+	st := &stream{name: n.Name, rpc: rpcStream, pending: make(map[uint64]*job), wake: make(chan struct{}, 1)}
 	var wg sync.WaitGroup
 	wg.Go(func() { cancel(s.send(ctx, st, left)) })
 	s.add(st)

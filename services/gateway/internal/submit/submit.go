@@ -8,19 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/rpc"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/replica"
 )
 
-// Client is what the package calls of an ingest replica; the generated client has it.
-type Client interface {
-	Publish(ctx context.Context, opts ...grpc.CallOption) (
-		grpc.BidiStreamingClient[ingestv1.PublishRequest, ingestv1.PublishResponse], error)
-}
 
 // Config bounds the way to ingest.
 type Config struct {
@@ -74,7 +67,7 @@ type Submitter struct {
 	cfg   Config
 	log   *slog.Logger
 	m     *metrics.Metrics
-	nodes replica.Set[Client]
+	nodes *rpc.Peers
 
 	mu      sync.Mutex
 	stopped bool
@@ -84,7 +77,7 @@ type Submitter struct {
 }
 
 // New returns a submitter; Run makes it work. Before that, submissions wait.
-func New(cfg Config, nodes replica.Set[Client], log *slog.Logger, m *metrics.Metrics) *Submitter {
+func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Submitter {
 	return &Submitter{cfg: cfg, nodes: nodes, log: log, m: m}
 }
 
@@ -177,7 +170,7 @@ func (s *Submitter) forget(ctx context.Context, st *stream) {
 func (s *Submitter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.janitor(ctx) })
-	replica.Each(ctx, s.nodes, s.serve)
+	s.nodes.Each(ctx, s.serve)
 	wg.Wait()
 	s.mu.Lock()
 	s.stopped = true
