@@ -211,9 +211,13 @@ func TestRowsThatCannotBePublishedHoldUpNobody(t *testing.T) {
 	community := h.community(r, "one.example", open)
 	h.awaitStreams()
 	h.nats.Stop(t)
-	_, err := h.admin.Exec(t.Context(),
-		`INSERT INTO ingest.outbox (payload, created_at) SELECT '\xff', now() - interval '1 day' FROM generate_series(1, $1)`,
-		broken)
+	_, err := h.admin.Exec(t.Context(), `
+WITH oversized AS (
+    INSERT INTO commitlog.messages SELECT n, 0, repeat('x', $2)::bytea FROM generate_series(1000, 999 + $1) AS n
+    RETURNING batch_id
+)
+INSERT INTO ingest.outbox SELECT setval('commitlog.batches_id_seq', batch_id), now() - interval '1 day' FROM oversized`,
+		broken, 1<<20+1)
 	require.NoError(t, err)
 	list := notes(t, community, "alice", "note ", 20)
 	h.open(r).accept(list...)

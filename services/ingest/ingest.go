@@ -94,6 +94,7 @@ type Service struct {
 	commits    *commit.Queue
 	ephemerals *commit.Queue
 	presence   *presence.Service
+	outbox     *outbox.Store
 	events     *outbox.Stream
 	publisher  *outbox.Publisher
 	server     *rpc.Server
@@ -145,7 +146,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			policy.Most{Member: cfg.ChannelsPerMember, Community: cfg.ChannelsPerCommunity},
 			policy.Most{Member: cfg.ConversationsPerMember, Community: cfg.ConversationsPerCommunity}),
 		store.WithRevoked(func(ctx context.Context, r store.Revocation) { _ = s.announce(ctx, r) }), // it has logged
-		store.WithPublish(func(ctx context.Context, row *store.Row) { s.publisher.Publish(ctx, row) }))
+		store.WithPublish(func(ctx context.Context, row *outbox.Row) { s.publisher.Publish(ctx, row) }))
 	limits := wire.DefaultLimits()
 	limits.Frame = cfg.MaxEventSize
 	workers, large := cfg.workers()
@@ -174,7 +175,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterAgentServiceServer(r, agents.New(s.store, cfg.AgentsPerOwner))
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	})
-	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.store,
+	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,
 		s.events, s.faults)
 	if err := x.watch(deps.Meter, s.publisher, sweeper); err != nil {
 		return nil, fmt.Errorf("make instruments: %w", err)
@@ -184,8 +185,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 }
 
 func (s *Service) buildQueues(deps Deps) {
-	s.events = outbox.NewStream(deps.Bus, s.store)
-	s.publisher = outbox.NewPublisher(s.events, s.store, s.faults, func(ctx context.Context, took time.Duration, ok bool) {
+	s.outbox = outbox.NewStore(deps.DB)
+	s.events = outbox.NewStream(deps.Bus, s.outbox)
+	s.publisher = outbox.NewPublisher(s.events, s.outbox, s.faults, func(ctx context.Context, took time.Duration, ok bool) {
 		if ok {
 			s.metrics.publish.Record(ctx, took.Seconds())
 		} else {

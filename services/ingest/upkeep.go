@@ -250,10 +250,10 @@ func (s *Service) forgetModeration(ctx context.Context, ready func()) error {
 func (s *Service) trimJournal(ctx context.Context, ready func()) error {
 	return s.keep(ctx, ready, journalInterval,
 		[]chore{{"trim the journal", journalPage, func(ctx context.Context) (int, error) {
-			if _, err := s.events.Follow(ctx); err != nil {
+			if _, err := s.events.Sync(ctx); err != nil {
 				return 0, nil //nolint:nilerr // the sweeper says what is wrong
 			}
-			return s.store.TrimJournal(ctx, s.cfg.JournalKept, journalPage)
+			return s.outbox.TrimJournal(ctx, s.cfg.JournalKept, journalPage)
 		}}})
 }
 
@@ -276,7 +276,7 @@ func (s *Service) ensureStreams(ctx context.Context, ready func(), b *bus.Bus) e
 				})
 			}
 			if err == nil {
-				_, _ = s.events.Follow(within) // subscriptions may be waiting for it; if it fails the sweeper does it
+				_, _ = s.events.Sync(within) // subscriptions may be waiting for it; if it fails the sweeper does it
 			}
 			cancel()
 			if err != nil && ctx.Err() == nil {

@@ -18,9 +18,12 @@ func TestTheJournalIsCompleteOrSaysSo(t *testing.T) {
 	// three large ones at the end.
 	_, err := pgtest.New(t).Exec(t.Context(), `
 UPDATE ingest.journal_state SET epoch = 9, horizon_epoch = 7, horizon_sequence = 10;
-INSERT INTO ingest.journal (epoch, sequence, partition, batch) VALUES (7, 11, 1, 'a'), (7, 12, 2, 'b'), (7, 14, 1, 'c'), (8, 1, 1, 'd');
-INSERT INTO ingest.journal (epoch, sequence, partition, batch) SELECT 9, n, (n % 1000 = 0)::integer, 'e' FROM generate_series(1, 3000) AS n;
-INSERT INTO ingest.journal (epoch, sequence, partition, batch) SELECT 9, n, 1, repeat('f', 1500000)::bytea FROM generate_series(3001, 3003) AS n`)
+CREATE TEMP TABLE seed (epoch, sequence, partition, data) AS
+    VALUES (7, 11, 1, 'a'), (7, 12, 2, 'b'), (7, 14, 1, 'c'), (8, 1, 1, 'd')
+    UNION ALL SELECT 9, n, (n % 1000 = 0)::integer, 'e' FROM generate_series(1, 3000) AS n
+    UNION ALL SELECT 9, n, 1, repeat('f', 1500000) FROM generate_series(3001, 3003) AS n;
+INSERT INTO commitlog.messages SELECT epoch * 10000 + sequence, partition, data::bytea FROM seed;
+INSERT INTO ingest.journal SELECT epoch, sequence, epoch * 10000 + sequence, partition FROM seed`)
 	require.NoError(t, err)
 	at := func(epoch, sequence uint64) *commonv1.Position {
 		return &commonv1.Position{Epoch: epoch, Sequence: sequence}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
@@ -424,14 +425,14 @@ func (r *refusing) Commit(_ context.Context, batch []*policy.Candidate) (store.R
 			return store.Result{}, err
 		}
 	}
-	return store.Result{Verdicts: make([]policy.Verdict, len(batch)), Row: &store.Row{ID: int64(len(r.batches))}}, nil
+	return store.Result{Verdicts: make([]policy.Verdict, len(batch)), Row: &outbox.Row{ID: int64(len(r.batches))}}, nil
 }
 
 func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *refusing, published int) {
 	t.Helper()
 	s = &refusing{err: err, items: map[*policy.Candidate]*item{}}
 	c := &Committer{
-		Store: s, Publish: func(context.Context, *store.Row) { published++ }, Timeout: time.Minute,
+		Store: s, Publish: func(context.Context, *outbox.Row) { published++ }, Timeout: time.Minute,
 		Tracer: tracenoop.NewTracerProvider().Tracer(""), Log: slog.New(slog.DiscardHandler),
 	}
 	var batch []Item

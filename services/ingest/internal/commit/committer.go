@@ -11,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
@@ -25,7 +26,7 @@ type Committer struct {
 	// Store makes batches durable.
 	Store Store
 	// Publish takes the outbox row of each commit. It must not block.
-	Publish func(ctx context.Context, row *store.Row)
+	Publish func(ctx context.Context, row *outbox.Row)
 	// Left is told when a commit left something to Store's SweepVanished. It must not block; may be
 	// nil.
 	Left func()

@@ -10,59 +10,57 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
 
-// StateReader reads what decides about events that are not stored; *store.Store does.
+// StateReader reads the state needed to authorize ephemeral events.
 type StateReader interface {
 	ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error)
 }
 
-// Bus publishes; *bus.Bus does.
+// Bus is the subset of *bus.Bus that this package uses.
 type Bus interface {
 	PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*bus.Future, error)
 }
 
-// Presence records who is online; *presence.Service does.
+// Presence tracks online users. *presence.Service implements it.
 type Presence interface {
-	// Announce records accepted presence events before they are answered, so that whoever asks
-	// afterwards gets what they say.
+	// Announce records accepted presence events. It is called before the client gets its OK, so later
+	// queries see the new status.
 	Announce(ctx context.Context, announcements []*policy.Candidate)
 }
 
-// Ephemeral is the flush function of the queue of events that are never stored: they are judged on
-// a short read and passed on to the memory stream, whose acknowledgement is what accepts them.
+// Ephemeral flushes batches of events that are never stored. It authorizes them with one read and
+// publishes them to the in-memory stream. An event is accepted once JetStream acknowledges it.
 type Ephemeral struct {
-	// Store answers who may write.
 	Store StateReader
-	// Bus takes the events.
-	Bus Bus
+	Bus   Bus
 	// Partitions is the cluster's number of partitions.
 	Partitions uint32
-	// Timeout bounds one batch.
-	Timeout time.Duration
-	// Presence is told what is announced to it.
+	// Timeout limits the processing of one batch.
+	Timeout  time.Duration
 	Presence Presence
-	// Frames bounds how often agents send observer frames.
+	// Frames rate-limits agent observer frames.
 	Frames *Frames
-	// Log is for faults; best a sampled one.
+	// Log should be sampled, because an outage fails every batch.
 	Log *slog.Logger
 
-	batches  uint64 // only the queue's goroutine
-	instance string // only the queue's goroutine
+	// Components of the message ID, owned by the queue's goroutine.
+	batches  uint64
+	instance string
 }
 
-// sending is one message on its way.
+// sending is a message awaiting acknowledgment.
 type sending struct {
 	items  []Item
 	future *bus.Future
 	err    error
 }
 
-// Flush judges and publishes a batch and answers its items.
+// Flush authorizes and publishes a batch, and gives each item its verdict.
 func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
@@ -72,13 +70,13 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 	}
 	state, err := e.Store.ReadState(ctx, candidates)
 	if err != nil {
-		e.Log.LogAttrs(ctx, slog.LevelWarn, "ephemeral batch not judged", slog.Int("events", len(batch)),
+		e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to authorize ephemeral batch", slog.Int("events", len(batch)),
 			slog.Any("error", err))
 		answer(batch, policy.Overloaded)
 		return
 	}
 	admitted := make(map[uint32][]Item)
-	envelopes := make(map[uint32]*busv1.EnvelopeBatch)
+	envelopes := &outbox.Entry{}
 	for _, it := range batch {
 		v := policy.Admit(it.Candidate(), state)
 		if v.Accepted() {
@@ -90,10 +88,7 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 		}
 		header := e.header(it.Candidate(), state)
 		p := header.GetPartition()
-		if envelopes[p] == nil {
-			envelopes[p] = &busv1.EnvelopeBatch{}
-		}
-		envelopes[p].Envelopes = append(envelopes[p].Envelopes, &commonv1.Envelope{Header: header, Raw: it.Candidate().Raw})
+		envelopes.AddEnvelope(p, &commonv1.Envelope{Header: header, Raw: it.Candidate().Raw})
 		admitted[p] = append(admitted[p], it)
 	}
 	e.publish(ctx, admitted, envelopes)
@@ -107,14 +102,12 @@ func (e *Ephemeral) header(c *policy.Candidate, state *policy.State) *commonv1.H
 	return h
 }
 
-// publish sends all messages before it waits for the first.
-func (e *Ephemeral) publish(
-	ctx context.Context, admitted map[uint32][]Item, envelopes map[uint32]*busv1.EnvelopeBatch,
-) {
-	payload, err := store.EncodePartitions(envelopes)
+// publish sends all messages before waiting for any acknowledgment.
+func (e *Ephemeral) publish(ctx context.Context, admitted map[uint32][]Item, envelopes *outbox.Entry) {
+	messages, err := envelopes.Messages()
 	if err != nil {
 		internal := fault.Internal(err)
-		e.Log.LogAttrs(ctx, slog.LevelError, "ephemeral batch not encoded", slog.Any("error", internal))
+		e.Log.LogAttrs(ctx, slog.LevelError, "failed to encode ephemeral batch", slog.Any("error", internal))
 		for _, items := range admitted {
 			answer(items, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
 		}
@@ -125,12 +118,11 @@ func (e *Ephemeral) publish(
 	}
 	e.batches++
 	list := make([]sending, 0, len(admitted))
-	for _, p := range payload.GetPartitions() {
-		s := sending{items: admitted[p.GetPartition()]}
-		// Nobody sends the same batch again, so the id only guards against the client library's own
-		// retries.
-		id := fmt.Sprintf("%s.%d.%d", e.instance, e.batches, p.GetPartition())
-		s.future, s.err = e.Bus.PublishAsync(ctx, subject.Ephemeral(p.GetPartition()), id, p.GetBatch())
+	for _, p := range messages {
+		s := sending{items: admitted[p.Partition]}
+		// Batches are never republished. The ID only deduplicates the NATS client's own retries.
+		id := fmt.Sprintf("%s.%d.%d", e.instance, e.batches, p.Partition)
+		s.future, s.err = e.Bus.PublishAsync(ctx, subject.Ephemeral(p.Partition), id, p.Data)
 		list = append(list, s)
 	}
 	for _, s := range list {
@@ -138,7 +130,7 @@ func (e *Ephemeral) publish(
 			_, s.err = s.future.Wait(ctx)
 		}
 		if s.err != nil {
-			e.Log.LogAttrs(ctx, slog.LevelWarn, "ephemeral batch not published", slog.Int("events", len(s.items)),
+			e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to publish ephemeral batch", slog.Int("events", len(s.items)),
 				slog.Any("error", s.err))
 			answer(s.items, policy.Undelivered)
 			continue
@@ -147,7 +139,7 @@ func (e *Ephemeral) publish(
 	}
 }
 
-// accept answers items whose events are on their way.
+// accept completes items whose events were published.
 func (e *Ephemeral) accept(ctx context.Context, items []Item) {
 	var announcements []*policy.Candidate
 	var announcing []Item

@@ -20,61 +20,60 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var quiet = slog.New(slog.DiscardHandler)
+var discardLog = slog.New(slog.DiscardHandler)
 
-// rows is a Rows that remembers what was deleted.
-type rows struct {
-	mu      sync.Mutex
-	deleted []int64
-	err     error
+// fakeMarker records the IDs of rows marked as published.
+type fakeMarker struct {
+	mu     sync.Mutex
+	marked []int64
+	err    error
 }
 
-func (r *rows) Retire(_ context.Context, p store.Published) error {
+func (r *fakeMarker) MarkPublished(_ context.Context, p Published) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.err != nil {
 		return r.err
 	}
-	r.deleted = append(r.deleted, ids(p)...)
+	r.marked = append(r.marked, ids(p)...)
 	return nil
 }
 
-func (r *rows) fail(err error) {
+func (r *fakeMarker) fail(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.err = err
 }
 
-func ids(p store.Published) (list []int64) {
+func ids(p Published) (list []int64) {
 	for _, r := range p.Receipts {
 		list = append(list, r.Row.ID)
 	}
 	return list
 }
 
-// follower is a Journal that follows whatever there is.
-type follower struct{}
+// fakeJournal accepts any epoch.
+type fakeJournal struct{}
 
-func (follower) FollowStream(ctx context.Context, head func(context.Context) (bus.State, error)) (uint64, error) {
+func (fakeJournal) SyncEpoch(ctx context.Context, head func(context.Context) (bus.State, error)) (uint64, error) {
 	state, err := head(ctx)
 	return state.Epoch, err
 }
 
-func on(b Bus) *Stream { return NewStream(b, follower{}) }
+func newTestStream(b Bus) *Stream { return NewStream(b, fakeJournal{}) }
 
-// row makes a row with one envelope in each of these partitions.
-func row(t *testing.T, id int64, partitions ...uint32) *store.Row {
+// newRow returns a row with one envelope in each partition.
+func newRow(t *testing.T, id int64, partitions ...uint32) *Row {
 	t.Helper()
-	r := &store.Row{ID: id, CreatedAt: time.UnixMicro(1_700_000_000_000_000 + id)}
+	r := &Row{ID: id, CreatedAt: time.UnixMicro(1_700_000_000_000_000 + id)}
 	for _, p := range partitions {
 		encoded, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{{Raw: []byte{byte(id)}}}})
 		require.NoError(t, err)
-		r.Partitions = append(r.Partitions, &busv1.PartitionBatch{Partition: p, Batch: encoded})
+		r.Messages = append(r.Messages, Message{Partition: p, Data: encoded})
 	}
 	return r
 }
@@ -91,17 +90,17 @@ func run(t *testing.T, p *Publisher) {
 	})
 }
 
-func TestPublisherKeepsOrderAndDeletes(t *testing.T) {
-	b, deleted := bustest.NewBus(t), &rows{}
-	p := NewPublisher(on(b), deleted, quiet, nil)
+func TestPublisher_PublishesInOrderAndMarksRows(t *testing.T) {
+	b, marker := bustest.NewBus(t), &fakeMarker{}
+	p := NewPublisher(newTestStream(b), marker, discardLog, nil)
 	run(t, p)
 	var want []int64
 	for id := int64(1); id <= 100; id++ {
-		p.Publish(t.Context(), row(t, id, uint32(id%4), 7))
+		p.Publish(t.Context(), newRow(t, id, uint32(id%4), 7))
 		want = append(want, id)
 	}
 	require.NoError(t, p.Drain(t.Context()))
-	require.Equal(t, want, deleted.deleted)
+	require.Equal(t, want, marker.marked)
 	require.Zero(t, p.Pending())
 
 	var got []byte
@@ -121,9 +120,9 @@ func TestPublisherKeepsOrderAndDeletes(t *testing.T) {
 	for i, id := range got {
 		require.EqualValues(t, i+1, id)
 	}
-	// The same rows again are no new messages; the same ids after a restore of the database are.
-	p.Publish(t.Context(), row(t, 1, 7))
-	restored := row(t, 1, 7)
+	// A republished row is deduplicated, but an ID reused after a database restore is not.
+	p.Publish(t.Context(), newRow(t, 1, 7))
+	restored := newRow(t, 1, 7)
 	restored.CreatedAt = restored.CreatedAt.Add(time.Microsecond)
 	p.Publish(t.Context(), restored)
 	require.NoError(t, p.Drain(t.Context()))
@@ -132,113 +131,112 @@ func TestPublisherKeepsOrderAndDeletes(t *testing.T) {
 	require.EqualValues(t, 201, state.LastSeq)
 }
 
-// away is a Bus that cannot be reached.
-type away struct {
-	connected
+type disconnectedBus struct {
+	failingBus
 	published int
 }
 
-func (*away) Connected() bool { return false }
+func (*disconnectedBus) Connected() bool { return false }
 
-func (a *away) PublishAsync(context.Context, string, string, []byte) (*bus.Future, error) {
+func (a *disconnectedBus) PublishAsync(context.Context, string, string, []byte) (*bus.Future, error) {
 	a.published++
 	return nil, bus.ErrDisconnected
 }
 
-func TestPublisherLeavesWhatItCannotDo(t *testing.T) {
+func TestPublisher_DefersWhenFullOrDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		left := 0
-		b, deleted := &away{}, &rows{}
-		p := NewPublisher(on(b), deleted, quiet, func(_ context.Context, _ time.Duration, ok bool) {
+		deferred := 0
+		b, marker := &disconnectedBus{}, &fakeMarker{}
+		p := NewPublisher(newTestStream(b), marker, discardLog, func(_ context.Context, _ time.Duration, ok bool) {
 			require.False(t, ok)
-			left++
+			deferred++
 		})
-		// More than it holds, while it does not run.
+		// Overfill the queue before starting the publisher.
 		for id := range int64(maxQueued + 5) {
-			p.Publish(t.Context(), row(t, id, 1))
+			p.Publish(t.Context(), newRow(t, id, 1))
 		}
-		require.Equal(t, 5, left)
+		require.Equal(t, 5, deferred)
 		require.Equal(t, maxQueued, p.Pending())
 		run(t, p)
 		synctest.Wait()
-		require.Equal(t, maxQueued+5, left)
+		require.Equal(t, maxQueued+5, deferred)
 		require.Zero(t, p.Pending())
-		require.Zero(t, b.published, "nothing is sent to a bus that is away")
-		require.Empty(t, deleted.deleted)
+		require.Zero(t, b.published, "must not publish while disconnected")
+		require.Empty(t, marker.marked)
 		require.NoError(t, p.Drain(t.Context()))
 	})
 }
 
-func TestPublisherBoundsBytes(t *testing.T) {
-	left := 0
-	p := NewPublisher(on(&away{}), &rows{}, quiet, func(context.Context, time.Duration, bool) { left++ })
-	big := &store.Row{ID: 1, Partitions: []*busv1.PartitionBatch{{Batch: make([]byte, maxQueuedBytes/4)}}}
+func TestPublisher_LimitsQueuedBytes(t *testing.T) {
+	deferred := 0
+	p := NewPublisher(newTestStream(&disconnectedBus{}), &fakeMarker{}, discardLog,
+		func(context.Context, time.Duration, bool) { deferred++ })
+	big := &Row{ID: 1, Messages: []Message{{Data: make([]byte, maxQueuedBytes/4)}}}
 	for range 6 {
 		p.Publish(t.Context(), big)
 	}
-	require.Equal(t, 2, left)
+	require.Equal(t, 2, deferred)
 	require.Equal(t, 4, p.Pending())
 }
 
-func TestDeletesWaitForTheDatabase(t *testing.T) {
-	b, deleted := bustest.NewBus(t), &rows{}
-	deleted.fail(errors.New("away"))
-	p := NewPublisher(on(b), deleted, quiet, nil)
+func TestPublisher_RetriesMarkingDuringDatabaseOutage(t *testing.T) {
+	b, marker := bustest.NewBus(t), &fakeMarker{}
+	marker.fail(errors.New("unavailable"))
+	p := NewPublisher(newTestStream(b), marker, discardLog, nil)
 	run(t, p)
-	p.Publish(t.Context(), row(t, 1, 1))
-	within, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	require.ErrorIs(t, p.Drain(within), context.DeadlineExceeded)
+	p.Publish(t.Context(), newRow(t, 1, 1))
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	require.ErrorIs(t, p.Drain(ctx), context.DeadlineExceeded)
 	cancel()
 	require.Equal(t, 1, p.Pending())
-	deleted.fail(nil)
+	marker.fail(nil)
 	require.NoError(t, p.Drain(t.Context()))
-	require.Equal(t, []int64{1}, deleted.deleted)
+	require.Equal(t, []int64{1}, marker.marked)
 }
 
-// outage is an Outbox that fails.
-type outage struct{ looks, sweeps int }
+type failingOutbox struct{ polls, sweeps int }
 
-func (o *outage) SweepOutbox(
-	context.Context, time.Duration, int64, int, func([]*store.Row) store.Published,
+func (o *failingOutbox) Sweep(
+	context.Context, time.Duration, int64, int, func([]*Row) Published,
 ) (int, error) {
 	o.sweeps++
-	return 0, errors.New("away")
+	return 0, errors.New("unavailable")
 }
 
-func (o *outage) OutboxState(context.Context) (int64, time.Duration, error) {
-	o.looks++
-	return 0, 0, errors.New("away")
+func (o *failingOutbox) Backlog(context.Context) (int64, time.Duration, error) {
+	o.polls++
+	return 0, 0, errors.New("unavailable")
 }
 
-// full is an Outbox with a number of overdue rows.
-type full struct {
-	rows    []*store.Row
-	pages   int
-	stays   int    // rows that cannot be published
-	emptied func() // called when the last of the others was published; may be nil
+// fakeOutbox holds overdue rows in memory.
+type fakeOutbox struct {
+	rows          []*Row
+	pages         int
+	unpublishable int    // rows that cannot be published
+	onEmpty       func() // if set, called when only unpublishable rows remain
 }
 
-func (f *full) SweepOutbox(
-	_ context.Context, _ time.Duration, after int64, limit int, publish func([]*store.Row) store.Published,
+func (f *fakeOutbox) Sweep(
+	_ context.Context, _ time.Duration, after int64, limit int, publish func([]*Row) Published,
 ) (int, error) {
 	f.pages++
-	page := slices.DeleteFunc(slices.Clone(f.rows), func(r *store.Row) bool { return r.ID <= after })
+	page := slices.DeleteFunc(slices.Clone(f.rows), func(r *Row) bool { return r.ID <= after })
 	if page = page[:min(limit, len(page))]; len(page) == 0 {
 		return 0, nil
 	}
 	published := ids(publish(page))
-	f.rows = slices.DeleteFunc(f.rows, func(r *store.Row) bool { return slices.Contains(published, r.ID) })
-	if len(f.rows) == f.stays && f.emptied != nil {
-		f.emptied()
+	f.rows = slices.DeleteFunc(f.rows, func(r *Row) bool { return slices.Contains(published, r.ID) })
+	if len(f.rows) == f.unpublishable && f.onEmpty != nil {
+		f.onEmpty()
 	}
 	return len(page), nil
 }
 
-func (f *full) OutboxState(context.Context) (int64, time.Duration, error) {
+func (f *fakeOutbox) Backlog(context.Context) (int64, time.Duration, error) {
 	return int64(len(f.rows)), time.Minute, nil
 }
 
-// sweep runs a sweeper for a while of the bubble's time, or until stop.
+// sweep runs s for d of synctest time.
 func sweep(t *testing.T, s *Sweeper, d time.Duration) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -246,64 +244,66 @@ func sweep(t *testing.T, s *Sweeper, d time.Duration) {
 	require.NoError(t, s.Run(ctx, func() {}))
 }
 
-func TestSweeperGoesOnAfterFailures(t *testing.T) {
+func TestSweeper_ContinuesAfterFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &outage{}
-		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, on(connected{}), quiet),
+		o := &failingOutbox{}
+		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o,
+			newTestStream(failingBus{}), discardLog),
 			5500*time.Millisecond)
-		require.Equal(t, 5, o.looks)
+		require.Equal(t, 5, o.polls)
 		require.Equal(t, 5, o.sweeps)
 	})
 }
 
-func TestSweeperWaitsForTheBus(t *testing.T) {
+func TestSweeper_SkipsWhileDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &outage{}
-		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o, on(&away{}), quiet),
+		o := &failingOutbox{}
+		sweep(t, NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, o,
+			newTestStream(&disconnectedBus{}), discardLog),
 			5500*time.Millisecond)
-		require.Equal(t, 5, o.looks)
+		require.Equal(t, 5, o.polls)
 		require.Zero(t, o.sweeps)
 	})
 }
 
-// connected is a Bus that fails although it seems to be there.
-type connected struct{}
+// failingBus is connected but fails every publish.
+type failingBus struct{}
 
-func (connected) Connected() bool { return true }
+func (failingBus) Connected() bool { return true }
 
-func (connected) StreamState(context.Context, string) (bus.State, error) {
+func (failingBus) StreamState(context.Context, string) (bus.State, error) {
 	return bus.State{Epoch: 1}, nil
 }
 
-func (connected) PublishAsync(context.Context, string, string, []byte) (*bus.Future, error) {
+func (failingBus) PublishAsync(context.Context, string, string, []byte) (*bus.Future, error) {
 	return nil, bus.ErrNoStream
 }
 
-func TestSweeperDoesNotSpin(t *testing.T) {
+func TestSweeper_DoesNotSpin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &full{}
+		f := &fakeOutbox{}
 		for id := int64(1); id <= 100; id++ {
-			f.rows = append(f.rows, row(t, id, 1))
+			f.rows = append(f.rows, newRow(t, id, 1))
 		}
-		s := NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, f, on(connected{}), quiet)
+		s := NewSweeper(SweeperConfig{Age: time.Second, Interval: time.Second}, f, newTestStream(failingBus{}), discardLog)
 		sweep(t, s, 5500*time.Millisecond)
-		require.Equal(t, 5, f.pages, "one page a look while nothing can be published")
+		require.Equal(t, 5, f.pages, "want one page per poll while publishing fails")
 		rows, oldest := s.Backlog()
 		require.EqualValues(t, 100, rows)
 		require.Equal(t, time.Minute, oldest)
 	})
 }
 
-func TestSweeperTakesAllPages(t *testing.T) {
-	f := &full{}
+func TestSweeper_PublishesAllPages(t *testing.T) {
+	f := &fakeOutbox{}
 	for id := int64(1); id <= 100; id++ {
-		f.rows = append(f.rows, row(t, id, 1))
+		f.rows = append(f.rows, newRow(t, id, 1))
 	}
 	b := bustest.NewBus(t)
-	s := NewSweeper(SweeperConfig{Age: time.Second, Interval: 5 * time.Millisecond}, f, on(b), quiet)
+	s := NewSweeper(SweeperConfig{Age: time.Second, Interval: 5 * time.Millisecond}, f, newTestStream(b), discardLog)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	f.emptied = cancel
+	f.onEmpty = cancel
 	require.NoError(t, s.Run(ctx, func() {}))
 	require.Empty(t, f.rows)
 	state, err := b.StreamState(t.Context(), subject.StreamEvents)
@@ -311,75 +311,70 @@ func TestSweeperTakesAllPages(t *testing.T) {
 	require.EqualValues(t, 100, state.LastSeq)
 }
 
-// Rows that cannot be published, more than a page of them and in front, hold up nobody: they stay,
-// and are counted.
-func TestUnpublishableRowsHoldUpNobody(t *testing.T) {
+func TestSweeper_UnpublishableRowsDoNotBlockLaterRows(t *testing.T) {
 	const maxPayload = 64 << 10
 	b := bustest.New(t, bustest.MaxPayload(maxPayload)).Connect(t)
 	bustest.EnsureStreams(t, b)
-	f := &full{stays: 2*sweepPage + 1}
-	for id := int64(1); id <= int64(f.stays)+sweepPage; id++ {
-		r := row(t, id, 1)
-		switch {
-		case id == 1:
-			r.Err = errors.New("damaged")
-		case id <= int64(f.stays):
-			r.Partitions[0].Batch = make([]byte, maxPayload+1)
+	f := &fakeOutbox{unpublishable: 2*sweepPage + 1}
+	for id := int64(1); id <= int64(f.unpublishable)+sweepPage; id++ {
+		r := newRow(t, id, 1)
+		if id <= int64(f.unpublishable) {
+			r.Messages[0].Data = make([]byte, maxPayload+1)
 		}
 		f.rows = append(f.rows, r)
 	}
-	s := NewSweeper(SweeperConfig{Age: time.Second, Interval: 5 * time.Millisecond}, f, on(b), quiet)
+	s := NewSweeper(SweeperConfig{Age: time.Second, Interval: 5 * time.Millisecond}, f, newTestStream(b), discardLog)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	rounds := 0
-	f.emptied = func() {
-		if s.Stuck() == int64(f.stays) { // a whole round in which nothing else was left
+	f.onEmpty = func() {
+		if s.Stuck() == int64(f.unpublishable) { // a full pass has completed
 			cancel()
 		}
 		rounds++
 	}
 	require.NoError(t, s.Run(ctx, func() {}))
-	require.Len(t, f.rows, f.stays)
+	require.Len(t, f.rows, f.unpublishable)
 	require.LessOrEqual(t, rounds, 10)
 	state, err := b.StreamState(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
 	require.EqualValues(t, sweepPage, state.LastSeq)
 }
 
-// replaced is a Bus whose stream is another one after each of so many messages.
-type replaced struct {
+// lossyBus starts a new epoch after each publish, up to losses times.
+type lossyBus struct {
 	*bus.Bus
 	losses    uint64
 	published atomic.Uint64
 }
 
-func (r *replaced) PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*bus.Future, error) {
+func (r *lossyBus) PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*bus.Future, error) {
 	r.published.Add(1)
 	return r.Bus.PublishAsync(ctx, subject, msgID, payload)
 }
 
-func (r *replaced) StreamState(context.Context, string) (bus.State, error) {
+func (r *lossyBus) StreamState(context.Context, string) (bus.State, error) {
 	return bus.State{Epoch: 1 + min(r.published.Load(), r.losses)}, nil
 }
 
-// An acknowledgement may be the last word of a stream that is lost: such a row stays in the outbox.
-func TestARowIsNotRetiredIntoAStreamThatMayNotHaveIt(t *testing.T) {
+// The stream can be lost right after it acknowledges a message.
+func TestOutbox_KeepsRowWhenEpochChangesDuringPublish(t *testing.T) {
 	t.Run("publisher", func(t *testing.T) {
-		retired := &rows{}
-		p := NewPublisher(on(&replaced{Bus: bustest.NewBus(t), losses: 1}), retired, quiet, nil)
+		marker := &fakeMarker{}
+		p := NewPublisher(newTestStream(&lossyBus{Bus: bustest.NewBus(t), losses: 1}), marker, discardLog, nil)
 		run(t, p)
 		for id := range int64(2) {
-			p.Publish(t.Context(), row(t, id, 1))
+			p.Publish(t.Context(), newRow(t, id, 1))
 			require.NoError(t, p.Drain(t.Context()))
 		}
-		require.Equal(t, []int64{1}, retired.deleted)
+		require.Equal(t, []int64{1}, marker.marked)
 	})
 	t.Run("sweeper", func(t *testing.T) {
-		f := &full{rows: []*store.Row{row(t, 1, 1)}}
-		s := NewSweeper(SweeperConfig{}, f, on(&replaced{Bus: bustest.NewBus(t), losses: 1}), quiet)
-		s.page(t.Context())
+		f := &fakeOutbox{rows: []*Row{newRow(t, 1, 1)}}
+		s := NewSweeper(SweeperConfig{}, f, newTestStream(&lossyBus{Bus: bustest.NewBus(t), losses: 1}), discardLog)
+		s.sweep(t.Context())
 		require.Len(t, f.rows, 1)
-		s.page(t.Context())
+		s.sweep(t.Context())
 		require.Empty(t, f.rows)
 	})
 }

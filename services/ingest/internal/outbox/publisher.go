@@ -1,15 +1,13 @@
-// Package outbox passes committed events on to JetStream. It owns the way from an outbox row to its
-// acknowledgement: the Publisher for rows that were just committed here, the Sweeper for rows that
-// nobody has published yet, whoever committed them. It must never change what is in a row, and
-// never make a commit wait.
+// Package outbox appends batches to the commit log, publishes them to JetStream and trims the log.
 //
-// A row is retired to the journal only after JetStream has acknowledged all of its messages. Until
-// then it may be published any number of times, by any replica, always under the same message ids,
-// so that JetStream stores each message once.
+// A transaction appends an Entry, which creates an outbox row. The Publisher sends the rows that
+// this replica commits, in commit order, and never blocks a commit. If that fails, the Sweeper on
+// any replica sends the row later, possibly out of order. A row always has the same message IDs, so
+// JetStream discards duplicates.
 //
-// Order: the messages of the rows that one Publisher takes are sent in the order of the commits, so
-// each partition sees them in that order. When something fails the row is left to the Sweeper, and
-// comes late.
+// After JetStream acknowledges a row, the row leaves the outbox and the journal records its stream
+// positions. Fan-out uses the journal to recover messages that the stream has lost. Durable
+// consumers read the log through package commitlog.
 package outbox
 
 import (
@@ -24,42 +22,38 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
 
-// Rows retires published rows; *store.Store does.
-type Rows interface {
-	Retire(ctx context.Context, p store.Published) error
+// Marker marks rows as published. *Store implements it.
+type Marker interface {
+	MarkPublished(ctx context.Context, p Published) error
 }
 
-// Bounds of a Publisher. What exceeds them is left to the Sweeper.
+// Publisher limits. Rows that exceed them are deferred to the Sweeper.
 const (
 	maxQueued      = 1024
 	maxQueuedBytes = 64 << 20
 	maxInFlight    = 256
-	maxUnretired   = 64 << 10
+	maxUnmarked    = 64 << 10
 	ackTimeout     = 5 * time.Second
 )
 
-// How published rows are retired.
 const (
-	// retireRows and retireBytes are enough for one transaction.
-	retireRows  = 1024
-	retireBytes = 4 << 20
-	// retireDelay is how long a row waits for company. Right after its acknowledgement its events are
-	// being delivered, which should not share processor and disk with a transaction that nobody waits
-	// for.
-	retireDelay   = 50 * time.Millisecond
-	retireTimeout = 5 * time.Second
-	retirePause   = 500 * time.Millisecond
+	// markRows and markBytes limit one MarkPublished transaction.
+	markRows  = 1024
+	markBytes = 4 << 20
+	// markDelay batches acknowledged rows. It also keeps the transaction from competing for CPU and
+	// disk with the live delivery of their events.
+	markDelay      = 50 * time.Millisecond
+	markTimeout    = 5 * time.Second
+	markRetryDelay = 500 * time.Millisecond
 )
 
-// Publisher publishes rows as soon as they are committed. Three goroutines pass a row on: one
-// sends, one waits for acknowledgements, one retires.
+// Publisher publishes rows as soon as they are committed. It is a pipeline of three goroutines that
+// send messages, wait for acknowledgments and mark rows as published.
 type Publisher struct {
 	stream  *Stream
-	rows    Rows
+	marker  Marker
 	log     *slog.Logger
 	observe func(ctx context.Context, took time.Duration, ok bool)
 
@@ -68,28 +62,28 @@ type Publisher struct {
 	acked    chan *sent
 
 	mu      sync.Mutex
-	pending int           // rows taken and not finished; guarded by mu
-	bytes   int           // of those rows; guarded by mu
+	pending int           // rows in the pipeline; guarded by mu
+	bytes   int           // total size of pending rows; guarded by mu
 	idle    chan struct{} // closed while pending is 0; guarded by mu
 }
 
 type queued struct {
-	row   *store.Row
-	taken time.Time
+	row      *Row
+	queuedAt time.Time
 }
 
-// sent is a row whose messages are all on their way.
+// sent is a row whose messages have all been sent.
 type sent struct {
 	*queued
-	epoch     uint64 // of the stream, as seen before
+	epoch     uint64 // stream epoch observed before sending
 	futures   []*bus.Future
-	sequences []uint64 // once they are acknowledged
+	sequences []uint64 // set after acknowledgment
 }
 
-// NewPublisher allocates a publisher. observe is told how long each row took from its commit to its
-// last acknowledgement, or that it was left to the sweeper; it may be nil.
+// NewPublisher returns a Publisher. If observe is not nil, it is called for each row with the
+// latency from commit to acknowledgment. ok is false if the row was deferred to the Sweeper.
 func NewPublisher(
-	stream *Stream, rows Rows, log *slog.Logger, observe func(ctx context.Context, took time.Duration, ok bool),
+	stream *Stream, marker Marker, log *slog.Logger, observe func(ctx context.Context, took time.Duration, ok bool),
 ) *Publisher {
 	if observe == nil {
 		observe = func(context.Context, time.Duration, bool) {}
@@ -97,14 +91,14 @@ func NewPublisher(
 	idle := make(chan struct{})
 	close(idle)
 	return &Publisher{
-		stream: stream, rows: rows, log: log, observe: observe, idle: idle,
-		queue: make(chan *queued, maxQueued), inFlight: make(chan *sent, maxInFlight), acked: make(chan *sent, maxUnretired),
+		stream: stream, marker: marker, log: log, observe: observe, idle: idle,
+		queue: make(chan *queued, maxQueued), inFlight: make(chan *sent, maxInFlight), acked: make(chan *sent, maxUnmarked),
 	}
 }
 
-// Publish takes a committed row. It never blocks: when there is no room the row is left to the
-// sweeper.
-func (p *Publisher) Publish(ctx context.Context, row *store.Row) {
+// Publish queues a committed row without blocking. If the queue is full, the row is deferred to the
+// Sweeper.
+func (p *Publisher) Publish(ctx context.Context, row *Row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bytes+row.Size() <= maxQueuedBytes {
@@ -122,27 +116,25 @@ func (p *Publisher) Publish(ctx context.Context, row *store.Row) {
 	p.observe(ctx, 0, false)
 }
 
-// Pending returns how many rows are taken and not yet published and retired, or left.
+// Pending returns the number of rows in the pipeline.
 func (p *Publisher) Pending() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.pending
 }
 
-// Run publishes until ctx is done; rows that are not finished by then are left to the sweeper. It
-// implements lifecycle.Service.
+// Run publishes rows until ctx is done. Unfinished rows stay in the outbox.
 func (p *Publisher) Run(ctx context.Context, ready func()) error {
-	var parts sync.WaitGroup
-	parts.Go(func() { p.send(ctx) })
-	parts.Go(func() { p.await(ctx) })
-	parts.Go(func() { p.retire(ctx) })
+	var stages sync.WaitGroup
+	stages.Go(func() { p.sendLoop(ctx) })
+	stages.Go(func() { p.ackLoop(ctx) })
+	stages.Go(func() { p.markLoop(ctx) })
 	ready()
-	parts.Wait()
+	stages.Wait()
 	return nil
 }
 
-// Drain waits until every row that was taken is finished, by ctx's deadline. It implements
-// lifecycle.Drainer.
+// Drain waits until the pipeline is empty or ctx is done.
 func (p *Publisher) Drain(ctx context.Context) error {
 	p.mu.Lock()
 	idle := p.idle
@@ -155,16 +147,16 @@ func (p *Publisher) Drain(ctx context.Context) error {
 	}
 }
 
-func (p *Publisher) send(ctx context.Context) {
+func (p *Publisher) sendLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case q := <-p.queue:
-			epoch := p.stream.before(ctx)
+			epoch := p.stream.lastEpoch(ctx)
 			futures, err := publish(ctx, p.stream.bus, q.row)
 			if err != nil {
-				p.leave(ctx, q, err)
+				p.deferToSweeper(ctx, q, err)
 				continue
 			}
 			select {
@@ -176,7 +168,7 @@ func (p *Publisher) send(ctx context.Context) {
 	}
 }
 
-func (p *Publisher) await(ctx context.Context) {
+func (p *Publisher) ackLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -184,23 +176,23 @@ func (p *Publisher) await(ctx context.Context) {
 		case s := <-p.inFlight:
 			var err error
 			if s.sequences, err = wait(ctx, s.futures); err != nil {
-				p.leave(ctx, s.queued, err)
+				p.deferToSweeper(ctx, s.queued, err)
 				continue
 			}
-			p.observe(ctx, time.Since(s.taken), true)
+			p.observe(ctx, time.Since(s.queuedAt), true)
 			select {
 			case p.acked <- s:
 			default:
-				p.finish(s.row) // the database cannot retire as fast as we publish; the sweeper will
+				p.finish(s.row) // Postgres is falling behind; the Sweeper will mark the row
 			}
 		}
 	}
 }
 
-// retire takes published rows out of the outbox, many at once. While the database is away they
-// wait: to forget them would mean to publish them all again.
-func (p *Publisher) retire(ctx context.Context) {
-	for behind := false; ; behind = len(p.acked) >= retireRows || p.held() >= retireBytes {
+// markLoop marks acknowledged rows as published, in batches. It retries while Postgres is
+// unavailable, because dropping the rows would cause them all to be republished.
+func (p *Publisher) markLoop(ctx context.Context) {
+	for behind := false; ; behind = len(p.acked) >= markRows || p.pendingBytes() >= markBytes {
 		var batch []*sent
 		select {
 		case <-ctx.Done():
@@ -208,15 +200,15 @@ func (p *Publisher) retire(ctx context.Context) {
 		case s := <-p.acked:
 			batch = append(batch, s)
 		}
-		if !behind && !lifecycle.Sleep(ctx, retireDelay) {
+		if !behind && !lifecycle.Sleep(ctx, markDelay) {
 			return
 		}
-		for bytes := batch[0].row.Size(); len(p.acked) > 0 && len(batch) < retireRows && bytes < retireBytes; {
-			s := <-p.acked // nobody else receives
+		for bytes := batch[0].row.Size(); len(p.acked) > 0 && len(batch) < markRows && bytes < markBytes; {
+			s := <-p.acked // cannot block: this is the only receiver
 			batch, bytes = append(batch, s), bytes+s.row.Size()
 		}
-		for !p.retireOnce(ctx, batch) {
-			if !lifecycle.Sleep(ctx, retirePause) {
+		for !p.mark(ctx, batch) {
+			if !lifecycle.Sleep(ctx, markRetryDelay) {
 				return
 			}
 		}
@@ -226,49 +218,47 @@ func (p *Publisher) retire(ctx context.Context) {
 	}
 }
 
-// retireOnce reports whether the rows are dealt with. Those of which it is not certain that the
-// stream has them are left to the sweeper.
-func (p *Publisher) retireOnce(ctx context.Context, batch []*sent) bool {
-	within, cancel := context.WithTimeout(ctx, retireTimeout)
+// mark marks rows as published and returns false if it should be retried. Rows that may belong to a
+// lost epoch stay in the outbox.
+func (p *Publisher) mark(ctx context.Context, batch []*sent) bool {
+	opCtx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
-	epoch, err := p.stream.Follow(within)
+	epoch, err := p.stream.Sync(opCtx)
 	if err != nil {
-		return true // the sweeper says what is wrong
+		return true // the Sweeper retries and logs the error
 	}
-	published := store.Published{Epoch: epoch}
+	published := Published{Epoch: epoch}
 	for _, s := range batch {
 		if s.epoch == epoch {
-			published.Receipts = append(published.Receipts, store.Receipt{Row: s.row, Sequences: s.sequences})
+			published.Receipts = append(published.Receipts, Receipt{Row: s.row, Sequences: s.sequences})
 		}
 	}
-	err = p.rows.Retire(within, published)
-	if errors.Is(err, store.ErrOtherStream) {
-		p.stream.doubt()
+	err = p.marker.MarkPublished(opCtx, published)
+	if errors.Is(err, ErrEpochMismatch) {
+		p.stream.invalidate()
 	}
 	if err != nil && ctx.Err() == nil {
-		p.log.LogAttrs(ctx, slog.LevelWarn, "published outbox rows not retired", slog.Int("rows", len(batch)),
+		p.log.LogAttrs(ctx, slog.LevelWarn, "failed to mark outbox rows as published", slog.Int("rows", len(batch)),
 			slog.Any("error", err))
 	}
 	return err == nil
 }
 
-// leave gives a row up for the sweeper.
-func (p *Publisher) leave(ctx context.Context, q *queued, err error) {
+func (p *Publisher) deferToSweeper(ctx context.Context, q *queued, err error) {
 	if ctx.Err() == nil {
-		p.log.LogAttrs(ctx, slog.LevelWarn, "outbox row left to the sweeper", slog.Any("error", err))
+		p.log.LogAttrs(ctx, slog.LevelWarn, "publish failed, deferring to the outbox sweeper", slog.Any("error", err))
 	}
-	p.observe(ctx, time.Since(q.taken), false)
+	p.observe(ctx, time.Since(q.queuedAt), false)
 	p.finish(q.row)
 }
 
-// held returns the bytes of the rows in hand.
-func (p *Publisher) held() int {
+func (p *Publisher) pendingBytes() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.bytes
 }
 
-func (p *Publisher) finish(row *store.Row) {
+func (p *Publisher) finish(row *Row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes -= row.Size()
@@ -277,17 +267,14 @@ func (p *Publisher) finish(row *store.Row) {
 	}
 }
 
-// publish sends all messages of a row without waiting for acknowledgements.
-func publish(ctx context.Context, b Bus, row *store.Row) ([]*bus.Future, error) {
-	if row.Err != nil {
-		return nil, fmt.Errorf("read outbox row %d: %w", row.ID, row.Err)
-	}
+// publish sends a row's messages without waiting for acknowledgments.
+func publish(ctx context.Context, b Bus, row *Row) ([]*bus.Future, error) {
 	if !b.Connected() {
 		return nil, bus.ErrDisconnected
 	}
-	futures := make([]*bus.Future, 0, len(row.Partitions))
-	for _, p := range row.Partitions {
-		f, err := b.PublishAsync(ctx, subject.Events(p.GetPartition()), messageID(row, p), p.GetBatch())
+	futures := make([]*bus.Future, 0, len(row.Messages))
+	for _, m := range row.Messages {
+		f, err := b.PublishAsync(ctx, subject.Events(m.Partition), messageID(row, m), m.Data)
 		if err != nil {
 			return nil, fmt.Errorf("publish outbox row %d: %w", row.ID, err)
 		}
@@ -296,16 +283,10 @@ func publish(ctx context.Context, b Bus, row *store.Row) ([]*bus.Future, error) 
 	return futures, nil
 }
 
-// messageID is the same whenever a row is published. It ends in the time of the commit, because a
-// database that is restored to an earlier moment gives ids again that JetStream still remembers,
-// for other events.
-func messageID(row *store.Row, p *busv1.PartitionBatch) string {
-	id := make([]byte, 0, 48)
-	id = strconv.AppendInt(id, row.ID, 10)
-	id = append(id, '.')
-	id = strconv.AppendUint(id, uint64(p.GetPartition()), 10)
-	id = append(id, '.')
-	return string(strconv.AppendInt(id, row.CreatedAt.UnixMicro(), 36))
+// messageID returns the JetStream deduplication ID. It includes the transaction time because a
+// restored database reuses row IDs that JetStream may have seen.
+func messageID(row *Row, m Message) string {
+	return fmt.Sprintf("%d.%d.%s", row.ID, m.Partition, strconv.FormatInt(row.CreatedAt.UnixMicro(), 36))
 }
 
 // wait waits until all messages are acknowledged, and returns their sequences.
@@ -316,7 +297,7 @@ func wait(ctx context.Context, futures []*bus.Future) ([]uint64, error) {
 	for i, f := range futures {
 		ack, err := f.Wait(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("await acknowledgement: %w", err)
+			return nil, fmt.Errorf("wait for acknowledgment: %w", err)
 		}
 		sequences[i] = ack.Sequence
 	}

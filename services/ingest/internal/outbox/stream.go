@@ -9,70 +9,69 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 )
 
-// lookTimeout bounds a look at the stream. Others may wait for the journal's lock meanwhile.
-const lookTimeout = 2 * time.Second
+// stateTimeout limits a stream state request, which may run while epochLock is held.
+const stateTimeout = 2 * time.Second
 
-// Bus publishes; *bus.Bus does.
+// Bus is the subset of *bus.Bus that this package uses.
 type Bus interface {
 	Connected() bool
 	PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*bus.Future, error)
 	StreamState(ctx context.Context, stream string) (bus.State, error)
 }
 
-// Journal is where published rows go; *store.Store is.
+// Journal stores the current epoch. *Store implements it.
 type Journal interface {
-	FollowStream(ctx context.Context, head func(context.Context) (bus.State, error)) (uint64, error)
+	SyncEpoch(ctx context.Context, streamState func(context.Context) (bus.State, error)) (uint64, error)
 }
 
-// Stream is the stream of committed events, and which incarnation of it there is. An
-// acknowledgement does not say that: a message is certainly in the incarnation that was seen both
-// before it was sent and after it was acknowledged. Safe for concurrent use.
+// Stream tracks the epoch of the EVENTS stream. An acknowledgment does not include the epoch, so a
+// message is known to be in an epoch only if that epoch was observed both before the send and after
+// the acknowledgment. Stream is safe for concurrent use.
 type Stream struct {
 	bus     Bus
 	journal Journal
 
-	seen     atomic.Uint64 // the epoch that NATS has said last; 0 before
-	followed atomic.Uint64 // the epoch that the journal follows, as far as is known; 0 if nothing is
+	streamEpoch  atomic.Uint64 // last epoch reported by NATS; 0 if unknown
+	journalEpoch atomic.Uint64 // cached epoch of the journal; 0 if unknown
 }
 
-// NewStream returns a Stream that has asked nobody yet.
+// NewStream returns a Stream. It performs no I/O.
 func NewStream(b Bus, journal Journal) *Stream { return &Stream{bus: b, journal: journal} }
 
-// Follow asks NATS which incarnation there is, sees to it that the journal follows that one, and
-// returns it.
-func (s *Stream) Follow(ctx context.Context) (uint64, error) {
-	state, err := s.head(ctx)
-	if err != nil || state.Epoch == s.followed.Load() {
+// Sync fetches the stream's epoch, switches the journal to it if necessary, and returns it.
+func (s *Stream) Sync(ctx context.Context) (uint64, error) {
+	state, err := s.streamState(ctx)
+	if err != nil || state.Epoch == s.journalEpoch.Load() {
 		return state.Epoch, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*stateTimeout)
 	defer cancel()
-	epoch, err := s.journal.FollowStream(ctx, s.head)
-	s.followed.Store(epoch)
+	epoch, err := s.journal.SyncEpoch(ctx, s.streamState)
+	s.journalEpoch.Store(epoch)
 	return epoch, err
 }
 
-// doubt makes the next Follow ask the journal.
-func (s *Stream) doubt() { s.followed.Store(0) }
+// invalidate makes the next Sync read the journal's epoch from Postgres.
+func (s *Stream) invalidate() { s.journalEpoch.Store(0) }
 
-// before returns an incarnation that was seen by now, 0 if none can be.
-func (s *Stream) before(ctx context.Context) uint64 {
-	if s.seen.Load() == 0 {
-		_, _ = s.head(ctx) // without an answer what is sent now ends with the sweeper
+// lastEpoch returns the most recently observed epoch, or 0 if none is available.
+func (s *Stream) lastEpoch(ctx context.Context) uint64 {
+	if s.streamEpoch.Load() == 0 {
+		_, _ = s.streamState(ctx) // on failure the epoch stays 0 and the Sweeper republishes the row
 	}
-	return s.seen.Load()
+	return s.streamEpoch.Load()
 }
 
-func (s *Stream) head(ctx context.Context) (bus.State, error) {
+func (s *Stream) streamState(ctx context.Context) (bus.State, error) {
 	if !s.bus.Connected() {
 		return bus.State{}, bus.ErrDisconnected
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
 	state, err := s.bus.StreamState(ctx, subject.StreamEvents)
 	if err != nil {
 		return bus.State{}, err
 	}
-	s.seen.Store(state.Epoch)
+	s.streamEpoch.Store(state.Epoch)
 	return state, nil
 }

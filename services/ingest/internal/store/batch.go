@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -15,7 +16,7 @@ type Result struct {
 	// Verdicts answer the candidates, in their order.
 	Verdicts []policy.Verdict
 	// Row is the outbox row to publish, nil when nothing was stored.
-	Row *Row
+	Row *outbox.Row
 	// Left is set when SweepVanished has something to do because of the batch.
 	Left bool
 }
@@ -56,7 +57,7 @@ type transaction struct {
 	judgedAt   int64 // likewise: the last time at which it was known that the transaction had not committed yet
 	// winners are the entries whose address row exists already and has to be pointed to them.
 	winners []*entry
-	row     *Row
+	row     *outbox.Row
 	// revoked are those whose access was taken; their versions are filled in by revocations.
 	revoked []Revocation
 	// threads are those that the batch changes, by their roots; empty when the relay has no key to say

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -28,14 +29,14 @@ func newHall(t *testing.T, opts ...nostrtest.Option) *hall {
 }
 
 // do has somebody send a command to the hall. No two are the same event.
-func (h *hall) do(who string, kind nostr.Kind, opts ...nostrtest.Option) (policy.Verdict, *Row) {
+func (h *hall) do(who string, kind nostr.Kind, opts ...nostrtest.Option) (policy.Verdict, *outbox.Row) {
 	h.t.Helper()
 	h.serial++
 	opts = append(opts, nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)))
 	return h.order(h.command(h.community, who, kind, opts...))
 }
 
-func (h *hall) must(who string, kind nostr.Kind, opts ...nostrtest.Option) *Row {
+func (h *hall) must(who string, kind nostr.Kind, opts ...nostrtest.Option) *outbox.Row {
 	h.t.Helper()
 	v, row := h.do(who, kind, opts...)
 	require.Equal(h.t, policy.Verdict{}, v)
@@ -144,7 +145,7 @@ type said struct {
 	p       string
 }
 
-func told(t *testing.T, row *Row, kinds ...nostr.Kind) (list []said) {
+func told(t *testing.T, row *outbox.Row, kinds ...nostr.Kind) (list []said) {
 	t.Helper()
 	for _, l := range envelopes(t, row) {
 		for _, e := range l {

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -191,7 +192,7 @@ func (s *Store) transact(ctx context.Context, locks lockSet, fn func(x *change) 
 		return fmt.Errorf("wait for other changes: %w", err)
 	}
 	defer s.changes.Release(1)
-	var row *Row
+	var row *outbox.Row
 	var revoked []Revocation
 	err := s.retry(ctx, func(conn *pgx.Conn) error {
 		t := s.newTransaction(nil)

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -45,19 +46,19 @@ func (f *fixture) command(community int64, author string, kind nostr.Kind, opts 
 }
 
 // order carries out a command that is alone in its batch.
-func (f *fixture) order(c *policy.Candidate) (policy.Verdict, *Row) {
+func (f *fixture) order(c *policy.Candidate) (policy.Verdict, *outbox.Row) {
 	f.t.Helper()
 	verdicts, row := f.commit(c)
 	return verdicts[0], row
 }
 
 // signed returns the events of an outbox row, which all must be signed by the relay.
-func signed(t *testing.T, row *Row) (events []*nostr.Event, headers []*commonv1.Header) {
+func signed(t *testing.T, row *outbox.Row) (events []*nostr.Event, headers []*commonv1.Header) {
 	t.Helper()
 	require.NotNil(t, row)
-	for _, p := range row.Partitions {
+	for _, p := range row.Messages {
 		var batch busv1.EnvelopeBatch
-		require.NoError(t, proto.Unmarshal(p.GetBatch(), &batch))
+		require.NoError(t, proto.Unmarshal(p.Data, &batch))
 		for _, e := range batch.GetEnvelopes() {
 			ev, err := wire.DecodeEvent(e.GetRaw(), wire.DefaultLimits())
 			require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -64,7 +65,7 @@ func (f *talk) open(by string, with ...string) string {
 	return readOpened(f.t, v).Channel
 }
 
-func (f *talk) hide(by, h string) (policy.Verdict, *Row) {
+func (f *talk) hide(by, h string) (policy.Verdict, *outbox.Row) {
 	f.t.Helper()
 	return f.order(f.ask(by, nostr.KindHideConversation, nostrtest.Channel(h)))
 }
@@ -159,7 +160,7 @@ func TestThereIsOneConversationOfASet(t *testing.T) {
 	both := f.open("alice", "bob")
 	v, row := f.order(f.ask("bob", nostr.KindOpenConversation, p("alice")))
 	require.Equal(t, policy.Opened(both, false), v)
-	require.Len(t, row.Partitions, 1, "nothing is signed")
+	require.Len(t, row.Messages, 1, "nothing is signed")
 	all := f.open("alice", "bob", "carol")
 	require.NotEqual(t, both, all)
 	require.Equal(t, all, f.open("carol", "alice", "bob"))
@@ -296,7 +297,7 @@ func TestHiddenConversations(t *testing.T) {
 	require.Equal(t, []string{bob}, f.hiddenBy("alice"))
 	v, row = f.hide("alice", bob)
 	require.Equal(t, policy.Hidden, v)
-	require.Len(t, row.Partitions, 1, "nothing is signed again")
+	require.Len(t, row.Messages, 1, "nothing is signed again")
 	f.hide("alice", carol)
 	require.Equal(t, []string{bob, carol}, f.hiddenBy("alice"))
 	require.Nil(t, f.hiddenBy("bob"))
@@ -343,8 +344,8 @@ INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, hidd
 	v, row := f.hide("alice", bob)
 	require.Equal(t, policy.Hidden, v)
 	size := 0
-	for _, part := range row.Partitions {
-		size += len(part.GetBatch())
+	for _, part := range row.Messages {
+		size += len(part.Data)
 	}
 	require.Less(t, size, policy.HiddenBytes)
 	require.Len(t, f.hiddenBy("alice"), policy.MaxHidden)

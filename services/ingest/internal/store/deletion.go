@@ -20,13 +20,11 @@ SELECT request_id, community_id, uuid::text, owner, hosts, requested_at, lease_u
 FROM ingest.community_deletions WHERE request_id = $1 OR community_id = $2
 ORDER BY request_id = $1 DESC LIMIT 1`
 
-	// By communities_pkey, community_hosts_community and outbox_pkey. What the outbox holds of the
-	// community was committed before, since it is held.
+	// By communities_pkey and community_hosts_community.
 	sqlRequestDeletion = `
-INSERT INTO ingest.community_deletions (request_id, community_id, uuid, owner, hosts, outbox_end)
+INSERT INTO ingest.community_deletions (request_id, community_id, uuid, owner, hosts)
 SELECT $1, c.id, c.uuid, $3,
-    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host),
-    (SELECT coalesce(max(id), 0) FROM ingest.outbox)
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host)
 FROM ingest.communities c WHERE c.id = $2
 ON CONFLICT DO NOTHING`
 

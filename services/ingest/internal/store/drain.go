@@ -7,9 +7,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"google.golang.org/protobuf/proto"
-
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 // Statements that remove what a deleted community has left.
@@ -25,18 +22,11 @@ FROM (
     WHERE finished_at IS NULL AND (drained_by = $1 OR lease_until < now())
     ORDER BY requested_at, request_id LIMIT 1 FOR UPDATE SKIP LOCKED) AS q
 WHERE d.request_id = q.request_id
-RETURNING d.request_id, d.community_id, d.outbox_done, d.outbox_end`
+RETURNING d.request_id, d.community_id`
 
 	// By community_deletions_pkey.
 	sqlNoteDrained = `
-UPDATE ingest.community_deletions SET removed = removed + $2, outbox_done = $3 WHERE request_id = $1`
-
-	// By outbox_pkey. Who is publishing a row is waited for.
-	sqlOutboxPage = `
-SELECT id, payload FROM ingest.outbox WHERE id > $1 AND id <= $2 ORDER BY id LIMIT $3 FOR UPDATE`
-
-	// By outbox_pkey.
-	sqlRewriteRow = `UPDATE ingest.outbox SET payload = $2 WHERE id = $1`
+UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`
 
 	// By events_time.
 	sqlDrainEvents = `
@@ -69,9 +59,6 @@ UPDATE ingest.community_deletions SET finished_at = now()
 WHERE request_id = $1 AND finished_at IS NULL AND drained_by = $2
 RETURNING community_id`
 )
-
-// outboxPage is how many outbox rows one step looks through, each of up to about a megabyte.
-const outboxPage = 8
 
 // drains are the statements that remove up to $2 rows of the community $1, in order: an event's id
 // goes before its text index, which is only added to while the id is there, and what refers to a
@@ -115,9 +102,7 @@ func (s *Store) DrainCommunity(
 ) (step Drained, err error) {
 	err = s.inTx(ctx, lockSet{}, func(conn *pgx.Conn) error {
 		step = Drained{}
-		var done, end int64
-		switch err := conn.QueryRow(ctx, sqlLease, replica, lease.Seconds()).Scan(&step.RequestID, &step.Community,
-			&done, &end); {
+		switch err := conn.QueryRow(ctx, sqlLease, replica, lease.Seconds()).Scan(&step.RequestID, &step.Community); {
 		case errors.Is(err, pgx.ErrNoRows):
 			return nil
 		case err != nil:
@@ -126,15 +111,11 @@ func (s *Store) DrainCommunity(
 		if _, err := conn.Exec(ctx, sqlPlainPlans); err != nil {
 			return err
 		}
-		looked, last, err := drainOutbox(ctx, conn, step.Community, done, end)
-		if err != nil {
-			return err
-		}
 		if step.Removed, err = drainRows(ctx, conn, step.Community, limit); err != nil {
 			return err
 		}
-		step.Empty = !looked && step.Removed == 0
-		_, err = conn.Exec(ctx, sqlNoteDrained, step.RequestID, step.Removed, last)
+		step.Empty = step.Removed == 0
+		_, err = conn.Exec(ctx, sqlNoteDrained, step.RequestID, step.Removed)
 		return err
 	})
 	if err != nil {
@@ -164,95 +145,6 @@ func drainRows(ctx context.Context, conn *pgx.Conn, community int64, limit int) 
 		removed += int(tag.RowsAffected())
 	}
 	return removed, nil
-}
-
-// drainOutbox takes the community's envelopes out of one page of the outbox, so that none is
-// published from there any more. It reports whether there was anything to look at, and how far it
-// has come.
-func drainOutbox(ctx context.Context, conn *pgx.Conn, community, done, end int64) (looked bool, last int64, err error) {
-	if done >= end {
-		return false, done, nil
-	}
-	rows, err := conn.Query(ctx, sqlOutboxPage, done, end, outboxPage)
-	if err != nil {
-		return false, done, fmt.Errorf("read outbox: %w", err)
-	}
-	b := &pgx.Batch{}
-	found := 0
-	var id int64
-	var payload []byte
-	if _, err := pgx.ForEachRow(rows, []any{&id, &payload}, func() error {
-		found++
-		last = id
-		switch rest, changed := without(payload, community); {
-		case changed && rest == nil:
-			b.Queue(sqlDeleteRows, []int64{id})
-		case changed:
-			b.Queue(sqlRewriteRow, id, rest)
-		}
-		return nil
-	}); err != nil {
-		return false, done, fmt.Errorf("read outbox: %w", err)
-	}
-	if found < outboxPage {
-		last = end
-	}
-	if b.Len() > 0 {
-		if err := conn.SendBatch(ctx, b).Close(); err != nil {
-			return false, done, fmt.Errorf("take from outbox: %w", err)
-		}
-	}
-	return found > 0, last, nil
-}
-
-// without returns an outbox payload without the envelopes of a community, nil if it has no others,
-// and whether it had any. What cannot be decoded cannot be published either, and is left to who
-// looks after such rows. The messages keep their ids: one that was published with these envelopes
-// is not published again, and one that was not is without them.
-func without(payload []byte, community int64) (rest []byte, changed bool) {
-	var p busv1.OutboxPayload
-	if proto.Unmarshal(payload, &p) != nil {
-		return payload, false
-	}
-	kept := make([]*busv1.PartitionBatch, 0, len(p.GetPartitions()))
-	for _, partition := range p.GetPartitions() {
-		var batch busv1.EnvelopeBatch
-		if proto.Unmarshal(partition.GetBatch(), &batch) != nil {
-			return payload, false
-		}
-		all := batch.GetEnvelopes()
-		batch.Envelopes = nil
-		for _, e := range all {
-			if e.GetHeader().GetCommunity() != community {
-				batch.Envelopes = append(batch.Envelopes, e)
-			}
-		}
-		if len(batch.GetEnvelopes()) == len(all) {
-			kept = append(kept, partition)
-			continue
-		}
-		changed = true
-		if len(batch.GetEnvelopes()) == 0 {
-			continue
-		}
-		encoded, err := proto.Marshal(&batch)
-		if err != nil {
-			return payload, false
-		}
-		kept = append(kept, &busv1.PartitionBatch{Partition: partition.GetPartition(), Batch: encoded})
-	}
-	if !changed {
-		return payload, false
-	}
-	if len(kept) == 0 {
-		return nil, true
-	}
-	p.Partitions = kept
-	rest, err := proto.Marshal(&p)
-	if err != nil {
-		return payload, false
-	}
-	return rest, true
 }
 
 // FinishDeletion removes the community itself, which DrainCommunity has found empty, and keeps its

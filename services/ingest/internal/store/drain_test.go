@@ -10,11 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -22,6 +20,7 @@ import (
 var keptTables = []string{
 	// so that who asks again hears what became of it; it names nothing that the community held
 	"ingest.community_deletions",
+	"commitlog.purges", // deleted when each service acknowledges
 }
 
 // communityTables are all tables of all schemas that keep something of communities.
@@ -188,42 +187,6 @@ func TestDrainsReadNothingOfOthers(t *testing.T) {
 		require.NoError(t, err)
 		require.NotContains(t, strings.Join(lines, "\n"), "Seq Scan", statement)
 	}
-}
-
-func TestTheOutboxForgetsADeletedCommunity(t *testing.T) {
-	f := newFixture(t)
-	other := f.newCommunity("other.example", AccessOpen)
-	say := func(community int64, n int) *policy.Candidate {
-		return f.candidateIn(community, fmt.Sprint("author ", n), nostrtest.Content("hello"))
-	}
-	for n := range 20 { // rows of both together, rows of one alone
-		f.accept(say(f.community, n), say(other, n))
-		f.accept(say(f.community, 100+n))
-	}
-	f.archiveAndDelete(f.community, "one.example", "request-1")
-	f.drain("replica", 100)
-	left, found := 0, 0
-	_, err := f.SweepOutbox(t.Context(), 0, 0, 1000, func(rows []*Row) Published {
-		for _, row := range rows {
-			require.NoError(t, row.Err)
-			require.NotEmpty(t, row.Partitions)
-			for _, p := range row.Partitions {
-				var batch busv1.EnvelopeBatch
-				require.NoError(t, proto.Unmarshal(p.GetBatch(), &batch))
-				require.NotEmpty(t, batch.GetEnvelopes())
-				for _, e := range batch.GetEnvelopes() {
-					found++
-					if e.GetHeader().GetCommunity() == f.community {
-						left++
-					}
-				}
-			}
-		}
-		return Published{}
-	})
-	require.NoError(t, err)
-	require.Zero(t, left)
-	require.Equal(t, 20, found, "what is another's is still to be published")
 }
 
 func TestOneReplicaDrainsAndAnotherGoesOn(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -33,7 +34,7 @@ func TestWhatWaitsIsJudgedAfterwards(t *testing.T) {
 			f := newFixture(t)
 			c := f.candidate("alice", nostrtest.Content("late"))
 			release := wait(f, c)
-			done := make(chan *Row, 1)
+			done := make(chan *outbox.Row, 1)
 			go func() {
 				result, err := f.Commit(t.Context(), []*policy.Candidate{c})
 				if err != nil {

@@ -18,12 +18,8 @@ const (
 	classCommunity = 1
 	classChannel   = 2
 	classOwner     = 3
-	classJournal   = 4
 	classBits      = 56
 )
-
-// journalLock is the key that holds which incarnation of the stream the journal follows.
-const journalLock = classJournal << classBits
 
 // communityLock is the key that holds a community's members, access and deletions.
 func communityLock(community int64) int64 {

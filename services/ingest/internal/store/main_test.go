@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -64,7 +65,7 @@ func (f *fixture) candidateIn(community int64, author string, opts ...nostrtest.
 }
 
 // commit commits a batch and returns its verdicts and its row.
-func (f *fixture) commit(batch ...*policy.Candidate) ([]policy.Verdict, *Row) {
+func (f *fixture) commit(batch ...*policy.Candidate) ([]policy.Verdict, *outbox.Row) {
 	f.t.Helper()
 	result, err := f.Commit(f.t.Context(), batch)
 	require.NoError(f.t, err)
@@ -101,6 +102,8 @@ func (f *fixture) count(query string, args ...any) int {
 	return n
 }
 
+func (f *fixture) rows() int { return f.count(`SELECT count(*) FROM ingest.outbox`) }
+
 // requireStored checks that exactly these events are stored, with all that belongs to them and
 // nothing else.
 func (f *fixture) requireStored(want ...*policy.Candidate) {
@@ -132,15 +135,15 @@ SELECT count(*) FROM ingest.events e JOIN ingest.event_ids i USING (community_id
 }
 
 // envelopes decodes a row.
-func envelopes(tb testing.TB, row *Row) map[uint32][]*commonv1.Envelope {
+func envelopes(tb testing.TB, row *outbox.Row) map[uint32][]*commonv1.Envelope {
 	tb.Helper()
 	got := map[uint32][]*commonv1.Envelope{}
-	for _, p := range row.Partitions {
+	for _, p := range row.Messages {
 		var batch busv1.EnvelopeBatch
-		require.NoError(tb, proto.Unmarshal(p.GetBatch(), &batch))
+		require.NoError(tb, proto.Unmarshal(p.Data, &batch))
 		require.NotEmpty(tb, batch.GetEnvelopes())
-		require.NotContains(tb, got, p.GetPartition())
-		got[p.GetPartition()] = batch.GetEnvelopes()
+		require.NotContains(tb, got, p.Partition)
+		got[p.Partition] = batch.GetEnvelopes()
 	}
 	return got
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -31,9 +32,9 @@ func (f *fixture) reminder(d string, at time.Time, opts ...nostrtest.Option) *po
 // remind passes on what is due at a time, and returns it.
 func (f *fixture) remind(at time.Time) (list []*commonv1.Envelope) {
 	f.t.Helper()
-	var rows []*Row
+	var rows []*outbox.Row
 	s := *f.Store
-	s.publish = func(_ context.Context, row *Row) { rows = append(rows, row) }
+	s.publish = func(_ context.Context, row *outbox.Row) { rows = append(rows, row) }
 	passed, _, err := s.Remind(f.t.Context(), at, 100)
 	require.NoError(f.t, err)
 	for _, row := range rows {
@@ -75,10 +76,10 @@ func TestAReminderComesOnce(t *testing.T) {
 	require.Zero(t, f.awaited())
 	require.Empty(t, f.remind(due.Add(time.Hour)))
 
-	var last *Row
-	_, err := f.SweepOutbox(t.Context(), 0, 0, 100, func(rows []*Row) Published {
+	var last *outbox.Row
+	_, err := outbox.NewStore(f.pool).Sweep(t.Context(), 0, 0, 100, func(rows []*outbox.Row) outbox.Published {
 		last = rows[len(rows)-1]
-		return Published{}
+		return outbox.Published{}
 	})
 	require.NoError(t, err)
 	for _, list := range envelopes(t, last) {
@@ -184,7 +185,7 @@ func TestManyRemindersAtOnce(t *testing.T) {
 	f.accept(f.reminder("huge", due.Add(-time.Second), nostrtest.Content(strings.Repeat("x", 450<<10))))
 	messages := 0
 	s := *f.Store
-	s.publish = func(_ context.Context, row *Row) {
+	s.publish = func(_ context.Context, row *outbox.Row) {
 		messages++
 		require.LessOrEqual(t, row.Size(), 460<<10)
 	}

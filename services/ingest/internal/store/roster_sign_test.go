@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -51,7 +52,7 @@ SELECT (SELECT count(*) FROM ingest.channels WHERE members_due_at IS NOT NULL) +
 }
 
 // passedOn counts what an outbox row holds of a kind, once for each partition.
-func (f *fixture) passedOn(row *Row, kinds ...nostr.Kind) (n int) {
+func (f *fixture) passedOn(row *outbox.Row, kinds ...nostr.Kind) (n int) {
 	f.t.Helper()
 	for _, list := range envelopes(f.t, row) {
 		for _, e := range list {
@@ -246,8 +247,8 @@ func TestAChangeOfAMemberFitsIntoWhatIsReserved(t *testing.T) {
 		v, row := f.order(c)
 		require.Equal(t, policy.Verdict{}, v)
 		require.NotZero(t, f.passedOn(row, nostr.KindGroupMembers, nostr.KindRelayMembers), "at once")
-		for _, p := range row.Partitions {
-			require.LessOrEqual(t, len(p.GetBatch()), c.Size())
+		for _, p := range row.Messages {
+			require.LessOrEqual(t, len(p.Data), c.Size())
 		}
 	}
 	_, err := f.admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
@@ -257,7 +258,7 @@ SELECT community_id, id, $1, 'owner' FROM ingest.channels`, bytesOf(nostrtest.Pu
 	_, row := f.order(c)
 	require.Equal(t, policy.ShortRoster+1, f.state(long, nostr.KindGroupMembers).Tags.Count("p"),
 		"the longest that is signed at once")
-	for _, p := range row.Partitions {
-		require.LessOrEqual(t, len(p.GetBatch()), c.Size())
+	for _, p := range row.Messages {
+		require.LessOrEqual(t, len(p.Data), c.Size())
 	}
 }

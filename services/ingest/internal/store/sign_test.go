@@ -30,8 +30,8 @@ SELECT c.community_id, c.id, sha256(n::text::bytea), 'member' FROM ingest.channe
 	require.Equal(t, policy.Verdict{}, verdict)
 	require.Len(t, told(t, row, nostr.KindMemberAdded), maxNotified)
 	require.LessOrEqual(t, row.Size(), c.Size()+policy.FollowUpBytes, "with the state in two partitions")
-	for _, p := range row.Partitions {
-		require.LessOrEqual(t, len(p.GetBatch()), c.Size())
+	for _, p := range row.Messages {
+		require.LessOrEqual(t, len(p.Data), c.Size())
 	}
 }
 

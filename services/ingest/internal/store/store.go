@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -37,7 +38,7 @@ type Store struct {
 	maxOwned   int           // communities of an owner, 0 for any number
 	counts     counts
 	key        *nostr.SecretKey
-	publish    func(ctx context.Context, row *Row)
+	publish    func(ctx context.Context, row *outbox.Row)
 	revoked    func(ctx context.Context, r Revocation)
 	joins      *policy.JoinPolicy
 }
@@ -58,7 +59,7 @@ func WithKey(key *nostr.SecretKey) Option { return func(s *Store) { s.key = key 
 
 // WithPublish has publish told of the outbox rows of changes that are no batches. It must not
 // block. Without it they are left to the sweeper.
-func WithPublish(publish func(ctx context.Context, row *Row)) Option {
+func WithPublish(publish func(ctx context.Context, row *outbox.Row)) Option {
 	return func(s *Store) { s.publish = publish }
 }
 

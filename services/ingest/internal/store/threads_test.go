@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -189,7 +190,7 @@ WHERE c.replies <> (SELECT count(*) FROM ingest.replies r WHERE r.parent_id = c.
 }
 
 // summaryOf returns the relay's summary in an outbox row, nil if there is none.
-func summaryOf(t *testing.T, row *Row, partition uint32) (*nostr.Event, map[string]any) {
+func summaryOf(t *testing.T, row *outbox.Row, partition uint32) (*nostr.Event, map[string]any) {
 	t.Helper()
 	for _, envelope := range envelopes(t, row)[partition] {
 		if envelope.GetHeader().GetKind() != uint32(nostr.KindThreadSummary) {
@@ -286,8 +287,8 @@ func TestThreadSummaries(t *testing.T) {
 	}, content)
 
 	// So are a moderator's, by command or over HTTP.
-	var rows []*Row
-	WithPublish(func(_ context.Context, row *Row) { rows = append(rows, row) })(f.Store)
+	var rows []*outbox.Row
+	WithPublish(func(_ context.Context, row *outbox.Row) { rows = append(rows, row) })(f.Store)
 	removed := f.chat("bob", "general", "removed", reply(first))
 	f.accept(removed)
 	f.moderate(BanEvent(removed.Event.ID))

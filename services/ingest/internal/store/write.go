@@ -2,17 +2,16 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/jackc/pgx/v5"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/placement"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -49,9 +48,6 @@ FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[]) AS q (communi
 ON CONFLICT (community_id, kind, pubkey, d) DO UPDATE
 SET until = excluded.until, deletion_id = excluded.deletion_id
 WHERE address_tombstones.until < excluded.until`
-
-	sqlInsertOutbox = `
-INSERT INTO ingest.outbox (payload) VALUES ($1) RETURNING id, created_at`
 )
 
 // write stores the accepted entries and their outbox row, and commits.
@@ -98,31 +94,23 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 
 // queueRow inserts the outbox row of what is stored, of what is said about threads, and of
 // reminders whose time has come. It is nil if that is nothing, and complete when b has been read.
-func (t *transaction) queueRow(b *pgx.Batch, accepted []*entry) (*Row, error) {
+func (t *transaction) queueRow(b *pgx.Batch, accepted []*entry) (*outbox.Row, error) {
 	summaries, err := t.summaries()
 	if err != nil {
 		return nil, err
 	}
 	all := slices.Concat(accepted, summaries, t.due)
-	if len(all) == 0 {
-		return nil, nil //nolint:nilnil // there is nothing to publish
+	var log outbox.Entry
+	t.addEnvelopes(&log, all)
+	maxBytes := 0
+	if t.most != nil {
+		maxBytes = t.most()
 	}
-	payload, err := t.payload(all)
-	if err != nil {
-		return nil, err
-	}
-	if t.most != nil && slices.ContainsFunc(payload.GetPartitions(), func(p *busv1.PartitionBatch) bool {
-		return len(p.GetBatch()) > t.most()
-	}) {
+	row, err := log.Queue(b, maxBytes)
+	if errors.Is(err, outbox.ErrTooLarge) {
 		return nil, &RefusedError{policy.TooMuchFollows}
 	}
-	encoded, err := proto.Marshal(payload)
-	if err != nil {
-		return nil, fmt.Errorf("encode outbox payload: %w", err)
-	}
-	row := &Row{Partitions: payload.GetPartitions()}
-	b.Queue(sqlInsertOutbox, encoded).QueryRow(func(r pgx.Row) error { return r.Scan(&row.ID, &row.CreatedAt) })
-	return row, nil
+	return row, err
 }
 
 // queueWinners points addresses to their new versions, removes the old ones, and claims the ids of
@@ -196,10 +184,9 @@ func queueEvents(b *pgx.Batch, entries []*entry) {
 	}
 }
 
-// payload groups the envelopes by partition, each in the order of the batch. A channel's state,
+// addEnvelopes groups the envelopes by partition, each in the order of the batch. A channel's state,
 // which is delivered on the channel's topic and on the global one, is in the partitions of both.
-func (t *transaction) payload(entries []*entry) (*busv1.OutboxPayload, error) {
-	batches := map[uint32]*busv1.EnvelopeBatch{}
+func (t *transaction) addEnvelopes(log *outbox.Entry, entries []*entry) {
 	for _, e := range entries {
 		header := NewHeader(e.Candidate, t.partitions)
 		header.CommunityAclVersion = t.state.Communities[e.Community].ACLVersion
@@ -212,35 +199,7 @@ func (t *transaction) payload(entries []*entry) (*busv1.OutboxPayload, error) {
 			partitions = append(partitions, global)
 		}
 		for _, p := range partitions {
-			batch := batches[p]
-			if batch == nil {
-				batch = &busv1.EnvelopeBatch{}
-				batches[p] = batch
-			}
-			batch.Envelopes = append(batch.Envelopes, &commonv1.Envelope{Header: header, Raw: e.Raw})
+			log.AddEnvelope(p, &commonv1.Envelope{Header: header, Raw: e.Raw})
 		}
 	}
-	return EncodePartitions(batches)
-}
-
-// Row is an outbox row: what has to be published because of one commit.
-type Row struct {
-	// ID is unique in the database.
-	ID int64
-	// CreatedAt is the time of the transaction. With ID it is unique also when the database is
-	// restored to an earlier moment and gives the same ids again.
-	CreatedAt time.Time
-	// Partitions are the messages, ascending by partition.
-	Partitions []*busv1.PartitionBatch
-	// Err says why Partitions could not be read; such a row cannot be published.
-	Err error
-}
-
-// Size is the payload's size in bytes, near enough for bounding queues.
-func (r *Row) Size() int {
-	n := 0
-	for _, p := range r.Partitions {
-		n += len(p.GetBatch())
-	}
-	return n
 }

@@ -30,7 +30,11 @@ const journalState = `SELECT epoch, horizon_epoch, horizon_sequence FROM ingest.
 const journalPage = `
 SELECT epoch, sequence, batch FROM (
     SELECT *, row_number() OVER w AS n, sum(coalesce(octet_length(batch), 0)) OVER w AS bytes FROM (
-        SELECT epoch, sequence, CASE WHEN partition = $5 THEN batch END AS batch FROM ingest.journal
+        SELECT epoch, sequence, CASE WHEN partition = $5 THEN envelopes END AS batch
+        FROM ingest.journal j CROSS JOIN LATERAL (
+            SELECT envelopes FROM commitlog.messages m
+            WHERE m.batch_id = j.batch_id AND m.partition = j.partition OFFSET 0
+        ) AS m
         WHERE (epoch, sequence) > ($1, $2) AND (epoch, sequence) <= ($3, $4)
         ORDER BY epoch, sequence LIMIT $6
     ) AS page WINDOW w AS (ORDER BY epoch, sequence)

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: apiary/bus/v1/bus.proto
 
-// Package apiary.bus.v1 holds the payloads of NATS messages, one message per subject family.
+// Package apiary.bus.v1 defines the payloads of NATS messages and commit log entries.
 
 package busv1
 
@@ -24,11 +24,11 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// EnvelopeBatch is the payload of apiary.v1.ev.<partition> and apiary.v1.eph.<partition>: all the
-// envelopes of one commit that belong to the partition, in commit order.
+// EnvelopeBatch holds one commit's envelopes for one partition. It is the payload of
+// apiary.v1.ev.<partition> and apiary.v1.eph.<partition>.
 type EnvelopeBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// envelopes are the events; never empty.
+	// envelopes are in commit order. The list is never empty.
 	Envelopes     []*v1.Envelope `protobuf:"bytes,1,rep,name=envelopes,proto3" json:"envelopes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -71,112 +71,12 @@ func (x *EnvelopeBatch) GetEnvelopes() []*v1.Envelope {
 	return nil
 }
 
-// OutboxPayload is what an outbox row holds until JetStream has acknowledged it.
-type OutboxPayload struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// partitions are the messages to publish, one per touched partition.
-	Partitions    []*PartitionBatch `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *OutboxPayload) Reset() {
-	*x = OutboxPayload{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *OutboxPayload) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*OutboxPayload) ProtoMessage() {}
-
-func (x *OutboxPayload) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use OutboxPayload.ProtoReflect.Descriptor instead.
-func (*OutboxPayload) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *OutboxPayload) GetPartitions() []*PartitionBatch {
-	if x != nil {
-		return x.Partitions
-	}
-	return nil
-}
-
-// PartitionBatch is one message to publish.
-type PartitionBatch struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// partition chooses the subject.
-	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// batch is an encoded EnvelopeBatch, published as it is.
-	Batch         []byte `protobuf:"bytes,2,opt,name=batch,proto3" json:"batch,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PartitionBatch) Reset() {
-	*x = PartitionBatch{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PartitionBatch) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PartitionBatch) ProtoMessage() {}
-
-func (x *PartitionBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PartitionBatch.ProtoReflect.Descriptor instead.
-func (*PartitionBatch) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *PartitionBatch) GetPartition() uint32 {
-	if x != nil {
-		return x.Partition
-	}
-	return 0
-}
-
-func (x *PartitionBatch) GetBatch() []byte {
-	if x != nil {
-		return x.Batch
-	}
-	return nil
-}
-
-// Revocation is the payload of apiary.v1.control.<community>: a committed change took somebody's access, so that gateways
-// look at their sockets at once. Whoever misses it finds out by asking again.
+// Revocation tells gateways to recheck their connections because access was revoked. It is the
+// payload of apiary.v1.control.<community>. Delivery is best effort; a gateway that misses the
+// message catches up at its next periodic revalidation.
 type Revocation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// target is whose access was taken.
+	// target identifies the clients that lost access.
 	//
 	// Types that are valid to be assigned to Target:
 	//
@@ -184,7 +84,7 @@ type Revocation struct {
 	//	*Revocation_Network
 	//	*Revocation_Community
 	Target isRevocation_Target `protobuf_oneof:"target"`
-	// acl_version is the community's access version from which on this holds.
+	// acl_version is the community's first ACL version that includes the revocation.
 	AclVersion    uint64 `protobuf:"varint,3,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -192,7 +92,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[3]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -204,7 +104,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[3]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -217,7 +117,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{3}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Revocation) GetTarget() isRevocation_Target {
@@ -266,17 +166,18 @@ type isRevocation_Target interface {
 }
 
 type Revocation_Pubkey struct {
-	// pubkey is a key that was banned, or is no longer a member of a closed community; 32 bytes.
+	// pubkey is a 32-byte key that was banned or removed from a closed community.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3,oneof"`
 }
 
 type Revocation_Network struct {
-	// network is an address or a network in CIDR form whose clients are refused from now on.
+	// network is a blocked IP address or CIDR prefix.
 	Network string `protobuf:"bytes,2,opt,name=network,proto3,oneof"`
 }
 
 type Revocation_Community struct {
-	// community is true when it may be anybody's: the community was archived or closed, refuses agents, or has lost a host.
+	// community is true if any client may be affected: the community was archived or closed,
+	// stopped admitting agents, or lost a host.
 	Community bool `protobuf:"varint,4,opt,name=community,proto3,oneof"`
 }
 
@@ -286,14 +187,13 @@ func (*Revocation_Network) isRevocation_Target() {}
 
 func (*Revocation_Community) isRevocation_Target() {}
 
-// PresenceRecord is the value of a key in the bucket presence: a gateway has a connection of a public key.
+// PresenceRecord is a value in the presence bucket. It records that a user is connected to a
+// gateway.
 type PresenceRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// status is what the key has announced last, as far as was known when the record was written; empty when it has
-	// announced nothing.
+	// status is the user's last announced status, or empty if there was no announcement.
 	Status string `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
-	// announced_at is when, in milliseconds since the Unix epoch by ingest's clock; 0 without a status. Not a Timestamp,
-	// because it is only ever compared with others.
+	// announced_at is the time of that announcement in Unix milliseconds by ingest's clock, or 0.
 	AnnouncedAt   int64 `protobuf:"varint,2,opt,name=announced_at,json=announcedAt,proto3" json:"announced_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -301,7 +201,7 @@ type PresenceRecord struct {
 
 func (x *PresenceRecord) Reset() {
 	*x = PresenceRecord{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[4]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -313,7 +213,7 @@ func (x *PresenceRecord) String() string {
 func (*PresenceRecord) ProtoMessage() {}
 
 func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[4]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -326,7 +226,7 @@ func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRecord.ProtoReflect.Descriptor instead.
 func (*PresenceRecord) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{4}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PresenceRecord) GetStatus() string {
@@ -349,14 +249,7 @@ const file_apiary_bus_v1_bus_proto_rawDesc = "" +
 	"\n" +
 	"\x17apiary/bus/v1/bus.proto\x12\rapiary.bus.v1\x1a\x1capiary/common/v1/event.proto\"I\n" +
 	"\rEnvelopeBatch\x128\n" +
-	"\tenvelopes\x18\x01 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\"N\n" +
-	"\rOutboxPayload\x12=\n" +
-	"\n" +
-	"partitions\x18\x01 \x03(\v2\x1d.apiary.bus.v1.PartitionBatchR\n" +
-	"partitions\"D\n" +
-	"\x0ePartitionBatch\x12\x1c\n" +
-	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x14\n" +
-	"\x05batch\x18\x02 \x01(\fR\x05batch\"\x8d\x01\n" +
+	"\tenvelopes\x18\x01 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\"\x8d\x01\n" +
 	"\n" +
 	"Revocation\x12\x18\n" +
 	"\x06pubkey\x18\x01 \x01(\fH\x00R\x06pubkey\x12\x1a\n" +
@@ -381,23 +274,20 @@ func file_apiary_bus_v1_bus_proto_rawDescGZIP() []byte {
 	return file_apiary_bus_v1_bus_proto_rawDescData
 }
 
-var file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_apiary_bus_v1_bus_proto_goTypes = []any{
 	(*EnvelopeBatch)(nil),  // 0: apiary.bus.v1.EnvelopeBatch
-	(*OutboxPayload)(nil),  // 1: apiary.bus.v1.OutboxPayload
-	(*PartitionBatch)(nil), // 2: apiary.bus.v1.PartitionBatch
-	(*Revocation)(nil),     // 3: apiary.bus.v1.Revocation
-	(*PresenceRecord)(nil), // 4: apiary.bus.v1.PresenceRecord
-	(*v1.Envelope)(nil),    // 5: apiary.common.v1.Envelope
+	(*Revocation)(nil),     // 1: apiary.bus.v1.Revocation
+	(*PresenceRecord)(nil), // 2: apiary.bus.v1.PresenceRecord
+	(*v1.Envelope)(nil),    // 3: apiary.common.v1.Envelope
 }
 var file_apiary_bus_v1_bus_proto_depIdxs = []int32{
-	5, // 0: apiary.bus.v1.EnvelopeBatch.envelopes:type_name -> apiary.common.v1.Envelope
-	2, // 1: apiary.bus.v1.OutboxPayload.partitions:type_name -> apiary.bus.v1.PartitionBatch
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: apiary.bus.v1.EnvelopeBatch.envelopes:type_name -> apiary.common.v1.Envelope
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_apiary_bus_v1_bus_proto_init() }
@@ -405,7 +295,7 @@ func file_apiary_bus_v1_bus_proto_init() {
 	if File_apiary_bus_v1_bus_proto != nil {
 		return
 	}
-	file_apiary_bus_v1_bus_proto_msgTypes[3].OneofWrappers = []any{
+	file_apiary_bus_v1_bus_proto_msgTypes[1].OneofWrappers = []any{
 		(*Revocation_Pubkey)(nil),
 		(*Revocation_Network)(nil),
 		(*Revocation_Community)(nil),
@@ -416,7 +306,7 @@ func file_apiary_bus_v1_bus_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_bus_v1_bus_proto_rawDesc), len(file_apiary_bus_v1_bus_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
