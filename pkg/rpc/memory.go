@@ -38,6 +38,7 @@ func (m *Memory) Listen(name string) (net.Listener, error) {
 		return nil, fmt.Errorf("listen on mem:///%s: %w", name, ErrNameTaken)
 	}
 	l := &memListener{Listener: bufconn.Listen(memBuffer), registry: m, name: name}
+	l.http = newConnQueue(l.Addr())
 	m.listeners[name] = l
 	return l, nil
 }
@@ -56,6 +57,7 @@ func (m *Memory) Dial(ctx context.Context, name string) (net.Conn, error) {
 // memListener frees its name when it is closed.
 type memListener struct {
 	*bufconn.Listener
+	http     *connQueue
 	registry *Memory
 	name     string
 }
@@ -66,5 +68,6 @@ func (l *memListener) Close() error {
 		delete(l.registry.listeners, l.name)
 	}
 	l.registry.mu.Unlock()
+	_ = l.http.Close()
 	return l.Listener.Close()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -64,6 +65,7 @@ type Peers struct {
 	cfg     PeersConfig
 	deps    Deps
 	targets []target
+	http    *http.Transport
 	lookup  lookupFunc
 	// firstLook is the constant, except in tests.
 	firstLook time.Duration
@@ -104,6 +106,7 @@ func NewPeers(cfg PeersConfig, deps Deps) (*Peers, error) {
 		cfg.ResolveInterval = defaultResolveInterval
 	}
 	p := &Peers{cfg: cfg, deps: deps.complete(), lookup: lookupDNS, firstLook: firstLook, peers: map[string]*peer{}}
+	p.http = newHTTPTransport(deps.Memory)
 	p.live.Store(&[]Peer{})
 	for _, t := range cfg.Targets {
 		parsed, err := parseTarget(t)
@@ -191,6 +194,7 @@ func (p *Peers) Await(ctx context.Context, n int) error {
 func (p *Peers) Run(ctx context.Context, ready func()) error {
 	var running sync.WaitGroup
 	defer running.Wait()
+	defer p.http.CloseIdleConnections()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if err := p.apply(ctx, &running, p.static()); err != nil {

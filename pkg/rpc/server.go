@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -43,6 +44,7 @@ type Server struct {
 	opts   ServerOptions
 	grpc   *grpc.Server
 	health *health.Server
+	http   *http.Server // nil unless HandleHTTP was called
 
 	mu   sync.Mutex
 	addr net.Addr // guarded by mu; nil until the network listener is open
@@ -103,7 +105,7 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	served := make(chan error, len(listeners))
 	for _, l := range listeners {
 		go func() {
-			err := s.grpc.Serve(l)
+			err := s.serve(l)
 			if errors.Is(err, grpc.ErrServerStopped) {
 				err = nil // stopped before this goroutine began to serve
 			}
@@ -145,6 +147,9 @@ func (s *Server) Drain(ctx context.Context) error {
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
+		if s.http != nil {
+			_ = s.http.Shutdown(ctx) // fails only when ctx is done
+		}
 		s.grpc.GracefulStop()
 	}()
 	select {

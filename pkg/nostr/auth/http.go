@@ -43,6 +43,26 @@ const (
 func CheckHTTPAuth(
 	header, method, target string, bodyHash []byte, hosts []string, now time.Time,
 ) (*nostr.Event, error) {
+	ev, err := CheckHTTPToken(header, method, target, hosts, now)
+	if err != nil {
+		return nil, err
+	}
+	if err := CheckPayload(ev, bodyHash); err != nil {
+		return nil, err
+	}
+	return ev, nil
+}
+
+// CheckPayload returns ErrPayload if ev has a payload tag that differs from bodyHash.
+func CheckPayload(ev *nostr.Event, bodyHash []byte) error {
+	if !isPayload(ev, bodyHash) {
+		return ErrPayload
+	}
+	return nil
+}
+
+// CheckHTTPToken is CheckHTTPAuth without CheckPayload, for use before the body has been read.
+func CheckHTTPToken(header, method, target string, hosts []string, now time.Time) (*nostr.Event, error) {
 	ev, err := parseHeader(header)
 	if err != nil {
 		return nil, err
@@ -58,9 +78,6 @@ func CheckHTTPAuth(
 	}
 	if m, ok := one(ev, "method"); !ok || !strings.EqualFold(m, method) {
 		return nil, ErrMethod
-	}
-	if !isPayload(ev, bodyHash) {
-		return nil, ErrPayload
 	}
 	if err := ev.Verify(); err != nil {
 		return nil, err

@@ -1,0 +1,257 @@
+// Package httpauth authenticates HTTP requests that are signed with a Nostr key (NIP-98).
+//
+// A request passes these checks in order:
+//
+//  1. The token's signature, URL, method and time. The body is not read until they pass.
+//  2. The body's size and hash.
+//  3. The route's authorization policy.
+//  4. Replay protection: ingest records the token as used for the whole cluster.
+//
+// A request is rejected if any check cannot be completed.
+package httpauth
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"net/http"
+	"net/netip"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+const (
+	// maxReaders and maxReadersPerIP limit the bodies being read concurrently. Keys are free, so a
+	// valid signature alone does not stop one client from stalling every reader.
+	maxReaders      = 256
+	maxReadersPerIP = 64
+	// readTimeout is how long a client may take to send a body.
+	readTimeout = 10 * time.Second
+	// clockMargin extends a used token's retention to allow for clock skew with the database.
+	clockMargin = time.Minute
+	// attestationHeader carries a NIP-OA tag, as a JSON array, for tokens that have none. It needs no
+	// signature of its own because the tag is valid only for the key that signed the token.
+	attestationHeader = "X-Auth-Tag"
+)
+
+// TokenStore records used tokens. Ingest's ModerationServiceClient implements it.
+type TokenStore interface {
+	ConsumeToken(context.Context, *ingestv1.ConsumeTokenRequest, ...grpc.CallOption) (
+		*ingestv1.ConsumeTokenResponse, error)
+}
+
+// Policy holds a route's requirements.
+type Policy struct {
+	// MaxBody is the maximum body size in bytes. The body is buffered to verify its hash.
+	MaxBody int
+	// Anonymous skips the token checks and applies only the size and concurrency limits.
+	Anonymous bool
+	// CheckKey, if set, can reject a key before the body is read. It must not block.
+	CheckKey func(nostr.PubKey) error
+	// Authorize, if set, can reject the request before its token is consumed. It may set Owner.
+	Authorize func(context.Context, *Request) error
+}
+
+// Request is a request whose token and body have been verified.
+type Request struct {
+	Caller
+	// Token is the kind 27235 event. It is nil under an anonymous policy.
+	Token *nostr.Event
+	// Attestation is the valid NIP-OA attestation sent with the request, or nil.
+	Attestation *auth.Attestation
+	// Body is the complete request body.
+	Body []byte
+}
+
+// Authenticator verifies requests and limits their concurrency. It is safe for concurrent use.
+type Authenticator struct {
+	tokens  TokenStore
+	timeout time.Duration
+	slots   *semaphore.Weighted
+
+	mu           sync.Mutex
+	readers      int
+	readersPerIP map[netip.Prefix]int
+}
+
+// New returns an Authenticator that processes up to maxRequests requests concurrently, each for up
+// to timeout. Neither limit applies while a body is being read, so slow senders cannot block
+// requests that are ready.
+func New(tokens TokenStore, maxRequests int, timeout time.Duration) *Authenticator {
+	return &Authenticator{
+		tokens: tokens, timeout: timeout,
+		slots:        semaphore.NewWeighted(int64(maxRequests)),
+		readersPerIP: make(map[netip.Prefix]int),
+	}
+}
+
+// Require returns middleware that passes authenticated requests to next and errors to reject. In
+// next, [CallerFrom] includes the key, and the verified body can be read again. The concurrency
+// limit and timeout do not apply to next, so it may stream a long response.
+func (a *Authenticator) Require(
+	p Policy, next http.Handler, reject func(http.ResponseWriter, *http.Request, error),
+) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var verified *Request
+		err := a.Do(w, r, p, func(_ context.Context, req *Request) error {
+			verified = req
+			return nil
+		})
+		if err != nil {
+			reject(w, r, err)
+			return
+		}
+		r = r.WithContext(WithCaller(r.Context(), verified.Caller))
+		r.Body = io.NopCloser(bytes.NewReader(verified.Body))
+		next.ServeHTTP(w, r)
+	})
+}
+
+// Do authenticates r, whose context must carry a [Caller], and calls fn within the concurrency
+// limit and timeout. It writes no response. Besides errors from the policy and fn, it returns
+// fault.AuthRequired for a bad or replayed token, fault.Invalid for an oversized or unreadable
+// body, and fault.Overloaded if a limit is reached or ingest is unavailable.
+func (a *Authenticator) Do(
+	w http.ResponseWriter, r *http.Request, p Policy, fn func(context.Context, *Request) error,
+) (err error) {
+	req := &Request{Caller: CallerFrom(r.Context())}
+	if !p.Anonymous {
+		if err := req.verifyToken(r); err != nil {
+			return err
+		}
+	}
+	if p.CheckKey != nil {
+		if err := p.CheckKey(req.PubKey); err != nil {
+			return err
+		}
+	}
+	if req.Body, err = a.readBody(w, r, req.IP, p.MaxBody); err != nil {
+		return err
+	}
+	if !p.Anonymous {
+		sum := sha256.Sum256(req.Body)
+		if err := auth.CheckPayload(req.Token, sum[:]); err != nil {
+			return unauthorized(err)
+		}
+	}
+	if !a.slots.TryAcquire(1) {
+		return fault.New(fault.Overloaded, "")
+	}
+	defer a.slots.Release(1)
+	ctx, cancel := context.WithTimeout(r.Context(), a.timeout)
+	defer cancel()
+	if p.Authorize != nil {
+		if err := p.Authorize(ctx, req); err != nil {
+			return err
+		}
+	}
+	if !p.Anonymous {
+		if err := a.consume(ctx, req); err != nil {
+			return err
+		}
+	}
+	return fn(ctx, req)
+}
+
+// verifyToken runs the checks that need only r's headers and records the results in req.
+func (req *Request) verifyToken(r *http.Request) error {
+	header := r.Header.Get("Authorization")
+	if header == "" {
+		return fault.New(fault.AuthRequired, "missing Authorization header (NIP-98)")
+	}
+	token, err := auth.CheckHTTPToken(header, r.Method, r.RequestURI, req.Hosts, time.Now())
+	if err != nil {
+		return unauthorized(err)
+	}
+	// NIP-98 makes the payload tag optional. Without it, an intercepted token would fit any body.
+	isRead := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0
+	if !isRead && !auth.SignsBody(token) {
+		return unauthorized(auth.ErrPayload)
+	}
+	req.Token, req.PubKey = token, token.PubKey
+
+	attestation, err := auth.AttestationOf(token)
+	if tags := r.Header.Values(attestationHeader); len(tags) == 1 && token.Tags.Count(auth.AttestationTag) == 0 {
+		attestation, err = auth.DecodeAttestation(tags[0], token.PubKey)
+	}
+	if err == nil && attestation.Covers(token.CreatedAt) { // an invalid attestation is ignored
+		req.Attestation = &attestation
+	}
+	return nil
+}
+
+// unauthorized wraps an error from package auth or wire, whose messages are safe to show to
+// clients.
+func unauthorized(err error) error {
+	if e, ok := errors.AsType[*wire.DecodeError](err); ok {
+		return fault.Wrap(fault.AuthRequired, e.Msg, err)
+	}
+	return fault.Wrap(fault.AuthRequired, err.Error(), err)
+}
+
+func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, ip netip.Addr, limit int) ([]byte, error) {
+	if r.ContentLength == 0 {
+		return nil, nil
+	}
+	network, _ := ip.Prefix(min(ip.BitLen(), 64)) // an IPv6 client controls a whole /64
+	if !a.addReaders(network, 1) {
+		return nil, fault.New(fault.Overloaded, "")
+	}
+	defer a.addReaders(network, -1)
+
+	// Setting a deadline fails only if the connection is closed, which the read reports.
+	rc := http.NewResponseController(w)
+	_ = rc.SetReadDeadline(time.Now().Add(readTimeout))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(limit)))
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return nil, fault.Wrap(fault.Invalid, "the body is too large", err)
+	}
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, "the body could not be read", err)
+	}
+	_ = rc.SetReadDeadline(time.Time{}) // an expired deadline would cancel the request's context
+	w.Header().Del("Connection")        // the gateway sets "close" until the body has been read
+	return body, nil
+}
+
+// addReaders adjusts the reader counts by n. It reports false if that would exceed a limit.
+func (a *Authenticator) addReaders(network netip.Prefix, n int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.readers+n > maxReaders || a.readersPerIP[network]+n > maxReadersPerIP {
+		return false
+	}
+	a.readers += n
+	if a.readersPerIP[network] += n; a.readersPerIP[network] == 0 {
+		delete(a.readersPerIP, network)
+	}
+	return true
+}
+
+// consume marks the token as used and fails if it already was.
+func (a *Authenticator) consume(ctx context.Context, req *Request) error {
+	expires := time.Unix(req.Token.CreatedAt, 0).Add(auth.HTTPWindow + clockMargin)
+	_, err := a.tokens.ConsumeToken(ctx, &ingestv1.ConsumeTokenRequest{
+		Community: int64(req.Community), EventId: req.Token.ID[:], ExpiresAt: timestamppb.New(expires),
+	})
+	switch fault.ReasonOf(err) {
+	case fault.Accepted, fault.Canceled:
+		return err
+	case fault.Restricted:
+		return fault.New(fault.AuthRequired, "this authentication event was used before")
+	default:
+		return fault.Wrap(fault.Overloaded, "", err) // fail closed: the token may be a replay
+	}
+}

@@ -1,0 +1,115 @@
+package httpauth
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+const payload = "hello"
+
+// tokenCounter accepts every token and counts them.
+type tokenCounter int
+
+func (n *tokenCounter) ConsumeToken(
+	context.Context, *ingestv1.ConsumeTokenRequest, ...grpc.CallOption,
+) (*ingestv1.ConsumeTokenResponse, error) {
+	*n++
+	return &ingestv1.ConsumeTokenResponse{}, nil
+}
+
+// signedPost returns a request from ip whose token is valid if body yields payload.
+func signedPost(t *testing.T, ip string, body io.Reader, opts ...nostrtest.Option) *http.Request {
+	t.Helper()
+	sum := sha256.Sum256([]byte(payload))
+	token := nostrtest.Event(t, "alice", append([]nostrtest.Option{
+		nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.CreatedAt(time.Now().Unix()),
+		nostrtest.Tag("u", "https://a.example/x"), nostrtest.Tag("method", http.MethodPost),
+		nostrtest.Tag("payload", hex.EncodeToString(sum[:])),
+	}, opts...)...)
+	ctx := WithCaller(t.Context(), Caller{Community: 1, Hosts: []string{"a.example"}, IP: netip.MustParseAddr(ip)})
+	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/x", body)
+	r.Header.Set("Authorization", "Nostr "+base64.StdEncoding.EncodeToString(nostrtest.Raw(token)))
+	return r
+}
+
+func authenticate(a *Authenticator, r *http.Request, p Policy) fault.Reason {
+	p.MaxBody = len(payload)
+	return fault.ReasonOf(a.Do(httptest.NewRecorder(), r, p, func(context.Context, *Request) error { return nil }))
+}
+
+func TestDo_ChecksTokenBeforeReadingBody(t *testing.T) {
+	a, body := New(new(tokenCounter), 1, time.Minute), strings.NewReader(payload)
+	malformed, wrongURL := signedPost(t, "::1", body), signedPost(t, "::1", body)
+	malformed.Header.Set("Authorization", "Nostr x")
+	wrongURL.RequestURI = "/y"
+	expired := signedPost(t, "::1", body, nostrtest.CreatedAt(1))
+	for _, r := range []*http.Request{malformed, wrongURL, expired} {
+		require.Equal(t, fault.AuthRequired, authenticate(a, r, Policy{}))
+	}
+	deny := Policy{CheckKey: func(nostr.PubKey) error { return fault.New(fault.Restricted, "") }}
+	require.Equal(t, fault.Restricted, authenticate(a, signedPost(t, "::1", body), deny))
+	require.Equal(t, len(payload), body.Len())
+}
+
+func TestDo_DoesNotConsumeRejectedToken(t *testing.T) {
+	var consumed tokenCounter
+	a := New(&consumed, 1, time.Minute)
+	deny := Policy{Authorize: func(context.Context, *Request) error { return fault.New(fault.Restricted, "") }}
+	require.Equal(t, fault.Restricted, authenticate(a, signedPost(t, "::1", strings.NewReader(payload)), deny))
+	require.Equal(t, fault.AuthRequired, authenticate(a, signedPost(t, "::1", strings.NewReader("other")), Policy{}))
+	require.Zero(t, consumed)
+}
+
+func TestDo_LimitsStalledBodiesPerNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := New(new(tokenCounter), 1, time.Minute)
+		stalled, w := io.Pipe()
+		for i := range maxReaders {
+			go authenticate(a, signedPost(t, fmt.Sprintf("2001:db8::%x", i), stalled), Policy{})
+		}
+		synctest.Wait()
+		postFrom := func(ip string) fault.Reason {
+			return authenticate(a, signedPost(t, ip, strings.NewReader(payload)), Policy{})
+		}
+		require.Equal(t, fault.Overloaded, postFrom("2001:db8::ffff"))
+		require.Equal(t, fault.Accepted, postFrom("192.0.2.1"))
+		w.Close()
+		synctest.Wait()
+		require.Equal(t, fault.Accepted, postFrom("2001:db8::ffff"))
+		require.Empty(t, a.readersPerIP)
+	})
+}
+
+func TestRequire_PassesKeyAndBodyAndReleasesSlot(t *testing.T) {
+	a := New(new(tokenCounter), 1, time.Minute)
+	var concurrent fault.Reason
+	next := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		concurrent = authenticate(a, signedPost(t, "::1", strings.NewReader(payload)), Policy{})
+		fmt.Fprint(w, CallerFrom(r.Context()).PubKey)
+		io.Copy(w, r.Body)
+	})
+	reject := func(_ http.ResponseWriter, _ *http.Request, err error) { t.Error(err) }
+	w := httptest.NewRecorder()
+	a.Require(Policy{MaxBody: 100}, next, reject).ServeHTTP(w, signedPost(t, "::1", strings.NewReader(payload)))
+	require.Equal(t, nostrtest.PubKey("alice").String()+payload, w.Body.String())
+	require.Equal(t, fault.Accepted, concurrent)
+}
