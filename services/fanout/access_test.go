@@ -16,226 +16,223 @@ import (
 
 var everything = nostr.Filter{}
 
-func TestRevocationIsExact(t *testing.T) {
+func TestAccess_RevocationIsImmediate(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)),
 		subscribe(3, "hive", chats, asKeys(bob, alice)))
 	for h := uint64(1); h <= 3; h++ {
-		g.attached(h)
+		g.requireAttached(h)
 	}
 	before := c.event("hive")
 	c.publish(before)
-	g.delivered(before, 1, 2, 3)
-	asked := c.directory.count()
+	g.requireDelivery(before, 1, 2, 3)
+	checks := c.search.checkCount()
 	again := c.event("hive")
 	c.publish(again)
-	g.delivered(again, 1, 2, 3)
-	require.Equal(t, asked, c.directory.count(), "nothing has changed: nobody is asked")
+	g.requireDelivery(again, 1, 2, 3)
+	require.Equal(t, checks, c.search.checkCount(), "an unchanged ACL version must not trigger a check")
 
-	v := c.directory.revoke("hive", bob)
+	v := c.search.revoke("hive", bob)
 	after := c.event("hive", versions(0, v))
 	c.publish(after)
-	g.lost(fault.Blocked, 2)
-	g.delivered(after, 1, 3)
+	g.requireLost(fault.Blocked, 2)
+	g.requireDelivery(after, 1, 3)
 	g.send(subscribe(4, "hive", chats, asKeys(bob)))
-	g.attached(4)
-	v = c.directory.admit("hive", bob)
-	back := c.event("hive", versions(0, v))
-	c.publish(back)
-	g.delivered(back, 1, 3, 4)
-	g.silent()
+	g.requireAttached(4)
+	v = c.search.allow("hive", bob)
+	restored := c.event("hive", versions(0, v))
+	c.publish(restored)
+	g.requireDelivery(restored, 1, 3, 4)
+	g.requireQuiet()
 }
 
-// Whoever loses a channel is told, also if nothing comes any more that it has asked for. Whoever
-// never had it gets silence, as for a channel that does not exist.
-func TestTheLossOfAChannelIsTold(t *testing.T) {
+// A revoked subscriber receives Lost even if no event matches its filter. A subscriber that never had access receives nothing, as if the channel did not exist.
+func TestAccess_ChannelRevocationSendsLost(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
+	c := newCluster(t)
 	carol := nostr.PubKey{0xca}
-	c.directory.revoke("hive", carol)
-	g := c.node().attach()
+	c.search.revoke("hive", carol)
+	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)),
 		subscribe(2, "hive", nostr.Filter{Kinds: []nostr.Kind{1}}, asKeys(bob)), subscribe(3, "hive", chats, asKeys(carol)))
 	for h := uint64(1); h <= 3; h++ {
-		g.attached(h)
+		g.requireAttached(h)
 	}
 	before := c.event("hive", versions(0, 1))
 	c.publish(before)
-	g.delivered(before, 1)
-	v := c.directory.revoke("hive", bob)
+	g.requireDelivery(before, 1)
+	v := c.search.revoke("hive", bob)
 	after := c.event("hive", versions(0, v))
 	c.publish(after)
-	g.lost(fault.Blocked, 2)
-	g.delivered(after, 1)
-	g.silent()
+	g.requireLost(fault.Blocked, 2)
+	g.requireDelivery(after, 1)
+	g.requireQuiet()
 }
 
-// Whoever may not use the community any more is told so.
-func TestARemovedMemberIsTold(t *testing.T) {
+func TestAccess_CommunityRevocationSendsLost(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	g.send(subscribe(1, "", chats, asKeys(alice)), subscribe(2, "", chats, asKeys(bob)),
 		subscribe(3, "", chats, asKeys(bob, alice)))
 	for h := uint64(1); h <= 3; h++ {
-		g.attached(h)
+		g.requireAttached(h)
 	}
-	v := c.directory.revoke("", bob)
+	v := c.search.revoke("", bob)
 	after := c.event("", versions(v, 0))
 	c.publish(after)
-	g.lost(fault.Restricted, 2)
-	g.delivered(after, 1, 3)
+	g.requireLost(fault.Restricted, 2)
+	g.requireDelivery(after, 1, 3)
 	again := c.event("", versions(v, 0))
 	c.publish(again)
-	g.delivered(again, 1, 3)
-	g.silent()
+	g.requireDelivery(again, 1, 3)
+	g.requireQuiet()
 }
 
-func TestNobodyKnownToBeAllowedGetsNothing(t *testing.T) {
+func TestAccess_DeliversOnlyAfterGrant(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	c.directory.revoke("hidden", alice)
-	g := c.node().attach()
+	c := newCluster(t)
+	c.search.revoke("hidden", alice)
+	g := c.startNode().attach()
 	g.send(subscribe(1, "hidden", chats))
-	g.attached(1)
+	g.requireAttached(1)
 	c.publish(c.event("hidden", versions(0, 1)))
-	g.silent()
-	v := c.directory.admit("hidden", alice)
+	g.requireQuiet()
+	v := c.search.allow("hidden", alice)
 	e := c.event("hidden", versions(0, v))
 	c.publish(e)
-	g.delivered(e, 1)
+	g.requireDelivery(e, 1)
 }
 
-func TestAnUndecidedPartitionIsHeldAndOthersGoOn(t *testing.T) {
+func TestAccess_FailedCheckBlocksOnlyItsPartition(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	hive, wax := c.event("hive"), c.event(c.elsewhere("hive"))
-	n := c.node(func(cfg *Config, _ *Deps) { cfg.AccessTimeout = 10 * time.Millisecond })
+	c := newCluster(t)
+	hive, wax := c.event("hive"), c.event(c.channelInOtherPartition("hive"))
+	n := c.startNode(func(cfg *Config, _ *Deps) { cfg.AccessTimeout = 10 * time.Millisecond })
 	g := n.attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
+	g.requireAttached(1)
 	g.send(subscribe(2, wax.envelope.GetHeader().GetChannel(), chats))
-	g.attached(2)
+	g.requireAttached(2)
 	c.publish(hive)
-	g.delivered(hive, 1)
+	g.requireDelivery(hive, 1)
 	c.publish(wax)
-	g.delivered(wax, 2)
+	g.requireDelivery(wax, 2)
 
-	c.directory.fail(errDown)
-	v := c.directory.admit("hive", alice)
-	held := c.event("hive", versions(0, v))
-	asked := c.directory.count()
-	c.publish(held, c.event("hive"))
+	c.search.fail(errDown)
+	v := c.search.allow("hive", alice)
+	blocked := c.event("hive", versions(0, v))
+	checks := c.search.checkCount()
+	c.publish(blocked, c.event("hive"))
 	wax = c.event(wax.envelope.GetHeader().GetChannel())
 	c.publish(wax)
-	g.delivered(wax, 2)
-	// Commands are served during the hold: what comes now starts behind the envelope that is held.
-	require.Eventually(t, func() bool { return c.directory.count() > asked }, patience, time.Millisecond, "no other sign")
+	g.requireDelivery(wax, 2)
+	// Commands are still processed. A new subscription starts after the blocked envelope.
+	require.Eventually(t, func() bool { return c.search.checkCount() > checks }, waitTimeout, time.Millisecond, "access check did not start")
 	g.send(subscribe(3, "hive", chats))
-	require.False(t, held.at.IsAfter(g.attached(3)[0]))
-	g.silent()
-	c.directory.fail(nil)
-	g.delivered(held, 1)
+	require.False(t, blocked.at.IsAfter(g.requireAttached(3)[0]))
+	g.requireQuiet()
+	c.search.fail(nil)
+	g.requireDelivery(blocked, 1)
 	require.ElementsMatch(t, []uint64{1, 3}, g.next().GetDelivery().GetHandles())
 }
 
-func TestTheHoldEndsWithLost(t *testing.T) {
+func TestAccess_TimeoutDropsUncheckedSubscriptions(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	n := c.node(func(cfg *Config, _ *Deps) {
+	c := newCluster(t)
+	n := c.startNode(func(cfg *Config, _ *Deps) {
 		cfg.AccessTimeout, cfg.AccessRetryTimeout = 10*time.Millisecond, 100*time.Millisecond
 	})
 	g := n.attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))
-	g.attached(1)
+	g.requireAttached(1)
 	first := c.event("hive")
 	c.publish(first)
-	g.delivered(first, 1)
-	c.directory.fail(errDown)
+	g.requireDelivery(first, 1)
+	c.search.fail(errDown)
 	g.send(subscribe(2, "hive", chats, asKeys(bob)))
-	g.attached(2)
-	// alice is known to be allowed under these versions, bob is not.
+	g.requireAttached(2)
+	// Alice has a cached verdict for these versions, but Bob does not.
 	e := c.event("hive")
 	c.publish(e)
-	g.lost(fault.Overloaded, 2)
-	g.delivered(e, 1)
+	g.requireLost(fault.Overloaded, 2)
+	g.requireDelivery(e, 1)
 }
 
-func TestPrivateKindsReachTheirParties(t *testing.T) {
+func TestAudience_PrivateMessages(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	carol := nostr.PubKey{0xca}
 	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)),
 		subscribe(3, "", everything, asKeys(carol)))
 	for h := uint64(1); h <= 3; h++ {
-		g.attached(h)
+		g.requireAttached(h)
 	}
 	wrap := c.event("", ofKind(nostr.KindGiftWrap), from(nostr.PubKey{9}), tagged("p", alice.String()))
 	message := c.event("", ofKind(4), from(bob), tagged("p", alice.String()))
 	note := c.event("", ofKind(nostr.KindText))
 	c.publish(wrap, message, note)
-	g.delivered(wrap, 1)
-	g.delivered(message, 1, 2)
-	g.delivered(note, 1, 2, 3)
+	g.requireDelivery(wrap, 1)
+	g.requireDelivery(message, 1, 2)
+	g.requireDelivery(note, 1, 2, 3)
 }
 
-// What a kind says of its readers holds live as it does for stored events (search).
-func TestKindsThatAreNotForEverybody(t *testing.T) {
+func TestAudience_RestrictedKinds(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	carol := nostr.PubKey{0xca}
 	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)),
 		subscribe(3, "", everything, asKeys(carol)))
 	for h := uint64(1); h <= 3; h++ {
-		g.attached(h)
+		g.requireAttached(h)
 	}
 	toBob := tagged("p", bob.String())
 	for _, tt := range []struct {
-		what string
+		name string
 		e    *event
 		to   []uint64
 	}{
-		{"a reminder", c.event("", ofKind(nostr.KindReminder), from(alice), toBob), []uint64{1}},
-		{"a push lease", c.event("", ofKind(nostr.KindPushLease), from(alice)), []uint64{1}},
-		{"a persona", c.event("", ofKind(nostr.KindPersona), from(alice)), []uint64{1}},
+		{"reminder", c.event("", ofKind(nostr.KindReminder), from(alice), toBob), []uint64{1}},
+		{"push lease", c.event("", ofKind(nostr.KindPushLease), from(alice)), []uint64{1}},
+		{"persona", c.event("", ofKind(nostr.KindPersona), from(alice)), []uint64{1}},
 		{
-			"a shared persona", c.event("", ofKind(nostr.KindPersona), from(alice), tagged("shared", "true")), []uint64{1, 2, 3},
+			"shared persona", c.event("", ofKind(nostr.KindPersona), from(alice), tagged("shared", "true")), []uint64{1, 2, 3},
 		},
 		{
-			"a persona that looks shared", c.event("", ofKind(nostr.KindTeamCatalog), from(alice), tagged("shared", "yes")),
+			"invalid shared tag", c.event("", ofKind(nostr.KindTeamCatalog), from(alice), tagged("shared", "yes")),
 			[]uint64{1},
 		},
-		{"a frame of an agent", c.event("", ofKind(nostr.KindAgentFrame), from(alice), toBob), []uint64{1, 2}},
-		{"a notice", c.event("", ofKind(nostr.KindMemberAdded), from(nostr.PubKey{9}), toBob), []uint64{2}},
-		{"an agent's memory", c.event("", ofKind(nostr.KindAgentMemory), from(alice), toBob), []uint64{1, 2}},
-		{"a metric", c.event("", ofKind(nostr.KindTurnMetric), from(alice), toBob), []uint64{2}},
+		{"agent frame", c.event("", ofKind(nostr.KindAgentFrame), from(alice), toBob), []uint64{1, 2}},
+		{"membership notice", c.event("", ofKind(nostr.KindMemberAdded), from(nostr.PubKey{9}), toBob), []uint64{2}},
+		{"agent memory", c.event("", ofKind(nostr.KindAgentMemory), from(alice), toBob), []uint64{1, 2}},
+		{"turn metric", c.event("", ofKind(nostr.KindTurnMetric), from(alice), toBob), []uint64{2}},
 		{
 			"hidden conversations", c.event("", ofKind(nostr.KindHiddenConversations), from(nostr.PubKey{9}), toBob),
 			[]uint64{2},
 		},
 	} {
+		t.Log(tt.name)
 		c.publish(tt.e)
-		g.delivered(tt.e, tt.to...)
+		g.requireDelivery(tt.e, tt.to...)
 	}
 	c.publish(c.event("", ofKind(nostr.KindTurnMetric), from(alice), toBob, tagged("p", carol.String())))
-	g.silent()
+	g.requireQuiet()
 }
 
-// Who acts with several keys gets a private event by a key that is a party and may read by itself:
-// one that was removed brings nothing, whatever the others may.
-func TestPrivateKindsNeedAPartyThatMayRead(t *testing.T) {
+// A revoked key cannot receive its private events by sharing a subscription with an allowed key.
+func TestAudience_RecipientKeyNeedsAccess(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	carol := nostr.PubKey{0xca}
 	g.send(subscribe(1, "", everything, asKeys(alice, carol)), subscribe(2, "", everything, asKeys(bob, carol)))
-	g.attached(1)
-	g.attached(2)
-	v := c.directory.revoke("", bob)
+	g.requireAttached(1)
+	g.requireAttached(2)
+	v := c.search.revoke("", bob)
 	wrap := c.event("", ofKind(nostr.KindGiftWrap), from(nostr.PubKey{9}), tagged("p", alice.String()),
 		tagged("p", bob.String()), versions(v, 0))
 	live := c.event("", ofKind(nostr.KindLiveGiftWrap), from(nostr.PubKey{9}), tagged("p", bob.String()), versions(v, 0))
@@ -243,105 +240,104 @@ func TestPrivateKindsNeedAPartyThatMayRead(t *testing.T) {
 	report := c.event("", ofKind(1984), from(bob), versions(v, 0))
 	note := c.event("", ofKind(nostr.KindText), versions(v, 0))
 	c.publish(wrap, live, message, report, note)
-	g.delivered(wrap, 1)
-	g.delivered(message, 1)
-	g.delivered(note, 1, 2)
-	g.silent()
+	g.requireDelivery(wrap, 1)
+	g.requireDelivery(message, 1)
+	g.requireDelivery(note, 1, 2)
+	g.requireQuiet()
 }
 
-// Reports go to their author and to who moderates the community, as far as they may read the topic;
-// a role is taken and given like access.
-func TestReportsReachModerators(t *testing.T) {
+// Reports go to their author and to current moderators, provided that they can read the topic.
+func TestAudience_ReportsReachModerators(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	carol := nostr.PubKey{0xca}
-	c.directory.promote(carol)
+	c.search.promote(carol)
 	g.send(subscribe(1, "hive", everything, asKeys(alice)), subscribe(2, "hive", everything, asKeys(bob)),
 		subscribe(3, "hive", everything, asKeys(carol)), subscribe(4, "hive", everything, asKeys(bob, carol)))
 	for h := uint64(1); h <= 4; h++ {
-		g.attached(h)
+		g.requireAttached(h)
 	}
 	report := func(v uint64) *event { return c.event("hive", ofKind(1984), from(bob), versions(v, 0)) }
 	first := report(1)
 	chat := c.event("hive", from(bob))
 	c.publish(first, chat)
-	g.delivered(first, 2, 3, 4)
-	g.delivered(chat, 1, 2, 3, 4)
+	g.requireDelivery(first, 2, 3, 4)
+	g.requireDelivery(chat, 1, 2, 3, 4)
 
-	c.directory.promote(alice)
-	second := report(c.directory.demote(carol))
+	c.search.promote(alice)
+	second := report(c.search.demote(carol))
 	c.publish(second)
-	g.delivered(second, 1, 2, 4)
-	third := c.event("hive", ofKind(1984), from(nostr.PubKey{9}), versions(0, c.directory.revoke("hive", alice)))
+	g.requireDelivery(second, 1, 2, 4)
+	third := c.event("hive", ofKind(1984), from(nostr.PubKey{9}), versions(0, c.search.revoke("hive", alice)))
 	c.publish(third)
-	g.lost(fault.Blocked, 1)
-	g.silent()
+	g.requireLost(fault.Blocked, 1)
+	g.requireQuiet()
 }
 
-func TestChannelStateReachesGlobalSubscriptionsUnderTheChannelsRule(t *testing.T) {
+func TestAccess_GlobalChannelStateRequiresChannelAccess(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
-	c.directory.revoke("hive", bob)
+	c := newCluster(t)
+	g := c.startNode().attach()
+	c.search.revoke("hive", bob)
 	g.send(subscribe(1, "", everything, asKeys(alice)), subscribe(2, "", everything, asKeys(bob)))
-	g.attached(1)
-	g.attached(2)
+	g.requireAttached(1)
+	g.requireAttached(2)
 	g.send(subscribe(3, "hive", everything, asKeys(alice)))
-	g.attached(3)
+	g.requireAttached(3)
 	state := c.event("hive", ofKind(nostr.KindGroupMetadata), tagged("d", "hive"), versions(0, 1))
 	global := c.event("").envelope.GetHeader().GetPartition()
 	if p := state.envelope.GetHeader().GetPartition(); p != global {
 		c.publish(state)
-		g.delivered(state, 3)
+		g.requireDelivery(state, 3)
 		c.publishAt(global, state)
-		g.delivered(state, 1)
+		g.requireDelivery(state, 1)
 	} else {
 		c.publish(state)
-		g.delivered(state, 1, 3)
+		g.requireDelivery(state, 1, 3)
 	}
-	// A copy that does not name its channel is nobody's but those who may read it.
+	// Without a channel in the header, the d tag determines which channel's access applies.
 	bare := c.event("", ofKind(nostr.KindGroupMembers), tagged("d", "hive"))
 	c.publish(bare)
-	g.delivered(bare, 1)
+	g.requireDelivery(bare, 1)
 	plain := c.event("hive")
 	c.publishAt(global, plain)
 	c.publish(c.event("hive"))
-	require.Equal(t, []uint64{3}, g.next().GetDelivery().GetHandles(), "other kinds stay in their channel")
+	require.Equal(t, []uint64{3}, g.next().GetDelivery().GetHandles(), "other kinds must not reach global subscriptions")
 }
 
-func TestAnswersFromAChannelMadeAnewDecideOnce(t *testing.T) {
+func TestAccess_LowerVersionVerdictAppliesOnce(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
-	// The directory is at version 0: the channel that the event was committed to is gone.
+	g.requireAttached(1)
+	// Search reports version 0, as it does for a deleted channel.
 	e := c.event("hive", versions(0, 7))
 	c.publish(e)
-	g.delivered(e, 1)
-	v := c.directory.revoke("hive", alice)
+	g.requireDelivery(e, 1)
+	v := c.search.revoke("hive", alice)
 	require.Less(t, v, uint64(7))
 	c.publish(c.event("hive", versions(0, v)))
-	g.lost(fault.Blocked, 1)
-	g.silent()
+	g.requireLost(fault.Blocked, 1)
+	g.requireQuiet()
 }
 
-func TestKeysAreAskedAboutAhead(t *testing.T) {
+func TestAccess_PrefetchesNewKeys(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
-	require.Eventually(t, func() bool { return c.directory.count() == 1 }, patience, time.Millisecond, "no other sign")
-	c.directory.fail(errDown)
+	g.requireAttached(1)
+	require.Eventually(t, func() bool { return c.search.checkCount() == 1 }, waitTimeout, time.Millisecond, "access check did not start")
+	c.search.fail(errDown)
 	e := c.event("hive")
 	c.publish(e)
-	g.delivered(e, 1)
+	g.requireDelivery(e, 1)
 }
 
-// elsewhere returns a channel of another partition.
-func (c *cell) elsewhere(channel string) string {
+// channelInOtherPartition returns a channel in a different partition than the given one.
+func (c *cluster) channelInOtherPartition(channel string) string {
 	c.t.Helper()
 	for _, name := range []string{"wax", "comb", "drone", "queen", "nectar", "pollen"} {
 		if c.event(name).envelope.GetHeader().GetPartition() != c.event(channel).envelope.GetHeader().GetPartition() {
@@ -352,19 +348,19 @@ func (c *cell) elsewhere(channel string) string {
 	return ""
 }
 
-func TestSampledEnvelopesAreTraced(t *testing.T) {
+func TestDelivery_TracesSampledEnvelopes(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
+	c := newCluster(t)
 	spans := tracetest.NewSpanRecorder()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
-	g := c.node(func(_ *Config, d *Deps) { d.Tracer = provider.Tracer("fanout") }).attach()
+	g := c.startNode(func(_ *Config, d *Deps) { d.Tracer = provider.Tracer("fanout") }).attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
+	g.requireAttached(1)
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	e, plain := c.event("hive", traced(parent)), c.event("hive")
 	c.publish(e, plain)
-	g.delivered(e, 1)
-	g.delivered(plain, 1)
+	g.requireDelivery(e, 1)
+	g.requireDelivery(plain, 1)
 	ended := spans.Ended()
 	require.Len(t, ended, 1)
 	require.Equal(t, "fanout.match", ended[0].Name())

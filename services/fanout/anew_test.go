@@ -12,91 +12,89 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
 
-// hear makes a channel of version 8 that somebody reads.
-func hear(c *cell, g *gateway) {
+// subscribeAtVersion8 subscribes Alice to "hive" and caches her verdict at channel version 8.
+func subscribeAtVersion8(c *cluster, g *gateway) {
 	for range 8 {
-		c.directory.admit("hive", alice)
+		c.search.allow("hive", alice)
 	}
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))
-	g.attached(1)
+	g.requireAttached(1)
 	old := c.event("hive", versions(0, 8))
 	c.publish(old)
-	g.delivered(old, 1)
+	g.requireDelivery(old, 1)
 }
 
-// requireNothingOfTheNext has a private channel under the id of the one that was deleted, and was
-// lost. Whatever its version, who read the old one gets nothing of it.
-func requireNothingOfTheNext(c *cell, g *gateway) {
+// requireRecreatedChannelHidden publishes to a private channel that reuses the deleted channel's ID. Former subscribers must receive nothing, whether the new version is lower or higher.
+func requireRecreatedChannelHidden(c *cluster, g *gateway) {
 	for _, version := range []uint64{1, 1 << 28} {
-		c.publish(c.event("hive", versions(0, version), content("not for who was in the channel before")))
+		c.publish(c.event("hive", versions(0, version), content("secret")))
 	}
-	g.silent()
+	g.requireQuiet()
 }
 
-// The deletion is all that ever comes of a channel: search has to be asked again if it fails then.
-func TestADeletedChannelIsLostWhenSearchIsBack(t *testing.T) {
+// The deletion is the channel's last event, so no later event would trigger another check.
+func TestDeletedChannel_RevokesAfterSearchRecovers(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
-	hear(c, g)
-	c.directory.fail(errDown)
-	asked := c.directory.count()
+	c := newCluster(t)
+	g := c.startNode().attach()
+	subscribeAtVersion8(c, g)
+	c.search.fail(errDown)
+	checks := c.search.checkCount()
 	c.publish(c.event("hive", versions(0, 9), ofKind(nostr.KindDeleteGroup)))
-	require.Eventually(t, func() bool { return c.directory.count() > asked }, patience, time.Millisecond)
-	c.directory.remove("hive", alice)
-	c.directory.fail(nil)
-	g.lost(fault.Blocked, 1)
-	requireNothingOfTheNext(c, g)
+	require.Eventually(t, func() bool { return c.search.checkCount() > checks }, waitTimeout, time.Millisecond)
+	c.search.deleteChannel("hive", alice)
+	c.search.fail(nil)
+	g.requireLost(fault.Blocked, 1)
+	requireRecreatedChannelHidden(c, g)
 }
 
-func TestADeletedChannelIsLostByMoreKeysThanOneQuestionHolds(t *testing.T) {
+func TestDeletedChannel_RevokesMoreThanMaxKeys(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
+	c := newCluster(t)
+	g := c.startNode().attach()
 	for range 8 {
-		c.directory.admit("hive", alice)
+		c.search.allow("hive", alice)
 	}
 	var keys []nostr.PubKey
 	for h := uint64(1); h <= access.MaxKeys+100; h++ {
 		keys = append(keys, nostr.PubKey{byte(h), byte(h >> 8), 0x77})
 		g.send(subscribe(h, "hive", chats, asKeys(keys[h-1])))
-		g.attached(h)
+		g.requireAttached(h)
 	}
 	c.publish(c.event("hive", versions(0, 8)))
 	require.Len(t, g.next().GetDelivery().GetHandles(), len(keys))
-	c.directory.remove("hive", keys...)
+	c.search.deleteChannel("hive", keys...)
 	c.publish(c.event("hive", versions(0, 9), ofKind(nostr.KindDeleteGroup)))
 	for lost := 0; lost < len(keys); {
 		item := g.next()
 		require.NotNil(t, item.GetLost(), "unexpected %v", item)
 		lost += len(item.GetLost().GetHandles())
 	}
-	requireNothingOfTheNext(c, g)
+	requireRecreatedChannelHidden(c, g)
 }
 
-// While another question is under way a key comes that search was never asked about, and then the
-// deletion.
-func TestADeletedChannelIsLostWhileAKeyIsNew(t *testing.T) {
+// An unchecked key and then the deletion arrive while another topic's check is in flight.
+func TestDeletedChannel_RevokesWithUncheckedKey(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	g := c.node().attach()
-	hear(c, g)
+	c := newCluster(t)
+	g := c.startNode().attach()
+	subscribeAtVersion8(c, g)
 	partition := c.event("hive").envelope.GetHeader().GetPartition()
 	other := "other"
 	for i := 0; c.event(other).envelope.GetHeader().GetPartition() != partition; i++ {
 		other = "other" + strconv.Itoa(i)
 	}
-	open := c.directory.shut()
+	unblock := c.search.block()
 	g.send(subscribe(2, other, chats, asKeys(bob)))
-	g.attached(2)
-	require.Eventually(t, func() bool { return c.directory.waiting() == 1 }, patience, time.Millisecond)
+	g.requireAttached(2)
+	require.Eventually(t, func() bool { return c.search.blockedCount() == 1 }, waitTimeout, time.Millisecond)
 	g.send(subscribe(3, "hive", nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}}, asKeys(bob)))
-	g.attached(3)
+	g.requireAttached(3)
 	last := c.event("hive", versions(0, 8))
 	c.publish(c.event("hive", versions(0, 9), ofKind(nostr.KindDeleteGroup)), last)
-	g.delivered(last, 1)
-	c.directory.remove("hive", alice, bob)
-	open()
-	g.lost(fault.Blocked, 1)
-	requireNothingOfTheNext(c, g)
+	g.requireDelivery(last, 1)
+	c.search.deleteChannel("hive", alice, bob)
+	unblock()
+	g.requireLost(fault.Blocked, 1)
+	requireRecreatedChannelHidden(c, g)
 }

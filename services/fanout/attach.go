@@ -19,13 +19,13 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/partition"
 )
 
-// Limits of one request, by contract or generous: gateways enforce what clients are promised.
+// Request limits. These are a backstop: gateways enforce the limits advertised to clients.
 const (
-	maxCommands = 1024
-	maxFilters  = 32
-	maxKeys     = 16
-	maxChannel  = 64
-	// maxValues bounds all lists of one subscription together.
+	maxCommands     = 1024
+	maxFilters      = 32
+	maxKeys         = 16
+	maxChannelBytes = 64
+	// maxValues limits the total number of IDs, authors, kinds and tag values in a subscription.
 	maxValues = 16_384
 )
 
@@ -38,16 +38,15 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 	ctx, cancel := context.WithCancel(stream.Context())
 	r := &receiver{service: s, link: link, touched: make(map[uint32]struct{})}
 	sent, received := make(chan error, 1), make(chan error, 1)
-	var both sync.WaitGroup
-	both.Go(func() { sent <- send(ctx, link, stream) })
-	both.Go(func() { received <- r.receive(ctx, stream) })
-	// Both may sit in calls that end only when this handler has returned, so somebody else waits for
-	// them.
+	var wg sync.WaitGroup
+	wg.Go(func() { sent <- send(ctx, link, stream) })
+	wg.Go(func() { received <- r.receive(ctx, stream) })
+	// The sender and receiver may be blocked in stream calls that only return after this handler does, so cleanup waits for them in a separate goroutine.
 	defer func() {
 		cancel()
 		go func() {
 			defer s.links.remove(link)
-			both.Wait()
+			wg.Wait()
 			link.Close()
 			r.detach()
 		}()
@@ -55,12 +54,12 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 	select {
 	case err := <-sent:
 		if errors.Is(err, io.EOF) {
-			return nil // drained: everything that was queued has been sent
+			return nil // the link is closed and flushed
 		}
 		return fault.Wrap(fault.Canceled, "", err)
 	case err := <-received:
 		if errors.Is(err, io.EOF) {
-			return nil // the gateway has nothing more to ask, and so no handles
+			return nil // the gateway closed its side of the stream
 		}
 		return err
 	case <-s.links.killed:
@@ -68,7 +67,7 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 	}
 }
 
-// send takes batches from the link and sends them. io.EOF means that the link is closed and empty.
+// send forwards batches from link to stream. It returns io.EOF once the link is closed and empty.
 func send(ctx context.Context, link *deliver.Link, stream grpc.ServerStream) error {
 	for {
 		items, err := link.Next(ctx)
@@ -81,21 +80,19 @@ func send(ctx context.Context, link *deliver.Link, stream grpc.ServerStream) err
 	}
 }
 
-// receiver executes a gateway's commands. Only its goroutine touches it, and detach after that has
-// ended.
+// receiver executes a gateway's commands. It is not safe for concurrent use.
 type receiver struct {
 	service *Service
 	link    *deliver.Link
-	touched map[uint32]struct{} // partitions that know the link
+	touched map[uint32]struct{} // partitions that have received commands for this link
 }
 
-// receive reads until the stream ends. It pauses while the link has no room: a gateway that does
-// not take answers is not asked for more commands.
+// receive executes commands until the stream ends. It stops reading while the link's queue is full, which applies backpressure to a gateway that is not reading responses.
 func (r *receiver) receive(
 	ctx context.Context, stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse],
 ) error {
 	for {
-		if err := r.link.Admit(ctx); err != nil {
+		if err := r.link.WaitWritable(ctx); err != nil {
 			return err
 		}
 		req, err := stream.Recv()
@@ -103,10 +100,10 @@ func (r *receiver) receive(
 			return io.EOF
 		}
 		if err != nil {
-			return fault.Wrap(fault.Canceled, "", err) // the stream is broken, there is nobody to tell
+			return fault.Wrap(fault.Canceled, "", err)
 		}
 		if n := len(req.GetCommands()); n > maxCommands {
-			return fault.New(fault.Invalid, fmt.Sprintf("%d commands in one request, at most %d", n, maxCommands))
+			return fault.New(fault.Invalid, fmt.Sprintf("request has %d commands, maximum is %d", n, maxCommands))
 		}
 		if err := r.execute(ctx, req.GetCommands()); err != nil {
 			return err
@@ -114,8 +111,7 @@ func (r *receiver) receive(
 	}
 }
 
-// execute sorts the commands by partition, keeping their order there, so that those who resume
-// together are replayed together.
+// execute sends each partition its commands as one ordered batch, so subscriptions that resume together share a replay.
 func (r *receiver) execute(ctx context.Context, commands []*fanoutv1.Command) error {
 	batches := make(map[uint32][]partition.Command)
 	for _, c := range commands {
@@ -123,7 +119,7 @@ func (r *receiver) execute(ctx context.Context, commands []*fanoutv1.Command) er
 		case *fanoutv1.Command_Subscribe:
 			r.subscribe(c.Subscribe, batches)
 		case *fanoutv1.Command_Unsubscribe:
-			forget(batches, r.link.Forget(c.Unsubscribe.GetHandle()))
+			addUnsubscribe(batches, r.link.Unregister(c.Unsubscribe.GetHandle()))
 		default:
 			return fault.New(fault.Unsupported, "unknown command")
 		}
@@ -137,47 +133,47 @@ func (r *receiver) execute(ctx context.Context, commands []*fanoutv1.Command) er
 	return nil
 }
 
-func forget(batches map[uint32][]partition.Command, h *deliver.Handle) {
+func addUnsubscribe(batches map[uint32][]partition.Command, h *deliver.Handle) {
 	if h != nil {
-		batches[h.Partition()] = append(batches[h.Partition()], partition.Command{Forget: h})
+		batches[h.Partition()] = append(batches[h.Partition()], partition.Command{Unsubscribe: h})
 	}
 }
 
 func (r *receiver) subscribe(m *fanoutv1.Subscribe, batches map[uint32][]partition.Command) {
-	if !r.service.links.accepts() {
-		forget(batches, r.link.Forget(m.GetHandle()))
-		r.link.Refuse(m.GetHandle(), fault.Overloaded, "node is draining")
+	if !r.service.links.isServing() {
+		addUnsubscribe(batches, r.link.Unregister(m.GetHandle()))
+		r.link.Reject(m.GetHandle(), fault.Overloaded, "node is draining")
 		return
 	}
-	c, err := parse(m)
+	c, err := parseSubscribe(m)
 	if err != nil {
-		forget(batches, r.link.Forget(m.GetHandle()))
-		r.link.Refuse(m.GetHandle(), fault.Invalid, err.Error())
+		addUnsubscribe(batches, r.link.Unregister(m.GetHandle()))
+		r.link.Reject(m.GetHandle(), fault.Invalid, err.Error())
 		return
 	}
 	n := placement.Partition(c.Community, c.Channel, r.service.cfg.Partitions)
 	h, replaced, err := r.link.Register(m.GetHandle(), n)
-	forget(batches, replaced)
+	addUnsubscribe(batches, replaced)
 	if err != nil {
-		r.link.Refuse(m.GetHandle(), fault.Overloaded, err.Error())
+		r.link.Reject(m.GetHandle(), fault.Overloaded, err.Error())
 		return
 	}
 	c.Handle = h
 	batches[n] = append(batches[n], partition.Command{Subscribe: c})
 }
 
-// parse checks a request. The error is for the gateway's log.
-func parse(m *fanoutv1.Subscribe) (*partition.Subscribe, error) {
+// parseSubscribe validates a Subscribe command and plans its filters.
+func parseSubscribe(m *fanoutv1.Subscribe) (*partition.Subscribe, error) {
 	keys := m.GetPrincipal().GetPubkeys()
 	switch {
 	case m.GetCommunity() <= 0:
-		return nil, errors.New("no community")
-	case len(m.GetChannel()) > maxChannel:
-		return nil, fmt.Errorf("channel of %d bytes", len(m.GetChannel()))
+		return nil, errors.New("community is required")
+	case len(m.GetChannel()) > maxChannelBytes:
+		return nil, fmt.Errorf("channel ID has %d bytes, maximum is %d", len(m.GetChannel()), maxChannelBytes)
 	case len(m.GetFilters()) > maxFilters:
-		return nil, fmt.Errorf("%d filters", len(m.GetFilters()))
+		return nil, fmt.Errorf("subscription has %d filters, maximum is %d", len(m.GetFilters()), maxFilters)
 	case len(keys) == 0 || len(keys) > maxKeys:
-		return nil, fmt.Errorf("principal of %d keys", len(keys))
+		return nil, fmt.Errorf("principal has %d keys, want 1 to %d", len(keys), maxKeys)
 	}
 	c := &partition.Subscribe{
 		Community: m.GetCommunity(), Channel: m.GetChannel(), ResumeAfter: m.GetResumeAfter(),
@@ -196,19 +192,19 @@ func parse(m *fanoutv1.Subscribe) (*partition.Subscribe, error) {
 		filters = append(filters, *parsed)
 	}
 	if values > maxValues {
-		return nil, fmt.Errorf("%d values in filters", values)
+		return nil, fmt.Errorf("filters have %d values, maximum is %d", values, maxValues)
 	}
 	c.Plan = index.NewPlan(filters)
 	for _, k := range keys {
 		if len(k) != len(nostr.PubKey{}) {
-			return nil, fmt.Errorf("key of %d bytes", len(k))
+			return nil, fmt.Errorf("public key has %d bytes, want 32", len(k))
 		}
 		c.Keys = append(c.Keys, nostr.PubKey(k))
 	}
 	return c, nil
 }
 
-// detach makes every partition forget the link, whatever has become of the stream's context.
+// detach removes the link's subscriptions from all partitions. Call it after receive has returned.
 func (r *receiver) detach() {
 	for n := range r.touched {
 		r.service.partitions[n].Detach(r.link)

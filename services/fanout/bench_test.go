@@ -7,19 +7,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkDeliver is the whole way of an envelope from the stream to the gateways, in batches of
-// 64 as under load. b.N counts envelopes; each goes to every gateway once, for all of its handles.
+// BenchmarkDeliver measures the path from JetStream to the gateways, in batches of 64. One operation is one envelope, delivered to every handle of every gateway.
 func BenchmarkDeliver(b *testing.B) {
 	for _, size := range []struct{ gateways, handles int }{{1, 1}, {4, 1}, {4, 250}} {
 		b.Run(fmt.Sprintf("gateways=%d/handles=%d", size.gateways, size.handles), func(b *testing.B) {
-			c := newCell(b)
-			n := c.node()
+			c := newCluster(b)
+			n := c.startNode()
 			var gateways []*gateway
 			for range size.gateways {
 				g := n.attach()
 				for h := range size.handles {
 					g.send(subscribe(uint64(h+1), "hive", chats))
-					g.attached(uint64(h + 1))
+					g.requireAttached(uint64(h + 1))
 				}
 				gateways = append(gateways, g)
 			}

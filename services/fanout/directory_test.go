@@ -11,130 +11,130 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// directory answers CheckAccess. Keys may read every topic unless denied.
-type directory struct {
-	journal
+// fakeSearch is an in-memory Search. Every key can read every topic by default.
+type fakeSearch struct {
+	fakeJournal
 
-	mu      sync.Mutex
-	at      map[string]uint64 // channel versions; the community's under ""
-	denied  map[string]map[nostr.PubKey]bool
-	turns   map[string]map[nostr.PubKey]turn
-	mods    map[nostr.PubKey]bool
-	failing error
-	calls   int
-	asked   []string
-	gate    chan struct{} // when set, answers wait for it
-	held    int           // questions that came to the gate
+	mu       sync.Mutex
+	versions map[string]uint64 // ACL version by channel; "" is the community
+	denied   map[string]map[nostr.PubKey]bool
+	expiries map[string]map[nostr.PubKey]expiry
+	mods     map[nostr.PubKey]bool
+	err      error
+	calls    int
+	channels []string
+	gate     chan struct{} // if non-nil, checks block until it is closed
+	blocked  int           // number of checks that reached the gate
 }
 
-// turn is when what a key may do turns around by itself, without a new version.
-type turn struct {
+// expiry inverts a key's access at a given time without changing the ACL version.
+type expiry struct {
 	at      int64
-	allowed bool // before it
+	allowed bool // access before that time
 }
 
-func newDirectory() *directory {
-	return &directory{
-		at: map[string]uint64{}, denied: map[string]map[nostr.PubKey]bool{}, mods: map[nostr.PubKey]bool{},
-		turns: map[string]map[nostr.PubKey]turn{},
+func newFakeSearch() *fakeSearch {
+	return &fakeSearch{
+		versions: map[string]uint64{}, denied: map[string]map[nostr.PubKey]bool{}, mods: map[nostr.PubKey]bool{},
+		expiries: map[string]map[nostr.PubKey]expiry{},
 	}
 }
 
-// turnAt lets a key read a channel up to a time, or from one on.
-func (d *directory) turnAt(channel string, key nostr.PubKey, t turn) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.turns[channel] == nil {
-		d.turns[channel] = map[nostr.PubKey]turn{}
+// setExpiry schedules a change in key's access to channel.
+func (s *fakeSearch) setExpiry(channel string, key nostr.PubKey, t expiry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.expiries[channel] == nil {
+		s.expiries[channel] = map[nostr.PubKey]expiry{}
 	}
-	d.turns[channel][key] = t
+	s.expiries[channel][key] = t
 }
 
-// revoke denies a key a channel and returns the channel's new version.
-func (d *directory) revoke(channel string, key nostr.PubKey) uint64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.denied[channel] == nil {
-		d.denied[channel] = map[nostr.PubKey]bool{}
+// revoke denies key access to channel and returns the new ACL version.
+func (s *fakeSearch) revoke(channel string, key nostr.PubKey) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.denied[channel] == nil {
+		s.denied[channel] = map[nostr.PubKey]bool{}
 	}
-	d.denied[channel][key] = true
-	d.at[channel]++
-	return d.at[channel]
+	s.denied[channel][key] = true
+	s.versions[channel]++
+	return s.versions[channel]
 }
 
-// remove deletes a channel: it has no version, and nobody may read it.
-func (d *directory) remove(channel string, readers ...nostr.PubKey) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	delete(d.at, channel)
-	d.denied[channel] = map[nostr.PubKey]bool{}
+// deleteChannel simulates deleting a channel by clearing its version and denying the given readers.
+func (s *fakeSearch) deleteChannel(channel string, readers ...nostr.PubKey) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.versions, channel)
+	s.denied[channel] = map[nostr.PubKey]bool{}
 	for _, key := range readers {
-		d.denied[channel][key] = true
+		s.denied[channel][key] = true
 	}
 }
 
-// shut makes answers wait until the function that it returns is called.
-func (d *directory) shut() (open func()) {
+// block blocks access checks until the returned function is called.
+func (s *fakeSearch) block() (unblock func()) {
 	gate := make(chan struct{})
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.gate, d.held = gate, 0
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gate, s.blocked = gate, 0
 	return func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.gate = nil
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.gate = nil
 		close(gate)
 	}
 }
 
-// waiting returns how many questions came to the gate since it was shut.
-func (d *directory) waiting() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.held
+// blockedCount returns the number of checks that have arrived since block was called.
+func (s *fakeSearch) blockedCount() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.blocked
 }
 
-func (d *directory) admit(channel string, key nostr.PubKey) uint64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	delete(d.denied[channel], key)
-	d.at[channel]++
-	return d.at[channel]
+func (s *fakeSearch) allow(channel string, key nostr.PubKey) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.denied[channel], key)
+	s.versions[channel]++
+	return s.versions[channel]
 }
 
-// promote makes a key a moderator and returns the community's new version, demote takes it back.
-func (d *directory) promote(key nostr.PubKey) uint64 { return d.setModerator(key, true) }
-func (d *directory) demote(key nostr.PubKey) uint64  { return d.setModerator(key, false) }
+// promote and demote change a key's moderator role and return the new community ACL version.
+func (s *fakeSearch) promote(key nostr.PubKey) uint64 { return s.setModerator(key, true) }
+func (s *fakeSearch) demote(key nostr.PubKey) uint64  { return s.setModerator(key, false) }
 
-func (d *directory) setModerator(key nostr.PubKey, is bool) uint64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.mods[key] = is
-	d.at[""]++
-	return d.at[""]
+func (s *fakeSearch) setModerator(key nostr.PubKey, moderator bool) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mods[key] = moderator
+	s.versions[""]++
+	return s.versions[""]
 }
 
-func (d *directory) fail(err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.failing = err
+func (s *fakeSearch) fail(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.err = err
 }
 
-func (d *directory) count() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.calls
+func (s *fakeSearch) checkCount() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.calls
 }
 
-func (d *directory) CheckAccess(
+func (s *fakeSearch) CheckAccess(
 	ctx context.Context, in *searchv1.CheckAccessRequest, _ ...grpc.CallOption,
 ) (*searchv1.CheckAccessResponse, error) {
-	d.mu.Lock()
-	gate := d.gate
+	s.mu.Lock()
+	gate := s.gate
 	if gate != nil {
-		d.held++
+		s.blocked++
 	}
-	d.mu.Unlock()
+	s.mu.Unlock()
 	if gate != nil {
 		select {
 		case <-gate:
@@ -142,26 +142,26 @@ func (d *directory) CheckAccess(
 			return nil, ctx.Err()
 		}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.calls++
-	d.asked = append(d.asked, in.GetChannel())
-	if d.failing != nil {
-		return nil, d.failing
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.calls++
+	s.channels = append(s.channels, in.GetChannel())
+	if s.err != nil {
+		return nil, s.err
 	}
-	out := &searchv1.CheckAccessResponse{CommunityAclVersion: d.at[""]}
+	out := &searchv1.CheckAccessResponse{CommunityAclVersion: s.versions[""]}
 	if in.GetChannel() != "" {
-		out.ChannelAclVersion = d.at[in.GetChannel()]
+		out.ChannelAclVersion = s.versions[in.GetChannel()]
 	}
 	for _, k := range in.GetPubkeys() {
-		allowed, until := !d.denied[in.GetChannel()][nostr.PubKey(k)], int64(0)
-		if t, ok := d.turns[in.GetChannel()][nostr.PubKey(k)]; ok && in.GetMinTime() < t.at {
+		allowed, until := !s.denied[in.GetChannel()][nostr.PubKey(k)], int64(0)
+		if t, ok := s.expiries[in.GetChannel()][nostr.PubKey(k)]; ok && in.GetMinTime() < t.at {
 			allowed, until = t.allowed, t.at
 		} else if ok {
 			allowed = !t.allowed
 		}
 		out.Allowed, out.ValidUntil = append(out.Allowed, allowed), append(out.ValidUntil, until)
-		out.Moderator = append(out.Moderator, d.mods[nostr.PubKey(k)])
+		out.Moderator = append(out.Moderator, s.mods[nostr.PubKey(k)])
 	}
 	return out, nil
 }

@@ -1,35 +1,26 @@
 // Package fanout matches committed events against the live subscriptions of gateways.
 //
-// It owns soft state only: the subscriptions that gateways have registered on their Attach streams,
-// an index of their filters, and how far each partition has been consumed. A node may die at any
-// moment: its gateways register elsewhere with the last position they know, and are served from
-// there. Any node can serve any partition.
+// A node holds only soft state: the subscriptions registered on its Attach streams, an index of their filters, and its position in each partition. Any node can serve any partition. When a node fails, gateways resume their subscriptions on another node from the last known position.
 //
-// It must never skip an event for a subscription without saying Lost, never deliver one twice on a
-// handle, never deliver what the principal may not read, and never let a gateway that stalls, or a
-// partition that waits for search, delay others.
+// # Data flow
 //
-// # Who does what
+//	stream receiver ──commands──▶ partition ──deliveries──▶ link ──▶ stream sender
+//	                               ▲     ▲
+//	                    JetStream ─┘     └─▶ search (access checks, journal)
 //
-//	stream receiver ──commands──▶ partition (one goroutine each) ──deliveries──▶ link ──▶ stream sender
-//	                                 ▲             │    ▲
-//	                     bus, decoded┘             └────┘ access questions to search
+// Each partition runs in its own goroutine and never blocks on a gateway. A stalled gateway or a partition waiting for search therefore delays no others. See internal/partition for ordering and internal/deliver for backpressure.
 //
-// The receiver turns commands into calls on the link (who exists) and on partitions (who is filed).
-// Partitions never block on a link. The sender is the RPC's own goroutine. See internal/partition
-// for what makes delivery exact and internal/deliver for what happens when a gateway does not keep
-// up.
+// # Guarantees
 //
-// # What a gateway can rely on
-//
-//   - Per partition and stream, what follows Attached comes in the order of the stream, except that
-//     a
-//     handle with resume_after is told what it missed while others are told what is new. The first
-//     watermark of the partition after its Attached says that this is over.
-//   - A Lost comes behind everything that was delivered to the handle, and nothing comes after it.
-//   - A node that has not heard of the bus for Config.BusSilence says so, and when it has again. It
-//     serves on, only late.
-//   - A position with index 4294967295 is after the whole message.
-//   - Ephemeral events are owed while their stream holds them (60 s): what has gone, or went with a
-//     restart of the memory stream, is skipped without Lost. Committed events never are.
+//   - A subscription receives each matching event once, and only if its principal can read it.
+//   - A node never silently skips a committed event. It ends the subscription with Lost instead.
+//     Lost is always the last item for a handle.
+//   - Events arrive in stream order for each handle. A resumed handle's replay may interleave with
+//     live events for other handles. The partition's first Watermark after Attached marks the end
+//     of the replay.
+//   - A node reports when NATS becomes unavailable and when it recovers. Subscriptions stay
+//     registered in between and catch up afterward.
+//   - A position with index math.MaxUint32 refers to the end of its message.
+//   - Ephemeral events are guaranteed only while their stream retains them (60 seconds). If they
+//     expire or NATS restarts, they are skipped without Lost.
 package fanout

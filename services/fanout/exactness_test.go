@@ -19,58 +19,55 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// TestEveryHandleGetsExactlyTheMatchingSuffix publishes, subscribes, moves, kills nodes and brings
-// new ones in any order. Whatever happens, a subscription that keeps coming back from the last
-// position it knows has got, when all is quiet, exactly what matches and was published after its
-// first Attached, in order.
-func TestEveryHandleGetsExactlyTheMatchingSuffix(t *testing.T) {
+// This test randomly interleaves publishing, subscribing, moving subscriptions and replacing nodes. A subscription that always resumes from its last known position must receive exactly the matching events published after its first Attached, in order.
+func TestDelivery_ExactlyOnceAcrossFailover(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
+	c := newCluster(t)
 	tenant := int64(100)
 	rapid.Check(t, func(rt *rapid.T) {
 		tenant++
-		w := &world{rt: rt, cell: c, community: tenant, bus: &lateBus{Bus: c.bus}}
-		defer w.end()
-		for i := range w.links {
-			w.links[i] = w.newLink()
+		sim := &simulation{rt: rt, cluster: c, community: tenant, bus: &delayedBus{Bus: c.bus}}
+		defer sim.stop()
+		for i := range sim.links {
+			sim.links[i] = sim.newLink()
 		}
 		steps := rapid.IntRange(1, 30).Draw(rt, "steps")
 		for range steps {
-			w.bus.late.Store(rapid.SampledFrom([]int64{0, 0, int64(time.Millisecond), int64(5 * time.Millisecond)}).Draw(rt,
-				"late"))
+			delays := []int64{0, 0, int64(time.Millisecond), int64(5 * time.Millisecond)}
+			sim.bus.delay.Store(rapid.SampledFrom(delays).Draw(rt, "replay delay"))
 			switch rapid.IntRange(0, 9).Draw(rt, "step") {
 			case 0, 1, 2, 3:
-				w.publish()
+				sim.publish()
 			case 4, 5:
-				w.subscribe()
+				sim.subscribe()
 			case 6:
-				w.unsubscribe()
+				sim.unsubscribe()
 			case 7:
-				w.move()
+				sim.move()
 			case 8:
-				w.kill()
+				sim.kill()
 			case 9:
-				w.settle()
+				sim.waitDelivered()
 			}
 		}
-		w.settle()
-		w.check()
+		sim.waitDelivered()
+		sim.check()
 	})
 }
 
 var (
-	worldChannels = []string{"", "hive", "wax", "comb"}
-	worldKinds    = []nostr.Kind{nostr.KindChat, nostr.KindReaction, 20001}
+	simChannels = []string{"", "hive", "wax", "comb"}
+	simKinds    = []nostr.Kind{nostr.KindChat, nostr.KindReaction, 20001}
 )
 
-// world is two nodes, one gateway, and everything that was published.
-type world struct {
+// simulation models one gateway attached to two real nodes and records every published event.
+type simulation struct {
 	rt        *rapid.T
-	cell      *cell
+	cluster   *cluster
 	community int64
-	bus       *lateBus
-	links     [2]*worldLink
-	subs      []*worldSub
+	bus       *delayedBus
+	links     [2]*simLink
+	subs      []*simSubscription
 	handles   uint64
 
 	publishing sync.WaitGroup
@@ -78,82 +75,82 @@ type world struct {
 	published  []*event
 }
 
-// lateBus lets replays begin late, so that others go on meanwhile.
-type lateBus struct {
+// delayedBus delays the start of each replay so that it overlaps with live traffic.
+type delayedBus struct {
 	*bus.Bus
-	late atomic.Int64
+	delay atomic.Int64
 }
 
-func (b *lateBus) Replay(
+func (b *delayedBus) Replay(
 	ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error,
 	opts ...bus.OrderedOption,
 ) error {
-	late := time.NewTimer(time.Duration(b.late.Load()))
-	defer late.Stop()
+	delay := time.NewTimer(time.Duration(b.delay.Load()))
+	defer delay.Stop()
 	select {
-	case <-late.C:
+	case <-delay.C:
 		return b.Bus.Replay(ctx, stream, subject, from, to, handle, opts...)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// worldSub is a subscription as a gateway keeps it.
-type worldSub struct {
-	channel   string
-	partition uint32
-	filter    nostr.Filter
-	left      bool    // by the world only
-	seats     []*seat // who serves it, two while it moves; by the world only
+// simSubscription is the gateway's state for a subscription.
+type simSubscription struct {
+	channel       string
+	partition     uint32
+	filter        nostr.Filter
+	unsubscribed  bool            // test goroutine only
+	registrations []*registration // two during a move; test goroutine only
 
 	mu      sync.Mutex
-	begun   bool
+	started bool
 	from    position.Cursor // of the first Attached
-	last    position.Cursor // everything up to here has come
-	got     [position.Streams][]position.Position
-	problem string
+	last    position.Cursor // all events up to here have arrived
+	got     [position.NumStreams][]position.Position
+	failure string
 }
 
-// seat is a subscription's handle on one link.
-type seat struct {
-	sub      *worldSub
-	link     *worldLink
+// registration is a subscription's handle on one link.
+type registration struct {
+	sub      *simSubscription
+	link     *simLink
 	handle   uint64
 	resumed  bool
-	after    position.Cursor // where it must continue from
+	after    position.Cursor // the next delivery must come after this
 	attached bool
 	caughtUp bool // a watermark came after Attached
 }
 
-// worldLink is a gateway's stream to a node.
-type worldLink struct {
+// simLink is a gateway's stream to a node.
+type simLink struct {
 	node *node
 	g    *gateway
 	done chan struct{}
 
-	mu    sync.Mutex
-	seats map[uint64]*seat
-	marks map[uint32]position.Cursor
+	mu            sync.Mutex
+	registrations map[uint64]*registration
+	cursors       map[uint32]position.Cursor
 }
 
-func (w *world) newLink() *worldLink {
-	n := w.cell.node(func(cfg *Config, d *Deps) { cfg.WatermarkInterval, d.Bus = time.Millisecond, w.bus })
-	l := &worldLink{
+func (sim *simulation) newLink() *simLink {
+	n := sim.cluster.startNode(func(cfg *Config, d *Deps) { cfg.WatermarkInterval, d.Bus = time.Millisecond, sim.bus })
+	l := &simLink{
 		node: n, g: n.attach(), done: make(chan struct{}),
-		seats: make(map[uint64]*seat), marks: make(map[uint32]position.Cursor),
+		registrations: make(map[uint64]*registration), cursors: make(map[uint32]position.Cursor),
 	}
 	go l.receive()
 	return l
 }
 
-// receive does what the gateway does with items.
-func (l *worldLink) receive() {
+// receive processes items as a gateway would.
+func (l *simLink) receive() {
 	defer close(l.done)
 	for item := range l.g.items {
 		l.mu.Lock()
 		switch it := item.GetItem().(type) {
 		case *fanoutv1.Item_Attached:
-			if s := l.seats[it.Attached.GetHandle()]; s != nil {
+			if s := l.registrations[it.Attached.GetHandle()]; s != nil {
 				s.confirm(position.CursorFromProto(it.Attached.GetFrom(), position.Cursor{}))
 			}
 		case *fanoutv1.Item_Delivery:
@@ -162,19 +159,19 @@ func (l *worldLink) receive() {
 			stream := position.Stream(d.GetStream() - position.Events.Proto())
 			to[stream] = position.FromProto(d.GetPosition())
 			for _, h := range d.GetHandles() {
-				if s := l.seats[h]; s != nil {
+				if s := l.registrations[h]; s != nil {
 					s.deliver(stream, to[stream])
 				}
 			}
 			l.advance(d.GetPartition(), to)
 		case *fanoutv1.Item_Watermark:
 			l.advance(it.Watermark.GetPartition(), position.CursorFromProto(it.Watermark.GetCursor(), position.Cursor{}))
-			for _, s := range l.seats {
+			for _, s := range l.registrations {
 				s.mark(it.Watermark.GetPartition())
 			}
 		case *fanoutv1.Item_Lost:
 			for _, h := range it.Lost.GetHandles() {
-				if s := l.seats[h]; s != nil {
+				if s := l.registrations[h]; s != nil {
 					s.fail("lost: " + it.Lost.GetMessage())
 				}
 			}
@@ -183,49 +180,49 @@ func (l *worldLink) receive() {
 	}
 }
 
-func (l *worldLink) advance(partition uint32, to position.Cursor) {
-	c := l.marks[partition]
+func (l *simLink) advance(partition uint32, to position.Cursor) {
+	c := l.cursors[partition]
 	for i := range c {
 		if to[i].IsAfter(c[i]) {
 			c[i] = to[i]
 		}
 	}
-	l.marks[partition] = c
+	l.cursors[partition] = c
 }
 
-func (s *seat) fail(problem string) {
+func (s *registration) fail(failure string) {
 	s.sub.mu.Lock()
 	defer s.sub.mu.Unlock()
-	if s.sub.problem == "" {
-		s.sub.problem = problem
+	if s.sub.failure == "" {
+		s.sub.failure = failure
 	}
 }
 
-func (s *seat) confirm(from position.Cursor) {
+func (s *registration) confirm(from position.Cursor) {
 	s.sub.mu.Lock()
 	defer s.sub.mu.Unlock()
 	s.attached = true
 	s.after = from
 	if !s.resumed {
-		s.sub.from, s.sub.last, s.sub.begun = from, from, true
+		s.sub.from, s.sub.last, s.sub.started = from, from, true
 	}
 }
 
-func (s *seat) deliver(stream position.Stream, at position.Position) {
+func (s *registration) deliver(stream position.Stream, at position.Position) {
 	s.sub.mu.Lock()
 	defer s.sub.mu.Unlock()
 	if !s.attached || !at.IsAfter(s.after[stream]) {
-		s.sub.problem = fmt.Sprintf("handle %d got %v after %v", s.handle, at, s.after[stream])
+		s.sub.failure = fmt.Sprintf("handle %d got %v after %v", s.handle, at, s.after[stream])
 	}
 	s.after[stream] = at
-	if at.IsAfter(s.sub.last[stream]) { // else the other seat was faster
+	if at.IsAfter(s.sub.last[stream]) { // otherwise the other node delivered it first
 		s.sub.last[stream] = at
 		s.sub.got[stream] = append(s.sub.got[stream], at)
 	}
 }
 
-// mark notes a watermark of a partition.
-func (s *seat) mark(partition uint32) {
+// mark records a watermark for partition.
+func (s *registration) mark(partition uint32) {
 	s.sub.mu.Lock()
 	defer s.sub.mu.Unlock()
 	if s.attached && partition == s.sub.partition {
@@ -233,10 +230,10 @@ func (s *seat) mark(partition uint32) {
 	}
 }
 
-// resumeFrom is the last position that the gateway knows for the seat.
-func (s *seat) resumeFrom() position.Cursor {
+// resumeFrom advances the subscription's resume cursor to the link's position, if it has caught up, and returns the cursor.
+func (s *registration) resumeFrom() position.Cursor {
 	s.link.mu.Lock()
-	mark := s.link.marks[s.sub.partition]
+	mark := s.link.cursors[s.sub.partition]
 	s.link.mu.Unlock()
 	s.sub.mu.Lock()
 	defer s.sub.mu.Unlock()
@@ -250,172 +247,171 @@ func (s *seat) resumeFrom() position.Cursor {
 	return s.sub.last
 }
 
-// publish publishes a few messages while other things happen. Each comes some time after the one
-// before.
-func (w *world) publish() {
+// publish publishes several messages in the background.
+func (sim *simulation) publish() {
 	var messages [][]*event
-	for range rapid.IntRange(1, 8).Draw(w.rt, "messages") {
-		channel := rapid.SampledFrom(worldChannels).Draw(w.rt, "channel")
-		kind := rapid.SampledFrom(worldKinds).Draw(w.rt, "kind")
-		batch := make([]*event, rapid.IntRange(1, 4).Draw(w.rt, "batch"))
+	for range rapid.IntRange(1, 8).Draw(sim.rt, "messages") {
+		channel := rapid.SampledFrom(simChannels).Draw(sim.rt, "channel")
+		kind := rapid.SampledFrom(simKinds).Draw(sim.rt, "kind")
+		batch := make([]*event, rapid.IntRange(1, 4).Draw(sim.rt, "batch"))
 		for i := range batch {
-			batch[i] = w.cell.event(channel, ofCommunity(w.community), ofKind(kind))
+			batch[i] = sim.cluster.event(channel, ofCommunity(sim.community), ofKind(kind))
 		}
 		messages = append(messages, batch)
 	}
-	w.publishing.Go(func() {
+	sim.publishing.Go(func() {
 		for _, batch := range messages {
-			if err := w.cell.tryPublish(batch[0].envelope.GetHeader().GetPartition(), batch...); err != nil {
-				noError(w.cell.t, err)
+			if err := sim.cluster.tryPublish(batch[0].envelope.GetHeader().GetPartition(), batch...); err != nil {
+				noError(sim.cluster.t, err)
 				return
 			}
-			w.mu.Lock()
-			w.published = append(w.published, batch...)
-			w.mu.Unlock()
+			sim.mu.Lock()
+			sim.published = append(sim.published, batch...)
+			sim.mu.Unlock()
 		}
 	})
 }
 
-func (w *world) subscribe() {
-	channel := rapid.SampledFrom(worldChannels).Draw(w.rt, "channel")
-	s := &worldSub{
-		channel: channel, partition: placement.Partition(w.community, channel, testPartitions),
+func (sim *simulation) subscribe() {
+	channel := rapid.SampledFrom(simChannels).Draw(sim.rt, "channel")
+	s := &simSubscription{
+		channel: channel, partition: placement.Partition(sim.community, channel, testPartitions),
 		filter: nostr.Filter{
-			Kinds: rapid.SliceOfNDistinct(rapid.SampledFrom(worldKinds), 0, 2, rapid.ID).Draw(w.rt, "kinds"),
+			Kinds: rapid.SliceOfNDistinct(rapid.SampledFrom(simKinds), 0, 2, rapid.ID).Draw(sim.rt, "kinds"),
 		},
 	}
-	w.subs = append(w.subs, s)
-	w.seat(s, w.links[rapid.IntRange(0, 1).Draw(w.rt, "node")])
+	sim.subs = append(sim.subs, s)
+	sim.register(s, sim.links[rapid.IntRange(0, 1).Draw(sim.rt, "node")])
 }
 
-// seat subscribes on a link, resuming if the subscription has been attached before.
-func (w *world) seat(s *worldSub, l *worldLink) {
-	w.handles++
+// register subscribes on a link, resuming if the subscription has been attached before.
+func (sim *simulation) register(s *simSubscription, l *simLink) {
+	sim.handles++
 	s.mu.Lock()
-	x := &seat{sub: s, link: l, handle: w.handles, resumed: s.begun}
+	reg := &registration{sub: s, link: l, handle: sim.handles, resumed: s.started}
 	last := s.last
 	s.mu.Unlock()
-	s.seats = append(s.seats, x)
-	opts := []subOption{inCommunity(w.community)}
-	if x.resumed {
+	s.registrations = append(s.registrations, reg)
+	opts := []subOption{inCommunity(sim.community)}
+	if reg.resumed {
 		opts = append(opts, resume(last))
 	}
 	l.mu.Lock()
-	l.seats[x.handle] = x
+	l.registrations[reg.handle] = reg
 	l.mu.Unlock()
-	l.g.send(subscribe(x.handle, s.channel, s.filter, opts...))
+	l.g.send(subscribe(reg.handle, s.channel, s.filter, opts...))
 }
 
-// unseat gives a handle up.
-func (w *world) unseat(x *seat, tell bool) {
-	x.link.mu.Lock()
-	delete(x.link.seats, x.handle)
-	x.link.mu.Unlock()
-	x.sub.seats = slices.DeleteFunc(x.sub.seats, func(y *seat) bool { return x == y })
-	if tell {
-		x.link.g.send(unsubscribe(x.handle))
+// unregister removes a registration and, if notify is set, sends Unsubscribe.
+func (sim *simulation) unregister(reg *registration, notify bool) {
+	reg.link.mu.Lock()
+	delete(reg.link.registrations, reg.handle)
+	reg.link.mu.Unlock()
+	reg.sub.registrations = slices.DeleteFunc(reg.sub.registrations, func(y *registration) bool { return reg == y })
+	if notify {
+		reg.link.g.send(unsubscribe(reg.handle))
 	}
 }
 
-// pick returns a subscription that somebody serves.
-func (w *world) pick() *worldSub {
-	var live []*worldSub
-	for _, s := range w.subs {
-		if !s.left {
+// pick returns a random active subscription, or nil if there is none.
+func (sim *simulation) pick() *simSubscription {
+	var live []*simSubscription
+	for _, s := range sim.subs {
+		if !s.unsubscribed {
 			live = append(live, s)
 		}
 	}
 	if len(live) == 0 {
 		return nil
 	}
-	return live[rapid.IntRange(0, len(live)-1).Draw(w.rt, "sub")]
+	return live[rapid.IntRange(0, len(live)-1).Draw(sim.rt, "sub")]
 }
 
-func (w *world) unsubscribe() {
-	if s := w.pick(); s != nil {
-		s.left = true
-		for _, x := range slices.Clone(s.seats) {
-			w.unseat(x, true)
+func (sim *simulation) unsubscribe() {
+	if s := sim.pick(); s != nil {
+		s.unsubscribed = true
+		for _, reg := range slices.Clone(s.registrations) {
+			sim.unregister(reg, true)
 		}
 	}
 }
 
-// move brings a subscription to the other node, before or after leaving the first.
-func (w *world) move() {
-	s := w.pick()
-	if s == nil || len(s.seats) != 1 {
+// move subscribes on the other node, either before or after unsubscribing from the current one.
+func (sim *simulation) move() {
+	s := sim.pick()
+	if s == nil || len(s.registrations) != 1 {
 		return
 	}
-	old := s.seats[0]
+	old := s.registrations[0]
 	old.resumeFrom()
-	to := w.links[0]
+	to := sim.links[0]
 	if old.link == to {
-		to = w.links[1]
+		to = sim.links[1]
 	}
 	s.mu.Lock()
-	begun := s.begun
+	started := s.started
 	s.mu.Unlock()
-	if !begun {
+	if !started {
 		return // not attached yet: the gateway does not move it
 	}
-	if rapid.Bool().Draw(w.rt, "make before break") {
-		w.seat(s, to)
-		w.waitFor("the new seat", func() bool {
+	if rapid.Bool().Draw(sim.rt, "make before break") {
+		sim.register(s, to)
+		sim.waitFor("Attached from the new node", func() bool {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return s.seats[1].attached || s.problem != ""
+			return s.registrations[1].attached || s.failure != ""
 		})
-		w.unseat(old, true)
+		sim.unregister(old, true)
 		return
 	}
-	w.unseat(old, true)
-	w.seat(s, to)
+	sim.unregister(old, true)
+	sim.register(s, to)
 }
 
-// kill ends a node, resumes on the other what it served, and starts a new one.
-func (w *world) kill() {
-	i := rapid.IntRange(0, 1).Draw(w.rt, "node")
-	dead, other := w.links[i], w.links[1-i]
+// kill replaces a node and resumes its subscriptions on one of the running nodes.
+func (sim *simulation) kill() {
+	i := rapid.IntRange(0, 1).Draw(sim.rt, "node")
+	dead, other := sim.links[i], sim.links[1-i]
 	dead.node.kill()
 	<-dead.done
-	w.links[i] = w.newLink()
-	if rapid.Bool().Draw(w.rt, "resume on the new one") {
-		other = w.links[i]
+	sim.links[i] = sim.newLink()
+	if rapid.Bool().Draw(sim.rt, "resume on the new one") {
+		other = sim.links[i]
 	}
-	for _, s := range w.subs {
-		for _, x := range slices.Clone(s.seats) {
-			if x.link == dead {
-				x.resumeFrom()
-				w.unseat(x, false)
-				w.seat(s, other)
+	for _, s := range sim.subs {
+		for _, reg := range slices.Clone(s.registrations) {
+			if reg.link == dead {
+				reg.resumeFrom()
+				sim.unregister(reg, false)
+				sim.register(s, other)
 			}
 		}
 	}
 }
 
-// settle waits until everybody has what is owed.
-func (w *world) settle() {
-	w.publishing.Wait()
-	for _, s := range w.subs {
-		if s.left {
+// waitDelivered waits until every active subscription has received its expected events.
+func (sim *simulation) waitDelivered() {
+	sim.publishing.Wait()
+	for _, s := range sim.subs {
+		if s.unsubscribed {
 			continue
 		}
-		w.waitFor("Attached", func() bool {
+		sim.waitFor("Attached", func() bool {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return s.begun || s.problem != ""
+			return s.started || s.failure != ""
 		})
-		w.waitFor("deliveries", func() bool {
-			want := w.owed(s)
+		sim.waitFor("deliveries", func() bool {
+			want := sim.expected(s)
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return s.problem != "" || (len(s.got[0]) >= len(want[0]) && len(s.got[1]) >= len(want[1]))
+			return s.failure != "" || (len(s.got[0]) >= len(want[0]) && len(s.got[1]) >= len(want[1]))
 		})
 	}
 }
 
-func (w *world) waitFor(what string, done func() bool) {
-	deadline := time.NewTimer(patience)
+func (sim *simulation) waitFor(what string, done func() bool) {
+	deadline := time.NewTimer(waitTimeout)
 	defer deadline.Stop()
 	tick := time.NewTicker(200 * time.Microsecond)
 	defer tick.Stop()
@@ -423,20 +419,20 @@ func (w *world) waitFor(what string, done func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline.C:
-			w.check()
-			w.rt.Fatalf("waited in vain for %s", what)
+			sim.check()
+			sim.rt.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// owed is what a subscription must get: what matches and was published after its first Attached.
-func (w *world) owed(s *worldSub) (want [position.Streams][]position.Position) {
+// expected returns the positions of the matching events published after s was first attached.
+func (sim *simulation) expected(s *simSubscription) (want [position.NumStreams][]position.Position) {
 	s.mu.Lock()
 	from := s.from
 	s.mu.Unlock()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, e := range w.published {
+	sim.mu.Lock()
+	defer sim.mu.Unlock()
+	for _, e := range sim.published {
 		if e.envelope.GetHeader().GetChannel() == s.channel && s.filter.Match(e.Event) && e.at.IsAfter(from[e.stream]) {
 			want[e.stream] = append(want[e.stream], e.at)
 		}
@@ -447,27 +443,27 @@ func (w *world) owed(s *worldSub) (want [position.Streams][]position.Position) {
 	return want
 }
 
-func (w *world) check() {
-	for _, s := range w.subs {
-		want := w.owed(s)
+func (sim *simulation) check() {
+	for _, s := range sim.subs {
+		want := sim.expected(s)
 		s.mu.Lock()
-		got, begun, problem := s.got, s.begun, s.problem
+		got, started, failure := s.got, s.started, s.failure
 		s.mu.Unlock()
-		require.Empty(w.rt, problem)
+		require.Empty(sim.rt, failure)
 		for stream := range want {
-			if s.left { // before the end
+			if s.unsubscribed { // any prefix is acceptable
 				want[stream] = want[stream][:min(len(want[stream]), len(got[stream]))]
 			}
-			if begun {
-				require.True(w.rt, slices.Equal(want[stream], got[stream]), "want %v\ngot %v", want[stream], got[stream])
+			if started {
+				require.True(sim.rt, slices.Equal(want[stream], got[stream]), "want %v\ngot %v", want[stream], got[stream])
 			}
 		}
 	}
 }
 
-func (w *world) end() {
-	w.publishing.Wait()
-	for _, l := range w.links {
+func (sim *simulation) stop() {
+	sim.publishing.Wait()
+	for _, l := range sim.links {
 		if l != nil {
 			l.node.kill()
 			<-l.done

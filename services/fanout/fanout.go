@@ -21,27 +21,26 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/partition"
 )
 
-// Bus is what fan-out needs of the bus; *bus.Bus satisfies it.
+// Bus is the subset of *bus.Bus that the service uses.
 type Bus interface {
 	partition.Bus
-	// Ping returns nil when the server has answered, an error when it cannot or ctx ends first.
+	// Ping makes a round trip to the NATS server.
 	Ping(ctx context.Context) error
 }
 
-// Search is what fan-out asks of search; NewSearch makes one over replicas.
+// Search is the subset of the search API that the service uses. See NewSearch.
 type Search interface {
 	access.Checker
 	partition.Journal
 }
 
-// Deps are what fan-out is given.
+// Deps holds the service's dependencies.
 type Deps struct {
-	// Bus is connected, or connects by itself. The service does not close it.
+	// Bus must reconnect automatically. The service does not close it.
 	Bus Bus
-	// Search decides who may read, and has what the stream has lost.
+	// Search serves access checks and journal reads.
 	Search Search
-	// Draining, when closed, makes the node leave: it is what the process knows before Drain is
-	// called. May be nil.
+	// Draining starts a drain when it is closed, ahead of the call to Drain. It may be nil.
 	Draining <-chan struct{}
 	// Log, Meter and Tracer may be nil.
 	Log    *slog.Logger
@@ -49,10 +48,10 @@ type Deps struct {
 	Tracer trace.Tracer
 }
 
-// complete replaces what is nil and may be.
-func (d Deps) complete() (Deps, error) {
+// withDefaults checks the required dependencies and fills in the optional ones.
+func (d Deps) withDefaults() (Deps, error) {
 	if d.Bus == nil || d.Search == nil {
-		return d, errors.New("fan-out needs a bus and search")
+		return d, errors.New("create fanout service: Bus and Search are required")
 	}
 	if d.Log == nil {
 		d.Log = slog.New(slog.DiscardHandler)
@@ -66,13 +65,11 @@ func (d Deps) complete() (Deps, error) {
 	return d, nil
 }
 
-// Service is a fan-out node. Register it with a gRPC server, and run it for as long as that server.
+// Service is a fan-out node.
 //
 //	[new] ──Run──▶ [serving] ──Drain, Deps.Draining──▶ [draining] ──Run's ctx──▶ [stopped]
 //
-// Attach answers Unavailable unless serving. In draining, new subscriptions are refused while
-// gateways move elsewhere; when all have, or after the grace, the queues are flushed and the
-// streams end.
+// Attach fails with Unavailable unless the node is serving. A draining node rejects new subscriptions but keeps serving existing ones while gateways move them. Once they have all moved or the grace period ends, it flushes the queues and closes the streams.
 type Service struct {
 	fanoutv1.UnimplementedFanoutServiceServer
 
@@ -81,37 +78,36 @@ type Service struct {
 	bus        Bus
 	draining   <-chan struct{}
 	partitions []*partition.Partition
-	links      links
+	links      linkSet
 }
 
-// New makes the service. It opens nothing.
+// New validates cfg and creates a Service. It performs no I/O.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure fanout: %w", err)
 	}
-	deps, err := deps.complete()
+	deps, err := deps.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	m, err := partition.NewMetrics(deps.Meter)
 	if err != nil {
-		return nil, fmt.Errorf("make metrics: %w", err)
+		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	shared := partition.Deps{
 		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search,
-		Journal: deps.Search,
-		Metrics: m, Replays: make(chan struct{}, cfg.MaxReplays),
+		Journal: deps.Search, Metrics: m, ReplaySlots: make(chan struct{}, cfg.MaxReplays),
 	}
 	s := &Service{
 		cfg: cfg, log: deps.Log, bus: deps.Bus, draining: deps.Draining,
 		partitions: make([]*partition.Partition, cfg.Partitions),
-		links:      newLinks(),
+		links:      newLinkSet(),
 	}
 	for n := range s.partitions {
 		s.partitions[n] = partition.New(uint32(n), cfg.partition(), shared)
 	}
-	if err := s.observe(deps.Meter); err != nil {
-		return nil, fmt.Errorf("make metrics: %w", err)
+	if err := s.registerGauges(deps.Meter); err != nil {
+		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	return s, nil
 }
@@ -119,19 +115,18 @@ func New(cfg Config, deps Deps) (*Service, error) {
 // Register adds the service to a gRPC server.
 func (s *Service) Register(r grpc.ServiceRegistrar) { fanoutv1.RegisterFanoutServiceServer(r, s) }
 
-// Run serves until ctx is done. It is ready at once: while the bus is away subscriptions wait for
-// it.
+// Run serves until ctx is done. It calls ready immediately, even if NATS is unavailable.
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	var running sync.WaitGroup
 	for _, p := range s.partitions {
 		running.Go(func() { p.Run(ctx) })
 	}
-	running.Go(func() { s.listen(ctx) })
+	running.Go(func() { s.monitorBus(ctx) })
 	s.links.serve()
 	ready()
 	select {
-	case <-s.draining: // never, when there is none
-		s.leave(ctx)
+	case <-s.draining:
+		s.drain(ctx)
 		<-ctx.Done()
 	case <-ctx.Done():
 	}
@@ -141,31 +136,30 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// Drain makes the node leave and returns when every stream has ended, or with ctx's error.
+// Drain drains the node and blocks until every stream has ended or ctx is done.
 func (s *Service) Drain(ctx context.Context) error {
-	s.leave(ctx)
+	s.drain(ctx)
 	select {
-	case <-s.links.emptied():
+	case <-s.links.done():
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("flush gateways' queues: %w", ctx.Err())
+		return fmt.Errorf("flush gateway queues: %w", ctx.Err())
 	}
 }
 
-// drainPoll is how often leave looks whether everybody has moved.
-const drainPoll = 20 * time.Millisecond
+// drainPollInterval is how often a draining node checks for remaining subscriptions.
+const drainPollInterval = 20 * time.Millisecond
 
-// leave refuses new subscriptions, gives gateways the grace to move, and closes what is left. It
-// may be called more than once.
-func (s *Service) leave(ctx context.Context) {
-	if s.links.drain() {
+// drain rejects new subscriptions, waits up to the grace period for gateways to move the existing ones, and closes all links. It may be called more than once.
+func (s *Service) drain(ctx context.Context) {
+	if s.links.startDrain() {
 		s.log.LogAttrs(ctx, slog.LevelInfo, "draining", slog.Int("gateways", len(s.links.all())))
 	}
 	grace := time.NewTimer(s.cfg.DrainGrace)
 	defer grace.Stop()
-	poll := time.NewTicker(drainPoll)
+	poll := time.NewTicker(drainPollInterval)
 	defer poll.Stop()
-	for s.links.subscribed() {
+	for s.links.hasSubscriptions() {
 		select {
 		case <-poll.C:
 			continue
@@ -174,42 +168,42 @@ func (s *Service) leave(ctx context.Context) {
 		}
 		break
 	}
-	s.links.end()
+	s.links.closeAll()
 }
 
-// links are the attached gateways.
-type links struct {
-	mu       sync.Mutex
-	state    linkState
-	open     map[*deliver.Link]struct{}
-	away     bool // the bus is, as far as gateways have been told
-	handlers sync.WaitGroup
-	empty    chan struct{} // closed when state is ended and open is empty
-	killed   chan struct{} // closed when streams must end, flushed or not
+// linkSet is the set of attached gateways. It is safe for concurrent use. Lock order: mu, then a Link's mutex.
+type linkSet struct {
+	mu             sync.Mutex
+	state          linkState
+	open           map[*deliver.Link]struct{}
+	busUnavailable bool // the last status sent to gateways
+	handlers       sync.WaitGroup
+	empty          chan struct{} // closed when state is closed and open is empty
+	killed         chan struct{} // closed to end all streams without flushing
 }
 
-// linkState says what is accepted; it only goes up.
+// linkState is the lifecycle state of a linkSet. It never decreases.
 type linkState int
 
 const (
 	notServing linkState = iota
-	serving              // streams and subscriptions
-	draining             // subscriptions are refused, streams too
-	ended                // every link is closed
+	serving              // accepting streams and subscriptions
+	draining             // rejecting new streams and subscriptions
+	closed               // every link is closed
 )
 
-func newLinks() links {
-	return links{open: make(map[*deliver.Link]struct{}), empty: make(chan struct{}), killed: make(chan struct{})}
+func newLinkSet() linkSet {
+	return linkSet{open: make(map[*deliver.Link]struct{}), empty: make(chan struct{}), killed: make(chan struct{})}
 }
 
-func (ls *links) serve() {
+func (ls *linkSet) serve() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	ls.state = max(ls.state, serving)
 }
 
-// add takes a new stream's link in, unless none is accepted. The caller calls remove.
-func (ls *links) add(l *deliver.Link) bool {
+// add adds l to the set, or returns false if the node is not serving. After a successful add, the caller must call remove.
+func (ls *linkSet) add(l *deliver.Link) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	if ls.state != serving {
@@ -217,24 +211,23 @@ func (ls *links) add(l *deliver.Link) bool {
 	}
 	ls.open[l] = struct{}{}
 	ls.handlers.Add(1)
-	l.Bus(ls.away)
+	l.BusStatus(ls.busUnavailable)
 	return true
 }
 
-// bus tells every gateway whether the node reaches the bus, which also tells them that the node
-// lives; it reports whether that is news.
-func (ls *links) bus(away bool) bool {
+// broadcastBusStatus sends the NATS status to every gateway and reports whether it changed. An unchanged status is still sent because it serves as the node's heartbeat.
+func (ls *linkSet) broadcastBusStatus(unavailable bool) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for l := range ls.open {
-		l.Bus(away)
+		l.BusStatus(unavailable)
 	}
-	news := ls.away != away
-	ls.away = away
-	return news
+	changed := ls.busUnavailable != unavailable
+	ls.busUnavailable = unavailable
+	return changed
 }
 
-func (ls *links) remove(l *deliver.Link) {
+func (ls *linkSet) remove(l *deliver.Link) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	delete(ls.open, l)
@@ -242,8 +235,8 @@ func (ls *links) remove(l *deliver.Link) {
 	ls.checkEmptyLocked()
 }
 
-func (ls *links) checkEmptyLocked() {
-	if ls.state == ended && len(ls.open) == 0 {
+func (ls *linkSet) checkEmptyLocked() {
+	if ls.state == closed && len(ls.open) == 0 {
 		select {
 		case <-ls.empty:
 		default:
@@ -252,15 +245,15 @@ func (ls *links) checkEmptyLocked() {
 	}
 }
 
-// accepts reports whether new subscriptions are taken.
-func (ls *links) accepts() bool {
+// isServing reports whether new subscriptions are accepted.
+func (ls *linkSet) isServing() bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return ls.state == serving
 }
 
-// drain refuses what is new from now on; false if that has been so before.
-func (ls *links) drain() bool {
+// startDrain enters the draining state. It returns false if draining had already started.
+func (ls *linkSet) startDrain() bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	if ls.state >= draining {
@@ -270,25 +263,25 @@ func (ls *links) drain() bool {
 	return true
 }
 
-// end closes every link: what is queued is still sent.
-func (ls *links) end() {
+// closeAll closes every link. Queued items are still sent.
+func (ls *linkSet) closeAll() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	ls.state = ended
+	ls.state = closed
 	for l := range ls.open {
 		l.Close()
 	}
 	ls.checkEmptyLocked()
 }
 
-// kill ends every stream at once. Called once.
-func (ls *links) kill() {
-	ls.end()
+// kill ends every stream without flushing. It must be called only once.
+func (ls *linkSet) kill() {
+	ls.closeAll()
 	close(ls.killed)
 }
 
-// subscribed reports whether any gateway still has a handle here.
-func (ls *links) subscribed() bool {
+// hasSubscriptions reports whether any gateway has a subscription.
+func (ls *linkSet) hasSubscriptions() bool {
 	for _, l := range ls.all() {
 		if l.Handles() > 0 {
 			return true
@@ -297,7 +290,7 @@ func (ls *links) subscribed() bool {
 	return false
 }
 
-func (ls *links) all() []*deliver.Link {
+func (ls *linkSet) all() []*deliver.Link {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	out := make([]*deliver.Link, 0, len(ls.open))
@@ -307,8 +300,8 @@ func (ls *links) all() []*deliver.Link {
 	return out
 }
 
-// emptied returns a channel that is closed when the last stream has ended after end.
-func (ls *links) emptied() <-chan struct{} { return ls.empty }
+// done returns a channel that is closed once closeAll has been called and all streams have ended.
+func (ls *linkSet) done() <-chan struct{} { return ls.empty }
 
-// wait waits for the handlers of all streams, and for their receivers.
-func (ls *links) wait() { ls.handlers.Wait() }
+// wait blocks until every stream's goroutines have exited.
+func (ls *linkSet) wait() { ls.handlers.Wait() }

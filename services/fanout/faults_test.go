@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// gatedBus lets replays wait at a gate.
+// gatedBus blocks replays until gate is closed.
 type gatedBus struct {
 	*bus.Bus
 	gate    chan struct{}
@@ -52,31 +52,31 @@ func (b *gatedBus) Replay(
 	return b.Bus.Replay(ctx, stream, subject, from, to, handle, opts...)
 }
 
-func TestAStalledGatewayDelaysNobody(t *testing.T) {
+func TestDelivery_StalledGatewayDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	n := c.node(func(cfg *Config, _ *Deps) { cfg.QueueSize = 256 << 10 })
+	c := newCluster(t)
+	n := c.startNode(func(cfg *Config, _ *Deps) { cfg.QueueSize = 256 << 10 })
 	stalled, g := n.attachStalled(), n.attach()
 	stalled.send(subscribe(1, "hive", chats), subscribe(2, "hive", reactions))
-	// Until the stalled one has been attached nothing is owed to it: wait for that without reading.
-	require.Eventually(t, func() bool { return n.subscriptions() == 2 }, patience, time.Millisecond,
-		"no other sign than the count")
+	// Wait for the subscriptions without reading from the stalled stream.
+	require.Eventually(t, func() bool { return n.subscriptions() == 2 }, waitTimeout, time.Millisecond,
+		"subscriptions were not registered")
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
+	g.requireAttached(1)
 
-	// More than all the buffers of gRPC in between.
+	// Publish enough to fill gRPC's buffers and the queue.
 	var events []*event
 	for range 100 {
 		e := c.event("hive", content(string(make([]byte, 20<<10))))
 		c.publish(e)
-		g.delivered(e, 1)
+		g.requireDelivery(e, 1)
 		events = append(events, e)
 	}
 
-	// What it finds when it reads again is everything up to a point, then Lost.
+	// When the gateway reads again, it receives a prefix of the events followed by Lost.
 	go stalled.collect()
-	stalled.attached(1)
-	stalled.attached(2)
+	stalled.requireAttached(1)
+	stalled.requireAttached(2)
 	got := 0
 	for {
 		item := stalled.next()
@@ -91,11 +91,11 @@ func TestAStalledGatewayDelaysNobody(t *testing.T) {
 	require.Less(t, got, len(events))
 	for rest := events[got:]; len(rest) > 0; {
 		stalled.send(subscribe(uint64(100+got), "hive", chats, resume(c.cursorAfter(events[got-1]))))
-		stalled.attached(uint64(100 + got))
+		stalled.requireAttached(uint64(100 + got))
 		for len(rest) > 0 {
 			item := stalled.next()
 			if item.GetLost() != nil {
-				break // too fast again: from where it has come to
+				break // the queue overflowed again; resume from here
 			}
 			require.Equal(t, rest[0].at, position.FromProto(item.GetDelivery().GetPosition()))
 			rest = rest[1:]
@@ -104,7 +104,7 @@ func TestAStalledGatewayDelaysNobody(t *testing.T) {
 	}
 	reaction := c.event("hive", ofKind(nostr.KindReaction))
 	c.publish(reaction)
-	stalled.delivered(reaction, 2)
+	stalled.requireDelivery(reaction, 2)
 }
 
 func (n *node) subscriptions() (total int) {
@@ -114,7 +114,7 @@ func (n *node) subscriptions() (total int) {
 	return total
 }
 
-func (n *node) open() (total int) {
+func (n *node) openPartitions() (total int) {
 	for _, p := range n.service.partitions {
 		if p.Stats().Open {
 			total++
@@ -123,43 +123,42 @@ func (n *node) open() (total int) {
 	return total
 }
 
-func TestAStreamThatEndsLeavesNothing(t *testing.T) {
+func TestAttach_ReleasesStateOnDisconnect(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	n := c.node(func(cfg *Config, _ *Deps) { cfg.IdleGrace = time.Millisecond })
+	c := newCluster(t)
+	n := c.startNode(func(cfg *Config, _ *Deps) { cfg.IdleGrace = time.Millisecond })
 	g := n.attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
+	g.requireAttached(1)
 	g.send(subscribe(2, "", chats))
-	g.attached(2)
-	require.Positive(t, n.open())
+	g.requireAttached(2)
+	require.Positive(t, n.openPartitions())
 	g.cancel()
 	require.Eventually(t, func() bool {
-		return n.subscriptions() == 0 && n.open() == 0 && len(n.service.links.all()) == 0
-	},
-		patience, time.Millisecond, "nobody is told")
+		return n.subscriptions() == 0 && n.openPartitions() == 0 && len(n.service.links.all()) == 0
+	}, waitTimeout, time.Millisecond, "node did not release the stream's state")
 
 	g = n.attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
+	g.requireAttached(1)
 	e := c.event("hive")
 	c.publish(e)
-	g.delivered(e, 1)
+	g.requireDelivery(e, 1)
 }
 
-func TestTheBusComesBack(t *testing.T) {
+func TestDelivery_SurvivesNATSRestart(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	n := c.node()
+	c := newCluster(t)
+	n := c.startNode()
 	g := n.attach()
 	g.send(subscribe(1, "hive", nostr.Filter{}))
-	g.attached(1)
+	g.requireAttached(1)
 	before := c.event("hive")
 	c.publish(before)
-	g.delivered(before, 1)
+	g.requireDelivery(before, 1)
 
 	c.server.Stop(t)
-	g.send(subscribe(2, "wax", nostr.Filter{})) // may wait for the bus, if its partition is another one
+	g.send(subscribe(2, "wax", nostr.Filter{})) // waits for NATS unless it shares a partition with "hive"
 	c.server.Restart(t)
 	c.reconnect()
 	after := c.event("hive")
@@ -174,83 +173,83 @@ func TestTheBusComesBack(t *testing.T) {
 		}
 		seen++
 	}
-	// The ephemeral stream is another one now, and nobody minds.
+	// The restart recreated the ephemeral stream, which must not affect the subscription.
 	typed := c.event("hive", ofKind(20001))
 	c.publish(typed)
-	require.Equal(t, typed.at, position.FromProto(g.delivered(typed, 1).GetPosition()))
+	require.Equal(t, typed.at, position.FromProto(g.requireDelivery(typed, 1).GetPosition()))
 }
 
-// reconnect waits until the streams can be used, and makes those that were lost.
-func (c *cell) reconnect() {
+// reconnect waits for the NATS connection and recreates any lost streams.
+func (c *cluster) reconnect() {
 	c.t.Helper()
 	require.Eventually(c.t, func() bool {
 		return c.bus.EnsureStreams(c.t.Context(),
 			bus.StreamOptions{EventsMaxBytes: 64 << 20, EphemeralMaxBytes: 16 << 20}) == nil
-	}, patience, 10*time.Millisecond, "the connection is made anew in its own time")
+	}, waitTimeout, 10*time.Millisecond, "did not reconnect to NATS")
 }
 
-func TestABusThatStaysAwayIsSaid(t *testing.T) {
+func TestAttach_TimesOutWithoutNATS(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
+	c := newCluster(t)
 	c.server.Stop(t)
-	g := c.node(func(cfg *Config, _ *Deps) { cfg.OpenTimeout = 50 * time.Millisecond }).attach()
+	g := c.startNode(func(cfg *Config, _ *Deps) { cfg.OpenTimeout = 50 * time.Millisecond }).attach()
 	g.send(subscribe(1, "hive", chats))
-	g.lost(fault.Overloaded, 1)
+	g.requireLost(fault.Overloaded, 1)
 }
 
-func TestALostStreamIsSaid(t *testing.T) {
+func TestDelivery_ReportsLostStream(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	n := c.node()
+	c := newCluster(t)
+	n := c.startNode()
 	g := n.attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
+	g.requireAttached(1)
 	e := c.event("hive")
 	c.publish(e)
-	g.delivered(e, 1)
+	g.requireDelivery(e, 1)
 	c.server.RestartEmpty(t)
 	c.reconnect()
-	g.lost(fault.Overloaded, 1)
+	g.requireLost(fault.Overloaded, 1)
 	g.send(subscribe(2, "hive", chats, resume(position.Cursor{position.Events: e.at})))
-	g.attached(2)
-	g.lost(fault.NotFound, 2)
+	g.requireAttached(2)
+	g.requireLost(fault.NotFound, 2)
 	g.send(subscribe(3, "hive", chats))
-	g.attached(3)
+	g.requireAttached(3)
 	e = c.event("hive")
 	c.publish(e)
-	g.delivered(e, 3)
+	g.requireDelivery(e, 3)
 }
 
-func TestDrainFlushesAndEnds(t *testing.T) {
+func TestDrain_ServesUntilUnsubscribed(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	n := c.node(func(cfg *Config, _ *Deps) { cfg.DrainGrace = time.Hour })
+	c := newCluster(t)
+	n := c.startNode(func(cfg *Config, _ *Deps) { cfg.DrainGrace = time.Hour })
 	g, idle := n.attach(), n.attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
+	g.requireAttached(1)
 	drained := make(chan error, 1)
 	go func() { drained <- n.service.Drain(t.Context()) }()
-	require.Eventually(t, func() bool { return !n.service.links.accepts() }, patience, time.Millisecond,
-		"Drain returns only at its end")
+	require.Eventually(t, func() bool { return !n.service.links.isServing() }, waitTimeout, time.Millisecond,
+		"node did not start draining")
 	g.send(subscribe(2, "hive", chats))
-	g.lost(fault.Overloaded, 2)
+	g.requireLost(fault.Overloaded, 2)
 	e := c.event("hive")
 	c.publish(e)
-	g.delivered(e, 1) // served until it has moved
+	g.requireDelivery(e, 1) // existing subscriptions are still served
 	g.send(unsubscribe(1))
-	require.NoError(t, g.ended())
-	require.NoError(t, idle.ended())
+	require.NoError(t, g.waitClosed())
+	require.NoError(t, idle.waitClosed())
 	require.NoError(t, <-drained)
-	require.Equal(t, fault.Overloaded, fault.ReasonOf(n.attach().ended()))
+	require.Equal(t, fault.Overloaded, fault.ReasonOf(n.attach().waitClosed()))
 }
 
-func TestDrainingChannel(t *testing.T) {
+func TestDrain_StartsOnSignal(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
+	c := newCluster(t)
 	draining := make(chan struct{})
-	g := c.node(func(_ *Config, d *Deps) { d.Draining = draining }).attach()
+	g := c.startNode(func(_ *Config, d *Deps) { d.Draining = draining }).attach()
 	g.send(subscribe(1, "hive", chats))
-	g.attached(1)
+	g.requireAttached(1)
 	close(draining)
-	require.NoError(t, g.ended(), "the grace is 0 here")
+	require.NoError(t, g.waitClosed(), "stream must end cleanly")
 }

@@ -33,8 +33,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const (
 	community      = 1
 	testPartitions = 4
-	patience       = 20 * time.Second // for what must come
-	silence        = 150 * time.Millisecond
+	waitTimeout    = 20 * time.Second
+	quietPeriod    = 150 * time.Millisecond
 )
 
 var (
@@ -42,30 +42,30 @@ var (
 	bob   = nostr.PubKey{0xb0}
 )
 
-// cell is a NATS server, a directory of who may read what, and nodes.
-type cell struct {
-	t         testing.TB
-	server    *bustest.Server
-	bus       *bus.Bus
-	directory *directory
-	memory    *rpc.Memory
+// cluster runs fan-out nodes against a real NATS server and a fake search service.
+type cluster struct {
+	t      testing.TB
+	server *bustest.Server
+	bus    *bus.Bus
+	search *fakeSearch
+	memory *rpc.Memory
 
 	mu    sync.Mutex
 	nodes int
 	ids   uint64
 }
 
-func newCell(tb testing.TB, opts ...bustest.Option) *cell {
+func newCluster(tb testing.TB, opts ...bustest.Option) *cluster {
 	tb.Helper()
 	server := bustest.New(tb, opts...)
 	b := server.Connect(tb)
 	bustest.EnsureStreams(tb, b)
-	return &cell{t: tb, server: server, bus: b, directory: newDirectory(), memory: rpc.NewMemory()}
+	return &cluster{t: tb, server: server, bus: b, search: newFakeSearch(), memory: rpc.NewMemory()}
 }
 
-// node is a running fan-out node behind real gRPC in memory.
+// node is a running fan-out node, served over in-memory gRPC.
 type node struct {
-	cell    *cell
+	cluster *cluster
 	service *Service
 	conn    *grpc.ClientConn
 	cancel  context.CancelFunc
@@ -74,8 +74,8 @@ type node struct {
 
 type nodeOption func(*Config, *Deps)
 
-// node starts a node with short timers.
-func (c *cell) node(opts ...nodeOption) *node {
+// startNode starts a node with short timers.
+func (c *cluster) startNode(opts ...nodeOption) *node {
 	c.t.Helper()
 	c.mu.Lock()
 	c.nodes++
@@ -83,7 +83,7 @@ func (c *cell) node(opts ...nodeOption) *node {
 	c.mu.Unlock()
 	cfg := DefaultConfig()
 	cfg.Partitions, cfg.WatermarkInterval, cfg.DrainGrace = testPartitions, 20*time.Millisecond, 0
-	deps := Deps{Bus: c.bus, Search: c.directory, Log: slog.New(slog.DiscardHandler)}
+	deps := Deps{Bus: c.bus, Search: c.search, Log: slog.New(slog.DiscardHandler)}
 	for _, opt := range opts {
 		opt(&cfg, &deps)
 	}
@@ -92,7 +92,7 @@ func (c *cell) node(opts ...nodeOption) *node {
 	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: c.memory}, MemoryName: name})
 	server.Register(service.Register)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
-	n := &node{cell: c, service: service, cancel: cancel, stopped: make(chan struct{})}
+	n := &node{cluster: c, service: service, cancel: cancel, stopped: make(chan struct{})}
 	var running sync.WaitGroup
 	var ready sync.WaitGroup
 	ready.Add(2)
@@ -106,7 +106,7 @@ func (c *cell) node(opts ...nodeOption) *node {
 	return n
 }
 
-// noError is require.NoError for goroutines that are not the test's.
+// noError is like require.NoError but is safe to call from any goroutine.
 func noError(tb testing.TB, err error) {
 	tb.Helper()
 	if err != nil {
@@ -114,7 +114,7 @@ func noError(tb testing.TB, err error) {
 	}
 }
 
-// kill ends the node at once; twice is once.
+// kill stops the node without draining. It is idempotent.
 func (n *node) kill() {
 	n.cancel()
 	<-n.stopped
@@ -123,31 +123,31 @@ func (n *node) kill() {
 
 // gateway is one Attach stream.
 type gateway struct {
-	t      testing.TB
-	stream grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
-	items  chan *fanoutv1.Item // but of those about the bus
-	away   chan bool           // what those say
-	err    error               // set when items is closed
-	cancel context.CancelFunc
+	t              testing.TB
+	stream         grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
+	items          chan *fanoutv1.Item // all items except Bus
+	busUnavailable chan bool           // values from Bus items
+	err            error               // set when items is closed
+	cancel         context.CancelFunc
 }
 
-// attach opens a stream whose items are collected as they come.
+// attach opens a stream and collects its items in the background.
 func (n *node) attach() *gateway {
 	g := n.attachStalled()
 	go g.collect()
 	return g
 }
 
-// attachStalled opens a stream that nobody reads.
+// attachStalled opens a stream without reading from it.
 func (n *node) attachStalled() *gateway {
-	t := n.cell.t
+	t := n.cluster.t
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	stream, err := fanoutv1.NewFanoutServiceClient(n.conn).Attach(ctx)
 	require.NoError(t, err)
 	t.Cleanup(cancel)
 	return &gateway{
-		t: t, stream: stream, items: make(chan *fanoutv1.Item, 1<<16), away: make(chan bool, 1<<10), cancel: cancel,
+		t: t, stream: stream, items: make(chan *fanoutv1.Item, 1<<16), busUnavailable: make(chan bool, 1<<10), cancel: cancel,
 	}
 }
 
@@ -162,8 +162,8 @@ func (g *gateway) collect() {
 		for _, item := range resp.GetItems() {
 			if item.GetBus() != nil {
 				select {
-				case g.away <- item.GetBus().GetUnavailable():
-				default: // nobody listens
+				case g.busUnavailable <- item.GetBus().GetUnavailable():
+				default: // most tests never read this channel
 				}
 				continue
 			}
@@ -214,7 +214,7 @@ func unsubscribe(handle uint64) *fanoutv1.Command {
 // next returns the next item that is not a watermark.
 func (g *gateway) next() *fanoutv1.Item {
 	g.t.Helper()
-	timeout := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		select {
 		case item, ok := <-g.items:
@@ -223,15 +223,15 @@ func (g *gateway) next() *fanoutv1.Item {
 				return item
 			}
 		case <-timeout:
-			require.FailNow(g.t, "nothing came")
+			require.FailNow(g.t, "timed out waiting for an item")
 		}
 	}
 }
 
-// silent requires that nothing but watermarks comes for a while.
-func (g *gateway) silent() {
+// requireQuiet asserts that only watermarks arrive during quietPeriod.
+func (g *gateway) requireQuiet() {
 	g.t.Helper()
-	timeout := time.After(silence)
+	timeout := time.After(quietPeriod)
 	for {
 		select {
 		case item, ok := <-g.items:
@@ -243,8 +243,8 @@ func (g *gateway) silent() {
 	}
 }
 
-// attached returns where the handle is served from.
-func (g *gateway) attached(handle uint64) position.Cursor {
+// requireAttached asserts that the next item acknowledges handle and returns its starting cursor.
+func (g *gateway) requireAttached(handle uint64) position.Cursor {
 	g.t.Helper()
 	item := g.next()
 	require.NotNil(g.t, item.GetAttached(), "unexpected %v", item)
@@ -252,7 +252,7 @@ func (g *gateway) attached(handle uint64) position.Cursor {
 	return position.CursorFromProto(item.GetAttached().GetFrom(), position.Cursor{})
 }
 
-func (g *gateway) lost(reason commonv1.Reason, handles ...uint64) {
+func (g *gateway) requireLost(reason commonv1.Reason, handles ...uint64) {
 	g.t.Helper()
 	item := g.next()
 	require.NotNil(g.t, item.GetLost(), "unexpected %v", item)
@@ -260,8 +260,8 @@ func (g *gateway) lost(reason commonv1.Reason, handles ...uint64) {
 	require.ElementsMatch(g.t, handles, item.GetLost().GetHandles())
 }
 
-// delivered requires the event next, for these handles.
-func (g *gateway) delivered(e *event, handles ...uint64) *fanoutv1.Delivery {
+// requireDelivery asserts that the next item delivers e to exactly the given handles.
+func (g *gateway) requireDelivery(e *event, handles ...uint64) *fanoutv1.Delivery {
 	g.t.Helper()
 	item := g.next()
 	d := item.GetDelivery()
@@ -272,7 +272,7 @@ func (g *gateway) delivered(e *event, handles ...uint64) *fanoutv1.Delivery {
 	return d
 }
 
-// event is a fan-out's view of an event: not signed, because ingest has verified it.
+// event is a test event with its envelope. It is unsigned because fan-out does not verify signatures.
 type event struct {
 	*nostr.Event
 	envelope *commonv1.Envelope
@@ -298,8 +298,7 @@ func versions(community, channel uint64) eventOption {
 	}
 }
 
-// judged sets when ingest looked who may do what.
-func judged(at int64) eventOption {
+func authorizedAt(at int64) eventOption {
 	return func(e *event) { e.envelope.Header.AuthorizedAt = at }
 }
 
@@ -311,8 +310,8 @@ func ofCommunity(id int64) eventOption {
 	return func(e *event) { e.envelope.Header.Community = id }
 }
 
-// event makes an event of a channel, "" for global. Its partition is the topic's.
-func (c *cell) event(channel string, opts ...eventOption) *event {
+// event builds an event in channel, or on the global topic if channel is empty.
+func (c *cluster) event(channel string, opts ...eventOption) *event {
 	c.mu.Lock()
 	c.ids++
 	id := c.ids
@@ -333,19 +332,19 @@ func (c *cell) event(channel string, opts ...eventOption) *event {
 	return e
 }
 
-// publish publishes events of one partition and stream in one message.
-func (c *cell) publish(events ...*event) {
+// publish publishes events as one message. They must share a partition and stream.
+func (c *cluster) publish(events ...*event) {
 	c.t.Helper()
 	c.publishAt(events[0].envelope.GetHeader().GetPartition(), events...)
 }
 
-func (c *cell) publishAt(partition uint32, events ...*event) {
+func (c *cluster) publishAt(partition uint32, events ...*event) {
 	c.t.Helper()
 	require.NoError(c.t, c.tryPublish(partition, events...))
 }
 
-// tryPublish is for any goroutine.
-func (c *cell) tryPublish(partition uint32, events ...*event) error {
+// tryPublish is like publishAt but returns the error, so any goroutine can call it.
+func (c *cluster) tryPublish(partition uint32, events ...*event) error {
 	batch := &busv1.EnvelopeBatch{}
 	for _, e := range events {
 		batch.Envelopes = append(batch.Envelopes, e.envelope)
@@ -364,7 +363,7 @@ func (c *cell) tryPublish(partition uint32, events ...*event) error {
 		return err
 	}
 	if stream == position.Events {
-		c.directory.note(partition, position.After(state.Epoch, ack.Sequence), payload)
+		c.search.record(partition, position.After(state.Epoch, ack.Sequence), payload)
 	}
 	for i, e := range events {
 		e.at = position.Position{Epoch: state.Epoch, Sequence: ack.Sequence, Index: uint32(i)}
@@ -372,17 +371,17 @@ func (c *cell) tryPublish(partition uint32, events ...*event) error {
 	return nil
 }
 
-func (c *cell) epoch(s position.Stream) uint64 {
+func (c *cluster) epoch(s position.Stream) uint64 {
 	c.t.Helper()
 	state, err := c.bus.StreamState(c.t.Context(), s.Name())
 	require.NoError(c.t, err)
 	return state.Epoch
 }
 
-// ended waits for the end of the stream and returns its error, nil for a clean end.
-func (g *gateway) ended() error {
+// waitClosed waits for the stream to end and returns its error, or nil on EOF.
+func (g *gateway) waitClosed() error {
 	g.t.Helper()
-	timeout := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		select {
 		case _, ok := <-g.items:

@@ -16,21 +16,20 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// journal has what a test publishes, a message on each page. It has nothing unless it is told to
-// keep.
-type journal struct {
+// fakeJournal records published messages and returns one per page. Reads fail with NotFound until enableJournal is called.
+type fakeJournal struct {
 	lock     sync.Mutex
 	messages map[uint32][]*searchv1.JournalMessage
-	unready  int // so many questions come too early
+	failures int // number of upcoming reads that fail with Overloaded
 }
 
-func (j *journal) keep(unready int) {
+func (j *fakeJournal) enableJournal(failures int) {
 	j.lock.Lock()
 	defer j.lock.Unlock()
-	j.messages, j.unready = map[uint32][]*searchv1.JournalMessage{}, unready
+	j.messages, j.failures = map[uint32][]*searchv1.JournalMessage{}, failures
 }
 
-func (j *journal) note(partition uint32, at position.Position, batch []byte) {
+func (j *fakeJournal) record(partition uint32, at position.Position, batch []byte) {
 	j.lock.Lock()
 	defer j.lock.Unlock()
 	if j.messages != nil {
@@ -39,7 +38,7 @@ func (j *journal) note(partition uint32, at position.Position, batch []byte) {
 	}
 }
 
-func (j *journal) ReadJournal(
+func (j *fakeJournal) ReadJournal(
 	_ context.Context, in *searchv1.ReadJournalRequest, _ ...grpc.CallOption,
 ) (*searchv1.ReadJournalResponse, error) {
 	j.lock.Lock()
@@ -47,7 +46,7 @@ func (j *journal) ReadJournal(
 	if j.messages == nil {
 		return nil, fault.New(fault.NotFound, "")
 	}
-	if j.unready--; j.unready >= 0 {
+	if j.failures--; j.failures >= 0 {
 		return nil, fault.New(fault.Overloaded, "")
 	}
 	for _, m := range j.messages[in.GetPartition()] {
@@ -59,14 +58,14 @@ func (j *journal) ReadJournal(
 	return &searchv1.ReadJournalResponse{}, nil
 }
 
-func TestALostStreamIsRecovered(t *testing.T) {
+func TestJournal_RecoversLostStream(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	c.directory.keep(2)
-	had, rest := c.event("hive"), c.event("hive")
-	c.publish(had, rest)
-	from := c.cursorAfter(had)
-	c.directory.remove("hive", bob)
+	c := newCluster(t)
+	c.search.enableJournal(2)
+	seen, missed := c.event("hive"), c.event("hive")
+	c.publish(seen, missed)
+	from := c.cursorAfter(seen)
+	c.search.deleteChannel("hive", bob)
 	secret := c.event("hive", versions(0, 1))
 	c.publish(secret)
 	c.server.RestartEmpty(t)
@@ -74,29 +73,29 @@ func TestALostStreamIsRecovered(t *testing.T) {
 	later := c.event("hive", versions(0, 1))
 	c.publish(later)
 
-	g := c.node().attach()
+	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice), resume(from)),
 		subscribe(2, "hive", chats, asKeys(bob), resume(from)))
-	g.attached(1)
-	g.attached(2)
-	require.True(t, g.delivered(rest, 1).GetRecovered())
-	require.True(t, g.delivered(secret, 1).GetRecovered())
-	require.False(t, g.delivered(later, 1).GetRecovered())
-	g.silent()
+	g.requireAttached(1)
+	g.requireAttached(2)
+	require.True(t, g.requireDelivery(missed, 1).GetRecovered())
+	require.True(t, g.requireDelivery(secret, 1).GetRecovered())
+	require.False(t, g.requireDelivery(later, 1).GetRecovered())
+	g.requireQuiet()
 }
 
-func TestAJournalThatNeverAnswersIsAGap(t *testing.T) {
+func TestJournal_TimeoutReportsGap(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	c.directory.keep(1 << 30)
-	g := c.node(func(cfg *Config, _ *Deps) { cfg.ReplayTimeout = 200 * time.Millisecond }).attach()
+	c := newCluster(t)
+	c.search.enableJournal(1 << 30)
+	g := c.startNode(func(cfg *Config, _ *Deps) { cfg.ReplayTimeout = 200 * time.Millisecond }).attach()
 	g.send(subscribe(1, "hive", chats, resume(position.Cursor{position.Events: position.After(1, 1)})))
-	g.attached(1)
-	g.lost(fault.NotFound, 1)
+	g.requireAttached(1)
+	g.requireLost(fault.NotFound, 1)
 }
 
-// overrun publishes more than the stream holds from now on.
-func (c *cell) overrun() (events []*event) {
+// overflowStream shrinks the stream and publishes enough events to evict the first ones.
+func (c *cluster) overflowStream() (events []*event) {
 	require.NoError(c.t, c.bus.EnsureStreams(c.t.Context(), bus.StreamOptions{EventsMaxBytes: 64 << 10}))
 	for range 8 {
 		e := c.event("hive", content(string(make([]byte, 4<<10))))
@@ -106,63 +105,61 @@ func (c *cell) overrun() (events []*event) {
 	return events
 }
 
-func TestWhatLeftTheStreamIsResumedFromTheJournal(t *testing.T) {
+func TestJournal_RecoversEvictedMessages(t *testing.T) {
 	t.Parallel()
-	c := newCell(t)
-	c.directory.keep(1)
-	events := c.overrun()
-	g := c.node().attach()
+	c := newCluster(t)
+	c.search.enableJournal(1)
+	events := c.overflowStream()
+	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats, resume(c.cursorAfter(events[0]))))
-	g.attached(1)
+	g.requireAttached(1)
 	for _, e := range events[1:] {
-		require.False(t, g.delivered(e, 1).GetRecovered(), "nothing is missing before it")
+		require.False(t, g.requireDelivery(e, 1).GetRecovered(), "Recovered is only for lost streams")
 	}
-	g.silent()
+	g.requireQuiet()
 }
 
-// overtakenBus is a bus on which committed events are consumed only when the test says so, after a
-// message that it names.
-type overtakenBus struct {
+// laggingBus blocks the committed-event consumer until the test sends a message on first. It delivers that message and then starts the real consumer.
+type laggingBus struct {
 	*bus.Bus
 	first chan *searchv1.JournalMessage
 }
 
-func (b overtakenBus) ConsumeOrdered(
+func (b laggingBus) ConsumeOrdered(
 	ctx context.Context, stream, subj string, start uint64, handle func(context.Context, bus.Msg) error,
 	opts ...bus.OrderedOption,
 ) error {
 	if stream == subject.StreamEvents {
 		select {
 		case m := <-b.first:
-			_ = handle(ctx, bus.Msg{Epoch: m.GetEpoch(), Sequence: m.GetSequence(), Data: m.GetBatch()}) // fails only with ctx
+			_ = handle(ctx, bus.Msg{Epoch: m.GetEpoch(), Sequence: m.GetSequence(), Data: m.GetBatch()})
 		case <-ctx.Done():
 		}
 	}
 	return b.Bus.ConsumeOrdered(ctx, stream, subj, start, handle, opts...)
 }
 
-// A consumer that the stream's limits have overtaken hears of it late: it may have had messages of
-// the gap.
-func TestAConsumerThatWasOvertaken(t *testing.T) {
+// A consumer can learn of a gap after it has already delivered a message from that range.
+func TestJournal_LateGap(t *testing.T) {
 	t.Parallel()
-	for had, name := range []string{"goes on from the journal", "says so if it has passed over something"} {
+	for seen, name := range []string{"continues from the journal", "reports a skipped message"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCell(t)
-			c.directory.keep(0)
-			late := overtakenBus{c.bus, make(chan *searchv1.JournalMessage)}
-			g := c.node(func(_ *Config, d *Deps) { d.Bus = late }).attach()
+			c := newCluster(t)
+			c.search.enableJournal(0)
+			lagging := laggingBus{c.bus, make(chan *searchv1.JournalMessage)}
+			g := c.startNode(func(_ *Config, d *Deps) { d.Bus = lagging }).attach()
 			g.send(subscribe(1, "hive", chats))
-			g.attached(1)
-			events := c.overrun()
-			late.first <- c.directory.messages[events[0].envelope.GetHeader().GetPartition()][had]
-			g.delivered(events[had], 1)
-			if had > 0 {
-				g.lost(fault.NotFound, 1)
+			g.requireAttached(1)
+			events := c.overflowStream()
+			lagging.first <- c.search.messages[events[0].envelope.GetHeader().GetPartition()][seen]
+			g.requireDelivery(events[seen], 1)
+			if seen > 0 {
+				g.requireLost(fault.NotFound, 1)
 				return
 			}
 			for _, e := range events[1:] {
-				g.delivered(e, 1)
+				g.requireDelivery(e, 1)
 			}
 		})
 	}

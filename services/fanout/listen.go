@@ -10,39 +10,36 @@ import (
 )
 
 const (
-	// pulse is the pause between two questions whether the bus is there.
-	pulse = 200 * time.Millisecond
-	// pulseAgain is the same after a question that failed at once.
-	pulseAgain = 50 * time.Millisecond
+	// pingInterval is the delay after a successful NATS ping.
+	pingInterval = 200 * time.Millisecond
+	// pingRetryInterval is the delay after a failed one.
+	pingRetryInterval = 50 * time.Millisecond
 )
 
-// listen asks the bus again and again whether it is there, and tells gateways each time, until ctx
-// ends. A connection that is dead in silence would otherwise be found out after minutes, and one
-// that was reset may take as long to come back; other nodes may have theirs. A node of which
-// gateways do not hear that, because it is frozen or cut off from them, they leave.
-func (s *Service) listen(ctx context.Context) {
-	for heard := time.Now(); ctx.Err() == nil; {
-		asking, cancel := context.WithTimeout(ctx, s.cfg.BusTimeout)
-		err := s.bus.Ping(asking)
+// monitorBus pings NATS and sends the status to gateways until ctx is done. The NATS client can take minutes to recover from a dead connection, so reporting it early lets gateways fail over to healthy nodes. The reports also act as heartbeats: gateways abandon a node that stops sending them.
+func (s *Service) monitorBus(ctx context.Context) {
+	for lastSuccess := time.Now(); ctx.Err() == nil; {
+		pingCtx, cancel := context.WithTimeout(ctx, s.cfg.BusTimeout)
+		err := s.bus.Ping(pingCtx)
 		cancel()
-		next := pulse
+		delay := pingInterval
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err == nil:
-			heard = time.Now()
-			if s.links.bus(false) {
-				s.log.LogAttrs(ctx, slog.LevelInfo, "the bus is back")
+			lastSuccess = time.Now()
+			if s.links.broadcastBusStatus(false) {
+				s.log.LogAttrs(ctx, slog.LevelInfo, "NATS is available again")
 			}
-		case time.Since(heard) >= s.cfg.BusTimeout:
-			if s.links.bus(true) {
-				s.log.LogAttrs(ctx, slog.LevelWarn, "the bus is away: gateways may go elsewhere", slog.Any(telemetry.KeyError, err))
+		case time.Since(lastSuccess) >= s.cfg.BusTimeout:
+			if s.links.broadcastBusStatus(true) {
+				s.log.LogAttrs(ctx, slog.LevelWarn, "NATS is unavailable, notifying gateways", slog.Any(telemetry.KeyError, err))
 			}
-			next = pulseAgain
+			delay = pingRetryInterval
 		default:
-			next = pulseAgain
+			delay = pingRetryInterval
 		}
-		if !lifecycle.Sleep(ctx, next) {
+		if !lifecycle.Sleep(ctx, delay) {
 			return
 		}
 	}

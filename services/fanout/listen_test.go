@@ -13,56 +13,55 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 )
 
-// hear waits for a word about the bus: that it is away, or that it is not.
-func (g *gateway) hear(away bool) {
+// waitBusStatus waits until the node reports the given NATS status.
+func (g *gateway) waitBusStatus(unavailable bool) {
 	g.t.Helper()
-	timeout := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		select {
-		case said := <-g.away:
-			if said == away {
+		case got := <-g.busUnavailable:
+			if got == unavailable {
 				return
 			}
 		case <-timeout:
-			require.FailNow(g.t, "it is not said of the bus", "away: %v", away)
+			require.FailNow(g.t, "timed out waiting for bus status", "want unavailable=%v", unavailable)
 		}
 	}
 }
 
-// A node that loses the bus, by a reset or in silence, says so early, also to gateways that come
-// later, and says when it is there again; then what came meanwhile is delivered.
-func TestABusOutOfReachIsTold(t *testing.T) {
+// A node reports a NATS outage to both existing and new gateways. After recovery, it delivers the events published during the outage.
+func TestMonitorBus_ReportsOutageAndRecovery(t *testing.T) {
 	t.Parallel()
-	for name, cut := range map[string]func(*faultproxy.Proxy){
-		"reset": (*faultproxy.Proxy).Cut, "silence": (*faultproxy.Proxy).Blackhole,
+	for name, disconnect := range map[string]func(*faultproxy.Proxy){
+		"reset": (*faultproxy.Proxy).Cut, "blackhole": (*faultproxy.Proxy).Blackhole,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCell(t, bustest.Listening())
+			c := newCluster(t, bustest.Listening())
 			proxy := faultproxy.New(t, strings.TrimPrefix(c.server.URL(), "nats://"))
 			cfg := bustest.Config()
 			cfg.URL = config.NewSecret("nats://" + proxy.Addr())
-			n := c.node(func(nc *Config, d *Deps) {
+			n := c.startNode(func(nc *Config, d *Deps) {
 				nc.BusTimeout = 300 * time.Millisecond
 				d.Bus = c.server.ConnectWith(t, cfg)
 			})
 			g := n.attach()
 			g.send(subscribe(1, "hive", nostr.Filter{}))
-			g.attached(1)
-			g.hear(false)
-			g.hear(false) // also when it is no news: the node lives
+			g.requireAttached(1)
+			g.waitBusStatus(false)
+			g.waitBusStatus(false) // the unchanged status is repeated as a heartbeat
 
-			cut(proxy)
-			g.hear(true)
+			disconnect(proxy)
+			g.waitBusStatus(true)
 			later := n.attach()
-			later.hear(true)
+			later.waitBusStatus(true)
 			e := c.event("hive")
 			c.publish(e)
 
 			proxy.Heal()
-			g.hear(false)
-			later.hear(false)
-			g.delivered(e, 1)
+			g.waitBusStatus(false)
+			later.waitBusStatus(false)
+			g.requireDelivery(e, 1)
 		})
 	}
 }

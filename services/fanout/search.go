@@ -12,13 +12,10 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// secondAfter is how long one replica may take to answer before another is asked besides. One that
-// is frozen or cut off counts as live for longer than a partition should be held.
-const secondAfter = 500 * time.Millisecond
+// hedgeDelay is how long to wait for one replica before also calling another. Health checks take too long to detect a hung replica, and the partition is blocked in the meantime.
+const hedgeDelay = 500 * time.Millisecond
 
-// NewSearch returns a Search over the replicas in peers. A call that fails for a reason that may
-// pass, or that is not answered within half a second, is tried once more, on another replica if
-// there is one; the first answer counts.
+// NewSearch returns a Search that hedges calls across peers. If a call fails with a retryable error or takes more than 500 ms, it is sent to one other replica. The first success or permanent error is returned.
 func NewSearch(peers *rpc.Peers) Search { return searchPeers{peers} }
 
 type searchPeers struct{ peers *rpc.Peers }
@@ -41,50 +38,50 @@ func (s searchPeers) ReadJournal(
 	})
 }
 
-// hedge makes a call as NewSearch describes it.
+// hedge runs call on up to two peers, as described at NewSearch.
 func hedge[T any](ctx context.Context, peers *rpc.Peers, call func(context.Context, rpc.Peer) (*T, error)) (*T, error) {
-	type answer struct {
+	type result struct {
 		out *T
 		err error
 	}
 	first, ok := peers.Pick()
 	if !ok {
-		return nil, fault.New(fault.Overloaded, "no search replica is live")
+		return nil, fault.New(fault.Overloaded, "no search replica is available")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var calls sync.WaitGroup
 	defer calls.Wait() // after cancel
 	defer cancel()
-	answers := make(chan answer, 2)
-	open := 0
-	ask := func(peer rpc.Peer) {
-		open++
+	results := make(chan result, 2)
+	inFlight := 0
+	start := func(peer rpc.Peer) {
+		inFlight++
 		calls.Go(func() {
 			out, err := call(ctx, peer)
-			answers <- answer{out, err}
+			results <- result{out, err}
 		})
 	}
-	ask(first)
-	patience := time.NewTimer(secondAfter)
-	defer patience.Stop()
-	for second := false; ; {
-		var a answer
+	start(first)
+	timer := time.NewTimer(hedgeDelay)
+	defer timer.Stop()
+	for hedged := false; ; {
+		var res result
 		select {
-		case a = <-answers:
-			open--
-			if a.err == nil || ctx.Err() != nil || !fault.Retryable(fault.ReasonOf(a.err)) {
-				return a.out, a.err
+		case res = <-results:
+			inFlight--
+			if res.err == nil || ctx.Err() != nil || !fault.Retryable(fault.ReasonOf(res.err)) {
+				return res.out, res.err
 			}
-		case <-patience.C:
+		case <-timer.C:
 		}
-		if !second {
-			second = true
+		if !hedged {
+			hedged = true
 			if peer, ok := peers.Pick(first.Name); ok {
-				ask(peer)
+				start(peer)
 			}
 		}
-		if open == 0 {
-			return nil, a.err
+		if inFlight == 0 {
+			return nil, res.err
 		}
 	}
 }

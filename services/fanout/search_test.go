@@ -13,27 +13,25 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// replica is a search replica that answers as it is told.
-type replica struct {
+// fakeReplica is a search server whose CheckAccess calls handle.
+type fakeReplica struct {
 	searchv1.UnimplementedSearchServiceServer
 
-	answer func(ctx context.Context) error
+	handle func(ctx context.Context) error
 }
 
-func (r *replica) CheckAccess(
+func (r *fakeReplica) CheckAccess(
 	ctx context.Context, _ *searchv1.CheckAccessRequest,
 ) (*searchv1.CheckAccessResponse, error) {
-	if err := r.answer(ctx); err != nil {
+	if err := r.handle(ctx); err != nil {
 		return nil, err
 	}
 	return &searchv1.CheckAccessResponse{}, nil
 }
 
-// A replica that fails, or that does not answer though it counts as live, holds nobody up for long:
-// another is asked.
-func TestAnotherReplicaIsAsked(t *testing.T) {
+func TestSearch_HedgesToHealthyReplica(t *testing.T) {
 	t.Parallel()
-	failing := func(context.Context) error { return fault.New(fault.Overloaded, "no") }
+	failing := func(context.Context) error { return fault.New(fault.Overloaded, "overloaded") }
 	frozen := func(ctx context.Context) error {
 		<-ctx.Done()
 		return ctx.Err()
@@ -47,12 +45,12 @@ func TestAnotherReplicaIsAsked(t *testing.T) {
 			defer running.Wait()
 			defer cancel()
 			var targets []string
-			for target, answer := range map[string]func(context.Context) error{
+			for target, handle := range map[string]func(context.Context) error{
 				"bad": bad, "good": func(context.Context) error { return nil },
 			} {
 				server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: memory}, MemoryName: target})
 				server.Register(func(r grpc.ServiceRegistrar) {
-					searchv1.RegisterSearchServiceServer(r, &replica{answer: answer})
+					searchv1.RegisterSearchServiceServer(r, &fakeReplica{handle: handle})
 				})
 				running.Go(func() { noError(t, server.Run(ctx, func() {})) })
 				targets = append(targets, "mem:///"+target)
@@ -60,11 +58,11 @@ func TestAnotherReplicaIsAsked(t *testing.T) {
 			peers, err := rpc.NewPeers(rpc.PeersConfig{Targets: targets}, rpc.Deps{Memory: memory})
 			require.NoError(t, err)
 			running.Go(func() { noError(t, peers.Run(ctx, func() {})) })
-			waiting, stop := context.WithTimeout(ctx, patience)
+			waitCtx, stop := context.WithTimeout(ctx, waitTimeout)
 			defer stop()
-			require.NoError(t, peers.Await(waiting, 2))
-			for range 4 { // both are asked first, in turn
-				_, err := NewSearch(peers).CheckAccess(waiting, &searchv1.CheckAccessRequest{})
+			require.NoError(t, peers.Await(waitCtx, 2))
+			for range 4 { // round-robin makes each replica the first choice twice
+				_, err := NewSearch(peers).CheckAccess(waitCtx, &searchv1.CheckAccessRequest{})
 				require.NoError(t, err)
 			}
 		})

@@ -12,72 +12,69 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// MaxKeys is how many keys one question may hold.
+// MaxKeys is the maximum number of keys in a Request.
 const MaxKeys = 4096
 
-// ErrUndecided says that an answer was not complete.
-var ErrUndecided = errors.New("access is undecided")
+// ErrInvalidResponse indicates that search returned incomplete or already expired results.
+var ErrInvalidResponse = errors.New("incomplete or expired response")
 
-// Checker is the one call of search that access needs; the generated client satisfies it.
+// Checker is the subset of searchv1.SearchServiceClient that Check uses.
 type Checker interface {
 	CheckAccess(ctx context.Context, in *searchv1.CheckAccessRequest,
 		opts ...grpc.CallOption) (*searchv1.CheckAccessResponse, error)
 }
 
-// Question asks which keys may read a topic, from a state at least as new as Min.
-type Question struct {
+// Request is an access check for Keys on one topic, as of versions Min or later.
+type Request struct {
 	Community int64
 	Channel   string
 	Keys      []nostr.PubKey
 	Min       Versions
 }
 
-// Answer says for each key whether it may, and whether it moderates the community, from a state of
-// versions At. The state is at least as new as asked for, that is search's promise; At may still be
-// lower than Question.Min, because a channel that was deleted has no version. One that is made anew
-// under its id begins above all that it had.
-type Answer struct {
-	Keys    []nostr.PubKey
-	Allowed []bool
-	// Moderator and Until are as long as Allowed. Until is when the verdict ends by itself, 0 for
-	// never, and later than Min.Time.
+// Result is the outcome of an access check. Allowed, Moderator and ValidUntil are parallel to Keys.
+type Result struct {
+	Keys      []nostr.PubKey
+	Allowed   []bool
 	Moderator []bool
-	Until     []int64
-	At        Versions
-	// Min is the question's.
+	// ValidUntil holds each verdict's expiry time, which is after Min.Time, or 0 for no expiry.
+	ValidUntil []int64
+	// Versions holds the versions that search read. The state is never older than requested, but At can be lower than Min because a deleted channel has no version. A channel recreated with the same ID starts above all of its earlier versions.
+	Versions Versions
+	// Min is copied from the request.
 	Min Versions
 }
 
-// Ask calls search once.
-func Ask(ctx context.Context, c Checker, q Question) (Answer, error) {
+// Check performs one access check, without retries.
+func Check(ctx context.Context, c Checker, req Request) (Result, error) {
 	in := &searchv1.CheckAccessRequest{
-		Community:              q.Community,
-		Channel:                q.Channel,
-		Pubkeys:                make([][]byte, len(q.Keys)),
-		MinCommunityAclVersion: q.Min.Community,
-		MinChannelAclVersion:   q.Min.Channel,
-		MinTime:                q.Min.Time,
+		Community:              req.Community,
+		Channel:                req.Channel,
+		Pubkeys:                make([][]byte, len(req.Keys)),
+		MinCommunityAclVersion: req.Min.Community,
+		MinChannelAclVersion:   req.Min.Channel,
+		MinTime:                req.Min.Time,
 	}
-	for i := range q.Keys {
-		in.Pubkeys[i] = q.Keys[i][:]
+	for i := range req.Keys {
+		in.Pubkeys[i] = req.Keys[i][:]
 	}
 	out, err := c.CheckAccess(ctx, in)
 	if err != nil {
-		return Answer{}, fmt.Errorf("check access: %w", err)
+		return Result{}, fmt.Errorf("check access: %w", err)
 	}
 	moderator := out.GetModerator()
 	if len(moderator) == 0 {
-		moderator = make([]bool, len(q.Keys)) // a replica of an older release: what is not known is not allowed
+		moderator = make([]bool, len(req.Keys)) // older replicas omit this field; fail closed
 	}
 	until := out.GetValidUntil()
 	if len(until) == 0 {
-		until = make([]int64, len(q.Keys)) // likewise: ingest raises the version once it notices that something has ended
+		until = make([]int64, len(req.Keys)) // older replicas omit this field; ingest bumps the version after expiry
 	}
-	ended := func(at int64) bool { return !q.Min.precede(at) }
-	if len(out.GetAllowed()) != len(q.Keys) || len(moderator) != len(q.Keys) || len(until) != len(q.Keys) ||
-		slices.ContainsFunc(until, ended) {
-		return Answer{}, fmt.Errorf("check access of %d keys: %w", len(q.Keys), ErrUndecided)
+	expired := func(at int64) bool { return !req.Min.beforeExpiry(at) }
+	if len(out.GetAllowed()) != len(req.Keys) || len(moderator) != len(req.Keys) || len(until) != len(req.Keys) ||
+		slices.ContainsFunc(until, expired) {
+		return Result{}, fmt.Errorf("check access for %d keys: %w", len(req.Keys), ErrInvalidResponse)
 	}
 	at := Versions{Community: out.GetCommunityAclVersion(), Channel: out.GetChannelAclVersion()}
-	return Answer{Keys: q.Keys, Allowed: out.GetAllowed(), Moderator: moderator, Until: until, At: at, Min: q.Min}, nil
+	return Result{Keys: req.Keys, Allowed: out.GetAllowed(), Moderator: moderator, ValidUntil: until, Versions: at, Min: req.Min}, nil
 }

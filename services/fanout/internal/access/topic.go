@@ -4,64 +4,63 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Versions are the access versions of a community and one of its channels; Channel is 0 on the
-// global topic.
+// Versions holds the ACL versions of a community and a channel. Channel is 0 on the global topic.
 type Versions struct {
 	Community uint64
 	Channel   uint64
-	// Time is when they were read, in microseconds since the Unix epoch by the database's clock; 0 if
-	// that is not known. What ends at a time takes no new version with it.
+	// Time is when the versions were read, in Unix microseconds on the database clock, or 0 if unknown.
 	Time int64
 }
 
-// Covers reports whether a state of versions v is at least as new as one of versions w, but for
-// what ends at a time.
+// Covers reports whether both versions in v are at least those in w. It ignores Time.
 func (v Versions) Covers(w Versions) bool {
 	return v.Community >= w.Community && v.Channel >= w.Channel
 }
 
-// Grant is what is known of one key on one topic.
+// Grant is the cached verdict for one key on one topic.
 type Grant struct {
-	key       nostr.PubKey
-	uses      int
-	known     bool
-	allowed   bool
-	had       bool // was allowed once
-	moderates bool
-	at        Versions
-	until     int64    // what was said holds for what is read before this time; 0 for as long as the versions stay
-	asked     Versions // the Min of the question that was answered last; above at if the channel was deleted
+	key         nostr.PubKey
+	refs        int
+	known       bool
+	allowed     bool
+	everAllowed bool
+	moderator   bool
+	versions    Versions
+	validUntil  int64    // expiry time, exclusive; 0 for none
+	requested   Versions // Min of the last check; exceeds versions if the channel was deleted
 }
 
-// Key returns the key that the grant is about.
+// Key returns the grant's public key.
 func (g *Grant) Key() nostr.PubKey { return g.key }
 
-// Fresh reports whether the verdict is good for an envelope committed under versions v.
-func (g *Grant) Fresh(v Versions) bool { return g.known && g.at.Covers(v) && v.precede(g.until) }
+// Fresh reports whether the verdict applies to an event committed at versions v.
+func (g *Grant) Fresh(v Versions) bool {
+	return g.known && g.versions.Covers(v) && v.beforeExpiry(g.validUntil)
+}
 
-// precede reports whether what was said until a time holds for v.
-func (v Versions) precede(until int64) bool { return until == 0 || v.Time < until }
+// beforeExpiry reports whether v.Time is before an expiry time, where 0 means no expiry.
+func (v Versions) beforeExpiry(until int64) bool { return until == 0 || v.Time < until }
 
-// Allowed reports whether the key may read the topic, as far as is known.
+// Allowed reports whether the last check allowed the key to read the topic.
 func (g *Grant) Allowed() bool { return g.known && g.allowed }
 
-// Revoked reports whether the key could read the topic once, and may not any more.
-func (g *Grant) Revoked() bool { return g.known && g.had && !g.allowed }
+// Revoked reports whether the key was previously allowed and is now denied.
+func (g *Grant) Revoked() bool { return g.known && g.everAllowed && !g.allowed }
 
-// Denied reports whether the key may not read the topic, as far as is known.
+// Denied reports whether the last check denied access. An unchecked key is neither allowed nor denied.
 func (g *Grant) Denied() bool { return g.known && !g.allowed }
 
-// Moderates reports whether the key is an owner or admin of the community, as far as is known.
-func (g *Grant) Moderates() bool { return g.known && g.moderates }
+// IsModerator reports whether the last check found the key to be a community owner or admin.
+func (g *Grant) IsModerator() bool { return g.known && g.moderator }
 
 // Topic holds the grants of the keys that are subscribed to one topic.
 type Topic struct {
-	// Community and Channel name the topic; Channel is empty for the global one.
+	// Community and Channel identify the topic. Channel is empty for the global topic.
 	Community int64
 	Channel   string
 
-	grants map[nostr.PubKey]*Grant
-	unsure int // grants without any verdict
+	grants    map[nostr.PubKey]*Grant
+	unchecked int // number of grants without a verdict
 }
 
 // NewTopic returns a topic without grants.
@@ -69,56 +68,54 @@ func NewTopic(community int64, channel string) *Topic {
 	return &Topic{Community: community, Channel: channel, grants: make(map[nostr.PubKey]*Grant)}
 }
 
-// Acquire returns the grant of a key, unknown at first, and counts the use.
+// Acquire returns the grant for key, creating an unchecked one if necessary. Grants are reference counted; see Release.
 func (t *Topic) Acquire(key nostr.PubKey) *Grant {
 	g := t.grants[key]
 	if g == nil {
 		g = &Grant{key: key}
 		t.grants[key] = g
-		t.unsure++
+		t.unchecked++
 	}
-	g.uses++
+	g.refs++
 	return g
 }
 
-// Release ends one use. The verdict on a key that nobody uses is forgotten.
+// Release drops a reference to g and evicts it when none remain.
 func (t *Topic) Release(g *Grant) {
-	g.uses--
-	if g.uses > 0 {
+	g.refs--
+	if g.refs > 0 {
 		return
 	}
 	delete(t.grants, g.key)
 	if !g.known {
-		t.unsure--
+		t.unchecked--
 	}
 }
 
 // Len returns the number of keys.
 func (t *Topic) Len() int { return len(t.grants) }
 
-// Unsure reports whether there are keys on which there is no verdict at all.
-func (t *Topic) Unsure() bool { return t.unsure > 0 }
+// HasUnchecked reports whether any key has never been checked.
+func (t *Topic) HasUnchecked() bool { return t.unchecked > 0 }
 
-// Stale returns up to limit keys whose verdicts are not good for versions v: those of must first,
-// then others of the topic that would have to be asked for next, unless they were: of a channel
-// that was deleted there is no newer verdict.
-func (t *Topic) Stale(v Versions, must []*Grant, limit int) []nostr.PubKey {
+// Stale returns up to limit keys whose verdicts are stale at versions v. Keys in required come first, and the topic's other stale keys fill the rest of the batch. Those others are skipped if they were already checked for v, because verdicts on a deleted channel never become fresh.
+func (t *Topic) Stale(v Versions, required []*Grant, limit int) []nostr.PubKey {
 	var keys []nostr.PubKey
-	taken := make(map[nostr.PubKey]struct{}, len(must))
+	seen := make(map[nostr.PubKey]struct{}, len(required))
 	add := func(g *Grant) bool {
-		if _, again := taken[g.key]; !again && !g.Fresh(v) {
-			taken[g.key] = struct{}{}
+		if _, ok := seen[g.key]; !ok && !g.Fresh(v) {
+			seen[g.key] = struct{}{}
 			keys = append(keys, g.key)
 		}
 		return len(keys) < limit
 	}
-	for _, g := range must {
+	for _, g := range required {
 		if !add(g) {
 			return keys
 		}
 	}
 	for _, g := range t.grants {
-		if g.known && g.asked.Covers(v) && v.precede(g.until) {
+		if g.known && g.requested.Covers(v) && v.beforeExpiry(g.validUntil) {
 			continue
 		}
 		if !add(g) {
@@ -128,22 +125,19 @@ func (t *Topic) Stale(v Versions, must []*Grant, limit int) []nostr.PubKey {
 	return keys
 }
 
-// Apply takes over an answer to a question about keys that Stale returned. Keys that left meanwhile
-// are skipped. The verdicts are as old as the answer says, also when that is older than asked for
-// (see Answer): they are then good for nothing but what the question was about. It reports whether
-// a key that could read the topic may not any more.
-func (t *Topic) Apply(a Answer) (revoked bool) {
-	for i, key := range a.Keys {
+// Apply stores the verdicts in res and reports whether any key lost access. It ignores keys that were released during the check. The verdicts are tagged with res.Versions even if those are lower than requested, in which case they remain stale.
+func (t *Topic) Apply(res Result) (revoked bool) {
+	for i, key := range res.Keys {
 		g := t.grants[key]
 		if g == nil {
 			continue
 		}
 		if !g.known {
-			t.unsure--
+			t.unchecked--
 		}
-		revoked = revoked || (g.allowed && !a.Allowed[i])
-		g.known, g.allowed, g.moderates, g.at, g.until = true, a.Allowed[i], a.Moderator[i], a.At, a.Until[i]
-		g.had, g.asked = g.had || g.allowed, a.Min
+		revoked = revoked || (g.allowed && !res.Allowed[i])
+		g.known, g.allowed, g.moderator, g.versions, g.validUntil = true, res.Allowed[i], res.Moderator[i], res.Versions, res.ValidUntil[i]
+		g.everAllowed, g.requested = g.everAllowed || g.allowed, res.Min
 	}
 	return revoked
 }

@@ -1,12 +1,6 @@
-// Package deliver holds what a fan-out node has for one gateway until its stream takes it.
+// Package deliver implements the bounded outbound queue between a fan-out node and one gateway.
 //
-// It owns the Link: the bounded outbound queue of a gateway's stream and the gateway's handles.
-// Pushing never blocks, so that a stalled gateway delays nobody: a delivery for which there is no
-// room loses the handles it was for. Their Lost needs no room and is sent behind what was queued
-// for them before, so that the gateway knows exactly what to resume from. A handle that was lost,
-// replaced or forgotten gets nothing any more, decided under the same lock that orders the queue.
+// A Link holds the queue and the gateway's subscription handles. Partitions enqueue items, the stream's receiver registers handles, and the stream's sender dequeues batches.
 //
-// Partitions push, the stream's receiver registers and forgets handles, the stream's sender takes
-// batches. All methods are safe for concurrent use. The package knows no gRPC stream, no bus and no
-// filters, and must never call back.
+// Enqueuing never blocks, so a stalled gateway cannot delay others. If a delivery does not fit, the link unregisters its handles and queues a Lost item, which is exempt from the limits. One mutex guards both the handles and the queue. Lost is therefore a handle's last item, and the gateway knows exactly where to resume.
 package deliver

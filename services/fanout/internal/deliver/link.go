@@ -14,35 +14,32 @@ import (
 )
 
 const (
-	// batchBytes bounds one message to a gateway, and rpc.BatchBytes what is in it besides handles: a
-	// gateway delivers together what comes in one message, so that an event for thousands of handles
-	// is not to be alone there. A message holds at least one item, whatever its size.
-	batchBytes = 1 << 20
-	// lostHandles is how many handles one Lost names before a further one is begun.
-	lostHandles = 2048
+	// maxBatchBytes limits a message to a gateway, including handle lists. The smaller rpc.BatchBytes limit excludes handle lists, so events with thousands of subscribers can still be batched. A message always holds at least one item.
+	maxBatchBytes = 1 << 20
+	// maxLostHandles is the maximum number of handles in one Lost item.
+	maxLostHandles = 2048
 )
 
-// Estimates of what an item adds to the envelope that it shares, in bytes.
+// Estimated encoding overhead per item and per handle, in bytes.
 const (
 	itemBytes   = 64
 	handleBytes = 10
 )
 
-// ErrTooManyHandles is returned by Register when the link holds as many handles as it may.
+// ErrTooManyHandles is returned by Register when Limits.Handles is reached.
 var ErrTooManyHandles = errors.New("too many handles on one stream")
 
-// Limits bound a Link; all must be positive.
+// Limits holds the capacity of a Link. All fields must be positive.
 type Limits struct {
-	// Items is the number of queued deliveries and watermarks.
+	// Items is the maximum number of queued deliveries and watermarks.
 	Items int
-	// Bytes is the size of the queued deliveries. One delivery fits an empty queue whatever its size.
+	// Bytes is their maximum total size. An empty queue accepts one delivery of any size.
 	Bytes int
-	// Handles is the number of registered handles.
+	// Handles is the maximum number of registered handles.
 	Handles int
 }
 
-// Handle is one subscription of a gateway: the identity of an incarnation, so that a handle number
-// that is replaced cannot be mistaken for its predecessor.
+// Handle identifies one registration of a subscription. Handles are compared by pointer, so a replacement is distinct from an earlier handle with the same ID.
 type Handle struct {
 	link      *Link
 	id        uint64
@@ -53,57 +50,55 @@ type Handle struct {
 // Link returns the link that the handle is registered on.
 func (h *Handle) Link() *Link { return h.link }
 
-// ID returns the number that the gateway chose.
+// ID returns the gateway-assigned ID.
 func (h *Handle) ID() uint64 { return h.id }
 
 // Partition returns the partition that serves the handle.
 func (h *Handle) Partition() uint32 { return h.partition }
 
-// Link is the outbound side of one gateway's stream.
+// Link is the outbound side of one gateway's stream. It is safe for concurrent use and never calls into other components while locked.
 type Link struct {
-	limits Limits
-	ready  chan struct{} // holds a token when there may be something to take
-	room   chan struct{} // holds a token when something was taken
+	limits   Limits
+	ready    chan struct{} // wakes Next
+	writable chan struct{} // wakes WaitWritable
 
 	mu      sync.Mutex
 	handles map[uint64]*Handle
 	queue   []element
-	head    int           // queue[:head] has been taken
-	counted int           // deliveries and watermarks queued
+	head    int           // index of the first unsent element
+	counted int           // number of queued deliveries and watermarks
 	bytes   int           // their size
-	bus     *fanoutv1.Bus // queued; nil when none is
+	bus     *fanoutv1.Bus // the queued status item, if any
 	closed  bool
 }
 
-// element is a queued item. Only deliveries and watermarks count against the limits; the number of
-// the others is bounded by the handles and by Admit.
+// element is a queued item. Only deliveries and watermarks count toward the limits. Other items are bounded by the handle limit and by WaitWritable.
 type element struct {
 	item    *fanoutv1.Item
-	size    int // without its handles, of which a Lost gets more while it is queued
+	size    int // in bytes, excluding handles, because a queued Lost can gain more
 	counted bool
 }
 
-// handles returns the size of the element's handles in bytes.
-func (e *element) handles() int {
+// handlesSize returns the size of the element's handles in bytes.
+func (e *element) handlesSize() int {
 	return handleBytes * (len(e.item.GetDelivery().GetHandles()) + len(e.item.GetLost().GetHandles()))
 }
 
 // NewLink returns an open link without handles.
 func NewLink(limits Limits) *Link {
 	return &Link{
-		limits:  limits,
-		ready:   make(chan struct{}, 1),
-		room:    make(chan struct{}, 1),
-		handles: make(map[uint64]*Handle),
+		limits:   limits,
+		ready:    make(chan struct{}, 1),
+		writable: make(chan struct{}, 1),
+		handles:  make(map[uint64]*Handle),
 	}
 }
 
-// Register makes a handle for a partition. A handle that has the number already is dead from now on
-// and returned as replaced, for its partition to forget.
+// Register creates a handle served by the given partition. If id is in use, Register unregisters the old handle and returns it as replaced, even on error. The caller must remove replaced from its partition.
 func (l *Link) Register(id uint64, partition uint32) (h, replaced *Handle, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	replaced = l.forgetLocked(id)
+	replaced = l.unregisterLocked(id)
 	if len(l.handles) >= l.limits.Handles {
 		return nil, replaced, ErrTooManyHandles
 	}
@@ -112,14 +107,14 @@ func (l *Link) Register(id uint64, partition uint32) (h, replaced *Handle, err e
 	return h, replaced, nil
 }
 
-// Forget drops a handle at the gateway's wish and returns it, nil if there is none.
-func (l *Link) Forget(id uint64) *Handle {
+// Unregister removes and returns the handle with the given ID, or nil if there is none.
+func (l *Link) Unregister(id uint64) *Handle {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.forgetLocked(id)
+	return l.unregisterLocked(id)
 }
 
-func (l *Link) forgetLocked(id uint64) *Handle {
+func (l *Link) unregisterLocked(id uint64) *Handle {
 	h := l.handles[id]
 	if h != nil {
 		h.alive = false
@@ -128,21 +123,21 @@ func (l *Link) forgetLocked(id uint64) *Handle {
 	return h
 }
 
-// Handles returns how many handles are registered.
+// Handles returns the number of registered handles.
 func (l *Link) Handles() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.handles)
 }
 
-// Alive reports whether the handle is still the gateway's.
+// Alive reports whether h is still registered.
 func (l *Link) Alive(h *Handle) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return h.alive
 }
 
-// Attached queues the answer to a Subscribe, unless the handle is gone already.
+// Attached queues the acknowledgment of a Subscribe, unless h has been unregistered.
 func (l *Link) Attached(h *Handle, from position.Cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -154,21 +149,19 @@ func (l *Link) Attached(h *Handle, from position.Cursor) {
 	}}}})
 }
 
-// Delivery is an event on its way to a gateway.
+// Delivery is an event to send to a gateway.
 type Delivery struct {
 	Partition uint32
 	Stream    position.Stream
 	Position  position.Position
 	Envelope  *commonv1.Envelope
-	// Recovered says that it is from the journal of a stream that was lost.
+	// Recovered is true if the event was read from the journal after its stream was lost.
 	Recovered bool
 	// Size is the encoded size of Envelope in bytes.
 	Size int
 }
 
-// Deliver queues an event for those of the handles that are alive and returns how many they are.
-// When there is no room it loses them instead and returns false: the caller forgets all handles it
-// passed.
+// Deliver queues d for the handles that are still registered and returns their count. If the queue is full, it drops them with Lost and returns false. The caller must then remove their subscriptions.
 func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -187,7 +180,7 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 	size := d.Size + itemBytes
 	if l.counted > 0 && (l.counted >= l.limits.Items || l.bytes+size+handleBytes*len(ids) > l.limits.Bytes) {
 		for _, h := range handles {
-			l.loseLocked(h, fault.Overloaded, "outbound queue is full")
+			l.dropLocked(h, fault.Overloaded, "outbound queue is full")
 		}
 		return 0, false
 	}
@@ -204,8 +197,7 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 	return len(ids), true
 }
 
-// Watermark queues word of how far a partition has come and returns true. Without room it does
-// nothing: the next watermark says more.
+// Watermark queues a partition's progress. It returns false if the queue is full or closed. Skipping a watermark is harmless because the next one supersedes it.
 func (l *Link) Watermark(partition uint32, cursor position.Cursor) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -220,72 +212,68 @@ func (l *Link) Watermark(partition uint32, cursor position.Cursor) bool {
 	return true
 }
 
-// Bus queues word of whether the node reaches the streams. At most one such word is queued: a later
-// one replaces it.
-func (l *Link) Bus(away bool) {
+// BusStatus queues the node's NATS status, overwriting any status that has not been sent yet.
+func (l *Link) BusStatus(unavailable bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case l.closed:
 	case l.bus != nil:
-		l.bus.Unavailable = away
+		l.bus.Unavailable = unavailable
 	default:
-		l.bus = &fanoutv1.Bus{Unavailable: away}
+		l.bus = &fanoutv1.Bus{Unavailable: unavailable}
 		l.pushLocked(element{size: itemBytes, item: &fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: l.bus}}})
 	}
 }
 
-// Lose queues word that a handle is no longer served. Nothing is delivered to it afterwards.
-func (l *Link) Lose(h *Handle, reason fault.Reason, message string) {
+// Drop unregisters h and queues a Lost item for it.
+func (l *Link) Drop(h *Handle, reason fault.Reason, message string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.loseLocked(h, reason, message)
+	l.dropLocked(h, reason, message)
 }
 
-func (l *Link) loseLocked(h *Handle, reason fault.Reason, message string) {
+func (l *Link) dropLocked(h *Handle, reason fault.Reason, message string) {
 	if !h.alive || l.closed {
 		return
 	}
-	l.forgetLocked(h.id)
-	l.tellLostLocked(h.id, reason, message)
+	l.unregisterLocked(h.id)
+	l.pushLostLocked(h.id, reason, message)
 }
 
-// Refuse queues word that a Subscribe was not accepted.
-func (l *Link) Refuse(id uint64, reason fault.Reason, message string) {
+// Reject queues a Lost item for a Subscribe that was not accepted.
+func (l *Link) Reject(id uint64, reason fault.Reason, message string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed {
-		l.tellLostLocked(id, reason, message)
+		l.pushLostLocked(id, reason, message)
 	}
 }
 
-// tellLostLocked adds the handle to the Lost at the end of the queue, or begins one.
-func (l *Link) tellLostLocked(id uint64, reason fault.Reason, message string) {
+// pushLostLocked queues a Lost item for id, merging it into the last queued item if possible.
+func (l *Link) pushLostLocked(id uint64, reason fault.Reason, message string) {
 	if n := len(l.queue); n > l.head {
 		last := l.queue[n-1].item.GetLost()
-		if last != nil && last.Reason == reason && last.Message == message && len(last.Handles) < lostHandles {
+		if last != nil && last.Reason == reason && last.Message == message && len(last.Handles) < maxLostHandles {
 			last.Handles = append(last.Handles, id)
 			return
 		}
 	}
-	l.pushLocked(element{size: itemBytes + len(message),
-		item: &fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{
-			Handles: []uint64{id}, Reason: reason, Message: message,
-		}}}})
+	lost := &fanoutv1.Lost{Handles: []uint64{id}, Reason: reason, Message: message}
+	l.pushLocked(element{size: itemBytes + len(message), item: &fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: lost}}})
 }
 
 func (l *Link) pushLocked(e element) {
 	l.queue = append(l.queue, e)
 	if e.counted {
 		l.counted++
-		l.bytes += e.size + e.handles()
+		l.bytes += e.size + e.handlesSize()
 	}
 	signal(l.ready)
 }
 
-// Admit blocks while the queue holds as many items as it may, control items included: a gateway
-// that does not take answers is not asked for more commands. It returns ctx's error.
-func (l *Link) Admit(ctx context.Context) error {
+// WaitWritable blocks until the queue holds fewer than Limits.Items items of any type, the link is closed, or ctx is done. It returns ctx.Err().
+func (l *Link) WaitWritable(ctx context.Context) error {
 	for {
 		l.mu.Lock()
 		full := len(l.queue)-l.head >= l.limits.Items && !l.closed
@@ -294,21 +282,20 @@ func (l *Link) Admit(ctx context.Context) error {
 			return ctx.Err()
 		}
 		select {
-		case <-l.room:
+		case <-l.writable:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// Next blocks until there is something to send and returns a batch in order. After Close it returns
-// what is left, then io.EOF. Only one goroutine may call it.
+// Next blocks until items are queued and returns the next batch. After Close, it returns the remaining items and then io.EOF. Only one goroutine may call it.
 func (l *Link) Next(ctx context.Context) ([]*fanoutv1.Item, error) {
 	for {
-		batch, closed := l.take()
+		batch, closed := l.dequeue()
 		switch {
 		case len(batch) > 0:
-			signal(l.room)
+			signal(l.writable)
 			return batch, nil
 		case closed:
 			return nil, io.EOF
@@ -321,14 +308,14 @@ func (l *Link) Next(ctx context.Context) ([]*fanoutv1.Item, error) {
 	}
 }
 
-func (l *Link) take() (batch []*fanoutv1.Item, closed bool) {
+func (l *Link) dequeue() (batch []*fanoutv1.Item, closed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	size, handles := 0, 0
 	for l.head < len(l.queue) {
 		e := l.queue[l.head]
-		size, handles = size+e.size, handles+e.handles()
-		if len(batch) > 0 && (size > rpc.BatchBytes || size+handles > batchBytes) {
+		size, handles = size+e.size, handles+e.handlesSize()
+		if len(batch) > 0 && (size > rpc.BatchBytes || size+handles > maxBatchBytes) {
 			break
 		}
 		batch = append(batch, e.item)
@@ -339,13 +326,13 @@ func (l *Link) take() (batch []*fanoutv1.Item, closed bool) {
 		l.head++
 		if e.counted {
 			l.counted--
-			l.bytes -= e.size + e.handles()
+			l.bytes -= e.size + e.handlesSize()
 		}
 	}
 	if l.head == len(l.queue) {
 		l.queue, l.head = l.queue[:0], 0
 		if cap(l.queue) > l.limits.Items {
-			l.queue = nil // a burst of control items is over
+			l.queue = nil // release the memory after a burst of control items
 		}
 	} else if l.head > len(l.queue)/2 {
 		n := copy(l.queue, l.queue[l.head:])
@@ -355,23 +342,23 @@ func (l *Link) take() (batch []*fanoutv1.Item, closed bool) {
 	return batch, l.closed
 }
 
-// Close ends the link: nothing is queued any more, what is queued can still be taken.
+// Close stops accepting items. Next still returns those already queued.
 func (l *Link) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
 	signal(l.ready)
-	signal(l.room)
+	signal(l.writable)
 }
 
-// Depth returns how many items and bytes are queued, for metrics.
+// Depth returns the number of queued items and their size in bytes.
 func (l *Link) Depth() (items, bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.queue) - l.head, l.bytes
 }
 
-// signal leaves a token; one is enough.
+// signal wakes the receiver of c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -41,7 +41,7 @@ func next(t *testing.T, l *Link) []*fanoutv1.Item {
 	return items
 }
 
-func TestItemsComeInOrder(t *testing.T) {
+func TestLink_PreservesOrder(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 10, Bytes: 1 << 20, Handles: 10})
 	a, b := register(t, l, 1), register(t, l, 2)
@@ -61,23 +61,22 @@ func TestItemsComeInOrder(t *testing.T) {
 	require.Zero(t, bytes)
 }
 
-// However often the bus comes and goes while a gateway does not read, one word about it waits.
-func TestTheLastWordAboutTheBusCounts(t *testing.T) {
+func TestBusStatus_CoalescesUpdates(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 10, Bytes: 1 << 20, Handles: 10})
 	for range 100 {
-		l.Bus(false)
-		l.Bus(true)
+		l.BusStatus(false)
+		l.BusStatus(true)
 	}
 	items := next(t, l)
 	require.Len(t, items, 1)
 	require.True(t, items[0].GetBus().GetUnavailable())
-	l.Bus(false)
-	require.True(t, items[0].GetBus().GetUnavailable(), "what has been taken stays as it is")
+	l.BusStatus(false)
+	require.True(t, items[0].GetBus().GetUnavailable(), "a dequeued item must not be modified")
 	require.False(t, next(t, l)[0].GetBus().GetUnavailable())
 }
 
-func TestOverflowLosesWhatItWasFor(t *testing.T) {
+func TestDeliver_OverflowDropsOnlyRecipients(t *testing.T) {
 	t.Parallel()
 	for name, limits := range map[string]Limits{
 		"items": {Items: 2, Bytes: 1 << 20, Handles: 10},
@@ -99,34 +98,34 @@ func TestOverflowLosesWhatItWasFor(t *testing.T) {
 			require.True(t, l.Alive(c))
 
 			items := next(t, l)
-			require.Len(t, items, 3, "both losses share one item, behind what was queued")
+			require.Len(t, items, 3, "want two deliveries and one merged Lost")
 			lost := items[2].GetLost()
 			require.Equal(t, []uint64{1, 2}, lost.GetHandles())
 			require.Equal(t, fault.Overloaded, lost.GetReason())
 
 			n, ok := l.Deliver(delivery(4), []*Handle{a, b, c})
 			require.True(t, ok)
-			require.Equal(t, 1, n, "there is room again, for whom it is not too late")
+			require.Equal(t, 1, n, "dropped handles must stay dropped after the queue empties")
 			require.Equal(t, []uint64{3}, next(t, l)[0].GetDelivery().GetHandles())
 		})
 	}
 }
 
-func TestOneLargeDeliveryFitsAnEmptyQueue(t *testing.T) {
+func TestDeliver_OversizedItemFitsEmptyQueue(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 2, Bytes: 10, Handles: 1})
 	_, ok := l.Deliver(delivery(1), []*Handle{register(t, l, 1)})
 	require.True(t, ok)
 }
 
-func TestWatermarkWithoutRoomIsSkipped(t *testing.T) {
+func TestWatermark_SkippedWhenFull(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 1, Bytes: 1 << 20, Handles: 1})
 	require.True(t, l.Watermark(1, position.Cursor{}))
 	require.False(t, l.Watermark(1, position.Cursor{}))
 }
 
-func TestReplacedHandleGetsNothing(t *testing.T) {
+func TestRegister_InvalidatesReplacedHandle(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 10, Bytes: 1 << 20, Handles: 1})
 	old := register(t, l, 7)
@@ -135,7 +134,7 @@ func TestReplacedHandleGetsNothing(t *testing.T) {
 	require.Same(t, old, replaced)
 	require.Equal(t, uint32(4), h.Partition())
 	l.Attached(old, position.Cursor{})
-	l.Lose(old, fault.Overloaded, "late")
+	l.Drop(old, fault.Overloaded, "late")
 	n, ok := l.Deliver(delivery(1), []*Handle{old})
 	require.True(t, ok)
 	require.Zero(t, n)
@@ -144,11 +143,11 @@ func TestReplacedHandleGetsNothing(t *testing.T) {
 
 	_, _, err = l.Register(8, 4)
 	require.ErrorIs(t, err, ErrTooManyHandles)
-	require.Same(t, h, l.Forget(7))
-	require.Nil(t, l.Forget(7))
+	require.Same(t, h, l.Unregister(7))
+	require.Nil(t, l.Unregister(7))
 }
 
-func TestCloseFlushesThenEnds(t *testing.T) {
+func TestClose_FlushesQueue(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 10, Bytes: 1 << 20, Handles: 2})
 	h := register(t, l, 1)
@@ -163,15 +162,15 @@ func TestCloseFlushesThenEnds(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-// batch takes what goes into one message, and returns how large that is.
-func batch(t *testing.T, l *Link) (items []*fanoutv1.Item, bytes int) {
+// nextWithSize returns the next batch and its encoded size.
+func nextWithSize(t *testing.T, l *Link) (items []*fanoutv1.Item, bytes int) {
 	t.Helper()
 	items = next(t, l)
 	return items, proto.Size(&fanoutv1.AttachResponse{Items: items})
 }
 
-// sized is a delivery as large as it says.
-func sized(seq uint64, content int) *Delivery {
+// sizedDelivery returns a delivery with a payload of the given length and an accurate Size.
+func sizedDelivery(seq uint64, content int) *Delivery {
 	d := &Delivery{
 		Partition: 3, Position: position.After(uint64(time.Now().UnixNano()), seq),
 		Envelope: &commonv1.Envelope{Raw: bytes.Repeat([]byte("x"), content)},
@@ -180,7 +179,7 @@ func sized(seq uint64, content int) *Delivery {
 	return d
 }
 
-func TestBatchesAreBounded(t *testing.T) {
+func TestNext_LimitsBatchSize(t *testing.T) {
 	t.Parallel()
 	const deliveries = 1000
 	l := NewLink(Limits{Items: 2 * deliveries, Bytes: 64 << 20, Handles: deliveries})
@@ -189,7 +188,7 @@ func TestBatchesAreBounded(t *testing.T) {
 		handles = append(handles, register(t, l, id+1<<50))
 	}
 	for seq := range uint64(deliveries) {
-		_, ok := l.Deliver(sized(seq, 500), handles[:1])
+		_, ok := l.Deliver(sizedDelivery(seq, 500), handles[:1])
 		require.True(t, ok)
 		at := position.After(uint64(time.Now().UnixNano()), seq)
 		l.Attached(handles[seq], position.Cursor{at, at})
@@ -197,7 +196,7 @@ func TestBatchesAreBounded(t *testing.T) {
 	var seqs []uint64
 	batches := 0
 	for ; len(seqs) < deliveries; batches++ {
-		items, size := batch(t, l)
+		items, size := nextWithSize(t, l)
 		require.LessOrEqual(t, size, rpc.BatchBytes)
 		for _, i := range items {
 			if d := i.GetDelivery(); d != nil {
@@ -209,7 +208,7 @@ func TestBatchesAreBounded(t *testing.T) {
 	require.Less(t, batches, deliveries/30)
 
 	for range 2 {
-		_, ok := l.Deliver(sized(0, rpc.BatchBytes), handles[:1])
+		_, ok := l.Deliver(sizedDelivery(0, rpc.BatchBytes), handles[:1])
 		require.True(t, ok)
 	}
 	require.Len(t, next(t, l), 1)
@@ -218,14 +217,13 @@ func TestBatchesAreBounded(t *testing.T) {
 	for range deliveries {
 		require.True(t, l.Watermark(1, position.Cursor{}))
 	}
-	items, size := batch(t, l)
+	items, size := nextWithSize(t, l)
 	require.LessOrEqual(t, size, rpc.BatchBytes)
 	require.Greater(t, len(items), deliveries/4)
 }
 
-// An event that many get shares its message with others, as long as there is room for all their
-// handles.
-func TestManyHandlesShareAMessage(t *testing.T) {
+// Handle lists count toward maxBatchBytes but not toward rpc.BatchBytes.
+func TestNext_BatchesEventsWithManyHandles(t *testing.T) {
 	t.Parallel()
 	const subscribers, deliveries = 2000, 40
 	l := NewLink(Limits{Items: 1000, Bytes: 64 << 20, Handles: subscribers})
@@ -234,40 +232,40 @@ func TestManyHandlesShareAMessage(t *testing.T) {
 		handles = append(handles, register(t, l, id+1<<50))
 	}
 	for seq := range uint64(deliveries) {
-		_, ok := l.Deliver(sized(seq, 500), handles)
+		_, ok := l.Deliver(sizedDelivery(seq, 500), handles)
 		require.True(t, ok)
 	}
-	items, size := batch(t, l)
+	items, size := nextWithSize(t, l)
 	require.Len(t, items, deliveries)
-	require.LessOrEqual(t, size, batchBytes)
+	require.LessOrEqual(t, size, maxBatchBytes)
 	for seq := range uint64(2 * deliveries) {
-		_, ok := l.Deliver(sized(seq, 50), handles)
+		_, ok := l.Deliver(sizedDelivery(seq, 50), handles)
 		require.True(t, ok)
 	}
-	items, size = batch(t, l)
+	items, size = nextWithSize(t, l)
 	require.Less(t, len(items), 2*deliveries)
-	require.LessOrEqual(t, size, batchBytes)
+	require.LessOrEqual(t, size, maxBatchBytes)
 	require.Zero(t, len(next(t, l))-(2*deliveries-len(items)))
 
 	for _, h := range handles {
-		l.Lose(h, fault.Overloaded, "")
+		l.Drop(h, fault.Overloaded, "")
 	}
-	items, size = batch(t, l)
+	items, size = nextWithSize(t, l)
 	require.Len(t, items, 1)
 	require.LessOrEqual(t, size, rpc.BatchBytes)
 }
 
-func TestAdmitWaitsForRoom(t *testing.T) {
+func TestWaitWritable_BlocksWhileFull(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 2, Bytes: 1 << 20, Handles: 2})
-	require.NoError(t, l.Admit(t.Context()))
-	l.Refuse(1, fault.Invalid, "bad filter")
-	l.Refuse(2, fault.Overloaded, "draining")
+	require.NoError(t, l.WaitWritable(t.Context()))
+	l.Reject(1, fault.Invalid, "bad filter")
+	l.Reject(2, fault.Overloaded, "draining")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorIs(t, l.Admit(ctx), context.Canceled)
-	admitted := make(chan error, 1)
-	go func() { admitted <- l.Admit(t.Context()) }()
+	require.ErrorIs(t, l.WaitWritable(ctx), context.Canceled)
+	done := make(chan error, 1)
+	go func() { done <- l.WaitWritable(t.Context()) }()
 	require.Len(t, next(t, l), 2)
-	require.NoError(t, <-admitted)
+	require.NoError(t, <-done)
 }

@@ -1,14 +1,6 @@
-// Package index finds the subscriptions of one topic that an event matches, at a cost that grows
-// with the matches and hardly with the subscriptions.
+// Package index implements an inverted index over one topic's subscription filters. The cost of matching an event depends mainly on the number of matches, not on the number of subscriptions.
 //
-// It owns the inverted index: every filter is filed under the values of its most selective
-// condition (ids, then #p, then another tag, then authors, then kinds; what has none of them is
-// filed under "everything"), together with its kinds where that stays small. An event is looked up
-// by its own values, and each candidate is verified with the rest of its filter, so that the result
-// is exactly what Filter.Match says of every filter. since and until are verified, limit is
-// ignored.
+// Each filter is indexed by its most selective condition. In order of preference, these are IDs, #p, another tag, authors and kinds. A filter with none of them goes under a catch-all key. Tag and author keys include the kind when that yields few enough keys.
 //
-// An Index has one owner: it has no lock, no goroutine and does no I/O, and must never be shared.
-// It never copies values; what they mean is its owner's business. It must not decide who may read:
-// access is checked after matching.
+// Matching looks up the event's values and tests each candidate's remaining conditions. The result is the same as calling nostr.Filter.Match on every filter. The caller checks access afterward.
 package index

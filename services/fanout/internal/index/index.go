@@ -6,18 +6,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// maxPairs bounds the keys one filter is filed under for being more precise: when values times
-// kinds are more, the filter is filed under its values alone and the kinds are verified.
+// maxPairs is the maximum number of (value, kind) keys for one filter. A filter that would need more is indexed by value only.
 const maxPairs = 64
 
-// anyKind is the kind of a key that holds for all kinds.
+// anyKind marks a key that matches every kind.
 const anyKind = -1
 
-// groupTag is the tag that every event of a channel has with the same value (NIP-29), so that it
-// selects nothing there.
+// groupTag is the NIP-29 channel tag. All events in a topic share its value, so it is not indexed.
 const groupTag = 'h'
 
-// dimension is what a key's value is a value of.
+// dimension is the event attribute that a key refers to.
 type dimension uint8
 
 const (
@@ -29,7 +27,7 @@ const (
 	dimensions
 )
 
-// key is what filters are filed under and events are looked up by.
+// key identifies a posting list.
 type key struct {
 	dim   dimension
 	tag   byte   // letter, for dimTag
@@ -37,33 +35,31 @@ type key struct {
 	value string // 32 bytes for dimID and dimAuthor, the tag's first value for dimTag
 }
 
-// Index files the filters of the subscriptions of one topic. V identifies a subscription to the
-// owner. The zero value is not usable: New makes one.
+// Index maps events to matching subscriptions, identified by values of type V. Create one with New. It is not safe for concurrent use, even for matching.
 type Index[V any] struct {
 	postings map[key]*posting[V]
-	// dims and tags count the postings there are, so that an event is not looked up by what no filter
-	// asks for.
+	// dims and tags count the posting lists per dimension and tag letter, so that lookup can skip unused ones.
 	dims [dimensions]int
 	tags [256]int
-	// generation numbers the calls of Match; entries and filters are stamped with it.
+	// generation increases with each match pass. Stamping entries and filters with it avoids a per-call visited set.
 	generation uint64
 	entries    int
 	hits       []*posting[V] // reused by Match
 }
 
-// posting holds the filters filed under one key, in no order.
+// posting is the unordered list of filters under one key.
 type posting[V any] struct {
 	key   key
 	slots []slot[V]
 }
 
-// slot is a filter's place in a posting: filter.refs[ref] points back at it.
+// slot is an element of a posting list. filter.refs[ref] points back to it.
 type slot[V any] struct {
 	filter *filter[V]
 	ref    int
 }
 
-// ref says where in which posting a filter is, so that it leaves in constant time.
+// ref locates a filter in a posting list, for constant-time removal.
 type ref[V any] struct {
 	posting *posting[V]
 	at      int
@@ -72,19 +68,19 @@ type ref[V any] struct {
 // filter is one filter of an entry.
 type filter[V any] struct {
 	entry *Entry[V]
-	// rest is the filter without the conditions that its keys prove.
-	rest nostr.Filter
-	// proven is set when nothing is left to verify.
-	proven bool
-	refs   []ref[V]
-	tried  uint64 // the generation that verified it
+	// residual holds the conditions that the filter's keys do not cover.
+	residual nostr.Filter
+	// covered is true if residual is empty, so that a key hit is a match.
+	covered bool
+	refs    []ref[V]
+	tested  uint64 // last generation in which it was tested
 }
 
-// Entry is a subscription's place in an Index, returned by Add for Remove.
+// Entry is a subscription in an Index.
 type Entry[V any] struct {
 	value   V
 	filters []*filter[V]
-	matched uint64 // the generation that matched it
+	matched uint64 // last generation in which it matched
 }
 
 // New returns an empty index.
@@ -95,12 +91,12 @@ func New[V any]() *Index[V] {
 // Len returns the number of entries.
 func (x *Index[V]) Len() int { return x.entries }
 
-// Add files the filters of a plan under v.
+// Add indexes the filters of plan under v and returns the entry to pass to Remove.
 func (x *Index[V]) Add(v V, plan Plan) *Entry[V] {
 	e := &Entry[V]{value: v}
 	for i := range plan.filters {
 		planned := &plan.filters[i]
-		f := &filter[V]{entry: e, rest: planned.rest, proven: isEmpty(&planned.rest), refs: make([]ref[V], len(planned.keys))}
+		f := &filter[V]{entry: e, residual: planned.residual, covered: isEmpty(&planned.residual), refs: make([]ref[V], len(planned.keys))}
 		for n, k := range planned.keys {
 			p := x.posting(k)
 			f.refs[n] = ref[V]{posting: p, at: len(p.slots)}
@@ -112,7 +108,7 @@ func (x *Index[V]) Add(v V, plan Plan) *Entry[V] {
 	return e
 }
 
-// Remove forgets an entry that Add returned. Removing it twice does nothing.
+// Remove removes e from the index. It is idempotent.
 func (x *Index[V]) Remove(e *Entry[V]) {
 	if e.filters == nil && e.matched == removed {
 		return
@@ -126,41 +122,39 @@ func (x *Index[V]) Remove(e *Entry[V]) {
 	x.entries--
 }
 
-// removed is the generation of an entry that is in no index.
+// removed is the value of Entry.matched after Remove.
 const removed = ^uint64(0)
 
-// Match appends the value of every entry that the event matches to dst, each once and in no order,
-// and returns the extended slice.
+// Match appends the values of the entries that match e to dst and returns the extended slice. Each value appears once, in unspecified order.
 func (x *Index[V]) Match(e *nostr.Event, dst []V) []V {
 	x.generation++
 	return x.match(e, x.generation, dst)
 }
 
-// MatchAbout is Match for an event that tells something about subject, who has not signed it: it
-// matches too what it would match as an event of subject.
-func (x *Index[V]) MatchAbout(e *nostr.Event, subject nostr.PubKey, dst []V) []V {
+// MatchWithSubject is like Match but treats subject as a second author of e.
+func (x *Index[V]) MatchWithSubject(e *nostr.Event, subject nostr.PubKey, dst []V) []V {
 	x.generation++
 	first := x.generation
 	dst = x.match(e, first, dst)
-	x.generation++ // filters are tried again
-	as := *e
-	as.PubKey = subject
-	return x.match(&as, first, dst)
+	x.generation++ // test each filter again
+	asSubject := *e
+	asSubject.PubKey = subject
+	return x.match(&asSubject, first, dst)
 }
 
-// match is Match for entries that have not been matched since a generation.
+// match appends the matching entries, except those already matched in generation since or later.
 func (x *Index[V]) match(e *nostr.Event, since uint64, dst []V) []V {
 	for _, p := range x.lookup(e) {
 		for i := range p.slots {
 			f := p.slots[i].filter
-			if f.entry.matched >= since || f.tried == x.generation {
+			if f.entry.matched >= since || f.tested == x.generation {
 				continue
 			}
-			f.tried = x.generation
-			if f.proven || f.rest.Match(e) {
+			f.tested = x.generation
+			if f.covered || f.residual.Match(e) {
 				f.entry.matched = x.generation
 				if len(dst) == cap(dst) {
-					dst = slices.Grow(dst, len(p.slots)-i) // who shares a key mostly wants the same
+					dst = slices.Grow(dst, len(p.slots)-i) // the rest of the list is likely to match too
 				}
 				dst = append(dst, f.entry.value)
 			}
@@ -169,7 +163,7 @@ func (x *Index[V]) match(e *nostr.Event, since uint64, dst []V) []V {
 	return dst
 }
 
-// lookup returns the postings that the event's values lead to; valid until the next call.
+// lookup returns the posting lists for e's values. The result is valid until the next call.
 func (x *Index[V]) lookup(e *nostr.Event) []*posting[V] {
 	x.hits = x.hits[:0]
 	kind := int32(e.Kind)
@@ -204,7 +198,7 @@ func (x *Index[V]) hit(p *posting[V]) {
 	}
 }
 
-// posting returns the posting of k, a new one if there is none.
+// posting returns the posting list for k, creating it if necessary.
 func (x *Index[V]) posting(k key) *posting[V] {
 	p := x.postings[k]
 	if p == nil {
@@ -216,7 +210,7 @@ func (x *Index[V]) posting(k key) *posting[V] {
 	return p
 }
 
-// drop takes one filter out of one posting; the last slot moves into the hole.
+// drop removes a filter from a posting list by swapping it with the last slot.
 func (x *Index[V]) drop(r ref[V]) {
 	p := r.posting
 	last := len(p.slots) - 1

@@ -10,7 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Small alphabets make collisions, and so matches, likely.
+// The generators use small value ranges to make matches likely.
 func genID() *rapid.Generator[nostr.ID] {
 	return rapid.Custom(func(t *rapid.T) nostr.ID { return nostr.ID{rapid.Byte().Draw(t, "id") % 4} })
 }
@@ -55,7 +55,7 @@ func genFilter() *rapid.Generator[nostr.Filter] {
 		switch rapid.IntRange(0, 3).Draw(t, "with kinds") {
 		case 0, 1:
 			f.Kinds = rapid.SliceOfN(genKind(), 1, 4).Draw(t, "kinds")
-		case 2: // more kinds than a filter is filed under
+		case 2: // too many kinds to include in the keys
 			for k := range nostr.Kind(maxPairs + 1) {
 				f.Kinds = append(f.Kinds, k)
 			}
@@ -81,10 +81,8 @@ func genFilter() *rapid.Generator[nostr.Filter] {
 	})
 }
 
-// TestMatchEqualsBruteForce keeps an index and a plain list side by side through additions and
-// removals: candidates hold every match, the result is exactly what Filter.Match says, and an
-// emptied index holds nothing.
-func TestMatchEqualsBruteForce(t *testing.T) {
+// After random additions and removals, the index must agree with Filter.Match. Removing every entry must leave no state behind.
+func TestMatch_AgreesWithBruteForce(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		x := New[int]()
@@ -118,17 +116,17 @@ func TestMatchEqualsBruteForce(t *testing.T) {
 				require.Subset(t, candidates(x, e), want)
 				require.ElementsMatch(t, want, x.Match(e, nil))
 			},
-			"match about": func(t *rapid.T) {
+			"match with subject": func(t *rapid.T) {
 				e, subject := genEvent().Draw(t, "event"), genKey().Draw(t, "subject")
-				as := *e
-				as.PubKey = subject
+				asSubject := *e
+				asSubject.PubKey = subject
 				var want []int
 				for v, fs := range filters {
-					if slices.ContainsFunc(fs, func(f nostr.Filter) bool { return f.Match(e) || f.Match(&as) }) {
+					if slices.ContainsFunc(fs, func(f nostr.Filter) bool { return f.Match(e) || f.Match(&asSubject) }) {
 						want = append(want, v)
 					}
 				}
-				require.ElementsMatch(t, want, x.MatchAbout(e, subject, nil))
+				require.ElementsMatch(t, want, x.MatchWithSubject(e, subject, nil))
 			},
 			"": func(t *rapid.T) { require.Equal(t, len(entries), x.Len()) },
 		})
@@ -165,19 +163,19 @@ func requireEmpty(t require.TestingT, x *Index[int]) {
 	require.Zero(t, x.tags)
 }
 
-func TestPlanPicksTheMostSelectiveCondition(t *testing.T) {
+func TestPlan_PicksMostSelectiveCondition(t *testing.T) {
 	t.Parallel()
 	id, author := nostr.ID{1}, nostr.PubKey{2}
 	tag := func(name byte, values ...string) nostr.TagCondition {
 		return nostr.TagCondition{Name: name, Values: values}
 	}
 	tests := []struct {
-		name   string
-		filter nostr.Filter
-		want   dimension
-		letter byte
-		keys   int
-		proven bool
+		name    string
+		filter  nostr.Filter
+		want    dimension
+		letter  byte
+		keys    int
+		covered bool
 	}{
 		{"ids first", nostr.Filter{IDs: []nostr.ID{id}, Kinds: []nostr.Kind{1, 2}}, dimID, 0, 1, false},
 		{
@@ -194,7 +192,7 @@ func TestPlanPicksTheMostSelectiveCondition(t *testing.T) {
 			}, dimTag, 'e', 1, false,
 		},
 		{
-			"the group selects nothing", nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c")}},
+			"#h is not indexed", nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c")}},
 			dimKind, 0, 1, false,
 		},
 		{
@@ -207,11 +205,11 @@ func TestPlanPicksTheMostSelectiveCondition(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			got, rest := plan(&tt.filter)
+			got, residual := plan(&tt.filter)
 			require.Len(t, got, tt.keys)
 			require.Equal(t, tt.want, got[0].dim)
 			require.Equal(t, tt.letter, got[0].tag)
-			require.Equal(t, tt.proven, isEmpty(&rest))
+			require.Equal(t, tt.covered, isEmpty(&residual))
 		})
 	}
 }

@@ -6,68 +6,61 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Plan is what filters are filed under. To make one costs about half of what a large filter costs,
-// and needs no index: whoever has many subscriptions to file makes the plans elsewhere. It is not
-// changed by Add and may be filed in several indexes.
-type Plan struct{ filters []planned }
+// Plan holds the precomputed index keys of a subscription's filters. Planning is about half the cost of indexing a large filter, so it is a separate step that can run in another goroutine. A Plan is immutable and may be added to several indexes.
+type Plan struct{ filters []filterPlan }
 
-// planned is one filter of a Plan.
-type planned struct {
-	keys []key
-	rest nostr.Filter // without what the keys prove
+// filterPlan is one filter of a Plan.
+type filterPlan struct {
+	keys     []key
+	residual nostr.Filter // conditions not covered by keys
 }
 
-// NewPlan plans filters, which are OR-ed. They must not change afterwards. Filters that match
-// nothing cost nothing.
+// NewPlan plans a set of filters that are combined with OR. The caller must not modify them afterward.
 func NewPlan(filters []nostr.Filter) Plan {
-	p := Plan{filters: make([]planned, 0, len(filters))}
+	p := Plan{filters: make([]filterPlan, 0, len(filters))}
 	for i := range filters {
 		if !filters[i].MatchesNothing {
-			keys, rest := plan(&filters[i])
-			p.filters = append(p.filters, planned{keys, rest})
+			keys, residual := plan(&filters[i])
+			p.filters = append(p.filters, filterPlan{keys, residual})
 		}
 	}
 	return p
 }
 
-// plan returns the keys a filter is filed under, without repeats, and what is left of the filter
-// for an event that was found by one of them. Whatever the filter matches is found by at least one
-// key.
+// plan returns the distinct index keys for f and the conditions that they do not cover. Every event that matches f hits at least one key.
 func plan(f *nostr.Filter) ([]key, nostr.Filter) {
-	rest := *f
-	rest.Limit, rest.Search = nil, ""
-	var proto key
+	residual := *f
+	residual.Limit, residual.Search = nil, ""
+	var base key
 	var values []string
 	switch tag := selectiveTag(f.Tags); {
 	case len(f.IDs) > 0:
-		// An id says everything about an event: kinds would only multiply the keys.
+		// An ID identifies a single event, so adding kinds would not make the keys more selective.
 		values = strings32(f.IDs)
-		rest.IDs = nil
-		return keysOf(key{dim: dimID}, values, nil), rest
+		residual.IDs = nil
+		return keysOf(key{dim: dimID}, values, nil), residual
 	case tag >= 0:
-		proto = key{dim: dimTag, tag: f.Tags[tag].Name}
+		base = key{dim: dimTag, tag: f.Tags[tag].Name}
 		values = distinct(f.Tags[tag].Values)
-		rest.Tags = slices.Delete(slices.Clone(f.Tags), tag, tag+1)
+		residual.Tags = slices.Delete(slices.Clone(f.Tags), tag, tag+1)
 	case len(f.Authors) > 0:
-		proto = key{dim: dimAuthor}
+		base = key{dim: dimAuthor}
 		values = strings32(f.Authors)
-		rest.Authors = nil
+		residual.Authors = nil
 	case len(f.Kinds) > 0:
-		rest.Kinds = nil
-		return keysOf(key{dim: dimKind}, []string{""}, f.Kinds), rest
+		residual.Kinds = nil
+		return keysOf(key{dim: dimKind}, []string{""}, f.Kinds), residual
 	default:
-		return keysOf(key{dim: dimAll}, []string{""}, nil), rest
+		return keysOf(key{dim: dimAll}, []string{""}, nil), residual
 	}
 	if kinds := distinct(f.Kinds); len(kinds) > 0 && len(kinds)*len(values) <= maxPairs {
-		rest.Kinds = nil
-		return keysOf(proto, values, kinds), rest
+		residual.Kinds = nil
+		return keysOf(base, values, kinds), residual
 	}
-	return keysOf(proto, values, nil), rest
+	return keysOf(base, values, nil), residual
 }
 
-// selectiveTag returns the index of the condition to file a filter under, -1 for none: #p, which
-// names somebody, else the one with the fewest values. The group tag is none, because a whole
-// channel has it.
+// selectiveTag returns the position of the best tag condition to index, or -1 if there is none. It prefers #p, then the condition with the fewest values, and never picks #h.
 func selectiveTag(tags []nostr.TagCondition) int {
 	best := -1
 	for i := range tags {
@@ -82,31 +75,31 @@ func selectiveTag(tags []nostr.TagCondition) int {
 	return best
 }
 
-// keysOf returns a key for each value, with each kind if there are kinds.
-func keysOf(proto key, values []string, kinds []nostr.Kind) []key {
+// keysOf returns one key per (value, kind) pair, or per value if kinds is empty.
+func keysOf(base key, values []string, kinds []nostr.Kind) []key {
 	kinds = distinct(kinds)
 	keys := make([]key, 0, len(values)*max(1, len(kinds)))
 	for _, v := range values {
-		proto.value = v
+		base.value = v
 		if len(kinds) == 0 {
-			proto.kind = anyKind
-			keys = append(keys, proto)
+			base.kind = anyKind
+			keys = append(keys, base)
 		}
 		for _, k := range kinds {
-			proto.kind = int32(k)
-			keys = append(keys, proto)
+			base.kind = int32(k)
+			keys = append(keys, base)
 		}
 	}
 	return keys
 }
 
-// isEmpty reports whether the filter restricts nothing.
+// isEmpty reports whether f has no conditions.
 func isEmpty(f *nostr.Filter) bool {
 	return len(f.IDs) == 0 && len(f.Authors) == 0 && len(f.Kinds) == 0 && len(f.Tags) == 0 &&
 		f.Since == nil && f.Until == nil
 }
 
-// strings32 returns the distinct values as keys.
+// strings32 converts 32-byte values to distinct strings.
 func strings32[T ~[32]byte](values []T) []string {
 	out := make([]string, len(values))
 	for i, v := range values {
@@ -115,7 +108,7 @@ func strings32[T ~[32]byte](values []T) []string {
 	return distinct(out)
 }
 
-// distinct returns the values without repeats; the argument is not changed.
+// distinct returns a sorted copy of values without duplicates.
 func distinct[T ~string | ~uint16](values []T) []T {
 	out := slices.Clone(values)
 	slices.Sort(out)

@@ -11,30 +11,30 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
 
-// Config bounds a partition; every field must be positive.
+// Config holds a partition's limits and timeouts. All fields must be positive.
 type Config struct {
 	// Partitions is the cluster's number of partitions.
 	Partitions uint32
-	// IdleGrace is how long the streams are consumed after the last subscription has left.
+	// IdleGrace is how long to keep consuming after the last subscription is removed.
 	IdleGrace time.Duration
-	// WatermarkInterval is the pause between watermarks; also the resolution of the other long timers.
+	// WatermarkInterval is the time between watermarks. IdleGrace and OpenTimeout are checked at the same interval.
 	WatermarkInterval time.Duration
 	// OpenTimeout is how long a subscription waits for the streams to be reachable.
 	OpenTimeout time.Duration
-	// RecentIDs is how many event ids are remembered to drop what the outbox published again.
+	// RecentIDs is the number of event IDs kept for deduplication.
 	RecentIDs int
-	// AccessTimeout bounds one question to search, AccessHold how long an envelope waits for an
-	// answer.
+	// AccessTimeout is the timeout for one access check.
 	AccessTimeout time.Duration
-	AccessHold    time.Duration
-	// HoldItems and HoldBytes bound what is held for one gateway's replay.
-	HoldItems int
-	HoldBytes int
-	// ReplayTimeout bounds one replay.
+	// MaxAccessWait is how long an event may wait for access checks, including retries.
+	MaxAccessWait time.Duration
+	// ReplayBufferItems and ReplayBufferBytes limit the live deliveries buffered during one replay.
+	ReplayBufferItems int
+	ReplayBufferBytes int
+	// ReplayTimeout is the timeout for one replay, including the wait for a slot.
 	ReplayTimeout time.Duration
 }
 
-// Bus is what a partition needs of the bus; *bus.Bus satisfies it.
+// Bus is the subset of *bus.Bus that a partition uses.
 type Bus interface {
 	StreamState(ctx context.Context, stream string) (bus.State, error)
 	ConsumeOrdered(ctx context.Context, stream, subject string, startSeq uint64,
@@ -43,7 +43,7 @@ type Bus interface {
 		opts ...bus.OrderedOption) error
 }
 
-// Deps is what a partition uses. All fields are required.
+// Deps holds a partition's dependencies. All fields are required.
 type Deps struct {
 	Log     *slog.Logger
 	Tracer  trace.Tracer
@@ -52,6 +52,6 @@ type Deps struct {
 	Journal Journal
 	// Metrics are shared by the partitions of a node.
 	Metrics *Metrics
-	// Replays holds one token for each replay that may run on the node at a time.
-	Replays chan struct{}
+	// ReplaySlots is a semaphore that limits concurrent replays across the node.
+	ReplaySlots chan struct{}
 }

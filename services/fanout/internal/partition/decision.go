@@ -15,86 +15,79 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// decision is an envelope that matched and whose recipients may have to be decided upon.
-type decision struct {
+// pendingDelivery is a matched envelope whose recipients must be authorized before dispatch.
+type pendingDelivery struct {
 	envelope *commonv1.Envelope
 	at       position.Position
-	parts    []part
+	groups   []recipientGroup
 	// span is nil unless the envelope is sampled.
 	span trace.Span
-	// since is when it had to wait first; zero while it has not.
-	since time.Time
+	// blockedSince is when the envelope first blocked on an access check, or zero if it has not.
+	blockedSince time.Time
 }
 
-// part is those recipients whose access is decided by the same topic.
-type part struct {
+// recipientGroup is a set of recipients that need access to the same topic.
+type recipientGroup struct {
 	topic    *access.Topic
 	versions access.Versions
 	subs     []*subscription
-	// grants are those of subs, in order; nil when they are the subscriptions' own.
+	// grants is parallel to subs. If it is nil, each subscription's own grants apply.
 	grants [][]*access.Grant
-	// settled are verdicts that hold for this envelope only: search has answered from a state that is
-	// new enough although its versions are lower.
-	settled map[nostr.PubKey]settlement
-	// audience is whom the event is for: only their keys count.
+	// overrides holds verdicts that apply only to this envelope. They are needed for a deleted channel, whose cached verdicts never become fresh (see access.Result).
+	overrides map[nostr.PubKey]keyVerdict
+	// audience is the set of keys that the event's kind permits as readers.
 	audience kind.Audience
-	// community is set for what is in no channel, so that whoever may not have it may not use the
-	// community.
-	community bool
+	// global is true for an event outside any channel. A denial then applies to the whole community.
+	global bool
 }
 
-// settlement is what search said of a key.
-type settlement struct{ allowed, moderates bool }
+// keyVerdict is the result of an access check for one key.
+type keyVerdict struct{ allowed, moderator bool }
 
-// channelPart is for global subscriptions that match a channel's state: they need access to the
-// channel. That is asked for each time, because it is rare and the channel may belong to another
-// partition.
-func channelPart(key topicKey, e *nostr.Event, versions access.Versions, subs []*subscription) part {
+// channelStateGroup builds the group for global subscriptions that match a channel state event, which requires access to the channel. The verdicts are not cached: such events are rare, and the channel may belong to another partition.
+func channelStateGroup(key topicKey, e *nostr.Event, versions access.Versions, subs []*subscription) recipientGroup {
 	channel := key.channel
 	if channel == "" {
 		channel = e.DTag()
 	}
 	t := access.NewTopic(key.community, channel)
-	pt := part{
+	rg := recipientGroup{
 		topic: t, versions: versions, subs: subs, audience: kind.AudienceOf(e), grants: make([][]*access.Grant, len(subs)),
 	}
 	for i, s := range subs {
-		pt.grants[i] = make([]*access.Grant, len(s.Keys))
+		rg.grants[i] = make([]*access.Grant, len(s.Keys))
 		for j, k := range s.Keys {
-			pt.grants[i][j] = t.Acquire(k)
+			rg.grants[i][j] = t.Acquire(k)
 		}
 	}
-	return pt
+	return rg
 }
 
-func (pt *part) grantsOf(i int) []*access.Grant {
-	if pt.grants != nil {
-		return pt.grants[i]
+func (rg *recipientGroup) grantsOf(i int) []*access.Grant {
+	if rg.grants != nil {
+		return rg.grants[i]
 	}
-	return pt.subs[i].grants
+	return rg.subs[i].grants
 }
 
-// counts reports whether it matters what a key may: only if the event is for it, or is if it
-// moderates.
-func (pt *part) counts(g *access.Grant) bool { return pt.audience.Has(g.Key(), true) }
+// inAudience reports whether g's key is in the event's audience, or would be if it were a moderator.
+func (rg *recipientGroup) inAudience(g *access.Grant) bool { return rg.audience.Has(g.Key(), true) }
 
-// verdict says whether the i-th recipient may get the envelope, and whether that is known. Who acts
-// with several keys may read what one of them may; that one must by itself be of the event's
-// audience, because another that is may be banned by now.
-func (pt *part) verdict(i int) (allowed, known bool) {
-	if grants := pt.grantsOf(i); len(grants) == 1 && pt.audience.IsPublic() && grants[0].Fresh(pt.versions) {
-		return grants[0].Allowed(), true // nearly every delivery
+// verdict reports whether recipient i may receive the envelope and whether that result is final. A principal with several keys needs one key that both has access and is in the audience. Otherwise a banned recipient could read its private events by adding an unrelated key.
+func (rg *recipientGroup) verdict(i int) (allowed, known bool) {
+	if grants := rg.grantsOf(i); len(grants) == 1 && rg.audience.IsPublic() && grants[0].Fresh(rg.versions) {
+		return grants[0].Allowed(), true // fast path
 	}
 	known = true
-	for _, g := range pt.grantsOf(i) {
-		if !pt.counts(g) {
+	for _, g := range rg.grantsOf(i) {
+		if !rg.inAudience(g) {
 			continue
 		}
-		said, decided := settlement{g.Allowed(), g.Moderates()}, g.Fresh(pt.versions)
+		v, decided := keyVerdict{g.Allowed(), g.IsModerator()}, g.Fresh(rg.versions)
 		if !decided {
-			said, decided = pt.settled[g.Key()]
+			v, decided = rg.overrides[g.Key()]
 		}
-		if decided && said.allowed && pt.audience.Has(g.Key(), said.moderates) {
+		if decided && v.allowed && rg.audience.Has(g.Key(), v.moderator) {
 			return true, true
 		}
 		known = known && decided
@@ -102,96 +95,94 @@ func (pt *part) verdict(i int) (allowed, known bool) {
 	return false, known
 }
 
-// revoked reports whether the i-th recipient is known to have no key that may use the community any
-// more. Nothing is said of channels: who asks for one that is hidden must not learn that it exists.
-func (pt *part) revoked(i int) bool {
-	if !pt.community {
+// revoked reports whether all of recipient i's keys are known to be denied access to the community. It is always false for channels, to avoid revealing that a hidden channel exists.
+func (rg *recipientGroup) revoked(i int) bool {
+	if !rg.global {
 		return false
 	}
-	for _, g := range pt.grantsOf(i) {
-		said, decided := pt.settled[g.Key()]
-		if g.Fresh(pt.versions) {
-			said.allowed, decided = g.Allowed(), true
+	for _, g := range rg.grantsOf(i) {
+		v, decided := rg.overrides[g.Key()]
+		if g.Fresh(rg.versions) {
+			v.allowed, decided = g.Allowed(), true
 		}
-		if !decided || said.allowed {
+		if !decided || v.allowed {
 			return false
 		}
 	}
 	return true
 }
 
-// undecided returns the recipients that are not decided upon, and their stale grants.
-func (pt *part) undecided() (must []*access.Grant, open []*subscription) {
-	for i, s := range pt.subs {
-		if s.gone {
+// undecided returns the grants that need a check and the recipients that are waiting for them.
+func (rg *recipientGroup) undecided() (required []*access.Grant, waiting []*subscription) {
+	for i, s := range rg.subs {
+		if s.removed {
 			continue
 		}
-		if _, known := pt.verdict(i); known {
+		if _, known := rg.verdict(i); known {
 			continue
 		}
-		open = append(open, s)
-		for _, g := range pt.grantsOf(i) {
-			if _, settled := pt.settled[g.Key()]; pt.counts(g) && !settled && !g.Fresh(pt.versions) {
-				must = append(must, g)
+		waiting = append(waiting, s)
+		for _, g := range rg.grantsOf(i) {
+			if _, overridden := rg.overrides[g.Key()]; rg.inAudience(g) && !overridden && !g.Fresh(rg.versions) {
+				required = append(required, g)
 			}
 		}
 	}
-	return must, open
+	return required, waiting
 }
 
-// settle takes over an answer that does not age like others, for the part that asked for it.
-func (d *decision) settle(l landing) {
-	for i := range d.parts {
-		pt := &d.parts[i]
-		if pt.topic != l.topic || !l.question.Min.Covers(pt.versions) || l.question.Min.Time < pt.versions.Time ||
-			l.answer.At.Covers(pt.versions) {
+// applyOverrides records a check's verdicts as overrides if the request covered this envelope but the result has lower versions.
+func (d *pendingDelivery) applyOverrides(check completedCheck) {
+	for i := range d.groups {
+		rg := &d.groups[i]
+		if rg.topic != check.topic || !check.request.Min.Covers(rg.versions) || check.request.Min.Time < rg.versions.Time ||
+			check.result.Versions.Covers(rg.versions) {
 			continue
 		}
-		if pt.settled == nil {
-			pt.settled = make(map[nostr.PubKey]settlement, len(l.answer.Keys))
+		if rg.overrides == nil {
+			rg.overrides = make(map[nostr.PubKey]keyVerdict, len(check.result.Keys))
 		}
-		for n, key := range l.answer.Keys {
-			pt.settled[key] = settlement{l.answer.Allowed[n], l.answer.Moderator[n]}
+		for n, key := range check.result.Keys {
+			rg.overrides[key] = keyVerdict{check.result.Allowed[n], check.result.Moderator[n]}
 		}
 	}
 }
 
-// decide reports whether it is known for every recipient whether it is allowed. If not, search is
-// asked; when the hold is over, those for whom it is not known are lost.
-func (p *Partition) decide(ctx context.Context, d *decision) bool {
-	for i := range d.parts {
-		pt := &d.parts[i]
-		must, open := pt.undecided()
+// authorize reports whether every recipient has a verdict, and starts an access check if not. After MaxAccessWait, it drops the subscriptions that still have none.
+func (p *Partition) authorize(ctx context.Context, d *pendingDelivery) bool {
+	for i := range d.groups {
+		rg := &d.groups[i]
+		required, waiting := rg.undecided()
 		switch {
-		case len(open) == 0:
-		case !d.since.IsZero() && time.Since(d.since) >= p.cfg.AccessHold:
-			for _, s := range open {
-				p.lose(ctx, s, fault.Overloaded, "access could not be decided", dropUndecided)
+		case len(waiting) == 0:
+		case !d.blockedSince.IsZero() && time.Since(d.blockedSince) >= p.cfg.MaxAccessWait:
+			for _, s := range waiting {
+				p.drop(ctx, s, fault.Overloaded, "access check timed out", dropAccessTimeout)
 			}
 		default:
-			if d.since.IsZero() {
-				d.since = time.Now()
+			if d.blockedSince.IsZero() {
+				d.blockedSince = time.Now()
 			}
-			p.ask(d.inSpan(ctx), pt.topic, pt.versions, must)
+			p.startCheck(d.spanContext(ctx), rg.topic, rg.versions, required)
 			return false
 		}
 	}
-	if !d.since.IsZero() {
-		p.deps.Metrics.hold.Record(ctx, time.Since(d.since).Seconds())
+	if !d.blockedSince.IsZero() {
+		p.deps.Metrics.accessWait.Record(ctx, time.Since(d.blockedSince).Seconds())
 	}
 	return true
 }
 
-// inSpan returns ctx for a call that the decision makes.
-func (d *decision) inSpan(ctx context.Context) context.Context {
+// spanContext returns ctx with the envelope's span, if it has one.
+func (d *pendingDelivery) spanContext(ctx context.Context) context.Context {
 	if d.span == nil {
 		return ctx
 	}
 	return trace.ContextWithSpan(ctx, d.span)
 }
 
-// end closes the span.
-func (d *decision) end(recipients int) {
+// endSpan ends the envelope's span, if it has one.
+func (d *pendingDelivery) endSpan(recipients int) {
 	if d.span != nil {
 		d.span.SetAttributes(attribute.Int("recipients", recipients))
 		d.span.End()

@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -19,26 +19,23 @@ import (
 )
 
 const (
-	// inputBuffer is how many decoded messages of a stream may wait for Run.
-	inputBuffer = 4
-	// stateTimeout bounds one question about a stream's head.
-	stateTimeout   = 5 * time.Second
-	openBackoff    = 100 * time.Millisecond
-	maxOpenBackoff = 2 * time.Second
+	// inputBufferSize is the number of decoded messages buffered per stream.
+	inputBufferSize = 4
+	// requestTimeout is the timeout for reading the stream heads or one page of the journal.
+	requestTimeout = 5 * time.Second
 )
 
-// feed is one incarnation of the partition's consumption. Its helpers send to its own channels, so
-// that what an abandoned feed still had is never taken for the next one's.
+// feed is one run of the partition's consumers. Each feed has its own channels, so leftover messages from a closed feed cannot reach its successor.
 type feed struct {
 	cancel context.CancelFunc
 	opened chan heads
-	inputs [position.Streams]chan input
+	inputs [position.NumStreams]chan input
 	open   bool // owned by Run
 }
 
-// heads is where the streams ended when the feed was opened.
+// heads holds the end of each stream at the time the feed opened.
 type heads struct {
-	ctx    context.Context // the feed's, for its consumers
+	ctx    context.Context // canceled when the feed closes
 	cursor position.Cursor
 }
 
@@ -50,16 +47,16 @@ type message struct {
 	envelopes []*commonv1.Envelope
 }
 
-// input is one thing that a helper tells Run; what is set says which.
+// input is a notification from a consumer or replay to Run. At most one of message, recreated, progress and err is set.
 type input struct {
 	message   *message
 	recreated *bus.Recreated
-	// progress says that nothing up to a position was for this partition.
+	// progress is a position up to which the stream has no more messages for this partition.
 	progress position.Position
-	// err ended the consumption or the replay.
+	// err is the error that stopped the consumer or replay.
 	err error
 
-	// replay is set by replays only: begin asks for its bounds, end says that it is complete or err.
+	// The remaining fields are set only by replays. begin requests the replay's bounds, and end reports that it has finished or failed.
 	replay     *replay
 	stream     position.Stream // of a replayed message
 	begin, end bool
@@ -67,41 +64,38 @@ type input struct {
 
 func (p *Partition) isOpen() bool { return p.feed != nil && p.feed.open }
 
-// openFeed begins to consume. The heads are read by a helper, however long that takes.
+// openFeed creates the feed and reads the stream heads in the background.
 func (p *Partition) openFeed(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &feed{cancel: cancel, opened: make(chan heads, 1)}
 	for i := range f.inputs {
-		f.inputs[i] = make(chan input, inputBuffer)
+		f.inputs[i] = make(chan input, inputBufferSize)
 	}
 	p.feed = f
 	p.recent = position.NewRecent(p.cfg.RecentIDs)
-	p.helper.Go(func() { p.readHeads(ctx, f) })
+	p.workers.Go(func() { p.readHeads(ctx, f) })
 }
 
-// readHeads reads the last sequence of both streams, trying until ctx is done.
+// readHeads sends the stream heads to f.opened, retrying until it succeeds or ctx is done.
 func (p *Partition) readHeads(ctx context.Context, f *feed) {
-	log := telemetry.Sampled(p.deps.Log, stateTimeout)
-	for pause := openBackoff; ; pause = min(2*pause, maxOpenBackoff) {
-		cursor, err := p.heads(ctx)
-		if err == nil {
-			f.opened <- heads{ctx: ctx, cursor: cursor}
-			return
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		log.LogAttrs(ctx, slog.LevelWarn, "cannot read the streams' heads, trying again", slog.Any(telemetry.KeyError, err))
-		if !lifecycle.Sleep(ctx, pause) {
-			return
-		}
+	log := telemetry.Sampled(p.deps.Log, requestTimeout)
+	cursor, err := backoff.Retry(ctx, func() (position.Cursor, error) { return p.heads(ctx) },
+		backoff.WithBackOff(&backoff.ExponentialBackOff{
+			InitialInterval: 100 * time.Millisecond, MaxInterval: 2 * time.Second, Multiplier: 2,
+		}),
+		backoff.WithMaxElapsedTime(0),
+		backoff.WithNotify(func(err error, _ time.Duration) {
+			log.LogAttrs(ctx, slog.LevelWarn, "reading stream state failed, retrying", slog.Any(telemetry.KeyError, err))
+		}))
+	if err == nil {
+		f.opened <- heads{ctx: ctx, cursor: cursor}
 	}
 }
 
 func (p *Partition) heads(ctx context.Context) (c position.Cursor, err error) {
-	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for stream := range position.Streams {
+	for stream := range position.NumStreams {
 		state, err := p.deps.Bus.StreamState(ctx, stream.Name())
 		if err != nil {
 			return c, err
@@ -111,22 +105,22 @@ func (p *Partition) heads(ctx context.Context) (c position.Cursor, err error) {
 	return c, nil
 }
 
-// opened starts the consumers and places those who waited.
-func (p *Partition) opened(ctx context.Context, h heads) {
+// startConsumers starts a consumer at the head of each stream and attaches the waiting subscriptions.
+func (p *Partition) startConsumers(ctx context.Context, h heads) {
 	f := p.feed
 	f.open = true
 	p.cursor = h.cursor
 	p.stats.open.Store(true)
-	for stream := range position.Streams {
-		p.helper.Go(func() { p.consume(h.ctx, f, stream, h.cursor[stream]) })
+	for stream := range position.NumStreams {
+		p.workers.Go(func() { p.consume(h.ctx, f, stream, h.cursor[stream]) })
 	}
-	p.placeWaiting(ctx)
+	p.attachWaiting(ctx)
 	if p.subs == 0 {
-		p.idle = time.Now()
+		p.idleSince = time.Now()
 	}
 }
 
-// closeFeed stops consuming. Whoever is subscribed was lost before.
+// closeFeed stops the consumers. The partition must have no subscriptions.
 func (p *Partition) closeFeed() {
 	p.feed.cancel()
 	p.feed, p.recent, p.work = nil, nil, nil
@@ -137,7 +131,7 @@ func (p *Partition) closeFeed() {
 	}
 }
 
-// consume is a helper: it decodes what one stream delivers until ctx is done.
+// consume decodes one stream's messages and sends them to Run until ctx is done or the consumer fails. It runs in a worker goroutine.
 func (p *Partition) consume(ctx context.Context, f *feed, stream position.Stream, from position.Position) {
 	send := func(ctx context.Context, in input) error {
 		select {
@@ -152,30 +146,29 @@ func (p *Partition) consume(ctx context.Context, f *feed, stream position.Stream
 		bus.WithEpoch(from.Epoch),
 		bus.OnGap(func(ctx context.Context, g bus.Gap) error {
 			if stream == position.Ephemeral {
-				p.deps.Metrics.drop(ctx, dropGap, 1) // owed only while the stream held them
-			} else if err := r.fill(ctx, g); err != nil {
+				p.deps.Metrics.drop(ctx, dropGap, 1) // ephemeral events cannot be recovered
+			} else if err := r.fillGap(ctx, g); err != nil {
 				return fmt.Errorf("%w: %w", &bus.GapError{Gap: g}, err)
 			}
 			return send(ctx, input{progress: position.After(g.Epoch, g.To)})
 		}),
-		bus.OnRecreated(func(ctx context.Context, anew bus.Recreated) error { return send(ctx, input{recreated: &anew}) }),
+		bus.OnRecreated(func(ctx context.Context, rec bus.Recreated) error { return send(ctx, input{recreated: &rec}) }),
 		bus.OnProgress(func(ctx context.Context, epoch, seq uint64) error {
 			return send(ctx, input{progress: position.After(epoch, seq)})
 		}),
 	)
 	if ctx.Err() == nil {
-		_ = send(ctx, input{err: err}) // fails only when nobody wants to know any more
+		_ = send(ctx, input{err: err}) // fails only if the feed was closed
 	}
 }
 
-// decode reads a message. One that cannot be read is a fault of the publisher: it is logged, and
-// its position passes.
+// decode unmarshals m. A malformed message is logged and treated as empty, so the cursor still advances past it.
 func (p *Partition) decode(ctx context.Context, m bus.Msg) *message {
 	out := &message{epoch: m.Epoch, sequence: m.Sequence, pending: m.Pending}
 	var batch busv1.EnvelopeBatch
 	if err := proto.Unmarshal(m.Data, &batch); err != nil {
 		p.deps.Metrics.drop(ctx, dropMalformed, 1)
-		p.deps.Log.LogAttrs(ctx, slog.LevelError, "message on the bus cannot be read",
+		p.deps.Log.LogAttrs(ctx, slog.LevelError, "skipping malformed stream message",
 			slog.Uint64("sequence", m.Sequence), slog.Any(telemetry.KeyError, err))
 		return out
 	}
@@ -183,8 +176,8 @@ func (p *Partition) decode(ctx context.Context, m bus.Msg) *message {
 	return out
 }
 
-// take handles what the feed has to say about a stream.
-func (p *Partition) take(ctx context.Context, stream position.Stream, in input) {
+// handleFeedInput processes an input from a stream consumer.
+func (p *Partition) handleFeedInput(ctx context.Context, stream position.Stream, in input) {
 	switch {
 	case in.message != nil:
 		p.stats.lag[stream].Store(in.message.pending)
@@ -192,38 +185,38 @@ func (p *Partition) take(ctx context.Context, stream position.Stream, in input) 
 			p.work = &work{stream: stream, message: in.message}
 		}
 	case in.recreated != nil:
-		p.recreated(ctx, stream, *in.recreated)
+		p.handleRecreated(ctx, stream, *in.recreated)
 	case in.err != nil:
-		p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "consumption ended, beginning anew",
+		p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "stream consumer failed, resetting partition",
 			slog.String("stream", stream.Name()), slog.Any(telemetry.KeyError, in.err))
-		if _, gone := errors.AsType[*bus.GapError](in.err); gone {
-			p.restart(ctx, fault.NotFound, errGone.Error(), dropGap)
+		if _, isGap := errors.AsType[*bus.GapError](in.err); isGap {
+			p.reset(ctx, fault.NotFound, errUnrecoverable.Error(), dropGap)
 			return
 		}
-		p.restart(ctx, fault.Overloaded, "consumption was interrupted", dropBus)
+		p.reset(ctx, fault.Overloaded, "stream consumer failed", dropConsumerFailed)
 	case in.progress.IsAfter(p.cursor[stream]):
 		p.cursor[stream] = in.progress
 	}
 }
 
-// recreated handles a stream that is not the one consumed before.
-func (p *Partition) recreated(ctx context.Context, stream position.Stream, r bus.Recreated) {
+// handleRecreated responds to a stream that was recreated or rolled back.
+func (p *Partition) handleRecreated(ctx context.Context, stream position.Stream, r bus.Recreated) {
 	switch {
 	case r.NewEpoch <= r.OldEpoch:
-		// Positions that gateways have passed come again, for other events.
-		p.restart(ctx, fault.NotFound, "the stream went back", dropGap)
+		// Positions that gateways have already seen will be reused for different events.
+		p.reset(ctx, fault.NotFound, "stream was rolled back", dropGap)
 	case stream == position.Events:
-		// Gateways resume, and their replays bring the rest of the old stream from the journal.
-		p.restart(ctx, fault.Overloaded, "the stream was made anew", dropGap)
+		// Gateways will resubscribe, and their replays will read the old stream's tail from the journal.
+		p.reset(ctx, fault.Overloaded, "stream was recreated", dropGap)
 	default:
 		p.deps.Metrics.drop(ctx, dropGap, 1)
 		p.cursor[stream] = position.After(r.NewEpoch, r.Next-1)
 	}
 }
 
-// restart loses everybody and closes the feed; who comes next opens it again at the head.
-func (p *Partition) restart(ctx context.Context, reason fault.Reason, message, why string) {
-	p.loseAll(ctx, reason, message, why)
+// reset drops all subscriptions and closes the feed. The next subscription reopens it.
+func (p *Partition) reset(ctx context.Context, reason fault.Reason, message, label string) {
+	p.dropAll(ctx, reason, message, label)
 	p.closeFeed()
 }
 

@@ -5,102 +5,100 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"github.com/apiary-relay/apiary/pkg/failpoint"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
 
-const (
-	askBackoff    = 50 * time.Millisecond
-	maxAskBackoff = time.Second
-)
+// newSearchBackoff returns the retry schedule for failed calls to search.
+func newSearchBackoff() backoff.BackOff {
+	return &backoff.ExponentialBackOff{InitialInterval: 50 * time.Millisecond, MaxInterval: time.Second, Multiplier: 2}
+}
 
-// flights is the state of the questions to search, at most one at a time. Owned by Run.
-type flights struct {
-	aloft      bool
-	landed     chan landing
+// accessChecks tracks a partition's access checks. At most one is in flight. Owned by Run.
+type accessChecks struct {
+	inFlight   bool
+	done       chan completedCheck
 	retry      *time.Timer
 	backingOff bool
-	pause      time.Duration
-	// unsure are topics with keys that search has not said anything about, and channels of which an
-	// envelope has a newer access version than what it said: they are asked about ahead of the
-	// envelopes that need it, when there is nothing more urgent, until it is known of every key.
-	unsure map[*topic]struct{}
+	backoff    backoff.BackOff
+	// stale is the set of topics that have unchecked keys or a new ACL version. They are refreshed whenever no envelope is waiting for a check.
+	stale map[*topic]struct{}
 }
 
-// landing is how a question ended.
-type landing struct {
-	topic    *access.Topic
-	question access.Question
-	answer   access.Answer
-	err      error
+// completedCheck is a finished access check.
+type completedCheck struct {
+	topic   *access.Topic
+	request access.Request
+	result  access.Result
+	err     error
 }
 
-func newFlights() flights {
+func newAccessChecks() accessChecks {
 	t := time.NewTimer(time.Hour)
 	t.Stop()
-	return flights{landed: make(chan landing, 1), retry: t, unsure: make(map[*topic]struct{})}
+	return accessChecks{
+		done: make(chan completedCheck, 1), retry: t, backoff: newSearchBackoff(), stale: make(map[*topic]struct{}),
+	}
 }
 
-// ask begins a question if none is under way and no pause is due.
-func (p *Partition) ask(ctx context.Context, t *access.Topic, v access.Versions, must []*access.Grant) {
-	if p.access.aloft || p.access.backingOff {
+// startCheck starts an access check for t's stale keys, unless one is in flight or backing off.
+func (p *Partition) startCheck(ctx context.Context, t *access.Topic, v access.Versions, required []*access.Grant) {
+	if p.access.inFlight || p.access.backingOff {
 		return
 	}
-	q := access.Question{Community: t.Community, Channel: t.Channel, Min: v, Keys: t.Stale(v, must, access.MaxKeys)}
-	if len(q.Keys) == 0 {
+	req := access.Request{Community: t.Community, Channel: t.Channel, Min: v, Keys: t.Stale(v, required, access.MaxKeys)}
+	if len(req.Keys) == 0 {
 		return
 	}
-	p.access.aloft = true
-	p.deps.Metrics.asked.Add(ctx, 1)
-	p.helper.Go(func() {
+	p.access.inFlight = true
+	p.deps.Metrics.accessChecks.Add(ctx, 1)
+	p.workers.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, p.cfg.AccessTimeout)
 		defer cancel()
-		answer, err := access.Ask(ctx, p.deps.Access, q)
-		p.access.landed <- landing{topic: t, question: q, answer: answer, err: err}
+		result, err := access.Check(ctx, p.deps.Access, req)
+		p.access.done <- completedCheck{topic: t, request: req, result: result, err: err}
 	})
 }
 
-// land takes over an answer; after a failure there is a pause, longer each time.
-func (p *Partition) land(ctx context.Context, l landing) {
-	p.access.aloft = false
-	if l.err == nil {
-		p.access.pause = 0
-		if l.topic.Apply(l.answer) {
-			p.revoke(ctx, l.topic)
+// finishCheck applies the result of a check, or starts the backoff timer if it failed.
+func (p *Partition) finishCheck(ctx context.Context, check completedCheck) {
+	p.access.inFlight = false
+	if check.err == nil {
+		p.access.backoff.Reset()
+		if check.topic.Apply(check.result) {
+			p.dropRevoked(ctx, check.topic)
 		}
-		if w := p.work; w != nil && w.open != nil {
-			w.open.settle(l)
+		if w := p.work; w != nil && w.pending != nil {
+			w.pending.applyOverrides(check)
 		}
 		return
 	}
-	p.access.pause = min(max(2*p.access.pause, askBackoff), maxAskBackoff)
 	p.access.backingOff = true
-	p.access.retry.Reset(p.access.pause)
+	p.access.retry.Reset(p.access.backoff.NextBackOff())
 	if ctx.Err() == nil {
-		p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "search does not say who may read", slog.Any(telemetry.KeyError, l.err))
+		p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "access check failed, retrying", slog.Any(telemetry.KeyError, check.err))
 	}
 }
 
-// askAhead asks about keys that are new, so that the first envelope need not wait for it, and about
-// those of a channel whose members have changed, so that who was removed is told although nothing
-// comes that it asked for. It goes on after a failure, and after an answer about as many keys as
-// one question holds: of a channel that was deleted nothing comes that would ask again.
-func (p *Partition) askAhead(ctx context.Context) {
-	for t := range p.access.unsure {
-		if p.access.aloft || p.access.backingOff {
+// prefetchAccess refreshes stale topics before an envelope needs them. This speeds up a subscription's first delivery and detects revocations even if no event matches. A topic stays queued until all of its keys are checked, because a deleted channel produces no further events to trigger a retry.
+func (p *Partition) prefetchAccess(ctx context.Context) {
+	for t := range p.access.stale {
+		if p.access.inFlight || p.access.backingOff {
 			return
 		}
-		p.ask(ctx, t.access, t.newest, nil)
-		if !p.access.aloft {
-			delete(p.access.unsure, t) // there was nothing to ask
+		p.startCheck(ctx, t.access, t.newest, nil)
+		if !p.access.inFlight {
+			delete(p.access.stale, t) // no stale keys remain
 		}
 	}
 }
 
-// noteVersions remembers that access to a channel has changed.
-func (p *Partition) noteVersions(t *topic, v access.Versions) {
+// observeVersions queues a channel topic for a refresh if v is newer than the versions seen so far.
+func (p *Partition) observeVersions(t *topic, v access.Versions) {
 	if t == nil || t.key.channel == "" || t.newest.Covers(v) {
 		return
 	}
@@ -108,33 +106,32 @@ func (p *Partition) noteVersions(t *topic, v access.Versions) {
 		Community: max(t.newest.Community, v.Community), Channel: max(t.newest.Channel, v.Channel),
 		Time: max(t.newest.Time, v.Time),
 	}
-	p.access.unsure[t] = struct{}{}
+	p.access.stale[t] = struct{}{}
 }
 
-// revoke loses the subscriptions of a channel that could read it and may not any more. One that
-// never could is left alone: it must not learn that there is a channel.
-func (p *Partition) revoke(ctx context.Context, of *access.Topic) {
-	t := p.topics[topicKey{of.Community, of.Channel}]
-	if t == nil || t.access != of || t.key.channel == "" || failpoint.Enabled {
-		return // a question about a single envelope
+// dropRevoked drops the subscriptions that have lost access to a channel. Subscriptions that never had access stay open, because closing them would reveal that the channel exists.
+func (p *Partition) dropRevoked(ctx context.Context, checked *access.Topic) {
+	t := p.topics[topicKey{checked.Community, checked.Channel}]
+	if t == nil || t.access != checked || t.key.channel == "" || failpoint.Enabled {
+		return
 	}
-	for _, q := range p.peers {
-		for _, s := range q.subs {
+	for _, gw := range p.peers {
+		for _, s := range gw.subs {
 			if s.topic == t && s.revoked() {
-				p.lose(ctx, s, fault.Blocked, "no key may read the channel any more", dropDenied)
+				p.drop(ctx, s, fault.Blocked, "channel access revoked", dropDenied)
 			}
 		}
 	}
 }
 
-// revoked reports whether none of the keys may read the topic, and one could.
+// revoked reports whether all of the keys are denied and at least one was previously allowed.
 func (s *subscription) revoked() bool {
-	had := false
+	wasAllowed := false
 	for _, g := range s.grants {
 		if !g.Denied() {
 			return false
 		}
-		had = had || g.Revoked()
+		wasAllowed = wasAllowed || g.Revoked()
 	}
-	return had
+	return wasAllowed
 }

@@ -16,34 +16,31 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// Journal has from Postgres what the stream of committed events no longer holds (ADR 0023);
-// search's generated client does.
+// Journal reads committed events that are no longer in the stream (ADR 0023). searchv1.JournalServiceClient implements it.
 type Journal interface {
 	ReadJournal(ctx context.Context, in *searchv1.ReadJournalRequest,
 		opts ...grpc.CallOption) (*searchv1.ReadJournalResponse, error)
 }
 
-// errGone says that committed events can be had neither from the stream nor from the journal.
-var errGone = errors.New("messages were lost from the stream and cannot be recovered")
+// errUnrecoverable indicates that committed events are missing from both the stream and the journal.
+var errUnrecoverable = errors.New("messages were lost from the stream and cannot be recovered")
 
-// readJournal hands over the partition's messages after one and up to another. While the journal
-// cannot answer yet it is asked again, for as long as a replay may take; then the error is errGone,
-// as when it never can. Called by helpers.
+// readJournal calls handle for each of the partition's messages in (from, upto]. It retries failed reads until ReplayTimeout. It returns errUnrecoverable if that expires or the journal no longer has the messages. It blocks, so Run must not call it.
 func (p *Partition) readJournal(
 	ctx context.Context, from, upto position.Position, handle func(context.Context, bus.Msg) error,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.ReplayTimeout)
 	defer cancel()
-	for next, pause := from.Proto(), askBackoff; next != nil; {
-		asking, cancel := context.WithTimeout(ctx, stateTimeout)
-		page, err := p.deps.Journal.ReadJournal(asking,
+	retry := newSearchBackoff()
+	for next := from.Proto(); next != nil; {
+		callCtx, cancel := context.WithTimeout(ctx, requestTimeout)
+		page, err := p.deps.Journal.ReadJournal(callCtx,
 			&searchv1.ReadJournalRequest{Partition: p.number, After: next, Upto: upto.Proto()})
 		cancel()
 		if err != nil {
-			if fault.ReasonOf(err) == fault.NotFound || !lifecycle.Sleep(ctx, pause) {
-				return fmt.Errorf("%w: %w", errGone, err)
+			if fault.ReasonOf(err) == fault.NotFound || !lifecycle.Sleep(ctx, retry.NextBackOff()) {
+				return fmt.Errorf("%w: %w", errUnrecoverable, err)
 			}
-			pause = min(2*pause, maxAskBackoff)
 			continue
 		}
 		for _, m := range page.GetMessages() {
@@ -57,50 +54,45 @@ func (p *Partition) readJournal(
 	return nil
 }
 
-// rememberedMessages is more than a partition has in the two seconds by which the bus may tell a
-// gap late.
-const rememberedMessages = 4096
+// sequenceHistory is the minimum number of sequences that a reader tracks. The bus can report a gap up to two seconds late, and this exceeds a partition's traffic in that time.
+const sequenceHistory = 4096
 
-// doubtTimeout is how long it may stay open whether a message was passed over: who goes to another
-// node meanwhile would never hear of it.
-const doubtTimeout = time.Second
+// lateGapTimeout limits the journal lookup for a gap that was reported late. It is short because a subscription that moves to another node during the lookup would never learn of a skipped message.
+const lateGapTimeout = time.Second
 
-// reader passes on the messages of one consumption of a stream, and fills its gaps. It belongs to
-// one helper.
+// reader forwards the messages of one consumer or replay and fills gaps from the journal. It is not safe for concurrent use.
 type reader struct {
-	p    *Partition
-	send func(context.Context, *message) error
-	had  []uint64 // the last sequences that were passed on, ascending
+	p         *Partition
+	send      func(context.Context, *message) error
+	forwarded []uint64 // recently forwarded sequences, ascending
 }
 
-// handle passes a message on.
+// handle decodes and forwards a message.
 func (r *reader) handle(ctx context.Context, m bus.Msg) error {
-	if len(r.had) == 2*rememberedMessages {
-		r.had = slices.Delete(r.had, 0, rememberedMessages)
+	if len(r.forwarded) == 2*sequenceHistory {
+		r.forwarded = slices.Delete(r.forwarded, 0, sequenceHistory)
 	}
-	r.had = append(r.had, m.Sequence)
+	r.forwarded = append(r.forwarded, m.Sequence)
 	return r.send(ctx, r.p.decode(ctx, m))
 }
 
-// fill passes on from the journal what was missed of a gap in the committed events. A gap may be
-// told when later messages have been passed on already: if one before those is missing it cannot be
-// delivered any more, since gateways go by positions.
-func (r *reader) fill(ctx context.Context, g bus.Gap) error {
+// fillGap forwards the messages in gap g from the journal. If the gap is reported after later messages were forwarded, any earlier missing message is unrecoverable, because gateways require increasing positions.
+func (r *reader) fillGap(ctx context.Context, g bus.Gap) error {
 	if g.From > g.To {
 		return nil
 	}
-	if n := len(r.had); n > 0 && r.had[n-1] > g.From {
+	if n := len(r.forwarded); n > 0 && r.forwarded[n-1] > g.From {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, doubtTimeout)
+		ctx, cancel = context.WithTimeout(ctx, lateGapTimeout)
 		defer cancel()
 	}
 	return r.p.readJournal(ctx, position.After(g.Epoch, g.From-1), position.After(g.Epoch, g.To),
 		func(ctx context.Context, m bus.Msg) error {
-			switch i, had := slices.BinarySearch(r.had, m.Sequence); {
-			case had:
+			switch i, found := slices.BinarySearch(r.forwarded, m.Sequence); {
+			case found:
 				return nil
-			case i < len(r.had):
-				return fmt.Errorf("%w: message %d was passed over", errGone, m.Sequence)
+			case i < len(r.forwarded):
+				return fmt.Errorf("%w: message %d was skipped", errUnrecoverable, m.Sequence)
 			}
 			return r.handle(ctx, m)
 		})

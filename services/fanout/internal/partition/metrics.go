@@ -10,39 +10,39 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
 
-// Why something was not delivered; the values of the reason attribute.
+// Values of the reason label on the dropped counter.
 const (
-	dropOverflow  = "overflow"  // the gateway's queue was full
-	dropHold      = "hold"      // too much came while the gateway's replay was under way
-	dropUndecided = "undecided" // search did not answer in time
-	dropDenied    = "denied"    // not allowed, or not a party
-	dropRepeat    = "repeat"    // published again
-	dropMalformed = "malformed" // cannot be read; a fault of the publisher
-	dropGap       = "gap"       // left the stream before it was consumed
-	dropBus       = "bus"       // consumption ended with an error
-	dropUnopened  = "unopened"  // the streams were not reachable in time
-	dropReplay    = "replay"    // a replay failed
+	dropQueueFull        = "queue_full"         // the gateway's queue was full
+	dropReplayBufferFull = "replay_buffer_full" // too many live events arrived during a replay
+	dropAccessTimeout    = "access_timeout"     // no access check succeeded in time
+	dropDenied           = "denied"             // no access to the topic, or not in the event's audience
+	dropDuplicate        = "duplicate"          // the event was published more than once
+	dropMalformed        = "malformed"          // the message or event could not be decoded
+	dropGap              = "gap"                // messages were lost from the stream
+	dropConsumerFailed   = "consumer_failed"    // a stream consumer returned an error
+	dropOpenTimeout      = "open_timeout"       // the streams were not reachable in time
+	dropReplayFailed     = "replay_failed"      // a replay returned an error
 )
 
-// matchBuckets are boundaries in seconds: a match is microseconds, a hold is seconds.
+// matchBuckets are histogram boundaries in seconds. A match typically takes microseconds.
 var matchBuckets = []float64{1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 5e-3, 2.5e-2, .1, 1, 10}
 
 // Metrics are the instruments of a node's partitions. They are safe for concurrent use.
 type Metrics struct {
-	envelopes metric.Int64Counter
-	matched   metric.Int64Counter
-	delivered metric.Int64Counter
-	messages  metric.Int64Counter
-	replayed  metric.Int64Counter
-	recovered metric.Int64Counter
-	asked     metric.Int64Counter
-	dropped   metric.Int64Counter
-	match     metric.Float64Histogram
-	hold      metric.Float64Histogram
-	reasons   map[string]metric.MeasurementOption
+	envelopes    metric.Int64Counter
+	matched      metric.Int64Counter
+	delivered    metric.Int64Counter
+	messages     metric.Int64Counter
+	replayed     metric.Int64Counter
+	recovered    metric.Int64Counter
+	accessChecks metric.Int64Counter
+	dropped      metric.Int64Counter
+	match        metric.Float64Histogram
+	accessWait   metric.Float64Histogram
+	reasons      map[string]metric.MeasurementOption
 }
 
-// NewMetrics makes the instruments.
+// NewMetrics creates the instruments.
 func NewMetrics(m metric.Meter) (*Metrics, error) {
 	var errs []error
 	counter := func(name, unit, description string) metric.Int64Counter {
@@ -57,23 +57,23 @@ func NewMetrics(m metric.Meter) (*Metrics, error) {
 		return h
 	}
 	x := &Metrics{
-		envelopes: counter("apiary_fanout_envelopes", "", "Envelopes consumed."),
-		matched:   counter("apiary_fanout_matched", "", "Subscriptions that an envelope matched, before access."),
-		delivered: counter("apiary_fanout_delivered", "", "Subscriptions that an envelope was queued for."),
-		messages:  counter("apiary_fanout_messages", "", "Deliveries queued, one per envelope and gateway."),
-		replayed:  counter("apiary_fanout_replayed", "", "Subscriptions that were resumed by a replay."),
+		envelopes: counter("apiary_fanout_envelopes", "", "Events consumed from the streams, including replays."),
+		matched:   counter("apiary_fanout_matched", "", "Matches between an event and a subscription, before access checks."),
+		delivered: counter("apiary_fanout_delivered", "", "Events queued for delivery, counted once per subscription."),
+		messages:  counter("apiary_fanout_messages", "", "Events queued for delivery, counted once per gateway."),
+		replayed:  counter("apiary_fanout_replayed", "", "Subscriptions that completed a replay."),
 		recovered: counter("apiary_fanout_recovered", "",
-			"Messages read from Postgres because the stream no longer held them."),
-		asked:   counter("apiary_fanout_access_checks", "", "Questions to search about access."),
-		dropped: counter("apiary_fanout_dropped", "", "Deliveries or subscriptions not served, by reason."),
-		match:   histogram("apiary_fanout_match", "Time to match one envelope.", matchBuckets),
-		hold: histogram("apiary_fanout_access_hold", "Time an envelope waited for an access decision.",
+			"Messages read from the Postgres journal because they were no longer in the stream."),
+		accessChecks: counter("apiary_fanout_access_checks", "", "Access checks sent to the search service."),
+		dropped:      counter("apiary_fanout_dropped", "", "Dropped events and subscriptions, by reason."),
+		match:        histogram("apiary_fanout_match_duration", "Time to match one event against subscriptions.", matchBuckets),
+		accessWait: histogram("apiary_fanout_access_wait", "Time that an event was blocked on access checks.",
 			telemetry.ServiceBuckets),
 		reasons: make(map[string]metric.MeasurementOption),
 	}
 	for _, r := range []string{
-		dropOverflow, dropHold, dropUndecided, dropDenied, dropRepeat, dropMalformed, dropGap, dropBus,
-		dropUnopened, dropReplay,
+		dropQueueFull, dropReplayBufferFull, dropAccessTimeout, dropDenied, dropDuplicate, dropMalformed, dropGap, dropConsumerFailed,
+		dropOpenTimeout, dropReplayFailed,
 	} {
 		x.reasons[r] = metric.WithAttributeSet(attribute.NewSet(attribute.String(telemetry.KeyReason, r)))
 	}

@@ -14,73 +14,72 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// ErrStopped is returned by Send when Run has ended.
+// ErrStopped is returned by Send after Run has returned.
 var ErrStopped = errors.New("partition is stopped")
 
 // Command is one instruction to a partition; exactly one field is set.
 type Command struct {
-	// Subscribe files a subscription.
+	// Subscribe adds a subscription.
 	Subscribe *Subscribe
-	// Forget drops the subscription of a handle that its link has forgotten.
-	Forget *deliver.Handle
-	// detach drops every subscription of a link that has ended.
+	// Unsubscribe removes the subscription of a handle that was unregistered from its link.
+	Unsubscribe *deliver.Handle
+	// detach removes all subscriptions of a closed link.
 	detach *deliver.Link
 }
 
-// Subscribe is a subscription to be filed. Its slices must not change afterwards.
+// Subscribe describes a new subscription. The caller must not modify it after Send.
 type Subscribe struct {
-	// Handle says whose it is.
+	// Handle identifies the subscription and its gateway.
 	Handle *deliver.Handle
-	// Community and Channel are its topic; Channel is empty for the global one.
+	// Community and Channel identify the topic. Channel is empty for the global topic.
 	Community int64
 	Channel   string
-	// Plan is of its filters.
+	// Plan holds the filters.
 	Plan index.Plan
-	// Keys are the principal's, at least one.
+	// Keys are the principal's public keys. There must be at least one.
 	Keys []nostr.PubKey
-	// ResumeAfter asks for everything after a cursor; nil for what comes from now on.
+	// ResumeAfter is the cursor to replay from, or nil to start at the current position.
 	ResumeAfter *commonv1.Cursor
 }
 
-// Stats is what a partition says of itself.
+// Stats is a snapshot of a partition's state.
 type Stats struct {
-	// Open is set while the streams are consumed.
+	// Open is true while the consumers are running.
 	Open bool
-	// Subscriptions is how many there are.
+	// Subscriptions is the number of subscriptions, including those not yet attached.
 	Subscriptions int
-	// Lag is how many messages were waiting behind the last one consumed.
+	// Lag is the number of unconsumed messages, as of the last message received.
 	Lag uint64
 }
 
-// topicKey names a topic.
 type topicKey struct {
 	community int64
 	channel   string
 }
 
-// Partition serves one partition. New makes one; Run must be called once.
+// Partition serves the subscriptions of one partition. Create one with New and call Run once.
 type Partition struct {
 	number uint32
 	cfg    Config
 	deps   Deps
 
-	inbox  chan []Command
-	done   chan struct{}
-	helper sync.WaitGroup
+	inbox   chan []Command
+	done    chan struct{}
+	workers sync.WaitGroup
 
-	// What Run owns.
-	feed     *feed // nil while closed
-	cursor   position.Cursor
-	recent   *position.Recent
-	topics   map[topicKey]*topic
-	peers    map[*deliver.Link]*peer
-	waiting  []*subscription // while the feed opens
-	subs     int             // all of them, waiting included
-	idle     time.Time       // since when there are none
-	work     *work           // the message being processed, nil between messages
-	replayed chan input
-	touched  []*batch // reused by dispatch
-	access   flights
+	// Owned by Run.
+	feed      *feed // nil while closed
+	cursor    position.Cursor
+	recent    *position.Recent
+	topics    map[topicKey]*topic
+	peers     map[*deliver.Link]*peer
+	waiting   []*subscription // waiting for the feed to open
+	subs      int             // number of subscriptions, including waiting ones
+	idleSince time.Time       // when subs dropped to 0
+	work      *work           // the message being processed, nil between messages
+	replayed  chan input
+	touched   []*batch // reused by dispatch
+	access    accessChecks
 
 	stats stats
 }
@@ -89,30 +88,28 @@ type Partition struct {
 type stats struct {
 	open atomic.Bool
 	subs atomic.Int64
-	lag  [position.Streams]atomic.Uint64
+	lag  [position.NumStreams]atomic.Uint64
 }
 
-// inboxBatches is how many batches of commands may wait. A sender beyond that waits for Run, which
-// never blocks.
-const inboxBatches = 64
+// inboxSize is the number of command batches that can be queued before Send blocks.
+const inboxSize = 64
 
-// New returns the partition of that number.
+// New creates the partition with the given number.
 func New(number uint32, cfg Config, deps Deps) *Partition {
 	return &Partition{
 		number:   number,
 		cfg:      cfg,
 		deps:     deps,
-		inbox:    make(chan []Command, inboxBatches),
+		inbox:    make(chan []Command, inboxSize),
 		done:     make(chan struct{}),
 		topics:   make(map[topicKey]*topic),
 		peers:    make(map[*deliver.Link]*peer),
 		replayed: make(chan input),
-		access:   newFlights(),
+		access:   newAccessChecks(),
 	}
 }
 
-// Send hands over commands, to be executed in order. It waits while Run is busy and returns ctx's
-// error, or ErrStopped. Safe for concurrent use.
+// Send queues commands for execution in order. It blocks while the inbox is full, and fails with ErrStopped or ctx.Err(). Safe for concurrent use.
 func (p *Partition) Send(ctx context.Context, commands ...Command) error {
 	select {
 	case p.inbox <- commands:
@@ -124,8 +121,7 @@ func (p *Partition) Send(ctx context.Context, commands ...Command) error {
 	}
 }
 
-// Detach drops every subscription of a link that has ended. It waits while Run is busy; after Run
-// has ended there is nothing to drop. Safe for concurrent use.
+// Detach queues the removal of all of link's subscriptions. It blocks while the inbox is full, unless Run has returned. Safe for concurrent use.
 func (p *Partition) Detach(link *deliver.Link) {
 	select {
 	case p.inbox <- []Command{{detach: link}}:
@@ -133,7 +129,7 @@ func (p *Partition) Detach(link *deliver.Link) {
 	}
 }
 
-// Stats is safe for concurrent use.
+// Stats returns the current statistics. Safe for concurrent use.
 func (p *Partition) Stats() Stats {
 	return Stats{
 		Open:          p.stats.open.Load(),
@@ -142,17 +138,17 @@ func (p *Partition) Stats() Stats {
 	}
 }
 
-// Run serves until ctx is done and waits for its helpers.
+// Run serves the partition until ctx is done, then waits for its workers to exit.
 func (p *Partition) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer p.helper.Wait()
+	defer p.workers.Wait()
 	defer cancel()
 	defer close(p.done)
 	tick := time.NewTicker(p.cfg.WatermarkInterval)
 	defer tick.Stop()
 	defer p.access.retry.Stop()
 	for {
-		var live [position.Streams]chan input
+		var live [position.NumStreams]chan input
 		var replayed chan input
 		var opened chan heads
 		if p.feed != nil {
@@ -165,15 +161,15 @@ func (p *Partition) Run(ctx context.Context) {
 		case commands := <-p.inbox:
 			p.execute(ctx, commands)
 		case in := <-live[position.Events]:
-			p.take(ctx, position.Events, in)
+			p.handleFeedInput(ctx, position.Events, in)
 		case in := <-live[position.Ephemeral]:
-			p.take(ctx, position.Ephemeral, in)
+			p.handleFeedInput(ctx, position.Ephemeral, in)
 		case in := <-replayed:
-			p.takeReplayed(ctx, in)
+			p.handleReplayInput(ctx, in)
 		case h := <-opened:
-			p.opened(ctx, h)
-		case l := <-p.access.landed:
-			p.land(ctx, l)
+			p.startConsumers(ctx, h)
+		case check := <-p.access.done:
+			p.finishCheck(ctx, check)
 		case <-p.access.retry.C:
 			p.access.backingOff = false
 		case now := <-tick.C:
@@ -182,7 +178,7 @@ func (p *Partition) Run(ctx context.Context) {
 			p.stats.open.Store(false)
 			return
 		}
-		p.pump(ctx)
+		p.process(ctx)
 		p.stats.subs.Store(int64(p.subs))
 	}
 }
@@ -192,26 +188,25 @@ func (p *Partition) execute(ctx context.Context, commands []Command) {
 		switch {
 		case c.Subscribe != nil:
 			p.subscribe(ctx, c.Subscribe)
-		case c.Forget != nil:
-			p.forget(c.Forget)
+		case c.Unsubscribe != nil:
+			p.unsubscribe(c.Unsubscribe)
 		case c.detach != nil:
 			p.detach(c.detach)
 		}
 	}
 }
 
-// tick does what need not be done at once: watermarks, subscriptions that waited too long for the
-// feed, and closing an idle feed.
+// tick sends watermarks, expires waiting subscriptions and closes the feed if it is idle.
 func (p *Partition) tick(ctx context.Context, now time.Time) {
-	for _, q := range p.peers {
-		if q.cursor != p.cursor && q.replay == nil && q.queued == nil && len(q.subs) > 0 && p.isOpen() {
-			if q.link.Watermark(p.number, p.cursor) {
-				q.cursor = p.cursor
+	for _, gw := range p.peers {
+		if gw.cursor != p.cursor && gw.replay == nil && gw.queued == nil && len(gw.subs) > 0 && p.isOpen() {
+			if gw.link.Watermark(p.number, p.cursor) {
+				gw.cursor = p.cursor
 			}
 		}
 	}
-	p.giveUpWaiting(ctx, now)
-	if p.feed != nil && p.subs == 0 && p.work == nil && now.Sub(p.idle) >= p.cfg.IdleGrace {
+	p.expireWaiting(ctx, now)
+	if p.feed != nil && p.subs == 0 && p.work == nil && now.Sub(p.idleSince) >= p.cfg.IdleGrace {
 		p.closeFeed()
 	}
 }

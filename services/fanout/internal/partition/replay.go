@@ -14,65 +14,63 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// replay brings subscriptions of one gateway from where they were to where the partition is. It is
-// collected while it waits for its turn, then begun: its members are filed, and what is live for
-// them is held until the streams have been read again up to where that was.
+// replay catches up one gateway's resumed subscriptions to the partition's position. Subscriptions can join it while it is queued. When it begins, they are added to the live index, and their live deliveries are buffered until it has read up to that point.
 type replay struct {
 	peer   *peer
-	ctx    context.Context // of its helper; ends when nobody is left
+	ctx    context.Context // canceled when the replay ends or has no subscriptions
 	cancel context.CancelFunc
-	// bounds gets what to read, when Run has begun the replay.
-	bounds chan bounds
-	begun  bool
-	subs   map[*subscription]*index.Entry[*subscription]
-	topics map[topicKey]*index.Index[*subscription]
-	upto   position.Cursor
-	batch  batch
-	held   []held
-	bytes  int
+	// bounds passes the range to read from Run to the worker.
+	bounds   chan bounds
+	begun    bool
+	subs     map[*subscription]*index.Entry[*subscription]
+	topics   map[topicKey]*index.Index[*subscription]
+	upto     position.Cursor
+	batch    batch
+	buffered []bufferedDelivery
+	bytes    int
 }
 
-// bounds is what a replay reads of each stream: what is after from, up to upto.
+// bounds is the range (from, upto] that a replay reads from each stream.
 type bounds struct{ from, upto position.Cursor }
 
-// held is a live delivery that waits for the end of a replay.
-type held struct {
+// bufferedDelivery is a live delivery that is waiting for a replay to finish.
+type bufferedDelivery struct {
 	delivery *deliver.Delivery
 	batch    batch
 }
 
-// queueReplay adds a subscription to the replay that its gateway has not begun yet.
+// queueReplay adds s to its gateway's queued replay, creating one if necessary.
 func (p *Partition) queueReplay(ctx context.Context, s *subscription) {
-	q := s.peer
-	if q.queued == nil {
+	gw := s.peer
+	if gw.queued == nil {
 		r := &replay{
-			peer:   q,
+			peer:   gw,
 			bounds: make(chan bounds, 1),
 			subs:   make(map[*subscription]*index.Entry[*subscription]),
 			topics: make(map[topicKey]*index.Index[*subscription]),
 		}
 		r.ctx, r.cancel = context.WithCancel(ctx)
-		q.queued = r
-		p.launchQueued(q)
+		gw.queued = r
+		p.launchQueued(gw)
 	}
-	q.queued.subs[s] = nil
-	s.replay = q.queued
+	gw.queued.subs[s] = nil
+	s.replay = gw.queued
 }
 
-// launchQueued starts the helper of the queued replay when no other is under way for the gateway.
-func (p *Partition) launchQueued(q *peer) {
-	if r := q.queued; r != nil && q.replay == nil {
-		p.helper.Go(func() { p.replay(r) })
+// launchQueued starts the worker for a gateway's queued replay, unless another replay is running.
+func (p *Partition) launchQueued(gw *peer) {
+	if r := gw.queued; r != nil && gw.replay == nil {
+		p.workers.Go(func() { p.runReplay(r) })
 	}
 }
 
-// replay is the helper: it waits for its turn on the node, learns its bounds, and reads.
-func (p *Partition) replay(r *replay) {
-	// The wait for its turn counts: otherwise replays that cannot succeed would add up.
+// runReplay acquires a replay slot, gets the bounds from Run and reads them. It runs in a worker goroutine.
+func (p *Partition) runReplay(r *replay) {
+	// The deadline includes the wait for a slot so that failing replays do not pile up.
 	deadline := time.Now().Add(p.cfg.ReplayTimeout)
 	select {
-	case p.deps.Replays <- struct{}{}:
-		defer func() { <-p.deps.Replays }()
+	case p.deps.ReplaySlots <- struct{}{}:
+		defer func() { <-p.deps.ReplaySlots }()
 	case <-r.ctx.Done():
 		return
 	}
@@ -90,19 +88,19 @@ func (p *Partition) replay(r *replay) {
 	}
 	select {
 	case b := <-r.bounds:
-		err := p.read(r.ctx, deadline, b, send)
-		_ = send(r.ctx, input{end: true, err: err}) // fails only when nobody is left
+		err := p.readRange(r.ctx, deadline, b, send)
+		_ = send(r.ctx, input{end: true, err: err}) // fails only if the replay was canceled
 	case <-r.ctx.Done():
 	}
 }
 
-// read sends every message between the bounds, stream after stream.
-func (p *Partition) read(
+// readRange sends every message within b, one stream at a time.
+func (p *Partition) readRange(
 	ctx context.Context, deadline time.Time, b bounds, send func(context.Context, input) error,
 ) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	for stream := range position.Streams {
+	for stream := range position.NumStreams {
 		from, upto := b.from[stream], b.upto[stream]
 		if !upto.IsAfter(from) {
 			continue
@@ -117,23 +115,23 @@ func (p *Partition) read(
 					return err
 				}
 			}
-			from, r.had = begin, nil
+			from, r.forwarded = begin, nil
 		}
-		var unfilled error
+		var gapErr error
 		err := p.deps.Bus.Replay(ctx, stream.Name(), stream.Subject(p.number), from.Next(), upto.Sequence, r.handle,
 			bus.WithEpoch(upto.Epoch), bus.OnGap(func(ctx context.Context, g bus.Gap) error {
-				if stream == position.Events { // what has left the ephemeral stream is not owed any more
+				if stream == position.Events { // ephemeral events cannot be recovered
 					g.To = min(g.To, upto.Sequence)
-					unfilled = r.fill(ctx, g)
+					gapErr = r.fillGap(ctx, g)
 				}
-				return unfilled
+				return gapErr
 			}))
-		if unfilled != nil {
-			return errors.Join(errGone, unfilled) // also when it took too long, of which the bus would say no more than that
+		if gapErr != nil {
+			return errors.Join(errUnrecoverable, gapErr) // on a timeout, err would hide the gap
 		}
-		var anew *bus.RecreatedError
-		if stream == position.Ephemeral && errors.As(err, &anew) {
-			continue // the same for all that has left with the old stream; what the new one brings is live
+		var recreated *bus.RecreatedError
+		if stream == position.Ephemeral && errors.As(err, &recreated) {
+			continue // the old stream's events are lost, and the feed delivers the new stream's
 		}
 		if err != nil {
 			return err
@@ -142,9 +140,8 @@ func (p *Partition) read(
 	return nil
 }
 
-// takeReplayed handles what a replay has to say. One that has no members any more is not listened
-// to.
-func (p *Partition) takeReplayed(ctx context.Context, in input) {
+// handleReplayInput processes an input from a replay. It ignores replays with no subscriptions.
+func (p *Partition) handleReplayInput(ctx context.Context, in input) {
 	r := in.replay
 	switch {
 	case len(r.subs) == 0:
@@ -159,14 +156,14 @@ func (p *Partition) takeReplayed(ctx context.Context, in input) {
 	}
 }
 
-// beginReplay files the members at the present position and says what to read for them.
+// beginReplay indexes r's subscriptions at the current position and sends the worker its bounds.
 func (p *Partition) beginReplay(r *replay) {
 	r.begun = true
 	r.peer.queued, r.peer.replay = nil, r
-	r.upto = p.begun()
+	r.upto = p.matchCursor()
 	from := r.upto
 	for s := range r.subs {
-		p.file(s)
+		p.addToIndex(s)
 		x := r.topics[s.key()]
 		if x == nil {
 			x = index.New[*subscription]()
@@ -182,37 +179,36 @@ func (p *Partition) beginReplay(r *replay) {
 	r.bounds <- bounds{from: from, upto: r.upto}
 }
 
-// endReplay delivers what was held, and the members are like everybody else.
+// endReplay flushes the buffered deliveries and switches r's subscriptions to live delivery.
 func (p *Partition) endReplay(ctx context.Context, r *replay) {
 	p.deps.Metrics.replayed.Add(ctx, int64(len(r.subs)))
-	for _, h := range r.held {
+	for _, h := range r.buffered {
 		p.push(ctx, r.peer.link, h.delivery, &h.batch)
 	}
 	for s := range r.subs {
 		s.replay = nil
 	}
-	p.dropReplay(r)
+	p.closeReplay(r)
 }
 
 func (p *Partition) failReplay(ctx context.Context, r *replay, err error) {
-	if anew, ok := errors.AsType[*bus.RecreatedError](err); ok && anew.Recreated.NewEpoch > anew.Recreated.OldEpoch {
-		// the feed has yet to notice, and every replay would fail until then
-		p.recreated(ctx, position.Events, anew.Recreated)
+	if rec, ok := errors.AsType[*bus.RecreatedError](err); ok && rec.Recreated.NewEpoch > rec.Recreated.OldEpoch {
+		// The feed has not noticed the new stream yet, and every replay would fail until it does.
+		p.handleRecreated(ctx, position.Events, rec.Recreated)
 		return
 	}
-	reason, message := fault.Overloaded, "the replay did not succeed"
-	if _, back := errors.AsType[*bus.RecreatedError](err); back || errors.Is(err, errGone) {
-		reason, message = fault.NotFound, errGone.Error()
+	reason, message := fault.Overloaded, "replay failed"
+	if _, rolledBack := errors.AsType[*bus.RecreatedError](err); rolledBack || errors.Is(err, errUnrecoverable) {
+		reason, message = fault.NotFound, errUnrecoverable.Error()
 	}
 	p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "replay failed",
 		slog.Int("handles", len(r.subs)), slog.Any(telemetry.KeyError, err))
 	for s := range r.subs {
-		p.lose(ctx, s, reason, message, dropReplay)
+		p.drop(ctx, s, reason, message, dropReplayFailed)
 	}
 }
 
-// leaveReplay takes a subscription that is removed out of its replay, which ends with its last
-// member.
+// leaveReplay removes s from its replay and closes the replay if that leaves it empty.
 func (p *Partition) leaveReplay(s *subscription) {
 	r := s.replay
 	if e := r.subs[s]; e != nil {
@@ -221,15 +217,15 @@ func (p *Partition) leaveReplay(s *subscription) {
 	delete(r.subs, s)
 	s.replay = nil
 	if len(r.subs) == 0 {
-		p.dropReplay(r)
+		p.closeReplay(r)
 	}
 }
 
-// dropReplay ends a replay, whichever way, and lets the next one of the gateway begin.
-func (p *Partition) dropReplay(r *replay) {
+// closeReplay releases r and starts the gateway's queued replay, if any.
+func (p *Partition) closeReplay(r *replay) {
 	r.cancel()
 	clear(r.subs)
-	r.held = nil
+	r.buffered = nil
 	switch r {
 	case r.peer.queued:
 		r.peer.queued = nil
@@ -239,15 +235,14 @@ func (p *Partition) dropReplay(r *replay) {
 	}
 }
 
-// hold keeps a live delivery for members of a replay. When it is too much they are lost: the
-// gateway resumes them from what the replay has brought by then.
-func (p *Partition) hold(ctx context.Context, r *replay, d *deliver.Delivery, b batch) {
+// buffer buffers a live delivery until r finishes. If the buffer is full, it drops the recipients, and the gateway resumes them from the last replayed position.
+func (p *Partition) buffer(ctx context.Context, r *replay, d *deliver.Delivery, b batch) {
 	r.bytes += d.Size
-	if len(r.held) >= p.cfg.HoldItems || r.bytes > p.cfg.HoldBytes {
+	if len(r.buffered) >= p.cfg.ReplayBufferItems || r.bytes > p.cfg.ReplayBufferBytes {
 		for _, s := range b.subs {
-			p.lose(ctx, s, fault.Overloaded, "too much came during the replay", dropHold)
+			p.drop(ctx, s, fault.Overloaded, "replay buffer is full", dropReplayBufferFull)
 		}
 		return
 	}
-	r.held = append(r.held, held{delivery: d, batch: b})
+	r.buffered = append(r.buffered, bufferedDelivery{delivery: d, batch: b})
 }

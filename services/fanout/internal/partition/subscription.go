@@ -11,45 +11,43 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// topic is a topic that somebody is subscribed to.
+// topic holds the state of a topic that has subscriptions.
 type topic struct {
 	key    topicKey
 	index  *index.Index[*subscription]
 	access *access.Topic
-	// newest are the highest versions that a live envelope of the channel had.
+	// newest holds the highest ACL versions seen on the channel's live envelopes.
 	newest access.Versions
 }
 
-// subscription is one handle's.
+// subscription is the partition's state for one handle. It can be removed in any of these states:
 //
-//	[waiting for the feed] ──▶ [queued for a replay] ──▶ [filed, held] ──▶ [filed]
-//	          └───────────────────────────────────────────────────────────────▲
-//
-// From every state it can become gone: forgotten, detached or lost.
+//	[waiting for feed] ──▶ [replay queued] ──▶ [replaying] ──▶ [live]
+//	         └───────────────────────────────────────────────────▲
 type subscription struct {
 	Subscribe
-	peer  *peer
-	since time.Time
-	// from is where the subscription stands: only what comes after is for it.
+	peer      *peer
+	createdAt time.Time
+	// from is the starting cursor. Only later events are delivered.
 	from position.Cursor
-	// topic, entry and grants are set while it is filed.
+	// topic, entry and grants are set by addToIndex.
 	topic  *topic
 	entry  *index.Entry[*subscription]
 	grants []*access.Grant
-	// replay is the one that it waits for or is held by.
-	replay *replay
-	gone   bool
+	// replay is the subscription's queued or running replay, if any.
+	replay  *replay
+	removed bool
 }
 
 func (s *subscription) key() topicKey { return topicKey{s.Community, s.Channel} }
 
-// peer is a gateway, as far as it is subscribed in this partition.
+// peer holds the partition's state for one gateway.
 type peer struct {
 	link *deliver.Link
 	subs map[*deliver.Handle]*subscription
-	// cursor is what the last watermark said.
+	// cursor is the last watermark sent.
 	cursor position.Cursor
-	// replay is under way; queued collects those who came too late for it.
+	// replay is the running replay. Subscriptions that resume after it has begun join queued.
 	replay *replay
 	queued *replay
 	batch  batch
@@ -57,16 +55,16 @@ type peer struct {
 
 func (p *Partition) subscribe(ctx context.Context, c *Subscribe) {
 	link := c.Handle.Link()
-	q := p.peers[link]
-	if q == nil {
-		q = &peer{link: link, subs: make(map[*deliver.Handle]*subscription)}
-		p.peers[link] = q
+	gw := p.peers[link]
+	if gw == nil {
+		gw = &peer{link: link, subs: make(map[*deliver.Handle]*subscription)}
+		p.peers[link] = gw
 	}
-	s := &subscription{Subscribe: *c, peer: q, since: time.Now()}
-	q.subs[c.Handle] = s
+	s := &subscription{Subscribe: *c, peer: gw, createdAt: time.Now()}
+	gw.subs[c.Handle] = s
 	p.subs++
 	if p.isOpen() {
-		p.place(ctx, s)
+		p.attach(ctx, s)
 		return
 	}
 	p.waiting = append(p.waiting, s)
@@ -75,32 +73,31 @@ func (p *Partition) subscribe(ctx context.Context, c *Subscribe) {
 	}
 }
 
-// place gives a subscription its position and files it, or queues it for a replay. Called while
-// open.
-func (p *Partition) place(ctx context.Context, s *subscription) {
-	here := p.begun()
-	s.from = here
+// attach acknowledges s with its starting cursor, then indexes it or queues it for replay. The feed must be open.
+func (p *Partition) attach(ctx context.Context, s *subscription) {
+	current := p.matchCursor()
+	s.from = current
 	if s.ResumeAfter != nil {
-		s.from = position.CursorFromProto(s.ResumeAfter, here)
+		s.from = position.CursorFromProto(s.ResumeAfter, current)
 	}
-	if s.from[position.Events].Epoch > here[position.Events].Epoch {
-		p.lose(ctx, s, fault.Overloaded, "this node has yet to see the new stream", dropGap)
+	if s.from[position.Events].Epoch > current[position.Events].Epoch {
+		p.drop(ctx, s, fault.Overloaded, "resume epoch is newer than this node's stream epoch", dropGap)
 		return
 	}
 	s.peer.link.Attached(s.Handle, s.from)
-	// Only a watermark after Attached tells the gateway that nothing is being replayed (any more).
+	// Force a new watermark. The gateway needs one after Attached to know that s has caught up.
 	s.peer.cursor = position.Cursor{}
-	for stream := range here {
-		if here[stream].IsAfter(s.from[stream]) {
+	for stream := range current {
+		if current[stream].IsAfter(s.from[stream]) {
 			p.queueReplay(ctx, s)
 			return
 		}
 	}
-	p.file(s)
+	p.addToIndex(s)
 }
 
-// file enters a subscription into the index of its topic.
-func (p *Partition) file(s *subscription) {
+// addToIndex adds s to its topic's index and acquires its grants.
+func (p *Partition) addToIndex(s *subscription) {
 	t := p.topics[s.key()]
 	if t == nil {
 		t = &topic{key: s.key(), index: index.New[*subscription](), access: access.NewTopic(s.Community, s.Channel)}
@@ -112,18 +109,17 @@ func (p *Partition) file(s *subscription) {
 	for i, k := range s.Keys {
 		s.grants[i] = t.access.Acquire(k)
 	}
-	if t.access.Unsure() {
-		p.access.unsure[t] = struct{}{}
+	if t.access.HasUnchecked() {
+		p.access.stale[t] = struct{}{}
 	}
 }
 
-// remove forgets a subscription; afterwards nothing refers to it but what is in hand, which checks
-// gone.
+// remove removes s from the partition. In-flight work may still refer to s and must check s.removed.
 func (p *Partition) remove(s *subscription) {
-	if s.gone {
+	if s.removed {
 		return
 	}
-	s.gone = true
+	s.removed = true
 	if t := s.topic; t != nil {
 		t.index.Remove(s.entry)
 		for _, g := range s.grants {
@@ -131,7 +127,7 @@ func (p *Partition) remove(s *subscription) {
 		}
 		if t.index.Len() == 0 {
 			delete(p.topics, t.key)
-			delete(p.access.unsure, t)
+			delete(p.access.stale, t)
 		}
 	}
 	if s.replay != nil {
@@ -142,64 +138,64 @@ func (p *Partition) remove(s *subscription) {
 		delete(p.peers, s.peer.link)
 	}
 	if p.subs--; p.subs == 0 {
-		p.idle = time.Now()
+		p.idleSince = time.Now()
 	}
 }
 
-// lose tells the gateway that a subscription is not served any more, and forgets it.
-func (p *Partition) lose(ctx context.Context, s *subscription, reason fault.Reason, message, why string) {
-	if s.gone {
+// drop removes s and sends Lost to its gateway. label is the reason label for the dropped counter.
+func (p *Partition) drop(ctx context.Context, s *subscription, reason fault.Reason, message, label string) {
+	if s.removed {
 		return
 	}
-	p.deps.Metrics.drop(ctx, why, 1)
-	s.peer.link.Lose(s.Handle, reason, message)
+	p.deps.Metrics.drop(ctx, label, 1)
+	s.peer.link.Drop(s.Handle, reason, message)
 	p.remove(s)
 }
 
-// loseAll loses every subscription of the partition.
-func (p *Partition) loseAll(ctx context.Context, reason fault.Reason, message, why string) {
-	for _, q := range p.peers {
-		for _, s := range q.subs {
-			p.lose(ctx, s, reason, message, why)
+// dropAll drops every subscription in the partition.
+func (p *Partition) dropAll(ctx context.Context, reason fault.Reason, message, label string) {
+	for _, gw := range p.peers {
+		for _, s := range gw.subs {
+			p.drop(ctx, s, reason, message, label)
 		}
 	}
 }
 
-func (p *Partition) forget(h *deliver.Handle) {
-	if q := p.peers[h.Link()]; q != nil {
-		if s := q.subs[h]; s != nil {
+func (p *Partition) unsubscribe(h *deliver.Handle) {
+	if gw := p.peers[h.Link()]; gw != nil {
+		if s := gw.subs[h]; s != nil {
 			p.remove(s)
 		}
 	}
 }
 
 func (p *Partition) detach(link *deliver.Link) {
-	if q := p.peers[link]; q != nil {
-		for _, s := range q.subs {
+	if gw := p.peers[link]; gw != nil {
+		for _, s := range gw.subs {
 			p.remove(s)
 		}
 	}
 }
 
-// placeWaiting places those who came before the feed was open.
-func (p *Partition) placeWaiting(ctx context.Context) {
+// attachWaiting attaches the subscriptions that arrived while the feed was opening.
+func (p *Partition) attachWaiting(ctx context.Context) {
 	waiting := p.waiting
 	p.waiting = nil
 	for _, s := range waiting {
-		if !s.gone {
-			p.place(ctx, s)
+		if !s.removed {
+			p.attach(ctx, s)
 		}
 	}
 }
 
-// giveUpWaiting loses those who wait for the feed for too long.
-func (p *Partition) giveUpWaiting(ctx context.Context, now time.Time) {
+// expireWaiting drops subscriptions that have waited for the feed longer than OpenTimeout.
+func (p *Partition) expireWaiting(ctx context.Context, now time.Time) {
 	kept := p.waiting[:0]
 	for _, s := range p.waiting {
 		switch {
-		case s.gone:
-		case now.Sub(s.since) >= p.cfg.OpenTimeout:
-			p.lose(ctx, s, fault.Overloaded, "the streams cannot be reached", dropUnopened)
+		case s.removed:
+		case now.Sub(s.createdAt) >= p.cfg.OpenTimeout:
+			p.drop(ctx, s, fault.Overloaded, "timed out waiting for JetStream", dropOpenTimeout)
 		default:
 			kept = append(kept, s)
 		}

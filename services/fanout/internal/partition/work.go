@@ -24,16 +24,16 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// work is the message being processed, live or of a replay.
+// work is the live or replayed message being processed.
 type work struct {
 	stream  position.Stream
 	message *message
 	replay  *replay
-	next    int       // the envelope to begin
-	open    *decision // the envelope begun, until it is dispatched
+	next    int              // index of the next envelope
+	pending *pendingDelivery // matched but not yet dispatched
 }
 
-// isRecovered reports whether the message is of a stream that was lost, and so from the journal.
+// isRecovered reports whether the message belongs to a lost stream and came from the journal.
 func (w *work) isRecovered() bool {
 	return w.replay != nil && w.message.epoch < w.replay.upto[w.stream].Epoch
 }
@@ -49,33 +49,32 @@ func (b *batch) add(s *subscription) {
 	b.subs = append(b.subs, s)
 }
 
-// begun returns the position after the last envelope begun: a subscription filed now gets what
-// follows.
-func (p *Partition) begun() position.Cursor {
+// matchCursor returns the position of the last live envelope that went through matching. A subscription indexed now receives everything after it.
+func (p *Partition) matchCursor() position.Cursor {
 	c := p.cursor
-	if w := p.work; w != nil && w.replay == nil && w.open != nil {
-		c[w.stream] = w.open.at
+	if w := p.work; w != nil && w.replay == nil && w.pending != nil {
+		c[w.stream] = w.pending.at
 	}
 	return c
 }
 
-// pump processes until there is nothing in hand or an access decision has to be waited for.
-func (p *Partition) pump(ctx context.Context) {
+// process processes the current message until it is finished or blocked on an access check.
+func (p *Partition) process(ctx context.Context) {
 	for p.work != nil {
 		w := p.work
-		if w.open == nil && !p.advance(ctx, w) {
+		if w.pending == nil && !p.matchNext(ctx, w) {
 			p.finish(w)
 			break
 		}
-		if !p.decide(ctx, w.open) {
+		if !p.authorize(ctx, w.pending) {
 			return
 		}
 		p.dispatch(ctx, w)
 	}
-	p.askAhead(ctx)
+	p.prefetchAccess(ctx)
 }
 
-// finish passes a message.
+// finish clears the current message and, if it is live, moves the cursor past it.
 func (p *Partition) finish(w *work) {
 	p.work = nil
 	if w.replay == nil {
@@ -83,37 +82,36 @@ func (p *Partition) finish(w *work) {
 	}
 }
 
-// advance begins envelopes until one has matched; false when the message holds no more.
-func (p *Partition) advance(ctx context.Context, w *work) bool {
+// matchNext scans to the next envelope that has recipients and stores it in w.pending. It returns false at the end of the message.
+func (p *Partition) matchNext(ctx context.Context, w *work) bool {
 	for w.next < len(w.message.envelopes) {
 		envelope := w.message.envelopes[w.next]
 		at := position.Position{Epoch: w.message.epoch, Sequence: w.message.sequence, Index: uint32(w.next)}
 		w.next++
 		p.deps.Metrics.envelopes.Add(ctx, 1)
-		if p.isDue(ctx, w, envelope, at) {
-			w.open = p.match(ctx, w, envelope, at)
+		if p.isNew(ctx, w, envelope, at) {
+			w.pending = p.match(ctx, w, envelope, at)
 		}
-		if w.open != nil {
+		if w.pending != nil {
 			return true
 		}
-		p.pass(w, at)
+		p.advanceCursor(w, at)
 	}
 	return false
 }
 
-// pass moves the partition's position after a live envelope.
-func (p *Partition) pass(w *work, at position.Position) {
+// advanceCursor moves the cursor to at, unless w is a replay.
+func (p *Partition) advanceCursor(w *work, at position.Position) {
 	if w.replay == nil {
 		p.cursor[w.stream] = at
 	}
 }
 
-// isDue reports whether an envelope is to be matched: it is readable, and not one seen before that
-// was published again.
-func (p *Partition) isDue(ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position) bool {
+// isNew records the envelope for deduplication and reports whether it has a valid ID and is not a duplicate.
+func (p *Partition) isNew(ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position) bool {
 	raw := envelope.GetHeader().GetId()
 	if len(raw) != len(nostr.ID{}) {
-		p.malformed(ctx, at, "no id")
+		p.reportMalformed(ctx, at, "invalid event ID")
 		return false
 	}
 	key := position.Key{
@@ -124,35 +122,35 @@ func (p *Partition) isDue(ctx context.Context, w *work, envelope *commonv1.Envel
 	}
 	first, _ := p.recent.First(key)
 	if w.replay != nil && !at.IsAfter(first) {
-		return true // this is where it was seen first
+		return true // a replay of the original, not a duplicate
 	}
-	p.deps.Metrics.drop(ctx, dropRepeat, 1)
+	p.deps.Metrics.drop(ctx, dropDuplicate, 1)
 	return false
 }
 
-func (p *Partition) malformed(ctx context.Context, at position.Position, why string) {
+func (p *Partition) reportMalformed(ctx context.Context, at position.Position, cause string) {
 	p.deps.Metrics.drop(ctx, dropMalformed, 1)
-	p.deps.Log.LogAttrs(ctx, slog.LevelError, "envelope cannot be delivered",
-		slog.Uint64("sequence", at.Sequence), slog.Uint64("index", uint64(at.Index)), slog.String("why", why))
+	p.deps.Log.LogAttrs(ctx, slog.LevelError, "skipping malformed event",
+		slog.Uint64("sequence", at.Sequence), slog.Uint64("index", uint64(at.Index)), slog.String(telemetry.KeyError, cause))
 }
 
-// match returns the decision on an envelope, nil if it is for nobody.
-func (p *Partition) match(ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position) *decision {
+// match finds an envelope's recipients. It returns nil if there are none.
+func (p *Partition) match(ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position) *pendingDelivery {
 	h := envelope.GetHeader()
 	key := topicKey{h.GetCommunity(), h.GetChannel()}
 	versions := access.Versions{
 		Community: h.GetCommunityAclVersion(), Channel: h.GetChannelAclVersion(), Time: h.GetAuthorizedAt(),
 	}
 	if w.replay == nil {
-		p.noteVersions(p.topics[key], versions)
+		p.observeVersions(p.topics[key], versions)
 	}
 	own, global := p.indexOf(w, key), (*index.Index[*subscription])(nil)
-	// Ordinary NIP-29 clients ask for the state of channels without #h.
+	// Standard NIP-29 clients subscribe to channel state without #h.
 	isState := kind.Of(nostr.Kind(h.GetKind())).Scope == kind.State
 	if isState && placement.Partition(key.community, "", p.cfg.Partitions) == p.number {
 		global = p.indexOf(w, topicKey{key.community, ""})
 		if key.channel == "" {
-			own = nil // whoever may read the channel, not everybody
+			own = nil // channel state requires channel access, even on the global topic
 		}
 	}
 	if own == nil && global == nil {
@@ -160,42 +158,42 @@ func (p *Partition) match(ctx context.Context, w *work, envelope *commonv1.Envel
 	}
 	event, err := wire.DecodeEvent(envelope.GetRaw(), wire.Limits{})
 	if err != nil {
-		p.malformed(ctx, at, err.Error())
+		p.reportMalformed(ctx, at, err.Error())
 		return nil
 	}
-	event = inChannel(event, key.channel)
+	event = withChannelTag(event, key.channel)
 	started := time.Now()
 	audience := kind.AudienceOf(event)
-	d := &decision{envelope: envelope, at: at, span: p.startSpan(ctx, h)}
-	if subs := p.find(ctx, w, own, event, h, audience, at); len(subs) > 0 {
-		d.parts = append(d.parts, part{
-			topic: subs[0].topic.access, versions: versions, subs: subs, audience: audience, community: key.channel == "",
+	d := &pendingDelivery{envelope: envelope, at: at, span: p.startSpan(ctx, h)}
+	if subs := p.findRecipients(ctx, w, own, event, h, audience, at); len(subs) > 0 {
+		d.groups = append(d.groups, recipientGroup{
+			topic: subs[0].topic.access, versions: versions, subs: subs, audience: audience, global: key.channel == "",
 		})
 	}
-	if subs := p.find(ctx, w, global, event, h, audience, at); len(subs) > 0 {
-		d.parts = append(d.parts, channelPart(key, event, versions, subs))
+	if subs := p.findRecipients(ctx, w, global, event, h, audience, at); len(subs) > 0 {
+		d.groups = append(d.groups, channelStateGroup(key, event, versions, subs))
 	}
 	p.deps.Metrics.match.Record(ctx, time.Since(started).Seconds())
-	if len(d.parts) == 0 {
-		d.end(0)
+	if len(d.groups) == 0 {
+		d.endSpan(0)
 		return nil
 	}
 	return d
 }
 
-// startSpan begins the span of an envelope that is sampled; nil for one that is not.
+// startSpan starts a span for a sampled envelope. It returns nil for others.
 func (p *Partition) startSpan(ctx context.Context, h *commonv1.Header) trace.Span {
 	if h.GetTraceparent() == "" {
 		return nil
 	}
-	//nolint:spancheck // decision.end ends it
+	//nolint:spancheck // ended by endSpan
 	_, span := p.deps.Tracer.Start(telemetry.WithTraceParent(ctx, h.GetTraceparent()), "fanout.match",
 		trace.WithAttributes(attribute.Int64(telemetry.KeyPartition, int64(p.number)),
 			attribute.String(telemetry.KeyEventID, hex.EncodeToString(h.GetId()))))
-	return span //nolint:spancheck // decision.end ends it
+	return span //nolint:spancheck // ended by endSpan
 }
 
-// indexOf returns the index of a topic among all subscriptions, or among the members of a replay.
+// indexOf returns a topic's live index, or the replay's own index if w is a replay. It returns nil if there is none.
 func (p *Partition) indexOf(w *work, key topicKey) *index.Index[*subscription] {
 	if w.replay != nil {
 		return w.replay.topics[key]
@@ -206,19 +204,17 @@ func (p *Partition) indexOf(w *work, key topicKey) *index.Index[*subscription] {
 	return nil
 }
 
-// find returns the subscriptions that an event matches, that have not got it yet, and that can be
-// of its audience.
-func (p *Partition) find(
+// findRecipients returns the subscriptions that match e, start before it, and may be in its audience.
+func (p *Partition) findRecipients(
 	ctx context.Context, w *work, x *index.Index[*subscription], e *nostr.Event, h *commonv1.Header,
-	audience kind.Audience,
-	at position.Position,
+	audience kind.Audience, at position.Position,
 ) []*subscription {
 	if x == nil {
 		return nil
 	}
 	var found []*subscription
 	if subject := h.GetSubject(); len(subject) == len(nostr.PubKey{}) {
-		found = x.MatchAbout(e, nostr.PubKey(subject), nil)
+		found = x.MatchWithSubject(e, nostr.PubKey(subject), nil)
 	} else {
 		found = x.Match(e, nil)
 	}
@@ -237,10 +233,10 @@ func (p *Partition) find(
 	return kept
 }
 
-// dispatch delivers a decided envelope, once per gateway, and passes it.
+// dispatch queues the authorized envelope once per gateway and advances the cursor.
 func (p *Partition) dispatch(ctx context.Context, w *work) {
-	d := w.open
-	w.open = nil
+	d := w.pending
+	w.pending = nil
 	delivery := &deliver.Delivery{
 		Partition: p.number, Stream: w.stream, Position: d.at, Envelope: d.envelope, Size: proto.Size(d.envelope),
 		Recovered: w.isRecovered(),
@@ -251,7 +247,7 @@ func (p *Partition) dispatch(ctx context.Context, w *work) {
 		recipients += len(b.subs)
 		s := b.subs[0]
 		if w.replay == nil && s.replay != nil {
-			p.hold(ctx, s.replay, delivery,
+			p.buffer(ctx, s.replay, delivery,
 				batch{handles: append([]*deliver.Handle(nil), b.handles...), subs: append([]*subscription(nil), b.subs...)})
 		} else {
 			p.push(ctx, s.peer.link, delivery, b)
@@ -262,27 +258,26 @@ func (p *Partition) dispatch(ctx context.Context, w *work) {
 	}
 	clear(p.touched)
 	p.touched = p.touched[:0]
-	p.pass(w, d.at)
-	d.end(recipients)
+	p.advanceCursor(w, d.at)
+	d.endSpan(recipients)
 }
 
-// collect sorts those who may get the envelope into the batches of their gateways, or of the replay
-// that holds them.
-func (p *Partition) collect(ctx context.Context, w *work, d *decision) {
+// collect groups the allowed recipients into one batch per gateway or running replay, and lists the batches in p.touched.
+func (p *Partition) collect(ctx context.Context, w *work, d *pendingDelivery) {
 	denied := 0
-	for i := range d.parts {
-		pt := &d.parts[i]
-		for j, s := range pt.subs {
-			if s.gone {
+	for i := range d.groups {
+		rg := &d.groups[i]
+		for j, s := range rg.subs {
+			if s.removed {
 				continue
 			}
-			allowed, known := pt.verdict(j)
+			allowed, known := rg.verdict(j)
 			if failpoint.Enabled && !allowed {
 				allowed = failpoint.Leaks(d.envelope.GetRaw())
 			}
 			if !allowed || !known {
-				if pt.revoked(j) {
-					p.lose(ctx, s, fault.Restricted, "no key may use the community any more", dropDenied)
+				if rg.revoked(j) {
+					p.drop(ctx, s, fault.Restricted, "community access revoked", dropDenied)
 					continue
 				}
 				denied++
@@ -301,13 +296,13 @@ func (p *Partition) collect(ctx context.Context, w *work, d *decision) {
 	p.deps.Metrics.drop(ctx, dropDenied, denied)
 }
 
-// push queues a delivery at a gateway. Without room there the recipients are lost.
+// push queues a delivery on link. If the queue is full, the link sends Lost and push removes the recipients.
 func (p *Partition) push(ctx context.Context, link *deliver.Link, d *deliver.Delivery, b *batch) {
 	n, ok := link.Deliver(d, b.handles)
 	if !ok {
 		for _, s := range b.subs {
-			if !s.gone {
-				p.deps.Metrics.drop(ctx, dropOverflow, 1)
+			if !s.removed {
+				p.deps.Metrics.drop(ctx, dropQueueFull, 1)
 				p.remove(s)
 			}
 		}

@@ -1,8 +1,4 @@
-// Package position says where in the streams a partition, a subscription or a gateway stands.
+// Package position defines stream positions and a deduplication window.
 //
-// It owns the order of positions, their form on the wire, and the memory of recently seen events:
-// an envelope is a repeat if its position is not after the last one (the bus delivered it again),
-// or if its event was seen shortly before (the outbox published it again after the stream had
-// forgotten the message id). The package is pure: no I/O, no goroutines. Position and Cursor are
-// values; a Recent has one owner and no lock.
+// Together they detect both sources of duplicates. A message redelivered by the bus has a position that was already processed. An event republished by the outbox after JetStream's deduplication window has a new position but an ID that is in Recent.
 package position

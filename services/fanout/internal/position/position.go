@@ -11,11 +11,11 @@ import (
 // Stream is one of the two streams that carry envelopes.
 type Stream uint8
 
-// The streams. Their values index arrays of length Streams.
+// Stream values are array indexes. NumStreams is the array length.
 const (
 	Events Stream = iota
 	Ephemeral
-	Streams
+	NumStreams
 )
 
 // Name returns the stream's name on the bus.
@@ -34,7 +34,7 @@ func (s Stream) Subject(partition uint32) string {
 	return subject.Events(partition)
 }
 
-// Proto returns the stream's name on the wire.
+// Proto converts s to its protobuf form.
 func (s Stream) Proto() commonv1.Stream {
 	if s == Ephemeral {
 		return commonv1.Stream_STREAM_EPHEMERAL
@@ -42,31 +42,29 @@ func (s Stream) Proto() commonv1.Stream {
 	return commonv1.Stream_STREAM_EVENTS
 }
 
-// Whole is the Index of a position after the whole message, however many envelopes it holds.
-const Whole = math.MaxUint32
+// EndOfMessage is the Index of the position after a message's last envelope.
+const EndOfMessage = math.MaxUint32
 
-// Position is a place in one stream: after envelope Index of message Sequence in the incarnation
-// Epoch of the stream. The zero value is before everything.
+// Position is the point in a stream just after envelope Index of message Sequence. Epoch changes when the stream is recreated. The zero value precedes all other positions.
 type Position struct {
 	Epoch    uint64
 	Sequence uint64
 	Index    uint32
 }
 
-// After returns the position after the whole message.
+// After returns the position at the end of a message.
 func After(epoch, sequence uint64) Position {
-	return Position{Epoch: epoch, Sequence: sequence, Index: Whole}
+	return Position{Epoch: epoch, Sequence: sequence, Index: EndOfMessage}
 }
 
-// Compare orders positions as the stream delivers. Epochs are creation times, so a later
-// incarnation of the stream is after every position of an earlier one.
+// Compare returns -1, 0 or +1 if p is before, equal to or after q. Epochs are creation times, so positions in a recreated stream sort after those in the old one.
 func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Sequence, q.Sequence), cmp.Compare(p.Index, q.Index))
 }
 
-// IsAfter reports whether p is behind nothing that q has passed: p > q.
+// IsAfter reports whether p comes after q.
 func (p Position) IsAfter(q Position) bool {
-	// Not by Compare: this is asked for every delivery, and has to be inlined.
+	// This runs for every delivery. Calling Compare would prevent inlining.
 	if p.Epoch != q.Epoch {
 		return p.Epoch > q.Epoch
 	}
@@ -75,33 +73,33 @@ func (p Position) IsAfter(q Position) bool {
 
 // Next returns the sequence of the first message that may hold an envelope after p.
 func (p Position) Next() uint64 {
-	if p.Index == Whole {
+	if p.Index == EndOfMessage {
 		return p.Sequence + 1
 	}
 	return p.Sequence
 }
 
-// Proto returns the position for the wire.
+// Proto converts p to its protobuf form.
 func (p Position) Proto() *commonv1.Position {
 	return &commonv1.Position{Epoch: p.Epoch, Sequence: p.Sequence, Index: p.Index}
 }
 
-// FromProto reads a position; nil is the zero position.
+// FromProto converts m to a Position. A nil m yields the zero value.
 func FromProto(m *commonv1.Position) Position {
 	return Position{Epoch: m.GetEpoch(), Sequence: m.GetSequence(), Index: m.GetIndex()}
 }
 
-// Cursor is a place in both streams of one partition, indexed by Stream.
-type Cursor [Streams]Position
+// Cursor is a partition's position in both streams, indexed by Stream.
+type Cursor [NumStreams]Position
 
-// Proto returns the cursor for the wire.
+// Proto converts c to its protobuf form.
 func (c Cursor) Proto() *commonv1.Cursor {
 	return &commonv1.Cursor{Events: c[Events].Proto(), Ephemeral: c[Ephemeral].Proto()}
 }
 
-// CursorFromProto reads a cursor. A stream that it does not name gets the position in missing.
-func CursorFromProto(m *commonv1.Cursor, missing Cursor) Cursor {
-	c := missing
+// CursorFromProto converts m to a Cursor, taking unset positions from defaults.
+func CursorFromProto(m *commonv1.Cursor, defaults Cursor) Cursor {
+	c := defaults
 	if m.GetEvents() != nil {
 		c[Events] = FromProto(m.GetEvents())
 	}

@@ -10,7 +10,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-func TestOrder(t *testing.T) {
+func TestPosition_Ordering(t *testing.T) {
 	t.Parallel()
 	ordered := []Position{
 		{},
@@ -28,23 +28,23 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-func TestNextReadsTheRestOfAMessage(t *testing.T) {
+func TestNext_IncludesPartiallyReadMessage(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, uint64(5), Position{Epoch: 1, Sequence: 5, Index: 3}.Next())
 	require.Equal(t, uint64(6), After(1, 5).Next())
 }
 
-func TestCursorOnTheWire(t *testing.T) {
+func TestCursor_ProtoRoundTrip(t *testing.T) {
 	t.Parallel()
 	c := Cursor{Events: After(1, 7), Ephemeral: {Epoch: 2, Sequence: 3, Index: 4}}
 	require.Equal(t, c, CursorFromProto(c.Proto(), Cursor{}))
-	missing := Cursor{Events: After(9, 9), Ephemeral: After(8, 8)}
-	require.Equal(t, missing, CursorFromProto(nil, missing))
-	half := &commonv1.Cursor{Events: c[Events].Proto()}
-	require.Equal(t, Cursor{Events: c[Events], Ephemeral: missing[Ephemeral]}, CursorFromProto(half, missing))
+	defaults := Cursor{Events: After(9, 9), Ephemeral: After(8, 8)}
+	require.Equal(t, defaults, CursorFromProto(nil, defaults))
+	partial := &commonv1.Cursor{Events: c[Events].Proto()}
+	require.Equal(t, Cursor{Events: c[Events], Ephemeral: defaults[Ephemeral]}, CursorFromProto(partial, defaults))
 }
 
-func TestStreams(t *testing.T) {
+func TestStream_Names(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "EVENTS", Events.Name())
 	require.Equal(t, "EPHEMERAL", Ephemeral.Name())
@@ -54,8 +54,7 @@ func TestStreams(t *testing.T) {
 	require.Equal(t, commonv1.Stream_STREAM_EPHEMERAL, Ephemeral.Proto())
 }
 
-// TestRecentIsAWindow compares Recent with a list of the last arrivals.
-func TestRecentIsAWindow(t *testing.T) {
+func TestRecent_EvictsOldest(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.IntRange(1, 6).Draw(t, "limit")

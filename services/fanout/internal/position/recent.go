@@ -2,32 +2,28 @@ package position
 
 import "github.com/apiary-relay/apiary/pkg/nostr"
 
-// Key names an event: an id is one event's only inside a community, because a client may give the
-// same event to several.
+// Key identifies an event for deduplication. It includes the community because a client may publish the same event to several.
 type Key struct {
 	Community int64
 	ID        nostr.ID
-	// DueAt is the header's due_at: a reminder comes once when it is written and once when it is due,
-	// and both count.
+	// DueAt distinguishes a reminder's two deliveries: when it is stored (0) and when it is due.
 	DueAt int64
 }
 
-// Recent remembers where the last so many events of a partition were first seen. Both streams share
-// one Recent, because an event's kind sends it to one of them.
+// Recent is a fixed-size FIFO cache of the position at which each event first appeared. Both streams can share one, because an event's kind determines its stream. It is not safe for concurrent use.
 type Recent struct {
 	first map[Key]Position
 	ring  []Key // in order of arrival; full once len == cap
 	next  int   // the slot to overwrite when full
 }
 
-// NewRecent returns a memory of limit events, at least one.
+// NewRecent returns a cache that holds max(limit, 1) events.
 func NewRecent(limit int) *Recent {
 	limit = max(limit, 1)
 	return &Recent{first: make(map[Key]Position), ring: make([]Key, 0, limit)}
 }
 
-// Add remembers that an event was seen at p and returns true, or returns false if it is remembered
-// already. The oldest is forgotten when there is no room.
+// Add records that key appeared at p, evicting the oldest entry if the cache is full. It returns false and changes nothing if key is already present.
 func (r *Recent) Add(key Key, p Position) bool {
 	if _, seen := r.first[key]; seen {
 		return false
@@ -43,7 +39,7 @@ func (r *Recent) Add(key Key, p Position) bool {
 	return true
 }
 
-// First returns where an event was first seen, and whether it is remembered.
+// First returns the recorded position of key, if present.
 func (r *Recent) First(key Key) (Position, bool) {
 	p, ok := r.first[key]
 	return p, ok

@@ -702,6 +702,7 @@ type Lost struct {
 	//   - NOT_FOUND: the required events are in neither the stream nor the journal.
 	//   - INVALID: the request was malformed.
 	//   - BLOCKED: the principal's access to the channel was revoked.
+	//   - RESTRICTED: the principal's access to the community was revoked.
 	Reason v1.Reason `protobuf:"varint,2,opt,name=reason,proto3,enum=apiary.common.v1.Reason" json:"reason,omitempty"`
 	// message is for the gateway's log.
 	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
