@@ -48,7 +48,8 @@ func TestAccess_RevocationIsImmediate(t *testing.T) {
 	g.requireQuiet()
 }
 
-// A revoked subscriber receives Lost even if no event matches its filter. A subscriber that never had access receives nothing, as if the channel did not exist.
+// A revoked subscriber receives Lost even if no event matches its filter. A subscriber that never
+// had access receives nothing, as if the channel did not exist.
 func TestAccess_ChannelRevocationSendsLost(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -130,7 +131,8 @@ func TestAccess_FailedCheckBlocksOnlyItsPartition(t *testing.T) {
 	c.publish(wax)
 	g.requireDelivery(wax, 2)
 	// Commands are still processed. A new subscription starts after the blocked envelope.
-	require.Eventually(t, func() bool { return c.search.checkCount() > checks }, waitTimeout, time.Millisecond, "access check did not start")
+	require.Eventually(t, func() bool { return c.search.checkCount() > checks }, waitTimeout, time.Millisecond,
+		"access check did not start")
 	g.send(subscribe(3, "hive", chats))
 	require.False(t, blocked.at.IsAfter(g.requireAttached(3)[0]))
 	g.requireQuiet()
@@ -329,7 +331,8 @@ func TestAccess_PrefetchesNewKeys(t *testing.T) {
 	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats))
 	g.requireAttached(1)
-	require.Eventually(t, func() bool { return c.search.checkCount() == 1 }, waitTimeout, time.Millisecond, "access check did not start")
+	require.Eventually(t, func() bool { return c.search.checkCount() == 1 }, waitTimeout, time.Millisecond,
+		"access check did not start")
 	c.search.fail(errDown)
 	e := c.event("hive")
 	c.publish(e)

@@ -41,7 +41,8 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 	var wg sync.WaitGroup
 	wg.Go(func() { sent <- send(ctx, link, stream) })
 	wg.Go(func() { received <- r.receive(ctx, stream) })
-	// The sender and receiver may be blocked in stream calls that only return after this handler does, so cleanup waits for them in a separate goroutine.
+	// The sender and receiver may be blocked in stream calls that only return after this handler does,
+	// so cleanup waits for them in a separate goroutine.
 	defer func() {
 		cancel()
 		go func() {
@@ -87,7 +88,8 @@ type receiver struct {
 	touched map[uint32]struct{} // partitions that have received commands for this link
 }
 
-// receive executes commands until the stream ends. It stops reading while the link's queue is full, which applies backpressure to a gateway that is not reading responses.
+// receive executes commands until the stream ends. It stops reading while the link's queue is full,
+// which applies backpressure to a gateway that is not reading responses.
 func (r *receiver) receive(
 	ctx context.Context, stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, fanoutv1.AttachResponse],
 ) error {
@@ -111,7 +113,8 @@ func (r *receiver) receive(
 	}
 }
 
-// execute sends each partition its commands as one ordered batch, so subscriptions that resume together share a replay.
+// execute sends each partition its commands as one ordered batch, so subscriptions that resume
+// together share a replay.
 func (r *receiver) execute(ctx context.Context, commands []*fanoutv1.Command) error {
 	batches := make(map[uint32][]partition.Command)
 	for _, c := range commands {

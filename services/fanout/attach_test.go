@@ -46,7 +46,8 @@ func TestDelivery_StartsAfterAttached(t *testing.T) {
 	g.requireQuiet()
 }
 
-// A reaction without an h tag matches #h filters for its target's channel. A channel state event matches only if it has the tag.
+// A reaction without an h tag matches #h filters for its target's channel. A channel state event
+// matches only if it has the tag.
 func TestDelivery_MatchesInheritedChannel(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkDeliver measures the path from JetStream to the gateways, in batches of 64. One operation is one envelope, delivered to every handle of every gateway.
+// BenchmarkDeliver measures the path from JetStream to the gateways, in batches of 64. One
+// operation is one envelope, delivered to every handle of every gateway.
 func BenchmarkDeliver(b *testing.B) {
 	for _, size := range []struct{ gateways, handles int }{{1, 1}, {4, 1}, {4, 250}} {
 		b.Run(fmt.Sprintf("gateways=%d/handles=%d", size.gateways, size.handles), func(b *testing.B) {

@@ -66,7 +66,7 @@ func (c *Config) link() deliver.Limits {
 func (c *Config) partition() partition.Config {
 	return partition.Config{
 		Partitions: c.Partitions, IdleGrace: c.IdleGrace, WatermarkInterval: c.WatermarkInterval, OpenTimeout: c.OpenTimeout,
-		RecentIDs: c.DedupEvents, AccessTimeout: c.AccessTimeout, MaxAccessWait: c.AccessRetryTimeout,
-		ReplayBufferItems: c.ReplayItems, ReplayBufferBytes: c.ReplayBufferSize, ReplayTimeout: c.ReplayTimeout,
+		DedupEvents: c.DedupEvents, AccessTimeout: c.AccessTimeout, AccessRetryTimeout: c.AccessRetryTimeout,
+		ReplayBufferItems: c.ReplayItems, ReplayBufferSize: c.ReplayBufferSize, ReplayTimeout: c.ReplayTimeout,
 	}
 }

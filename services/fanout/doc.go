@@ -1,6 +1,8 @@
 // Package fanout matches committed events against the live subscriptions of gateways.
 //
-// A node holds only soft state: the subscriptions registered on its Attach streams, an index of their filters, and its position in each partition. Any node can serve any partition. When a node fails, gateways resume their subscriptions on another node from the last known position.
+// A node holds only soft state: the subscriptions registered on its Attach streams, an index of
+// their filters, and its position in each partition. Any node can serve any partition. When a node
+// fails, gateways resume their subscriptions on another node from the last known position.
 //
 // # Data flow
 //
@@ -8,7 +10,9 @@
 //	                               ▲     ▲
 //	                    JetStream ─┘     └─▶ search (access checks, journal)
 //
-// Each partition runs in its own goroutine and never blocks on a gateway. A stalled gateway or a partition waiting for search therefore delays no others. See internal/partition for ordering and internal/deliver for backpressure.
+// Each partition runs in its own goroutine and never blocks on a gateway. A stalled gateway or a
+// partition waiting for search therefore delays no others. See internal/partition for ordering and
+// internal/deliver for backpressure.
 //
 // # Guarantees
 //

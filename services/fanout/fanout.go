@@ -69,7 +69,9 @@ func (d Deps) withDefaults() (Deps, error) {
 //
 //	[new] ──Run──▶ [serving] ──Drain, Deps.Draining──▶ [draining] ──Run's ctx──▶ [stopped]
 //
-// Attach fails with Unavailable unless the node is serving. A draining node rejects new subscriptions but keeps serving existing ones while gateways move them. Once they have all moved or the grace period ends, it flushes the queues and closes the streams.
+// Attach fails with Unavailable unless the node is serving. A draining node rejects new
+// subscriptions but keeps serving existing ones while gateways move them. Once they have all moved
+// or the grace period ends, it flushes the queues and closes the streams.
 type Service struct {
 	fanoutv1.UnimplementedFanoutServiceServer
 
@@ -150,7 +152,8 @@ func (s *Service) Drain(ctx context.Context) error {
 // drainPollInterval is how often a draining node checks for remaining subscriptions.
 const drainPollInterval = 20 * time.Millisecond
 
-// drain rejects new subscriptions, waits up to the grace period for gateways to move the existing ones, and closes all links. It may be called more than once.
+// drain rejects new subscriptions, waits up to the grace period for gateways to move the existing
+// ones, and closes all links. It may be called more than once.
 func (s *Service) drain(ctx context.Context) {
 	if s.links.startDrain() {
 		s.log.LogAttrs(ctx, slog.LevelInfo, "draining", slog.Int("gateways", len(s.links.all())))
@@ -171,7 +174,8 @@ func (s *Service) drain(ctx context.Context) {
 	s.links.closeAll()
 }
 
-// linkSet is the set of attached gateways. It is safe for concurrent use. Lock order: mu, then a Link's mutex.
+// linkSet is the set of attached gateways. It is safe for concurrent use. Lock order: mu, then a
+// Link's mutex.
 type linkSet struct {
 	mu             sync.Mutex
 	state          linkState
@@ -202,7 +206,8 @@ func (ls *linkSet) serve() {
 	ls.state = max(ls.state, serving)
 }
 
-// add adds l to the set, or returns false if the node is not serving. After a successful add, the caller must call remove.
+// add adds l to the set, or returns false if the node is not serving. After a successful add, the
+// caller must call remove.
 func (ls *linkSet) add(l *deliver.Link) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -215,7 +220,8 @@ func (ls *linkSet) add(l *deliver.Link) bool {
 	return true
 }
 
-// broadcastBusStatus sends the NATS status to every gateway and reports whether it changed. An unchanged status is still sent because it serves as the node's heartbeat.
+// broadcastBusStatus sends the NATS status to every gateway and reports whether it changed. An
+// unchanged status is still sent because it serves as the node's heartbeat.
 func (ls *linkSet) broadcastBusStatus(unavailable bool) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

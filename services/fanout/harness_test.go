@@ -272,7 +272,8 @@ func (g *gateway) requireDelivery(e *event, handles ...uint64) *fanoutv1.Deliver
 	return d
 }
 
-// event is a test event with its envelope. It is unsigned because fan-out does not verify signatures.
+// event is a test event with its envelope. It is unsigned because fan-out does not verify
+// signatures.
 type event struct {
 	*nostr.Event
 	envelope *commonv1.Envelope

@@ -16,7 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// fakeJournal records published messages and returns one per page. Reads fail with NotFound until enableJournal is called.
+// fakeJournal records published messages and returns one per page. Reads fail with NotFound until
+// enableJournal is called.
 type fakeJournal struct {
 	lock     sync.Mutex
 	messages map[uint32][]*searchv1.JournalMessage
@@ -119,7 +120,8 @@ func TestJournal_RecoversEvictedMessages(t *testing.T) {
 	g.requireQuiet()
 }
 
-// laggingBus blocks the committed-event consumer until the test sends a message on first. It delivers that message and then starts the real consumer.
+// laggingBus blocks the committed-event consumer until the test sends a message on first. It
+// delivers that message and then starts the real consumer.
 type laggingBus struct {
 	*bus.Bus
 	first chan *searchv1.JournalMessage

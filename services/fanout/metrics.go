@@ -19,7 +19,8 @@ func (s *Service) registerGauges(m metric.Meter) error {
 	items := gauge("apiary_fanout_queue_depth", "", "Items queued for gateways.")
 	bytes := gauge("apiary_fanout_queue", "By", "Bytes queued for gateways.")
 	partitions := gauge("apiary_fanout_partitions", "", "Partitions that this node is consuming.")
-	subscriptions := gauge("apiary_fanout_subscriptions", "", "Subscriptions on this node, including those not yet attached.")
+	subscriptions := gauge("apiary_fanout_subscriptions", "",
+		"Subscriptions on this node, including those not yet attached.")
 	lag := gauge("apiary_fanout_pending_messages", "", "Unconsumed stream messages in this node's active partitions.")
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		var open, subs, pending, queued, size int64

@@ -12,10 +12,13 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// hedgeDelay is how long to wait for one replica before also calling another. Health checks take too long to detect a hung replica, and the partition is blocked in the meantime.
+// hedgeDelay is how long to wait for one replica before also calling another. Health checks take
+// too long to detect a hung replica, and the partition is blocked in the meantime.
 const hedgeDelay = 500 * time.Millisecond
 
-// NewSearch returns a Search that hedges calls across peers. If a call fails with a retryable error or takes more than 500 ms, it is sent to one other replica. The first success or permanent error is returned.
+// NewSearch returns a Search that hedges calls across peers. If a call fails with a retryable error
+// or takes more than 500 ms, it is sent to one other replica. The first success or permanent error
+// is returned.
 func NewSearch(peers *rpc.Peers) Search { return searchPeers{peers} }
 
 type searchPeers struct{ peers *rpc.Peers }

@@ -23,8 +23,9 @@ func TestGrant_StaleAfterVersionChange(t *testing.T) {
 	require.False(t, g.Allowed())
 
 	topic.Apply(Result{
-		Keys: []nostr.PubKey{alice, bob}, Allowed: []bool{true, true}, Moderator: []bool{true, false}, ValidUntil: []int64{0, 0},
-		Versions: Versions{Community: 2, Channel: 5},
+		Keys: []nostr.PubKey{alice, bob}, Allowed: []bool{true, true}, Moderator: []bool{true, false},
+		ValidUntil: []int64{0, 0},
+		Versions:   Versions{Community: 2, Channel: 5},
 	})
 	require.False(t, topic.HasUnchecked())
 	require.True(t, g.Allowed())

@@ -1,8 +1,13 @@
 // Package access caches read permissions so that deliveries do not need a lookup.
 //
-// A Topic holds a verdict for each subscribed key, tagged with the ACL versions at which search computed it. The verdict applies to an event committed at those versions or earlier. Bans and attestations can expire without a version change, so a verdict may also have an expiry time. It then applies only to events authorized before that time. All times come from the database clock.
+// A Topic holds a verdict for each subscribed key, tagged with the ACL versions at which search
+// computed it. The verdict applies to an event committed at those versions or earlier. Bans and
+// attestations can expire without a version change, so a verdict may also have an expiry time. It
+// then applies only to events authorized before that time. All times come from the database clock.
 //
-// A missing or stale verdict grants nothing: the caller must refresh it with Check before delivering. Per-event restrictions, such as gift wrap recipients, are handled by kind.AudienceOf.
+// A missing or stale verdict grants nothing: the caller must refresh it with Check before
+// delivering. Per-event restrictions, such as gift wrap recipients, are handled by kind.AudienceOf.
 //
-// A Topic is not safe for concurrent use. Check does not touch a Topic and may run in any goroutine.
+// A Topic is not safe for concurrent use. Check does not touch a Topic and may run in any
+// goroutine.
 package access

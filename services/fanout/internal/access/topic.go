@@ -8,7 +8,8 @@ import (
 type Versions struct {
 	Community uint64
 	Channel   uint64
-	// Time is when the versions were read, in Unix microseconds on the database clock, or 0 if unknown.
+	// Time is when the versions were read, in Unix microseconds on the database clock, or 0 if
+	// unknown.
 	Time int64
 }
 
@@ -47,7 +48,8 @@ func (g *Grant) Allowed() bool { return g.known && g.allowed }
 // Revoked reports whether the key was previously allowed and is now denied.
 func (g *Grant) Revoked() bool { return g.known && g.everAllowed && !g.allowed }
 
-// Denied reports whether the last check denied access. An unchecked key is neither allowed nor denied.
+// Denied reports whether the last check denied access. An unchecked key is neither allowed nor
+// denied.
 func (g *Grant) Denied() bool { return g.known && !g.allowed }
 
 // IsModerator reports whether the last check found the key to be a community owner or admin.
@@ -68,7 +70,8 @@ func NewTopic(community int64, channel string) *Topic {
 	return &Topic{Community: community, Channel: channel, grants: make(map[nostr.PubKey]*Grant)}
 }
 
-// Acquire returns the grant for key, creating an unchecked one if necessary. Grants are reference counted; see Release.
+// Acquire returns the grant for key, creating an unchecked one if necessary. Grants are reference
+// counted; see Release.
 func (t *Topic) Acquire(key nostr.PubKey) *Grant {
 	g := t.grants[key]
 	if g == nil {
@@ -98,7 +101,9 @@ func (t *Topic) Len() int { return len(t.grants) }
 // HasUnchecked reports whether any key has never been checked.
 func (t *Topic) HasUnchecked() bool { return t.unchecked > 0 }
 
-// Stale returns up to limit keys whose verdicts are stale at versions v. Keys in required come first, and the topic's other stale keys fill the rest of the batch. Those others are skipped if they were already checked for v, because verdicts on a deleted channel never become fresh.
+// Stale returns up to limit keys whose verdicts are stale at versions v. Keys in required come
+// first, and the topic's other stale keys fill the rest of the batch. Those others are skipped if
+// they were already checked for v, because verdicts on a deleted channel never become fresh.
 func (t *Topic) Stale(v Versions, required []*Grant, limit int) []nostr.PubKey {
 	var keys []nostr.PubKey
 	seen := make(map[nostr.PubKey]struct{}, len(required))
@@ -125,7 +130,9 @@ func (t *Topic) Stale(v Versions, required []*Grant, limit int) []nostr.PubKey {
 	return keys
 }
 
-// Apply stores the verdicts in res and reports whether any key lost access. It ignores keys that were released during the check. The verdicts are tagged with res.Versions even if those are lower than requested, in which case they remain stale.
+// Apply stores the verdicts in res and reports whether any key lost access. It ignores keys that
+// were released during the check. The verdicts are tagged with res.Versions even if those are lower
+// than requested, in which case they remain stale.
 func (t *Topic) Apply(res Result) (revoked bool) {
 	for i, key := range res.Keys {
 		g := t.grants[key]
@@ -136,7 +143,8 @@ func (t *Topic) Apply(res Result) (revoked bool) {
 			t.unchecked--
 		}
 		revoked = revoked || (g.allowed && !res.Allowed[i])
-		g.known, g.allowed, g.moderator, g.versions, g.validUntil = true, res.Allowed[i], res.Moderator[i], res.Versions, res.ValidUntil[i]
+		g.known, g.allowed, g.moderator, g.versions, g.validUntil = true, res.Allowed[i], res.Moderator[i], res.Versions,
+			res.ValidUntil[i]
 		g.everAllowed, g.requested = g.everAllowed || g.allowed, res.Min
 	}
 	return revoked

@@ -14,7 +14,9 @@ import (
 )
 
 const (
-	// maxBatchBytes limits a message to a gateway, including handle lists. The smaller rpc.BatchBytes limit excludes handle lists, so events with thousands of subscribers can still be batched. A message always holds at least one item.
+	// maxBatchBytes limits a message to a gateway, including handle lists. The smaller rpc.BatchBytes
+	// limit excludes handle lists, so events with thousands of subscribers can still be batched. A
+	// message always holds at least one item.
 	maxBatchBytes = 1 << 20
 	// maxLostHandles is the maximum number of handles in one Lost item.
 	maxLostHandles = 2048
@@ -39,7 +41,8 @@ type Limits struct {
 	Handles int
 }
 
-// Handle identifies one registration of a subscription. Handles are compared by pointer, so a replacement is distinct from an earlier handle with the same ID.
+// Handle identifies one registration of a subscription. Handles are compared by pointer, so a
+// replacement is distinct from an earlier handle with the same ID.
 type Handle struct {
 	link      *Link
 	id        uint64
@@ -56,7 +59,8 @@ func (h *Handle) ID() uint64 { return h.id }
 // Partition returns the partition that serves the handle.
 func (h *Handle) Partition() uint32 { return h.partition }
 
-// Link is the outbound side of one gateway's stream. It is safe for concurrent use and never calls into other components while locked.
+// Link is the outbound side of one gateway's stream. It is safe for concurrent use and never calls
+// into other components while locked.
 type Link struct {
 	limits   Limits
 	ready    chan struct{} // wakes Next
@@ -72,7 +76,8 @@ type Link struct {
 	closed  bool
 }
 
-// element is a queued item. Only deliveries and watermarks count toward the limits. Other items are bounded by the handle limit and by WaitWritable.
+// element is a queued item. Only deliveries and watermarks count toward the limits. Other items are
+// bounded by the handle limit and by WaitWritable.
 type element struct {
 	item    *fanoutv1.Item
 	size    int // in bytes, excluding handles, because a queued Lost can gain more
@@ -94,7 +99,9 @@ func NewLink(limits Limits) *Link {
 	}
 }
 
-// Register creates a handle served by the given partition. If id is in use, Register unregisters the old handle and returns it as replaced, even on error. The caller must remove replaced from its partition.
+// Register creates a handle served by the given partition. If id is in use, Register unregisters
+// the old handle and returns it as replaced, even on error. The caller must remove replaced from
+// its partition.
 func (l *Link) Register(id uint64, partition uint32) (h, replaced *Handle, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,7 +168,9 @@ type Delivery struct {
 	Size int
 }
 
-// Deliver queues d for the handles that are still registered and returns their count. If the queue is full, it drops them with Lost and returns false. The caller must then remove their subscriptions.
+// Deliver queues d for the handles that are still registered and returns their count. If the queue
+// is full, it drops them with Lost and returns false. The caller must then remove their
+// subscriptions.
 func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -197,7 +206,8 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 	return len(ids), true
 }
 
-// Watermark queues a partition's progress. It returns false if the queue is full or closed. Skipping a watermark is harmless because the next one supersedes it.
+// Watermark queues a partition's progress. It returns false if the queue is full or closed.
+// Skipping a watermark is harmless because the next one supersedes it.
 func (l *Link) Watermark(partition uint32, cursor position.Cursor) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -272,7 +282,8 @@ func (l *Link) pushLocked(e element) {
 	signal(l.ready)
 }
 
-// WaitWritable blocks until the queue holds fewer than Limits.Items items of any type, the link is closed, or ctx is done. It returns ctx.Err().
+// WaitWritable blocks until the queue holds fewer than Limits.Items items of any type, the link is
+// closed, or ctx is done. It returns ctx.Err().
 func (l *Link) WaitWritable(ctx context.Context) error {
 	for {
 		l.mu.Lock()
@@ -289,7 +300,8 @@ func (l *Link) WaitWritable(ctx context.Context) error {
 	}
 }
 
-// Next blocks until items are queued and returns the next batch. After Close, it returns the remaining items and then io.EOF. Only one goroutine may call it.
+// Next blocks until items are queued and returns the next batch. After Close, it returns the
+// remaining items and then io.EOF. Only one goroutine may call it.
 func (l *Link) Next(ctx context.Context) ([]*fanoutv1.Item, error) {
 	for {
 		batch, closed := l.dequeue()

@@ -60,7 +60,8 @@ func BenchmarkMatch(b *testing.B) {
 	}
 }
 
-// sparseIndex returns an index with n subscriptions that do not match chatEvent and numMatching that do.
+// sparseIndex returns an index with n subscriptions that do not match chatEvent and numMatching
+// that do.
 func sparseIndex(n int) *Index[int] {
 	x := New[int]()
 	for i := range n {
@@ -87,7 +88,8 @@ func chatEvent() *nostr.Event {
 	}
 }
 
-// BenchmarkNotMatching varies the number of non-matching subscriptions, which should not affect the cost.
+// BenchmarkNotMatching varies the number of non-matching subscriptions, which should not affect the
+// cost.
 func BenchmarkNotMatching(b *testing.B) {
 	event := chatEvent()
 	for _, c := range []struct {

@@ -6,7 +6,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// maxPairs is the maximum number of (value, kind) keys for one filter. A filter that would need more is indexed by value only.
+// maxPairs is the maximum number of (value, kind) keys for one filter. A filter that would need
+// more is indexed by value only.
 const maxPairs = 64
 
 // anyKind marks a key that matches every kind.
@@ -35,13 +36,16 @@ type key struct {
 	value string // 32 bytes for dimID and dimAuthor, the tag's first value for dimTag
 }
 
-// Index maps events to matching subscriptions, identified by values of type V. Create one with New. It is not safe for concurrent use, even for matching.
+// Index maps events to matching subscriptions, identified by values of type V. Create one with New.
+// It is not safe for concurrent use, even for matching.
 type Index[V any] struct {
 	postings map[key]*posting[V]
-	// dims and tags count the posting lists per dimension and tag letter, so that lookup can skip unused ones.
+	// dims and tags count the posting lists per dimension and tag letter, so that lookup can skip
+	// unused ones.
 	dims [dimensions]int
 	tags [256]int
-	// generation increases with each match pass. Stamping entries and filters with it avoids a per-call visited set.
+	// generation increases with each match pass. Stamping entries and filters with it avoids a
+	// per-call visited set.
 	generation uint64
 	entries    int
 	hits       []*posting[V] // reused by Match
@@ -96,7 +100,9 @@ func (x *Index[V]) Add(v V, plan Plan) *Entry[V] {
 	e := &Entry[V]{value: v}
 	for i := range plan.filters {
 		planned := &plan.filters[i]
-		f := &filter[V]{entry: e, residual: planned.residual, covered: isEmpty(&planned.residual), refs: make([]ref[V], len(planned.keys))}
+		f := &filter[V]{
+			entry: e, residual: planned.residual, covered: isEmpty(&planned.residual), refs: make([]ref[V], len(planned.keys)),
+		}
 		for n, k := range planned.keys {
 			p := x.posting(k)
 			f.refs[n] = ref[V]{posting: p, at: len(p.slots)}
@@ -125,7 +131,8 @@ func (x *Index[V]) Remove(e *Entry[V]) {
 // removed is the value of Entry.matched after Remove.
 const removed = ^uint64(0)
 
-// Match appends the values of the entries that match e to dst and returns the extended slice. Each value appears once, in unspecified order.
+// Match appends the values of the entries that match e to dst and returns the extended slice. Each
+// value appears once, in unspecified order.
 func (x *Index[V]) Match(e *nostr.Event, dst []V) []V {
 	x.generation++
 	return x.match(e, x.generation, dst)

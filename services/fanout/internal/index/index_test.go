@@ -81,7 +81,8 @@ func genFilter() *rapid.Generator[nostr.Filter] {
 	})
 }
 
-// After random additions and removals, the index must agree with Filter.Match. Removing every entry must leave no state behind.
+// After random additions and removals, the index must agree with Filter.Match. Removing every entry
+// must leave no state behind.
 func TestMatch_AgreesWithBruteForce(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

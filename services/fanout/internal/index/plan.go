@@ -6,7 +6,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Plan holds the precomputed index keys of a subscription's filters. Planning is about half the cost of indexing a large filter, so it is a separate step that can run in another goroutine. A Plan is immutable and may be added to several indexes.
+// Plan holds the precomputed index keys of a subscription's filters. Planning is about half the
+// cost of indexing a large filter, so it is a separate step that can run in another goroutine. A
+// Plan is immutable and may be added to several indexes.
 type Plan struct{ filters []filterPlan }
 
 // filterPlan is one filter of a Plan.
@@ -15,7 +17,8 @@ type filterPlan struct {
 	residual nostr.Filter // conditions not covered by keys
 }
 
-// NewPlan plans a set of filters that are combined with OR. The caller must not modify them afterward.
+// NewPlan plans a set of filters that are combined with OR. The caller must not modify them
+// afterward.
 func NewPlan(filters []nostr.Filter) Plan {
 	p := Plan{filters: make([]filterPlan, 0, len(filters))}
 	for i := range filters {
@@ -27,7 +30,8 @@ func NewPlan(filters []nostr.Filter) Plan {
 	return p
 }
 
-// plan returns the distinct index keys for f and the conditions that they do not cover. Every event that matches f hits at least one key.
+// plan returns the distinct index keys for f and the conditions that they do not cover. Every event
+// that matches f hits at least one key.
 func plan(f *nostr.Filter) ([]key, nostr.Filter) {
 	residual := *f
 	residual.Limit, residual.Search = nil, ""
@@ -60,7 +64,8 @@ func plan(f *nostr.Filter) ([]key, nostr.Filter) {
 	return keysOf(base, values, nil), residual
 }
 
-// selectiveTag returns the position of the best tag condition to index, or -1 if there is none. It prefers #p, then the condition with the fewest values, and never picks #h.
+// selectiveTag returns the position of the best tag condition to index, or -1 if there is none. It
+// prefers #p, then the condition with the fewest values, and never picks #h.
 func selectiveTag(tags []nostr.TagCondition) int {
 	best := -1
 	for i := range tags {

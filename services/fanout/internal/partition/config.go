@@ -17,19 +17,20 @@ type Config struct {
 	Partitions uint32
 	// IdleGrace is how long to keep consuming after the last subscription is removed.
 	IdleGrace time.Duration
-	// WatermarkInterval is the time between watermarks. IdleGrace and OpenTimeout are checked at the same interval.
+	// WatermarkInterval is the time between watermarks. IdleGrace and OpenTimeout are checked at the
+	// same interval.
 	WatermarkInterval time.Duration
 	// OpenTimeout is how long a subscription waits for the streams to be reachable.
 	OpenTimeout time.Duration
-	// RecentIDs is the number of event IDs kept for deduplication.
-	RecentIDs int
+	// DedupEvents is the number of event IDs kept for deduplication.
+	DedupEvents int
 	// AccessTimeout is the timeout for one access check.
 	AccessTimeout time.Duration
-	// MaxAccessWait is how long an event may wait for access checks, including retries.
-	MaxAccessWait time.Duration
-	// ReplayBufferItems and ReplayBufferBytes limit the live deliveries buffered during one replay.
+	// AccessRetryTimeout is how long an event may wait for access checks, including retries.
+	AccessRetryTimeout time.Duration
+	// ReplayBufferItems and ReplayBufferSize limit the live deliveries buffered during one replay.
 	ReplayBufferItems int
-	ReplayBufferBytes int
+	ReplayBufferSize  int
 	// ReplayTimeout is the timeout for one replay, including the wait for a slot.
 	ReplayTimeout time.Duration
 }

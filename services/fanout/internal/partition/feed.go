@@ -25,7 +25,8 @@ const (
 	requestTimeout = 5 * time.Second
 )
 
-// feed is one run of the partition's consumers. Each feed has its own channels, so leftover messages from a closed feed cannot reach its successor.
+// feed is one run of the partition's consumers. Each feed has its own channels, so leftover
+// messages from a closed feed cannot reach its successor.
 type feed struct {
 	cancel context.CancelFunc
 	opened chan heads
@@ -47,7 +48,8 @@ type message struct {
 	envelopes []*commonv1.Envelope
 }
 
-// input is a notification from a consumer or replay to Run. At most one of message, recreated, progress and err is set.
+// input is a notification from a consumer or replay to Run. At most one of message, recreated,
+// progress and err is set.
 type input struct {
 	message   *message
 	recreated *bus.Recreated
@@ -56,7 +58,8 @@ type input struct {
 	// err is the error that stopped the consumer or replay.
 	err error
 
-	// The remaining fields are set only by replays. begin requests the replay's bounds, and end reports that it has finished or failed.
+	// The remaining fields are set only by replays. begin requests the replay's bounds, and end
+	// reports that it has finished or failed.
 	replay     *replay
 	stream     position.Stream // of a replayed message
 	begin, end bool
@@ -72,7 +75,7 @@ func (p *Partition) openFeed(ctx context.Context) {
 		f.inputs[i] = make(chan input, inputBufferSize)
 	}
 	p.feed = f
-	p.recent = position.NewRecent(p.cfg.RecentIDs)
+	p.recent = position.NewRecent(p.cfg.DedupEvents)
 	p.workers.Go(func() { p.readHeads(ctx, f) })
 }
 
@@ -105,7 +108,8 @@ func (p *Partition) heads(ctx context.Context) (c position.Cursor, err error) {
 	return c, nil
 }
 
-// startConsumers starts a consumer at the head of each stream and attaches the waiting subscriptions.
+// startConsumers starts a consumer at the head of each stream and attaches the waiting
+// subscriptions.
 func (p *Partition) startConsumers(ctx context.Context, h heads) {
 	f := p.feed
 	f.open = true
@@ -131,7 +135,8 @@ func (p *Partition) closeFeed() {
 	}
 }
 
-// consume decodes one stream's messages and sends them to Run until ctx is done or the consumer fails. It runs in a worker goroutine.
+// consume decodes one stream's messages and sends them to Run until ctx is done or the consumer
+// fails. It runs in a worker goroutine.
 func (p *Partition) consume(ctx context.Context, f *feed, stream position.Stream, from position.Position) {
 	send := func(ctx context.Context, in input) error {
 		select {
@@ -162,7 +167,8 @@ func (p *Partition) consume(ctx context.Context, f *feed, stream position.Stream
 	}
 }
 
-// decode unmarshals m. A malformed message is logged and treated as empty, so the cursor still advances past it.
+// decode unmarshals m. A malformed message is logged and treated as empty, so the cursor still
+// advances past it.
 func (p *Partition) decode(ctx context.Context, m bus.Msg) *message {
 	out := &message{epoch: m.Epoch, sequence: m.Sequence, pending: m.Pending}
 	var batch busv1.EnvelopeBatch

@@ -16,16 +16,20 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// Journal reads committed events that are no longer in the stream (ADR 0023). searchv1.JournalServiceClient implements it.
+// Journal reads committed events that are no longer in the stream (ADR 0023).
+// searchv1.JournalServiceClient implements it.
 type Journal interface {
 	ReadJournal(ctx context.Context, in *searchv1.ReadJournalRequest,
 		opts ...grpc.CallOption) (*searchv1.ReadJournalResponse, error)
 }
 
-// errUnrecoverable indicates that committed events are missing from both the stream and the journal.
+// errUnrecoverable indicates that committed events are missing from both the stream and the
+// journal.
 var errUnrecoverable = errors.New("messages were lost from the stream and cannot be recovered")
 
-// readJournal calls handle for each of the partition's messages in (from, upto]. It retries failed reads until ReplayTimeout. It returns errUnrecoverable if that expires or the journal no longer has the messages. It blocks, so Run must not call it.
+// readJournal calls handle for each of the partition's messages in (from, upto]. It retries failed
+// reads until ReplayTimeout. It returns errUnrecoverable if that expires or the journal no longer
+// has the messages. It blocks, so Run must not call it.
 func (p *Partition) readJournal(
 	ctx context.Context, from, upto position.Position, handle func(context.Context, bus.Msg) error,
 ) error {
@@ -54,13 +58,16 @@ func (p *Partition) readJournal(
 	return nil
 }
 
-// sequenceHistory is the minimum number of sequences that a reader tracks. The bus can report a gap up to two seconds late, and this exceeds a partition's traffic in that time.
+// sequenceHistory is the minimum number of sequences that a reader tracks. The bus can report a gap
+// up to two seconds late, and this exceeds a partition's traffic in that time.
 const sequenceHistory = 4096
 
-// lateGapTimeout limits the journal lookup for a gap that was reported late. It is short because a subscription that moves to another node during the lookup would never learn of a skipped message.
+// lateGapTimeout limits the journal lookup for a gap that was reported late. It is short because a
+// subscription that moves to another node during the lookup would never learn of a skipped message.
 const lateGapTimeout = time.Second
 
-// reader forwards the messages of one consumer or replay and fills gaps from the journal. It is not safe for concurrent use.
+// reader forwards the messages of one consumer or replay and fills gaps from the journal. It is not
+// safe for concurrent use.
 type reader struct {
 	p         *Partition
 	send      func(context.Context, *message) error
@@ -76,7 +83,9 @@ func (r *reader) handle(ctx context.Context, m bus.Msg) error {
 	return r.send(ctx, r.p.decode(ctx, m))
 }
 
-// fillGap forwards the messages in gap g from the journal. If the gap is reported after later messages were forwarded, any earlier missing message is unrecoverable, because gateways require increasing positions.
+// fillGap forwards the messages in gap g from the journal. If the gap is reported after later
+// messages were forwarded, any earlier missing message is unrecoverable, because gateways require
+// increasing positions.
 func (r *reader) fillGap(ctx context.Context, g bus.Gap) error {
 	if g.From > g.To {
 		return nil

@@ -66,13 +66,15 @@ func NewMetrics(m metric.Meter) (*Metrics, error) {
 			"Messages read from the Postgres journal because they were no longer in the stream."),
 		accessChecks: counter("apiary_fanout_access_checks", "", "Access checks sent to the search service."),
 		dropped:      counter("apiary_fanout_dropped", "", "Dropped events and subscriptions, by reason."),
-		match:        histogram("apiary_fanout_match_duration", "Time to match one event against subscriptions.", matchBuckets),
+		match: histogram("apiary_fanout_match_duration",
+			"Time to match one event against subscriptions.", matchBuckets),
 		accessWait: histogram("apiary_fanout_access_wait", "Time that an event was blocked on access checks.",
 			telemetry.ServiceBuckets),
 		reasons: make(map[string]metric.MeasurementOption),
 	}
 	for _, r := range []string{
-		dropQueueFull, dropReplayBufferFull, dropAccessTimeout, dropDenied, dropDuplicate, dropMalformed, dropGap, dropConsumerFailed,
+		dropQueueFull, dropReplayBufferFull, dropAccessTimeout, dropDenied, dropDuplicate, dropMalformed, dropGap,
+		dropConsumerFailed,
 		dropOpenTimeout, dropReplayFailed,
 	} {
 		x.reasons[r] = metric.WithAttributeSet(attribute.NewSet(attribute.String(telemetry.KeyReason, r)))

@@ -109,7 +109,8 @@ func New(number uint32, cfg Config, deps Deps) *Partition {
 	}
 }
 
-// Send queues commands for execution in order. It blocks while the inbox is full, and fails with ErrStopped or ctx.Err(). Safe for concurrent use.
+// Send queues commands for execution in order. It blocks while the inbox is full, and fails with
+// ErrStopped or ctx.Err(). Safe for concurrent use.
 func (p *Partition) Send(ctx context.Context, commands ...Command) error {
 	select {
 	case p.inbox <- commands:
@@ -121,7 +122,8 @@ func (p *Partition) Send(ctx context.Context, commands ...Command) error {
 	}
 }
 
-// Detach queues the removal of all of link's subscriptions. It blocks while the inbox is full, unless Run has returned. Safe for concurrent use.
+// Detach queues the removal of all of link's subscriptions. It blocks while the inbox is full,
+// unless Run has returned. Safe for concurrent use.
 func (p *Partition) Detach(link *deliver.Link) {
 	select {
 	case p.inbox <- []Command{{detach: link}}:

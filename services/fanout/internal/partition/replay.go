@@ -14,7 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// replay catches up one gateway's resumed subscriptions to the partition's position. Subscriptions can join it while it is queued. When it begins, they are added to the live index, and their live deliveries are buffered until it has read up to that point.
+// replay catches up one gateway's resumed subscriptions to the partition's position. Subscriptions
+// can join it while it is queued. When it begins, they are added to the live index, and their live
+// deliveries are buffered until it has read up to that point.
 type replay struct {
 	peer   *peer
 	ctx    context.Context // canceled when the replay ends or has no subscriptions
@@ -64,7 +66,8 @@ func (p *Partition) launchQueued(gw *peer) {
 	}
 }
 
-// runReplay acquires a replay slot, gets the bounds from Run and reads them. It runs in a worker goroutine.
+// runReplay acquires a replay slot, gets the bounds from Run and reads them. It runs in a worker
+// goroutine.
 func (p *Partition) runReplay(r *replay) {
 	// The deadline includes the wait for a slot so that failing replays do not pile up.
 	deadline := time.Now().Add(p.cfg.ReplayTimeout)
@@ -235,10 +238,11 @@ func (p *Partition) closeReplay(r *replay) {
 	}
 }
 
-// buffer buffers a live delivery until r finishes. If the buffer is full, it drops the recipients, and the gateway resumes them from the last replayed position.
+// buffer buffers a live delivery until r finishes. If the buffer is full, it drops the recipients,
+// and the gateway resumes them from the last replayed position.
 func (p *Partition) buffer(ctx context.Context, r *replay, d *deliver.Delivery, b batch) {
 	r.bytes += d.Size
-	if len(r.buffered) >= p.cfg.ReplayBufferItems || r.bytes > p.cfg.ReplayBufferBytes {
+	if len(r.buffered) >= p.cfg.ReplayBufferItems || r.bytes > p.cfg.ReplayBufferSize {
 		for _, s := range b.subs {
 			p.drop(ctx, s, fault.Overloaded, "replay buffer is full", dropReplayBufferFull)
 		}

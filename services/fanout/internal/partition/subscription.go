@@ -73,7 +73,8 @@ func (p *Partition) subscribe(ctx context.Context, c *Subscribe) {
 	}
 }
 
-// attach acknowledges s with its starting cursor, then indexes it or queues it for replay. The feed must be open.
+// attach acknowledges s with its starting cursor, then indexes it or queues it for replay. The feed
+// must be open.
 func (p *Partition) attach(ctx context.Context, s *subscription) {
 	current := p.matchCursor()
 	s.from = current
@@ -114,7 +115,8 @@ func (p *Partition) addToIndex(s *subscription) {
 	}
 }
 
-// remove removes s from the partition. In-flight work may still refer to s and must check s.removed.
+// remove removes s from the partition. In-flight work may still refer to s and must check
+// s.removed.
 func (p *Partition) remove(s *subscription) {
 	if s.removed {
 		return

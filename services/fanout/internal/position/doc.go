@@ -1,4 +1,6 @@
 // Package position defines stream positions and a deduplication window.
 //
-// Together they detect both sources of duplicates. A message redelivered by the bus has a position that was already processed. An event republished by the outbox after JetStream's deduplication window has a new position but an ID that is in Recent.
+// Together they detect both sources of duplicates. A message redelivered by the bus has a position
+// that was already processed. An event republished by the outbox after JetStream's deduplication
+// window has a new position but an ID that is in Recent.
 package position

@@ -45,7 +45,8 @@ func (s Stream) Proto() commonv1.Stream {
 // EndOfMessage is the Index of the position after a message's last envelope.
 const EndOfMessage = math.MaxUint32
 
-// Position is the point in a stream just after envelope Index of message Sequence. Epoch changes when the stream is recreated. The zero value precedes all other positions.
+// Position is the point in a stream just after envelope Index of message Sequence. Epoch changes
+// when the stream is recreated. The zero value precedes all other positions.
 type Position struct {
 	Epoch    uint64
 	Sequence uint64
@@ -57,7 +58,8 @@ func After(epoch, sequence uint64) Position {
 	return Position{Epoch: epoch, Sequence: sequence, Index: EndOfMessage}
 }
 
-// Compare returns -1, 0 or +1 if p is before, equal to or after q. Epochs are creation times, so positions in a recreated stream sort after those in the old one.
+// Compare returns -1, 0 or +1 if p is before, equal to or after q. Epochs are creation times, so
+// positions in a recreated stream sort after those in the old one.
 func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Sequence, q.Sequence), cmp.Compare(p.Index, q.Index))
 }

@@ -2,7 +2,8 @@ package position
 
 import "github.com/apiary-relay/apiary/pkg/nostr"
 
-// Key identifies an event for deduplication. It includes the community because a client may publish the same event to several.
+// Key identifies an event for deduplication. It includes the community because a client may publish
+// the same event to several.
 type Key struct {
 	Community int64
 	ID        nostr.ID
@@ -10,7 +11,9 @@ type Key struct {
 	DueAt int64
 }
 
-// Recent is a fixed-size FIFO cache of the position at which each event first appeared. Both streams can share one, because an event's kind determines its stream. It is not safe for concurrent use.
+// Recent is a fixed-size FIFO cache of the position at which each event first appeared. Both
+// streams can share one, because an event's kind determines its stream. It is not safe for
+// concurrent use.
 type Recent struct {
 	first map[Key]Position
 	ring  []Key // in order of arrival; full once len == cap
@@ -23,7 +26,8 @@ func NewRecent(limit int) *Recent {
 	return &Recent{first: make(map[Key]Position), ring: make([]Key, 0, limit)}
 }
 
-// Add records that key appeared at p, evicting the oldest entry if the cache is full. It returns false and changes nothing if key is already present.
+// Add records that key appeared at p, evicting the oldest entry if the cache is full. It returns
+// false and changes nothing if key is already present.
 func (r *Recent) Add(key Key, p Position) bool {
 	if _, seen := r.first[key]; seen {
 		return false

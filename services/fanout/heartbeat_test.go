@@ -29,7 +29,8 @@ func (g *gateway) waitBusStatus(unavailable bool) {
 	}
 }
 
-// A node reports a NATS outage to both existing and new gateways. After recovery, it delivers the events published during the outage.
+// A node reports a NATS outage to both existing and new gateways. After recovery, it delivers the
+// events published during the outage.
 func TestMonitorBus_ReportsOutageAndRecovery(t *testing.T) {
 	t.Parallel()
 	for name, disconnect := range map[string]func(*faultproxy.Proxy){

@@ -25,7 +25,8 @@ type accessChecks struct {
 	retry      *time.Timer
 	backingOff bool
 	backoff    backoff.BackOff
-	// stale is the set of topics that have unchecked keys or a new ACL version. They are refreshed whenever no envelope is waiting for a check.
+	// stale is the set of topics that have unchecked keys or a new ACL version. They are refreshed
+	// whenever no envelope is waiting for a check.
 	stale map[*topic]struct{}
 }
 
@@ -84,7 +85,10 @@ func (p *Partition) finishCheck(ctx context.Context, check completedCheck) {
 	}
 }
 
-// prefetchAccess refreshes stale topics before an envelope needs them. This speeds up a subscription's first delivery and detects revocations even if no event matches. A topic stays queued until all of its keys are checked, because a deleted channel produces no further events to trigger a retry.
+// prefetchAccess refreshes stale topics before an envelope needs them. This speeds up a
+// subscription's first delivery and detects revocations even if no event matches. A topic stays
+// queued until all of its keys are checked, because a deleted channel produces no further events to
+// trigger a retry.
 func (p *Partition) prefetchAccess(ctx context.Context) {
 	for t := range p.access.stale {
 		if p.access.inFlight || p.access.backingOff {
@@ -109,7 +113,8 @@ func (p *Partition) observeVersions(t *topic, v access.Versions) {
 	p.access.stale[t] = struct{}{}
 }
 
-// dropRevoked drops the subscriptions that have lost access to a channel. Subscriptions that never had access stay open, because closing them would reveal that the channel exists.
+// dropRevoked drops the subscriptions that have lost access to a channel. Subscriptions that never
+// had access stay open, because closing them would reveal that the channel exists.
 func (p *Partition) dropRevoked(ctx context.Context, checked *access.Topic) {
 	t := p.topics[topicKey{checked.Community, checked.Channel}]
 	if t == nil || t.access != checked || t.key.channel == "" || failpoint.Enabled {

@@ -19,7 +19,9 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
-// This test randomly interleaves publishing, subscribing, moving subscriptions and replacing nodes. A subscription that always resumes from its last known position must receive exactly the matching events published after its first Attached, in order.
+// This test randomly interleaves publishing, subscribing, moving subscriptions and replacing nodes.
+// A subscription that always resumes from its last known position must receive exactly the matching
+// events published after its first Attached, in order.
 func TestDelivery_ExactlyOnceAcrossFailover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -230,7 +232,8 @@ func (s *registration) mark(partition uint32) {
 	}
 }
 
-// resumeFrom advances the subscription's resume cursor to the link's position, if it has caught up, and returns the cursor.
+// resumeFrom advances the subscription's resume cursor to the link's position, if it has caught up,
+// and returns the cursor.
 func (s *registration) resumeFrom() position.Cursor {
 	s.link.mu.Lock()
 	mark := s.link.cursors[s.sub.partition]

@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Expiry does not change the ACL version. The first event authorized at or after the expiry time must trigger a new check.
+// Expiry does not change the ACL version. The first event authorized at or after the expiry time
+// must trigger a new check.
 func TestExpiry_RevokesAccess(t *testing.T) {
 	t.Parallel()
 	for _, channel := range []string{"hive", ""} {
@@ -86,7 +87,8 @@ func TestExpiry_DeletedChannel(t *testing.T) {
 	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))
 	g.requireAttached(1)
-	before, after := c.event("hive", versions(0, 7), authorizedAt(999)), c.event("hive", versions(0, 7), authorizedAt(1000))
+	before, after := c.event("hive", versions(0, 7), authorizedAt(999)),
+		c.event("hive", versions(0, 7), authorizedAt(1000))
 	c.publish(before)
 	g.requireDelivery(before, 1)
 	c.publish(after)

@@ -24,7 +24,8 @@ func subscribeAtVersion8(c *cluster, g *gateway) {
 	g.requireDelivery(old, 1)
 }
 
-// requireRecreatedChannelHidden publishes to a private channel that reuses the deleted channel's ID. Former subscribers must receive nothing, whether the new version is lower or higher.
+// requireRecreatedChannelHidden publishes to a private channel that reuses the deleted channel's
+// ID. Former subscribers must receive nothing, whether the new version is lower or higher.
 func requireRecreatedChannelHidden(c *cluster, g *gateway) {
 	for _, version := range []uint64{1, 1 << 28} {
 		c.publish(c.event("hive", versions(0, version), content("secret")))

@@ -33,7 +33,8 @@ type recipientGroup struct {
 	subs     []*subscription
 	// grants is parallel to subs. If it is nil, each subscription's own grants apply.
 	grants [][]*access.Grant
-	// overrides holds verdicts that apply only to this envelope. They are needed for a deleted channel, whose cached verdicts never become fresh (see access.Result).
+	// overrides holds verdicts that apply only to this envelope. They are needed for a deleted
+	// channel, whose cached verdicts never become fresh (see access.Result).
 	overrides map[nostr.PubKey]keyVerdict
 	// audience is the set of keys that the event's kind permits as readers.
 	audience kind.Audience
@@ -44,7 +45,9 @@ type recipientGroup struct {
 // keyVerdict is the result of an access check for one key.
 type keyVerdict struct{ allowed, moderator bool }
 
-// channelStateGroup builds the group for global subscriptions that match a channel state event, which requires access to the channel. The verdicts are not cached: such events are rare, and the channel may belong to another partition.
+// channelStateGroup builds the group for global subscriptions that match a channel state event,
+// which requires access to the channel. The verdicts are not cached: such events are rare, and the
+// channel may belong to another partition.
 func channelStateGroup(key topicKey, e *nostr.Event, versions access.Versions, subs []*subscription) recipientGroup {
 	channel := key.channel
 	if channel == "" {
@@ -70,10 +73,13 @@ func (rg *recipientGroup) grantsOf(i int) []*access.Grant {
 	return rg.subs[i].grants
 }
 
-// inAudience reports whether g's key is in the event's audience, or would be if it were a moderator.
+// inAudience reports whether g's key is in the event's audience, or would be if it were a
+// moderator.
 func (rg *recipientGroup) inAudience(g *access.Grant) bool { return rg.audience.Has(g.Key(), true) }
 
-// verdict reports whether recipient i may receive the envelope and whether that result is final. A principal with several keys needs one key that both has access and is in the audience. Otherwise a banned recipient could read its private events by adding an unrelated key.
+// verdict reports whether recipient i may receive the envelope and whether that result is final. A
+// principal with several keys needs one key that both has access and is in the audience. Otherwise
+// a banned recipient could read its private events by adding an unrelated key.
 func (rg *recipientGroup) verdict(i int) (allowed, known bool) {
 	if grants := rg.grantsOf(i); len(grants) == 1 && rg.audience.IsPublic() && grants[0].Fresh(rg.versions) {
 		return grants[0].Allowed(), true // fast path
@@ -95,7 +101,8 @@ func (rg *recipientGroup) verdict(i int) (allowed, known bool) {
 	return false, known
 }
 
-// revoked reports whether all of recipient i's keys are known to be denied access to the community. It is always false for channels, to avoid revealing that a hidden channel exists.
+// revoked reports whether all of recipient i's keys are known to be denied access to the community.
+// It is always false for channels, to avoid revealing that a hidden channel exists.
 func (rg *recipientGroup) revoked(i int) bool {
 	if !rg.global {
 		return false
@@ -131,7 +138,8 @@ func (rg *recipientGroup) undecided() (required []*access.Grant, waiting []*subs
 	return required, waiting
 }
 
-// applyOverrides records a check's verdicts as overrides if the request covered this envelope but the result has lower versions.
+// applyOverrides records a check's verdicts as overrides if the request covered this envelope but
+// the result has lower versions.
 func (d *pendingDelivery) applyOverrides(check completedCheck) {
 	for i := range d.groups {
 		rg := &d.groups[i]
@@ -148,14 +156,15 @@ func (d *pendingDelivery) applyOverrides(check completedCheck) {
 	}
 }
 
-// authorize reports whether every recipient has a verdict, and starts an access check if not. After MaxAccessWait, it drops the subscriptions that still have none.
+// authorize reports whether every recipient has a verdict, and starts an access check if not. After
+// AccessRetryTimeout, it drops the subscriptions that still have none.
 func (p *Partition) authorize(ctx context.Context, d *pendingDelivery) bool {
 	for i := range d.groups {
 		rg := &d.groups[i]
 		required, waiting := rg.undecided()
 		switch {
 		case len(waiting) == 0:
-		case !d.blockedSince.IsZero() && time.Since(d.blockedSince) >= p.cfg.MaxAccessWait:
+		case !d.blockedSince.IsZero() && time.Since(d.blockedSince) >= p.cfg.AccessRetryTimeout:
 			for _, s := range waiting {
 				p.drop(ctx, s, fault.Overloaded, "access check timed out", dropAccessTimeout)
 			}

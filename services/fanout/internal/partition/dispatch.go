@@ -49,7 +49,8 @@ func (b *batch) add(s *subscription) {
 	b.subs = append(b.subs, s)
 }
 
-// matchCursor returns the position of the last live envelope that went through matching. A subscription indexed now receives everything after it.
+// matchCursor returns the position of the last live envelope that went through matching. A
+// subscription indexed now receives everything after it.
 func (p *Partition) matchCursor() position.Cursor {
 	c := p.cursor
 	if w := p.work; w != nil && w.replay == nil && w.pending != nil {
@@ -82,7 +83,8 @@ func (p *Partition) finish(w *work) {
 	}
 }
 
-// matchNext scans to the next envelope that has recipients and stores it in w.pending. It returns false at the end of the message.
+// matchNext scans to the next envelope that has recipients and stores it in w.pending. It returns
+// false at the end of the message.
 func (p *Partition) matchNext(ctx context.Context, w *work) bool {
 	for w.next < len(w.message.envelopes) {
 		envelope := w.message.envelopes[w.next]
@@ -107,7 +109,8 @@ func (p *Partition) advanceCursor(w *work, at position.Position) {
 	}
 }
 
-// isNew records the envelope for deduplication and reports whether it has a valid ID and is not a duplicate.
+// isNew records the envelope for deduplication and reports whether it has a valid ID and is not a
+// duplicate.
 func (p *Partition) isNew(ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position) bool {
 	raw := envelope.GetHeader().GetId()
 	if len(raw) != len(nostr.ID{}) {
@@ -135,7 +138,9 @@ func (p *Partition) reportMalformed(ctx context.Context, at position.Position, c
 }
 
 // match finds an envelope's recipients. It returns nil if there are none.
-func (p *Partition) match(ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position) *pendingDelivery {
+func (p *Partition) match(
+	ctx context.Context, w *work, envelope *commonv1.Envelope, at position.Position,
+) *pendingDelivery {
 	h := envelope.GetHeader()
 	key := topicKey{h.GetCommunity(), h.GetChannel()}
 	versions := access.Versions{
@@ -193,7 +198,8 @@ func (p *Partition) startSpan(ctx context.Context, h *commonv1.Header) trace.Spa
 	return span //nolint:spancheck // ended by endSpan
 }
 
-// indexOf returns a topic's live index, or the replay's own index if w is a replay. It returns nil if there is none.
+// indexOf returns a topic's live index, or the replay's own index if w is a replay. It returns nil
+// if there is none.
 func (p *Partition) indexOf(w *work, key topicKey) *index.Index[*subscription] {
 	if w.replay != nil {
 		return w.replay.topics[key]
@@ -204,7 +210,8 @@ func (p *Partition) indexOf(w *work, key topicKey) *index.Index[*subscription] {
 	return nil
 }
 
-// findRecipients returns the subscriptions that match e, start before it, and may be in its audience.
+// findRecipients returns the subscriptions that match e, start before it, and may be in its
+// audience.
 func (p *Partition) findRecipients(
 	ctx context.Context, w *work, x *index.Index[*subscription], e *nostr.Event, h *commonv1.Header,
 	audience kind.Audience, at position.Position,
@@ -262,7 +269,8 @@ func (p *Partition) dispatch(ctx context.Context, w *work) {
 	d.endSpan(recipients)
 }
 
-// collect groups the allowed recipients into one batch per gateway or running replay, and lists the batches in p.touched.
+// collect groups the allowed recipients into one batch per gateway or running replay, and lists the
+// batches in p.touched.
 func (p *Partition) collect(ctx context.Context, w *work, d *pendingDelivery) {
 	denied := 0
 	for i := range d.groups {
@@ -296,7 +304,8 @@ func (p *Partition) collect(ctx context.Context, w *work, d *pendingDelivery) {
 	p.deps.Metrics.drop(ctx, dropDenied, denied)
 }
 
-// push queues a delivery on link. If the queue is full, the link sends Lost and push removes the recipients.
+// push queues a delivery on link. If the queue is full, the link sends Lost and push removes the
+// recipients.
 func (p *Partition) push(ctx context.Context, link *deliver.Link, d *deliver.Delivery, b *batch) {
 	n, ok := link.Deliver(d, b.handles)
 	if !ok {
