@@ -5,77 +5,76 @@ import (
 	"time"
 )
 
-// Bucket is one token bucket, for what has its own object to keep it in. The zero value has no
-// limit.
+// Bucket is a token bucket. Unlike x/time/rate, it supports a capped debt (see Spend). The zero
+// value is unlimited.
 type Bucket struct {
-	perToken, window time.Duration
+	rate refillRate
 
-	mu   sync.Mutex
-	full time.Time // guarded by mu; when it will be full again
+	mu     sync.Mutex
+	fullAt time.Time // when the bucket will be full again
 }
 
-// NewBucket returns a full bucket with rate tokens a second and room for burst (at least 1). A rate
-// of 0 or less switches the limit off.
+// NewBucket returns a full bucket that gains rate tokens per second and holds up to burst tokens
+// (at least one). A rate of zero or less disables the limit.
 func NewBucket(rate float64, burst int) *Bucket {
-	b := &Bucket{}
-	if rate > 0 {
-		b.perToken = max(time.Duration(float64(time.Second)/rate), 1)
-		b.window = b.perToken * time.Duration(max(burst, 1))
-	}
-	return b
+	return &Bucket{rate: newRefillRate(rate, burst)}
 }
 
-// Allow is Keyed.Allow for one bucket.
+// Allow takes n tokens if they are available. Otherwise it takes none and returns the time until
+// they will be. A request larger than the burst always fails; wait is then the time to fill an
+// empty bucket.
 func (b *Bucket) Allow(n int, now time.Time) (wait time.Duration, ok bool) {
-	if b.perToken == 0 || n <= 0 {
+	if b.rate.unlimited() || n <= 0 {
 		return 0, true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	next, wait, ok := take(b.full, now, b.perToken*time.Duration(n), b.window)
-	b.full = next
+	b.fullAt, wait, ok = b.rate.allow(b.fullAt, n, now)
 	return wait, ok
 }
 
-// Spend takes n tokens whether they are there or not, for what has happened already, and returns
-// how long it takes until the bucket is out of its debt: until then Allow grants nothing. The debt
-// is never more than burst tokens.
+// Spend charges n tokens for work that is already done, going into debt if necessary. It returns
+// the time until the debt is repaid. The debt is capped at one burst.
 func (b *Bucket) Spend(n int, now time.Time) (debt time.Duration) {
-	if b.perToken == 0 || n <= 0 {
+	if b.rate.unlimited() || n <= 0 {
 		return 0
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.full, debt = spend(b.full, now, now, b.perToken*time.Duration(n), b.window)
+	b.fullAt, debt = b.rate.spend(b.fullAt, n, now)
 	return debt
 }
 
-// spend is the arithmetic of Spend for what was used from a time until now: what the bucket has
-// gained in between is not lost, even if it was full, since it was used as it came.
-func spend(full, from, now time.Time, cost, window time.Duration) (next time.Time, debt time.Duration) {
-	if from.After(full) {
-		full = from
-	}
-	next = full.Add(min(cost, now.Sub(from)+2*window))
-	if most := now.Add(2 * window); next.After(most) {
-		next = most
-	}
-	return next, max(next.Sub(now)-window, 0)
+// refillRate implements the generic cell rate algorithm (GCRA), in which a bucket's only state is
+// the time at which it will be full. Any past time, including zero, means a full bucket.
+type refillRate struct {
+	perToken time.Duration // time to gain one token
+	perBurst time.Duration // time to fill an empty bucket
 }
 
-// take is the arithmetic of a bucket that will be full again at full: the instant after a grant of
-// cost, or the same instant and the wait until the grant is possible.
-func take(full, now time.Time, cost, window time.Duration) (next time.Time, wait time.Duration, ok bool) {
-	begin := full
-	if now.After(begin) {
-		begin = now
+func newRefillRate(rate float64, burst int) refillRate {
+	if rate <= 0 {
+		return refillRate{}
 	}
-	switch next = begin.Add(cost); {
-	case cost > window:
-		return full, window, false
-	case next.Sub(now) > window:
-		return full, next.Sub(now) - window, false
+	perToken := max(time.Duration(float64(time.Second)/rate), 1)
+	return refillRate{perToken: perToken, perBurst: perToken * time.Duration(max(burst, 1))}
+}
+
+func (r refillRate) unlimited() bool { return r.perToken == 0 }
+
+func (r refillRate) allow(fullAt time.Time, n int, now time.Time) (next time.Time, wait time.Duration, ok bool) {
+	cost := r.perToken * time.Duration(n)
+	switch refill := max(fullAt.Sub(now), 0) + cost; {
+	case cost > r.perBurst:
+		return fullAt, r.perBurst, false
+	case refill > r.perBurst:
+		return fullAt, refill - r.perBurst, false
 	default:
-		return next, 0, true
+		return now.Add(refill), 0, true
 	}
+}
+
+func (r refillRate) spend(fullAt time.Time, n int, now time.Time) (next time.Time, debt time.Duration) {
+	refill := min(max(fullAt.Sub(now), 0)+r.perToken*time.Duration(n), 2*r.perBurst)
+	return now.Add(refill), max(refill-r.perBurst, 0)
 }

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// ErrTooLarge is returned by Acquire for a request that exceeds the whole budget.
-var ErrTooLarge = errors.New("request exceeds the whole budget")
+// ErrTooLarge is returned by Budget.Acquire for a request larger than the budget.
+var ErrTooLarge = errors.New("request exceeds the budget size")
 
-// Budget is an amount, such as bytes of memory, that many share. Waiters are served in order of
-// arrival, so that a large request is not starved by small ones.
+// Budget is a weighted semaphore that tracks its usage. Waiters are served in FIFO order, so small
+// requests cannot starve a large one.
 type Budget struct {
 	size int64
 	sem  *semaphore.Weighted
@@ -25,7 +25,7 @@ func NewBudget(size int64) *Budget {
 	return &Budget{size: size, sem: semaphore.NewWeighted(max(size, 0))}
 }
 
-// TryAcquire takes n units if they are there now.
+// TryAcquire takes n units without blocking and reports whether it succeeded.
 func (b *Budget) TryAcquire(n int64) bool {
 	if b.size > 0 && !b.sem.TryAcquire(n) {
 		return false
@@ -34,8 +34,8 @@ func (b *Budget) TryAcquire(n int64) bool {
 	return true
 }
 
-// Acquire waits for n units. It fails at once with ErrTooLarge when they can never be there, and
-// with ctx's error when ctx ends first.
+// Acquire blocks until it has taken n units or ctx is done. It returns ErrTooLarge immediately if n
+// exceeds the budget size.
 func (b *Budget) Acquire(ctx context.Context, n int64) error {
 	if b.size > 0 {
 		if n > b.size {
@@ -49,7 +49,7 @@ func (b *Budget) Acquire(ctx context.Context, n int64) error {
 	return nil
 }
 
-// Release gives n units back, as many as were taken.
+// Release returns n previously acquired units.
 func (b *Budget) Release(n int64) {
 	b.used.Add(-n)
 	if b.size > 0 {
@@ -57,5 +57,5 @@ func (b *Budget) Release(n int64) {
 	}
 }
 
-// Used returns how much is taken, for metrics.
+// Used returns the number of units in use.
 func (b *Budget) Used() int64 { return b.used.Load() }

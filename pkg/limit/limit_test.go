@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var epoch = time.Unix(1_700_000_000, 0)
 
-func TestKeyedIsABucketPerKey(t *testing.T) {
+func TestKeyed_LimitsEachKeySeparately(t *testing.T) {
 	k := limit.NewKeyed[string](10, 5, 100)
 	for range 5 {
 		_, ok := k.Allow("a", 1, epoch)
@@ -33,7 +33,7 @@ func TestKeyedIsABucketPerKey(t *testing.T) {
 	_, ok = k.Allow("a", 1, epoch.Add(wait))
 	require.True(t, ok, "after the wait")
 	_, ok = k.Allow("a", 5, epoch.Add(time.Hour))
-	require.True(t, ok, "full again, and no fuller")
+	require.True(t, ok, "the bucket refills up to the burst")
 	_, ok = k.Allow("a", 1, epoch.Add(time.Hour))
 	require.False(t, ok)
 
@@ -41,14 +41,10 @@ func TestKeyedIsABucketPerKey(t *testing.T) {
 	require.False(t, ok, "more than burst")
 	require.Equal(t, 500*time.Millisecond, wait)
 	_, ok = k.Allow("c", 5, epoch)
-	require.True(t, ok, "the refused took nothing")
-	k.Forget("c")
-	k.Forget("c")
-	_, ok = k.Allow("c", 5, epoch)
-	require.True(t, ok)
+	require.True(t, ok, "a denied request takes no tokens")
 }
 
-func TestSwitchedOff(t *testing.T) {
+func TestAllow_Unlimited(t *testing.T) {
 	k := limit.NewKeyed[int](0, 1, 1)
 	b := limit.NewBucket(-1, 1)
 	for range 100 {
@@ -60,28 +56,27 @@ func TestSwitchedOff(t *testing.T) {
 	require.Zero(t, k.Len())
 }
 
-func TestKeyedMemoryIsBounded(t *testing.T) {
+func TestKeyed_MemoryIsBounded(t *testing.T) {
 	k := limit.NewKeyed[string](1, 1, 160)
 	for i := range 10_000 {
 		k.Allow(strconv.Itoa(i), 1, epoch)
 	}
-	require.LessOrEqual(t, k.Len(), 160)
-	require.Greater(t, k.Len(), 100)
+	require.Equal(t, 160, k.Len())
 }
 
-func TestKeyedForgetsTheLeastRecentlyUsed(t *testing.T) {
-	k := limit.NewKeyed[int](1, 1, 16*8) // eight a shard
+func TestKeyed_EvictsLeastRecentlyUsed(t *testing.T) {
+	k := limit.NewKeyed[int](1, 1, 8)
 	k.Allow(-1, 1, epoch)
-	for i := range 16 * 64 {
+	for i := range 1000 {
 		k.Allow(i, 1, epoch)
 		_, ok := k.Allow(-1, 1, epoch)
-		require.False(t, ok, "a key that is in use is never forgotten")
+		require.False(t, ok, "an active key must not be evicted")
 	}
 }
 
-// Whatever is asked and when: never more is granted in a stretch of time than burst and what was
-// gained in it, the announced wait is enough, and waiting less is not.
-func TestBucketProperties(t *testing.T) {
+// For any request sequence, grants never exceed the burst plus the refill, and the reported wait is
+// exact.
+func TestBucket_Properties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rate := rapid.IntRange(1, 1000).Draw(t, "rate")
 		burst := rapid.IntRange(1, 100).Draw(t, "burst")
@@ -110,7 +105,7 @@ func TestBucketProperties(t *testing.T) {
 	})
 }
 
-func TestKeyedConcurrently(t *testing.T) {
+func TestKeyed_ConcurrentUse(t *testing.T) {
 	k := limit.NewKeyed[int](1, 100, 1000)
 	var running sync.WaitGroup
 	var mu sync.Mutex
@@ -130,7 +125,7 @@ func TestKeyedConcurrently(t *testing.T) {
 	require.Equal(t, 100, granted)
 }
 
-func TestBudget(t *testing.T) {
+func TestBudget_AcquireAndRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := limit.NewBudget(10)
 		require.True(t, b.TryAcquire(8))
@@ -145,7 +140,7 @@ func TestBudget(t *testing.T) {
 		large := make(chan error, 1)
 		go func() { large <- b.Acquire(t.Context(), 9) }()
 		synctest.Wait()
-		require.False(t, b.TryAcquire(1), "a waiter goes first")
+		require.False(t, b.TryAcquire(1), "TryAcquire must not overtake a waiter")
 		b.Release(8)
 		require.NoError(t, <-large)
 		require.Equal(t, int64(9), b.Used())
@@ -154,7 +149,7 @@ func TestBudget(t *testing.T) {
 	})
 }
 
-func TestBudgetWithoutLimit(t *testing.T) {
+func TestBudget_Unlimited(t *testing.T) {
 	b := limit.NewBudget(0)
 	require.True(t, b.TryAcquire(1<<40))
 	require.NoError(t, b.Acquire(t.Context(), 1<<40))
@@ -172,7 +167,7 @@ func BenchmarkKeyed(b *testing.B) {
 	}
 }
 
-func TestSpendGoesIntoDebt(t *testing.T) {
+func TestSpend_GoesIntoDebt(t *testing.T) {
 	t.Parallel()
 	b := limit.NewBucket(10, 5)
 	k := limit.NewKeyed[string](10, 5, 100)
@@ -181,20 +176,20 @@ func TestSpendGoesIntoDebt(t *testing.T) {
 		require.Equal(t, debt, k.Spend("a", n, now))
 		return debt
 	}
-	require.Zero(t, spend(5, epoch), "what is there")
+	require.Zero(t, spend(5, epoch), "within the burst")
 	require.Equal(t, 200*time.Millisecond, spend(2, epoch))
 	wait, ok := b.Allow(1, epoch)
 	require.False(t, ok)
-	require.Equal(t, 300*time.Millisecond, wait, "the debt and a token")
-	require.Equal(t, 500*time.Millisecond, spend(1_000_000, epoch), "never more than burst")
+	require.Equal(t, 300*time.Millisecond, wait, "the debt plus one token")
+	require.Equal(t, 500*time.Millisecond, spend(1_000_000, epoch), "the debt is capped at one burst")
 	_, ok = k.Allow("a", 5, epoch.Add(time.Second))
 	require.True(t, ok, "full again")
 	require.Zero(t, k.Spend("b", 5, epoch), "another key")
-	require.Zero(t, limit.NewBucket(0, 1).Spend(100, epoch), "switched off")
+	require.Zero(t, limit.NewBucket(0, 1).Spend(100, epoch), "unlimited")
 	require.Zero(t, limit.NewKeyed[int](0, 1, 1).Spend(1, 100, epoch))
 }
 
-func TestSpendKeepsNoMoreKeysThanAllow(t *testing.T) {
+func TestSpend_RespectsMaxKeys(t *testing.T) {
 	t.Parallel()
 	k := limit.NewKeyed[int](1, 1, 32)
 	for i := range 1000 {

@@ -12,12 +12,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
@@ -65,7 +67,6 @@ type Config struct {
 
 	Workers           int           `help:"REQs and COUNTs of one connection that run at a time; the others queue." default:"8"`
 	MaxQueries        int64         `help:"Stored queries that run at a time; the others queue." default:"16"`
-	MaxNewQueries     int64         `help:"Stored queries of connections in their first second, or that ask much at once, that run at a time, three quarters of max-queries at most; the others queue. 0 is as many as may be, and in the all-in-one with its own Postgres one fewer than there are processors." default:"0"`
 	MaxQueriesPerConn int64         `help:"Stored queries of one connection that run at a time." default:"4"`
 	HistoryBufferSize int64         `help:"Bytes of stored events that may wait for clients which are slower than the database, besides their queues; one connection may use an eighth." default:"134217728"`
 	AttachTimeout     time.Duration `help:"Longest wait of a REQ for fan-out." default:"5s"`
@@ -126,7 +127,6 @@ func (c *Config) Validate() error {
 		config.Positive("submit-wait", c.SubmitWait),
 		config.Positive("workers", c.Workers),
 		config.Positive("max-queries", c.MaxQueries),
-		config.NotNegative("max-new-queries", c.MaxNewQueries),
 		config.Positive("conn-queries", c.MaxQueriesPerConn),
 		config.Positive("history-bytes", c.HistoryBufferSize),
 		config.Positive("attach-timeout", c.AttachTimeout),
@@ -251,13 +251,24 @@ func (c *Config) session() session.Config {
 	return session.Config{
 		Wire:        c.wire(),
 		AuthTimeout: c.AuthTimeout, AuthWindow: c.AuthWindow, MaxKeys: maxKeys,
-		MaxSubs: c.MaxSubscriptions, MaxSubValues: c.MaxFilterValues, MaxChannels: c.MaxChannels, Limit: c.MaxLimit,
-		MaxEvents: c.MaxPendingEvents, MaxEventBytes: c.TotalPendingSize,
-		MaxCounts: maxCounts, Workers: c.Workers, MaxQueries: c.MaxQueries, MaxNewQueries: c.MaxNewQueries,
-		ConnQueries: c.MaxQueriesPerConn, HistoryBytes: c.HistoryBufferSize,
-		HeldEvents: c.LiveBufferEvents, HeldBytes: c.LiveBufferSize,
-		AttachTimeout: c.AttachTimeout, CallTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
+		MaxSubs: c.MaxSubscriptions, MaxSubValues: c.MaxFilterValues,
+		MaxPendingEvents: c.MaxPendingEvents,
+		MaxCounts:        maxCounts, Workers: c.Workers,
+		MaxQueriesPerConn: c.MaxQueriesPerConn, HistoryBytes: c.HistoryBufferSize,
+		LiveBufferEvents: c.LiveBufferEvents, LiveBufferBytes: c.LiveBufferSize,
+		AttachTimeout: c.AttachTimeout, RPCTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
 	}
+}
+
+func (c *Config) query() query.Config {
+	return query.Config{
+		MaxChannels: c.MaxChannels, MaxLimit: c.MaxLimit, MaxQueries: int(c.MaxQueries),
+		RPCTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
+	}
+}
+
+func (c *Config) revalidate() revalidate.Config {
+	return revalidate.Config{Interval: c.RevalidateInterval, RPCTimeout: c.RPCTimeout}
 }
 
 func (c *Config) presence(id string) presence.Config {
@@ -274,15 +285,15 @@ func (c *Config) submit(id string) submit.Config {
 	}
 }
 
-func (c *Config) admit() admit.Config {
-	return admit.Config{
-		Events:   admit.Rate{PerSecond: c.EventRate, Burst: c.EventBurst},
-		Requests: admit.Rate{PerSecond: c.ReqRate, Burst: c.ReqBurst},
-		Bytes:    admit.Rate{PerSecond: c.ReadRate, Burst: c.ReadBurst},
-		Offences: admit.Rate{PerSecond: c.ViolationRate, Burst: c.ViolationBurst},
-		Excess:   admit.Rate{PerSecond: c.IPReadRate, Burst: c.IPReadBurst},
+func (c *Config) rateLimits() ratelimit.Config {
+	return ratelimit.Config{
+		Events:      ratelimit.Rate{PerSecond: c.EventRate, Burst: c.EventBurst},
+		Requests:    ratelimit.Rate{PerSecond: c.ReqRate, Burst: c.ReqBurst},
+		Bytes:       ratelimit.Rate{PerSecond: c.ReadRate, Burst: c.ReadBurst},
+		Violations:  ratelimit.Rate{PerSecond: c.ViolationRate, Burst: c.ViolationBurst},
+		ExcessBytes: ratelimit.Rate{PerSecond: c.IPReadRate, Burst: c.IPReadBurst},
 
-		AgentEvents: c.AgentEventsPerMinute, OwnerEvents: c.OwnerEventsPerMinute, AgentCalls: c.AgentRequestsPerMinute,
+		AgentEvents: c.AgentEventsPerMinute, OwnerEvents: c.OwnerEventsPerMinute, AgentRequests: c.AgentRequestsPerMinute,
 	}
 }
 
@@ -296,7 +307,8 @@ func (c *Config) live() live.Config {
 func (c *Config) bridge() httpapi.Config {
 	operators, hosts := c.operators()
 	return httpapi.Config{
-		Wire: c.wire(), Calls: c.MaxHTTPRequests, ReadTimeout: callRead, Timeout: callTime, Limit: c.MaxLimit, Answer: maxAnswer,
+		Wire: c.wire(), Calls: c.MaxHTTPRequests, ReadTimeout: callRead, Timeout: callTime, Limit: c.MaxLimit,
+		Answer:        maxAnswer,
 		OperatorHosts: hosts, Operators: operators,
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
@@ -29,9 +29,11 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/told"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
@@ -44,7 +46,7 @@ type Deps struct {
 	Ingest, Fanout, Search *rpc.Peers
 	// Control says whose access was taken. Without it sessions end when they are checked again
 	// (Config.Revalidate).
-	Control Control
+	Control revalidate.Bus
 	// Version is shown in NIP-11.
 	Version string
 	// Log, Meter and Tracer may be nil.
@@ -85,10 +87,9 @@ type Service struct {
 	bridge   *httpapi.Bridge
 	edge     edge.Config
 
-	directory *edge.Directory
-	control   Control
-	told      *told.Log
-	doubts    *told.Doubts[*session.Session]
+	directory   *edge.Directory
+	revocations *authz.RevocationLog
+	revalidator *revalidate.Revalidator
 
 	mu   sync.Mutex
 	addr net.Addr
@@ -117,27 +118,35 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		roster: presence.New(cfg.presence(id), online, log),
 		live:   live.New(cfg.live(), deps.Fanout, log, m),
 
-		control: deps.Control, told: told.NewLog(), doubts: told.NewDoubts[*session.Session](),
+		revocations: authz.NewRevocationLog(),
 	}
-	s.directory = edge.NewDirectory(cfg.directory(), s.search, s.told)
+	s.directory = edge.NewDirectory(cfg.directory(), s.search, s.revocations)
 	invites := ingestv1.NewInviteServiceClient(deps.Ingest)
+	s.revalidator = revalidate.New(cfg.revalidate(), revalidate.Deps{
+		Log: deps.Log, Bus: deps.Control, Search: s.search, Directory: s.directory, Conns: s.conns,
+		Revocations: s.revocations,
+	})
+	authorizer := authz.New(cfg.RPCTimeout, authz.Deps{
+		Search: s.search, Agents: ingestv1.NewAgentServiceClient(deps.Ingest), Revocations: s.revocations,
+	})
+	queries := query.New(cfg.query(), query.Deps{
+		Metrics: m, Search: s.search, Presence: online, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
+	})
+	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
-		Log: log, Metrics: m, Tracer: deps.Tracer, Search: s.search, Submit: s.submit, Live: s.live,
-		Presence: online, Roster: s.roster,
-		Invites:  invites,
-		Agents:   ingestv1.NewAgentServiceClient(deps.Ingest),
-		Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
-		Told:     s.told, Doubt: s.doubts.Add,
+		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
+		Live: s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule,
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
 	if err != nil {
 		return nil, fmt.Errorf("configure gateway: %w", err)
 	}
-	gate := admit.New(cfg.admit())
+	gate := ratelimit.New(cfg.rateLimits())
 	s.bridge = httpapi.New(cfg.bridge(), httpapi.Deps{
 		Log: log, Metrics: m, Moderation: ingestv1.NewModerationServiceClient(deps.Ingest), Invites: invites,
 		Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
-		Lists:     s.search, Queue: searchv1.NewModerationServiceClient(deps.Search), Sessions: s.sessions,
+		Lists:     s.search, Queue: searchv1.NewModerationServiceClient(deps.Search),
+		Authz: authorizer, Queries: queries, Publisher: publisher,
 		Gate: gate, Addr: edge.ClientAddr(proxies),
 	})
 	s.edge = edge.Config{
@@ -201,12 +210,11 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	below.Go(func() { s.submit.Run(inner) })
 	below.Go(func() { s.live.Run(inner) })
 	below.Go(func() { s.roster.Run(inner) })
-	below.Go(func() { s.revalidate(inner) })
-	below.Go(func() { s.heed(inner) })
+	below.Go(func() { s.revalidator.Run(inner) })
 
 	sampled := telemetry.Sampled(s.log, time.Second)
 	handler := edge.NewHandler(inner, at, sampled, s.metrics,
-		s.directory, s.conns, s.sessions, s.bridge, s.told)
+		s.directory, s.conns, s.sessions, s.bridge, s.revocations)
 	server := &http.Server{
 		Handler:        fault.Handler(sampled, handler),
 		ConnContext:    edge.ConnContext,
@@ -245,7 +253,7 @@ func (s *Service) partWith() {
 	s.roster.Withhold()
 	s.conns.Refuse()
 	for _, m := range s.conns.Members() {
-		m.Restart(time.Now().Add(session.SettleTime))
+		m.Restart(time.Now().Add(session.DrainTimeout))
 	}
 	select {
 	case <-s.conns.Empty():
@@ -273,7 +281,7 @@ func (s *Service) Drain(ctx context.Context) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		left := time.Until(deadline)
 		by = deadline.Add(-left / drainReserve)
-		window = min(window, left-left/drainReserve-min(session.SettleTime, settleParts*left/drainReserve))
+		window = min(window, left-left/drainReserve-min(session.DrainTimeout, settleParts*left/drainReserve))
 		var cancel context.CancelFunc
 		flush, cancel = context.WithDeadline(ctx, deadline.Add(-left/cutReserve))
 		defer cancel()

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sync"
 	"time"
 
@@ -67,11 +66,6 @@ func newProcess(cfg Config, dir *datadir.Dir, env *boot.Env, program string, out
 	}
 	if p.cfg.Services.Gateway.Contact == "" {
 		p.cfg.Services.Gateway.Contact = p.operator.key.PubKey().String()
-	}
-	if p.cfg.Services.Gateway.MaxNewQueries == 0 && !p.cfg.Postgres.URL.IsSet() {
-		// All of a query is computed on the processors of this machine: one of them is left to those who
-		// ask little.
-		p.cfg.Services.Gateway.MaxNewQueries = int64(max(runtime.GOMAXPROCS(0)-1, 1))
 	}
 	if !p.cfg.Services.Ingest.RelayKey.IsSet() {
 		if p.relay, err = loadIdentity(dir, "relay"); err != nil {

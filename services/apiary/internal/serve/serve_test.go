@@ -4,7 +4,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -120,31 +119,6 @@ func TestARefusedStartLeavesWhatItFound(t *testing.T) {
 	p.begun = true
 	require.NoError(t, leave(dir, p))
 	require.FileExists(t, filepath.Join(path, "operator.key"), "it may have signed something")
-}
-
-// The all-in-one computes fewer queries of newcomers at a time than it has processors, unless it is
-// told to, or they are computed elsewhere.
-func TestNewcomersLeaveAProcessor(t *testing.T) {
-	for _, tt := range []struct {
-		database  string
-		set, want int64
-	}{
-		{"", 0, int64(max(runtime.GOMAXPROCS(0)-1, 1))},
-		{"", 5, 5},
-		{"postgres://db.example/apiary", 0, 0},
-	} {
-		dir, err := datadir.Open(t.TempDir())
-		require.NoError(t, err)
-		cfg := config.MustDefault(DefaultConfig())
-		cfg.Services.Gateway.MaxNewQueries = tt.set
-		if tt.database != "" {
-			cfg.Postgres.URL = config.NewSecret(tt.database)
-		}
-		p, err := newProcess(cfg, dir, nil, "apiary", nil)
-		require.NoError(t, err)
-		require.Equal(t, tt.want, p.cfg.Services.Gateway.MaxNewQueries)
-		require.NoError(t, leave(dir, p))
-	}
 }
 
 func TestIdentityIsMadeOnce(t *testing.T) {

@@ -19,8 +19,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
-	"github.com/apiary-relay/apiary/services/gateway/internal/told"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
 // Resolver finds the community of a host, and names in it; the generated client of search has it.
@@ -36,7 +35,7 @@ var ErrNoCommunity = errors.New("no community has this host")
 
 // Community is what the edge knows of a host's community; immutable.
 type Community struct {
-	session.Community
+	authz.Community
 	// Name, Description and Icon are shown in NIP-11, and so is Owner, a public key in hexadecimal,
 	// which may be empty.
 	Name, Description, Icon, Owner string
@@ -64,7 +63,7 @@ const maxStrangers = 8
 type Directory struct {
 	cfg       DirectoryConfig
 	resolver  Resolver
-	told      *told.Log
+	told      *authz.RevocationLog
 	flight    singleflight.Group
 	strangers *semaphore.Weighted
 	names     *semaphore.Weighted
@@ -83,7 +82,7 @@ type entry struct {
 
 // NewDirectory returns an empty directory, which believes no answer that is older than what was
 // told of a community.
-func NewDirectory(cfg DirectoryConfig, r Resolver, heard *told.Log) *Directory {
+func NewDirectory(cfg DirectoryConfig, r Resolver, heard *authz.RevocationLog) *Directory {
 	return &Directory{
 		cfg: cfg, resolver: r, told: heard, strangers: semaphore.NewWeighted(maxStrangers),
 		names: semaphore.NewWeighted(maxNames),
@@ -153,7 +152,7 @@ func (d *Directory) ask(ctx context.Context, host string, known *Community) (*Co
 		return nil, fmt.Errorf("parse blocked networks: %w", err)
 	}
 	return &Community{
-		Community: session.Community{
+		Community: authz.Community{
 			ID: r.GetCommunity(), UUID: r.GetUuid(), Host: host, Hosts: hosts, Closed: r.GetClosed(),
 		},
 		Name: r.GetName(), Description: r.GetDescription(), Icon: r.GetIcon(), Owner: hex.EncodeToString(r.GetOwner()),

@@ -15,8 +15,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
-	"github.com/apiary-relay/apiary/services/gateway/internal/told"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -53,10 +53,12 @@ func (r *resolver) ResolveCommunity(
 	return &searchv1.ResolveCommunityResponse{Community: 1, Name: in.GetHost(), Hosts: []string{"canonical.example"}}, nil
 }
 
-func directory(r *resolver, hosts int) *edge.Directory { return hearing(r, hosts, told.NewLog()) }
+func directory(r *resolver, hosts int) *edge.Directory {
+	return hearing(r, hosts, authz.NewRevocationLog())
+}
 
 // hearing returns a directory that knows what was told.
-func hearing(r *resolver, hosts int, heard *told.Log) *edge.Directory {
+func hearing(r *resolver, hosts int, heard *authz.RevocationLog) *edge.Directory {
 	return edge.NewDirectory(edge.DirectoryConfig{TTL: 5 * time.Second, Hosts: hosts, CallTimeout: 2 * time.Second}, r,
 		heard)
 }
@@ -144,14 +146,14 @@ func TestWhatIsBehindIsNotBelieved(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, heard := &resolver{}, told.NewLog()
+			r, heard := &resolver{}, authz.NewRevocationLog()
 			d := hearing(r, 10, heard)
 			if tt.known {
 				_, err := d.Resolve(t.Context(), host)
 				require.NoError(t, err)
 			}
-			heard.Note(lost, 7)
-			heard.Note(other, 9)
+			heard.Record(lost, 7)
+			heard.Record(other, 9)
 			d.Forget(lost)
 			r.answer = tt.answer
 			r.calls.Store(0)

@@ -16,13 +16,13 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
-	"github.com/apiary-relay/apiary/services/gateway/internal/told"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
@@ -36,7 +36,7 @@ type Config struct {
 	// Conn bounds each connection.
 	Conn conn.Config
 	// Gate bounds what each client does in a time.
-	Gate *admit.Gate
+	Gate *ratelimit.Limiter
 	// Info is what NIP-11 says.
 	Info Info
 	// OperatorHosts are the authorities (normalised) at which operators are served, and nobody else.
@@ -53,7 +53,7 @@ type Handler struct {
 	conns     *hub.Conns
 	sessions  *session.Server
 	bridge    *httpapi.Bridge
-	told      *told.Log
+	told      *authz.RevocationLog
 	running   sync.WaitGroup
 }
 
@@ -61,7 +61,7 @@ type Handler struct {
 // connection.
 func NewHandler(
 	root context.Context, cfg Config, log *slog.Logger, m *metrics.Metrics,
-	directory *Directory, conns *hub.Conns, sessions *session.Server, calls *httpapi.Bridge, heard *told.Log,
+	directory *Directory, conns *hub.Conns, sessions *session.Server, calls *httpapi.Bridge, heard *authz.RevocationLog,
 ) *Handler {
 	return &Handler{
 		cfg: cfg, root: root, log: log, m: m, directory: directory, conns: conns, sessions: sessions,
@@ -94,7 +94,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var c *Community
-	mark := h.told.Now()
+	mark := h.told.Mark()
 	if err == nil {
 		c, err = h.directory.Resolve(r.Context(), host)
 	}
@@ -211,14 +211,14 @@ func ignoreBody(w http.ResponseWriter) {
 
 // call serves the URL of a call that is a POST.
 func (h *Handler) call(
-	w http.ResponseWriter, r *http.Request, c *Community, do func(http.ResponseWriter, *http.Request, session.Community),
+	w http.ResponseWriter, r *http.Request, c *Community, do func(http.ResponseWriter, *http.Request, authz.Community),
 ) {
 	signed(w, r, c, http.MethodPost, do)
 }
 
 // read serves the URL of a call that is a GET.
 func (h *Handler) read(
-	w http.ResponseWriter, r *http.Request, c *Community, do func(http.ResponseWriter, *http.Request, session.Community),
+	w http.ResponseWriter, r *http.Request, c *Community, do func(http.ResponseWriter, *http.Request, authz.Community),
 ) {
 	signed(w, r, c, http.MethodGet, do)
 }
@@ -234,7 +234,7 @@ func (h *Handler) open(w http.ResponseWriter, r *http.Request, do func(http.Resp
 // signed serves the URL of a call with a method.
 func signed(
 	w http.ResponseWriter, r *http.Request, c *Community, method string,
-	do func(http.ResponseWriter, *http.Request, session.Community),
+	do func(http.ResponseWriter, *http.Request, authz.Community),
 ) {
 	cors(w.Header())
 	switch r.Method {
@@ -368,12 +368,12 @@ func (h *Handler) upgrade(w http.ResponseWriter, r *http.Request, c *Community, 
 }
 
 // serve begins a session on a connection.
-func (h *Handler) serve(socket *conn.Conn, client *admit.Client, c *Community, mark uint64) {
+func (h *Handler) serve(socket *conn.Conn, client *ratelimit.Client, c *Community, mark uint64) {
 	h.m.Connected(socket.Context(), 1)
 	join := func(m hub.Member) bool {
 		open := h.conns.Join(m)
 		if one, ok := m.(*session.Session); ok {
-			one.DoubtSince(mark) // its host or its network may have been taken since it was looked up
+			one.RevalidateIfChanged(mark) // its host or its network may have been taken since it was looked up
 		}
 		return open
 	}

@@ -25,7 +25,7 @@ func NewControl() (*Control, Option) {
 	return c, func(h *Harness, cfg *gateway.Config) { h.control, cfg.RevalidateInterval = c, 0 }
 }
 
-// Listen implements gateway.Control.
+// Listen implements revalidate.Bus.
 func (c *Control) Listen(
 	ctx context.Context, pattern string, handle func(context.Context, bus.Msg), resync func(context.Context),
 ) error {

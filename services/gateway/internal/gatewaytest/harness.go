@@ -19,6 +19,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 )
 
 // Hosts and IDs of the two communities that every Harness serves.
@@ -54,7 +55,7 @@ type Harness struct {
 	Agents     *Agents
 	Presence   *Presence
 
-	control gateway.Control // nil unless the Option from NewControl is used
+	control revalidate.Bus // nil unless the Option from NewControl is used
 	Service *gateway.Service
 	Addr    string
 }

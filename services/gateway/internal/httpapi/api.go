@@ -22,9 +22,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
 // Lists is what the package asks of the reader about moderation; the generated client has it.
@@ -62,13 +64,15 @@ type Deps struct {
 	Log        *slog.Logger
 	Metrics    *metrics.Metrics
 	Moderation ingestv1.ModerationServiceClient
-	Invites    session.Invites
+	Invites    ingestv1.InviteServiceClient
 	Directory  ingestv1.DirectoryServiceClient
 	Lists      Lists
 	Queue      searchv1.ModerationServiceClient
-	Sessions   *session.Server
+	Authz      *authz.Authorizer
+	Queries    *query.Executor
+	Publisher  *submit.Publisher
 	// Gate has the rates of the keys that call.
-	Gate *admit.Gate
+	Gate *ratelimit.Limiter
 	// Addr tells the address of a request's client.
 	Addr func(*http.Request) netip.Addr
 }
@@ -97,11 +101,11 @@ func New(cfg Config, deps Deps) *Bridge {
 
 // call is a request whose key is known and may act.
 type call struct {
-	community session.Community
+	community authz.Community
 	key       nostr.PubKey
 	// attestation is whose agent the key has shown to be, nil if it has shown nothing that holds.
 	attestation *auth.Attestation
-	client      *admit.Client
+	client      *ratelimit.Client
 	origin      string // of the URL that the proof names: http or https, and the host
 	body        []byte
 }
@@ -109,7 +113,7 @@ type call struct {
 // serve reads and authenticates a request of a key that may use the community, does what it asks
 // for, and answers in JSON.
 func (b *Bridge) serve(
-	w http.ResponseWriter, r *http.Request, c session.Community, limit int, do func(context.Context, call) ([]byte, error),
+	w http.ResponseWriter, r *http.Request, c authz.Community, limit int, do func(context.Context, call) ([]byte, error),
 ) {
 	b.serveIf(w, r, c, limit, b.member, do)
 }
@@ -125,26 +129,32 @@ type gate func(ctx context.Context, call *call) error
 
 // member is the gate of most calls: for keys that may use the community, not too often.
 func (b *Bridge) member(ctx context.Context, call *call) error {
-	if wait, ok := b.Gate.CallRequest(call.caller(), time.Now()); !ok {
-		return session.QuotaExceeded(wait)
+	if wait, ok := b.Gate.AllowHTTPRequest(call.caller(), time.Now()); !ok {
+		return ratelimit.QuotaExceeded(wait)
 	}
-	owner, err := b.Sessions.AdmitAttested(ctx, call.community, call.client, call.key, call.attestation)
+	owner, err := b.Authz.Authorize(ctx, call.community, call.client, call.key, call.attestation)
 	if err != nil || owner.IsZero() {
 		return err
 	}
-	if wait, ok := b.Gate.AgentCall(admit.Agent{Community: call.community.ID, Key: call.key, Owner: owner},
+	if wait, ok := b.Gate.AllowAgentRequest(ratelimit.Agent{Community: call.community.ID, Key: call.key, Owner: owner},
 		time.Now()); !ok {
-		return session.QuotaExceeded(wait)
+		return ratelimit.QuotaExceeded(wait)
 	}
 	return nil
 }
 
 // caller is who is counted for a call.
-func (c *call) caller() admit.Caller { return admit.Caller{Community: c.community.ID, Key: c.key} }
+func (c *call) caller() ratelimit.Caller {
+	return ratelimit.Caller{Community: c.community.ID, Key: c.key}
+}
+
+func (c *call) queryCaller() query.Caller {
+	return query.Caller{Community: c.community.ID, Network: c.client.Network(), Principal: c.principal()}
+}
 
 // serveIf is serve with another gate.
 func (b *Bridge) serveIf(
-	w http.ResponseWriter, r *http.Request, c session.Community, limit int, may gate,
+	w http.ResponseWriter, r *http.Request, c authz.Community, limit int, may gate,
 	do func(context.Context, call) ([]byte, error),
 ) {
 	b.serveAt(w, r, c, limit, door{may, b.refuse}, do)
@@ -152,7 +162,7 @@ func (b *Bridge) serveIf(
 
 // serveAt is serve with another gate and other refusals.
 func (b *Bridge) serveAt(
-	w http.ResponseWriter, r *http.Request, c session.Community, limit int, at door,
+	w http.ResponseWriter, r *http.Request, c authz.Community, limit int, at door,
 	do func(context.Context, call) ([]byte, error),
 ) {
 	if r.Header.Get("Authorization") == "" {

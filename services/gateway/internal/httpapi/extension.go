@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
 // maxThreadWindows is how many of them may be windows of threads, by the contract of such windows.
@@ -180,9 +180,9 @@ func (e *extension) paging(f *nostr.Filter, most int) (*searchv1.Paging, error) 
 }
 
 // window is the page of a channel that a filter asks for with top_level.
-func (e *extension) window(f *nostr.Filter) (w session.Window, err error) {
+func (e *extension) window(f *nostr.Filter) (w query.Window, err error) {
 	channels, _ := f.Tag('h')
-	w = session.Window{Filter: *f, Aux: e.IncludeAux, Summaries: e.Summaries}
+	w = query.Window{Filter: *f, Aux: e.IncludeAux, Summaries: e.Summaries}
 	switch {
 	case len(channels) != 1:
 		return w, fault.New(fault.Invalid, "top_level requires exactly one #h channel")
@@ -207,7 +207,7 @@ var feeds = map[string]kind.Feeds{
 }
 
 // feed is what a filter asks for with feed_types.
-func (e *extension) feed(f *nostr.Filter) (feed session.Feed, err error) {
+func (e *extension) feed(f *nostr.Filter) (feed query.Feed, err error) {
 	feed.Filter = *f
 	for _, name := range e.FeedTypes {
 		t, ok := feeds[name]
@@ -226,10 +226,10 @@ func (e *extension) feed(f *nostr.Filter) (feed session.Feed, err error) {
 }
 
 // thread is the page of a thread that a filter asks for with depth_limit.
-func (e *extension) thread(f *nostr.Filter) (t session.Thread, err error) {
+func (e *extension) thread(f *nostr.Filter) (t query.Thread, err error) {
 	roots, _ := f.Tag('e')
 	channels, _ := f.Tag('h')
-	t = session.Thread{Filter: *f, Depth: *e.DepthLimit, After: e.Cursor, Aux: e.IncludeAux}
+	t = query.Thread{Filter: *f, Depth: *e.DepthLimit, After: e.Cursor, Aux: e.IncludeAux}
 	switch {
 	case len(roots) != 1:
 		return t, fault.New(fault.Invalid, "depth_limit requires exactly one #e")
@@ -260,8 +260,8 @@ const (
 )
 
 // threadWindow is the page of a thread that a filter asks for with thread_window.
-func (e *extension) threadWindow(f *nostr.Filter) (w session.ThreadWindow, err error) {
-	w = session.ThreadWindow{Filter: *f, Limit: windowReplies, Depth: maxWindowDepth, Aux: e.IncludeAux}
+func (e *extension) threadWindow(f *nostr.Filter) (w query.ThreadWindow, err error) {
+	w = query.ThreadWindow{Filter: *f, Limit: windowReplies, Depth: maxWindowDepth, Aux: e.IncludeAux}
 	channels, _ := f.Tag('h')
 	roots, _ := f.Tag('e')
 	if len(channels) != 1 || len(roots) != 1 {

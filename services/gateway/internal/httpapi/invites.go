@@ -11,7 +11,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
 // maxInviteBody is the size of the largest body about invites.
@@ -20,7 +21,7 @@ const maxInviteBody = 4 << 10
 // MintInvite answers a POST of {"ttl_secs"?, "max_uses"?} with a code by which others may become
 // members: {"code", "expires_at", "max_uses", "uses_remaining", "url"}, times in Unix seconds, the
 // uses null where they are not counted.
-func (b *Bridge) MintInvite(w http.ResponseWriter, r *http.Request, c session.Community) {
+func (b *Bridge) MintInvite(w http.ResponseWriter, r *http.Request, c authz.Community) {
 	b.serve(w, r, c, maxInviteBody, func(ctx context.Context, call call) ([]byte, error) {
 		var wish struct {
 			TTL     *int64  `json:"ttl_secs"`
@@ -39,8 +40,8 @@ func (b *Bridge) MintInvite(w http.ResponseWriter, r *http.Request, c session.Co
 			}
 			request.MaxUses = *wish.MaxUses
 		}
-		if err := b.Sessions.Attempt(call.key); err != nil {
-			return nil, err
+		if !call.client.AllowInviteAttempt(call.key, time.Now()) {
+			return nil, ratelimit.ErrInviteAttempts
 		}
 		invite, err := b.Invites.MintInvite(ctx, request)
 		if err != nil {
@@ -61,8 +62,8 @@ func (b *Bridge) MintInvite(w http.ResponseWriter, r *http.Request, c session.Co
 
 // ClaimInvite answers a POST of {"code", "policy_receipt"?} by whoever has a key: {"status",
 // "community_id", "host", "role"}, where status is joined or already_member.
-func (b *Bridge) ClaimInvite(w http.ResponseWriter, r *http.Request, c session.Community) {
-	anybody := func(_ context.Context, call *call) error { return b.Sessions.Claim(call.key, call.client) }
+func (b *Bridge) ClaimInvite(w http.ResponseWriter, r *http.Request, c authz.Community) {
+	anybody := func(_ context.Context, call *call) error { return call.client.CheckJoin(call.key, time.Now()) }
 	b.serveIf(w, r, c, maxInviteBody, anybody, func(ctx context.Context, call call) ([]byte, error) {
 		var claim struct {
 			Code    string `json:"code"`

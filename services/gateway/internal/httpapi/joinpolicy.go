@@ -13,8 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
 // policyKept is for how long what ingest said of the join policy is given out again: strangers ask
@@ -40,7 +41,7 @@ type keptPolicy struct {
 }
 
 // get returns the join policy, nil for none.
-func (j *joinPolicies) get(ctx context.Context, ask session.Invites) (*ingestv1.JoinPolicy, error) {
+func (j *joinPolicies) get(ctx context.Context, ask ingestv1.InviteServiceClient) (*ingestv1.JoinPolicy, error) {
 	fresh := func() *keptPolicy {
 		if k := j.kept.Load(); k != nil && time.Since(k.at) < policyKept {
 			return k
@@ -145,7 +146,7 @@ func (b *Bridge) page(w http.ResponseWriter, r *http.Request, title string, text
 // AcceptPolicy answers a POST of {"code", "policy_version", "age_confirmed"} with {"receipt"},
 // which is shown with the claim of the code. It needs no signature, and does not say whether the
 // code is good. What is wrong with an acceptance is a field of its own: {"error", "reason"}.
-func (b *Bridge) AcceptPolicy(w http.ResponseWriter, r *http.Request, c session.Community) {
+func (b *Bridge) AcceptPolicy(w http.ResponseWriter, r *http.Request, c authz.Community) {
 	receipt, err := b.accept(w, r, c)
 	if why, ok := strings.CutPrefix(fault.Message(err), notAccepted+": "); ok {
 		b.refuseWith(w, r, err, func(string) any {
@@ -161,10 +162,10 @@ func (b *Bridge) AcceptPolicy(w http.ResponseWriter, r *http.Request, c session.
 	}{receipt}, err)
 }
 
-func (b *Bridge) accept(w http.ResponseWriter, r *http.Request, c session.Community) (receipt string, err error) {
+func (b *Bridge) accept(w http.ResponseWriter, r *http.Request, c authz.Community) (receipt string, err error) {
 	now := time.Now()
-	if !b.Gate.Client(b.Addr(r), now).Claim(now) {
-		return "", fault.New(fault.RateLimited, session.TooManyAttempts)
+	if !b.Gate.Client(b.Addr(r), now).AllowClaim(now) {
+		return "", ratelimit.ErrInviteAttempts
 	}
 	if !take(b.readers) {
 		return "", fault.New(fault.Overloaded, "")

@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
 // mediaType is the media type of NIP-86 requests.
@@ -27,7 +27,7 @@ func IsManagement(r *http.Request) bool {
 }
 
 // Manage answers a call of the management API (NIP-86).
-func (b *Bridge) Manage(w http.ResponseWriter, r *http.Request, c session.Community) {
+func (b *Bridge) Manage(w http.ResponseWriter, r *http.Request, c authz.Community) {
 	b.serve(w, r, c, maxCommand, func(ctx context.Context, call call) ([]byte, error) {
 		var command struct {
 			Method string  `json:"method"`

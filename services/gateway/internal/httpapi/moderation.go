@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
 // defaultQueue is how many entries of a moderators' list one answer has unless it is asked for
@@ -64,7 +64,7 @@ type restriction struct {
 
 // Reports answers a GET of a moderator with the newest reports: {"reports": [...]}, those with a
 // status if the parameter status says which.
-func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c session.Community) {
+func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c authz.Community) {
 	b.list(w, r, c, func(ctx context.Context, call call, params url.Values, limit uint32) (any, error) {
 		status, known := reportStatuses[params.Get("status")]
 		if !known {
@@ -96,7 +96,7 @@ func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c session.Commu
 
 // Audit answers a GET of a moderator with what moderators have done, the latest first: {"actions":
 // [...]}.
-func (b *Bridge) Audit(w http.ResponseWriter, r *http.Request, c session.Community) {
+func (b *Bridge) Audit(w http.ResponseWriter, r *http.Request, c authz.Community) {
 	b.list(w, r, c, func(ctx context.Context, call call, _ url.Values, limit uint32) (any, error) {
 		resp, err := b.Queue.ListActions(ctx, &searchv1.ListActionsRequest{Community: c.ID, Actor: call.key[:], Limit: limit})
 		if err != nil {
@@ -119,7 +119,7 @@ func (b *Bridge) Audit(w http.ResponseWriter, r *http.Request, c session.Communi
 
 // Restricted answers a GET of a moderator with who is banned or timed out, the latest first:
 // {"restricted": [...]}.
-func (b *Bridge) Restricted(w http.ResponseWriter, r *http.Request, c session.Community) {
+func (b *Bridge) Restricted(w http.ResponseWriter, r *http.Request, c authz.Community) {
 	b.list(w, r, c, func(ctx context.Context, call call, _ url.Values, limit uint32) (any, error) {
 		resp, err := b.Queue.ListRestrictions(ctx,
 			&searchv1.ListRestrictionsRequest{Community: c.ID, Actor: call.key[:], Limit: limit})
@@ -145,7 +145,7 @@ func (b *Bridge) Restricted(w http.ResponseWriter, r *http.Request, c session.Co
 
 // list serves a list for moderators. Its parameters are a part of the URL that is signed.
 func (b *Bridge) list(
-	w http.ResponseWriter, r *http.Request, c session.Community,
+	w http.ResponseWriter, r *http.Request, c authz.Community,
 	read func(ctx context.Context, call call, params url.Values, limit uint32) (any, error),
 ) {
 	b.serve(w, r, c, 0, func(ctx context.Context, call call) ([]byte, error) {

@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
 // operatorRoot is where the operators' API is.
@@ -66,7 +66,7 @@ func (b *Bridge) Operate(w http.ResponseWriter, r *http.Request) bool {
 	}
 	// The proof names this origin, never the host of a community, and is used up apart from those of
 	// communities.
-	origin := session.Community{Hosts: b.cfg.OperatorHosts}
+	origin := authz.Community{Hosts: b.cfg.OperatorHosts}
 	b.serveAt(w, r, origin, maxOperatorBody, door{b.operator, b.refuseOperator},
 		func(ctx context.Context, call call) ([]byte, error) {
 			answer, err := do(ctx, b, r, call.body)

@@ -14,7 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
 // searchResults is how many events a search finds unless its filter says.
@@ -26,7 +27,7 @@ const windowsTime = 8 * time.Second
 // Query answers a POST with an array of filters: the stored events as an array. Filters without
 // extensions are answered as the history of a REQ with them, and then each of the others by itself,
 // in order.
-func (b *Bridge) Query(w http.ResponseWriter, r *http.Request, c session.Community) {
+func (b *Bridge) Query(w http.ResponseWriter, r *http.Request, c authz.Community) {
 	b.serve(w, r, c, b.cfg.Wire.Frame, func(ctx context.Context, call call) ([]byte, error) {
 		body, extended, err := extend(call.body)
 		if err != nil {
@@ -67,7 +68,7 @@ type answer struct {
 func (a *answer) take(ctx context.Context, ask part) error {
 	before := len(a.text)
 	err := ask(ctx, a.add)
-	if errors.Is(err, session.ErrMoved) {
+	if errors.Is(err, query.ErrACLChanged) {
 		a.text = a.text[:before]
 		err = ask(ctx, a.add)
 	}
@@ -126,7 +127,7 @@ func (b *Bridge) split(call *call, filters []nostr.Filter, extended []*extension
 	}
 	if len(plain) > 0 {
 		parts = slices.Insert(parts, 0, func(ctx context.Context, each func([]byte) error) error {
-			return b.Sessions.Stored(ctx, call.community.ID, call.principal(), plain, each)
+			return b.Queries.Stored(ctx, call.queryCaller(), plain, each)
 		})
 	}
 	return parts, nil
@@ -134,32 +135,32 @@ func (b *Bridge) split(call *call, filters []nostr.Filter, extended []*extension
 
 // extended is the part of a filter with extensions.
 func (b *Bridge) extended(call *call, f *nostr.Filter, e *extension) (part, error) {
-	c, p := call.community, call.principal()
+	c := call.queryCaller()
 	switch {
 	case e.ThreadWindow:
 		w, err := e.threadWindow(f)
 		return func(ctx context.Context, each func([]byte) error) error {
-			return b.Sessions.ThreadWindow(ctx, c, p, w, each)
+			return b.Queries.ThreadWindow(ctx, c, call.community.Host, w, each)
 		}, err
 	case e.TopLevel:
 		w, err := e.window(f)
 		return func(ctx context.Context, each func([]byte) error) error {
-			return b.Sessions.Window(ctx, c.ID, p, w, each)
+			return b.Queries.Window(ctx, c, w, each)
 		}, err
 	case e.FeedTypes != nil:
 		feed, err := e.feed(f)
 		return func(ctx context.Context, each func([]byte) error) error {
-			return b.Sessions.Feed(ctx, c.ID, p, feed, each)
+			return b.Queries.Feed(ctx, c, feed, each)
 		}, err
 	case e.DepthLimit != nil:
 		t, err := e.thread(f)
 		return func(ctx context.Context, each func([]byte) error) error {
-			return b.Sessions.Thread(ctx, c.ID, p, t, each)
+			return b.Queries.Thread(ctx, c, t, each)
 		}, err
 	default:
 		paging, err := e.paging(f, b.cfg.Limit)
 		return func(ctx context.Context, each func([]byte) error) error {
-			_, err := b.Sessions.StoredPage(ctx, c.ID, p, *f, paging, each)
+			_, err := b.Queries.StoredPage(ctx, c, *f, paging, each)
 			return err
 		}, err
 	}
@@ -167,13 +168,13 @@ func (b *Bridge) extended(call *call, f *nostr.Filter, e *extension) (part, erro
 
 // Count answers a POST with an array of filters: {"count":n}, with "hll" as in the answer to a
 // COUNT.
-func (b *Bridge) Count(w http.ResponseWriter, r *http.Request, c session.Community) {
+func (b *Bridge) Count(w http.ResponseWriter, r *http.Request, c authz.Community) {
 	b.serve(w, r, c, b.cfg.Wire.Frame, func(ctx context.Context, call call) ([]byte, error) {
 		filters, err := b.filters(&call, call.body)
 		if err != nil {
 			return nil, err
 		}
-		n, hll, err := b.Sessions.Count(ctx, c.ID, call.principal(), filters)
+		n, hll, err := b.Queries.Count(ctx, call.queryCaller(), filters)
 		if fault.ReasonOf(err) == fault.Restricted {
 			// Who asks may count, and has asked for too much.
 			err = fault.Wrap(fault.Invalid, fault.Message(err), err)
@@ -199,7 +200,7 @@ func (b *Bridge) filters(call *call, body []byte) ([]nostr.Filter, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, "invalid filters: "+publicCause(err), err)
 	}
-	err = b.Sessions.Judge(call.principal(), filters)
+	err = b.Queries.Validate(call.principal(), filters)
 	if fault.ReasonOf(err) == fault.Restricted {
 		err = asFrame(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
 // clockMargin is by how much longer than it is accepted a token is remembered, because the clocks
@@ -26,7 +26,7 @@ const clockMargin = 60 * time.Second
 // The proof must cover the body, as NIP-86 demands: else whoever sees it could put another body
 // under it.
 func (b *Bridge) authenticate(
-	ctx context.Context, r *http.Request, c session.Community, body []byte, may gate,
+	ctx context.Context, r *http.Request, c authz.Community, body []byte, may gate,
 ) (call, error) {
 	sum := sha256.Sum256(body)
 	ev, err := auth.CheckHTTPAuth(r.Header.Get("Authorization"), r.Method, r.RequestURI, sum[:], c.Hosts, time.Now())

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -34,6 +35,8 @@ type Metrics struct {
 	eventTime   metric.Float64Histogram
 	reqTime     metric.Float64Histogram
 	countTime   metric.Float64Histogram
+	queryWait   metric.Float64Histogram
+	attachWait  metric.Float64Histogram
 	subs        metric.Int64UpDownCounter
 	lagged      metric.Int64Counter
 	delivered   *tally
@@ -78,6 +81,7 @@ const (
 	OutcomeGone        = "gone"
 	OutcomeBlocked     = "blocked"
 	OutcomeInvalid     = "invalid"
+	OutcomePanic       = "panic"
 )
 
 var outcomes = []string{
@@ -85,7 +89,7 @@ var outcomes = []string{
 	OutcomePeer, OutcomeSlow, OutcomeStuck, OutcomeNoPong, OutcomeAuth, OutcomePolicy, OutcomeTooBig,
 	OutcomeRestart, OutcomeQueue, OutcomeHeld, OutcomeNodeLost, OutcomeNodeAway, OutcomeOverloaded,
 	OutcomeMoved, OutcomeGone,
-	OutcomeBlocked, OutcomeInvalid,
+	OutcomeBlocked, OutcomeInvalid, OutcomePanic,
 }
 
 // New makes the instruments.
@@ -104,6 +108,8 @@ func New(m metric.Meter) (*Metrics, error) {
 		eventTime:   b.seconds("apiary_gateway_event_seconds", "time from an EVENT frame to its OK"),
 		reqTime:     b.seconds("apiary_gateway_req_seconds", "time from a REQ frame to its EOSE or CLOSED"),
 		countTime:   b.seconds("apiary_gateway_count_seconds", "time from a COUNT frame to its answer"),
+		queryWait:   b.seconds("apiary_gateway_query_wait_seconds", "Time spent waiting for a query slot."),
+		attachWait:  b.seconds("apiary_gateway_attach_wait_seconds", "Time large subscriptions wait for an attach slot."),
 		subs:        b.gauge("apiary_gateway_subscriptions", "open subscriptions"),
 		lagged:      b.counter("apiary_gateway_lagged_total", "subscriptions closed because they lagged"),
 		delivered:   b.tally("apiary_gateway_delivered_total", "event frames handed to subscriptions live"),
@@ -194,6 +200,16 @@ func (x *Metrics) Req(ctx context.Context, seconds float64) { x.reqTime.Record(c
 
 // Count records the time from a COUNT to its answer.
 func (x *Metrics) Count(ctx context.Context, seconds float64) { x.countTime.Record(ctx, seconds) }
+
+// QueryWait records the time that a query waited for a slot.
+func (x *Metrics) QueryWait(ctx context.Context, d time.Duration) {
+	x.queryWait.Record(ctx, d.Seconds())
+}
+
+// AttachWait records the time that a large subscription waited for an attach slot.
+func (x *Metrics) AttachWait(ctx context.Context, d time.Duration) {
+	x.attachWait.Record(ctx, d.Seconds())
+}
 
 // Subscribed counts subscriptions that opened or closed.
 func (x *Metrics) Subscribed(ctx context.Context, n int64) { x.subs.Add(ctx, n) }

@@ -1,103 +1,133 @@
 package session
 
 import (
-	"bytes"
-	"context"
+	"slices"
 	"time"
-
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// event submits an EVENT. It blocks while this connection, or the process, has too much in flight;
-// then the socket is not read and TCP holds the client back.
-func (s *Session) event(f *wire.Frame, start time.Time) {
-	p, joined := s.joining(f)
-	if p == nil {
-		err := s.stranger()
-		s.answer(f.EventID, err.Reason, err.Message, start)
-		return
-	}
-	if joined != nil {
-		if !s.srv.attempts.allow(nostr.PubKey(p.GetPubkeys()[0])) || !s.client.Claim(start) {
-			s.answer(f.EventID, fault.RateLimited, TooManyAttempts, start)
-			return
-		}
-	}
-	if wait, ok := s.agentMay(f, start); !ok {
-		s.answer(f.EventID, fault.RateLimited, quota(wait), start)
-		return
-	}
-	free, ok := s.slot()
-	if !ok {
-		return // nobody is left to answer
-	}
+// probationEvents is the maximum number of in-flight EVENTs until a connection's first event is
+// accepted, and again after an invalid one. It limits the verification work that forged events
+// cause.
+const probationEvents = 16
+
+// handleEvent submits an EVENT to ingest. It blocks while the connection or the process has too
+// much in flight, which applies TCP backpressure to the client.
+func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	id := f.EventID
-	s.hand.split()
-	err := s.srv.submit(s.ctx, s.id, s.community.ID, p, id, f.RawEvent, func(v submit.Verdict) {
-		if joined != nil {
-			joined(v.Reason)
+	principal, onAccept, err := s.authorizeEvent(f, start)
+	if err != nil {
+		s.respond(id, fault.ReasonOf(err), fault.Message(err), start)
+		return
+	}
+	release, ok := s.acquireEventSlot()
+	if !ok {
+		return
+	}
+	s.inFlight.add()
+	finish := func() {
+		release()
+		s.inFlight.done()
+	}
+	ev := submit.Event{Community: s.community.ID, Principal: principal, ID: id, Raw: f.RawEvent}
+	err = s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
+		defer finish()
+		defer s.recoverPanic()
+		if onAccept != nil && fault.Succeeded(v.Reason) {
+			onAccept()
 		}
-		s.judged(v.Reason)
-		s.answer(id, v.Reason, v.Message, start)
-		free()
-		s.hand.release()
+		s.updateTrust(v.Reason)
+		s.respond(id, v.Reason, v.Message, start)
 	})
 	if err != nil {
-		free()
-		s.hand.release() // the connection has ended: nobody is left to answer
+		finish() // the connection has closed
 	}
 }
 
-// submit passes an event on to ingest once there is room for it in the process; an error says that
-// ctx ended before. raw is copied. done is called exactly once unless there is an error, and must
-// not block. Submissions with the same affinity stay in order.
+// authorizeEvent returns the principal to submit an event as. For a non-member's join request, it
+// also returns a function to call if ingest accepts the event.
 //
-//nolint:spancheck // done is called exactly once and ends the span
-func (srv *Server) submit(
-	ctx context.Context, affinity uint64, community int64, p *commonv1.Principal, id nostr.ID, raw []byte,
-	done func(submit.Verdict),
-) error {
-	size := min(int64(len(raw)), srv.cfg.MaxEventBytes)
-	if err := srv.bytes.Acquire(ctx, size); err != nil {
-		return context.Cause(ctx)
+// Only connections with non-members or agents need the event's fields. They decode it once, here.
+func (s *Session) authorizeEvent(f *wire.Frame, now time.Time) (p *commonv1.Principal, onAccept func(), err error) {
+	nonMembers := s.nonMembers()
+	var ev *nostr.Event
+	if len(nonMembers) > 0 || s.auth.agents.Load() != nil {
+		ev, _ = s.decodeEvent(f) // ingest rejects malformed events
 	}
-	ctx, span := srv.Tracer.Start(ctx, "gateway.event", trace.WithNewRoot(),
-		trace.WithSpanKind(trace.SpanKindServer),
-		trace.WithAttributes(
-			attribute.Int64(telemetry.KeyCommunity, community),
-			attribute.String(telemetry.KeyEventID, id.String()),
-		))
-	srv.Submit.Submit(submit.Submission{
-		Affinity: affinity,
-		Event: &ingestv1.Submission{
-			Community:   community,
-			Raw:         bytes.Clone(raw), // the buffer of a frame is used again
-			Principal:   p,
-			Traceparent: telemetry.TraceParent(ctx),
-		},
-		Done: func(v submit.Verdict) {
-			done(v)
-			srv.bytes.Release(size)
-			endSpan(span, v.Reason)
-		},
-	})
+	if ev != nil && ev.Kind == nostr.KindRelayJoinRequest && slices.Contains(nonMembers, ev.PubKey) {
+		return s.authorizeJoin(ev.PubKey, now)
+	}
+	if p = s.Principal(); p == nil {
+		return nil, nil, s.unauthorizedError()
+	}
+	if ev != nil {
+		err = s.checkAgentQuota(p, ev, now)
+	}
+	return p, nil, err
+}
+
+// checkAgentQuota charges ev to its author if the author is an agent. NIP-59 gift wraps are signed
+// by throwaway keys, so they are charged to the connection's first key.
+func (s *Session) checkAgentQuota(p *commonv1.Principal, ev *nostr.Event, now time.Time) error {
+	agents := s.auth.agents.Load()
+	if agents == nil {
+		return nil
+	}
+	key := ev.PubKey
+	if ev.Kind.IsGiftWrap() {
+		key = nostr.PubKey(p.GetPubkeys()[0])
+	}
+	owner, isAgent := (*agents)[key]
+	if !isAgent {
+		return nil
+	}
+	agent := ratelimit.Agent{Community: s.community.ID, Key: key, Owner: owner}
+	if wait, ok := s.client.AllowAgentEvent(agent, ev.Kind, now); !ok {
+		return ratelimit.QuotaExceeded(wait)
+	}
 	return nil
 }
 
-func endSpan(span trace.Span, reason fault.Reason) {
-	if span.IsRecording() && !fault.Succeeded(reason) {
-		span.SetAttributes(attribute.String(telemetry.KeyReason, reason.String()))
-		span.SetStatus(codes.Error, reason.String())
+// acquireEventSlot blocks until another EVENT may be in flight. It returns false if the connection
+// closes first. Only the read loop may call it.
+func (s *Session) acquireEventSlot() (release func(), ok bool) {
+	if s.eventSlots == nil {
+		s.eventSlots, s.probationSlots = make(chan struct{}, s.srv.cfg.MaxPendingEvents), make(chan struct{}, probationEvents)
 	}
-	span.End()
+	sems := []chan struct{}{s.eventSlots}
+	if !s.trusted.Load() {
+		sems = append(sems, s.probationSlots)
+	}
+	for i, sem := range sems {
+		select {
+		case sem <- struct{}{}:
+		case <-s.ctx.Done():
+			for _, taken := range sems[:i] {
+				<-taken
+			}
+			return nil, false
+		}
+	}
+	return func() {
+		for _, sem := range sems {
+			<-sem
+		}
+	}, true
+}
+
+// updateTrust ends or restarts the connection's probation based on a verdict.
+func (s *Session) updateTrust(reason fault.Reason) {
+	switch {
+	case fault.Succeeded(reason):
+		s.trusted.Store(true)
+	case reason == fault.Invalid:
+		s.trusted.Store(false)
+		s.client.RecordViolation(time.Now())
+	}
 }

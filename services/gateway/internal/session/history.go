@@ -1,153 +1,135 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/apiary-relay/apiary/pkg/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
-// slotPatience is how long one query may wait for its client, in all, while it holds one of the
-// process's queries and there is no memory left for what the client does not take.
-const slotPatience = time.Second
+// maxSlotStall limits the total time that a query waits for a slow client while holding a slot.
+const maxSlotStall = time.Second
 
-// A session may use one part in parkingShare of the memory for what clients have not taken yet.
-const parkingShare = 8
+// overflowShares limits each session to 1/overflowShares of the overflow buffer.
+const overflowShares = 8
 
-// parking is memory for stored events that search has answered with and clients have not taken yet.
-type parking struct {
-	bytes *semaphore.Weighted
-	share int64 // of one session
+// historySender sends a subscription's stored events in order. Events that do not fit in the send
+// queue go to an overflow buffer, so that a slow client does not tie up a query slot.
+type historySender struct {
+	s           *Session
+	sub         *subscription
+	overflow    [][]byte      // oldest first
+	stallBudget time.Duration // remainder of maxSlotStall
 }
 
-func newParking(bytes int64) parking {
-	return parking{bytes: semaphore.NewWeighted(bytes), share: max(bytes/parkingShare, 1)}
-}
-
-// history sends the stored events of a subscription in order. Search is asked at its own pace and
-// not at the client's: what the client does not take at once is parked, so that a slow one gives
-// the query back, which others wait for, as soon as search has answered. A client that has enough
-// to read asks nothing yet.
-type history struct {
-	s        *Session
-	sub      *subscription
-	parked   [][]byte      // in order, before anything that comes later
-	patience time.Duration // what is left of slotPatience
-}
-
-// history runs the stored query of q and sends what it brings.
-func (s *Session) history(ctx context.Context, sub *subscription, q query, p *commonv1.Principal) error {
+// sendHistory runs the plan's query and sends the results. It waits for capacity in the send queue
+// before it starts the query.
+func (s *Session) sendHistory(ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal) error {
 	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.QueryTimeout)
 	defer cancel()
 	if err := s.conn.HistoryRoom(ctx); err != nil {
 		return err
 	}
-	h := &history{s: s, sub: sub, patience: slotPatience}
-	defer h.leave()
-	err := s.inTurn(ctx, func() error {
-		who := s.asker(p, sub.cost)
-		if err := s.srv.presence(ctx, who, s.community.ID, q, p, h.add); err != nil || !q.stored {
-			return err
-		}
-		return s.srv.stored(ctx, who, s.community.ID, q, p,
-			func(first *searchv1.QueryResponse) { sub.setSnapshot(first.GetSnapshot()) }, h.add)
+	h := &historySender{s: s, sub: sub, stallBudget: maxSlotStall}
+	defer h.discard()
+	err := s.withQuerySlot(ctx, func() error {
+		emit := func(raw []byte) error { return h.add(ctx, raw) }
+		return s.srv.Queries.Run(ctx, s.caller(p), plan, sub.setSnapshot, emit)
 	})
 	if err != nil {
-		return callError(ctx, err)
+		return cmp.Or(context.Cause(ctx), err)
 	}
-	for len(h.parked) > 0 {
+	for len(h.overflow) > 0 {
 		if err := s.conn.HistoryRoom(ctx); err != nil {
 			return err
 		}
-		if err := h.sendParked(); err != nil {
+		if err := h.sendBuffered(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// inTurn asks search something when the connection's other questions leave room for it: what one
-// client asks may be hard to answer, and must leave most of search to the others.
-func (s *Session) inTurn(ctx context.Context, ask func() error) error {
+// withQuerySlot calls f within the connection's limit on concurrent queries.
+func (s *Session) withQuerySlot(ctx context.Context, f func() error) error {
 	if err := s.queries.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)
 	}
 	defer s.queries.Release(1)
-	return ask()
+	return f()
 }
 
-// add sends or parks one event.
-func (h *history) add(ctx context.Context, raw []byte) error {
+// add sends or buffers one event. It blocks if both the send queue and the buffer are full.
+func (h *historySender) add(ctx context.Context, raw []byte) error {
 	for {
-		switch room := h.s.conn.HasHistoryRoom(); {
-		case room && len(h.parked) > 0:
-			if err := h.sendParked(); err != nil {
+		switch writable := h.s.conn.HasHistoryRoom(); {
+		case writable && len(h.overflow) > 0:
+			if err := h.sendBuffered(); err != nil {
 				return err
 			}
-		case room:
+		case writable:
 			return h.send(raw)
-		case h.park(raw):
+		case h.tryBuffer(raw):
 			return nil
 		default:
-			if err := h.awaitRoom(ctx); err != nil {
+			if err := h.waitForClient(ctx); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// awaitRoom waits for the client while others may be waiting for the query.
-func (h *history) awaitRoom(ctx context.Context) error {
-	began := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, h.patience,
+// waitForClient waits for capacity in the send queue and charges the time to the stall budget.
+func (h *historySender) waitForClient(ctx context.Context) error {
+	start := time.Now()
+	ctx, cancel := context.WithTimeoutCause(ctx, h.stallBudget,
 		fault.New(fault.Overloaded, "too slow for so many stored events"))
 	defer cancel()
 	err := h.s.conn.HistoryRoom(ctx)
-	h.patience -= time.Since(began)
+	h.stallBudget -= time.Since(start)
 	return err
 }
 
-func (h *history) send(raw []byte) error {
+func (h *historySender) send(raw []byte) error {
 	if !h.sub.send(hub.Stored(h.sub.prefix, raw)) {
 		return errEnded
 	}
 	return nil
 }
 
-// park keeps an event until the client has room. It reports false when there is no memory for it.
-func (h *history) park(raw []byte) bool {
-	n, p := int64(len(raw)), &h.s.srv.parking
-	if h.s.parked.Add(n) > p.share || !p.bytes.TryAcquire(n) {
-		h.s.parked.Add(-n)
+// tryBuffer appends an event to the overflow buffer and reports whether it fit.
+func (h *historySender) tryBuffer(raw []byte) bool {
+	n, srv := int64(len(raw)), h.s.srv
+	if h.s.overflowBytes.Add(n) > srv.cfg.HistoryBytes/overflowShares || !srv.overflow.TryAcquire(n) {
+		h.s.overflowBytes.Add(-n)
 		return false
 	}
-	h.parked = append(h.parked, raw)
+	h.overflow = append(h.overflow, raw)
 	return true
 }
 
-func (h *history) sendParked() error {
-	raw := h.parked[0]
-	h.parked[0] = nil
-	h.parked = h.parked[1:]
-	h.unpark(raw)
+func (h *historySender) sendBuffered() error {
+	raw := h.overflow[0]
+	h.overflow[0] = nil
+	h.overflow = h.overflow[1:]
+	h.releaseBytes(raw)
 	return h.send(raw)
 }
 
-func (h *history) unpark(raw []byte) {
+func (h *historySender) releaseBytes(raw []byte) {
 	n := int64(len(raw))
-	h.s.parked.Add(-n)
-	h.s.srv.parking.bytes.Release(n)
+	h.s.overflowBytes.Add(-n)
+	h.s.srv.overflow.Release(n)
 }
 
-// leave gives back what is still parked.
-func (h *history) leave() {
-	for _, raw := range h.parked {
-		h.unpark(raw)
+// discard frees the events that are still buffered.
+func (h *historySender) discard() {
+	for _, raw := range h.overflow {
+		h.releaseBytes(raw)
 	}
-	h.parked = nil
+	h.overflow = nil
 }

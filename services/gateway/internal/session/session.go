@@ -3,8 +3,10 @@ package session
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,54 +19,53 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/admit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// Session is one connection's state.
+// Session is the protocol state of one connection. It implements conn.Handler.
 type Session struct {
-	srv       *Server
-	conn      *conn.Conn
-	ctx       context.Context // the connection's root; ends with it
-	id        uint64
-	community *Community
-	hosts     atomic.Pointer[[]string] // of the community as is known now, which an AUTH event may name
-	client    *admit.Client
-	began     time.Time
-	auth      authState
-	slots     chan struct{} // a place for each EVENT in flight; made with the first one, as most connections only listen
-	trial     chan struct{} // another one for each of a client that is not trusted; likewise
-	trusted   atomic.Bool   // the last event judged was not invalid
-	hand      hand
-	jobs      jobs
-	values    atomic.Int64        // cost of the subscriptions that have not ended
-	parked    atomic.Int64        // bytes of stored events that the client has not taken
-	queries   *semaphore.Weighted // its share of the process's stored queries
+	srv            *Server
+	conn           *conn.Conn
+	ctx            context.Context // canceled when the connection closes
+	id             uint64
+	community      *authz.Community
+	hosts          atomic.Pointer[[]string] // hosts that an AUTH event may name
+	client         *ratelimit.Client
+	auth           authState
+	eventSlots     chan struct{} // semaphore for in-flight EVENTs; allocated on first use
+	probationSlots chan struct{} // additional, smaller semaphore used while trusted is false
+	trusted        atomic.Bool   // set by an accepted event, cleared by an invalid one
+	inFlight       requestTracker
+	workers        workerPool
+	subsCost       atomic.Int64        // total cost of open subscriptions
+	overflowBytes  atomic.Int64        // this session's use of Server.overflow
+	queries        *semaphore.Weighted // enforces Config.MaxQueriesPerConn
 
-	mu     sync.Mutex
-	subs   map[string]*subscription
-	lagged []*subscription // to be closed when there is room
-	counts int
-	left   bool // the connection has ended, or must
+	mu            sync.Mutex
+	subs          map[string]*subscription
+	lagged        []*subscription // awaiting CLOSED until the send queue has capacity
+	pendingCounts int
+	closing       bool // the connection has closed or its access was revoked
 }
 
-// Start begins a session on c. join is called once frames may be sent; when it reports false the
-// process is draining and the session ends at once. ended is called when the connection has ended
-// and nothing of the session is left.
+// Start sends the AUTH challenge and starts serving c. join registers the session; if it returns
+// false, the gateway is draining and the connection is closed. onClose is called after the
+// connection has closed and its workers have exited.
 func (srv *Server) Start(
-	c *conn.Conn, client *admit.Client, community *Community, join func(hub.Member) bool, ended func(*Session),
+	c *conn.Conn, client *ratelimit.Client, community *authz.Community, join func(hub.Member) bool, onClose func(*Session),
 ) {
 	s := &Session{
 		srv: srv, conn: c, ctx: c.Context(), id: srv.lastID.Add(1), community: community, client: client,
-		began:   time.Now(),
-		queries: semaphore.NewWeighted(srv.cfg.ConnQueries),
+		queries: semaphore.NewWeighted(srv.cfg.MaxQueriesPerConn),
 		subs:    make(map[string]*subscription),
 	}
-	s.jobs.init(srv.cfg.Workers, max(srv.cfg.MaxSubs, srv.cfg.Workers)+srv.cfg.MaxCounts)
-	s.Rehost(community.Hosts)
+	s.workers.init(srv.cfg.Workers, max(srv.cfg.MaxSubs, srv.cfg.Workers)+srv.cfg.MaxCounts)
+	s.SetHosts(community.Hosts)
 	s.auth.challenge = newChallenge()
 	s.conn.Control(wsframe.Build(80, func(b []byte) []byte { return wire.AppendAuth(b, s.auth.challenge) }))
 	s.startAuthTimer()
@@ -72,100 +73,96 @@ func (srv *Server) Start(
 		s.Restart(time.Time{})
 	}
 	s.conn.Start(s, func() {
-		s.end()
-		ended(s)
+		s.cleanup()
+		onClose(s)
 	})
 }
 
-// end ends what the session has under way, and waits for it.
-func (s *Session) end() {
-	s.closeAll()
-	s.leave()
-	s.jobs.wait()
+// cleanup releases the session's resources and waits for its workers.
+func (s *Session) cleanup() {
+	s.unsubscribeAll()
+	s.deactivate()
+	s.workers.wait()
 	s.srv.Log.LogAttrs(s.ctx, slog.LevelDebug, "connection closed",
 		slog.Uint64(telemetry.KeyConn, s.id), slog.String("cause", s.conn.Cause()))
 }
 
-// leave takes the session's keys off the roster, and those that are admitted later are not put on
-// it.
-func (s *Session) leave() {
+// deactivate marks the session as closing and reports its keys as disconnected. It is idempotent.
+func (s *Session) deactivate() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leaveLocked()
+	s.deactivateLocked()
 }
 
-// leaveLocked is leave, once. Called with mu held.
-func (s *Session) leaveLocked() {
-	if s.left {
+func (s *Session) deactivateLocked() {
+	if s.closing {
 		return
 	}
-	s.left = true
-	s.stopAuthTimer()
+	s.closing = true
+	s.stopAuthTimerLocked()
 	for _, key := range s.Principal().GetPubkeys() {
 		s.srv.Roster.Leave(s.community.ID, nostr.PubKey(key))
 	}
 }
 
-// Community returns the surrogate key of the session's tenant and whether it was closed at
-// connection.
-func (s *Session) Community() Community { return *s.community }
+// Community returns the session's community as it was when the client connected.
+func (s *Session) Community() authz.Community { return *s.community }
 
-// Rehost sets which hosts an AUTH event may name from now on: those of the community change, and
-// whoever gets a host that it had could show what is signed there.
-func (s *Session) Rehost(hosts []string) { s.hosts.Store(&hosts) }
+// SetHosts updates the hosts that an AUTH event may name. A removed host must stop working, because
+// its next owner could relay AUTH events signed for it.
+func (s *Session) SetHosts(hosts []string) { s.hosts.Store(&hosts) }
 
-// Principal returns the authenticated keys, nil if there are none. It must not be changed.
+// Principal returns the authenticated and authorized keys, or nil. The caller must not modify it.
 func (s *Session) Principal() *commonv1.Principal { return s.auth.principal.Load() }
 
-// Restart closes the connection with 1012 after what it has in hand is answered, but by a time,
-// which is SettleTime from now if it is zero or later.
-func (s *Session) Restart(by time.Time) {
-	within := SettleTime
-	if !by.IsZero() {
-		within = min(within, time.Until(by))
+// Restart closes the connection with status 1012 once in-flight requests finish. It allows them
+// DrainTimeout or until deadline, whichever is sooner; a zero deadline is ignored. It does not
+// block.
+func (s *Session) Restart(deadline time.Time) {
+	timeout := DrainTimeout
+	if !deadline.IsZero() {
+		timeout = min(timeout, time.Until(deadline))
 	}
-	s.depart(within, websocket.StatusServiceRestart, "service restart", metrics.OutcomeRestart)
+	s.closeGracefully(timeout, websocket.StatusServiceRestart, "service restart", metrics.OutcomeRestart)
 }
 
-// Kill ends the connection at once.
+// Kill closes the connection immediately.
 func (s *Session) Kill() { s.conn.Kill() }
 
-// Addr returns the client's address, which is not valid if it could not be told.
+// Addr returns the client's IP address, or the zero Addr if it is unknown.
 func (s *Session) Addr() netip.Addr { return s.client.Addr() }
 
-// Revoke closes the connection because its client may not use the community any more, and its
-// subscriptions first, so that the client knows what it will not get. Its keys are not present any
-// more, however long the client takes to go.
+// Revoke sends reason in a CLOSED for each subscription and in a NOTICE, then closes the connection
+// with status 1008. The session's keys go offline immediately.
 func (s *Session) Revoke(reason string) {
 	s.mu.Lock()
-	if s.left {
+	if s.closing {
 		s.mu.Unlock()
-		return // it is closed already, or about to be
+		return
 	}
-	s.leaveLocked()
+	s.deactivateLocked()
 	for id, sub := range s.subs {
 		sub.end()
-		s.closed(id, reason)
+		s.sendClosed(id, reason)
 	}
 	clear(s.subs)
 	s.mu.Unlock()
-	s.conn.Control(wsframe.Build(64, func(b []byte) []byte { return wire.AppendNotice(b, reason) }))
-	s.depart(SettleTime, websocket.StatusPolicyViolation, reason, metrics.OutcomePolicy)
+	s.sendNotice(reason)
+	s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, reason, metrics.OutcomePolicy)
 }
 
 // Message handles one frame. It implements conn.Handler.
 func (s *Session) Message(text bool, msg []byte) {
-	if !s.hand.take() {
-		return // the connection is about to be closed
+	defer s.recoverPanic()
+	if !s.inFlight.tryAdd() {
+		return // draining
 	}
-	defer s.hand.release()
+	defer s.inFlight.done()
 	start := time.Now()
-	decoded, ok := s.srv.mayDecode(s.ctx, len(msg))
-	if !ok {
-		return // nobody is left to answer
+	f, err := s.decodeFrame(msg)
+	if err != nil && s.ctx.Err() != nil {
+		return
 	}
-	f, err := wire.Decode(msg, s.srv.cfg.Wire)
-	decoded()
 	s.srv.Metrics.FrameIn(s.ctx, f.Label)
 	if err == nil && !text {
 		err = &wire.DecodeError{
@@ -173,91 +170,141 @@ func (s *Session) Message(text bool, msg []byte) {
 		}
 	}
 	if err != nil {
-		s.malformed(err, start)
+		s.rejectMalformed(err, start)
 		return
 	}
-	if s.exceeds(&f, start) {
+	if s.rejectIfRateLimited(&f, start) {
 		return
 	}
 	switch f.Label {
 	case wire.LabelEvent:
-		s.event(&f, start)
+		s.handleEvent(&f, start)
 	case wire.LabelReq:
-		s.req(&f, start)
+		s.handleReq(&f, start)
 	case wire.LabelCount:
-		s.count(&f, start)
+		s.handleCount(&f, start)
 	case wire.LabelClose:
-		s.close(f.SubID)
+		s.unsubscribe(f.SubID)
 	case wire.LabelAuth:
-		s.authenticate(&f)
+		s.handleAuth(&f)
 	default:
-		s.notice(fault.FrameText(fault.Invalid, "unknown message type"))
+		s.sendNotice(fault.FrameText(fault.Invalid, "unknown message type"))
 	}
 }
 
-// decodeEvent decodes the event of a frame that has been decoded. The error is about the event, or
-// the cause of the connection's end.
-func (s *Session) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
-	decoded, ok := s.srv.mayDecode(s.ctx, len(f.RawEvent))
-	if !ok {
-		return nil, context.Cause(s.ctx)
+// rejectIfRateLimited rejects f if it exceeds the connection's rate limit, and reports whether it
+// did.
+func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
+	switch f.Label {
+	case wire.LabelEvent:
+		wait, ok := s.client.AllowEvent(len(f.RawEvent), now)
+		if !ok {
+			s.respond(f.EventID, fault.RateLimited, ratelimit.QuotaExceeded(wait).Message, now)
+		}
+		return !ok
+	case wire.LabelReq:
+		wait, ok := s.client.AllowRequest(now)
+		if !ok {
+			s.rejectReq(f.SubID, fault.Frame(ratelimit.QuotaExceeded(wait)))
+		}
+		return !ok
+	case wire.LabelCount:
+		wait, ok := s.client.AllowRequest(now)
+		if !ok {
+			s.sendClosed(f.SubID, fault.Frame(ratelimit.QuotaExceeded(wait)))
+		}
+		return !ok
+	default:
+		return false
 	}
-	defer decoded()
+}
+
+// recoverPanic logs a panic and closes the connection with status 1011. Defer it directly at every
+// point where a goroutine starts working on a client's request.
+func (s *Session) recoverPanic() {
+	v := recover()
+	if v == nil {
+		return
+	}
+	message := fault.Frame(fault.Internal(fmt.Errorf("panic: %v", v)))
+	s.srv.Log.LogAttrs(s.ctx, slog.LevelError, "session panicked, closing connection",
+		slog.Uint64(telemetry.KeyConn, s.id), slog.String(telemetry.KeyError, message),
+		slog.Any("panic", v), slog.String("stack", string(debug.Stack())))
+	s.inFlight.close()
+	s.conn.Close(websocket.StatusInternalError, message, metrics.OutcomePanic)
+}
+
+// decodeFrame parses a frame. For EVENT and AUTH, it only checks the event's syntax and extracts
+// the ID.
+func (s *Session) decodeFrame(msg []byte) (wire.Frame, error) {
+	release, err := s.srv.acquireDecodeSlot(s.ctx, len(msg))
+	if err != nil {
+		return wire.Frame{}, err
+	}
+	defer release()
+	return wire.Decode(msg, s.srv.cfg.Wire)
+}
+
+// decodeEvent fully decodes the event in an EVENT or AUTH frame.
+func (s *Session) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
+	release, err := s.srv.acquireDecodeSlot(s.ctx, len(f.RawEvent))
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	return wire.DecodeEvent(f.RawEvent, s.srv.cfg.Wire)
 }
 
-// TooBig answers a frame that exceeds the limit, as far as its beginning, or for an event the rest
-// of it, says to whom the answer goes. It implements conn.Handler; the connection is closed after
-// it.
-func (s *Session) TooBig(begin []byte) (rest func(piece []byte) (done bool)) {
-	if !s.hand.take() {
-		return nil // the connection is about to be closed
+// TooBig rejects an oversized frame, given its first bytes. If they lack the event ID needed for
+// the OK, it returns a function that scans the remaining chunks. It implements conn.Handler.
+func (s *Session) TooBig(prefix []byte) (scan func(chunk []byte) (done bool)) {
+	defer s.recoverPanic()
+	if !s.inFlight.tryAdd() {
+		return nil // draining
 	}
-	defer s.hand.release()
-	decoded, ok := s.srv.mayDecode(s.ctx, len(begin))
-	if !ok {
-		return nil // nobody is left to answer
-	}
-	defer decoded()
-	_, err := wire.Decode(begin, s.srv.cfg.Wire)
-	var de *wire.DecodeError
-	if !errors.As(err, &de) || de.HaveID || (de.Label != wire.LabelEvent && de.Label != wire.LabelAuth) {
-		s.tooBig(err)
+	defer s.inFlight.done()
+	_, err := s.decodeFrame(prefix)
+	if s.ctx.Err() != nil {
 		return nil
 	}
-	// Many clients write the id behind the content.
+	var de *wire.DecodeError
+	if !errors.As(err, &de) || de.HaveID || (de.Label != wire.LabelEvent && de.Label != wire.LabelAuth) {
+		s.rejectOversized(err)
+		return nil
+	}
+	// Many clients serialize the ID after the content.
 	var salvager wire.Salvager
-	salvager.Feed(begin)
-	return func(piece []byte) (done bool) {
-		if len(piece) > 0 && !salvager.Feed(piece) {
+	salvager.Feed(prefix)
+	return func(chunk []byte) (done bool) {
+		defer s.recoverPanic()
+		if len(chunk) > 0 && !salvager.Feed(chunk) {
 			return false
 		}
 		de.EventID, de.HaveID = salvager.ID()
-		s.tooBig(de)
+		s.rejectOversized(de)
 		return true
 	}
 }
 
-// tooBig answers a frame that exceeds the limit.
-func (s *Session) tooBig(err error) {
+func (s *Session) rejectOversized(err error) {
 	var de *wire.DecodeError
 	if !errors.As(err, &de) || (!de.HaveID && de.SubID == "") {
-		s.client.Offend(time.Now())
-		s.notice(fault.FrameText(fault.Invalid, "frame too large"))
+		s.client.RecordViolation(time.Now())
+		s.sendNotice(fault.FrameText(fault.Invalid, "frame too large"))
 		return
 	}
-	s.malformed(err, time.Now())
+	s.rejectMalformed(err, time.Now())
 }
 
-// malformed answers a frame that could not be decoded: to the event or the subscription if it could
-// be read, else as a NOTICE.
-func (s *Session) malformed(err error, start time.Time) {
+// rejectMalformed reports a decode error with OK or CLOSED if the event or subscription ID was
+// readable, and with NOTICE otherwise.
+func (s *Session) rejectMalformed(err error, start time.Time) {
 	reason, de := fault.Invalid, new(wire.DecodeError)
 	if !errors.As(err, &de) || !de.Unsupported {
-		s.client.Offend(start)
+		s.client.RecordViolation(start)
 	}
 	if !errors.As(err, &de) {
-		s.notice(fault.FrameText(fault.Invalid, ""))
+		s.sendNotice(fault.FrameText(fault.Invalid, ""))
 		return
 	}
 	if de.Unsupported {
@@ -265,63 +312,49 @@ func (s *Session) malformed(err error, start time.Time) {
 	}
 	switch {
 	case de.HaveID && (de.Label == wire.LabelEvent || de.Label == wire.LabelAuth):
-		s.answer(de.EventID, reason, de.Msg, start)
+		s.respond(de.EventID, reason, de.Msg, start)
 	case de.SubID != "" && de.Label == wire.LabelReq:
-		s.refuse(de.SubID, fault.FrameText(reason, de.Msg))
+		s.rejectReq(de.SubID, fault.FrameText(reason, de.Msg))
 	case de.SubID != "" && de.Label == wire.LabelCount:
-		s.closed(de.SubID, fault.FrameText(reason, de.Msg))
+		s.sendClosed(de.SubID, fault.FrameText(reason, de.Msg))
 	default:
-		s.notice(fault.FrameText(reason, de.Msg))
+		s.sendNotice(fault.FrameText(reason, de.Msg))
 	}
 }
 
-// Room closes the subscriptions that lagged, now that the client has read. It implements
+// Room sends CLOSED for lagged subscriptions now that the send queue has capacity. It implements
 // conn.Handler.
 func (s *Session) Room() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sub := range s.lagged {
-		if s.subs[sub.id] == sub { // else the client has closed or replaced it
+		if s.subs[sub.id] == sub { // not closed or replaced by the client
 			delete(s.subs, sub.id)
-			s.closed(sub.id, lagged)
+			s.sendClosed(sub.id, laggedMessage)
 		}
 	}
 	s.lagged = nil
 }
 
-func (s *Session) notice(text string) {
+func (s *Session) sendNotice(text string) {
 	s.conn.Control(wsframe.Build(len(text)+16, func(b []byte) []byte { return wire.AppendNotice(b, text) }))
 }
 
-func (s *Session) closed(subID, text string) {
+func (s *Session) sendClosed(subID, text string) {
 	s.conn.Control(wsframe.Build(len(subID)+len(text)+16, func(b []byte) []byte {
 		return wire.AppendClosed(b, subID, text)
 	}))
 }
 
-// answer sends the OK of an EVENT or AUTH.
-func (s *Session) answer(id nostr.ID, reason fault.Reason, msg string, start time.Time) {
-	s.ok(id, reason, msg)
+// respond sends the OK for an EVENT or AUTH and records its latency.
+func (s *Session) respond(id nostr.ID, reason fault.Reason, msg string, start time.Time) {
+	s.sendOK(id, reason, msg)
 	s.srv.Metrics.OK(s.ctx, reason, time.Since(start).Seconds())
 }
 
-func (s *Session) ok(id nostr.ID, reason fault.Reason, msg string) {
+func (s *Session) sendOK(id nostr.ID, reason fault.Reason, msg string) {
 	text := fault.FrameText(reason, msg)
 	s.conn.Control(wsframe.Build(len(text)+88, func(b []byte) []byte {
 		return wire.AppendOK(b, id, fault.Succeeded(reason), text)
 	}))
-}
-
-// authState is who has authenticated. principal is replaced, never changed.
-type authState struct {
-	challenge string
-	principal atomic.Pointer[commonv1.Principal] // stored with Session.mu held
-	// agents are the keys of the principal that are agents, with their owners; nil without any. It is
-	// replaced, never changed, with Session.mu held.
-	agents atomic.Pointer[map[nostr.PubKey]nostr.PubKey]
-	guests []nostr.PubKey // guarded by Session.mu
-	timer  *time.Timer    // guarded by Session.mu; of the first authentication, nil without one or after it
-	asked  int            // how often a guest was asked about; only the read loop touches it
-	failed atomic.Int32   // attempts that have failed; written by the read loop
-	asking atomic.Bool    // an attempt waits for search
 }

@@ -10,85 +10,85 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// lagged is what a client is told when its subscription could not be kept complete.
-var lagged = fault.FrameText(fault.Overloaded, "lagged, resubscribe")
+// laggedMessage is the CLOSED message for a subscription that missed an event.
+var laggedMessage = fault.FrameText(fault.Overloaded, "lagged, resubscribe")
 
 type phase uint8
 
 const (
-	opening    phase = iota // waiting for the topics to be attached
-	reading                 // sending history
-	catchingUp              // EOSE is out, sending what was held
-	running                 // live
-	closed
+	phaseAttaching phase = iota // waiting for fanout to confirm all topics
+	phaseHistory                // sending stored events
+	phaseCatchUp                // sending the live events buffered before EOSE
+	phaseLive                   // sending live events directly
+	phaseClosed
 )
 
 // subscription is one REQ. It implements live.Target for each of its topics.
 type subscription struct {
 	s      *Session
 	id     string
-	prefix []byte        // of its EVENT frames
+	prefix []byte        // encoded start of each EVENT frame
 	cost   int64         // charged to the session until it ends
 	ready  chan struct{} // closed when every topic is attached
 
-	mu        sync.Mutex
-	query     *query // nil when it has ended, or is live
-	phase     phase
-	waiting   int    // topics not attached yet
-	cancel    func() // stops the job that works on it; nil while there is none
-	atts      []*live.Attachment
-	snapshot  *commonv1.Snapshot // of the stored query, once it is known
-	held      []*hub.Event
-	heldBytes int
-	twice     *recent // nil unless one event may come on two topics
+	mu            sync.Mutex
+	plan          *query.Plan // nil once live or closed
+	phase         phase
+	pendingTopics int    // topics not attached yet
+	cancel        func() // cancels the running job; nil if there is none
+	attachments   []*live.Attachment
+	snapshot      *commonv1.Snapshot // snapshot of the history query; nil until known
+	buffered      []*hub.Event
+	bufferedBytes int
+	dedup         *recentIDs // nil unless an event can arrive on two topics
 }
 
-func newSubscription(s *Session, id string, q query) *subscription {
+func newSubscription(s *Session, id string, plan *query.Plan) *subscription {
 	sub := &subscription{
-		s: s, id: id, prefix: hub.Prefix(id), query: &q, cost: q.cost(),
-		ready: make(chan struct{}), waiting: len(q.topics),
+		s: s, id: id, prefix: hub.Prefix(id), plan: plan, cost: plan.Cost(),
+		ready: make(chan struct{}), pendingTopics: len(plan.Topics),
 	}
-	if len(q.topics) == 0 {
-		close(sub.ready) // it is for stored events only
+	if len(plan.Topics) == 0 {
+		close(sub.ready) // a search has no live topics
 	}
-	if len(q.topics) > 1 && slices.ContainsFunc(q.topics, func(t topic) bool { return t.channel == "" }) {
-		sub.twice = new(recent)
+	if len(plan.Topics) > 1 && slices.ContainsFunc(plan.Topics, func(t query.Topic) bool { return t.Channel == "" }) {
+		sub.dedup = new(recentIDs)
 	}
 	return sub
 }
 
-// begin notes how to stop the job that works on the subscription and returns what it asks for,
-// false when it has ended.
-func (sub *subscription) begin(cancel func()) (query, bool) {
+// startJob registers the job's cancel function and returns the plan. It returns false if the
+// subscription has ended.
+func (sub *subscription) startJob(cancel func()) (*query.Plan, bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	sub.cancel = cancel
-	if sub.phase == closed {
-		return query{}, false
+	if sub.phase == phaseClosed {
+		return nil, false
 	}
-	return *sub.query, true
+	return sub.plan, true
 }
 
-// pause notes that no job works on the subscription any more.
-func (sub *subscription) pause() {
+func (sub *subscription) finishJob() {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	sub.cancel = nil
 }
 
-// attach begins to attach all topics.
+// attach starts attaching all topics without waiting for confirmation.
 func (sub *subscription) attach(p *commonv1.Principal) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.phase == closed {
+	if sub.phase == phaseClosed {
 		return
 	}
-	for _, t := range sub.query.topics {
-		sub.atts = append(sub.atts, sub.s.srv.Live.Attach(live.Spec{
-			Community: sub.s.community.ID, Channel: t.channel, Filters: t.filters, Principal: p, Target: sub,
+	for _, t := range sub.plan.Topics {
+		sub.attachments = append(sub.attachments, sub.s.srv.Live.Attach(live.Spec{
+			Community: sub.s.community.ID, Channel: t.Channel, Filters: t.Filters, Principal: p, Target: sub,
 		}))
 	}
 }
@@ -97,63 +97,66 @@ func (sub *subscription) attach(p *commonv1.Principal) {
 func (sub *subscription) Attached() {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	sub.waiting--
-	if sub.waiting == 0 {
+	sub.pendingTopics--
+	if sub.pendingTopics == 0 {
 		close(sub.ready)
 	}
 }
 
-// Deliver implements live.Target. It never blocks: what finds no room ends the subscription as
+// Deliver implements live.Target. It never blocks: if a queue is full, the subscription ends as
 // lagged.
 func (sub *subscription) Deliver(run *hub.Run) {
-	if outcome := sub.take(run); outcome != "" {
+	defer sub.s.recoverPanic()
+	if outcome := sub.enqueue(run); outcome != "" {
 		sub.s.srv.Metrics.Dropped(sub.s.ctx, outcome, 1)
 		sub.lag(outcome)
 	}
 }
 
-// take holds or sends events and returns which bound it hit, if any.
-func (sub *subscription) take(run *hub.Run) string {
+// enqueue sends or buffers events. On overflow it returns the metric label of the full queue, and
+// otherwise "".
+func (sub *subscription) enqueue(run *hub.Run) string {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.phase == running && isAfter(sub.snapshot, run) && (sub.twice == nil || !run.HasChannelState()) {
+	// Fast path: no event can be a duplicate, so send the frames shared by all subscribers.
+	if sub.phase == phaseLive && allAfterSnapshot(sub.snapshot, run) && (sub.dedup == nil || !run.HasChannelState()) {
 		if !sub.s.conn.Event(run.Frames(sub.id, sub.prefix)...) {
 			return metrics.OutcomeQueue
 		}
 		return ""
 	}
 	for _, ev := range run.Events() {
-		if outcome := sub.takeOne(ev); outcome != "" {
+		if outcome := sub.enqueueOneLocked(ev); outcome != "" {
 			return outcome
 		}
 	}
 	return ""
 }
 
-// takeOne is take of an event that may have to be dropped. Called with mu held.
-func (sub *subscription) takeOne(ev *hub.Event) string {
+// enqueueOneLocked is like enqueue for one event, and drops duplicates.
+func (sub *subscription) enqueueOneLocked(ev *hub.Event) string {
 	switch {
-	case sub.phase == closed, sees(sub.snapshot, ev.Header):
+	case sub.phase == phaseClosed, snapshotIncludes(sub.snapshot, ev.Header):
 		return ""
-	case sub.twice != nil && hub.IsChannelState(ev.Header.GetKind()) && sub.twice.seen(ev.Header.GetId()):
+	case sub.dedup != nil && hub.IsChannelState(ev.Header.GetKind()) && sub.dedup.seen(ev.Header.GetId()):
 		return ""
-	case sub.phase == running:
+	case sub.phase == phaseLive:
 		if !sub.s.conn.Event(ev.Fresh(sub.prefix)) {
 			return metrics.OutcomeQueue
 		}
 		return ""
 	}
 	cfg := &sub.s.srv.cfg
-	if len(sub.held) >= cfg.HeldEvents || (len(sub.held) > 0 && sub.heldBytes+ev.Size() > cfg.HeldBytes) {
+	if len(sub.buffered) >= cfg.LiveBufferEvents ||
+		(len(sub.buffered) > 0 && sub.bufferedBytes+ev.Size() > cfg.LiveBufferBytes) {
 		return metrics.OutcomeHeld
 	}
-	sub.held = append(sub.held, ev)
-	sub.heldBytes += ev.Size()
+	sub.buffered = append(sub.buffered, ev)
+	sub.bufferedBytes += ev.Size()
 	return ""
 }
 
-// lag ends the subscription because an event was dropped. The client is told when it has read
-// enough to have room.
+// lag ends the subscription after a dropped event. CLOSED is sent once the send queue has capacity.
 func (sub *subscription) lag(outcome string) {
 	if !sub.end() {
 		return
@@ -169,17 +172,17 @@ func (sub *subscription) lag(outcome string) {
 // Lost implements live.Target.
 func (sub *subscription) Lost(reason fault.Reason) {
 	sub.mu.Lock()
-	served := sub.waiting == 0
+	attached := sub.pendingTopics == 0
 	sub.mu.Unlock()
-	text := lagged
+	text := laggedMessage
 	switch {
 	case reason == fault.Invalid:
 		text = fault.FrameText(fault.Invalid, "this subscription cannot be served")
 	case reason == fault.Blocked:
 		text = fault.FrameText(fault.Restricted, "channel access revoked")
 	case reason == fault.Restricted:
-		text = fault.Frame(sub.s.community.lost())
-	case !served:
+		text = fault.Frame(sub.s.community.AccessError())
+	case !attached:
 		text = fault.FrameText(fault.Overloaded, "")
 	default:
 		sub.s.srv.Metrics.Lagged(sub.s.ctx, metrics.OutcomeGone)
@@ -198,108 +201,108 @@ func (sub *subscription) fail(text string) {
 	if s.subs[sub.id] == sub {
 		delete(s.subs, sub.id)
 		if text != "" {
-			s.closed(sub.id, text)
+			s.sendClosed(sub.id, text)
 		}
 	}
 }
 
-// end closes the subscription: no frame of it is queued after end returns. It reports whether this
-// call did it.
+// end closes the subscription and reports whether it was open. No events are queued for it after
+// end returns.
 func (sub *subscription) end() bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.phase == closed {
+	if sub.phase == phaseClosed {
 		return false
 	}
-	sub.phase = closed
+	sub.phase = phaseClosed
 	if sub.cancel != nil {
 		sub.cancel()
 	}
-	for _, a := range sub.atts {
+	for _, a := range sub.attachments {
 		sub.s.srv.Live.Detach(a)
 	}
-	sub.atts, sub.held, sub.snapshot, sub.query = nil, nil, nil, nil
-	sub.s.values.Add(-sub.cost)
+	sub.attachments, sub.buffered, sub.snapshot, sub.plan = nil, nil, nil, nil
+	sub.s.subsCost.Add(-sub.cost)
 	sub.s.srv.Metrics.Subscribed(sub.s.ctx, -1)
 	return true
 }
 
-// startReading notes that all topics are attached.
-func (sub *subscription) startReading() bool {
+// startHistory enters the history phase. It returns false if the subscription has ended.
+func (sub *subscription) startHistory() bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.phase != opening {
+	if sub.phase != phaseAttaching {
 		return false
 	}
-	sub.phase = reading
+	sub.phase = phaseHistory
 	return true
 }
 
-// setSnapshot notes what the stored query could see and drops it from what is held.
+// setSnapshot records the history query's snapshot and drops the buffered events that it includes.
 func (sub *subscription) setSnapshot(snap *commonv1.Snapshot) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.phase == closed {
+	if sub.phase == phaseClosed {
 		return
 	}
 	sub.snapshot = snap
-	sub.held = slices.DeleteFunc(sub.held, func(ev *hub.Event) bool {
-		if sees(snap, ev.Header) {
-			sub.heldBytes -= ev.Size()
+	sub.buffered = slices.DeleteFunc(sub.buffered, func(ev *hub.Event) bool {
+		if snapshotIncludes(snap, ev.Header) {
+			sub.bufferedBytes -= ev.Size()
 			return true
 		}
 		return false
 	})
 }
 
-// send queues a frame that the caller has made room for; false when the subscription has ended.
+// send queues a frame, or returns false if the subscription has ended. The caller must first wait
+// for capacity in the send queue.
 func (sub *subscription) send(f wsframe.Frame) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.phase == closed {
+	if sub.phase == phaseClosed {
 		return false
 	}
 	sub.s.conn.History(f)
 	return true
 }
 
-// eose ends the history.
-func (sub *subscription) eose() bool {
+// sendEOSE enters the catch-up phase. It returns false if the subscription has ended.
+func (sub *subscription) sendEOSE() bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.phase == closed {
+	if sub.phase == phaseClosed {
 		return false
 	}
-	sub.phase = catchingUp
+	sub.phase = phaseCatchUp
 	sub.s.conn.Control(wsframe.Build(len(sub.id)+16, func(b []byte) []byte { return wire.AppendEOSE(b, sub.id) }))
 	return true
 }
 
-// release takes out what is held, or turns the subscription live when nothing is. more is false
-// when it is live or has ended.
-func (sub *subscription) release() (held []*hub.Event, more bool) {
+// takeBuffered removes and returns the buffered events. If there are none, the subscription goes
+// live. more is false once it is live or closed.
+func (sub *subscription) takeBuffered() (buffered []*hub.Event, more bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	switch {
-	case sub.phase == closed:
+	case sub.phase == phaseClosed:
 		return nil, false
-	case len(sub.held) == 0:
-		sub.phase, sub.query = running, nil // the attachments know what they are for
+	case len(sub.buffered) == 0:
+		sub.phase, sub.plan = phaseLive, nil
 		return nil, false
 	}
-	held, sub.held, sub.heldBytes = sub.held, nil, 0
-	return held, true
+	buffered, sub.buffered, sub.bufferedBytes = sub.buffered, nil, 0
+	return buffered, true
 }
 
-// sees reports whether a snapshot could see the transaction that stored an event, so that the
-// stored query has had its chance to return it. Ephemeral events have no transaction, and ids of
-// another database mean nothing. Nor could it see what began after it, whatever the id: when
-// Postgres crashes, it gives the last ids again if their transactions had left nothing in the log.
-func sees(snap *commonv1.Snapshot, h *commonv1.Header) bool {
+// snapshotIncludes reports whether the transaction that stored an event is visible in snap, like
+// pg_visible_in_snapshot. It returns false for ephemeral events and events from another database.
+func snapshotIncludes(snap *commonv1.Snapshot, h *commonv1.Header) bool {
 	xid := h.GetCommitXid()
 	if snap == nil || xid == 0 || snap.GetDatabaseId() != h.GetDatabaseId() {
 		return false
 	}
+	// Postgres can reuse transaction IDs after a crash, so also compare timestamps.
 	if taken := snap.GetTakenAt(); taken > 0 && h.GetBegunAt() > taken {
 		return false
 	}
@@ -313,21 +316,21 @@ func sees(snap *commonv1.Snapshot, h *commonv1.Header) bool {
 	return !running
 }
 
-// isAfter reports that a snapshot sees no event of a run, without a look at each; false means that
-// one may be seen.
-func isAfter(snap *commonv1.Snapshot, run *hub.Run) bool {
+// allAfterSnapshot reports, in constant time, whether snap includes none of the events. It may
+// return false negatives.
+func allAfterSnapshot(snap *commonv1.Snapshot, run *hub.Run) bool {
 	return snap == nil || run.Oldest() == 0 || run.Oldest() >= snap.GetXmax()
 }
 
-// recent remembers the ids of the last channel states delivered, which come on two topics at about
-// the same time.
-type recent struct {
+// recentIDs is a ring buffer that deduplicates channel state events, which arrive on both the
+// channel topic and the global topic.
+type recentIDs struct {
 	ids  [64][32]byte
 	next int
 }
 
-// seen reports whether an id was seen before and remembers it.
-func (r *recent) seen(id []byte) bool {
+// seen records id and reports whether it was already present.
+func (r *recentIDs) seen(id []byte) bool {
 	var key [32]byte
 	copy(key[:], id)
 	if slices.Contains(r.ids[:], key) {

@@ -1,25 +1,21 @@
-package session
+package query
 
 import (
 	"context"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// The binding is what clients of this family compute: the first one is a vector that they test
-// themselves with.
-func TestBindingOfAThreadWindow(t *testing.T) {
+// The first value is a test vector shared with Buzz clients.
+func TestThreadWindow_BindingCoversAllParameters(t *testing.T) {
 	id, key := nostr.ID{}, nostr.PubKey{}
 	for i := range id {
 		id[i], key[i] = 0xab, 0xab
@@ -39,10 +35,10 @@ func TestBindingOfAThreadWindow(t *testing.T) {
 		require.False(t, seen[got])
 		seen[got] = true
 	}
-	nothing, until := func(*ThreadWindow) {}, int64(7)
-	differs("other.example", key, channel, nothing)
-	differs("relay.example", nostr.PubKey{}, channel, nothing)
-	differs("relay.example", key, "lobby", nothing)
+	unchanged, until := func(*ThreadWindow) {}, int64(7)
+	differs("other.example", key, channel, unchanged)
+	differs("relay.example", nostr.PubKey{}, channel, unchanged)
+	differs("relay.example", key, "lobby", unchanged)
 	differs("relay.example", key, channel, func(w *ThreadWindow) { w.Root = nostr.ID{} })
 	differs("relay.example", key, channel, func(w *ThreadWindow) { w.Limit = 49 })
 	differs("relay.example", key, channel, func(w *ThreadWindow) { w.Depth = 1 })
@@ -56,41 +52,15 @@ func TestBindingOfAThreadWindow(t *testing.T) {
 	require.Equal(t, w.binding("relay.example", key, channel), mixed)
 }
 
-// asked is a search that must not be asked.
-type asked struct {
-	Search
-	t *testing.T
-}
-
-func (s asked) QueryThread(
-	context.Context, *searchv1.QueryThreadRequest, ...grpc.CallOption,
-) (*searchv1.QueryThreadResponse, error) {
-	require.FailNow(s.t, "asked out of turn")
-	return nil, nil
-}
-
-func (s asked) DescribeThreads(
-	context.Context, *searchv1.DescribeThreadsRequest, ...grpc.CallOption,
-) (*searchv1.DescribeThreadsResponse, error) {
-	require.FailNow(s.t, "asked out of turn")
-	return nil, nil
-}
-
-// Threads are read in turn with stored queries, of which the process has so many at a time.
-func TestThreadsWaitForTheirTurn(t *testing.T) {
-	srv := &Server{
-		cfg: Config{CallTimeout: time.Minute}, queries: limit.NewFair[askerKey, netip.Prefix](limit.FairConfig{
-			Places: 1, Greedy: 1, Share: time.Second, Burst: time.Second, Keys: 8,
-		}), Deps: Deps{Search: asked{t: t}},
-	}
-	release, err := srv.queries.Acquire(t.Context(), turn{})
-	require.NoError(t, err)
-	defer release()
+func TestPageReader_ThreadQueriesWaitForSlot(t *testing.T) {
+	// There is no search client, so an RPC made without a slot panics.
+	e := &Executor{slots: limit.NewFairSemaphore(1, func(context.Context, time.Duration) {})}
+	require.NoError(t, e.slots.Acquire(t.Context(), 1))
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
-	page := srv.reader(1, &commonv1.Principal{}, func([]byte) error { return nil })
-	_, _, err = page.replies(ctx, &searchv1.QueryThreadRequest{})
+	page := e.newPageReader(Caller{Community: 1}, func([]byte) error { return nil })
+	_, _, err := page.emitReplies(ctx, &searchv1.QueryThreadRequest{})
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
-	_, err = page.summaries(ctx, []place{{}})
+	_, err = page.summaries(ctx, []cursor{{}})
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 }

@@ -1,0 +1,182 @@
+// Package authz decides whether an authenticated key may access a community, for both WebSocket and
+// HTTP clients. Channel and event permissions are enforced by ingest, search and fanout.
+package authz
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+)
+
+// Errors for keys without access. Clients match these messages.
+var (
+	ErrBanned    = fault.New(fault.Blocked, "you are banned from this community")
+	ErrNotMember = fault.New(fault.Restricted, "not a relay member")
+)
+
+// Community is an immutable snapshot of the tenant that a request addresses.
+type Community struct {
+	// ID is the internal database key.
+	ID int64
+	// UUID is the public identifier.
+	UUID string
+	// Host is the normalized host that resolved to this community.
+	Host string
+	// Hosts lists all hosts of the community, including Host.
+	Hosts []string
+	// Closed restricts access to members and their agents.
+	Closed bool
+}
+
+// MayRequestJoin reports whether a key that Authorize rejected with err may still send a NIP-43
+// join request.
+func (c *Community) MayRequestJoin(err error) bool {
+	return c.Closed && fault.ReasonOf(err) == fault.Restricted
+}
+
+// AccessError returns the error for a key that has lost access when the exact cause is unknown.
+func (c *Community) AccessError() error {
+	if c.Closed {
+		return ErrNotMember
+	}
+	return ErrBanned
+}
+
+// maxConcurrentChecks keeps a reconnect storm from overloading search, which also serves the access
+// checks for live delivery.
+const maxConcurrentChecks = 8
+
+// Deps holds the dependencies of an Authorizer. All are required.
+type Deps struct {
+	Search      searchv1.SearchServiceClient
+	Agents      ingestv1.AgentServiceClient
+	Revocations *RevocationLog
+}
+
+// Authorizer checks community access. It caches nothing and is safe for concurrent use.
+type Authorizer struct {
+	Deps
+
+	timeout time.Duration
+	checks  *semaphore.Weighted
+}
+
+// New returns an Authorizer that limits each RPC to timeout.
+func New(timeout time.Duration, deps Deps) *Authorizer {
+	return &Authorizer{Deps: deps, timeout: timeout, checks: semaphore.NewWeighted(maxConcurrentChecks)}
+}
+
+// Authorize checks that key is not banned and, in a closed community, that it is a member or a
+// member's agent. It returns the key's owner, or zero if the key is not an agent. A fault.Blocked
+// or fault.Restricted error is a denial; other errors mean that access could not be determined.
+//
+// attestation is the verified NIP-OA attestation that the key presented, or nil. A new attestation
+// is registered with ingest and may grant access. If that fails, the key keeps the access it
+// already had, unless the owner is banned.
+func (a *Authorizer) Authorize(
+	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey, attestation *auth.Attestation,
+) (owner nostr.PubKey, err error) {
+	owner, accessErr := a.checkAccess(ctx, c, key, a.Revocations.Version(c.ID))
+	switch {
+	case attestation == nil, accessErr != nil && fault.ReasonOf(accessErr) != fault.Restricted:
+		return owner, accessErr
+	case accessErr == nil && owner == attestation.Owner:
+		return owner, nil // already registered
+	}
+	version, err := a.registerAgent(ctx, c, client, attestation)
+	switch {
+	case err == nil:
+		// In an open community, registration does not bump the ACL version, so search may not know the
+		// owner yet.
+		_, err = a.checkAccess(ctx, c, key, version)
+		return attestation.Owner, err
+	case fault.ReasonOf(err) == fault.Blocked:
+		return owner, ErrBanned
+	case accessErr == nil:
+		return owner, nil
+	}
+	return owner, err
+}
+
+// AuthorizePublish is like Authorize for an event submitted over HTTP. It also allows join requests
+// from non-members, rejects WebSocket-only kinds and applies agent quotas. Ingest validates the
+// event itself.
+func (a *Authorizer) AuthorizePublish(
+	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey,
+	attestation *auth.Attestation, ev *nostr.Event,
+) error {
+	owner, err := a.Authorize(ctx, c, client, key, attestation)
+	if err != nil {
+		if attestation == nil && c.MayRequestJoin(err) && ev.Kind == nostr.KindRelayJoinRequest && ev.PubKey == key {
+			return client.CheckJoin(key, time.Now())
+		}
+		return err
+	}
+	if kind.Of(ev.Kind).Sender == kind.WebSocketOnly {
+		return fault.New(fault.Invalid, fmt.Sprintf("kind %d is only accepted via WebSocket", ev.Kind))
+	}
+	if !owner.IsZero() && ev.PubKey == key {
+		agent := ratelimit.Agent{Community: c.ID, Key: key, Owner: owner}
+		if wait, ok := client.AllowAgentEvent(agent, ev.Kind, time.Now()); !ok {
+			return ratelimit.QuotaExceeded(wait)
+		}
+	}
+	return nil
+}
+
+// checkAccess queries search, requiring a community ACL version of at least minVersion.
+func (a *Authorizer) checkAccess(
+	ctx context.Context, c Community, key nostr.PubKey, minVersion uint64,
+) (owner nostr.PubKey, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
+	defer cancel()
+	if err := a.checks.Acquire(ctx, 1); err != nil {
+		return owner, context.Cause(ctx)
+	}
+	defer a.checks.Release(1)
+	resp, err := a.Search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
+		Community: c.ID, Pubkeys: [][]byte{key[:]}, MinCommunityAclVersion: minVersion,
+	})
+	if err != nil {
+		return owner, err
+	}
+	for _, agent := range resp.GetAgents() {
+		copy(owner[:], agent.GetOwner())
+	}
+	// c.Closed comes from a cache and may be stale, so only the response decides.
+	switch {
+	case len(resp.GetBanned()) > 0:
+		return owner, ErrBanned
+	case len(resp.GetAllowed()) != 1 || !resp.GetAllowed()[0]:
+		return owner, ErrNotMember
+	}
+	return owner, nil
+}
+
+// registerAgent stores an attestation and returns the ACL version at which it takes effect.
+func (a *Authorizer) registerAgent(
+	ctx context.Context, c Community, client *ratelimit.Client, attestation *auth.Attestation,
+) (uint64, error) {
+	if !client.AllowAttestation(time.Now()) {
+		return 0, fault.New(fault.RateLimited, "too many agents are new here, try again in a minute")
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	req := &ingestv1.AttestRequest{Community: c.ID, Agent: attestation.Agent[:], Owner: attestation.Owner[:]}
+	if until := attestation.Until(); !until.IsZero() {
+		req.Until = timestamppb.New(until)
+	}
+	resp, err := a.Agents.Attest(ctx, req)
+	return resp.GetAclVersion(), err
+}

@@ -1,0 +1,208 @@
+// Package query validates Nostr filters and runs reads against the search service, for both
+// WebSocket and HTTP clients. It also assembles the composite HTTP reads: channel windows, threads
+// and feeds.
+//
+// All reads share one pool of query slots. When the pool is exhausted, waiting reads are served
+// round-robin by community, then IP address, then public key.
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/netip"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+)
+
+// Config holds the limits of an Executor.
+type Config struct {
+	// MaxChannels is the maximum number of #h values across the filters of a request.
+	MaxChannels int
+	// MaxLimit is the default and maximum number of stored events per filter.
+	MaxLimit int
+	// MaxQueries is the number of query slots.
+	MaxQueries int
+	// RPCTimeout limits each unary RPC and each wait for the next message of a stream.
+	RPCTimeout time.Duration
+	// QueryTimeout limits an entire query, including the wait for a slot.
+	QueryTimeout time.Duration
+}
+
+// Deps holds the dependencies of an Executor. All are required.
+type Deps struct {
+	Metrics  *metrics.Metrics
+	Search   searchv1.SearchServiceClient
+	Presence ingestv1.PresenceServiceClient
+	Overlays ingestv1.OverlayServiceClient
+}
+
+// Caller identifies the client that a query runs for.
+type Caller struct {
+	Community int64
+	// Network is the client's IP prefix, from ratelimit.Client.Network.
+	Network   netip.Prefix
+	Principal *commonv1.Principal
+}
+
+// Path returns the caller's path in a limit.FairSemaphore. The IP prefix comes before the key, so
+// generating keys does not increase a host's share.
+func (c Caller) Path() []any {
+	var key nostr.PubKey
+	if keys := c.Principal.GetPubkeys(); len(keys) > 0 {
+		copy(key[:], keys[0])
+	}
+	return []any{c.Community, c.Network, key}
+}
+
+// EmitFunc receives the JSON of one event and may retain it. An error stops the query and is
+// returned to the caller.
+type EmitFunc func(raw []byte) error
+
+// Executor runs queries. It is safe for concurrent use.
+type Executor struct {
+	cfg Config
+	Deps
+
+	slots *limit.FairSemaphore
+}
+
+// New returns an Executor.
+func New(cfg Config, deps Deps) *Executor {
+	return &Executor{cfg: cfg, Deps: deps, slots: limit.NewFairSemaphore(cfg.MaxQueries, deps.Metrics.QueryWait)}
+}
+
+// Validate returns the error that Plan would return for filters.
+func (e *Executor) Validate(p *commonv1.Principal, filters []nostr.Filter) error {
+	_, err := e.Plan(p, filters)
+	return err
+}
+
+// Stored emits the presence and stored events that a REQ with filters would get before EOSE.
+func (e *Executor) Stored(ctx context.Context, c Caller, filters []nostr.Filter, emit EmitFunc) error {
+	plan, err := e.Plan(c.Principal, filters)
+	if err != nil {
+		return err
+	}
+	return e.Run(ctx, c, plan, func(*commonv1.Snapshot) {}, emit)
+}
+
+// Run is like Stored for an existing plan. If it queries the database, it calls onSnapshot before
+// emitting the first stored event.
+func (e *Executor) Run(
+	ctx context.Context, c Caller, plan *Plan, onSnapshot func(*commonv1.Snapshot), emit EmitFunc,
+) error {
+	if err := e.emitPresence(ctx, c, plan, emit); err != nil || !plan.stored {
+		return err
+	}
+	return e.stream(ctx, c, plan, func(first *searchv1.QueryResponse) { onSnapshot(first.GetSnapshot()) }, emit)
+}
+
+// StoredPage emits one page of the stored events that match f. It reports whether search truncated
+// the page because of its size in bytes.
+func (e *Executor) StoredPage(
+	ctx context.Context, c Caller, f nostr.Filter, paging *searchv1.Paging, emit EmitFunc,
+) (truncated bool, err error) {
+	plan, err := e.Plan(c.Principal, []nostr.Filter{f})
+	if err != nil || !plan.stored {
+		return false, err
+	}
+	plan.paging = []*searchv1.Paging{paging}
+	err = e.stream(ctx, c, plan, func(first *searchv1.QueryResponse) { truncated = first.GetTruncated() }, emit)
+	return truncated, err
+}
+
+// stream runs the Query RPC while holding a slot. onFirst receives the first response before its
+// events are emitted.
+func (e *Executor) stream(
+	ctx context.Context, c Caller, plan *Plan, onFirst func(*searchv1.QueryResponse), emit EmitFunc,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
+	defer cancel()
+	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
+		return err
+	}
+	defer e.slots.Release(1)
+	// The watchdog runs only while waiting for search, not while emit waits for the client.
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	watchdog := time.AfterFunc(e.cfg.RPCTimeout, func() { abort(fault.New(fault.Timeout, "")) })
+	defer watchdog.Stop()
+
+	stream, err := e.Search.Query(ctx, &searchv1.QueryRequest{
+		Community: c.Community, Principal: c.Principal, Filters: plan.filters, Paging: plan.paging,
+	})
+	if err != nil {
+		return rpcError(ctx, err)
+	}
+	for first := true; ; first = false {
+		resp, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return rpcError(ctx, err)
+		}
+		watchdog.Stop()
+		if first {
+			onFirst(resp)
+		}
+		for _, raw := range resp.GetEvents() {
+			if err := emit(raw); err != nil {
+				return err
+			}
+		}
+		watchdog.Reset(e.cfg.RPCTimeout)
+	}
+}
+
+// Count returns the number of matching presence and stored events. hll holds the HyperLogLog
+// registers if NIP-45 defines them for the request, and is nil otherwise.
+func (e *Executor) Count(ctx context.Context, c Caller, filters []nostr.Filter) (n uint64, hll []byte, err error) {
+	plan, err := e.Plan(c.Principal, filters)
+	if err != nil {
+		return 0, nil, err
+	}
+	return e.RunCount(ctx, c, plan)
+}
+
+// RunCount is like Count for an existing plan.
+func (e *Executor) RunCount(ctx context.Context, c Caller, plan *Plan) (n uint64, hll []byte, err error) {
+	err = e.emitPresence(ctx, c, plan, func([]byte) error {
+		n++
+		return nil
+	})
+	if err != nil || len(plan.filters) == 0 {
+		return n, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
+	defer cancel()
+	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
+		return 0, nil, err
+	}
+	defer e.slots.Release(1)
+	ctx, cancelRPC := context.WithTimeout(ctx, e.cfg.RPCTimeout)
+	defer cancelRPC()
+	resp, err := e.Search.Count(ctx, &searchv1.CountRequest{
+		Community: c.Community, Principal: c.Principal, Filters: plan.filters,
+	})
+	// The client derives the register offset from its filter, so it must have sent exactly one.
+	if len(plan.filters) == 1 && len(plan.presenceFilters) == 0 && !plan.dropped {
+		hll = resp.GetHll()
+	}
+	return n + resp.GetCount(), hll, err
+}
+
+// rpcError returns the context's cause if ctx is done, because gRPC reports only a generic
+// cancellation. Otherwise it returns err.
+func rpcError(ctx context.Context, err error) error {
+	return cmp.Or(context.Cause(ctx), err)
+}

@@ -1,0 +1,75 @@
+package query
+
+import (
+	"context"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+)
+
+const (
+	defaultFeedLimit = 20
+	maxFeedLimit     = 100
+)
+
+// Feed requests a user's home feed, such as mentions and recent activity.
+type Feed struct {
+	// Filter narrows the feed and must not have #p. Its limit defaults to 20 and is capped at 100.
+	Filter nostr.Filter
+	// Types lists the feeds in priority order. Each element has exactly one bit set.
+	Types []kind.Feeds
+}
+
+// Feed emits the events of each feed type, newest first within a type and without duplicates, until
+// the limit is reached.
+func (e *Executor) Feed(ctx context.Context, c Caller, f Feed, emit EmitFunc) error {
+	if err := e.Validate(c.Principal, []nostr.Filter{f.Filter}); err != nil || f.Filter.MatchesNothing {
+		return err
+	}
+	limit := defaultFeedLimit
+	if f.Filter.Limit != nil {
+		limit = *f.Filter.Limit
+	}
+	limit = min(limit, maxFeedLimit, e.cfg.MaxLimit)
+	page := e.newPageReader(c, emit)
+	for i, t := range f.Types {
+		if len(page.seen) == limit {
+			break
+		}
+		filter, ok := f.filterFor(t, c.Principal)
+		if !ok || slices.Contains(f.Types[:i], t) {
+			continue
+		}
+		filter.Limit = &limit // the full limit, because some results may be duplicates
+		err := e.Stored(ctx, c, []nostr.Filter{filter}, func(raw []byte) error {
+			if len(page.seen) == limit {
+				return nil
+			}
+			_, err := page.emitOnce(raw)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// filterFor returns the filter for one feed type, or false if nothing can match.
+func (f *Feed) filterFor(t kind.Feeds, p *commonv1.Principal) (nostr.Filter, bool) {
+	filter := f.Filter
+	filter.Kinds = kind.List(func(r kind.Rules) bool { return r.Feeds&t != 0 })
+	if len(f.Filter.Kinds) > 0 {
+		filter.Kinds = slices.DeleteFunc(filter.Kinds, func(k nostr.Kind) bool { return !slices.Contains(f.Filter.Kinds, k) })
+	}
+	if t != kind.Activity {
+		own := nostr.TagCondition{Name: 'p'}
+		for _, key := range p.GetPubkeys() {
+			own.Values = append(own.Values, nostr.PubKey(key).String())
+		}
+		filter.Tags = append(slices.Clip(f.Filter.Tags), own)
+	}
+	return filter, len(filter.Kinds) > 0
+}

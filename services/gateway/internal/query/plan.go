@@ -1,0 +1,177 @@
+package query
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+)
+
+// Topic is a live subscription target and the filters that apply to it.
+type Topic struct {
+	Channel string // empty for the community's global topic
+	Filters []*commonv1.Filter
+}
+
+// Plan holds the validated filters of a request, grouped by the backend that serves them.
+type Plan struct {
+	// Topics are the live topics to subscribe to, in order of first appearance.
+	Topics []Topic
+	// Invites are the filters that request a new NIP-43 invite.
+	Invites []*commonv1.Filter
+
+	filters         []*commonv1.Filter // served by search
+	paging          []*searchv1.Paging // parallel to filters; nil for first pages
+	stored          bool               // at least one of filters has a positive limit
+	presenceFilters []presenceFilter   // served by ingest
+	presenceKeys    [][]byte           // distinct authors of presenceFilters
+	dropped         bool               // a filter was omitted because it cannot match
+}
+
+const (
+	// maxValues is the search service's limit on filter values per request.
+	maxValues = 10_000
+	// topicCost approximates the memory overhead of one topic, in filter values.
+	topicCost = 16
+)
+
+// Empty reports whether no stored or future event can match.
+func (p *Plan) Empty() bool { return len(p.filters) == 0 && len(p.Topics) == 0 }
+
+// HasHistory reports whether Executor.Run may emit anything for this plan.
+func (p *Plan) HasHistory() bool { return p.stored || len(p.presenceFilters) > 0 }
+
+// Cost estimates the memory of a live subscription, in filter values. A filter counts once for each
+// of its topics.
+func (p *Plan) Cost() int64 {
+	n := 0
+	for _, t := range p.Topics {
+		n += topicCost
+		for _, f := range t.Filters {
+			n += countValues(f)
+		}
+	}
+	return int64(n)
+}
+
+func countValues(f *commonv1.Filter) int {
+	n := len(f.GetIds()) + len(f.GetAuthors()) + len(f.GetKinds())
+	for _, t := range f.GetTags() {
+		n += len(t.GetValues())
+	}
+	return n
+}
+
+// Plan validates filters for a principal and derives their topics. NIP-50 search filters match only
+// stored events and have their own result order, so they cannot be mixed with other filters. Errors
+// are of type *fault.Error.
+func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (*Plan, error) {
+	p := &Plan{}
+	if slices.ContainsFunc(filters, func(f nostr.Filter) bool { return isSearch(f) != isSearch(filters[0]) }) {
+		return nil, fault.New(fault.Invalid, "mixed search and non-search filters not supported")
+	}
+	channels, total := 0, 0
+	for i := range filters {
+		f := &filters[i]
+		values, scoped := f.Tag('h')
+		channels += len(values)
+		if channels > e.cfg.MaxChannels {
+			return nil, fault.New(fault.Invalid, "too many explicit channels")
+		}
+		if slices.ContainsFunc(values, func(h string) bool { return !nostr.ValidChannelID(h) }) {
+			return nil, fault.New(fault.Invalid, "a value of #h is not a channel id")
+		}
+		if f.MatchesNothing {
+			p.dropped = true
+			continue
+		}
+		pb := nostrpb.FilterToProto(f)
+		limit := uint32(e.cfg.MaxLimit) // also the default, as advertised in NIP-11
+		if pb.Limit != nil {
+			limit = min(limit, pb.GetLimit())
+		}
+		if total += countValues(pb); total > maxValues {
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("filters hold more than %d values", maxValues))
+		}
+		pb.Limit = &limit
+		if isInviteFilter(f) {
+			p.Invites = append(p.Invites, pb)
+		}
+		if isPresenceFilter(f) {
+			if err := p.addPresenceFilter(f, limit); err != nil {
+				return nil, err
+			}
+			p.addToTopic("", pb)
+			continue
+		}
+		p.filters = append(p.filters, pb)
+		p.stored = p.stored || limit > 0
+		switch {
+		case f.Search != "":
+		case !scoped:
+			p.addToTopic("", pb)
+		default:
+			for i, h := range values {
+				if !slices.Contains(values[:i], h) {
+					p.addToTopic(h, narrowToChannel(pb, h))
+				}
+			}
+		}
+	}
+	if err := checkAudience(principal, filters); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// checkAudience rejects filters for private kinds that are not restricted to the principal's own
+// events. It exists to give a clear error: search and fanout enforce access regardless.
+func checkAudience(principal *commonv1.Principal, filters []nostr.Filter) error {
+	keys := make([]nostr.PubKey, 0, len(principal.GetPubkeys()))
+	for _, k := range principal.GetPubkeys() {
+		keys = append(keys, nostr.PubKey(k))
+	}
+	for i := range filters {
+		if message := kind.FilterRejection(&filters[i], keys); message != "" {
+			return fault.New(fault.Restricted, message)
+		}
+	}
+	return nil
+}
+
+// isInviteFilter reports whether f names the NIP-43 invite kind and could match a new invite.
+func isInviteFilter(f *nostr.Filter) bool {
+	return slices.Contains(f.Kinds, nostr.KindRelayInvite) && len(f.IDs) == 0 && len(f.Tags) == 0 && f.Search == "" &&
+		(f.Limit == nil || *f.Limit > 0)
+}
+
+func isSearch(f nostr.Filter) bool { return f.Search != "" }
+
+func (p *Plan) addToTopic(channel string, f *commonv1.Filter) {
+	i := slices.IndexFunc(p.Topics, func(t Topic) bool { return t.Channel == channel })
+	if i < 0 {
+		i = len(p.Topics)
+		p.Topics = append(p.Topics, Topic{Channel: channel})
+	}
+	p.Topics[i].Filters = append(p.Topics[i].Filters, f)
+}
+
+// narrowToChannel returns a shallow copy of f whose #h condition has only one channel. This avoids
+// sending the full channel list to every topic.
+func narrowToChannel(f *commonv1.Filter, channel string) *commonv1.Filter {
+	narrowed := &commonv1.Filter{
+		Ids: f.GetIds(), Authors: f.GetAuthors(), Kinds: f.GetKinds(),
+		Since: f.Since, Until: f.Until, Limit: f.Limit, Tags: slices.Clone(f.GetTags()),
+	}
+	for i, t := range narrowed.Tags {
+		if t.GetName() == "h" {
+			narrowed.Tags[i] = &commonv1.TagCondition{Name: "h", Values: [][]byte{[]byte(channel)}}
+		}
+	}
+	return narrowed
+}

@@ -1,0 +1,108 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+)
+
+// maxPresenceKeys is the maximum number of keys in a GetPresence request.
+const maxPresenceKeys = 500
+
+// isPresenceFilter reports whether f selects only the presence of specific authors. Presence events
+// are not stored, so ingest serves such filters from its current state.
+func isPresenceFilter(f *nostr.Filter) bool {
+	return len(f.Kinds) > 0 && len(f.Authors) > 0 && len(f.IDs) == 0 && len(f.Tags) == 0 && f.Search == "" &&
+		!slices.ContainsFunc(f.Kinds, func(k nostr.Kind) bool {
+			return k != nostr.KindPresence && k != nostr.KindPresenceSnapshot
+		})
+}
+
+func (p *Plan) addPresenceFilter(f *nostr.Filter, limit uint32) error {
+	now := time.Now().Unix()
+	if limit == 0 || (f.Since != nil && *f.Since > now) || (f.Until != nil && *f.Until < now) {
+		return nil // presence events are dated now, so none can match
+	}
+	filter := presenceFilter{limit: int(limit), authors: make(map[nostr.PubKey]bool, len(f.Authors))}
+	for _, a := range f.Authors {
+		if filter.authors[a] {
+			continue
+		}
+		filter.authors[a] = true
+		if !slices.ContainsFunc(p.presenceFilters, func(prev presenceFilter) bool { return prev.authors[a] }) {
+			p.presenceKeys = append(p.presenceKeys, a[:])
+		}
+	}
+	if len(p.presenceKeys) > maxPresenceKeys {
+		return fault.New(fault.Invalid, fmt.Sprintf("presence of more than %d keys in one request", maxPresenceKeys))
+	}
+	p.presenceFilters = append(p.presenceFilters, filter)
+	return nil
+}
+
+// presenceFilter is a parsed filter for which isPresenceFilter is true.
+type presenceFilter struct {
+	authors map[nostr.PubKey]bool
+	limit   int
+}
+
+// emitPresence emits a presence event for each requested key that is online.
+func (e *Executor) emitPresence(ctx context.Context, c Caller, p *Plan, emit EmitFunc) error {
+	if len(p.presenceFilters) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
+	defer cancel()
+	statuses, err := e.fetchPresence(ctx, c, p.presenceKeys)
+	if err != nil {
+		return err
+	}
+	emitted := make([]int, len(p.presenceFilters))
+	for _, s := range statuses {
+		key, wanted := nostr.PubKey(s.GetPubkey()), false
+		for i, filter := range p.presenceFilters {
+			if filter.authors[key] && emitted[i] < filter.limit {
+				emitted[i]++
+				wanted = true
+			}
+		}
+		if wanted {
+			if err := emit(s.GetEvent()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// fetchPresence returns the status of keys. It returns nothing if the caller has lost access to the
+// community.
+func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) ([]*ingestv1.PresenceStatus, error) {
+	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
+		return nil, err
+	}
+	defer e.slots.Release(1)
+	ctx, cancel := context.WithTimeoutCause(ctx, e.cfg.RPCTimeout, fault.New(fault.Timeout, ""))
+	defer cancel()
+	access, err := e.Search.CheckAccess(ctx,
+		&searchv1.CheckAccessRequest{Community: c.Community, Pubkeys: c.Principal.GetPubkeys()})
+	if err != nil || !slices.Contains(access.GetAllowed(), true) {
+		return nil, rpcError(ctx, err)
+	}
+	resp, err := e.Presence.GetPresence(ctx, &ingestv1.GetPresenceRequest{Community: c.Community, Pubkeys: keys})
+	if err != nil {
+		return nil, rpcError(ctx, err)
+	}
+	for _, s := range resp.GetStatuses() {
+		if len(s.GetPubkey()) != len(nostr.PubKey{}) {
+			return nil, fault.Internal(fmt.Errorf("get presence: invalid public key length %d", len(s.GetPubkey())))
+		}
+	}
+	return resp.GetStatuses(), nil
+}

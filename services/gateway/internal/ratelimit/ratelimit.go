@@ -1,0 +1,262 @@
+// Package ratelimit holds the gateway's token buckets. Limits apply per gateway process, at three
+// scopes:
+//
+//   - Connection: events, requests (REQ and COUNT) and bytes read.
+//   - Public key: HTTP events and requests, invite attempts, and NIP-OA agent and owner quotas.
+//   - IP address (/64 for IPv6): protocol violations, excess bytes, invite claims and attestations.
+//     Reconnecting or generating new keys does not reset these.
+//
+// The violation and byte limits of an IP address throttle only the connections that draw on them,
+// so well-behaved clients behind the same NAT are unaffected. For bytes, each connection has its
+// own committed rate and shares an excess rate, as in RFC 4115.
+//
+// All types are safe for concurrent use, and no method blocks.
+package ratelimit
+
+import (
+	"fmt"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+)
+
+// Rate is a sustained rate and a burst size. A PerSecond of zero disables the limit.
+type Rate struct{ PerSecond, Burst int }
+
+// Config holds the configurable rate limits.
+type Config struct {
+	// Events, Requests and Bytes apply per connection. Over HTTP, Events and Requests apply per key.
+	Events, Requests, Bytes Rate
+	// Violations limits malformed frames, invalid events and failed logins per IP address.
+	Violations Rate
+	// ExcessBytes limits, per IP address, the bytes that connections send above their committed rate.
+	ExcessBytes Rate
+	// Per-minute quotas: an agent's stored events, an agent's other HTTP requests, and the stored
+	// events of all agents of one owner. Zero disables a quota.
+	AgentEvents, AgentRequests, OwnerEvents int
+}
+
+// committedRate is the byte rate that a connection may use without drawing on Config.ExcessBytes.
+// It covers interactive use and an occasional large event.
+var committedRate = Rate{PerSecond: 32 << 10, Burst: 256 << 10}
+
+const (
+	// maxTrackedIPs is the number of buckets cached for each per-IP limit.
+	maxTrackedIPs = 1 << 16
+	// maxTrackedKeys is the number of buckets cached for each per-key limit.
+	maxTrackedKeys = 1 << 16
+	// maxReadDelay caps a single pause in reading from a connection.
+	maxReadDelay = time.Second
+	// claimsPerMinute limits invite claims per IP address. It is high enough to onboard an office.
+	claimsPerMinute = 60
+	// attestationsPerMinute limits new NIP-OA attestations per IP address.
+	attestationsPerMinute = 60
+	// inviteAttemptsPerMinute limits how often one key may claim or create an invite.
+	inviteAttemptsPerMinute = 10
+)
+
+// ErrInviteAttempts is returned when a key or IP address exceeds its limit on invite operations.
+var ErrInviteAttempts = fault.New(fault.RateLimited, "too many attempts with invites, try again in a minute")
+
+// QuotaExceeded returns the client-facing error for a denied request. It rounds wait up to seconds
+// so that the client does not retry too early.
+func QuotaExceeded(wait time.Duration) *fault.Error {
+	seconds := int64((wait + time.Second - 1) / time.Second)
+	message := fmt.Sprintf("quota exceeded; retry in %ds", seconds)
+	return fault.New(fault.RateLimited, message).After(time.Duration(seconds) * time.Second)
+}
+
+// Limiter holds the buckets that are shared across connections. When a request is denied, the wait
+// result is the time until it could succeed.
+type Limiter struct {
+	cfg                Config
+	violations, claims *limit.Keyed[netip.Prefix]
+	excess             *limit.Keyed[netip.Prefix]
+	attestations       *limit.Keyed[netip.Prefix]
+	events, requests   *limit.Keyed[Caller]
+	inviteAttempts     *limit.Keyed[nostr.PubKey]
+
+	agentEvents, agentRequests, ownerEvents *limit.Keyed[Caller]
+}
+
+// Agent identifies a NIP-OA agent and its owner within a community.
+type Agent struct {
+	Community  int64
+	Key, Owner nostr.PubKey
+}
+
+// Caller identifies a public key within a community.
+type Caller struct {
+	Community int64
+	Key       nostr.PubKey
+}
+
+// New returns a Limiter with full buckets.
+func New(cfg Config) *Limiter {
+	return &Limiter{
+		cfg:            cfg,
+		violations:     perSecond[netip.Prefix](cfg.Violations, maxTrackedIPs),
+		excess:         perSecond[netip.Prefix](cfg.ExcessBytes, maxTrackedIPs),
+		claims:         perMinute[netip.Prefix](claimsPerMinute, maxTrackedIPs),
+		attestations:   perMinute[netip.Prefix](attestationsPerMinute, maxTrackedIPs),
+		events:         perSecond[Caller](cfg.Events, maxTrackedKeys),
+		requests:       perSecond[Caller](cfg.Requests, maxTrackedKeys),
+		inviteAttempts: perMinute[nostr.PubKey](inviteAttemptsPerMinute, maxTrackedKeys),
+		agentEvents:    perMinute[Caller](cfg.AgentEvents, maxTrackedKeys),
+		agentRequests:  perMinute[Caller](cfg.AgentRequests, maxTrackedKeys),
+		ownerEvents:    perMinute[Caller](cfg.OwnerEvents, maxTrackedKeys),
+	}
+}
+
+func perSecond[K comparable](r Rate, maxKeys int) *limit.Keyed[K] {
+	return limit.NewKeyed[K](float64(r.PerSecond), r.Burst, maxKeys)
+}
+
+func perMinute[K comparable](n, maxKeys int) *limit.Keyed[K] {
+	return limit.NewKeyed[K](float64(n)/time.Minute.Seconds(), n, maxKeys)
+}
+
+// AllowHTTPEvent reports whether c may submit an event over HTTP.
+func (l *Limiter) AllowHTTPEvent(c Caller, now time.Time) (wait time.Duration, ok bool) {
+	return l.events.Allow(c, 1, now)
+}
+
+// AllowHTTPRequest reports whether c may make an HTTP request other than submitting an event.
+func (l *Limiter) AllowHTTPRequest(c Caller, now time.Time) (wait time.Duration, ok bool) {
+	return l.requests.Allow(c, 1, now)
+}
+
+// AllowAgentRequest reports whether an HTTP request is within the agent's quota.
+func (l *Limiter) AllowAgentRequest(a Agent, now time.Time) (wait time.Duration, ok bool) {
+	return l.agentRequests.Allow(Caller{a.Community, a.Key}, 1, now)
+}
+
+// Client is the rate-limit state of one WebSocket connection or HTTP request.
+type Client struct {
+	limiter                 *Limiter
+	addr                    netip.Addr
+	network                 netip.Prefix
+	events, requests, bytes *limit.Bucket
+	committed               *limit.Bucket
+	penalty                 atomic.Int64 // time.Duration to add to the next read
+}
+
+// Client returns the state for a new connection from addr. All connections with an unknown (zero)
+// address count as one IP address.
+func (l *Limiter) Client(addr netip.Addr, now time.Time) *Client {
+	bits := addr.BitLen()
+	if addr.Is6() {
+		bits = 64
+	}
+	network, _ := addr.Prefix(bits) // the zero Prefix for the zero Addr
+	bucket := func(r Rate) *limit.Bucket { return limit.NewBucket(float64(r.PerSecond), r.Burst) }
+	c := &Client{
+		limiter: l, addr: addr, network: network,
+		events: bucket(l.cfg.Events), requests: bucket(l.cfg.Requests),
+		bytes:     bucket(l.cfg.Bytes),
+		committed: bucket(committedRate),
+	}
+	// Start with one second of tokens, so that reconnecting does not earn a full burst.
+	c.committed.Spend(committedRate.Burst-committedRate.PerSecond, now)
+	return c
+}
+
+// Addr returns the client's IP address, or the zero Addr if it is unknown.
+func (c *Client) Addr() netip.Addr { return c.addr }
+
+// Network returns the key of the per-IP limits: a /32 for IPv4, a /64 for IPv6, or the zero Prefix
+// if the address is unknown.
+func (c *Client) Network() netip.Prefix { return c.network }
+
+// bytesPerEventToken makes large events cost more: one extra token per this many bytes.
+const bytesPerEventToken = 4 << 10
+
+// AllowEvent reports whether the connection may send an EVENT of size bytes. A denial also delays
+// the next read.
+func (c *Client) AllowEvent(size int, now time.Time) (wait time.Duration, ok bool) {
+	// Cap the cost at the burst size, or a large event could never pass.
+	return c.allow(c.events, min(1+size/bytesPerEventToken, max(c.limiter.cfg.Events.Burst, 1)), now)
+}
+
+// AllowAgentEvent reports whether an event of kind k is within the quotas of the agent and its
+// owner. Ephemeral events are exempt.
+func (c *Client) AllowAgentEvent(a Agent, k nostr.Kind, now time.Time) (wait time.Duration, ok bool) {
+	if kind.Of(k).Class == kind.Ephemeral {
+		return 0, true
+	}
+	if wait, ok = c.limiter.agentEvents.Allow(Caller{a.Community, a.Key}, 1, now); !ok {
+		return wait, false
+	}
+	return c.limiter.ownerEvents.Allow(Caller{a.Community, a.Owner}, 1, now)
+}
+
+// AllowRequest reports whether the connection may send a REQ or COUNT. A denial also delays the
+// next read.
+func (c *Client) AllowRequest(now time.Time) (wait time.Duration, ok bool) {
+	return c.allow(c.requests, 1, now)
+}
+
+func (c *Client) allow(b *limit.Bucket, n int, now time.Time) (time.Duration, bool) {
+	wait, ok := b.Allow(n, now)
+	if !ok {
+		c.penalize(wait)
+	}
+	return wait, ok
+}
+
+// RecordViolation charges a protocol violation to the client's IP address. If the address is over
+// its limit, this connection's next read is delayed.
+func (c *Client) RecordViolation(now time.Time) {
+	c.penalize(c.limiter.violations.Spend(c.network, 1, now))
+}
+
+// AllowClaim reports whether the client's IP address may try another invite code.
+func (c *Client) AllowClaim(now time.Time) (ok bool) {
+	_, ok = c.limiter.claims.Allow(c.network, 1, now)
+	return ok
+}
+
+// AllowInviteAttempt reports whether key may claim or create another invite.
+func (c *Client) AllowInviteAttempt(key nostr.PubKey, now time.Time) (ok bool) {
+	_, ok = c.limiter.inviteAttempts.Allow(key, 1, now)
+	return ok
+}
+
+// CheckJoin charges an attempt to join with an invite code to both key and the client's IP address.
+// It returns ErrInviteAttempts if either is over its limit.
+func (c *Client) CheckJoin(key nostr.PubKey, now time.Time) error {
+	if !c.AllowInviteAttempt(key, now) || !c.AllowClaim(now) {
+		return ErrInviteAttempts
+	}
+	return nil
+}
+
+// AllowAttestation reports whether the client's IP address may register another agent.
+func (c *Client) AllowAttestation(now time.Time) (ok bool) {
+	_, ok = c.limiter.attestations.Allow(c.network, 1, now)
+	return ok
+}
+
+func (c *Client) penalize(d time.Duration) {
+	for {
+		old := c.penalty.Load()
+		if int64(d) <= old || c.penalty.CompareAndSwap(old, int64(d)) {
+			return
+		}
+	}
+}
+
+// Read charges n bytes read from the connection and returns how long to pause before reading again,
+// up to one second. The pause includes any penalty since the previous call.
+func (c *Client) Read(n int, now time.Time) time.Duration {
+	debt := c.bytes.Spend(n, now)
+	if _, ok := c.committed.Allow(n, now); !ok {
+		debt = max(debt, c.limiter.excess.Spend(c.network, n, now))
+	}
+	return min(max(debt, time.Duration(c.penalty.Swap(0))), maxReadDelay)
+}

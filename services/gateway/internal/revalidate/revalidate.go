@@ -1,0 +1,261 @@
+// Package revalidate closes sessions that have lost access to their community. Causes include a
+// ban, a removed member, a blocked network, a removed host and an archived community.
+//
+// Revocations from the bus take effect immediately, and a periodic check covers lost messages.
+// Search and fanout check access independently, so a revoked key reads nothing in the meantime.
+package revalidate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
+	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
+	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+)
+
+// maxCheckedKeys is the maximum number of keys in a CheckAccess request.
+const maxCheckedKeys = 4096
+
+// Config holds the settings of a Revalidator.
+type Config struct {
+	// Interval is the time between checks of all sessions. Zero disables periodic checks.
+	Interval time.Duration
+	// RPCTimeout limits each access check.
+	RPCTimeout time.Duration
+}
+
+// Deps holds the dependencies of a Revalidator. Only Bus may be nil.
+type Deps struct {
+	Log         *slog.Logger
+	Bus         Bus
+	Search      searchv1.SearchServiceClient
+	Directory   *edge.Directory
+	Conns       *hub.Conns
+	Revocations *authz.RevocationLog
+}
+
+// Revalidator rechecks the access of open sessions. It is safe for concurrent use.
+type Revalidator struct {
+	cfg Config
+	Deps
+
+	wake chan struct{} // signals that pending has entries
+
+	mu      sync.Mutex
+	pending map[*session.Session]struct{}
+}
+
+// New returns a Revalidator. Call Run to start it.
+func New(cfg Config, deps Deps) *Revalidator {
+	return &Revalidator{cfg: cfg, Deps: deps, wake: make(chan struct{}, 1), pending: make(map[*session.Session]struct{})}
+}
+
+// Schedule queues an immediate check of sess. It does not block, and it merges duplicate requests.
+func (r *Revalidator) Schedule(sess *session.Session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pending[sess] = struct{}{}
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (r *Revalidator) takePending() []*session.Session {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sessions := slices.Collect(maps.Keys(r.pending))
+	clear(r.pending)
+	return sessions
+}
+
+// Run processes revocations and scheduled and periodic checks until ctx is done.
+func (r *Revalidator) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { r.watchRevocations(ctx) })
+
+	var tick <-chan time.Time
+	if r.cfg.Interval > 0 {
+		ticker := time.NewTicker(r.cfg.Interval)
+		defer ticker.Stop()
+		tick = ticker.C
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			r.checkAll(ctx)
+		case <-r.wake:
+			r.checkSessions(ctx, slices.Values(r.takePending()))
+		}
+	}
+}
+
+func (r *Revalidator) checkAll(ctx context.Context) { r.checkSessions(ctx, r.openSessions()) }
+
+func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[*session.Session]) {
+	byCommunity := make(map[int64][]*session.Session)
+	for sess := range sessions {
+		id := sess.Community().ID
+		byCommunity[id] = append(byCommunity[id], sess)
+	}
+	for community, group := range byCommunity {
+		r.checkCommunity(tenant.With(ctx, tenant.ID(community)), community, group)
+	}
+}
+
+// checkCommunity checks the hosts, networks and keys of sessions in one community.
+func (r *Revalidator) checkCommunity(ctx context.Context, community int64, sessions []*session.Session) {
+	r.checkKeys(ctx, community, r.checkHosts(ctx, community, sessions), r.Revocations.Version(community))
+}
+
+func (r *Revalidator) openSessions() iter.Seq[*session.Session] {
+	return func(yield func(*session.Session) bool) {
+		for _, m := range r.Conns.Members() {
+			if sess, ok := m.(*session.Session); ok && !yield(sess) {
+				return
+			}
+		}
+	}
+}
+
+// checkHosts closes sessions whose host no longer belongs to the community or whose network is
+// blocked. It updates the host list of the remaining sessions and returns them. A failed lookup
+// closes nothing.
+func (r *Revalidator) checkHosts(
+	ctx context.Context, community int64, sessions []*session.Session,
+) (remaining []*session.Session) {
+	type lookup struct {
+		community *edge.Community
+		err       error
+	}
+	hosts := make(map[string]lookup, 1)
+	for i, sess := range sessions {
+		host := sess.Community().Host
+		result, cached := hosts[host]
+		if !cached {
+			result.community, result.err = r.Directory.Resolve(ctx, host)
+			hosts[host] = result
+		}
+		if result.err != nil && !errors.Is(result.err, edge.ErrNoCommunity) {
+			r.Log.LogAttrs(ctx, slog.LevelWarn, "host revalidation failed, keeping sessions open",
+				slog.Any(telemetry.KeyError, result.err))
+			return append(remaining, sessions[i:]...)
+		}
+		switch {
+		case result.err != nil, result.community.ID != community:
+			sess.Revoke(fault.Frame(errCommunityUnavailable))
+		case result.community.Refuses(sess.Addr()):
+			sess.Revoke(fault.Frame(errNetworkBlocked))
+		default:
+			sess.SetHosts(result.community.Hosts)
+			remaining = append(remaining, sess)
+		}
+	}
+	return remaining
+}
+
+// errCommunityUnavailable means that the community was archived or no longer has the session's
+// host.
+var errCommunityUnavailable = fault.New(fault.NotFound, "this community is not served any more")
+
+var errNetworkBlocked = fault.New(fault.Blocked, "your network is blocked by this community")
+
+// checkKeys checks the keys of sessions in batches, requiring at least the given ACL version. A
+// session stays open if any of its keys has access or if it has no keys yet. If the community is no
+// longer served, all sessions are closed.
+func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions []*session.Session, version uint64) {
+	for len(sessions) > 0 {
+		var keys [][]byte
+		n := 0
+		for ; n < len(sessions); n++ {
+			next := sessions[n].Principal().GetPubkeys()
+			if len(keys)+len(next) > maxCheckedKeys {
+				break
+			}
+			keys = append(keys, next...)
+		}
+		batch := sessions[:n]
+		sessions = sessions[n:]
+		access, err := r.fetchAccess(ctx, community, keys, version)
+		if err != nil {
+			// Fail open: a search outage must not disconnect every client.
+			r.Log.LogAttrs(ctx, slog.LevelWarn, "access revalidation failed, keeping sessions open",
+				slog.Any(telemetry.KeyError, err))
+			continue
+		}
+		for _, sess := range batch {
+			if access.communityNotFound {
+				sess.Revoke(fault.Frame(errCommunityUnavailable))
+				continue
+			}
+			if sess.Principal() == nil {
+				continue
+			}
+			// A key that is missing from the result has just authenticated and passed its own check.
+			if !slices.ContainsFunc(sess.Principal().GetPubkeys(), func(k []byte) bool {
+				allowed, checked := access.allowed[string(k)]
+				return allowed || !checked
+			}) {
+				sess.Revoke(fault.Frame(access.denial(sess)))
+			}
+		}
+	}
+}
+
+// accessResult is a CheckAccess response indexed by public key.
+type accessResult struct {
+	allowed, banned   map[string]bool
+	communityNotFound bool
+}
+
+// denial returns the error for a session that has no allowed key.
+func (a *accessResult) denial(sess *session.Session) error {
+	if slices.ContainsFunc(sess.Principal().GetPubkeys(), func(k []byte) bool { return a.banned[string(k)] }) {
+		return authz.ErrBanned
+	}
+	return authz.ErrNotMember
+}
+
+func (r *Revalidator) fetchAccess(
+	ctx context.Context, community int64, keys [][]byte, version uint64,
+) (*accessResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.RPCTimeout)
+	defer cancel()
+	resp, err := r.Search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
+		Community: community, Pubkeys: keys, MinCommunityAclVersion: version,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.GetAllowed()) != len(keys) {
+		return nil, fmt.Errorf("check access: sent %d keys, got %d results", len(keys), len(resp.GetAllowed()))
+	}
+	result := &accessResult{
+		communityNotFound: resp.GetCommunityNotFound(),
+		allowed:           make(map[string]bool, len(keys)),
+		banned:            make(map[string]bool, len(resp.GetBanned())),
+	}
+	for i, k := range keys {
+		result.allowed[string(k)] = resp.GetAllowed()[i]
+	}
+	for _, k := range resp.GetBanned() {
+		result.banned[string(k)] = true
+	}
+	return result, nil
+}

@@ -1,0 +1,108 @@
+package revalidate
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+)
+
+// Bus delivers revocation messages. *bus.Bus implements it.
+type Bus interface {
+	// Listen calls handle for each message until ctx is done. It calls resync at the start and
+	// whenever messages may have been lost.
+	Listen(ctx context.Context, subject string, handle func(context.Context, bus.Msg), resync func(context.Context)) error
+}
+
+const resubscribeDelay = time.Second
+
+// watchRevocations applies the revocations that ingest broadcasts, until ctx is done.
+func (r *Revalidator) watchRevocations(ctx context.Context) {
+	if r.Bus == nil {
+		return
+	}
+	for {
+		err := r.Bus.Listen(ctx, subject.AllControl, r.handleRevocation, r.resync)
+		if ctx.Err() != nil {
+			return
+		}
+		r.Log.LogAttrs(ctx, slog.LevelWarn, "revocation subscription failed, retrying", slog.Any(telemetry.KeyError, err))
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(resubscribeDelay):
+		}
+	}
+}
+
+// resync rechecks all sessions because revocations may have been lost.
+func (r *Revalidator) resync(ctx context.Context) {
+	r.Directory.ForgetAll()
+	r.Revocations.RecordGap()
+	r.checkAll(ctx)
+}
+
+// handleRevocation processes one message. Key and community revocations only trigger an access
+// check, so stale ones are harmless.
+func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
+	community, err := subject.ParseControl(msg.Subject)
+	revocation := &busv1.Revocation{}
+	if err == nil {
+		err = proto.Unmarshal(msg.Data, revocation)
+	}
+	if err != nil {
+		r.Log.LogAttrs(ctx, slog.LevelWarn, "ignoring malformed revocation", slog.Any(telemetry.KeyError, err))
+		return
+	}
+	ctx = tenant.With(ctx, tenant.ID(community))
+	// Record the revocation before scanning sessions (see authz.RevocationLog). Also record it before
+	// invalidating the host cache, or a concurrent lookup could cache stale data.
+	r.Revocations.Record(community, revocation.GetAclVersion())
+	if revocation.GetPubkey() == nil {
+		r.Directory.Forget(community)
+	}
+	switch target := revocation.GetTarget().(type) {
+	case *busv1.Revocation_Pubkey:
+		hasKey := func(sess *session.Session) bool {
+			return slices.ContainsFunc(sess.Principal().GetPubkeys(), func(k []byte) bool {
+				return bytes.Equal(k, target.Pubkey)
+			})
+		}
+		r.checkKeys(ctx, community, r.findSessions(community, hasKey), revocation.GetAclVersion())
+	case *busv1.Revocation_Community:
+		r.checkCommunity(ctx, community, r.findSessions(community, func(*session.Session) bool { return true }))
+	case *busv1.Revocation_Network:
+		network, err := netip.ParsePrefix(target.Network)
+		if err != nil {
+			r.Log.LogAttrs(ctx, slog.LevelWarn, "ignoring malformed revocation", slog.Any(telemetry.KeyError, err))
+			return
+		}
+		inNetwork := func(sess *session.Session) bool { return network.Contains(sess.Addr()) }
+		for _, sess := range r.findSessions(community, inNetwork) {
+			sess.Revoke(fault.Frame(errNetworkBlocked))
+		}
+	}
+}
+
+// findSessions returns the community's open sessions that satisfy match.
+func (r *Revalidator) findSessions(community int64, match func(*session.Session) bool) []*session.Session {
+	var all []*session.Session
+	for sess := range r.openSessions() {
+		if sess.Community().ID == community && match(sess) {
+			all = append(all, sess)
+		}
+	}
+	return all
+}

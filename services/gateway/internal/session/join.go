@@ -1,0 +1,96 @@
+package session
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+)
+
+// A non-member is a key that has authenticated to a closed community but has no access. It is not
+// part of the principal and may only send a NIP-43 join request.
+
+const (
+	// joinTimeout is how long a connection with only non-members may stay open.
+	joinTimeout = time.Minute
+	// maxNonMemberChecks limits the access checks that non-members can trigger per connection.
+	maxNonMemberChecks = 32
+)
+
+// addNonMember records key as a non-member. The first one starts the join timeout.
+func (s *Session) addNonMember(key nostr.PubKey) {
+	s.mu.Lock()
+	first := len(s.auth.nonMembers) == 0
+	if !slices.Contains(s.auth.nonMembers, key) {
+		s.auth.nonMembers = append(s.auth.nonMembers, key)
+	}
+	s.mu.Unlock()
+	if !first || s.srv.cfg.AuthTimeout <= 0 {
+		return
+	}
+	time.AfterFunc(joinTimeout, func() {
+		if s.Principal() == nil {
+			s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, fault.Frame(authz.ErrNotMember),
+				metrics.OutcomeAuth)
+		}
+	})
+}
+
+func (s *Session) nonMembers() []nostr.PubKey {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.auth.nonMembers)
+}
+
+// authorizeJoin is authorizeEvent for a non-member's join request.
+func (s *Session) authorizeJoin(key nostr.PubKey, now time.Time) (p *commonv1.Principal, onAccept func(), err error) {
+	if err := s.client.CheckJoin(key, now); err != nil {
+		return nil, nil, err
+	}
+	mark := s.srv.Revocations.Mark()
+	onAccept = func() {
+		s.addKey(key, nostr.PubKey{})
+		s.RevalidateIfChanged(mark)
+	}
+	return &commonv1.Principal{Pubkeys: [][]byte{key[:]}}, onAccept, nil
+}
+
+// sendInvite creates a NIP-43 invite with the first key of p that is allowed to, and sends it if it
+// matches filters. On any failure, the client just receives no invite.
+func (s *Session) sendInvite(
+	ctx context.Context, sub *subscription, filters []*commonv1.Filter, p *commonv1.Principal,
+) {
+	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.RPCTimeout)
+	defer cancel()
+	for _, key := range p.GetPubkeys() {
+		if !s.client.AllowInviteAttempt(nostr.PubKey(key), time.Now()) {
+			continue
+		}
+		resp, err := s.srv.Invites.MintInvite(ctx, &ingestv1.MintInviteRequest{Community: s.community.ID, Actor: key})
+		if err != nil {
+			s.srv.Log.LogAttrs(ctx, slog.LevelDebug, "invite creation failed", slog.Any(telemetry.KeyError, err))
+			continue
+		}
+		ev, err := wire.DecodeEvent(resp.GetEvent(), s.srv.cfg.Wire)
+		if err == nil && slices.ContainsFunc(filters, func(pb *commonv1.Filter) bool {
+			f, err := nostrpb.FilterFromProto(pb)
+			return err == nil && f.Match(ev)
+		}) && s.conn.HistoryRoom(ctx) == nil {
+			sub.send(hub.Stored(sub.prefix, resp.GetEvent()))
+		}
+		return
+	}
+}

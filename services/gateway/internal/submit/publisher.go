@@ -1,0 +1,102 @@
+package submit
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/trace"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+)
+
+// Event is an event received from an authorized client.
+type Event struct {
+	Community int64
+	// Principal holds the sender's keys and must have at least one.
+	Principal *commonv1.Principal
+	ID        nostr.ID
+	// Raw is the JSON as received. It is copied, so the caller may reuse the buffer.
+	Raw []byte
+}
+
+// Publisher wraps a Submitter with tracing and a process-wide limit on in-flight bytes. It is safe
+// for concurrent use.
+type Publisher struct {
+	submitter *Submitter
+	tracer    trace.Tracer
+	metrics   *metrics.Metrics
+	maxBytes  int64
+	inFlight  *semaphore.Weighted
+}
+
+// NewPublisher returns a Publisher that allows up to maxBytes of events to await a verdict.
+func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.Metrics) *Publisher {
+	return &Publisher{
+		submitter: s, tracer: tracer, metrics: m, maxBytes: maxBytes, inFlight: semaphore.NewWeighted(maxBytes),
+	}
+}
+
+// PublishAsync blocks until ev fits within the byte limit and then submits it. It returns an error
+// only if ctx is done first. Otherwise done is called exactly once and must not block. Events with
+// the same affinity stay in order.
+//
+//nolint:spancheck // the Done callback ends the span
+func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event, done func(Verdict)) error {
+	size := min(int64(len(ev.Raw)), p.maxBytes)
+	if err := p.inFlight.Acquire(ctx, size); err != nil {
+		return context.Cause(ctx)
+	}
+	ctx, span := p.tracer.Start(ctx, "gateway.event", trace.WithNewRoot(),
+		trace.WithSpanKind(trace.SpanKindServer),
+		trace.WithAttributes(
+			attribute.Int64(telemetry.KeyCommunity, ev.Community),
+			attribute.String(telemetry.KeyEventID, ev.ID.String()),
+		))
+	p.submitter.Submit(Submission{
+		Affinity: affinity,
+		Event: &ingestv1.Submission{
+			Community:   ev.Community,
+			Raw:         bytes.Clone(ev.Raw),
+			Principal:   ev.Principal,
+			Traceparent: telemetry.TraceParent(ctx),
+		},
+		Done: func(v Verdict) {
+			done(v)
+			p.inFlight.Release(size)
+			if span.IsRecording() && !fault.Succeeded(v.Reason) {
+				span.SetAttributes(attribute.String(telemetry.KeyReason, v.Reason.String()))
+				span.SetStatus(codes.Error, v.Reason.String())
+			}
+			span.End()
+		},
+	})
+	return nil
+}
+
+// Publish submits ev and waits for the verdict. If ctx is done first, the verdict reports that
+// error, but the event may still be stored.
+func (p *Publisher) Publish(ctx context.Context, ev Event) (verdict Verdict) {
+	start := time.Now()
+	defer func() { p.metrics.OK(ctx, verdict.Reason, time.Since(start).Seconds()) }()
+	verdicts := make(chan Verdict, 1)
+	affinity := binary.BigEndian.Uint64(ev.Principal.GetPubkeys()[0])
+	if err := p.PublishAsync(ctx, affinity, ev, func(v Verdict) { verdicts <- v }); err != nil {
+		return Verdict{Reason: fault.ReasonOf(err)}
+	}
+	select {
+	case v := <-verdicts:
+		return v
+	case <-ctx.Done():
+		return Verdict{Reason: fault.ReasonOf(context.Cause(ctx))}
+	}
+}
