@@ -48,7 +48,7 @@ func TestCheckAccess(t *testing.T) {
 		{"open, open channel", open, "lobby", []bool{true, true, true}, [2]uint64{1, 1}},
 		{"open, private channel", open, "secret", []bool{true, true, false}, [2]uint64{1, 1}},
 		{"open, no such channel", open, "nowhere", []bool{false, false, false}, [2]uint64{1, 0}},
-		{"open, impossible channel", open, "no\x00where", []bool{false, false, false}, [2]uint64{1, 0}},
+		{"open, invalid channel ID", open, "no\x00where", []bool{false, false, false}, [2]uint64{1, 0}},
 		{"closed, global", closed, "", []bool{true, false, true}, [2]uint64{7, 0}},
 		{"closed, open channel", closed, "lobby", []bool{true, false, true}, [2]uint64{7, 1}},
 		{"closed, private channel", closed, "secret", []bool{true, false, false}, [2]uint64{7, 9}},
@@ -58,7 +58,7 @@ func TestCheckAccess(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			resp, err := c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{
 				Community: int64(tt.community), Channel: tt.channel, Pubkeys: principal(alice, bob, carol).GetPubkeys(),
-				// What is older than a primary's state was deleted or made anew: no reason to wait.
+				// A primary must respond without waiting for these versions.
 				MinCommunityAclVersion: 100, MinChannelAclVersion: 100,
 			})
 			require.NoError(t, err)
@@ -89,11 +89,10 @@ func TestCheckAccess(t *testing.T) {
 	}
 }
 
-// unnamed leaves out the name that every community gets.
+// unnamed ignores the randomly generated community UUID.
 var unnamed = protocmp.IgnoreFields(&searchv1.ResolveCommunityResponse{}, "uuid")
 
-// An archived community answers what a missing one does, at every door. Its host, like that of one
-// which was deleted, is not taken for another host of the same name.
+// Every RPC treats an archived community as nonexistent. The host:port of an archived or deleted community must not fall back to the community registered without the port.
 func TestAnArchivedCommunityIsMissing(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -176,7 +175,7 @@ func TestResolveCommunity(t *testing.T) {
 	_, err := c.ResolveCommunity(t.Context(), &searchv1.ResolveCommunityRequest{
 		Host: "relay.example", Community: int64(plain), MinAclVersion: 4,
 	})
-	require.NoError(t, err, "a primary is never behind")
+	require.NoError(t, err, "a primary must not wait for a version")
 	resp, err := c.ResolveCommunity(t.Context(), &searchv1.ResolveCommunityRequest{Host: "relay.example:8080"})
 	require.NoError(t, err)
 	require.Empty(t, cmp.Diff(&searchv1.ResolveCommunityResponse{
@@ -189,7 +188,7 @@ func TestResolveCommunity(t *testing.T) {
 	}
 }
 
-// What is said of a key whose attestation ends, or a ban of it or of its owner, is said until then.
+// A result is valid until the earliest expiry of the key's attestation, its ban or its owner's ban.
 func TestAccessSaysHowLongItHolds(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.ReplicaLagTimeout = 50 * time.Millisecond
@@ -197,13 +196,14 @@ func TestAccessSaysHowLongItHolds(t *testing.T) {
 	c := serve(t, s)
 	owner := nostrtest.PubKey("owner")
 	names := []string{
-		"a member", "for good", "for an hour", "for a minute", "pardoned", "of a pardoned owner", "over", "noticed",
+		"member", "permanent agent", "agent for an hour", "agent for a minute", "temporarily banned",
+		"agent of banned owner", "expired agent", "revoked agent",
 	}
 	keys := make([]nostr.PubKey, len(names))
 	for i, name := range names {
 		keys[i] = nostrtest.PubKey(name)
 	}
-	pardoned := nostrtest.PubKey("pardoned owner")
+	pardoned := nostrtest.PubKey("temporarily banned owner")
 	community := db.Community(t, "closed", owner, keys[0], keys[4], pardoned)
 	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES
 		($1, $2, $8, NULL), ($1, $3, $8, now() + interval '1 hour'), ($1, $4, $8, now() + interval '1 minute'), ($1, $5, $9, now() + interval '1 hour'),
@@ -234,5 +234,5 @@ func TestAccessSaysHowLongItHolds(t *testing.T) {
 	_, err := c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{
 		Community: int64(community), Pubkeys: principal(keys...).GetPubkeys(), MinTime: before.Add(time.Hour).UnixMicro(),
 	})
-	require.Equal(t, fault.Overloaded, fault.ReasonOf(err), "what will be is not known")
+	require.Equal(t, fault.Overloaded, fault.ReasonOf(err), "a future min_time must time out")
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-// seeded fills a database and returns how many events it has: 100,000, or a twentieth with -short,
-// which only shows that the benchmarks run.
+// seeded seeds the database and returns the event count. -short uses a smaller data set as a smoke test.
 func seeded(b *testing.B, db *fixture.DB) int {
 	b.Helper()
 	n := 100_000
@@ -25,8 +24,7 @@ func seeded(b *testing.B, db *fixture.DB) int {
 	return n
 }
 
-// BenchmarkQuery measures one REQ's history as the gateway sees it, over gRPC, on 100,000 events in
-// twelve monthly partitions. It reports events per answer.
+// BenchmarkQuery measures history queries over gRPC against 100,000 events in 12 partitions.
 func BenchmarkQuery(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	s.now = func() time.Time { return time.Unix(fixture.End, 0) }
@@ -54,8 +52,8 @@ func BenchmarkQuery(b *testing.B) {
 		{"thread", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('e', hex.EncodeToString(root[:]))}}},
 		{"mentions/50", []nostr.Filter{{Tags: tag('p', hex.EncodeToString(me[:])), Limit: limit(50)}}},
 		{"id", []nostr.Filter{{IDs: []nostr.ID{root}}}},
-		{"articles of 50", []nostr.Filter{{Kinds: []nostr.Kind{30023}, Authors: people, Limit: limit(50)}}},
-		{"notes of 50/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Authors: people, Limit: limit(50)}}},
+		{"articles by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{30023}, Authors: people, Limit: limit(50)}}},
+		{"messages by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Authors: people, Limit: limit(50)}}},
 		{
 			"all channels/500", []nostr.Filter{
 				{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: channels}}},
@@ -84,9 +82,7 @@ func BenchmarkQuery(b *testing.B) {
 	}
 }
 
-// BenchmarkWindow measures a window of 50 of a channel whose newest 10,000 events are replies in
-// one thread: as ingest stores them, and as those are that were stored before it noted which a
-// window shows.
+// BenchmarkWindow reads 50 top-level events from a channel whose newest 10,000 events are replies, with and without the in_thread flag.
 func BenchmarkWindow(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	s.now = func() time.Time { return time.Unix(fixture.End, 0) }
@@ -105,7 +101,7 @@ SELECT 1, id, sha256('event50'), sha256('event50'), 1, false, pubkey, created_at
 	for _, bm := range []struct {
 		name  string
 		noted bool
-	}{{"noted", true}, {"looked up", false}} {
+	}{{"flagged", true}, {"unflagged", false}} {
 		db.Exec(b, `UPDATE ingest.events SET in_thread = $1 WHERE channel_id = 2 AND created_at >= $2 AND in_thread <> $1`,
 			bm.noted, fixture.End-10_001)
 		db.Exec(b, `ANALYZE ingest.events`)
@@ -119,7 +115,7 @@ SELECT 1, id, sha256('event50'), sha256('event50'), 1, false, pubkey, created_at
 	}
 }
 
-// BenchmarkCount measures a COUNT of most of 100,000 events, near the limit, and of one thread.
+// BenchmarkCount measures a large count near the limit and a small count of one thread.
 func BenchmarkCount(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	n := seeded(b, db)

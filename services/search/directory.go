@@ -2,7 +2,6 @@ package search
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -44,15 +43,14 @@ func (s *Service) CheckAccess(
 	defer func() { end(err) }()
 	keys, err := parseKeys(req.GetPubkeys(), maxAccessKeys)
 	if err == nil && req.GetCommunity() <= 0 {
-		err = fmt.Errorf("community %d", req.GetCommunity())
+		err = errNoCommunity
 	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
-	topic, err := s.directory.Access(ctx, tenant.ID(req.GetCommunity()), req.GetChannel(), keys,
-		access.Least{
-			Community: req.GetMinCommunityAclVersion(), Channel: req.GetMinChannelAclVersion(), Time: req.GetMinTime(),
-		})
+	topic, err := s.directory.Access(ctx, tenant.ID(req.GetCommunity()), req.GetChannel(), keys, access.Least{
+	Community: req.GetMinCommunityAclVersion(), Channel: req.GetMinChannelAclVersion(), Time: req.GetMinTime(),
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -1,33 +1,19 @@
-// Package search answers every read: stored queries, counts, text search, communities by host, who
-// may read what, and what moderators decided.
+// Package search serves all reads: queries, counts, full-text search, threads, host lookups, access checks and moderation lists.
 //
-// It owns the text index (schema search of the database; package index keeps it) and no other data.
-// It reads what ingest wrote, through a role that cannot write there, and keeps nothing between
-// requests, so that any number of replicas are equal and a retry on another one is always right.
+// It has read-only access to ingest's tables and owns the full-text index in the search schema. It keeps no state between requests, so any request can be retried on any replica.
 //
-// What it promises:
-//   - All filters of a query are answered from one Postgres snapshot, which is returned with the
-//     events.
-//     With it the gateway joins history and live delivery without a gap and without repeats.
-//   - Access is decided inside the statements that read the events. What the reader may not see is
-//     left out
-//     without a trace: a hidden channel and one that does not exist give the same bytes.
-//   - Slow queries do not stand in the way of the short questions (hosts, access) that sockets and
-//     live
-//     delivery wait for: those have places and connections of their own.
-//   - Everything is bounded: requests in hand (beyond, Overloaded at once), the wait for a
-//     connection, the
-//     time of a statement, events per filter, bytes per answer, the result of a count.
-//   - Postgres may be away: requests fail with Overloaded quickly, the process stays up and ready.
+// # Guarantees
 //
-// # Bounds of an answer
+//   - All filters in a query run in one Postgres snapshot, which is returned with the events. The
+//     gateway uses it to join history and live delivery without gaps or duplicates.
+//   - Access is checked in the same statement that reads the events. A hidden channel and a
+//     nonexistent one produce identical responses.
+//   - Host lookups and access checks have their own concurrency limits and reserved database
+//     connections, so slow queries cannot block new sockets or live delivery.
+//   - Requests over a concurrency limit fail immediately with Overloaded.
+//   - While Postgres is unavailable, requests fail with Overloaded and the process stays ready.
 //
-// A filter's limit is at most Config.Limit. Besides, all filters of a query share
-// Config.AnswerBytes of raw JSON evenly; a filter whose newest events are larger than its share is
-// answered as if its limit were what fits, and at least by one event. NIP-01 lets a relay return
-// fewer events than asked for; the client pages on with until, as always.
+// # Response limits
 //
-// Requests run on the goroutines of the gRPC server. A request holds a place from beginning to end;
-// Drain waits until all places are free. The Run goroutine compares the schema's version with the
-// program's, and then waits for the two goroutines that keep the text index.
+// A filter returns at most Config.MaxLimit events. The filters in a query also split Config.MaxResponseSize evenly. A filter stops after the event that exhausts its share, so even an oversized event is returned. NIP-01 allows returning fewer events than requested; clients fetch the rest with until.
 package search

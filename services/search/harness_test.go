@@ -24,10 +24,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testNow is the time in tests: after every created_at that nostrtest draws.
+// testNow is later than any created_at that nostrtest generates.
 const testNow = 1_800_000_000
 
-// newService makes a service on the test's database, and the fixture that writes to it.
+// newService returns a service and a fixture that share the test's database.
 func newService(tb testing.TB, cfg Config) (*Service, *fixture.DB) {
 	tb.Helper()
 	s, err := New(cfg, Deps{DB: pgtest.NewAs(tb, Role), Now: func() time.Time { return time.Unix(testNow, 0) }})
@@ -79,7 +79,7 @@ func countFor(community tenant.ID, who *commonv1.Principal, filters ...nostr.Fil
 	return &searchv1.CountRequest{Community: q.GetCommunity(), Principal: q.GetPrincipal(), Filters: q.GetFilters()}
 }
 
-// collect reads a whole answer.
+// collect reads all responses from stream.
 func collect(stream grpc.ServerStreamingClient[searchv1.QueryResponse], err error) ([]*searchv1.QueryResponse, error) {
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func collect(stream grpc.ServerStreamingClient[searchv1.QueryResponse], err erro
 	var list []*searchv1.QueryResponse
 	for {
 		resp, err := stream.Recv()
-		if err == io.EOF { //nolint:errorlint // the documented sentinel of Recv, never wrapped
+		if err == io.EOF { //nolint:errorlint // Recv returns io.EOF unwrapped
 			return list, nil
 		}
 		if err != nil {
@@ -97,7 +97,7 @@ func collect(stream grpc.ServerStreamingClient[searchv1.QueryResponse], err erro
 	}
 }
 
-// read queries and returns the raw events.
+// read runs a query and returns the JSON of its events.
 func read(t *testing.T, c searchv1.SearchServiceClient, req *searchv1.QueryRequest) []string {
 	t.Helper()
 	answer, err := collect(c.Query(t.Context(), req))
@@ -111,7 +111,7 @@ func read(t *testing.T, c searchv1.SearchServiceClient, req *searchv1.QueryReque
 	return list
 }
 
-// raws are the bytes that events are stored as.
+// raws returns the stored JSON of each event.
 func raws(events ...*nostr.Event) []string {
 	list := []string{}
 	for _, e := range events {

@@ -14,7 +14,7 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// The largest pages of the operator's lists.
+// Default and maximum page sizes.
 const (
 	maxCommunities = 100
 	maxMembers     = 1000
@@ -38,7 +38,7 @@ func (s *Service) ListCommunities(
 		after = tenant.ID(n)
 	}
 	size := pageSize(req.GetPageSize(), maxCommunities)
-	list, err := s.store.Communities(ctx, after, size+1) // one more tells whether there is a next page
+	list, err := s.store.Communities(ctx, after, size+1) // the extra row detects a next page
 	if err != nil {
 		return nil, err
 	}
@@ -100,10 +100,10 @@ func (s *Service) ListMembers(
 }
 
 func badToken(token string) error {
-	return fault.New(fault.Invalid, fmt.Sprintf("no page begins at %.80q", token))
+	return fault.New(fault.Invalid, fmt.Sprintf("invalid page token %.80q", token))
 }
 
-// pageSize is what was asked for, as far as it is allowed.
+// pageSize clamps a requested page size to limit, which is also the default.
 func pageSize(asked uint32, most int) int {
 	if asked == 0 || asked > uint32(most) {
 		return most

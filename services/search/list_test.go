@@ -44,7 +44,7 @@ func TestListCommunities(t *testing.T) {
 	require.True(t, second.GetDeleting())
 	require.False(t, all.GetCommunities()[0].GetDeleting())
 	members, err := s.ListMembers(t.Context(), &searchv1.ListMembersRequest{Host: "b1.example"})
-	require.NoError(t, err, "the operator sees it")
+	require.NoError(t, err, "operators must be able to list an archived community's members")
 	require.Len(t, members.GetMembers(), 2)
 
 	var hosts []string
@@ -71,7 +71,7 @@ func TestListMembers(t *testing.T) {
 	alice := nostrtest.PubKey("alice")
 	community := db.Community(t, "closed", nostrtest.PubKey("bob"), nostrtest.PubKey("carol"))
 	db.Promote(t, community, "owner", alice)
-	db.Community(t, "closed", nostrtest.PubKey("dave")) // another
+	db.Community(t, "closed", nostrtest.PubKey("dave")) // must not be listed
 	db.Exec(t, `INSERT INTO ingest.community_hosts VALUES ('team.example', $1, true)`, int64(community))
 	db.Exec(t, `UPDATE ingest.community_members SET added_at = '2026-01-02T03:04:05Z' WHERE pubkey = $1`, alice[:])
 
@@ -108,7 +108,7 @@ func TestListMembers(t *testing.T) {
 	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 }
 
-// registrar notes what is registered.
+// registrar records the names of registered services.
 type registrar []string
 
 func (r *registrar) RegisterService(d *grpc.ServiceDesc, _ any) { *r = append(*r, d.ServiceName) }

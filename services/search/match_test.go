@@ -19,16 +19,16 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
-// world is a community as the test knows it.
+// world is an in-memory reference model of a community.
 type world struct {
 	closed   bool
 	members  []nostr.PubKey
-	admins   []nostr.PubKey // of the members
+	admins   []nostr.PubKey // subset of members
 	banned   []nostr.PubKey
 	vanished map[nostr.PubKey]int64
 	channels map[string]channel
-	events   []*nostr.Event // what is stored
-	spread   int64          // seconds between the moments that events are drawn at
+	events   []*nostr.Event
+	spread   int64 // scale factor for generated timestamps
 }
 
 type channel struct {
@@ -40,33 +40,33 @@ var (
 	people = []nostr.PubKey{
 		nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol"), nostrtest.PubKey("dave"),
 	}
-	// hard are tag values whose keys are digests, or look like one.
+	// hard holds tag values that postgres.TagKey hashes or that resemble its output.
 	hard = []string{
 		strings.Repeat("a", 200), strings.Repeat("a", 201), strings.Repeat("a", 202), "\x01", "\x01abc",
 		strings.Repeat("\x00", 300),
 	}
 )
 
-// private are the kinds that are not for everybody, as far as they are stored.
+// private lists the stored kinds that have a restricted audience.
 var private = kind.List(func(r kind.Rules) bool {
 	return r.Readers != kind.Public && r.Class != kind.Ephemeral
 })
 
-// drawPartyTag draws a tag that has to do with who may read an event of a private kind.
+// drawPartyTag generates a tag that can affect an event's audience.
 func drawPartyTag(t *rapid.T) nostr.Tag {
-	switch rapid.IntRange(0, 5).Draw(t, "party tag") {
+	switch rapid.IntRange(0, 5).Draw(t, "audience tag") {
 	case 0:
 		return nostr.Tag{"shared", rapid.SampledFrom([]string{"true", "false"}).Draw(t, "shared")}
 	case 1:
 		return nostr.Tag{"shared", "true"}
 	case 2:
-		return rapid.SampledFrom([]nostr.Tag{{"shared"}, {"shared", "true", "1"}, {"p"}, {"p", "nobody"}}).Draw(t, "odd tag")
+		return rapid.SampledFrom([]nostr.Tag{{"shared"}, {"shared", "true", "1"}, {"p"}, {"p", "invalid"}}).Draw(t, "bad tag")
 	default:
 		return nostr.Tag{"p", rapid.SampledFrom(people).Draw(t, "recipient").String()}
 	}
 }
 
-// strangers wrote nothing.
+// strangers holds keys that have no events.
 var strangers = func() []nostr.PubKey {
 	list := make([]nostr.PubKey, 500)
 	for i := range list {
@@ -92,34 +92,30 @@ func drawWorld(t *rapid.T) *world {
 	w.spread = rapid.SampledFrom([]int64{1, 12 * 3600, 10 * 86400}).Draw(t, "spread")
 	for _, e := range nostrtest.Events(0, 30).Draw(t, "events") {
 		e.CreatedAt = w.moment(e.CreatedAt)
-		switch rapid.IntRange(0, 9).Draw(t, "twist") {
+		switch rapid.IntRange(0, 9).Draw(t, "variant") {
 		case 0:
-			e.Tags = append(e.Tags, nostr.Tag{"t", rapid.SampledFrom(hard).Draw(t, "hard")})
+			e.Tags = append(e.Tags, nostr.Tag{"t", rapid.SampledFrom(hard).Draw(t, "edge case value")})
 		case 1:
 			e.Kind = rapid.SampledFrom(private).Draw(t, "private kind")
-			e.Tags = append(e.Tags, rapid.SliceOfN(rapid.Custom(drawPartyTag), 0, 2).Draw(t, "party tags")...)
+			e.Tags = append(e.Tags, rapid.SliceOfN(rapid.Custom(drawPartyTag), 0, 2).Draw(t, "audience tags")...)
 		case 2:
-			e.Tags = append(nostr.Tags{
-				{
-					"expiration", rapid.SampledFrom([]string{"1", strconv.Itoa(testNow), strconv.Itoa(testNow + 1)}).Draw(t,
-						"expires"),
-				},
-			}, e.Tags...)
+			expires := rapid.SampledFrom([]int{1, testNow, testNow + 1}).Draw(t, "expires")
+			e.Tags = append(nostr.Tags{{"expiration", strconv.Itoa(expires)}}, e.Tags...)
 		case 3:
 			e.Kind = nostr.Kind(rapid.IntRange(39000, 39003).Draw(t, "state"))
-			e.Tags = append(nostr.Tags{{"d", rapid.SampledFrom([]string{"lobby", "x"}).Draw(t, "state of")}}, e.Tags...)
+			e.Tags = append(nostr.Tags{{"d", rapid.SampledFrom([]string{"lobby", "x"}).Draw(t, "d tag")}}, e.Tags...)
 		case 4:
 			e.Tags = slices.DeleteFunc(e.Tags, func(t nostr.Tag) bool { return t.Key() == "h" })
 			e.Tags = append(e.Tags, nostr.Tag{"h", rapid.SampledFrom([]string{"lobby", "x", "y", "c0"}).Draw(t, "channel")})
 		case 5:
-			e.Tags = append(e.Tags, nostr.Tag{"k", rapid.SampledFrom([]string{"1", "9"}).Draw(t, "class")})
+			e.Tags = append(e.Tags, nostr.Tag{"k", rapid.SampledFrom([]string{"1", "9"}).Draw(t, "k tag")})
 		}
 		e.ID = e.ComputeID()
 		if slices.ContainsFunc(w.events, func(o *nostr.Event) bool { return o.ID == e.ID }) {
 			continue
 		}
 		if h, ok := fixture.ChannelOf(e); !ok || w.has(h) {
-			w.events = append(w.events, e) // ingest refuses what is for a channel that does not exist
+			w.events = append(w.events, e) // ingest rejects events for unknown channels
 		}
 	}
 	w.events = fixture.Winners(w.events)
@@ -132,7 +128,7 @@ func drawWorld(t *rapid.T) *world {
 	return w
 }
 
-// moment spreads the moments that nostrtest draws.
+// moment scales a generated timestamp's distance from nostrtest.Epoch.
 func (w *world) moment(at int64) int64 { return nostrtest.Epoch + (at-nostrtest.Epoch)*w.spread }
 
 func (w *world) has(h string) bool {
@@ -161,7 +157,7 @@ func (w *world) store(t *rapid.T, db *fixture.DB, at *access.Reader) {
 	db.Insert(t, at.Community, w.events...)
 }
 
-// visible is the access rule in plain words.
+// visible is the reference implementation of the access rules.
 func (w *world) visible(e *nostr.Event, r access.Reader) bool {
 	if at, ok := e.Expiration(); ok && at <= r.Now {
 		return false
@@ -190,13 +186,13 @@ func (w *world) visible(e *nostr.Event, r access.Reader) bool {
 	})
 }
 
-// gone reports whether a key has asked to vanish since an event.
+// gone reports whether k has a vanish request that covers e's timestamp.
 func (w *world) gone(k nostr.PubKey, e *nostr.Event) bool {
 	until, ok := w.vanished[k]
 	return ok && until >= e.CreatedAt
 }
 
-// matches is nostr.Filter.Match, and #h looks at the event's channel.
+// matches is like nostr.Filter.Match but also requires #h to include the event's channel.
 func matches(f *nostr.Filter, e *nostr.Event) bool {
 	if hs, ok := f.Tag('h'); ok {
 		if h, ok := fixture.ChannelOf(e); !ok || !slices.Contains(hs, h) {
@@ -206,7 +202,7 @@ func matches(f *nostr.Filter, e *nostr.Event) bool {
 	return f.Match(e)
 }
 
-// answer is what a filter should give, newest first.
+// answer returns the IDs that f should return, newest first.
 func (w *world) answer(f *nostr.Filter, r access.Reader, limit int) []nostr.ID {
 	list := []*nostr.Event{}
 	for _, e := range w.events {
@@ -234,10 +230,10 @@ func drawFilter(t *rapid.T, w *world) *nostr.Filter {
 			*bound = w.moment(*bound)
 		}
 	}
-	switch rapid.IntRange(0, 9).Draw(t, "filter twist") {
+	switch rapid.IntRange(0, 9).Draw(t, "filter variant") {
 	case 0:
 		f.Tags = addCondition(f.Tags, 't',
-			rapid.SliceOfNDistinct(rapid.SampledFrom(hard), 1, 3, rapid.ID).Draw(t, "hard values"))
+			rapid.SliceOfNDistinct(rapid.SampledFrom(hard), 1, 3, rapid.ID).Draw(t, "edge case values"))
 	case 1:
 		f.Tags = addCondition(f.Tags, 'h',
 			rapid.SliceOfN(rapid.SampledFrom([]string{"lobby", "x", "y", "c0", "nowhere"}), 1, 3).Draw(t, "channels"))
@@ -248,12 +244,12 @@ func drawFilter(t *rapid.T, w *world) *nostr.Filter {
 	case 4:
 		f.Kinds = []nostr.Kind{0, 3, 10002, 30023, 39000}
 		f.Authors = people[:3]
-	case 6: // so many authors that the newest are looked for first
+	case 6: // enough authors to trigger a stepped query
 		f.Authors = append(slices.Clone(people[:3]), strangers...)
 		f.Limit = limit(rapid.IntRange(len(f.Authors)/200, 5).Draw(t, "small limit"))
 		f.Tags = nil
 	case 5:
-		f.Tags = addCondition(f.Tags, 'p', []string{rapid.SampledFrom(people).Draw(t, "of").String()})
+		f.Tags = addCondition(f.Tags, 'p', []string{rapid.SampledFrom(people).Draw(t, "p tag").String()})
 	}
 	return &f
 }
@@ -263,8 +259,7 @@ func addCondition(tags []nostr.TagCondition, name byte, values []string) []nostr
 	return append(tags, nostr.TagCondition{Name: name, Values: values})
 }
 
-// The statements return exactly what Filter.Match and the access rule say, in order, within the
-// limit, and count the same.
+// Queries, counts, pagination and access checks must agree with the model on random communities.
 func TestQueryEqualsMatch(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxLimit = 8
@@ -290,12 +285,11 @@ func TestQueryEqualsMatch(t *testing.T) {
 	})
 }
 
-// checkPages walks through what a filter matches, by the last event of each page or by their
-// number: nothing is left out or comes twice, also where many events are of one second.
+// checkPages pages through f by cursor or by offset and checks for gaps and duplicates.
 func (w *world) checkPages(ctx context.Context, t *rapid.T, s *Service, r access.Reader, f *nostr.Filter) {
 	t.Helper()
 	want := w.answer(f, r, len(w.events))
-	size, byNumber := rapid.IntRange(1, 4).Draw(t, "page size"), rapid.Bool().Draw(t, "pages by number")
+	size, byNumber := rapid.IntRange(1, 4).Draw(t, "page size"), rapid.Bool().Draw(t, "by offset")
 	one := *f
 	one.Limit = &size
 	var page plan.Page
@@ -327,7 +321,7 @@ func (w *world) check(ctx context.Context, t *rapid.T, s *Service, r access.Read
 	for e := range merge(answers) {
 		i := slices.IndexFunc(w.events, func(x *nostr.Event) bool { return x.ID == e.ID })
 		require.GreaterOrEqual(t, i, 0)
-		require.Equal(t, string(w.events[i].AppendJSON(nil)), string(e.Raw), "the bytes as submitted")
+		require.Equal(t, string(w.events[i].AppendJSON(nil)), string(e.Raw), "JSON must be unchanged")
 		got = append(got, e.ID)
 	}
 	in := map[nostr.ID]bool{}
@@ -341,7 +335,7 @@ func (w *world) check(ctx context.Context, t *rapid.T, s *Service, r access.Read
 		}
 	}
 	want := []nostr.ID{}
-	for _, id := range w.answer(&nostr.Filter{}, r, len(w.events)) { // for its order
+	for _, id := range w.answer(&nostr.Filter{}, r, len(w.events)) { // all events, in result order
 		if in[id] {
 			want = append(want, id)
 		}
@@ -364,7 +358,7 @@ func (w *world) check(ctx context.Context, t *rapid.T, s *Service, r access.Read
 	}
 }
 
-// checkAccess compares CheckAccess with what a query of each person would show.
+// checkAccess compares each user's topic access with the model.
 func (w *world) checkAccess(ctx context.Context, t *rapid.T, s *Service, r access.Reader) {
 	t.Helper()
 	for _, h := range []string{"", "lobby", "x", "y", "c0", "nowhere"} {

@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
-// The calls, as metrics name them.
+// Values of the call label.
 const (
 	callQuery      = "query"
 	callCount      = "count"
@@ -25,11 +25,10 @@ const (
 	callList       = "list"
 )
 
-// rowBuckets are boundaries for events per filter.
+// rowBuckets are histogram boundaries for events per filter.
 var rowBuckets = []float64{0, 1, 10, 50, 100, 250, 500, 1000, 10_000}
 
-// metrics are the service's instruments, with every attribute set made beforehand: drivers, calls
-// and reasons are closed sets.
+// metrics holds the service's instruments. Label sets are precomputed to avoid allocations.
 type metrics struct {
 	requests  metric.Float64Histogram
 	statement metric.Float64Histogram
@@ -39,7 +38,7 @@ type metrics struct {
 	outcomes  map[outcome]metric.MeasurementOption
 }
 
-// outcome is a call and how it ended.
+// outcome is the label set of the request histogram.
 type outcome struct {
 	call   string
 	reason fault.Reason
@@ -54,15 +53,15 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		return h
 	}
 	x := &metrics{
-		requests:  seconds("apiary_search_request", "Time of a request, by call and reason of failure."),
-		statement: seconds("apiary_search_query", "Time of one filter of a stored query, by the plan's driver."),
-		count:     seconds("apiary_search_count", "Time of one filter of a count, by the plan's driver."),
+		requests: seconds("apiary_search_request_duration", "Request latency, by call and error reason."),
+		statement: seconds("apiary_search_query_duration", "Execution time of one query filter, by plan driver."),
+		count: seconds("apiary_search_count_duration", "Execution time of one COUNT filter, by plan driver."),
 		drivers:   make(map[plan.Driver]metric.MeasurementOption),
 		outcomes:  make(map[outcome]metric.MeasurementOption),
 	}
 	var err error
 	x.rows, err = m.Int64Histogram("apiary_search_rows",
-		metric.WithDescription("Events that one filter of a stored query returned, by the plan's driver."),
+		metric.WithDescription("Events returned by one query filter, by plan driver."),
 		metric.WithExplicitBucketBoundaries(rowBuckets...))
 	errs = append(errs, err)
 	for _, d := range plan.Drivers() {
@@ -80,13 +79,13 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 
 func (x *metrics) request(ctx context.Context, call string, err error, took time.Duration) {
 	label, ok := x.outcomes[outcome{call, fault.ReasonOf(err)}]
-	if !ok { // a nil option would be the end of the process
+	if !ok { // Record panics on a nil option
 		label = metric.WithAttributeSet(attribute.NewSet())
 	}
 	x.requests.Record(ctx, took.Seconds(), label)
 }
 
-// queried returns the observer of a stored query.
+// queried returns a store.Observer that records query metrics.
 func (x *metrics) queried(ctx context.Context) func(*plan.Plan, time.Duration, int) {
 	return func(p *plan.Plan, took time.Duration, rows int) {
 		x.statement.Record(ctx, took.Seconds(), x.drivers[p.Shape.Driver])
@@ -94,7 +93,7 @@ func (x *metrics) queried(ctx context.Context) func(*plan.Plan, time.Duration, i
 	}
 }
 
-// counted returns the observer of a count.
+// counted returns a store.Observer that records COUNT metrics.
 func (x *metrics) counted(ctx context.Context) func(*plan.Plan, time.Duration, int) {
 	return func(p *plan.Plan, took time.Duration, _ int) {
 		x.count.Record(ctx, took.Seconds(), x.drivers[p.Shape.Driver])

@@ -2,7 +2,6 @@ package search
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -11,7 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// tables are the lists that are tables.
+// tables maps every list except reported events to its store equivalent.
 var tables = map[searchv1.ModerationList]store.List{
 	searchv1.ModerationList_MODERATION_LIST_BANNED_PUBKEYS:  store.BannedPubKeys,
 	searchv1.ModerationList_MODERATION_LIST_ALLOWED_PUBKEYS: store.Members,
@@ -31,7 +30,7 @@ func (s *Service) ListModeration(
 	defer func() { end(err) }()
 	actors, err := parseKeys([][]byte{req.GetActor()}, 1)
 	if err == nil && req.GetCommunity() <= 0 {
-		err = fmt.Errorf("community %d", req.GetCommunity())
+		err = errNoCommunity
 	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
@@ -54,7 +53,7 @@ func (s *Service) moderation(
 		return s.store.Moderation(ctx, community, actor, table)
 	}
 	if list != searchv1.ModerationList_MODERATION_LIST_REPORTED_EVENTS {
-		return nil, fault.New(fault.Invalid, "no such list")
+		return nil, fault.New(fault.Invalid, "unknown moderation list")
 	}
 	return s.store.Reported(ctx, community, actor, s.now().Unix(), s.cfg.MaxResponseSize)
 }

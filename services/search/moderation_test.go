@@ -41,7 +41,7 @@ func TestListModeration(t *testing.T) {
 	long := report("carol", 3, nostr.ID{3}, "", strings.Repeat("é", 400))
 	db.Insert(t, community, report("bob", 1, target, "spam", "older"), report("carol", 2, target, "nudity", ""), long,
 		report("carol", 4, decided, "spam", ""), report("carol", 5, banned, "spam", ""),
-		report("carol", 7, again, "spam", "at first"), report("carol", 9, again, "illegal", "since then"),
+		report("carol", 7, again, "spam", "before review"), report("carol", 9, again, "illegal", "after review"),
 		report("bob", 6, hidden, "spam", "", nostrtest.Channel("secret")))
 	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by) VALUES ($1, $2, $3)`,
 		int64(community), decided[:], alice[:])
@@ -63,14 +63,14 @@ func TestListModeration(t *testing.T) {
 		searchv1.ModerationList_MODERATION_LIST_ALLOWED_KINDS:   {entry("7", ""), entry("9", "")},
 		searchv1.ModerationList_MODERATION_LIST_BLOCKED_IPS:     {entry("10.0.0.0/8", "flood")},
 		searchv1.ModerationList_MODERATION_LIST_REPORTED_EVENTS: {
-			entry(again.String(), "illegal: since then"), entry(nostr.ID{3}.String(), strings.Repeat("é", 256)),
+			entry(again.String(), "illegal: after review"), entry(nostr.ID{3}.String(), strings.Repeat("é", 256)),
 			entry(target.String(), "nudity"),
 		},
 	} {
 		got, err := list(alice, which)
 		require.NoError(t, err)
 		require.Empty(t, cmp.Diff(want, got, protocmp.Transform()), which)
-		for name, actor := range map[string]nostr.PubKey{"member": carol, "owner of another": bob, "stranger": {1}} {
+		for name, actor := range map[string]nostr.PubKey{"member": carol, "owner elsewhere": bob, "non-member": {1}} {
 			_, err := list(actor, which)
 			require.Equal(t, fault.Restricted, fault.ReasonOf(err), name)
 		}
@@ -80,7 +80,7 @@ func TestListModeration(t *testing.T) {
 	require.NoError(t, err)
 	db.Ban(t, community, carol)
 	_, err = list(carol, searchv1.ModerationList_MODERATION_LIST_BANNED_EVENTS)
-	require.Equal(t, fault.Restricted, fault.ReasonOf(err), "banned")
+	require.Equal(t, fault.Restricted, fault.ReasonOf(err), "a banned admin must be rejected")
 
 	_, err = list(alice, searchv1.ModerationList_MODERATION_LIST_UNSPECIFIED)
 	require.Equal(t, fault.Invalid, fault.ReasonOf(err))

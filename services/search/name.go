@@ -13,11 +13,10 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// maxName is the longest name of NIP-05, in bytes.
+// maxName limits the local part of a NIP-05 identifier.
 const maxName = 64
 
-// ResolveName implements searchv1.SearchServiceServer. Where several members claim a name it
-// belongs to who has been a member for longest: whoever comes later takes nobody's name.
+// ResolveName implements searchv1.SearchServiceServer. If several members use the same name, the one who joined first wins, so a new member cannot take over a name.
 func (s *Service) ResolveName(
 	ctx context.Context, req *searchv1.ResolveNameRequest,
 ) (resp *searchv1.ResolveNameResponse, err error) {
@@ -27,7 +26,7 @@ func (s *Service) ResolveName(
 	}
 	defer func() { end(err) }()
 	if req.GetCommunity() <= 0 || !isName(req.GetName()) {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("no name of community %d", req.GetCommunity()))
+		return nil, fault.New(fault.Invalid, "a community and a lowercase NIP-05 name are required")
 	}
 	raws, err := s.store.Profiles(ctx, tenant.ID(req.GetCommunity()), req.GetName()+"@"+req.GetHost(), s.now().Unix())
 	if err != nil {
@@ -45,14 +44,14 @@ func (s *Service) ResolveName(
 	return nil, fault.New(fault.NotFound, "")
 }
 
-// isName reports whether text is a name in lower case.
+// isName reports whether text is a valid lowercase NIP-05 local part.
 func isName(text string) bool {
 	return text != "" && len(text) <= maxName && !strings.ContainsFunc(text, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' && r != '.'
 	})
 }
 
-// claims reports whether a profile says that its author has a name at a host.
+// claims reports whether the profile's nip05 field is name@host.
 func claims(profile *nostr.Event, name, host string) bool {
 	var content struct {
 		NIP05 string `json:"nip05"`

@@ -50,7 +50,7 @@ func TestResolveName(t *testing.T) {
 	profile(here, "erin", `erin@acme.example`)
 	profile(here, "frank", `{"nip05":"_@acme.example:3000"}`)
 	profile(here, "gus", `{"nip05":"gus@acme.example"}`)
-	profile(here, "stranger", `{"nip05":"stranger@acme.example"}`)
+	profile(here, "nonmember", `{"nip05":"nonmember@acme.example"}`)
 	profile(archived, "olga", `{"nip05":"olga@acme.example"}`)
 	ask := func(name string) (*searchv1.ResolveNameResponse, error) {
 		return c.ResolveName(t.Context(),
@@ -61,23 +61,23 @@ func TestResolveName(t *testing.T) {
 	require.NotEmpty(t, olga.GetPubkey())
 	db.Exec(t, `UPDATE ingest.communities SET archived_at = now() WHERE id = $1`, int64(archived))
 	olga, err = ask("olga")
-	missing, missingErr := ask("nobody")
+	missing, missingErr := ask("unknown")
 	require.Equal(t, missing.GetPubkey(), olga.GetPubkey())
 	require.Equal(t, fault.ReasonOf(missingErr), fault.ReasonOf(err))
 	profile(elsewhere, "mallory", `{"nip05":"mallory@acme.example"}`)
 
 	for i, tt := range []struct{ name, host, want string }{
 		{"alice", "acme.example", "alice"},
-		{"bob", "acme.example", "bob"}, // not carol, who came later
+		{"bob", "acme.example", "bob"}, // bob joined before carol
 		{"dave", "acme.example", ""},   // banned
-		{"gus", "acme.example", ""},    // banned with its owner
-		{"erin", "acme.example", ""},   // no claim
+		{"gus", "acme.example", ""}, // owner is banned
+		{"erin", "acme.example", ""}, // profile is not JSON
 		{"_", "acme.example:3000", "frank"},
 		{"_", "acme.example", ""},
 		{"alice", "other.example", ""},
-		{"stranger", "acme.example", ""}, // no member
-		{"mallory", "acme.example", ""},  // of another community
-		{"nobody", "acme.example", ""},
+		{"nonmember", "acme.example", ""},
+		{"mallory", "acme.example", ""}, // member of another community
+		{"unknown", "acme.example", ""},
 	} {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			resp, err := c.ResolveName(t.Context(),
@@ -98,7 +98,7 @@ func TestResolveName(t *testing.T) {
 	}
 }
 
-// However many others claim a name, it is a member's; also of one whose ban is over.
+// A member keeps their name despite many non-member profiles that use it. An expired ban has no effect.
 func TestStrangersTakeNoNames(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -112,7 +112,7 @@ func TestStrangersTakeNoNames(t *testing.T) {
 	for i := range strangers + 1 {
 		author := "bob"
 		if i < strangers {
-			author = "stranger " + strconv.Itoa(i)
+			author = "non-member " + strconv.Itoa(i)
 		}
 		e := nostrtest.Event(t, author, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"bob@acme.example"}`))
 		events = append(events, e)
@@ -127,8 +127,7 @@ func TestStrangersTakeNoNames(t *testing.T) {
 	require.Equal(t, bob[:], resp.GetPubkey())
 }
 
-// Strangers may mention a name as often as they like: to look for whose it is costs so much time
-// and no more.
+// The lookup has its own short timeout because non-members can make it arbitrarily expensive.
 func TestNamesAreLookedForBriefly(t *testing.T) {
 	pc := pgtest.Config(t)
 	pc.Role, pc.StatementTimeout, pc.LockTimeout = Role, 0, 0

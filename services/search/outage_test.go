@@ -25,7 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-// proxied makes a service whose database connections go through a proxy.
+// proxied returns a service that connects to Postgres through a fault-injecting proxy.
 func proxied(t *testing.T, cfg Config) (*Service, *faultproxy.Proxy) {
 	t.Helper()
 	direct, err := pgx.ParseConfig(pgtest.URL(t))
@@ -49,7 +49,7 @@ func proxied(t *testing.T, cfg Config) (*Service, *faultproxy.Proxy) {
 	return s, proxy
 }
 
-// everyCall makes each call once and returns their errors.
+// everyCall makes one query, count, host lookup and access check, and returns the errors by call.
 func everyCall(t *testing.T, c searchv1.SearchServiceClient) map[string]error {
 	t.Helper()
 	errs := map[string]error{}
@@ -75,7 +75,7 @@ func TestOutageOfPostgres(t *testing.T) {
 		}
 	}
 
-	proxy.Cut() // before the first connection, too
+	proxy.Cut() // before the pool has connected
 	requireReasons(fault.Overloaded)
 	proxy.Heal()
 	requireReasons(fault.Accepted)
@@ -83,11 +83,11 @@ func TestOutageOfPostgres(t *testing.T) {
 	proxy.Cut()
 	begun := time.Now()
 	requireReasons(fault.Overloaded)
-	require.Less(t, time.Since(begun), 4*(cfg.AcquireTimeout+time.Second), "refused quickly")
+	require.Less(t, time.Since(begun), 4*(cfg.AcquireTimeout+time.Second), "requests must fail fast")
 	proxy.Heal()
 	requireReasons(fault.Accepted)
 
-	// Connections that broke while they were idle cost no request, however many there are.
+	// Requests succeed even if every idle connection in the pool is broken.
 	for range 3 {
 		var conns []*pgxpool.Conn
 		for range s.db.Config().MaxConns {
@@ -141,18 +141,17 @@ func TestSlowStatement(t *testing.T) {
 	require.NoError(t, lock.Rollback(t.Context()))
 
 	require.Empty(t, read(t, c, queryFor(community, principal(), nostr.Filter{})))
-	require.Equal(t, int64(1), pool.Stat().NewConnsCount(), "a timeout leaves the connection usable")
+	require.Equal(t, int64(1), pool.Stat().NewConnsCount(), "a timeout must not close the connection")
 }
 
-// Ingest makes partitions while queries are read: of a query and a change of the schema that wait
-// for each other Postgres ends one, and that the client need not know.
+// A query can deadlock with ingest creating a partition. The client must not see the error.
 func TestADeadlockIsTriedAgain(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	community, admin := db.Community(t, "open"), pgtest.New(t)
 	change, err := admin.Begin(t.Context())
 	require.NoError(t, err)
-	defer change.Rollback(t.Context()) // done already unless the test failed
+	defer change.Rollback(t.Context())
 	_, err = change.Exec(t.Context(),
 		`SET LOCAL deadlock_timeout = '1min'; LOCK TABLE ingest.events IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
@@ -161,13 +160,13 @@ func TestADeadlockIsTriedAgain(t *testing.T) {
 		_, err := collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
 		answered <- err
 	}()
-	require.Eventually(t, func() bool { // Postgres tells nobody when somebody waits
+	require.Eventually(t, func() bool { // wait for the query to block on the lock
 		var waits bool
 		err := admin.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database
 			WHERE d.datname = current_database() AND NOT l.granted)`).Scan(&waits)
 		return err == nil && waits
 	}, 20*time.Second, 5*time.Millisecond)
-	_, err = change.Exec(t.Context(), `LOCK TABLE ingest.communities IN ACCESS EXCLUSIVE MODE`) // once the query has lost
+	_, err = change.Exec(t.Context(), `LOCK TABLE ingest.communities IN ACCESS EXCLUSIVE MODE`) // aborts the query
 	require.NoError(t, err)
 	require.NoError(t, change.Rollback(t.Context()))
 	require.NoError(t, <-answered)
@@ -199,14 +198,14 @@ func TestRequestsBeyondThePlacesAreRefused(t *testing.T) {
 	}
 }
 
-// Queries that wait for Postgres leave connections for the questions that live delivery waits for.
+// Blocked queries must leave connections free for access checks and host lookups.
 func TestSlowQueriesLeaveRoom(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.AcquireTimeout = 100 * time.Millisecond
 	s, db := newService(t, cfg)
 	db.Host(t, db.Community(t, "open"), "relay.example")
 	c := serve(t, s)
-	var open []*pgxpool.Conn // to find a connection is not to wait until it is made
+	var open []*pgxpool.Conn // warm the pool so that connecting does not cause timeouts
 	for range s.db.Config().MaxConns {
 		conn, err := s.db.Acquire(t.Context())
 		require.NoError(t, err)
@@ -217,7 +216,7 @@ func TestSlowQueriesLeaveRoom(t *testing.T) {
 	}
 	lock, err := pgtest.New(t).Begin(t.Context())
 	require.NoError(t, err)
-	defer lock.Rollback(t.Context()) // mostly done already; the queries do not wait for ever if not
+	defer lock.Rollback(t.Context()) // unblocks the queries if the test fails
 	_, err = lock.Exec(t.Context(), `LOCK TABLE ingest.events IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
 
@@ -229,7 +228,7 @@ func TestSlowQueriesLeaveRoom(t *testing.T) {
 			answered <- err
 		}()
 	}
-	for range 2 { // that many find no connection
+	for range 2 { // one per reserved connection
 		require.Equal(t, fault.Overloaded, fault.ReasonOf(<-answered))
 	}
 	errs := everyCall(t, c)
@@ -249,7 +248,7 @@ func TestDrainWaitsForRequests(t *testing.T) {
 	require.NoError(t, err)
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(t.Context()) }()
-	require.Eventually(t, func() bool { // until Drain waits: from then on nobody is admitted
+	require.Eventually(t, func() bool { // new requests fail once Drain is waiting
 		other, err := s.admit(t.Context(), callQuery)
 		if err == nil {
 			other(nil)
@@ -258,14 +257,13 @@ func TestDrainWaitsForRequests(t *testing.T) {
 	}, 10*time.Second, time.Millisecond)
 	select {
 	case <-drained:
-		require.Fail(t, "drained with a request in hand")
+		require.Fail(t, "Drain returned with a request in flight")
 	default:
 	}
 	end(nil)
 	require.NoError(t, <-drained)
 }
 
-// The service's role can neither write what it reads nor read what it need not.
 func TestRoleCannotWrite(t *testing.T) {
 	db := fixture.New(t.Context(), pgtest.New(t))
 	community := db.Community(t, "open")

@@ -35,9 +35,9 @@ func TestQueryStreamsBoundedResponses(t *testing.T) {
 	require.Less(t, len(answer), len(events)/4)
 	seen := 0
 	for i, resp := range answer {
-		require.Equal(t, i == 0, resp.GetSnapshot() != nil, "the snapshot comes first, and once")
+		require.Equal(t, i == 0, resp.GetSnapshot() != nil, "only the first response has the snapshot")
 		if len(resp.GetEvents()) > 1 {
-			require.LessOrEqual(t, proto.Size(resp), 32<<10, "what grpc-go has a buffer for")
+			require.LessOrEqual(t, proto.Size(resp), 32<<10, "response must fit grpc-go's pooled buffer")
 		}
 		seen += len(resp.GetEvents())
 	}
@@ -56,17 +56,17 @@ func TestQueryBytesOfAnAnswer(t *testing.T) {
 
 	alice := nostr.Filter{Authors: []nostr.PubKey{nostrtest.PubKey("alice")}}
 	require.Equal(t, raws(large[:4]...), read(t, c, queryFor(community, principal(), alice)),
-		"what begins within the bytes")
+		"results must end with the event that crosses the size limit")
 	for n, want := range map[int]bool{3: false, 4: true, 5: true} {
 		alice.Limit = &n
 		answer, err := collect(c.Query(t.Context(), queryFor(community, principal(), alice)))
 		require.NoError(t, err)
-		require.Equal(t, want, answer[0].GetTruncated(), "a limit of %d", n)
+		require.Equal(t, want, answer[0].GetTruncated(), "limit %d", n)
 	}
 	alice.Limit = nil
 	require.Equal(t, raws(large[:2]...),
 		read(t, c, queryFor(community, principal(), alice, nostr.Filter{Kinds: []nostr.Kind{30}})),
-		"filters share them")
+		"filters must share the size limit")
 
 	cfg.MaxResponseSize = 1
 	s, err := New(cfg, Deps{DB: s.db})
@@ -105,7 +105,7 @@ func TestQueryLimits(t *testing.T) {
 			require.Equal(t, raws(events[:tt.want]...), got)
 		})
 	}
-	t.Run("each filter has its own", func(t *testing.T) {
+	t.Run("per filter", func(t *testing.T) {
 		got := read(t, c, queryFor(community, principal(),
 			nostr.Filter{Limit: limit(3)}, nostr.Filter{IDs: []nostr.ID{events[7].ID, events[0].ID}},
 			nostr.Filter{Limit: limit(0)}))
@@ -113,7 +113,7 @@ func TestQueryLimits(t *testing.T) {
 	})
 }
 
-// An event with several of the values of a tag condition is one event, also where the limit counts.
+// An event that matches several values of a tag condition counts once toward the limit.
 func TestQueryCountsAnEventOfSeveralValuesOnce(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -130,8 +130,7 @@ func TestQueryCountsAnEventOfSeveralValuesOnce(t *testing.T) {
 	require.Empty(t, n.GetHll(), "NIP-45 has no offset for several values")
 }
 
-// The registers of two relays merge into those of all events, and hold nothing that the reader may
-// not see.
+// Merging two sketches gives the sketch of all events. Hidden events do not contribute.
 func TestCountSketchesMerge(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -165,7 +164,7 @@ func TestCountSketchesMerge(t *testing.T) {
 	require.Equal(t, merged, sketch(both, 4))
 }
 
-// What is hidden and what does not exist give the same bytes, for queries and counts.
+// Hidden and nonexistent data must produce identical responses.
 func TestHiddenIsMissing(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -192,24 +191,24 @@ func TestHiddenIsMissing(t *testing.T) {
 	for name, req := range map[string]*searchv1.QueryRequest{
 		"hidden channel":         queryFor(community, principal(bob), in("secret")),
 		"missing channel":        queryFor(community, principal(bob), in("nowhere")),
-		"impossible channel":     queryFor(community, principal(bob), in("no\x00where")),
+		"invalid channel ID":     queryFor(community, principal(bob), in("no\x00where")),
 		"empty channel":          queryFor(community, principal(bob), in("empty")),
 		"hidden event by id":     queryFor(community, principal(bob), nostr.Filter{IDs: []nostr.ID{message.ID, wrap.ID}}),
 		"missing event by id":    queryFor(community, principal(bob), nostr.Filter{IDs: []nostr.ID{{1}, {2}}}),
-		"wrap for another":       queryFor(community, principal(bob), nostr.Filter{Kinds: []nostr.Kind{nostr.KindGiftWrap}}),
-		"nobody":                 queryFor(community, principal(), in("secret")),
+		"other user's wrap":       queryFor(community, principal(bob), nostr.Filter{Kinds: []nostr.Kind{nostr.KindGiftWrap}}),
+		"anonymous":                 queryFor(community, principal(), in("secret")),
 		"closed community":       queryFor(closed, principal(bob), nostr.Filter{}),
 		"missing community":      queryFor(closed+1000, principal(bob), nostr.Filter{}),
-		"event of another":       queryFor(closed, principal(alice), nostr.Filter{IDs: []nostr.ID{message.ID}}),
-		"nobody, closed":         queryFor(closed, principal(), nostr.Filter{}),
+		"foreign event":       queryFor(closed, principal(alice), nostr.Filter{IDs: []nostr.ID{message.ID}}),
+		"anonymous, closed":         queryFor(closed, principal(), nostr.Filter{}),
 		"since after until":      queryFor(community, principal(alice), nostr.Filter{Since: at(2), Until: at(1)}),
-		"channel of another one": queryFor(closed, principal(alice), in("secret")),
+		"foreign channel": queryFor(closed, principal(alice), in("secret")),
 	} {
 		t.Run(name, func(t *testing.T) {
 			answer, err := collect(c.Query(t.Context(), req))
 			require.NoError(t, err)
 			require.Len(t, answer, 1)
-			answer[0].Snapshot = nil // which differs from moment to moment
+			answer[0].Snapshot = nil // varies between queries
 			require.Empty(t, cmp.Diff(&searchv1.QueryResponse{}, answer[0], protocmp.Transform()))
 			n, err := c.Count(t.Context(), &searchv1.CountRequest{
 				Community: req.GetCommunity(), Principal: req.GetPrincipal(), Filters: req.GetFilters(),
@@ -283,16 +282,16 @@ func TestPagesAreChecked(t *testing.T) {
 	c := serve(t, s)
 	ok, until, id := &commonv1.Filter{}, &commonv1.Filter{Until: new(int64(testNow))}, make([]byte, 32)
 	for name, req := range map[string]*searchv1.QueryRequest{
-		"more pages than filters": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{}, {}}},
-		"fewer":                   {Filters: []*commonv1.Filter{ok, ok}, Paging: []*searchv1.Paging{{}}},
-		"a short id":              {Filters: []*commonv1.Filter{until}, Paging: []*searchv1.Paging{{AfterId: id[1:]}}},
-		"no until":                {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{AfterId: id}}},
-		"in a search": {
+		"extra paging entry": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{}, {}}},
+		"missing paging entry":                   {Filters: []*commonv1.Filter{ok, ok}, Paging: []*searchv1.Paging{{}}},
+		"short cursor ID":              {Filters: []*commonv1.Filter{until}, Paging: []*searchv1.Paging{{AfterId: id[1:]}}},
+		"cursor without until":                {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{AfterId: id}}},
+		"cursor with search": {
 			Filters: []*commonv1.Filter{{Search: "bees", Until: until.Until}}, Paging: []*searchv1.Paging{{AfterId: id}},
 		},
-		"top level of no channel": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{TopLevel: true}}},
-		"too far":                 {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{Offset: maxPaged + 1}}},
-		"too far with the limit": {
+		"top level without #h": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{TopLevel: true}}},
+		"offset too large":                 {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{Offset: maxPaged + 1}}},
+		"offset plus limit too large": {
 			Filters: []*commonv1.Filter{{Limit: new(uint32(2))}}, Paging: []*searchv1.Paging{{Offset: maxPaged - 1}},
 		},
 	} {
@@ -304,7 +303,7 @@ func TestPagesAreChecked(t *testing.T) {
 	}
 }
 
-// The top level of a channel is what is no reply, and the replies to it that were broadcast.
+// A top-level query returns non-replies and direct replies that were broadcast.
 func TestTopLevelOfAChannel(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -336,8 +335,7 @@ func TestTopLevelOfAChannel(t *testing.T) {
 		req.Paging = []*searchv1.Paging{paging}
 		return read(t, c, req)
 	}
-	// Of one reply it is noted with the event that it is shown in its thread alone; those from before
-	// are looked up.
+	// Flag only one reply, so the others exercise the lookup in the replies table.
 	db.Exec(t, `UPDATE ingest.events SET in_thread = true WHERE id = $1`, reply.ID[:])
 	for _, change := range []func(*nostr.Filter){
 		func(*nostr.Filter) {},

@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// statuses are the words of the database.
+// statuses maps report statuses to their database values.
 var statuses = map[searchv1.ReportStatus]string{
 	searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED: "",
 	searchv1.ReportStatus_REPORT_STATUS_OPEN:        "open",
@@ -23,14 +23,14 @@ var statuses = map[searchv1.ReportStatus]string{
 	searchv1.ReportStatus_REPORT_STATUS_ESCALATED:   "escalated",
 }
 
-// queueRequest is what the requests have in common.
+// queueRequest is implemented by all ModerationService requests.
 type queueRequest interface {
 	GetCommunity() int64
 	GetActor() []byte
 	GetLimit() uint32
 }
 
-// queue reads a list for a moderator.
+// queue acquires a request slot, validates req and calls read.
 func queue[T any](
 	ctx context.Context, s *Service, req queueRequest,
 	read func(context.Context, tenant.ID, nostr.PubKey, int) ([]T, error),
@@ -44,7 +44,7 @@ func queue[T any](
 	switch {
 	case err != nil:
 	case req.GetCommunity() <= 0:
-		err = fmt.Errorf("community %d", req.GetCommunity())
+		err = errNoCommunity
 	case req.GetLimit() == 0 || req.GetLimit() > tenant.MaxModerationList:
 		err = fmt.Errorf("limit must be 1 to %d", tenant.MaxModerationList)
 	}
@@ -60,7 +60,7 @@ func (s *Service) ListReports(
 ) (*searchv1.ListReportsResponse, error) {
 	status, known := statuses[req.GetStatus()]
 	if !known {
-		return nil, fault.New(fault.Invalid, "no such status")
+		return nil, fault.New(fault.Invalid, "unknown report status")
 	}
 	list, err := queue(ctx, s, req,
 		func(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]store.Report, error) {
@@ -86,7 +86,7 @@ func (s *Service) ListReports(
 	return resp, nil
 }
 
-// maxQueueBytes is how many bytes of reports one answer has; older ones are left out.
+// maxQueueBytes limits the total size of the reports in a response. Older reports are omitted.
 const maxQueueBytes = 2 << 20
 
 // ListActions implements searchv1.ModerationServiceServer.
@@ -125,7 +125,7 @@ func (s *Service) ListRestrictions(
 	return resp, nil
 }
 
-// timestamp is nil for what has no time.
+// timestamp converts an optional time.
 func timestamp(t *time.Time) *timestamppb.Timestamp {
 	if t == nil {
 		return nil

@@ -12,7 +12,6 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// TestListsOfModerators are of one community, for those who moderate it.
 func TestListsOfModerators(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	serve(t, s)
@@ -34,7 +33,7 @@ INSERT INTO ingest.moderation_actions (community_id, action, actor, pubkey, reas
 			nostrtest.CreatedAt(nostrtest.Epoch+at))
 	}
 	open, byTarget, escalated := report(nostr.ID{1}, 1), report(nostr.ID{2}, 2), report(nostr.ID{3}, 4)
-	since := report(nostr.ID{2}, 3) // its author has edited what was decided on
+	since := report(nostr.ID{2}, 3) // made after the decision on its target
 	db.Insert(t, community, open, byTarget, since, escalated)
 	target := nostr.ID{2}
 	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at) VALUES ($1, $2, $3, to_timestamp($4))`,
@@ -58,7 +57,7 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 		searchv1.ReportStatus_REPORT_STATUS_RESOLVED, searchv1.ReportStatus_REPORT_STATUS_OPEN,
 	}, statuses(500, searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED))
 	require.Len(t, statuses(2, searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED), 2)
-	require.Len(t, statuses(3, searchv1.ReportStatus_REPORT_STATUS_OPEN), 2, "passing over what is decided")
+	require.Len(t, statuses(3, searchv1.ReportStatus_REPORT_STATUS_OPEN), 2, "the status filter must apply before the limit")
 	require.Empty(t, statuses(2, searchv1.ReportStatus_REPORT_STATUS_DISMISSED))
 
 	actions, err := s.ListActions(t.Context(),
@@ -70,7 +69,7 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	restricted, err := s.ListRestrictions(t.Context(),
 		&searchv1.ListRestrictionsRequest{Community: int64(community), Actor: alice[:], Limit: 10})
 	require.NoError(t, err)
-	require.Len(t, restricted.GetRestrictions(), 2, "what has ended is none")
+	require.Len(t, restricted.GetRestrictions(), 2, "expired restrictions must be omitted")
 	require.Equal(t, bob[:], restricted.GetRestrictions()[0].GetPubkey())
 	require.False(t, restricted.GetRestrictions()[0].GetBanned())
 	require.Equal(t, carol[:], restricted.GetRestrictions()[1].GetPubkey())
@@ -100,8 +99,7 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 }
 
-// TestNobodyCrowdsOutReports has a member and its agent report without end, in number or in size:
-// what others have reported stays in both lists, and a ban takes the flood out of them.
+// A flood of reports from one member and their agent must not displace other reports. Banning the member hides the flood.
 func TestNobodyCrowdsOutReports(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxResponseSize = 4 << 20
@@ -142,7 +140,7 @@ func TestNobodyCrowdsOutReports(t *testing.T) {
 		return a.GetReports(), b.GetEntries()
 	}
 	_, events := lists()
-	require.Len(t, events, share+1, "so many of mallory and its agent together")
+	require.Len(t, events, share+1, "a member and their agent must share one quota")
 	require.Equal(t, serious.String(), events[share].GetValue())
 
 	db.Ban(t, community, mallory)
@@ -151,7 +149,7 @@ func TestNobodyCrowdsOutReports(t *testing.T) {
 	require.Len(t, events, 1)
 	require.Equal(t, serious.String(), events[0].GetValue())
 
-	// What moderators have decided on stays to be seen, also while its author is banned.
+	// A resolved report stays visible while its author is banned.
 	dismissed := all[len(all)-1]
 	db.Exec(t, `
 INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES ($1, $2, 'dismissed', 'dismiss', $3)`,
@@ -159,7 +157,7 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at) VALUES ($1, $2, $3, to_timestamp($4))`,
 		int64(community), target(t, dismissed), alice[:], dismissed.CreatedAt)
 	again, events := lists()
-	require.Len(t, again, len(reports), "it is not open")
+	require.Len(t, again, len(reports), "a dismissed report must not be listed as open")
 	require.Len(t, events, 1)
 	resp, err := s.ListReports(t.Context(),
 		&searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: 500})
@@ -169,7 +167,7 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	require.Equal(t, raws(dismissed)[0], string(resp.GetReports()[0].GetEvent()))
 }
 
-// target is the event that a report names.
+// target returns the ID of the reported event.
 func target(t *testing.T, report *nostr.Event) []byte {
 	t.Helper()
 	text, _ := report.Tags.First("e")

@@ -43,9 +43,7 @@ func (s *Service) Query(
 	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Truncated: cut}, join(found, merge(answers)))
 }
 
-// query answers each filter that can match something from one snapshot: those with a search in
-// found, best first, the others in answers, newest first. pages is empty or says for each filter
-// which page is wanted.
+// query runs filters in one snapshot and returns a result list for each filter that can match. Full-text results are in ranked, by relevance. The others are in results, newest first. pages must be empty or parallel to filters.
 func (s *Service) query(
 	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page,
 ) (snap store.Snapshot, found, answers [][]store.Event, err error) {
@@ -74,11 +72,10 @@ func (s *Service) query(
 	return snap, answers[:len(searches)], answers[len(searches):], nil
 }
 
-// share is how many bytes of raw JSON each of so many filters may have.
+// share splits the response size limit evenly among the given number of filters.
 func (s *Service) share(filters int) int64 { return s.cfg.MaxResponseSize / int64(max(filters, 1)) }
 
-// fills returns whether the answer to one of so many filters has used up its share, so that others
-// may have been left out.
+// fills returns a predicate that reports whether a filter's results exhausted its byte budget.
 func (s *Service) fills(filters int) func(answer []store.Event) bool {
 	share := s.share(filters)
 	return func(answer []store.Event) bool {
@@ -90,7 +87,7 @@ func (s *Service) fills(filters int) func(answer []store.Event) bool {
 	}
 }
 
-// join yields what searches found, in their order, and then the rest, each event once.
+// join yields the ranked results followed by rest, without duplicates.
 func join(found [][]store.Event, rest iter.Seq[*store.Event]) iter.Seq[*store.Event] {
 	if len(found) == 0 {
 		return rest
@@ -116,7 +113,7 @@ func join(found [][]store.Event, rest iter.Seq[*store.Event]) iter.Seq[*store.Ev
 	}
 }
 
-// limit returns how many events a filter may have.
+// limit returns f's limit, capped at the configured maximum.
 func (s *Service) limit(f *nostr.Filter) int {
 	if f.Limit == nil {
 		return s.cfg.MaxLimit
@@ -124,7 +121,7 @@ func (s *Service) limit(f *nostr.Filter) int {
 	return min(*f.Limit, s.cfg.MaxLimit)
 }
 
-// merge yields the events of answers, each of them newest first, newest first and each event once.
+// merge merges sorted result lists into one newest-first sequence without duplicates.
 func merge(answers [][]store.Event) iter.Seq[*store.Event] {
 	return func(yield func(*store.Event) bool) {
 		rest := make([][]store.Event, 0, len(answers))
@@ -145,7 +142,7 @@ func merge(answers [][]store.Event) iter.Seq[*store.Event] {
 			if rest[first] = rest[first][1:]; len(rest[first]) == 0 {
 				rest = append(rest[:first], rest[first+1:]...)
 			}
-			// Equal events are neighbours: an id has one place in the order.
+			// The order is total, so duplicates are adjacent.
 			if last != nil && last.ID == e.ID {
 				continue
 			}
@@ -156,7 +153,7 @@ func merge(answers [][]store.Event) iter.Seq[*store.Event] {
 	}
 }
 
-// send sends the events in responses of bounded size; at least the first one, which is begun.
+// send streams events in chunks of about rpc.BatchBytes. resp is the first chunk and is sent even if there are no events.
 func send(
 	stream grpc.ServerStreamingServer[searchv1.QueryResponse], resp *searchv1.QueryResponse, events iter.Seq[*store.Event],
 ) error {
@@ -164,7 +161,7 @@ func send(
 	for e := range events {
 		if size > 0 && size+len(e.Raw) > rpc.BatchBytes {
 			if err := stream.Send(resp); err != nil {
-				return fault.Wrap(fault.Canceled, "", err) // the stream is broken, there is nobody to tell
+				return fault.Wrap(fault.Canceled, "", err)
 			}
 			resp, size = &searchv1.QueryResponse{}, 0
 		}
@@ -198,8 +195,7 @@ func (s *Service) Count(ctx context.Context, req *searchv1.CountRequest) (resp *
 	return &searchv1.CountResponse{Count: uint64(n)}, nil
 }
 
-// estimate counts what one filter matches, and says besides what NIP-45 lets clients merge over
-// relays.
+// estimate counts the events that match f and includes a NIP-45 HyperLogLog sketch.
 func (s *Service) estimate(
 	ctx context.Context, r access.Reader, f *nostr.Filter, offset int,
 ) (*searchv1.CountResponse, error) {
@@ -218,7 +214,7 @@ func (s *Service) estimate(
 	return &searchv1.CountResponse{Count: uint64(n), Hll: registers[:]}, nil
 }
 
-// errTooMany refuses a count instead of answering with the limit: a client takes a count for exact.
+// errTooMany rejects a count above the limit. Clients would mistake a capped count for an exact one.
 var errTooMany = fault.New(fault.Restricted, "count filter requires narrower constraints")
 
 // count counts the distinct events that filters match.

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -13,37 +14,38 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
-// Bounds of a request. Gateways keep to tighter ones; these keep a faulty caller from harming the
-// rest.
+// Request limits. These are a backstop: gateways enforce the limits advertised to clients.
 const (
 	maxFilters    = 10
 	maxPrincipal  = 16
-	maxValues     = 10_000 // ids, authors, kinds and tag values of all filters together
+	maxValues     = 10_000 // total IDs, authors, kinds and tag values
 	maxAccessKeys = 4096
-	maxPaged      = 5000 // events passed over and returned, of one filter
+	maxPaged      = 5000 // offset plus limit, per filter
 )
 
-// filtersRequest is a request with filters.
+var errNoCommunity = errors.New("community is required")
+
+// filtersRequest is implemented by QueryRequest and CountRequest.
 type filtersRequest interface {
 	GetCommunity() int64
 	GetPrincipal() *commonv1.Principal
 	GetFilters() []*commonv1.Filter
 }
 
-// readRequest checks a request. An error is Invalid and says what is wrong.
+// readRequest validates and converts req. Errors have reason Invalid.
 func (s *Service) readRequest(req filtersRequest) (access.Reader, []*nostr.Filter, error) {
 	bad := func(err error) (access.Reader, []*nostr.Filter, error) {
 		return access.Reader{}, nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
 	if req.GetCommunity() <= 0 {
-		return bad(fmt.Errorf("community %d", req.GetCommunity()))
+		return bad(errNoCommunity)
 	}
 	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipal)
 	if err != nil {
 		return bad(fmt.Errorf("principal: %w", err))
 	}
 	if n := len(req.GetFilters()); n == 0 || n > maxFilters {
-		return bad(fmt.Errorf("%d filters, want 1 to %d", n, maxFilters))
+		return bad(fmt.Errorf("request has %d filters, want 1 to %d", n, maxFilters))
 	}
 	filters := make([]*nostr.Filter, len(req.GetFilters()))
 	values := 0
@@ -54,7 +56,7 @@ func (s *Service) readRequest(req filtersRequest) (access.Reader, []*nostr.Filte
 		values += countValues(filters[i])
 	}
 	if values > maxValues {
-		return bad(fmt.Errorf("%d values in filters, at most %d", values, maxValues))
+		return bad(fmt.Errorf("filters have %d values, maximum is %d", values, maxValues))
 	}
 	return access.Reader{
 		Community: tenant.ID(req.GetCommunity()), Keys: keys, Now: s.now().Unix(),
@@ -69,43 +71,42 @@ func countValues(f *nostr.Filter) int {
 	return n
 }
 
-// parseKeys reads public keys of 32 bytes, at most limit.
+// parseKeys converts a list of at most limit 32-byte public keys.
 func parseKeys(list [][]byte, limit int) ([]nostr.PubKey, error) {
 	if len(list) > limit {
-		return nil, fmt.Errorf("%d keys, at most %d", len(list), limit)
+		return nil, fmt.Errorf("got %d public keys, maximum is %d", len(list), limit)
 	}
 	keys := make([]nostr.PubKey, len(list))
 	for i, b := range list {
 		if len(b) != len(keys[i]) {
-			return nil, fmt.Errorf("key of %d bytes", len(b))
+			return nil, fmt.Errorf("public key has %d bytes, want 32", len(b))
 		}
 		keys[i] = nostr.PubKey(b)
 	}
 	return keys, nil
 }
 
-// readPaging checks which pages a request wants. An error is Invalid and says what is wrong.
+// readPaging validates and converts the paging options for filters. Errors have reason Invalid.
 func readPaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page, error) {
 	if len(list) == 0 {
 		return nil, nil
 	}
 	if len(list) != len(filters) {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("%d pages of %d filters", len(list), len(filters)))
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("got %d paging entries for %d filters", len(list), len(filters)))
 	}
 	pages := make([]plan.Page, len(list))
 	for i, m := range list {
 		f := filters[i]
 		switch after := m.GetAfterId(); {
 		case len(after) != 0 && len(after) != len(nostr.ID{}):
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: after an id of %d bytes", i, len(after)))
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: cursor ID has %d bytes, want 32", i, len(after)))
 		case len(after) != 0 && (f.Until == nil || f.Search != ""):
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: after an id without until, or with a search", i))
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: a cursor ID requires until and no search", i))
 		case m.GetOffset() > maxPaged || (f.Limit != nil && int(m.GetOffset())+*f.Limit > maxPaged):
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: more than %d events", i, maxPaged))
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: offset plus limit exceeds %d", i, maxPaged))
 		}
 		if channels, _ := f.Tag('h'); m.GetTopLevel() && (len(channels) != 1 || f.Search != "") {
-			return nil, fault.New(fault.Invalid,
-				fmt.Sprintf("filter %d: top level of %d channels, or with a search", i, len(channels)))
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: top_level requires one channel and no search", i))
 		}
 		pages[i] = plan.Page{After: m.GetAfterId(), Offset: int(m.GetOffset()), Top: m.GetTopLevel(), Prefix: m.GetPrefix()}
 	}

@@ -23,26 +23,24 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// Role is the database role that the pool of Deps takes.
+// Role is the Postgres role that the service runs as.
 const Role = "apiary_search"
 
-// Deps are what search is given.
+// Deps holds the service's dependencies.
 type Deps struct {
-	// DB is a pool that has taken Role. The service does not close it.
+	// DB is a pool whose connections use Role. The service does not close it.
 	DB *pgxpool.Pool
-	// Bus is where the text index learns of new events. A service without it answers searches from
-	// what others index. The service does not close it.
+	// Bus feeds the full-text indexer. If it is nil, this replica serves searches but does not index. The service does not close it.
 	Bus *bus.Bus
 	// Log may be nil.
 	Log *slog.Logger
 	// Meter may be nil.
 	Meter metric.Meter
-	// Now is the clock that decides what has expired; nil is time.Now.
+	// Now is the clock for event expiration. It defaults to time.Now.
 	Now func() time.Time
 }
 
-// Service is the search service. Register it with a gRPC server, and run it for as long as that
-// server.
+// Service implements the search gRPC services. Call Register and then Run.
 type Service struct {
 	searchv1.UnimplementedSearchServiceServer
 	searchv1.UnimplementedDirectoryServiceServer
@@ -55,20 +53,19 @@ type Service struct {
 	now       func() time.Time
 	store     *store.Store
 	directory *directory.Directory
-	// places are for queries and counts, questions for access, which live delivery waits for, hosts
-	// for communities of hosts, which anybody can make up.
+	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups can starve the access checks that live delivery depends on.
 	places, questions, hosts *semaphore.Weighted
 	metrics                  *metrics
 	index                    *index.Index // nil without a bus
 }
 
-// New makes the service. It opens nothing: the pool connects when the first request comes.
+// New validates cfg and creates a Service. It performs no I/O.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure search: %w", err)
 	}
 	if deps.DB == nil {
-		return nil, errors.New("search needs a database pool")
+		return nil, errors.New("create search service: DB is required")
 	}
 	if deps.Log == nil {
 		deps.Log = slog.New(slog.DiscardHandler)
@@ -81,13 +78,13 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	m, err := newMetrics(deps.Meter)
 	if err != nil {
-		return nil, fmt.Errorf("make metrics: %w", err)
+		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	st := store.New(deps.DB, cfg.AcquireTimeout, cfg.QueryTimeout)
 	var ix *index.Index
 	if deps.Bus != nil {
 		if ix, err = index.New(deps.Bus, st, deps.Log, deps.Meter); err != nil {
-			return nil, fmt.Errorf("make metrics: %w", err)
+			return nil, fmt.Errorf("create indexer: %w", err)
 		}
 	}
 	return &Service{
@@ -100,8 +97,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}, nil
 }
 
-// Register adds the service to a gRPC server: what the other services ask, and what the operator
-// does.
+// Register registers all of the search services with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterSearchServiceServer(r, s)
 	searchv1.RegisterDirectoryServiceServer(r, s)
@@ -109,12 +105,10 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterModerationServiceServer(r, s)
 }
 
-// schemaRetry is how often the schema's version is looked at while Postgres is away or behind.
+// schemaRetry is the delay between schema checks while Postgres is unavailable or not migrated.
 const schemaRetry = 10 * time.Second
 
-// Run is ready at once: requests are answered as soon as Postgres can be reached, with errors
-// before. It says in the log when the schema is behind the program, keeps the text index once it is
-// not, and blocks until ctx ends.
+// Run waits for the database schema to be current and then runs the indexer until ctx is done. It calls ready immediately, even if Postgres is unavailable.
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	ready()
 	tick := time.NewTicker(schemaRetry)
@@ -126,7 +120,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 		}
 		if errors.Is(err, postgres.ErrSchemaBehind) && !said {
 			said = true
-			s.log.LogAttrs(ctx, slog.LevelError, "database schema is behind", slog.Any(telemetry.KeyError, err))
+			s.log.LogAttrs(ctx, slog.LevelError, "database schema is out of date", slog.Any(telemetry.KeyError, err))
 		}
 		select {
 		case <-tick.C:
@@ -146,19 +140,18 @@ func (s *Service) checkSchema(ctx context.Context) error {
 	return postgres.CheckSchema(ctx, s.db)
 }
 
-// Drain refuses new requests and waits for those in hand, by ctx's deadline.
+// Drain rejects new requests and blocks until in-flight requests finish or ctx is done.
 func (s *Service) Drain(ctx context.Context) error {
 	for _, places := range []*semaphore.Weighted{s.places, s.questions, s.hosts} {
-		// Who holds all places leaves none, and a waiting Acquire lets nobody pass.
+		// Take every slot. TryAcquire already fails while this call is waiting.
 		if err := places.Acquire(ctx, s.cfg.MaxRequests); err != nil {
-			return fmt.Errorf("wait for requests in hand: %w", err)
+			return fmt.Errorf("wait for in-flight requests: %w", err)
 		}
 	}
 	return nil
 }
 
-// admit takes a place for a request and begins its measurement. end gives the place back; it is
-// given the request's error.
+// admit takes a request slot or fails immediately with Overloaded. The caller must call end with the request's error to release the slot and record metrics.
 func (s *Service) admit(ctx context.Context, call string) (end func(error), err error) {
 	begun := time.Now()
 	places := s.places

@@ -21,13 +21,12 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// visible is how the gateway reads a snapshot.
+// visible applies the same visibility rule as the gateway.
 func visible(s store.Snapshot, xid uint64) bool {
 	return xid < s.Xmin || (xid < s.Xmax && !slices.Contains(s.InProgress, xid))
 }
 
-// An event is in the answer exactly when the snapshot can see its transaction, while writers
-// commit, and leave transactions open across the commits of others.
+// With concurrent writers, an event is in the results if and only if its transaction is visible in the returned snapshot.
 func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
 	const writers, rounds, readers = 4, 30, 2
 	cfg := DefaultConfig()
@@ -52,7 +51,7 @@ func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
 	for i := range readers {
 		reading.Go(func() {
 			for {
-				// Two filters, two statements: one snapshot.
+				// The two filters run as separate statements but must see the same events.
 				snapshot, _, parts, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
 					[]*nostr.Filter{{Authors: []nostr.PubKey{nostrtest.PubKey("alice")}}, {}}, nil)
 				if err != nil {
@@ -108,10 +107,10 @@ func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
 			partial++
 		}
 	}
-	require.Positive(t, partial, "some queries ran between the commits")
+	require.Positive(t, partial, "no query overlapped with the writers")
 }
 
-// The moment of a snapshot lies between the beginnings of what it could see and of what came later.
+// TakenAt falls between the start times of the previous and next transactions.
 func TestSnapshotSaysWhenItWasTaken(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	community := db.Community(t, "open")
@@ -135,8 +134,7 @@ func TestSnapshotSaysWhenItWasTaken(t *testing.T) {
 	}
 }
 
-// commitAll commits events in transactions of one to three, of which some wait for another one to
-// commit in between.
+// commitAll commits one to three events per transaction. A random delay before each commit makes concurrent transactions overlap.
 func commitAll(ctx context.Context, pool *pgxpool.Pool, community tenant.ID, events []*nostr.Event) error {
 	for len(events) > 0 {
 		n := min(len(events), 1+rand.IntN(3))

@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// maxRoots is how many threads are described at once, maxReplies how many replies are returned.
+// Maximum number of roots in DescribeThreads and replies in QueryThread.
 const (
 	maxRoots   = 200
 	maxReplies = 500
@@ -28,13 +28,17 @@ func (s *Service) DescribeThreads(
 	}
 	defer func() { end(err) }()
 	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipal)
-	if n := len(req.GetRoots()); err == nil && (req.GetCommunity() <= 0 || n > maxRoots) {
-		err = fmt.Errorf("%d threads of community %d", n, req.GetCommunity())
+	switch n := len(req.GetRoots()); {
+	case err != nil:
+	case req.GetCommunity() <= 0:
+	err = errNoCommunity
+	case n > maxRoots:
+	err = fmt.Errorf("request has %d roots, maximum is %d", n, maxRoots)
 	}
 	roots := make([]nostr.ID, len(req.GetRoots()))
 	for i, root := range req.GetRoots() {
 		if err == nil && len(root) != len(nostr.ID{}) {
-			err = fmt.Errorf("id of %d bytes", len(root))
+			err = fmt.Errorf("root ID has %d bytes, want 32", len(root))
 		}
 		copy(roots[i][:], root)
 	}
@@ -76,12 +80,18 @@ func (s *Service) QueryThread(
 	}
 	switch after := len(req.GetAfterId()); {
 	case err != nil:
-	case req.GetCommunity() <= 0 || page.Limit < 1 || page.Limit > maxReplies || len(req.GetKinds()) > maxValues:
-		err = fmt.Errorf("%d replies of %d kinds in community %d", page.Limit, len(req.GetKinds()), req.GetCommunity())
-	case len(req.GetRoot()) != len(page.Root) || (after != 0 && after != len(page.Root)):
-		err = fmt.Errorf("ids of %d and %d bytes", len(req.GetRoot()), after)
+	case req.GetCommunity() <= 0:
+	err = errNoCommunity
+	case page.Limit < 1 || page.Limit > maxReplies:
+	err = fmt.Errorf("limit must be 1 to %d", maxReplies)
+	case len(req.GetKinds()) > maxValues:
+	err = fmt.Errorf("request has %d kinds, maximum is %d", len(req.GetKinds()), maxValues)
+	case len(req.GetRoot()) != len(page.Root):
+	err = fmt.Errorf("root ID has %d bytes, want 32", len(req.GetRoot()))
+	case after != 0 && after != len(page.Root):
+	err = fmt.Errorf("cursor ID has %d bytes, want 32", after)
 	case page.Channel != "" && !access.IsChannel(page.Channel):
-		return &searchv1.QueryThreadResponse{}, nil // there is no such channel
+		return &searchv1.QueryThreadResponse{}, nil // an invalid channel ID matches nothing
 	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)

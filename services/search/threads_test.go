@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -53,7 +54,7 @@ func TestDescribeThreads(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, gocmp.Diff([]*searchv1.Thread{want}, resp.GetThreads(), protocmp.Transform()))
 
-	// Replies that have expired count no more, before they are removed; the newest are others then.
+	// Expired replies are excluded from the summary even before they are purged.
 	db.Exec(t, `UPDATE ingest.replies SET expires_at = CASE WHEN created_at < 138 THEN 4000000000 ELSE 1 END WHERE root_id = $1 AND created_at > 129`, long.ID[:])
 	db.Exec(t, `UPDATE ingest.replies SET parent_id = id WHERE root_id = $1 AND created_at > 138`, long.ID[:])
 	resp, err = c.DescribeThreads(t.Context(), req)
@@ -79,9 +80,10 @@ func TestDescribeThreads(t *testing.T) {
 
 	for name, req := range map[string]*searchv1.DescribeThreadsRequest{
 		"no community": {Roots: req.GetRoots()},
-		"a short id":   {Community: 1, Roots: [][]byte{{1}}},
-		"too many":     {Community: 1, Roots: make([][]byte, maxRoots+1)},
-		"a short key":  {Community: 1, Principal: principal(alice, bob), Roots: [][]byte{nil}},
+		"short root ID": {Community: 1, Roots: [][]byte{{1}}},
+		"empty root ID": {Community: 1, Principal: principal(alice, bob), Roots: [][]byte{nil}},
+		"too many roots": {Community: 1, Roots: slices.Repeat([][]byte{long.ID[:]}, maxRoots+1)},
+		"short key": {Community: 1, Principal: &commonv1.Principal{Pubkeys: [][]byte{{1}}}},
 	} {
 		_, err := c.DescribeThreads(t.Context(), req)
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
@@ -106,7 +108,7 @@ func TestQueryThread(t *testing.T) {
 	thread := func(channel string) (root *nostr.Event, replies []*nostr.Event) {
 		root = event(channel, 9, 1)
 		for i := range 6 {
-			e := event(channel, nostr.Kind(9+i%2*44992), int64(2+i/3)) // 9 and 45001, three in a second
+			e := event(channel, nostr.Kind(9+i%2*44992), int64(2+i/3)) // kinds 9 and 45001, three per second
 			db.Exec(t, `INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
 				VALUES ($1, $2, $3, $3, $4, false, $5, $6)`, int64(community), e.ID[:], root.ID[:], 1+i/3, alice[:], e.CreatedAt)
 			replies = append(replies, e)
@@ -154,7 +156,7 @@ func TestQueryThread(t *testing.T) {
 	req := &searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Limit: 2}
 	for i := 0; i < len(replies); i += 2 {
 		walked = append(walked, ask(req)...)
-		require.Equal(t, i+2 < len(replies), more, "the last page is full")
+		require.Equal(t, i+2 < len(replies), more, "more must be false on the last page, even if it is full")
 		last := replies[i+1]
 		req.AfterCreatedAt, req.AfterId = last.CreatedAt, last.ID[:]
 	}
@@ -162,7 +164,7 @@ func TestQueryThread(t *testing.T) {
 	require.Empty(t, ask(req))
 	require.Equal(t, raws(replies[3:]...),
 		ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, AfterCreatedAt: 3}),
-		"without an id those of its second are wanted as well")
+		"without a cursor ID, the time bound is inclusive")
 
 	newest := slices.Clone(replies)
 	slices.SortFunc(newest, func(a, b *nostr.Event) int {
@@ -192,7 +194,7 @@ func TestQueryThread(t *testing.T) {
 		require.False(t, more)
 	}
 
-	// A page that is cut because of its size says that there is more.
+	// A page truncated by size reports that more replies follow.
 	root = event("lobby", 9, 1)
 	for i := range 8 {
 		e := nostrtest.Event(t, "alice", nostrtest.Kind(9), nostrtest.CreatedAt(int64(10+i)), nostrtest.Channel("lobby"),
@@ -212,20 +214,19 @@ func TestQueryThread(t *testing.T) {
 		"no community": {Root: root.ID[:], Limit: 1},
 		"no root":      {Community: 1, Limit: 1},
 		"no limit":     {Community: 1, Root: root.ID[:]},
-		"too many":     {Community: 1, Root: root.ID[:], Limit: maxReplies + 1},
-		"a short id":   {Community: 1, Root: root.ID[:], Limit: 1, AfterId: []byte{1}},
+		"limit too large":     {Community: 1, Root: root.ID[:], Limit: maxReplies + 1},
+		"short cursor ID":   {Community: 1, Root: root.ID[:], Limit: 1, AfterId: []byte{1}},
 	} {
 		_, err := c.QueryThread(t.Context(), req)
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
 	}
 }
 
-// TestRepliesThatAreNotWanted has thousands of them between those that are: of other kinds, deeper,
-// by somebody who asked to vanish.
+// Five matching replies are scattered among thousands that have the wrong kind, are too deep, or have a vanished author.
 func TestRepliesThatAreNotWanted(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
-	alice, gone := nostrtest.PubKey("alice"), nostrtest.PubKey("gone")
+	alice, gone := nostrtest.PubKey("alice"), nostrtest.PubKey("vanished")
 	community := db.Community(t, "open")
 	db.Channel(t, community, "lobby", "open")
 	root := nostrtest.Event(t, "alice", nostrtest.Kind(9), nostrtest.CreatedAt(1), nostrtest.Channel("lobby"))
@@ -255,8 +256,7 @@ FROM ingest.events e WHERE e.community_id = $1 AND e.id <> $2`, int64(community)
 		for size := 1; size <= 2*(len(want)+1); size++ {
 			req := &searchv1.QueryThreadRequest{
 				Community: int64(community), Principal: principal(alice), Root: root.ID[:], Depth: 100, Kinds: []uint32{45001},
-				NewestFirst: reverse,
-				Limit:       uint32(1 + size/2),
+				NewestFirst: reverse, Limit: uint32(1 + size/2),
 			}
 			if size%2 > 0 {
 				req.Depth = 6

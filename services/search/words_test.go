@@ -22,14 +22,14 @@ import (
 
 var vocabulary = []string{"bees", "wax", "hive", "queen", "honey", "dance"}
 
-// speak gives the events something to say.
+// speak fills the indexed events with random words.
 func (w *world) speak(t *rapid.T) {
 	said := rapid.SliceOfN(rapid.SampledFrom(vocabulary), 0, 6)
 	kept := w.events[:0]
 	seen := map[nostr.ID]bool{}
 	for _, e := range w.events {
 		if words.IsIndexed(e.Kind) {
-			e.Content = strings.Join(said.Draw(t, "said"), " ")
+			e.Content = strings.Join(said.Draw(t, "said"), "content")
 			e.ID = e.ComputeID()
 		}
 		if !seen[e.ID] {
@@ -40,7 +40,7 @@ func (w *world) speak(t *rapid.T) {
 	w.events = kept
 }
 
-// index writes the documents of what is stored.
+// index adds the model's events to the full-text index.
 func (w *world) index(ctx context.Context, t *rapid.T, s *Service, r access.Reader) {
 	t.Helper()
 	var docs []store.Document
@@ -52,10 +52,10 @@ func (w *world) index(ctx context.Context, t *rapid.T, s *Service, r access.Read
 		}
 	}
 	require.NoError(t, s.store.Index(ctx, docs))
-	require.NoError(t, s.store.Index(ctx, docs), "again")
+	require.NoError(t, s.store.Index(ctx, docs), "indexing must be idempotent")
 }
 
-// drawQuery draws a query: groups of terms, one of which must hold, and extensions.
+// drawQuery generates a query and its parsed form: an OR of groups, each an AND of terms.
 func drawQuery(t *rapid.T) (query string, groups [][]string) {
 	var parts []string
 	for range rapid.IntRange(1, 2).Draw(t, "groups") {
@@ -82,7 +82,7 @@ func drawQuery(t *rapid.T) (query string, groups [][]string) {
 	return query, groups
 }
 
-// says is the meaning of a query, word by word.
+// says is the reference implementation of full-text matching.
 func says(e *nostr.Event, groups [][]string) bool {
 	said := " " + strings.Join(strings.Fields(words.Of(e)), " ") + " "
 	return slices.ContainsFunc(groups, func(group []string) bool {
@@ -93,8 +93,7 @@ func says(e *nostr.Event, groups [][]string) bool {
 	})
 }
 
-// What a search finds is what says the words, among what the filter matches and the reader may see;
-// the best first.
+// A search returns the readable events that match both the query and the filter, ordered by rank.
 func TestSearchEqualsReading(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	rapid.Check(t, func(rt *rapid.T) {
@@ -143,7 +142,7 @@ func TestSearchEqualsReading(t *testing.T) {
 	})
 }
 
-// rank is what Postgres thinks of the texts, apart from any table.
+// rank computes each event's relevance in Postgres without using the index.
 func rank(ctx context.Context, t *rapid.T, s *Service, events []*nostr.Event, query string) map[nostr.ID]float32 {
 	query, _ = words.In(query)
 	ranks := map[nostr.ID]float32{}
@@ -157,8 +156,7 @@ func rank(ctx context.Context, t *rapid.T, s *Service, events []*nostr.Event, qu
 	return ranks
 }
 
-// Searches come before other filters, each event once; queries without words find nothing; what was
-// deleted is gone although its document is not.
+// Search results precede other results, without duplicates. Deleted events are omitted even while they remain in the index, and queries without terms match nothing.
 func TestSearchAmongOtherFilters(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -192,10 +190,10 @@ func TestSearchAmongOtherFilters(t *testing.T) {
 	require.NoError(t, err)
 	setting, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[string])
 	require.NoError(t, err)
-	require.Equal(t, "off", setting, "for the statements that follow")
+	require.Equal(t, "off", setting, "the setting must not outlive the search")
 }
 
-// A long text, and one of the longest words, do not fail.
+// Worst-case texts must not exceed Postgres's tsvector limits.
 func TestLongTextsAreIndexed(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	community := db.Community(t, "open")
@@ -226,7 +224,6 @@ func TestLongTextsAreIndexed(t *testing.T) {
 	require.Len(t, found[0], 1)
 }
 
-// A search by prefix takes its last word for the beginning of words, whatever else the query says.
 func TestSearchByPrefix(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	community := db.Community(t, "open")

@@ -1,17 +1,17 @@
-// Package access decides what a reader may see.
+// Package access defines which events a reader can see.
 //
-// It owns the rule in its two forms, which must say the same: as SQL that is part of every
-// statement on events (so that the rule and the data come from one snapshot), and as Decide, which
-// answers for many keys at once from rows of one snapshot. The rule: an archived community admits
-// nobody, an open one everybody, a closed one its members and, unless it refuses them, their agents
-// (view ingest.admitted); a channel's events are for everybody admitted if it is open, for its
-// members if it is private; a member of a channel is a key that satisfies all of this by itself,
-// and a key that is banned, or whose owner is (view ingest.barred), satisfies nothing; events of
-// kinds that are not for everybody are for their audience (pkg/nostr/kind); what a key wrote, or
-// was wrapped for it, until it asked to vanish is for nobody. What is hidden and what does not
-// exist are never told apart.
+// The rules are:
 //
-// The package does no I/O and holds no state. It is safe for concurrent use.
+//   - An open community is readable by anyone. A closed one is readable by its members and, if it
+//     allows agents, by their agents. An archived one is not readable.
+//   - A banned key has no access, and neither do its agents.
+//   - An open channel is readable by anyone with access to the community. A private one also
+//     requires channel membership. A single key must satisfy both conditions.
+//   - Restricted kinds are readable only by their audience (see pkg/nostr/kind).
+//   - A NIP-62 vanish request hides the key's earlier events and the gift wraps sent to it.
+//   - Hidden data is indistinguishable from nonexistent data.
+//
+// The rules have two implementations that must agree. SQL fragments embed them in every event query, so permissions and events come from the same snapshot. Topic.Allowed evaluates the community and channel rules for a batch of keys.
 package access
 
 import (
@@ -19,67 +19,62 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Reader is who reads, and when.
+// Reader is the identity and time that a query runs under.
 type Reader struct {
 	// Community is the tenant.
 	Community tenant.ID
-	// Keys are the authenticated keys, at most 16; what one of them may read, the reader may read.
+	// Keys are the authenticated keys, at most 16. The reader has the union of their access.
 	Keys []nostr.PubKey
-	// Now is the time in Unix seconds: what has expired by then is not shown (NIP-40).
+	// Now is the time for NIP-40 expiration, in Unix seconds.
 	Now int64
 }
 
-// Topic is the access state of one topic, read in one snapshot.
+// Topic is a snapshot of one topic's access state. Its key lists include only the keys being checked.
 type Topic struct {
-	// Exists is false when there is no such community, or when it is archived, which is the same for
-	// everybody.
+	// Exists is false if the community is missing or archived.
 	Exists bool
-	// Open is true when the community admits everybody.
+	// Open is true if the community does not require membership.
 	Open bool
-	// CommunityVersion is the community's access version.
+	// CommunityVersion is the community's ACL version.
 	CommunityVersion uint64
-	// Members are those of the keys asked about that are members of the community, or may use it like
-	// members because their owners are.
+	// Members lists the members of a closed community and the agents that inherit their access.
 	Members []nostr.PubKey
-	// Banned are those of the keys asked about that are banned from the community, by themselves or
-	// with their owner.
+	// Banned lists the keys that are banned directly or through their owner.
 	Banned []nostr.PubKey
-	// Agents are those of the keys asked about that are agents, of the global topic only.
+	// Agents lists the keys that are agents. It is set only for the global topic.
 	Agents []Agent
-	// Moderators are those of the keys asked about that are owners or admins of the community.
+	// Moderators lists the community's owners and admins.
 	Moderators []nostr.PubKey
-	// Channel is the state of the topic's channel, nil if it does not exist or the topic is global.
+	// Channel is nil if the topic is global or the channel does not exist.
 	Channel *Channel
-	// Standby is true when the snapshot is that of a replica, which may lag behind.
+	// Standby is true if the snapshot came from a Postgres standby, which may lag.
 	Standby bool
-	// Time is when it was read, in microseconds since the Unix epoch by the database's clock: what
-	// ends at a time had ended if it ended by then.
+	// Time is when expirations were evaluated, in Unix microseconds on the database clock.
 	Time int64
-	// Ends are those of the keys asked about for which something ends later that counts here.
+	// Ends lists the keys that have a ban or attestation expiring after Time.
 	Ends []End
 }
 
-// End is when something ends that decides what a key may, in microseconds since the Unix epoch.
+// End is the next time a key's access may change, in Unix microseconds.
 type End struct {
 	Key nostr.PubKey
 	At  int64
 }
 
-// Agent is a key that another one owns (NIP-OA).
+// Agent is a NIP-OA agent key and its owner.
 type Agent struct{ Key, Owner nostr.PubKey }
 
 // Channel is the access state of one channel.
 type Channel struct {
-	// Open is true when everybody admitted to the community may read it.
+	// Open is true if the channel does not require membership.
 	Open bool
-	// Version is the channel's access version.
+	// Version is the channel's ACL version.
 	Version uint64
-	// Members are those of the keys asked about that are members of the channel.
+	// Members lists the checked keys that are members, if the channel is private.
 	Members []nostr.PubKey
 }
 
-// Decide answers for each of keys, in order, whether it may read the topic: the channel with this h
-// value, the global topic if h is empty.
+// Decide reports whether each key can read channel h, or the global topic if h is empty.
 func (t *Topic) Decide(h string, keys []nostr.PubKey) []bool {
 	allowed := make([]bool, len(keys))
 	if !t.Exists || (h != "" && t.Channel == nil) {
@@ -96,7 +91,7 @@ func (t *Topic) Decide(h string, keys []nostr.PubKey) []bool {
 	return allowed
 }
 
-// Moderate answers for each of keys, in order, whether it moderates the community.
+// Moderate reports whether each key is an owner or admin who is not banned.
 func (t *Topic) Moderate(keys []nostr.PubKey) []bool {
 	moderates, banned := set(false, t.Moderators), set(false, t.Banned)
 	answer := make([]bool, len(keys))
@@ -109,8 +104,7 @@ func (t *Topic) Moderate(keys []nostr.PubKey) []bool {
 	return answer
 }
 
-// Until answers for each of keys, in order, when what Decide and Moderate say of it may change
-// although no version does: its attestation ends, or a ban of it or of its owner. 0 is never.
+// Until returns, for each key, when the results of Allowed and CanModerate expire, or 0 if they last until the next ACL change.
 func (t *Topic) Until(keys []nostr.PubKey) []int64 {
 	ends := make(map[nostr.PubKey]int64, len(t.Ends))
 	for _, e := range t.Ends {
@@ -123,7 +117,7 @@ func (t *Topic) Until(keys []nostr.PubKey) []int64 {
 	return until
 }
 
-// set returns the membership test of everybody, or of the listed keys.
+// set returns a predicate that matches the given keys, or any key if all is true.
 func set(everybody bool, keys []nostr.PubKey) func(nostr.PubKey) bool {
 	if everybody {
 		return func(nostr.PubKey) bool { return true }
@@ -138,19 +132,17 @@ func set(everybody bool, keys []nostr.PubKey) func(nostr.PubKey) bool {
 	}
 }
 
-// Least is the oldest state that an answer may come from.
+// Least is the oldest state that is acceptable for an access check.
 type Least struct {
-	// Community and Channel are access versions.
+	// Community and Channel are ACL versions.
 	Community, Channel uint64
-	// Time is in microseconds since the Unix epoch, by the clock of the database that answers.
+	// Time is in Unix microseconds on the database clock.
 	Time int64
 }
 
-// Behind reports whether the topic was read from a state older than asked for, so that the
-// answer may only come after waiting. A primary has every version: one that anybody knows of was
-// committed before. There a lower version, or none, means that the channel was deleted, or made
-// anew. Clocks, of a replica and of a primary that took over, may be behind the one by which the
-// time was said.
+// Behind reports whether t is older than want, in which case the caller should wait and retry.
+//
+// Versions are compared only on a standby. A primary has every committed version, so a lower one there means that the channel was deleted. Time is always compared, because the clock of a standby or a newly promoted primary may be behind.
 func (t *Topic) Behind(least Least) bool {
 	if t.Time < least.Time {
 		return true
@@ -165,11 +157,10 @@ func (t *Topic) Behind(least Least) bool {
 	return t.CommunityVersion < least.Community || have < least.Channel
 }
 
-// maxChannel is the length of the longest channel id, as ingest.channels.h has it.
+// maxChannel matches the constraint on ingest.channels.h.
 const maxChannel = 64
 
-// IsChannel reports whether h can be a channel's id: 1 to 64 of A–Z, a–z, 0–9, _ and -. Other text
-// names no channel, and may be what Postgres does not take as text (a NUL).
+// IsChannel reports whether h is a valid channel ID: 1 to 64 characters from [A-Za-z0-9_-]. Check it before passing client input to Postgres, which rejects text that contains NUL.
 func IsChannel(h string) bool {
 	for i := range len(h) {
 		switch c := h[i]; {

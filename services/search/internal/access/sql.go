@@ -8,15 +8,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// The pieces of SQL that every statement on events is built from. Parameters are written @name;
-// package plan turns them into $n. Each piece is fixed when the process starts: nothing that a
-// client sends is ever part of a text.
+// SQL fragments for event queries. Callers replace the @name parameters with $n placeholders. The fragments never contain client input.
 const (
-	// ReaderCTE makes the one-row relation reader, or no row when there is no such community: the keys
-	// that count (none that is banned, in a closed community only those of members and their agents),
-	// whether the reader is admitted at all, whether it is an owner or admin, and whether the
-	// community has keys that vanished. An open community admits nobody with nothing but banned keys.
-	// Parameters: @community, @keys.
+	// ReaderCTE defines the reader relation used by the other fragments. It has one row, or none if the community is missing or archived. Parameters: @community, @keys. Columns:
+	//
+	//   - keys: the reader's keys that have access to the community.
+	//   - admitted: keys is not empty, or the reader is anonymous and the community is open.
+	//   - is_moderator: one of keys is an owner or admin.
+	//   - has_vanished: the community has at least one vanish request.
 	//
 	// Index: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
 	// vanished_pkey.
@@ -25,8 +24,8 @@ const (
         cardinality(k.keys) > 0 OR (c.access = 'open' AND cardinality(@keys::bytea[]) = 0) AS admitted,
         EXISTS (SELECT FROM unnest(k.keys) AS q (key)
             WHERE EXISTS (SELECT FROM ingest.community_members m
-                WHERE m.community_id = c.id AND m.pubkey = q.key AND m.role IN ('owner', 'admin') OFFSET 0) OFFSET 0) AS moderates,
-        EXISTS (SELECT FROM ingest.vanished v WHERE v.community_id = c.id OFFSET 0) AS misses
+                WHERE m.community_id = c.id AND m.pubkey = q.key AND m.role IN ('owner', 'admin') OFFSET 0) OFFSET 0) AS is_moderator,
+        EXISTS (SELECT FROM ingest.vanished v WHERE v.community_id = c.id OFFSET 0) AS has_vanished
     FROM ingest.communities c
     CROSS JOIN LATERAL (
         SELECT ARRAY(SELECT q.key FROM unnest(@keys::bytea[]) AS q (key)
@@ -36,25 +35,24 @@ const (
     ) AS k (keys)
     WHERE c.id = @community AND c.archived_at IS NULL)`
 
-	// Admitted holds when the reader may read anything in the community.
+	// Admitted is true if the reader has access to the community.
 	Admitted = `(SELECT admitted FROM reader)`
 
-	// ReadableChannel holds for a row ch of ingest.channels that the reader may read.
+	// ReadableChannel is true if the reader can read ch, a row of ingest.channels.
 	//
 	// Index: channel_members_pkey.
 	ReadableChannel = `(ch.visibility = 'open' OR EXISTS (
         SELECT FROM ingest.channel_members m
         WHERE m.community_id = @community AND m.channel_id = ch.id AND m.pubkey = ANY ((SELECT keys FROM reader)::bytea[]) OFFSET 0))`
 
-	// ReadableEvent holds for an event e that the reader may read as far as its channel goes.
+	// ReadableEvent is true if event e has no channel or is in a readable one.
 	//
 	// Index: channels_pkey.
 	ReadableEvent = `(e.channel_id IS NULL OR EXISTS (
         SELECT FROM ingest.channels ch
         WHERE ch.community_id = @community AND ch.id = e.channel_id AND ` + ReadableChannel + ` OFFSET 0))`
 
-	// ReadableInChannels holds for an event e that is in one of @channels (h values) and readable
-	// there. A channel that is hidden and one that does not exist make the same difference: none.
+	// ReadableInChannels is true if event e is in a readable channel whose ID is in @channels.
 	//
 	// Index: channels_pkey.
 	ReadableInChannels = `EXISTS (
@@ -62,23 +60,20 @@ const (
         WHERE ch.community_id = @community AND ch.id = e.channel_id AND ch.h = ANY (@channels::text[])
             AND ` + ReadableChannel + ` OFFSET 0)`
 
-	// Present holds for an event e whose author has not asked to vanish since (NIP-62).
+	// Present is true unless a NIP-62 vanish request from its author covers event e.
 	//
-	// Index: vanished_pkey, in a community that has such keys.
-	Present = `(NOT (SELECT misses FROM reader) OR NOT EXISTS (
+	// Index: vanished_pkey.
+	Present = `(NOT (SELECT has_vanished FROM reader) OR NOT EXISTS (
         SELECT FROM ingest.vanished v
         WHERE v.community_id = @community AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0))`
 )
 
-// Party holds for an event e whose kind is for everybody, or whose audience the reader is of:
-// package kind says who that is, with the same meaning as kind.AudienceOf. Where an event's own
-// tags do not tell, its mark does (kind.Mark). A gift wrap is withheld from a recipient who asked
-// to vanish since.
+// Party is true if the reader is in event e's audience. It is the SQL equivalent of kind.AudienceOf. Rules that the indexed tags cannot express use the synthetic tag from kind.Mark. A gift wrap is also hidden from a recipient who later asked to vanish.
 //
 // Index: event_tags_value, vanished_pkey.
 var Party = `(e.kind <> ALL (` + kinds(kind.Parties, kind.Author, kind.Shared, kind.Owner, kind.Moderators) + `)
         OR (e.kind <> ALL (` + kinds(kind.Owner) + `) AND e.pubkey = ANY ((SELECT keys FROM reader)::bytea[]))
-        OR (e.kind = ANY (` + kinds(kind.Moderators) + `) AND (SELECT moderates FROM reader))
+        OR (e.kind = ANY (` + kinds(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
         OR (e.kind = ANY (` + kinds(kind.Shared) + `) AND EXISTS (
             SELECT FROM ingest.event_tags s
             WHERE s.community_id = @community AND s.name = '` + kind.MarkName + `' AND s.value = '` + kind.MarkPublic + `'
@@ -95,7 +90,7 @@ var Party = `(e.kind <> ALL (` + kinds(kind.Parties, kind.Author, kind.Shared, k
                     SELECT FROM ingest.vanished v
                     WHERE v.community_id = @community AND v.pubkey = q.key AND v.until >= e.created_at OFFSET 0)) OFFSET 0)))`
 
-// kinds returns the kinds with these readers as an array of SQL.
+// kinds returns a SQL array literal of the kinds that have one of the given reader rules.
 func kinds(readers ...kind.Readers) string {
 	var list []string
 	for _, k := range kind.List(func(r kind.Rules) bool { return slices.Contains(readers, r.Readers) }) {

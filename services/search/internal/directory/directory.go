@@ -1,9 +1,6 @@
-// Package directory finds communities by host and reads the access state of topics.
+// Package directory resolves hosts to communities and reads the access state of topics. If the database is behind the version that the caller requires, it waits for it to catch up.
 //
-// It owns the rules of both questions: which names a host may stand for, and how long to wait for a
-// replica that is behind. It keeps nothing: callers cache (gateways hosts, fan-out nodes access),
-// because they know what they hold and hear of changes. It starts no goroutines and is safe for
-// concurrent use.
+// Nothing is cached here. Gateways and fan-out nodes cache the results because they receive the change notifications.
 package directory
 
 import (
@@ -11,7 +8,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/access"
@@ -20,13 +20,13 @@ import (
 
 // Store reads from the database.
 type Store interface {
-	// CommunityByHost returns the community of the first of hosts that is registered.
+	// CommunityByHost returns the community for the first registered host in hosts.
 	CommunityByHost(ctx context.Context, hosts []string) (store.Community, bool, error)
-	// TopicAccess returns the access state of a topic as far as it matters for keys.
+	// TopicAccess returns a topic's access state for the given keys.
 	TopicAccess(ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey) (access.Topic, error)
 }
 
-// Directory answers from a Store.
+// Directory performs lookups on a Store. It is safe for concurrent use.
 type Directory struct {
 	store Store
 	wait  time.Duration
@@ -35,27 +35,23 @@ type Directory struct {
 // New returns a directory that waits up to wait for a replica to catch up.
 func New(s Store, wait time.Duration) *Directory { return &Directory{store: s, wait: wait} }
 
-// errUnknown is the answer for a host without a community and for one that cannot be a host.
+// errUnknown is returned for both unregistered and malformed hosts.
 var errUnknown = fault.New(fault.NotFound, "no such community")
 
-// Least is how new an answer must be that names a community. The zero value takes any.
+// Least is the oldest acceptable state of one community. The zero value accepts any state.
 type Least struct {
-	// Community is the one.
+	// Community is the community that the requirement applies to.
 	Community tenant.ID
-	// Version is its least access version.
+	// Version is the minimum ACL version.
 	Version uint64
 }
 
-// behind reports whether an answer is from before what somebody knows. A primary is never behind
-// (access.Topic.Behind). An answer that names another community, or none, lets nobody into this
-// one.
+// behind reports whether c is an outdated result from a standby. A result for another community is acceptable because it cannot grant access to this one.
 func (l Least) behind(c *store.Community) bool {
 	return c.Standby && c.ID == l.Community && c.Version < l.Version
 }
 
-// Resolve returns the community of a host: of the exact authority if it is registered with its
-// port, else of the name without it. An unknown or malformed host is NotFound, and so is that of an
-// archived community. A replica that is behind is waited for, as by Access.
+// Resolve returns the community for host, trying it with its port first and then without. It fails with NotFound if the host is unknown or malformed or the community is archived. It fails with Overloaded if a standby does not reach want in time.
 func (d *Directory) Resolve(ctx context.Context, host string, least Least) (store.Community, error) {
 	c, err := d.find(ctx, host, least)
 	if err == nil && c.Archived {
@@ -64,7 +60,7 @@ func (d *Directory) Resolve(ctx context.Context, host string, least Least) (stor
 	return c, err
 }
 
-// Find is Resolve for operators, who see archived communities too, from whatever state is read.
+// Find is like Resolve but includes archived communities and never waits. It is for operators.
 func (d *Directory) Find(ctx context.Context, host string) (store.Community, error) {
 	return d.find(ctx, host, Least{})
 }
@@ -88,23 +84,20 @@ func (d *Directory) find(ctx context.Context, host string, least Least) (c store
 	return c, nil
 }
 
-// Waits between looks at a replica that is behind.
+// Backoff intervals for polling a lagging database.
 const (
 	firstLook = 10 * time.Millisecond
 	lastLook  = 200 * time.Millisecond
 )
 
-var errBehind = errors.New("the database is behind what is asked for")
+var errBehind = errors.New("database has not caught up to the requested state")
 
-// Access returns the access state of a topic (the channel with this h value, the global topic if it
-// is empty) from a snapshot at least as new as asked for. If only a replica can be asked and it
-// does not catch up in time, the error is Overloaded. An h value that cannot name a channel names
-// none.
+// Access returns the access state of channel h, or of the global topic if h is empty. An invalid h is treated as a nonexistent channel. It fails with Overloaded if the database does not reach want in time.
 func (d *Directory) Access(
 	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, least access.Least,
 ) (access.Topic, error) {
 	if !access.IsChannel(h) {
-		h = "" // no row has it
+		h = "" // matches no channel
 	}
 	if h == "" {
 		least.Channel = 0
@@ -120,21 +113,17 @@ func (d *Directory) Access(
 	return topic, nil
 }
 
-// await looks until what is seen is not behind any more. When that takes too long the error is
-// Overloaded.
+// await calls poll until it fails or is no longer behind. It returns Overloaded after d.wait.
 func (d *Directory) await(ctx context.Context, look func() (behind bool, err error)) error {
 	waiting, cancel := context.WithTimeoutCause(ctx, d.wait, errBehind)
 	defer cancel()
-	for pause := firstLook; ; pause = min(2*pause, lastLook) {
+	retry := backoff.ExponentialBackOff{InitialInterval: firstLook, MaxInterval: lastLook, Multiplier: 2}
+	for {
 		behind, err := look()
 		if err != nil || !behind {
 			return err
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-waiting.Done():
-			timer.Stop()
+		if !lifecycle.Sleep(waiting, retry.NextBackOff()) {
 			if cause := context.Cause(waiting); !errors.Is(cause, errBehind) {
 				return cause
 			}

@@ -16,19 +16,18 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// replica is a store that has replayed up to a version that rises with time.
+// replica simulates a standby whose ACL version advances over time.
 type replica struct {
 	begun   time.Time
 	primary bool
 	err     error
-	asked   []string // the h values
+	asked   []string // channels passed to TopicAccess
 }
 
-// version is 1 first, and one further each 100 ms.
+// version starts at 1 and increases every 100 ms.
 func (r *replica) version() uint64 { return 1 + uint64(time.Since(r.begun)/(100*time.Millisecond)) }
 
-// CommunityByHost finds community 1, which has lost its host at version 3 and was archived at
-// version 4, as the host says.
+// CommunityByHost resolves every host to community 1. lost.example is removed at version 3, and archived.example is archived at version 4.
 func (r *replica) CommunityByHost(_ context.Context, hosts []string) (store.Community, bool, error) {
 	v := r.version()
 	c := store.Community{ID: 1, Version: v, Standby: !r.primary}
@@ -41,7 +40,6 @@ func (r *replica) CommunityByHost(_ context.Context, hosts []string) (store.Comm
 	return c, true, r.err
 }
 
-// TopicAccess answers from its version of community and channel.
 func (r *replica) TopicAccess(_ context.Context, _ tenant.ID, h string, _ []nostr.PubKey) (access.Topic, error) {
 	r.asked = append(r.asked, h)
 	v := r.version()
@@ -60,14 +58,14 @@ func TestAccessWaitsForTheReplica(t *testing.T) {
 		waits              time.Duration
 		reason             fault.Reason
 	}{
-		{"new enough", false, 1, 1, 0, 0, fault.Accepted},
-		{"behind in the community", false, 3, 1, 0, 200 * time.Millisecond, fault.Accepted},
-		{"behind in the channel", false, 1, 4, 0, 300 * time.Millisecond, fault.Accepted},
+		{"up to date", false, 1, 1, 0, 0, fault.Accepted},
+		{"community version lags", false, 3, 1, 0, 200 * time.Millisecond, fault.Accepted},
+		{"channel version lags", false, 1, 4, 0, 300 * time.Millisecond, fault.Accepted},
 		{"too far behind", false, 1, 100, 0, time.Second, fault.Overloaded},
-		{"a primary is never behind", true, 100, 100, 0, 0, fault.Accepted},
-		{"a clock that is behind", false, 1, 1, 150 * time.Millisecond, 150 * time.Millisecond, fault.Accepted},
-		{"a primary's clock that is behind", true, 1, 1, 150 * time.Millisecond, 150 * time.Millisecond, fault.Accepted},
-		{"a clock that is far behind", true, 1, 1, time.Minute, time.Second, fault.Overloaded},
+		{"primary ignores versions", true, 100, 100, 0, 0, fault.Accepted},
+		{"standby clock lags", false, 1, 1, 150 * time.Millisecond, 150 * time.Millisecond, fault.Accepted},
+		{"primary clock lags", true, 1, 1, 150 * time.Millisecond, 150 * time.Millisecond, fault.Accepted},
+		{"clock too far behind", true, 1, 1, time.Minute, time.Second, fault.Overloaded},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -88,8 +86,6 @@ func TestAccessWaitsForTheReplica(t *testing.T) {
 	}
 }
 
-// TestResolveWaitsForTheReplica for as long as the answer would name a community from before what
-// is known of it.
 func TestResolveWaitsForTheReplica(t *testing.T) {
 	for _, tt := range []struct {
 		name, host string
@@ -98,14 +94,14 @@ func TestResolveWaitsForTheReplica(t *testing.T) {
 		waits      time.Duration
 		reason     fault.Reason
 	}{
-		{"anything will do", "lost.example", false, Least{}, 0, fault.Accepted},
-		{"new enough", "lost.example", false, Least{1, 1}, 0, fault.Accepted},
-		{"another community is known", "lost.example", false, Least{2, 100}, 0, fault.Accepted},
-		{"a host that is taken away", "lost.example", false, Least{1, 3}, 200 * time.Millisecond, fault.NotFound},
-		{"an archived community", "archived.example", false, Least{1, 4}, 300 * time.Millisecond, fault.NotFound},
-		{"a host that stays", "kept.example", false, Least{1, 4}, 300 * time.Millisecond, fault.Accepted},
+		{"no minimum version", "lost.example", false, Least{}, 0, fault.Accepted},
+		{"up to date", "lost.example", false, Least{1, 1}, 0, fault.Accepted},
+		{"minimum for another community", "lost.example", false, Least{2, 100}, 0, fault.Accepted},
+		{"host removed", "lost.example", false, Least{1, 3}, 200 * time.Millisecond, fault.NotFound},
+		{"community archived", "archived.example", false, Least{1, 4}, 300 * time.Millisecond, fault.NotFound},
+		{"host unchanged", "kept.example", false, Least{1, 4}, 300 * time.Millisecond, fault.Accepted},
 		{"too far behind", "kept.example", false, Least{1, 100}, time.Second, fault.Overloaded},
-		{"a primary is never behind", "kept.example", true, Least{1, 100}, 0, fault.Accepted},
+		{"primary ignores versions", "kept.example", true, Least{1, 100}, 0, fault.Accepted},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -135,10 +131,10 @@ func TestAccessEndsWithTheCaller(t *testing.T) {
 func TestAccessOfWhatCannotBeAChannel(t *testing.T) {
 	for _, h := range []string{"", "a b", "no\x00where", "ä"} {
 		r := &replica{begun: time.Now()}
-		// no such channel has a version
+		// The minimum channel version must be ignored.
 		_, err := New(r, time.Second).Access(t.Context(), 1, h, nil, access.Least{Community: 1, Channel: 100})
 		require.NoError(t, err)
-		require.Equal(t, []string{""}, r.asked, "text that Postgres may not take stays here")
+		require.Equal(t, []string{""}, r.asked, "an invalid channel ID must not reach the store")
 	}
 }
 

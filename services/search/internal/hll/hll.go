@@ -1,9 +1,4 @@
-// Package hll computes the HyperLogLog registers of NIP-45: a sketch of how many authors the
-// counted events have, which clients merge over relays.
-//
-// It owns the two rules that relays have to agree on, which byte of a public key chooses the
-// register and what is stored there. It estimates nothing, that is the client's part. The package
-// is pure.
+// Package hll computes NIP-45 HyperLogLog sketches. Clients merge the sketches from several relays to estimate the number of distinct authors that match a filter.
 package hll
 
 import (
@@ -15,10 +10,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Registers is the sketch, as NIP-45 encodes it: 256 registers of a byte.
+// Registers is a sketch in NIP-45 encoding: 256 one-byte registers.
 type Registers [256]byte
 
-// Add takes an author into the sketch, with the offset of the filter, 8 to 23.
+// Add adds an author to the sketch. offset is the result of Offset, from 8 to 23.
 func (r *Registers) Add(author nostr.PubKey, offset int) {
 	zeros := 0
 	for _, b := range author[offset+1:] {
@@ -31,19 +26,17 @@ func (r *Registers) Add(author nostr.PubKey, offset int) {
 	*register = max(*register, byte(zeros+1))
 }
 
-// Offset returns the offset that the filters of a COUNT have, and whether NIP-45 defines one: for
-// one filter with exactly one tag condition, of exactly one value.
+// Offset returns the index of the public key byte that selects a register. It returns false unless there is exactly one filter, with one tag condition that has one value.
 func Offset(filters []*nostr.Filter) (int, bool) {
 	if len(filters) != 1 || len(filters[0].Tags) != 1 || len(filters[0].Tags[0].Values) != 1 {
 		return 0, false
 	}
-	const position = 32 // of the hex digit that is read
+	const position = 32 // index of the hex digit that determines the offset
 	digit, err := strconv.ParseUint(hexOf(filters[0].Tags[0].Values[0])[position:position+1], 16, 8)
 	return int(digit) + 8, err == nil
 }
 
-// hexOf returns the 64 hex digits that stand for a tag value: those of an id or a key, of the key
-// in an address, and for anything else those of its SHA-256.
+// hexOf maps a tag value to 64 hex digits. An ID or key maps to itself, an address to its key, and anything else to its SHA-256 hash.
 func hexOf(value string) string {
 	if id, err := nostr.ParseID(value); err == nil {
 		return id.String()

@@ -59,7 +59,7 @@ func offsetOfHash(value string) int {
 	return 8 + int(sum[16]>>4)
 }
 
-// naive is the text of NIP-45 over a string of bits.
+// naive is a reference implementation of NIP-45 that works on bit strings.
 func naive(authors []nostr.PubKey, offset int) Registers {
 	var r Registers
 	for _, a := range authors {
@@ -78,7 +78,7 @@ func naive(authors []nostr.PubKey, offset int) Registers {
 	return r
 }
 
-// The registers are those of the text, and two sketches merge into that of both sets.
+// Sketches must match the reference, and merging two must give the sketch of the union.
 func TestRegisters(t *testing.T) {
 	t.Parallel()
 	keys := rapid.SliceOf(rapid.Custom(func(t *rapid.T) (k nostr.PubKey) {

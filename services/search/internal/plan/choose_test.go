@@ -39,26 +39,26 @@ func TestDrivers(t *testing.T) {
 		{"address+tag/rows", nostr.Filter{Kinds: []nostr.Kind{30023}, Authors: keys(3), Tags: tags(tag('d', "x"))}},
 		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0, 1}, Authors: keys(3)}},
 		{"authors.stepped/rows", nostr.Filter{Kinds: []nostr.Kind{0}, Authors: keys(maxAddresses + 1)}},
-		{"tag+party/rows", nostr.Filter{Tags: tags(e)}},
-		{"tag+tag+party/rows", nostr.Filter{Tags: tags(p2, e)}},
+		{"tag+audience/rows", nostr.Filter{Tags: tags(e)}},
+		{"tag+tag+audience/rows", nostr.Filter{Tags: tags(p2, e)}},
 		{"tag+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{9}, Authors: keys(1), Tags: tags(k, p2, e, h)}},
-		{"tag.many+channel+state+party/rows", nostr.Filter{Tags: tags(p2, h)}},
+		{"tag.many+channel+state+audience/rows", nostr.Filter{Tags: tags(p2, h)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{1}, Tags: tags(tag('e', "x", "x"))}},
 		{"action/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(tag('p', "x"))}},
 		{"action+tag+channel/rows", nostr.Filter{Kinds: []nostr.Kind{46010, 40007}, Tags: tags(h, k, tag('p', "x"))}},
 		{"tag.many/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(p2)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{40007, 9}, Tags: tags(tag('p', "x"))}},
-		{"channel+channel+state+party/rows", nostr.Filter{Authors: keys(1), Tags: tags(h)}},
+		{"channel+channel+state+audience/rows", nostr.Filter{Authors: keys(1), Tags: tags(h)}},
 		{"channel+tag+channel/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k, h)}},
 		{"channel+channel+state/rows", nostr.Filter{Kinds: []nostr.Kind{9, 39002}, Tags: tags(h)}},
 		{"authors+tag/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Authors: keys(1), Tags: tags(k)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k)}},
-		{"kinds+party/rows", nostr.Filter{Kinds: []nostr.Kind{1, 1059}}},
-		{"address+party/rows", nostr.Filter{Kinds: []nostr.Kind{30175, 30300}, Authors: []nostr.PubKey{{1}}}},
-		{"time+party/rows", nostr.Filter{}},
-		{"words+party/rows", nostr.Filter{Search: "bees"}},
+		{"kinds+audience/rows", nostr.Filter{Kinds: []nostr.Kind{1, 1059}}},
+		{"address+audience/rows", nostr.Filter{Kinds: []nostr.Kind{30175, 30300}, Authors: []nostr.PubKey{{1}}}},
+		{"time+audience/rows", nostr.Filter{}},
+		{"text+audience/rows", nostr.Filter{Search: "bees"}},
 		{
-			"words+tag+channel/rows", nostr.Filter{
+			"text+tag+channel/rows", nostr.Filter{
 				IDs: []nostr.ID{{1}}, Kinds: []nostr.Kind{9}, Tags: tags(h, e), Search: "bees",
 			},
 		},
@@ -74,10 +74,10 @@ func TestDrivers(t *testing.T) {
 func TestNothingToRun(t *testing.T) {
 	one, two := int64(1), int64(2)
 	for name, f := range map[string]nostr.Filter{
-		"an empty list":      {MatchesNothing: true},
+		"empty list":      {MatchesNothing: true},
 		"since after until":  {Since: &two, Until: &one},
-		"search for nothing": {Search: "lang:en"},
-		"impossible channel": {
+		"no search terms": {Search: "lang:en"},
+		"invalid channel IDs": {
 			Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"a b", "", "\x00", strings.Repeat("a", 65)}}},
 		},
 	} {
@@ -90,8 +90,7 @@ func TestNothingToRun(t *testing.T) {
 	require.False(t, ok, "limit 0")
 }
 
-// Whatever a filter says, its statement is one of the known ones, every parameter has a value, and
-// nothing of the filter is in the text.
+// Every filter must map to one of the fixed statements, with all parameters bound.
 func TestEveryFilterHasAStatement(t *testing.T) {
 	known := map[string]bool{}
 	for _, sql := range All() {
@@ -110,7 +109,7 @@ func TestEveryFilterHasAStatement(t *testing.T) {
 				continue
 			}
 			require.True(t, known[p.SQL], p.Shape)
-			require.NotContains(t, p.Args, nil, "an untyped nil is a parameter that build forgot")
+			require.NotContains(t, p.Args, nil, "unbound parameter")
 		}
 	})
 }

@@ -1,59 +1,38 @@
-// Package plan turns a NIP-01 filter into one SQL statement that reads only what it returns.
+// Package plan compiles a NIP-01 filter into a SQL statement that reads few rows beyond those it returns. All functions are safe for concurrent use.
 //
 // # Statements
 //
-// There is a closed set of statements, one per Shape (a few dozen). A filter chooses a shape; all
-// that it says travels in the arguments. So nothing a client sends can become SQL, a connection
-// prepares each statement once, and a test can prepare and explain every one of them.
+// The set of statements is fixed, with one per Shape. A filter selects a shape, and its values become arguments. Client input therefore never appears in SQL text, statements can be prepared and reused, and tests can cover all of them.
 //
 // # Drivers
 //
-// A shape's Driver is the index that yields the candidates, newest first; what else the filter says
-// is checked on each candidate, inside the same statement, before the limit counts it. A driver
-// with several values (authors, kinds, channels, tag values) is a LATERAL join: each value yields
-// at most limit candidates in order, the statement keeps the newest of all. Where that would be
-// many rows for few, it reads the last day first, then the last month, then the rest, and stops
-// when the limit is filled.
+// A shape's Driver is the index scan that produces candidates, newest first. The remaining conditions and the access rules are applied before the limit. The first applicable row of this table selects the driver:
 //
-//	driver    chosen when                                       index
-//	words     a search (NIP-50)                                 documents_words (GIN), then events_time
-//	ids       ids are given                                     event_ids_pkey, then events_time
-//	address   all kinds replaceable or addressable, and authors addresses_pkey, then events_time
-//	action    #p of one key, and only kinds that ask it to act  event_tags_action, then events_time
-//	tag       a tag condition (not h) that tells much           event_tags_value, then events_time
-//	channel   #h                                                channels (community_id, h), then events_channel
-//	          of these what no thread holds, in a window        events_shown
-//	authors   authors                                           events_author
-//	class     a tag condition that tells little (k, l)          event_tags_value, then events_time
-//	kinds     kinds                                             events_kind
-//	time      nothing of all that                               events_time
+//	driver   filter has                            indexes
+//	text     a NIP-50 query                        documents_words (GIN), events_time
+//	ids      IDs                                   event_ids_pkey, events_time
+//	address  authors, and only replaceable or      addresses_pkey, events_time
+//	         addressable kinds
+//	action   one #p, and only needs-action kinds   event_tags_action, events_time
+//	tag      a selective tag other than #h         event_tags_value, events_time
+//	channel  #h                                    channels_h_key, events_channel
+//	         #h, top-level events only             channels_h_key, events_shown
+//	authors  authors                               events_author
+//	tag      an unselective tag (#k, #l)           event_tags_value, events_time
+//	kinds    kinds                                 events_kind
+//	time     none of the above                     events_time
 //
-// # What keeps Postgres to it
+// A driver with several values uses a LATERAL join to read up to limit candidates per value, and keeps the newest overall. If that could read many rows, the statement is stepped: it tries the last day, then the last 30 days, then the rest, and stops once it reaches the limit.
 //
-// OFFSET 0 in a subquery forbids the planner to merge it into the query around it: the checks stay
-// checks on a candidate, and a look-up by key stays a nested loop. Package store sets the
-// connection's planner settings to match: these statements have one good plan whatever the
-// statistics say, and statistics of the newest monthly partition are always wrong.
+// # Planner control
 //
-// The one exception is a search: a GIN index can only be read as a bitmap. Package store allows
-// bitmaps for those statements.
+// Each statement has only one good plan, and statistics for the current month's partition are always outdated. OFFSET 0 stops Postgres from flattening a subquery, which keeps it a per-candidate lookup. Package store also disables the other join and scan methods. It enables bitmap scans only for full-text search, because GIN indexes require them.
 //
-// # Search
+// # Full-text search
 //
-// A search finds the events whose document has the words, as far as the rest of the filter and the
-// access rule let it, and ranks the newest 10,000 of them: the best first, of equals the newest.
-// Documents are written a little after the events; a result is always read from the events, so what
-// was deleted is gone.
+// A search ranks the newest 10,000 readable matches by relevance, then recency. Indexing is asynchronous, but results are read from the events table, so deleted events never appear.
 //
-// # Meaning
+// # Semantics
 //
-// Without a search, a plan returns exactly the stored events for which nostr.Filter.Match holds and
-// that the reader may see (package access), with one refinement: #h asks for the events of a
-// channel, and an event's channel is its first h tag; a second h tag, or an h tag on an event that
-// belongs to no channel, is not looked at. That is what live delivery does, whose topics are
-// channels. Long tag values are compared by the digest that postgres.TagKey makes; that is exact
-// unless SHA-256 collides, so nothing is checked twice.
-//
-// The package does no I/O. Its only state is the table of statements, made once; everything is safe
-// for concurrent use.
+// Without a search query, a plan selects the stored events that satisfy nostr.Filter.Match and the rules in package access. The exception is #h, which matches the event's channel, as in live delivery. Additional h tags and h tags on non-channel events are ignored. Long tag values are compared by SHA-256 digest (see postgres.TagKey).
 package plan

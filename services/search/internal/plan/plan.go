@@ -13,62 +13,55 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/words"
 )
 
-// Plan is one statement, ready to be run.
+// Plan is a SQL statement with its arguments.
 type Plan struct {
-	// Shape is the statement's shape.
+	// Shape identifies the statement.
 	Shape Shape
-	// SQL is the statement's text, one of All.
+	// SQL is one of the statements returned by All.
 	SQL string
-	// Args are its arguments, in order.
+	// Args are the positional arguments.
 	Args []any
 }
 
-// maxAddresses is how many (kind, author) pairs are looked up one by one; beyond, reading along an
-// index is the better way.
+// maxAddresses is the maximum number of (kind, author) pairs for DriverAddress. Above it, an ordered index scan is cheaper.
 const maxAddresses = 4096
 
-// maxRanked is how many of the newest events that a search finds are ranked.
+// maxRanked is the number of most recent full-text matches that are ranked.
 const maxRanked = 10_000
 
-// Rows plans a stored query: the newest events that match, at most limit (positive), of which those
-// are returned that fit into maxBytes of raw JSON together (always at least one, if there is one).
-// It is false when nothing can match.
+// Rows plans a query for up to limit events. The result ends with the event that brings the total JSON size to maxBytes or more. It returns false if nothing can match.
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {
 	return build(f, r, outRows, limit, maxBytes)
 }
 
-// Page is a part of what matches.
+// Page holds pagination and matching options.
 type Page struct {
-	// After is the event that comes before the first one, if that is at exactly until; empty or an id.
+	// After is an optional event ID. Events created exactly at the filter's Until match only if their ID is greater. It is ignored for full-text search.
 	After []byte
-	// Offset is how many events are passed over (not negative).
+	// Offset is the number of events to skip. It must not be negative.
 	Offset int
-	// Top leaves out replies that were not broadcast. The filter has one channel then, and no search.
+	// Top excludes replies that were not broadcast. The filter must have one channel and no search query.
 	Top bool
-	// Prefix has the last word of a search stand for all that begin with it.
+	// Prefix matches the last word of the search query as a prefix.
 	Prefix bool
 }
 
-// RowsOf is Rows for a page. With a search there is no After.
+// RowsOf is like Rows but applies page.
 func RowsOf(f *nostr.Filter, r access.Reader, page Page, limit int, maxBytes int64) (Plan, bool) {
 	return buildPage(f, r, outRows, &page, limit, maxBytes)
 }
 
-// Count plans a count up to limit (positive): one row with one number. It is false when nothing can
-// match.
+// Count plans a query for the number of matches, capped at limit. It returns false if nothing can match.
 func Count(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outCount, limit, 0)
 }
 
-// IDs plans a list of the ids that match, in no order, at most limit (positive), each once; for
-// counting over several filters. It is false when nothing can match.
+// IDs plans a query for up to limit distinct, unordered event IDs. It is used to count the union of several filters. It returns false if nothing can match.
 func IDs(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outIDs, limit, 0)
 }
 
-// Authors plans a list of the authors of what matches, one for each event, in no order, at most
-// limit (positive). The filter has at most one value in each tag condition. It is false when
-// nothing can match.
+// Authors plans a query for the author of each of up to limit events, unordered. Each tag condition must have only one value. It returns false if nothing can match.
 func Authors(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outAuthors, limit, 0)
 }
@@ -77,8 +70,7 @@ func build(f *nostr.Filter, r access.Reader, out output, limit int, maxBytes int
 	return buildPage(f, r, out, nil, limit, maxBytes)
 }
 
-// buildPage is build for a page, nil for the first one. As many rows are read as are passed over
-// and returned.
+// buildPage selects a statement and binds its arguments. page may be nil.
 func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit int, maxBytes int64) (Plan, bool) {
 	rows := limit
 	if page != nil {
@@ -120,8 +112,8 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	}
 	if page != nil {
 		s.Top, s.Prefix = page.Top, page.Prefix && driver == DriverWords
-		a["rows"], a["offset"], a["cursor"], a["after"] = int64(rows), int64(page.Offset), a["until"],
-			append([]byte{}, page.After...)
+		a["rows"], a["offset"] = int64(rows), int64(page.Offset)
+		a["cursor"], a["after"] = a["until"], append([]byte{}, page.After...)
 	}
 	if driver == DriverTag || driver == DriverAction {
 		t := tags[0]
@@ -147,11 +139,10 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	return p, true
 }
 
-// arguments are the values of a statement's parameters by name. A list that does not restrict is a
-// nil slice, which is NULL.
+// arguments maps parameter names to values. A nil slice is sent as NULL and means no restriction.
 type arguments map[string]any
 
-// addTags adds the conditions that are checked on candidates and returns how the shape holds them.
+// addTags binds the tag conditions that are checked per candidate and returns the form to use.
 func (a arguments) addTags(tags []condition) TagChecks {
 	switch len(tags) {
 	case 0:
@@ -171,16 +162,16 @@ func (a arguments) addTags(tags []condition) TagChecks {
 	return ManyTags
 }
 
-// manyRows is how many candidates a driver with several values may yield at once.
+// manyRows is the worst-case candidate count at which a query is split into time steps.
 const manyRows = 2000
 
-// The spans of time that are read first, back from now.
+// Lookback of the first two steps, in seconds.
 const (
 	firstStep  = 24 * 60 * 60
 	secondStep = 30 * firstStep
 )
 
-// drivers returns how many values the driver has.
+// drivers returns the number of values that d scans separately.
 func (a arguments) drivers(d Driver) int {
 	switch d {
 	case DriverChannel:
@@ -194,8 +185,7 @@ func (a arguments) drivers(d Driver) int {
 	}
 }
 
-// addSteps cuts since to until into three spans that do not overlap, newest first; a span may be
-// empty.
+// addSteps splits [since, until] into three disjoint ranges, newest first. A range may be empty.
 func (a arguments) addSteps(now int64) {
 	since, until := a["since"].(int64), a["until"].(int64)
 	newest := max(min(until, now), math.MinInt64+secondStep+1)
@@ -205,8 +195,7 @@ func (a arguments) addSteps(now int64) {
 	a["since3"], a["until3"] = since, min(until, second-1)
 }
 
-// choose picks the driver; see the package comment for the order and its reasons. A tag driver
-// drives with tags[0], and so does that of actions.
+// choose selects the driver as described in the package comment. DriverTag and DriverAction scan tags[0].
 func choose(f *nostr.Filter, channels []string, tags []condition) Driver {
 	switch {
 	case f.Search != "":
@@ -232,7 +221,7 @@ func choose(f *nostr.Filter, channels []string, tags []condition) Driver {
 	}
 }
 
-// allAddressed reports whether of events of these kinds only the winner of an address is stored.
+// allAddressed reports whether kinds is non-empty and all are replaceable or addressable.
 func allAddressed(kinds []nostr.Kind) bool {
 	for _, k := range kinds {
 		if !k.IsReplaceable() && !k.IsAddressable() {
@@ -242,7 +231,7 @@ func allAddressed(kinds []nostr.Kind) bool {
 	return len(kinds) > 0
 }
 
-// partyPossible reports whether events of a kind that is not for everybody can match.
+// partyPossible reports whether a filter on kinds can match events with a restricted audience.
 func partyPossible(kinds []nostr.Kind) bool {
 	return len(kinds) == 0 || slices.ContainsFunc(kinds, func(k nostr.Kind) bool {
 		return kind.Of(k).Readers != kind.Public
@@ -252,13 +241,11 @@ func partyPossible(kinds []nostr.Kind) bool {
 // condition is a tag condition other than #h.
 type condition struct {
 	name   string
-	values [][]byte // keys of event_tags, ascending, each once
-	class  bool     // the letter classes events rather than naming something
+	values [][]byte // sorted, distinct postgres.TagKey values
+	class  bool
 }
 
-// tagsOf returns the conditions other than #h, the most telling first: those that name something
-// before those that class, the fewest values first, then by letter so that equal filters have equal
-// plans.
+// tagsOf returns the tag conditions other than #h, best driver first: selective tags, then fewest values. Ties are broken by name so that equal filters get equal plans.
 func tagsOf(f *nostr.Filter) []condition {
 	var tags []condition
 	for _, c := range f.Tags {
@@ -279,8 +266,7 @@ func tagsOf(f *nostr.Filter) []condition {
 	return tags
 }
 
-// isClass reports whether a tag of this letter says of what sort an event or its target is (a kind,
-// a label, a label's namespace), which many events share.
+// isClass reports whether the tag holds a category that many events share: a kind, label or label namespace.
 func isClass(name byte) bool {
 	switch name {
 	case 'k', 'K', 'l', 'L':
@@ -289,15 +275,13 @@ func isClass(name byte) bool {
 	return false
 }
 
-// isAction reports whether the condition is for what one key has to act on, of kinds that have an
-// index of their own.
+// isAction reports whether the partial index event_tags_action can serve c and kinds.
 func isAction(c *condition, kinds []nostr.Kind) bool {
 	return c.name == "p" && len(c.values) == 1 && len(kinds) > 0 &&
 		!slices.ContainsFunc(kinds, func(k nostr.Kind) bool { return kind.Of(k).Feeds&kind.NeedsAction == 0 })
 }
 
-// channelsOf returns the channels that #h asks for, nil if there is no #h, and false if it can
-// match none.
+// channelsOf returns the valid channel IDs in #h, or nil if f has no #h. It returns false if #h contains only invalid IDs.
 func channelsOf(f *nostr.Filter) ([]string, bool) {
 	values, ok := f.Tag('h')
 	if !ok {
@@ -313,7 +297,7 @@ func channelsOf(f *nostr.Filter) ([]string, bool) {
 	return slices.Compact(channels), len(channels) > 0
 }
 
-// channelForm says how #h is checked.
+// channelForm selects how #h is checked.
 func channelForm(channels []string, kinds []nostr.Kind) Channels {
 	isState := func(k nostr.Kind) bool { return kind.Of(k).Scope == kind.State }
 	switch {
@@ -333,7 +317,7 @@ func bound(v *int64, none int64) int64 {
 	return *v
 }
 
-// keysOf returns the reader's keys; never NULL, because nobody is an empty list here.
+// keysOf converts the reader's keys. The result is never nil: an anonymous reader must be an empty array, not NULL.
 func keysOf(keys []nostr.PubKey) [][]byte {
 	list := make([][]byte, len(keys))
 	for i := range keys {
@@ -378,8 +362,7 @@ func kindsOf(kinds []nostr.Kind) []int32 {
 	return slices.Compact(list)
 }
 
-// distinct sorts the list and drops repeats, which would yield a candidate twice; an empty list is
-// nil.
+// distinct sorts list and removes duplicates, which would produce duplicate candidates. It returns nil for an empty list.
 func distinct(list [][]byte) [][]byte {
 	if len(list) == 0 {
 		return nil

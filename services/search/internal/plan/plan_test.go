@@ -9,7 +9,6 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
-// Every statement that a filter can choose is valid SQL for search's role on the migrated schema.
 func TestStatementsPrepare(t *testing.T) {
 	pool := pgtest.NewAs(t, "apiary_search")
 	conn, err := pool.Acquire(t.Context())

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Driver is the index that yields a statement's candidates.
+// Driver is the index scan that produces a statement's candidates.
 type Driver uint8
 
 // The drivers; see the package comment.
@@ -24,7 +24,7 @@ const (
 	drivers
 )
 
-// String returns the driver's name, as in metrics.
+// String returns the driver's metric label.
 func (d Driver) String() string {
 	switch d {
 	case DriverIDs:
@@ -40,7 +40,7 @@ func (d Driver) String() string {
 	case DriverKinds:
 		return "kinds"
 	case DriverWords:
-		return "words"
+		return "text"
 	case DriverAction:
 		return "action"
 	default:
@@ -48,7 +48,7 @@ func (d Driver) String() string {
 	}
 }
 
-// steps reports whether the driver has a list of values each of which can have very many events.
+// steps reports whether queries with this driver can be split into time steps.
 func (d Driver) steps() bool { return d == DriverChannel || d == DriverAuthors || d == DriverKinds }
 
 // Drivers returns all drivers.
@@ -60,26 +60,26 @@ func Drivers() []Driver {
 	return all
 }
 
-// TagChecks says how many tag conditions are checked on each candidate.
+// TagChecks is the number of tag conditions checked on each candidate.
 type TagChecks uint8
 
-// The forms of tag checks.
+// TagChecks values.
 const (
 	NoTags TagChecks = iota
 	OneTag
 	ManyTags
 )
 
-// Channels says what a shape knows of an event's channel.
+// Channels is the way a statement checks #h.
 type Channels uint8
 
-// The forms of #h.
+// ChannelCheck values.
 const (
-	// AnyChannel: there is no #h.
+	// AnyChannel means that the filter has no #h.
 	AnyChannel Channels = iota
-	// InChannel: there is #h, and the kinds leave out the relay-signed state of channels.
+	// InChannel means that the filter has #h and its kinds exclude channel state.
 	InChannel
-	// InChannelWithState: there is #h, and such state can be among the candidates.
+	// InChannelWithState means that the filter has #h and can match channel state.
 	InChannelWithState
 )
 
@@ -92,31 +92,31 @@ const (
 	outAuthors
 )
 
-// Shape is what decides a statement's text.
+// Shape holds the properties of a query that determine its SQL text.
 type Shape struct {
-	// Driver yields the candidates.
+	// Driver produces the candidates.
 	Driver Driver
-	// Many is set for the tag driver with several values, which can yield an event more than once.
+	// Many is true if DriverTag scans several values and may produce duplicates.
 	Many bool
-	// Stepped is set when many values drive: see steps.
+	// Stepped is true if the query scans recent time ranges first.
 	Stepped bool
-	// Tags are the tag conditions besides the driver's.
+	// Tags covers the tag conditions other than the driver's.
 	Tags TagChecks
-	// Channel is what #h asks for.
+	// Channel covers the #h condition.
 	Channel Channels
-	// Party is set when events that are not for everybody can be among the candidates.
+	// Party is true if candidates need an audience check.
 	Party bool
-	// Paged is set when the first page is not all that is wanted.
+	// Paged is true if the query has a Page.
 	Paged bool
-	// Top is set when replies are left out.
+	// Top is true if replies are excluded.
 	Top bool
-	// Prefix is set when the last word of a search is the beginning of words.
+	// Prefix is true if the last search word is a prefix.
 	Prefix bool
 
 	out output
 }
 
-// String returns a name for tests and logs, such as "tag.many+tags+party/rows".
+// String returns a name for tests and logs, such as "tag.many+tags+audience/rows".
 func (s Shape) String() string {
 	name := s.Driver.String()
 	if s.Many {
@@ -128,7 +128,7 @@ func (s Shape) String() string {
 	name += [...]string{"", "+tag", "+tags"}[s.Tags]
 	name += [...]string{"", "+channel", "+channel+state"}[s.Channel]
 	if s.Party {
-		name += "+party"
+		name += "+audience"
 	}
 	if s.Paged {
 		name += ".paged"
@@ -142,13 +142,13 @@ func (s Shape) String() string {
 	return name + [...]string{"/rows", "/count", "/ids", "/authors"}[s.out]
 }
 
-// statement is a text with $n placeholders and the names of its parameters in order.
+// statement is SQL with $n placeholders and the parameter name for each.
 type statement struct {
 	sql    string
 	params []string
 }
 
-// table holds every statement; it is made when first needed and never changes.
+// table returns the read-only map of all statements, building it on first use.
 var table = sync.OnceValue(func() map[Shape]statement {
 	t := make(map[Shape]statement)
 	for s := range shapes {
@@ -157,7 +157,7 @@ var table = sync.OnceValue(func() map[Shape]statement {
 	return t
 })
 
-// shapes yields every shape that a filter can choose.
+// shapes yields every reachable shape. It enumerates field combinations as a mixed-radix number.
 func shapes(yield func(Shape) bool) {
 	for d := range drivers {
 		for i := range 2 * 3 * 3 * 2 * 2 * 4 * 2 * 2 * 2 {
@@ -176,8 +176,7 @@ func shapes(yield func(Shape) bool) {
 	}
 }
 
-// possible reports whether choose can give the shape: most drivers are chosen only in the absence
-// of what would make a better one.
+// possible reports whether buildPage can produce s.
 func possible(s Shape) bool {
 	if s.Stepped && (!s.Driver.steps() || s.out != outRows) {
 		return false
@@ -192,7 +191,7 @@ func possible(s Shape) bool {
 		return false
 	}
 	if s.Many && s.out == outAuthors {
-		return false // there is one value
+		return false // Authors allows only one value per tag
 	}
 	switch s.Driver {
 	case DriverChannel:
@@ -210,7 +209,7 @@ func possible(s Shape) bool {
 
 func statementOf(s Shape) statement { return table()[s] }
 
-// All returns the text of every statement by its shape's name, for tests that prepare them.
+// All returns every statement, keyed by shape name. It is used by tests.
 func All() map[string]string {
 	all := make(map[string]string)
 	for s, st := range table() {
@@ -219,8 +218,7 @@ func All() map[string]string {
 	return all
 }
 
-// number replaces each @name by a $n, the same n for the same name, in order of first use. An @
-// without a name belongs to an operator.
+// number replaces each @name with a $n placeholder, numbered by first use. An @ without a name, as in the @@ operator, is left unchanged.
 func number(text string) statement {
 	var st statement
 	var b strings.Builder

@@ -8,19 +8,17 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
-// The pieces of a statement. k is a candidate's key (created_at, id), e the event itself, d one
-// value of the driver's list. The order everywhere: created_at DESC, id ASC.
+// SQL fragments. The alias k is a candidate's key (created_at, id), e is its event, and d is one of the driver's values.
 const (
-	// The conditions on the columns of an event. Lists are NULL when they do not restrict; a driver
-	// leaves out the one that it is driven by.
+	// Conditions on event columns. A NULL list means no restriction.
 	unexpired = `(e.expires_at IS NULL OR e.expires_at > @now)`
 	ofKinds   = `(@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))`
 	ofAuthors = `(@authors::bytea[] IS NULL OR e.pubkey = ANY (@authors::bytea[]))`
 
-	// tagOfKinds says ofKinds of a tag's row, before the event is looked up.
+	// tagOfKinds filters on the tag row's kind, which avoids an event lookup.
 	tagOfKinds = `(@kinds::int[] IS NULL OR k.kind = ANY (@kinds::int[]))`
 
-	// lookup finds the event of a key in the one partition it can be in; end closes it.
+	// lookup fetches the event for key k, probing only one partition. Close it with lookupEnd.
 	//
 	// Index: events_time.
 	lookup = `
@@ -34,12 +32,11 @@ const (
 	lookupOfAuthors = lookup + " AND " + ofAuthors + end
 	lookupChecked   = lookup + " AND " + ofKinds + " AND " + ofAuthors + end
 
-	// span bounds the driver's time, so that partitions outside are not opened.
+	// Time range conditions, which also enable partition pruning.
 	spanKey   = `k.created_at BETWEEN @since AND @until`
 	spanEvent = `e.created_at BETWEEN @since AND @until`
 
-	// stateInChannel holds for an event of @channels that #h may show. An event's channel is its first
-	// h tag, except that the relay-signed state of a channel (39000 to 39003) has the id in a d tag.
+	// stateInChannel makes channel state (kinds 39000 to 39003) match #h only if it has an h tag. These events belong to a channel through their d tag.
 	//
 	// Index: event_tags_value, for those four kinds only.
 	stateInChannel = `(e.kind NOT BETWEEN 39000 AND 39003 OR EXISTS (
@@ -49,10 +46,7 @@ const (
                 WHERE h.community_id = @community AND h.name = 'h' AND h.value = v.value
                     AND h.created_at = e.created_at AND h.id = e.id OFFSET 0) OFFSET 0))`
 
-	// oneTag and manyTags check tag conditions of an event. Values are looked up one by one, here and
-	// wherever a list meets an index whose first columns are equal for many rows: of value = ANY
-	// (list) the planner may make a filter instead of an index condition, as long as a partition looks
-	// empty to it, and read every row of the letter for each candidate.
+	// oneTag and manyTags check an event's tag conditions. They probe once per value with unnest. With value = ANY (list), the planner may use a filter instead of an index condition when a partition looks empty, and then scan every tag with that name for each candidate.
 	//
 	// Index: event_tags_value.
 	oneTag = `EXISTS (
@@ -69,64 +63,57 @@ const (
                 WHERE t.community_id = @community AND t.name = c.name AND t.value = c.value
                     AND t.created_at = e.created_at AND t.id = e.id OFFSET 0))`
 
-	// shown holds for what the index of a channel's window has; the rest of topLevel is for replies
-	// from before there was one.
+	// shown lets a top-level channel query use its partial index. The topLevel check still excludes replies that were stored without the in_thread flag.
 	//
 	// Index: events_shown.
 	shown = ` AND NOT e.in_thread`
 
-	// topLevel holds for an event that starts a thread, is in none, or answers the first event of one
-	// for everybody to see.
+	// topLevel is true if e is not a reply, or is a direct reply that was broadcast to the channel.
 	//
 	// Index: replies_pkey.
 	topLevel = `NOT EXISTS (
             SELECT FROM ingest.replies r
             WHERE r.community_id = @community AND r.id = e.id AND NOT (r.broadcast AND r.depth = 1) OFFSET 0)`
 
-	// matching holds for a document d of the community that has the words. Each document has its
-	// community as a word that no text can have, and the query asks for it: so what other communities
-	// hold costs nothing. + 0 keeps the planner from an index that would be read from end to end.
-	//
-	// Index: documents_words.
+	// query parses the search query.
 	query = `websearch_to_tsquery('simple', @words::text)`
-	// prefixQuery is query with its last word standing for all that begin with it. The text of a query
-	// ends with that word in quotes, or with a bracket behind a phrase that must not be there, and
-	// then nothing is changed.
+	// prefixQuery is tsQuery with :* appended to the final quoted word. A query that ends in a negated phrase ends with a parenthesis and is left unchanged.
 	prefixQuery = `regexp_replace(nullif(websearch_to_tsquery('simple', @words::text)::text, ''), '''$', ''':*')::tsquery`
+
+// matching is true if document d matches the search. Every document contains a lexeme for its community that user text cannot produce, so the GIN index skips other communities. The + 0 stops the planner from using a B-tree index for those conditions.
+//
+// Index: documents_words.
 	matching    = `numnode(` + query + `) > 0
                     AND d.words @@ (` + query + ` && quote_literal('community ' || @community::bigint)::tsquery)
                     AND d.community_id + 0 = @community AND d.created_at + 0 BETWEEN @since AND @until
                     AND (@kinds::int[] IS NULL OR d.kind = ANY (@kinds::int[]))`
 
-	// newest keeps the first of what comes in order from the index.
+	// Clauses that limit a driver's scan.
 	newestKey    = "\n        ORDER BY k.created_at DESC, k.id LIMIT @limit"
 	newestEvent  = "\n        ORDER BY e.created_at DESC, e.id LIMIT @limit"
 	newestRanked = "\n        ORDER BY k.created_at DESC, k.id LIMIT @ranked"
 	some         = "\n        LIMIT @limit"
 
-	// afterCursor holds for what comes after the last event of the page before, by the columns of k or
-	// e. Events of one second are read again and passed over.
+	// afterCursor is the middle of the keyset condition built by cursorCondition. Earlier events in the cursor's second are scanned again and filtered out.
 	afterCursor = `.created_at < @cursor OR `
-	// firstRows and pageRows end the rows of a statement.
+	// firstRows and pageRows limit the final result.
 	firstRows = "LIMIT @limit"
 	pageRows  = "LIMIT @rows OFFSET @offset"
 )
 
-// source is how a driver yields candidates.
+// source holds the SQL for a driver's scan.
 type source struct {
-	// outer yields the driver's values as d, "" if there is one scan only; it ends with its WHERE
-	// clause if it has one, introduced by where.
+	// outer is the FROM clause that produces the driver's values as d, or empty for a single scan. where is an optional condition on those values.
 	outer, where string
-	// scan is the FROM clause of what is done for each d, conditions are more of its WHERE clause.
+	// scan is the FROM clause that runs for each value. conditions is appended to its WHERE clause.
 	scan, conditions string
-	// byKey is true when scan yields keys k first, and then looks their events up.
+	// byKey is true if scan produces keys k and then looks up their events.
 	byKey bool
 }
 
 var sources = [drivers]source{
 	DriverIDs: {
-		// Index: event_ids_pkey. The keys are put in order first, then only as many events are looked up
-		// as the limit needs.
+		// Index: event_ids_pkey. Keys are sorted first so that event lookups stop at the limit.
 		scan: `(
             SELECT i.created_at, i.id FROM unnest(@ids::bytea[]) AS d (id)
             CROSS JOIN LATERAL (
@@ -139,7 +126,7 @@ var sources = [drivers]source{
 		byKey: true,
 	},
 	DriverAddress: {
-		// Index: addresses_pkey, by its first three columns. Likewise.
+		// Index: addresses_pkey (first three columns). Keys are sorted first, as for DriverIDs.
 		scan: `(
             SELECT a.created_at, a.id FROM unnest(@kinds::int[]) AS dk (kind)
             CROSS JOIN unnest(@authors::bytea[]) AS da (pubkey)
@@ -185,7 +172,7 @@ var sources = [drivers]source{
 		conditions: ` AND e.community_id = @community AND e.kind = d.kind AND ` + spanEvent + ` AND ` + unexpired,
 	},
 	DriverWords: {
-		// Index: documents_words. The keys are put in order first, as with ids.
+		// Index: documents_words. Keys are sorted first, as for DriverIDs.
 		scan: `(
             SELECT d.created_at, d.id FROM (
                 SELECT d.created_at, d.id FROM search.documents d
@@ -197,12 +184,10 @@ var sources = [drivers]source{
 		byKey: true,
 	},
 	DriverAction: {
-		// Index: event_tags_action, which has these kinds only. The planner sees that it may be used
-		// because they are part of the text.
+		// Index: event_tags_action. The kinds must be literals for the planner to use this partial index.
 		scan: `ingest.event_tags k` + lookupOfAuthors,
 		conditions: ` AND k.community_id = @community AND k.name = 'p' AND k.kind IN (` + actions() +
-			`) AND k.value = @value AND ` +
-			tagOfKinds + ` AND ` + spanKey,
+			`) AND k.value = @value AND ` + tagOfKinds + ` AND ` + spanKey,
 		byKey: true,
 	},
 	DriverTime: {
@@ -212,7 +197,7 @@ var sources = [drivers]source{
 	},
 }
 
-// actions lists the kinds that have the index event_tags_action.
+// actions returns the comma-separated kinds covered by event_tags_action.
 func actions() string {
 	var list []string
 	for _, k := range kind.List(func(r kind.Rules) bool { return r.Feeds&kind.NeedsAction != 0 }) {
@@ -221,7 +206,7 @@ func actions() string {
 	return strings.Join(list, ", ")
 }
 
-// manyValues is the tag driver with several values.
+// manyValues is the source for DriverTag with several values.
 //
 // Index: event_tags_value, once for each value.
 var manyValues = source{
@@ -232,7 +217,7 @@ var manyValues = source{
 	byKey: true,
 }
 
-// text renders a shape, with parameters written @name.
+// text returns the SQL for s, with @name parameters.
 func text(s Shape) string {
 	src := sources[s.Driver]
 	if s.Many {
@@ -268,8 +253,7 @@ func text(s Shape) string {
 			candidates(s, src, "e.created_at, e.id, e.raw", newest)+
 			"\n        ) AS x\n        ORDER BY x.created_at DESC, x.id "+s.rows())
 	}
-	// An event can come once for each value that it has: the keys are made distinct first, and only
-	// what is left is read again for its raw bytes.
+	// An event can match several values, so deduplicate the keys before fetching the JSON.
 	return access.ReaderCTE + withinBytes(`
         SELECT k.created_at, k.id, e.raw FROM (
             SELECT DISTINCT x.created_at, x.id FROM (`+candidates(s, src, "e.created_at, e.id", newest)+`
@@ -278,7 +262,7 @@ func text(s Shape) string {
         ) AS k`+lookup+end)
 }
 
-// rows returns how many rows a statement of the shape returns, of those that it reads.
+// rows returns the LIMIT clause for the final result.
 func (s Shape) rows() string {
 	if s.Paged {
 		return pageRows
@@ -286,9 +270,7 @@ func (s Shape) rows() string {
 	return firstRows
 }
 
-// steps reads three spans of time one after the other, newest first, and an older one only when
-// those before it have not filled the limit. Without it, each of many values would be read up to
-// the limit, and all but one limit's worth be thrown away.
+// steps runs the candidate scan over three time ranges, newest first, skipping older ranges once the limit is reached. This avoids reading limit rows for each of many values and discarding most of them.
 func steps(rows, candidates string) string {
 	step := func(n, filled string) string {
 		in := strings.NewReplacer("@since", "@since"+n, "@until", "@until"+n).Replace(candidates)
@@ -302,7 +284,7 @@ func steps(rows, candidates string) string {
         ORDER BY created_at DESC, id `+rows)
 }
 
-// candidates is the driver's scan with all checks, once or for each of the driver's values.
+// candidates returns the driver's scan with all conditions applied.
 func candidates(s Shape, src source, columns, newest string) string {
 	scan := "\n        SELECT " + columns + "\n        FROM " + src.scan +
 		checks(s) +
@@ -317,7 +299,7 @@ func candidates(s Shape, src source, columns, newest string) string {
 	return "\n        SELECT y.* FROM " + src.outer + "\n        CROSS JOIN LATERAL (" + scan + "\n        ) AS y" + where
 }
 
-// window is the condition on a candidate of a channel that it may be in its window.
+// window returns the partial index condition for a top-level channel query, if it applies.
 func window(s Shape) string {
 	if s.Top && s.Driver == DriverChannel {
 		return shown
@@ -325,10 +307,10 @@ func window(s Shape) string {
 	return ""
 }
 
-// after is the condition on a candidate that it is on the page, or behind it.
+// after returns the keyset condition that skips earlier pages.
 func after(s Shape, src source) string {
 	switch {
-	case !s.Paged || s.Driver == DriverWords: // which are in another order
+	case !s.Paged || s.Driver == DriverWords: // ranked results have no keyset cursor
 		return ""
 	case src.byKey:
 		return " AND (k" + afterCursor + "k.id > @after)"
@@ -337,11 +319,11 @@ func after(s Shape, src source) string {
 	}
 }
 
-// checks are the conditions on an event that need more than its own columns.
+// checks returns the per-candidate conditions that need other tables.
 func checks(s Shape) string {
 	var c []string
 	switch {
-	case s.Driver == DriverChannel: // which has looked at the channel already
+	case s.Driver == DriverChannel: // the driver checks the channel
 	case s.Channel == AnyChannel:
 		c = append(c, access.ReadableEvent)
 	default:
@@ -367,8 +349,7 @@ func checks(s Shape) string {
 	return "\n        CROSS JOIN LATERAL (SELECT WHERE " + strings.Join(c, "\n            AND ") + " OFFSET 0) AS allowed"
 }
 
-// withinBytes keeps of ordered rows those that begin within @bytes of raw JSON. Sizes are read
-// without reading the values, so what is cut off is never fetched.
+// withinBytes keeps the rows that start within the first @bytes of JSON. octet_length does not detoast, so the JSON of omitted rows is never fetched.
 func withinBytes(rows string) string {
 	return `
 SELECT created_at, id, raw FROM (
@@ -381,8 +362,7 @@ WHERE before < @bytes
 ORDER BY created_at DESC, id`
 }
 
-// ranked keeps the best of the candidates of a search, the newest of those that are as good, within
-// @bytes as withinBytes does.
+// ranked orders full-text candidates by relevance, then recency, and applies the same size limit as withinBytes.
 //
 // Index: documents_pkey.
 func ranked(rows, candidates string) string {

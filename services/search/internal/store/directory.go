@@ -15,35 +15,33 @@ import (
 
 // Community is a community and its hosts.
 type Community struct {
-	// ID is its surrogate key.
+	// ID is the surrogate key.
 	ID tenant.ID
 	// Name, Description and Icon are shown to clients (NIP-11).
 	Name, Description, Icon string
 	// Closed is true when only members may read and write.
 	Closed bool
-	// Version is the community's access version.
+	// Version is the ACL version.
 	Version uint64
-	// Hosts are all its authorities, the primary one first, then by name.
+	// Hosts lists the primary host, then the aliases in alphabetical order.
 	Hosts []string
-	// MinPoW is the least NIP-13 difficulty of an event in bits.
+	// MinPoW is the minimum NIP-13 difficulty of an event, in bits.
 	MinPoW uint32
-	// Blocked are the networks (CIDR) whose clients are refused, at most maxBlocked.
+	// Blocked lists up to 1,024 blocked CIDR prefixes, most recent first.
 	Blocked []string
-	// Owner is the owner who has been it longest, empty if there is none.
+	// Owner is the key of the owner who joined first, if any.
 	Owner []byte
-	// UUID is its name for clients.
+	// UUID is the public identifier.
 	UUID string
-	// Archived is set when it is served to nobody.
+	// Archived is true if the community is archived.
 	Archived bool
-	// Standby is set when a replica has answered, which may be behind.
+	// Standby is true if the row came from a Postgres standby, which may lag.
 	Standby bool
 }
 
-// maxBlocked is how many blocked networks a community's description holds, the newest.
 const maxBlocked = 1024
 
-// communityByHost finds the community of the first of $1 that is registered. A host that is kept
-// from everybody, because its community was deleted, is registered and has none.
+// communityByHost selects the community for the first registered host in $1. A deleted community's host stays registered without a community, so it does not fall through to later hosts.
 //
 // Index: community_hosts_pkey, communities_pkey, community_hosts_community, blocked_networks_pkey,
 // community_members_pkey.
@@ -61,8 +59,7 @@ FROM (
 ) AS h
 JOIN ingest.communities c ON c.id = h.community_id`
 
-// CommunityByHost returns the community of the first of hosts (normalised, in order of preference)
-// that is registered, and whether there is one.
+// CommunityByHost returns the community for the first registered host and reports whether it found one. hosts must be normalized and in order of preference.
 func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community, bool, error) {
 	var c Community
 	found := false
@@ -83,11 +80,7 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 	return c, found, err
 }
 
-// topicAccess reads everything that decides who of $3 may read a topic; one statement is one
-// snapshot.
-//
-// The time is that of now(), by which the views decide too. Of what ends, the first counts for each
-// key.
+// topicAccess reads the access state of community $1 and channel $2 for keys $3. It is one statement so that it sees one snapshot. It reports now(), which the views also use for expiration, and each key's earliest future expiry.
 //
 // Index: communities_pkey, channels_h_key, community_members_pkey, channel_members_pkey,
 // banned_pubkeys_pkey, agents_pkey.
@@ -123,8 +116,7 @@ FROM (SELECT) AS one
 LEFT JOIN ingest.communities c ON c.id = $1
 LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = $2`
 
-// TopicAccess reads the access state of a topic (the channel with this h value, the global topic if
-// it is empty) as far as it matters for keys.
+// TopicAccess returns the access state of channel h for the given keys. An empty h selects the global topic.
 func (s *Store) TopicAccess(
 	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey,
 ) (access.Topic, error) {
@@ -142,13 +134,13 @@ func (s *Store) TopicAccess(
 			&t.CommunityVersion, &members, &banned, &moderators, &agents, &hasChannel, &ch.Open, &ch.Version,
 			&channelMembers, &ends)
 		if err != nil {
-			return fmt.Errorf("read access of topic: %w", err)
+			return fmt.Errorf("read topic access: %w", err)
 		}
 		t.Members, t.Banned, t.Moderators = pubkeys(members), pubkeys(banned), pubkeys(moderators)
-		for _, a := range agents { // two keys of 32 bytes
+		for _, a := range agents { // 32-byte agent key, 32-byte owner key
 			t.Agents = append(t.Agents, access.Agent{Key: nostr.PubKey(a[:32]), Owner: nostr.PubKey(a[32:])})
 		}
-		for _, e := range ends { // a key of 32 bytes and a time of 8
+		for _, e := range ends { // 32-byte key, 8-byte time
 			t.Ends = append(t.Ends, access.End{Key: nostr.PubKey(e[:32]), At: int64(binary.BigEndian.Uint64(e[32:]))})
 		}
 		if hasChannel {
@@ -160,7 +152,7 @@ func (s *Store) TopicAccess(
 	return t, err
 }
 
-// pubkeys converts keys that the schema keeps at 32 bytes.
+// pubkeys converts keys read from the database. The schema guarantees their length.
 func pubkeys(list [][]byte) []nostr.PubKey {
 	keys := make([]nostr.PubKey, len(list))
 	for i, b := range list {

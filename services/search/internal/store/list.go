@@ -11,36 +11,36 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Bounds of an entry in the list of communities.
+// Limits on a CommunitySummary.
 const (
-	// MaxCounted is how many members are counted at most.
+	// MaxCounted is the cap on the member count.
 	MaxCounted = 100_000
 	maxHosts   = 100
 )
 
-// ListedCommunity is a community as the operator sees it in a list.
+// ListedCommunity is an entry in the operator's list of communities.
 type ListedCommunity struct {
-	// ID is its surrogate key, which grows with every new community.
+	// ID is the surrogate key. It increases with creation order.
 	ID tenant.ID
 	// Name is shown to clients (NIP-11).
 	Name string
 	// Closed is true when only members may read and write.
 	Closed bool
-	// Created is when it was created.
+	// Created is the creation time.
 	Created time.Time
-	// Hosts are its authorities, the primary one first, then by name, at most 100.
+	// Hosts lists the primary host, then the aliases in alphabetical order; at most 100.
 	Hosts []string
-	// Members is how many it has, at most MaxCounted.
+	// Members is the member count, capped at MaxMemberCount.
 	Members uint32
-	// Archived is when it was archived, nil if it is not. Deleting is set when its rows are being
-	// removed.
+	// Archived is the time of archival, or nil for an active community.
 	Archived *time.Time
+	// Deleting is true while the community's data is being purged.
 	Deleting bool
-	// UUID is its name for clients and operators.
+	// UUID is the public identifier.
 	UUID string
 }
 
-// communities reads a page of $2 after the community $1.
+// communities selects up to $2 communities with IDs greater than $1.
 //
 // Index: communities_pkey, community_hosts_community, community_members_pkey.
 const communities = `
@@ -50,7 +50,7 @@ SELECT c.id, c.name, c.access = 'closed', c.created_at,
     c.archived_at, c.deleting_at IS NOT NULL, c.uuid::text
 FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`
 
-// Communities returns at most limit communities after the one named, the oldest first; 0 begins.
+// Communities returns up to limit communities with IDs greater than after, oldest first.
 func (s *Store) Communities(ctx context.Context, after tenant.ID, limit int) (list []ListedCommunity, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		rows, err := conn.Query(ctx, communities, int64(after), limit, maxHosts, MaxCounted)
@@ -68,22 +68,21 @@ func (s *Store) Communities(ctx context.Context, after tenant.ID, limit int) (li
 
 // Member is a member of a community.
 type Member struct {
-	// PubKey is its key.
+	// PubKey is the member's public key.
 	PubKey nostr.PubKey
 	// Role is owner, admin or member.
 	Role string
-	// Added is when it became a member.
+	// Added is when the member was added.
 	Added time.Time
 }
 
-// members reads a page of $3 after the key $2.
+// members selects up to $3 members with keys greater than $2.
 //
 // Index: community_members_pkey.
 const members = `
 SELECT pubkey, role, added_at FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2 ORDER BY pubkey LIMIT $3`
 
-// Members returns at most limit members of a community after a key, in the order of keys; an empty
-// key begins.
+// Members returns up to limit members with keys greater than after, ordered by key. Pass an empty, non-nil after for the first page.
 func (s *Store) Members(ctx context.Context, community tenant.ID, after []byte, limit int) (list []Member, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		list = nil
@@ -94,7 +93,7 @@ func (s *Store) Members(ctx context.Context, community tenant.ID, after []byte, 
 		var m Member
 		var key []byte
 		if _, err := pgx.ForEachRow(rows, []any{&key, &m.Role, &m.Added}, func() error {
-			copy(m.PubKey[:], key) // 32 bytes, says the schema
+			copy(m.PubKey[:], key) // the schema guarantees 32 bytes
 			list = append(list, m)
 			return nil
 		}); err != nil {

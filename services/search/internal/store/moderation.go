@@ -13,26 +13,25 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Bounds of a list of moderators: entries, bytes of all of them, and bytes of what a reporter
-// wrote.
+// Limits on a moderation list.
 const (
 	MaxEntries    = 10_000
 	maxEntryBytes = 4 << 20
 	maxReason     = 512
 )
 
-// Entry is one line of a list.
+// Entry is an entry in a moderation list.
 type Entry struct {
-	// Value is a key or id in hex, a kind in decimal, or a network in CIDR form.
+	// Value is a key or ID in hex, a kind in decimal, or a network in CIDR form.
 	Value string
-	// Reason is what the moderator, or the reporter, gave.
+	// Reason is the explanation given by the moderator or reporter.
 	Reason string
 }
 
-// List is a list of NIP-86.
+// List identifies a NIP-86 list.
 type List uint8
 
-// The lists that are tables.
+// Lists that map directly to a table. See Store.ReportedEvents for the remaining one.
 const (
 	BannedPubKeys List = iota
 	Members
@@ -41,9 +40,9 @@ const (
 	BlockedNetworks
 )
 
-// lists reads them, newest first. Parameters: community, most entries.
+// lists holds the query for each List. Parameters: community, limit.
 //
-// Index: the first column of each table's primary key; what a community has decided is sorted.
+// Index: each table's primary key, by community. The rows are then sorted.
 var lists = [...]string{
 	BannedPubKeys: `
 SELECT encode(pubkey, 'hex'), reason FROM ingest.banned_pubkeys
@@ -58,7 +57,7 @@ SELECT kind::text, '' FROM ingest.allowed_kinds WHERE community_id = $1 ORDER BY
 SELECT network::text, reason FROM ingest.blocked_networks WHERE community_id = $1 ORDER BY decided_at DESC, network LIMIT $2`,
 }
 
-// moderates tells whether $2 is an owner or admin of a community, and not banned.
+// moderates checks that $2 is an owner or admin of active community $1 and is not banned.
 //
 // Index: community_members_pkey, banned_pubkeys_pkey, agents_pkey, communities_pkey.
 const moderates = `
@@ -66,9 +65,7 @@ SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND 
     AND NOT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)
     AND EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND archived_at IS NULL)`
 
-// decided returns those of $2 that a moderator has looked at since the latest report of each, $3:
-// what is reported later may be about what it was edited to since. Of one that is gone for good, no
-// report is open.
+// decided selects the events in $2 that are banned or were reviewed since their latest report, whose time is in $3. A report made after a review reopens it, because the event may have been edited.
 //
 // Index: decided_reports_pkey, banned_events_pkey.
 const decided = `
@@ -77,8 +74,7 @@ WHERE EXISTS (SELECT FROM ingest.decided_reports d
         WHERE d.community_id = $1 AND d.target_id = q.id AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
     OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.id OFFSET 0)`
 
-// Moderation returns a list, newest first (kinds ascending), as far as it fits into the bounds. The
-// error is Restricted unless actor moderates the community.
+// Moderation returns a list, truncated to MaxEntries and 4 MiB. Kinds are in ascending order and other lists are newest first. It fails with Restricted unless actor is a moderator.
 func (s *Store) Moderation(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, list List,
 ) (entries []Entry, err error) {
@@ -86,11 +82,11 @@ func (s *Store) Moderation(
 		entries = nil
 		rows, err := tx.Query(ctx, lists[list], int64(community), MaxEntries)
 		if err != nil {
-			return fmt.Errorf("read list: %w", err)
+			return fmt.Errorf("read moderation list: %w", err)
 		}
 		entries, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Entry])
 		if err != nil {
-			return fmt.Errorf("read list: %w", err)
+			return fmt.Errorf("read moderation list: %w", err)
 		}
 		entries = fitting(entries)
 		return nil
@@ -98,10 +94,7 @@ func (s *Store) Moderation(
 	return entries, err
 }
 
-// Reported returns the events that reports (NIP-56) name and on which nobody has decided, the
-// latest report first; each once, with what its latest reporter gave. Reports that have expired by
-// now, in Unix seconds, are none; bytes bounds what is read. The error is Restricted unless actor
-// moderates the community.
+// Reported returns the distinct events that have open NIP-56 reports, most recently reported first, each with the latest report's reason. It ignores reports that expired by now (Unix seconds) and reads at most maxBytes of reports. It fails with Restricted unless actor is a moderator.
 func (s *Store) Reported(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, bytes int64,
 ) (entries []Entry, err error) {
@@ -145,7 +138,7 @@ func (s *Store) Reported(
 	return entries, err
 }
 
-// asModerator runs fn in one snapshot, if actor moderates the community in it.
+// asModerator checks that actor is a moderator and then runs fn in the same snapshot.
 func (s *Store) asModerator(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(context.Context, pgx.Tx) error,
 ) error {
@@ -164,7 +157,7 @@ func (s *Store) asModerator(
 	})
 }
 
-// reasonOf joins the report's type, the third element of the tag, with what its author wrote.
+// reasonOf formats a report as "type: content". The type is the tag's third element.
 func reasonOf(t nostr.Tag, content string) string {
 	reason := content
 	if len(t) > 2 && t[2] != "" {
@@ -173,7 +166,7 @@ func reasonOf(t nostr.Tag, content string) string {
 	return cut(reason, maxReason)
 }
 
-// cut returns the beginning of text, at most limit bytes, without half a character.
+// cut shortens text to at most limit bytes without splitting a UTF-8 sequence.
 func cut(text string, limit int) string {
 	if len(text) <= limit {
 		return text
@@ -184,7 +177,7 @@ func cut(text string, limit int) string {
 	return text[:limit]
 }
 
-// fitting returns the first entries that are at most maxEntryBytes together.
+// fitting returns the longest prefix of entries that fits in maxListBytes.
 func fitting(entries []Entry) []Entry {
 	size := 0
 	for i, e := range entries {

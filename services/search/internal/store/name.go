@@ -9,22 +9,17 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Bounds of the profiles that are looked at for one name: those of members that mention it, and of
-// these the first.
+// Limits on a NIP-05 lookup.
 const (
 	maxMentions     = 500
 	maxClaims       = 32
 	maxProfileBytes = 64 << 10
-	// profilesTimeout bounds what it costs that others than members mention a name, as often as they
-	// like. A shorter limit stays.
+	// profilesTimeout lowers the statement timeout to at most 2 seconds. Non-members can publish any number of matching profiles, and the row limits do not bound the cost of skipping them.
 	profilesTimeout = `SELECT set_config('statement_timeout', '2s', true)
 WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
 )
 
-// profilesNaming finds the profiles of members that mention $2, those of who has been a member for
-// longest first. A profile is a document like others in the text index, so none but those that
-// mention it are read. Others than members may mention it as often as they like: the bound is of
-// what members say, and of the time that it takes to find them.
+// profilesNaming uses the full-text index to find member profiles that contain $2, earliest member first. The limit applies after the membership check so that non-members cannot displace a member's profile.
 //
 // Index: documents_words, events_time, communities_pkey, community_members_pkey,
 // banned_pubkeys_pkey, agents_pkey, vanished_pkey.
@@ -51,16 +46,14 @@ WHERE octet_length(e.raw) <= $6
         WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)
 ORDER BY e.added_at, e.pubkey LIMIT $5`
 
-// Profiles returns the profiles (kind 0) of members of a community that mention a text, raw, at
-// most 32 of at most 64 KiB: those of who has been a member for longest, first. now is the time in
-// Unix seconds.
+// Profiles returns the JSON of up to 32 member profiles (kind 0) that contain text, earliest member first. It skips profiles that are larger than 64 KiB or expired by now (Unix seconds).
 func (s *Store) Profiles(ctx context.Context, community tenant.ID, text string, now int64) ([][]byte, error) {
 	var raws [][]byte
 	err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 			for _, set := range []string{allowBitmaps, profilesTimeout} {
 				if _, err := tx.Exec(ctx, set); err != nil {
-					return fmt.Errorf("prepare profiles: %w", err)
+					return fmt.Errorf("configure profile lookup: %w", err)
 				}
 			}
 			rows, err := tx.Query(ctx, profilesNaming, int64(community), text, now, maxMentions, maxClaims, maxProfileBytes)

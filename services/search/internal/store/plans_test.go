@@ -42,10 +42,10 @@ type node struct {
 	Plans    []node   `json:"Plans"`
 }
 
-// planLimit is the limit of every case.
+// planLimit is the row limit for all test cases.
 const planLimit = 20
 
-// hexOf is the value of a tag that names an id or a key.
+// hexOf formats an ID or key as a tag value.
 func hexOf(b [32]byte) string { return nostr.ID(b).String() }
 
 func feedKinds(f kind.Feeds) []nostr.Kind {
@@ -56,10 +56,10 @@ func tag(name byte, values ...string) nostr.TagCondition {
 	return nostr.TagCondition{Name: name, Values: values}
 }
 
-// planCases has a filter for each driver; values is how many values drive.
+// planCases returns filters that cover every driver.
 func planCases() []planCase {
 	authors := []nostr.PubKey{fixture.Author(1), fixture.Author(2), fixture.Author(50)}
-	channels := make([]string, 100) // of which 20 exist
+	channels := make([]string, 100) // only the first 20 exist
 	for i := range channels {
 		channels[i] = "c" + strconv.Itoa(i+1)
 	}
@@ -104,19 +104,18 @@ func planCases() []planCase {
 
 type planCase struct {
 	name   string
-	values int
+	values int // number of driver values, which scales the allowed row count
 	filter nostr.Filter
 }
 
-// statement is one of the package's own, with the arguments that a case explains it with; values is
-// what bounds how much it reads, as with a planCase.
+// statement is a query to explain. See planCase for values.
 type statement struct {
 	name   string
 	values int
 	plan   plan.Plan
 }
 
-// statements has the case of every filter, and those that read threads.
+// statements returns the queries for planCases and the thread queries.
 func statements(t *testing.T) []statement {
 	t.Helper()
 	var list []statement
@@ -124,8 +123,8 @@ func statements(t *testing.T) []statement {
 	for i := range cases {
 		list = append(list, statement{cases[i].name, cases[i].values, cases[i].plan(t)})
 	}
-	root, r := fixture.EventID(0),
-		access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
+	root := fixture.EventID(0)
+	r := access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
 	for _, c := range []struct {
 		name string
 		page Page
@@ -146,9 +145,7 @@ func statements(t *testing.T) []statement {
 	})
 }
 
-// Each driver's statement uses its index, sorts nothing on its way to the limit, and reads little
-// more than it returns: one row ahead in each monthly partition, and what the reader may not see.
-// It does so whatever the statistics: a plan made while the partitions are empty is the same.
+// Each statement must have its golden plan on both empty and populated tables. It must read few rows beyond its limit, allowing for hidden events and one row of read-ahead per partition.
 func TestPlans(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
@@ -164,22 +161,20 @@ func TestPlans(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			tree, parents := s.explain(t, c.plan, true)
 			golden(t, c.name, tree.normalise(parents))
-			require.Empty(t, tree.filteredKeys(parents), "what is in the index is looked up, not filtered")
-			require.Equal(t, tree.normalise(parents), before[c.name], "the plan on empty partitions")
+			require.Empty(t, tree.filteredKeys(parents), "key columns must be index conditions, not filters")
+			require.Equal(t, tree.normalise(parents), before[c.name], "plan differs on empty partitions")
 			read := tree.read(parents)
 			require.NotZero(t, read)
 			require.LessOrEqual(t, read, float64(c.values*(3*planLimit+fixture.Months+1)), "rows read")
 
-			// With the planner left to itself, no event table is read from end to end either.
+			// Even the default planner settings must not cause a sequential scan of events.
 			tree, _ = s.explain(t, c.plan, false)
 			require.NotContains(t, tree.scanned(), "Seq Scan", "default planner settings")
 		})
 	}
 }
 
-// TestAPageOfAThreadReadsNoMoreThanItLooksAt has a thread of which nearly all is deeper than the
-// page goes, or of another kind. Those that are deeper are not read at all, and one statement
-// passes over as many others as it was told and no more.
+// Most replies in this thread are too deep or have the wrong kind. Deep replies must not be read, and the others must count toward the scan limit.
 func TestAPageOfAThreadReadsNoMoreThanItLooksAt(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
@@ -203,8 +198,7 @@ SELECT community_id, id, $1, $1, CASE WHEN created_at % 100 = 0 THEN 1 ELSE 3 EN
 		page.Root = root
 		sql, args := page.statement(r, planLimit, pageBytes)
 		tree, parents := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
-		// Of each depth so many replies, and the next one of another second; of those together so many
-		// events; and one of each to find the channel.
+		// Allow planLimit+1 replies at each of two depths, planLimit events, and one reply and one event for the channel check.
 		require.LessOrEqual(t, tree.read(parents), float64(2*(planLimit+1)+planLimit+2), page)
 	}
 }
@@ -220,9 +214,7 @@ func (c *planCase) plan(t *testing.T) plan.Plan {
 	return p
 }
 
-// explain runs a plan under EXPLAIN ANALYZE on a connection of the store, as the generic plan of a
-// prepared statement, which is what the service executes. It returns for each index of a partition
-// the index that it belongs to. Without tuned, the planner has its default settings.
+// explain runs EXPLAIN ANALYZE on the generic plan for p. parents maps each partition and its indexes to their parents. If tuned is false, the default scan and join methods are enabled.
 func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, parents map[string]string) {
 	t.Helper()
 	args := make([]string, len(p.Args))
@@ -280,7 +272,7 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, paren
 	return tree, parents
 }
 
-// literal writes an argument as SQL.
+// literal formats arg as a SQL literal.
 func literal(t *testing.T, arg any) string {
 	t.Helper()
 	list := func(typ string, n int, item func(i int) string) string {
@@ -315,10 +307,10 @@ func literal(t *testing.T, arg any) string {
 	return ""
 }
 
-// numbered is what tells one use of an alias from another.
+// numbered matches the numeric suffix that Postgres adds to a repeated alias.
 var numbered = regexp.MustCompile(`_[0-9]+\.`)
 
-// normalise renders the tree without what differs between partitions and versions.
+// normalise renders the plan without details that vary by partition or Postgres version.
 func (n *node) normalise(parents map[string]string) string {
 	var b strings.Builder
 	n.render(&b, parents, 0)
@@ -353,8 +345,7 @@ func (n *node) render(b *strings.Builder, parents map[string]string, depth int) 
 		n.Plans[i].render(&sub, parents, depth+1)
 		subs = append(subs, sub.String())
 	}
-	// Conditions on the same row are ordered by what they are expected to cost, which may be about the
-	// same for two.
+	// Postgres orders sibling subplans by estimated cost, which is unstable when costs are close.
 	for begin := range n.Plans {
 		end := begin
 		for end < len(n.Plans) && n.Plans[end].Parent == "SubPlan" {
@@ -362,12 +353,12 @@ func (n *node) render(b *strings.Builder, parents map[string]string, depth int) 
 		}
 		slices.Sort(subs[begin:end])
 	}
-	for _, sub := range slices.Compact(subs) { // partitions are alike
+	for _, sub := range slices.Compact(subs) { // collapse identical partition scans
 		b.WriteString(sub)
 	}
 }
 
-// read sums the rows that scans of the event tables gave or threw away.
+// read returns the number of rows scanned in the event tables, including filtered rows.
 func (n *node) read(parents map[string]string) float64 {
 	sum := 0.0
 	if slices.Contains([]string{"events", "event_tags", "event_ids", "addresses", "documents", "replies"},
@@ -380,13 +371,12 @@ func (n *node) read(parents map[string]string) float64 {
 	return sum
 }
 
-// keys are columns of a table's index that every statement has values for. As a filter they would
-// mean that all rows with the columns before them are read.
+// keys lists, by table, an index column that must never appear in a filter. That would mean scanning every row with the same index prefix.
 var keys = map[string]string{
 	"event_tags": "value", "replies": "root_id", "community_members": "pubkey", "banned_pubkeys": "pubkey",
 }
 
-// filteredKeys lists the filters on such columns.
+// filteredKeys returns the plan's filters on keyColumns.
 func (n *node) filteredKeys(parents map[string]string) []string {
 	var list []string
 	if column := keys[cmp.Or(parents[n.Relation], n.Relation)]; column != "" && strings.Contains(n.Filter, column+" ") {
@@ -398,7 +388,7 @@ func (n *node) filteredKeys(parents map[string]string) []string {
 	return list
 }
 
-// scanned lists how the large tables were read: monthly partitions and event_ids.
+// scanned returns the scan types used on the monthly partitions and event_ids.
 func (n *node) scanned() []string {
 	var list []string
 	if strings.HasPrefix(n.Relation, "event") && !strings.HasSuffix(n.Relation, "_default") {
@@ -419,5 +409,5 @@ func golden(t *testing.T, name, got string) {
 	}
 	want, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.Equal(t, string(want), got, "the plan changed; if it is as good, run the test with -update")
+	require.Equal(t, string(want), got, "plan changed; review it and rerun with -update if it is acceptable")
 }

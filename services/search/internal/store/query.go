@@ -18,14 +18,14 @@ import (
 
 // Event is a stored event.
 type Event struct {
-	// CreatedAt and ID are its place in the order: created_at descending, id ascending.
+	// CreatedAt and ID form the sort key.
 	CreatedAt int64
 	ID        nostr.ID
-	// Raw is its JSON as it was submitted.
+	// Raw is the JSON as submitted.
 	Raw []byte
 }
 
-// Before reports whether e comes before other: newer, or as old with a lower id.
+// Before reports whether e precedes other in NIP-01 order: newest first, then lowest ID.
 func (e *Event) Before(other *Event) bool {
 	if e.CreatedAt != other.CreatedAt {
 		return e.CreatedAt > other.CreatedAt
@@ -33,27 +33,23 @@ func (e *Event) Before(other *Event) bool {
 	return bytes.Compare(e.ID[:], other.ID[:]) < 0
 }
 
-// Observer is told how long each statement took and how many rows it gave, in the order of the
-// plans.
+// Observer receives each plan's duration and row count, in execution order.
 type Observer func(p *plan.Plan, took time.Duration, rows int)
 
-// The statements around the plans. One batch is one round trip, and repeatable read is one
-// snapshot, taken by the first statement.
+// Statements that wrap the plans in a batch. Under REPEATABLE READ, the first query takes the snapshot for all of them.
 const (
 	begin        = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
 	readSnapshot = `SELECT pg_catalog.pg_current_snapshot()::text, pg_catalog.pg_is_in_recovery(),
     (extract(epoch FROM pg_catalog.clock_timestamp()) * 1000000)::bigint`
 	commit = `COMMIT`
-	// A search needs what no other plan may have: a GIN index can be read as a bitmap only.
+	// Bitmap scans are enabled only for full-text search, because GIN indexes require them.
 	allowBitmaps  = `SET LOCAL enable_bitmapscan = on`
 	forbidBitmaps = `SET LOCAL enable_bitmapscan = off`
 )
 
-var errStandby = errors.New("the database is a standby")
+var errStandby = errors.New("database is a standby; queries require the primary")
 
-// Query runs plans (made by plan.Rows) in one snapshot and returns it with the answer of each, in
-// order. On a replica it fails with Overloaded: its snapshot says nothing about what was published
-// meanwhile, and a query that is joined with live delivery would have a gap.
+// Query runs plans from plan.Rows in one snapshot and returns the snapshot and each plan's events. It fails with Overloaded on a standby, where replication lag could leave a gap between history and live delivery.
 func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) (Snapshot, [][]Event, error) {
 	var snap Snapshot
 	var answers [][]Event
@@ -68,12 +64,12 @@ func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) 
 		for rows.Next() {
 			var e Event
 			var id []byte
-			var raw pgtype.DriverBytes // the bytes of the read buffer, valid until the next row
+			var raw pgtype.DriverBytes // aliases the read buffer until the next row
 			if err := rows.Scan(&e.CreatedAt, &id, &raw); err != nil {
 				return 0, err
 			}
 			if copy(e.ID[:], id) != len(e.ID) || len(id) != len(e.ID) {
-				return 0, fmt.Errorf("event id of %d bytes", len(id))
+				return 0, fmt.Errorf("event ID has %d bytes, want 32", len(id))
 			}
 			e.Raw = bytes.Clone(raw)
 			events = append(events, e)
@@ -87,8 +83,7 @@ func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) 
 	return snap, answers, nil
 }
 
-// Count returns how many distinct events plans match together, at most limit. The plans are made by
-// plan.IDs with that limit; a single one may be made by plan.Count, and then counted is true.
+// Count returns the number of distinct events that match any plan, capped at limit. If aggregated is true, plans must be a single plan from plan.Count. Otherwise they must come from plan.IDs.
 func (s *Store) Count(ctx context.Context, plans []plan.Plan, counted bool, limit int, observe Observer) (int, error) {
 	count := 0
 	var seen map[nostr.ID]struct{}
@@ -123,8 +118,7 @@ func (s *Store) Count(ctx context.Context, plans []plan.Plan, counted bool, limi
 	return min(count, limit), nil
 }
 
-// Estimate counts like Count for one plan made by plan.Authors, and returns besides the registers
-// over the authors of what it counted (NIP-45), with the filter's offset.
+// Estimate runs a plan from plan.Authors and returns the event count and a NIP-45 sketch of the authors. offset comes from hll.Offset.
 func (s *Store) Estimate(
 	ctx context.Context, p plan.Plan, offset int, observe Observer,
 ) (n int, registers hll.Registers, err error) {
@@ -138,7 +132,7 @@ func (s *Store) Estimate(
 				return 0, err
 			}
 			if len(raw) != len(nostr.PubKey{}) {
-				return 0, fmt.Errorf("public key of %d bytes", len(raw))
+				return 0, fmt.Errorf("public key has %d bytes, want 32", len(raw))
 			}
 			registers.Add(nostr.PubKey(raw), offset)
 		}
@@ -147,8 +141,7 @@ func (s *Store) Estimate(
 	return n, registers, err
 }
 
-// inSnapshot sends everything at once. opened is called with the snapshot before the first answer,
-// answer for each plan in order; both again from the start if the connection breaks.
+// inSnapshot runs plans in one transaction and one round trip. It calls onSnapshot and then onRows for each plan. A retry repeats all of the calls, so onSnapshot must reset any accumulated state.
 func (s *Store) inSnapshot(
 	ctx context.Context, plans []plan.Plan,
 	opened func(taken Snapshot, standby bool) error,

@@ -12,28 +12,28 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Report is a report (NIP-56) and what became of it.
+// Report is a NIP-56 report and its outcome.
 type Report struct {
-	// Event is the report as it was signed.
+	// Event is the signed report, as JSON.
 	Event []byte
 	// Status is open, resolved, dismissed or escalated.
 	Status string
-	// Action, By and At are the decision on this report; Action is empty while there is none.
+	// Action, DecidedBy and DecidedAt describe the report's resolution, if it has one.
 	Action string
 	By     []byte
 	At     *time.Time
 }
 
-// Action is an entry of the log of moderation.
+// Action is an entry in the moderation log.
 type Action struct {
 	Action                           string
-	Actor, Command, PubKey, ID, From []byte // From is the report
+	Actor, Command, PubKey, ID, From []byte
 	Subject, Reason                  string
 	Expires                          *time.Time
 	At                               time.Time
 }
 
-// Restriction is a ban or a timeout that has not ended.
+// Restriction is an active ban or timeout.
 type Restriction struct {
 	PubKey  []byte
 	Banned  bool
@@ -44,8 +44,7 @@ type Restriction struct {
 }
 
 const (
-	// decisions says what became of the reports $2, whose first targets are $3. A decision on the
-	// target is one on every report of it (NIP-86) that was made by then, at $4.
+	// decisions selects the outcome of reports $2, given their first targets $3 and creation times $4. A NIP-86 decision on a target resolves all reports about it up to that time.
 	//
 	// Index: report_decisions_pkey, decided_reports_pkey, banned_events_pkey.
 	decisions = `
@@ -59,11 +58,9 @@ FROM unnest($2::bytea[], $3::bytea[], $4::bigint[]) WITH ORDINALITY AS q (id, ta
 LEFT JOIN ingest.report_decisions r ON r.community_id = $1 AND r.report_id = q.id
 ORDER BY q.n`
 
-	// reports reads the newest reports, the newest first, as many of each member as are its share,
-	// with its agents. Of who is banned there are those that moderators have decided on: what they did
-	// because of them is to be seen. Parameters: community, time, how many are looked at, a share in
-	// reports and in bytes, most bytes, most reports. How much is written in a report is looked at
-	// without reading it.
+	// reports selects recent reports, newest first. A member and their agents share one quota. Reports from banned users are included only if they were resolved, so that the outcome stays visible. The JSON is fetched only for the selected rows.
+	//
+	// Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total count.
 	//
 	// Index: events_kind, agents_pkey, banned_pubkeys_pkey, report_decisions_pkey, events_time.
 	reports = `
@@ -97,7 +94,7 @@ ORDER BY c.created_at DESC, c.id`
 SELECT action, actor, command_id, pubkey, event_id, report_id, subject, reason, expires_at, decided_at
 FROM ingest.moderation_actions WHERE community_id = $1 ORDER BY id DESC LIMIT $2`
 
-	// Index: the first column of each table's primary key; what a community has decided is sorted.
+	// Index: each table's primary key, by community. The rows are then sorted.
 	restrictions = `
 SELECT pubkey, true, reason, decided_by, decided_at, expires_at FROM ingest.banned_pubkeys
 WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
@@ -107,16 +104,14 @@ WHERE community_id = $1 AND expires_at > now()
 ORDER BY 5 DESC, 1 LIMIT $2`
 )
 
-// Bounds of the reports that are looked at: how many of the newest there are, and how many and how
-// many bytes of a member and its agents are taken of those, so that nobody can crowd out what
-// others have reported.
+// Limits on reading reports. The per-member quotas keep one member from burying other reports.
 const (
 	maxNewest     = 100_000
 	reporterShare = 500
 	reporterBytes = 1 << 20
 )
 
-// readReports passes each report to each, the newest first: at most MaxEntries, and bytes of them.
+// readReports calls each for up to MaxEntries reports totaling at most maxBytes, newest first.
 func readReports(
 	ctx context.Context, tx pgx.Tx, community tenant.ID, now, bytes int64, each func(raw []byte, e *nostr.Event),
 ) error {
@@ -132,7 +127,7 @@ func readReports(
 			return fmt.Errorf("decode report: %w", err)
 		}
 		each(raw, e)
-		raw = nil // the next row is scanned into its own
+		raw = nil // the callback may retain the buffer
 		return nil
 	}); err != nil {
 		return fmt.Errorf("read reports: %w", err)
@@ -140,8 +135,7 @@ func readReports(
 	return nil
 }
 
-// Reports returns up to limit reports with a status, or with any if it is empty, the newest first.
-// now and bytes are as for Reported. The error is Restricted unless actor moderates the community.
+// Reports returns up to limit reports, newest first, filtered by status unless it is empty. See ReportedEvents for now and maxBytes. It fails with Restricted unless actor is a moderator.
 func (s *Store) Reports(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, bytes int64, status string, limit int,
 ) (list []Report, err error) {
@@ -151,7 +145,7 @@ func (s *Store) Reports(
 		var ids, targets [][]byte
 		var reported []int64
 		err := readReports(ctx, tx, community, now, bytes, func(raw []byte, e *nostr.Event) {
-			target := e.ID // of itself, if it names no event
+			target := e.ID // fallback for a report without an e tag
 			if text, ok := e.Tags.First("e"); ok {
 				if id, err := nostr.ParseID(text); err == nil {
 					target = id
@@ -186,14 +180,12 @@ func (s *Store) Reports(
 	return list, err
 }
 
-// Actions returns up to limit entries of the log, the latest first. The error is Restricted unless
-// actor moderates the community.
+// Actions returns up to limit moderation log entries, newest first. It fails with Restricted unless actor is a moderator.
 func (s *Store) Actions(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]Action, error) {
 	return ofModerator[Action](ctx, s, community, actor, actions, limit)
 }
 
-// Restrictions returns up to limit bans and timeouts that have not ended, the latest first. The
-// error is Restricted unless actor moderates the community.
+// Restrictions returns up to limit active bans and timeouts, newest first. It fails with Restricted unless actor is a moderator.
 func (s *Store) Restrictions(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int,
 ) ([]Restriction, error) {
@@ -209,7 +201,7 @@ func ofModerator[T any](
 			list, err = pgx.CollectRows(rows, pgx.RowToStructByPos[T])
 		}
 		if err != nil {
-			return fmt.Errorf("read list: %w", err)
+			return fmt.Errorf("read moderation list: %w", err)
 		}
 		return nil
 	})

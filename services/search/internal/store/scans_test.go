@@ -20,8 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// named are the statements of this package that are not made for each filter, by the names of their
-// constants.
+// named maps the Go name of each statement in this package to its SQL.
 var named = map[string]string{
 	"communityByHost":  communityByHost,
 	"topicAccess":      topicAccess,
@@ -50,16 +49,15 @@ var named = map[string]string{
 	"newestShallow":    newestShallow,
 }
 
-// pieces are constants of SQL that are part of others, and lists the one that is an array.
+// pieces lists the SQL declarations that are not single, complete statements.
 var pieces = []string{"openThread", "lists"}
 
-// searching are statements that may use bitmaps.
+// searching lists the statements that run with bitmap scans enabled.
 var searching = []string{"profilesNaming"}
 
-// sqlVerb finds what a statement, or a query in one, begins with.
 var sqlVerb = regexp.MustCompile(`\b(SELECT|INSERT|UPDATE|DELETE)\b`)
 
-// sqlNames lists the constants and variables of this package whose value has SQL in it.
+// sqlNames returns the package-level constants and variables that contain SQL.
 func sqlNames(t *testing.T) (list []string) {
 	t.Helper()
 	files, err := filepath.Glob("*.go")
@@ -91,7 +89,7 @@ func sqlNames(t *testing.T) (list []string) {
 	return list
 }
 
-// hasSQL reports whether a text in an expression has SQL, or is made by repliesOf.
+// hasSQL reports whether e contains a SQL string literal or a call to repliesOf.
 func hasSQL(e ast.Expr) (has bool) {
 	ast.Inspect(e, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -105,15 +103,12 @@ func hasSQL(e ast.Expr) (has bool) {
 	return has
 }
 
-// TestStatementsGoAlongIndexes has every statement that is not made for a filter read along the
-// indexes that were reviewed, and no table from end to end, whatever its parameters are. An index
-// that is read so is marked: while tables are empty the planner may take one for a few rows, as
-// that of all owners.
+// Every statement must use the indexes in the golden file and no sequential scans. Full index scans are flagged for review but allowed, because the planner may choose them on empty tables.
 func TestStatementsGoAlongIndexes(t *testing.T) {
 	all := maps.Clone(named)
 	for _, name := range sqlNames(t) {
 		if !slices.Contains(pieces, name) {
-			require.Contains(t, named, name, "a statement that is not explained")
+			require.Contains(t, named, name, "add the new statement to staticStatements")
 		}
 	}
 	for i, text := range lists {

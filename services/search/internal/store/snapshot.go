@@ -8,27 +8,25 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// Snapshot is what a query could see.
+// Snapshot describes which transactions were visible to a query.
 type Snapshot struct {
-	// DatabaseID identifies the Postgres cluster whose transactions the others are.
+	// DatabaseID is the Postgres cluster's system identifier.
 	DatabaseID uint64
-	// Xmin: every transaction below it had ended. Xmax: none at or above it had begun. InProgress are
-	// those between that had not ended.
+	// Transactions below Xmin are visible, as are those below Xmax that are not in InProgress.
 	Xmin, Xmax uint64
 	InProgress []uint64
-	// TakenAt is when it was taken, or a moment later: microseconds since the Unix epoch by the
-	// database's clock.
+	// TakenAt is an upper bound on when the snapshot was taken, in Unix microseconds on the database clock.
 	TakenAt int64
 }
 
-// Proto returns the snapshot's message.
+// Proto converts s to its protobuf form.
 func (s *Snapshot) Proto() *commonv1.Snapshot {
 	return &commonv1.Snapshot{
 		DatabaseId: s.DatabaseID, Xmin: s.Xmin, Xmax: s.Xmax, InProgress: s.InProgress, TakenAt: s.TakenAt,
 	}
 }
 
-// parseSnapshot reads the text form of pg_snapshot: "xmin:xmax:xip,xip".
+// parseSnapshot parses the text form of pg_snapshot: "xmin:xmax:xip,xip".
 func parseSnapshot(databaseID uint64, text string) (Snapshot, error) {
 	bad := fmt.Errorf("malformed snapshot %q", text)
 	s := Snapshot{DatabaseID: databaseID}

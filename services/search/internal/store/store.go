@@ -14,30 +14,24 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
-// attempts is how often a read is tried when its connection turns out to be broken, since the pool
-// may hold connections of a server that was restarted, or when Postgres ends it because it and a
-// change of the schema wait for each other. Reading again is harmless.
+// attempts limits how often a read is tried. Retries cover stale pooled connections after a server restart and deadlocks with schema changes.
 const attempts = 3
 
-// Store reads from one pool.
+// Store runs statements on a connection pool. It is safe for concurrent use.
 type Store struct {
 	pool *pgxpool.Pool
-	// wait bounds the time to get a connection, work the time that one read may take after that.
 	wait, work time.Duration
-	// bulk is what queries and counts may take of the pool. The rest is for the short questions, which
-	// live delivery waits for: slow queries must not stand in their way.
+	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host lookups and access checks.
 	bulk *semaphore.Weighted
 }
 
-// spare is how many connections queries and counts leave free, if the pool has as many as
-// spareFrom.
+// Bulk reads leave reservedConns connections free in pools of at least minConnsToReserve.
 const (
 	spare     = 2
 	spareFrom = 4
 )
 
-// New returns a store on a pool whose role may read. wait bounds the time to get a connection (an
-// open one, or a new one), work the time that one read may take then.
+// New returns a Store that uses pool. acquireTimeout limits the wait for a connection, and queryTimeout limits each read once it has one.
 func New(pool *pgxpool.Pool, wait, work time.Duration) *Store {
 	most := int64(pool.Config().MaxConns)
 	if most >= spareFrom {
@@ -46,18 +40,15 @@ func New(pool *pgxpool.Pool, wait, work time.Duration) *Store {
 	return &Store{pool: pool, wait: wait, work: work, bulk: semaphore.NewWeighted(most)}
 }
 
-// session is what a connection is asked once.
+// session holds values cached per connection.
 type session struct {
 	databaseID uint64
 }
 
-// sessionKey is the connection's place for its session.
+// sessionKey is the session's key in the connection's custom data.
 const sessionKey = "apiary.search.session"
 
-// prepareSession makes Postgres execute package plan's statements as they are written. Every
-// statement is planned once per connection; nested loops over indexes are the only good plan, and
-// what statistics say about a partition that began to fill a minute ago is not asked. One read
-// takes one core and no JIT.
+// prepareSession configures the planner for the statements in package plan. It forces generic plans with nested loops over indexes, because statistics for a new partition are unreliable. It also disables parallel workers and JIT compilation.
 const prepareSession = `SELECT system_identifier,
     set_config('plan_cache_mode', 'force_generic_plan', false),
     set_config('enable_seqscan', 'off', false),
@@ -92,22 +83,19 @@ func sessionOf(ctx context.Context, conn *pgx.Conn) (session, error) {
 	return s, nil
 }
 
-// read runs fn on a connection, again if that turns out to be broken or others were in the way; fn
-// must be repeatable. The error is a fault that may be sent to clients.
+// read runs fn on a pooled connection, retrying after a broken connection or a deadlock. fn must be idempotent. Errors are classified by toFault.
 func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx.Conn, session session) error) error {
 	var err error
 	for attempt := 1; ; attempt++ {
 		var got bool
 		got, err = s.readOnce(ctx, fn)
-		// Without a connection the server is away. A statement that timed out broke nothing; a caller
-		// that left wants no other try.
 		broken := postgres.IsUnavailable(err)
 		again := broken || postgres.IsRetryable(err)
 		if err == nil || !got || attempt == attempts || ctx.Err() != nil || postgres.IsTimeout(err) || !again {
 			break
 		}
 		if broken && attempt == attempts-1 {
-			s.pool.Reset() // two in a row: the last try gets a new connection
+			s.pool.Reset() // other pooled connections are probably stale too
 		}
 	}
 	if err != nil {
@@ -116,21 +104,20 @@ func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx
 	return nil
 }
 
-// errNoConnection is the cause when there was no connection in time.
-var errNoConnection = errors.New("no database connection in time")
+var errNoConnection = errors.New("timed out waiting for a database connection")
 
-// readBulk is read for queries and counts.
+// readBulk is like read but does not use the reserved connections.
 func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn, session) error) error {
 	waiting, cancel := context.WithTimeoutCause(ctx, s.wait, errNoConnection)
 	defer cancel()
 	if err := s.bulk.Acquire(waiting, 1); err != nil {
-		return failure(ctx, fmt.Errorf("wait for other queries: %w", context.Cause(waiting)))
+		return failure(ctx, fmt.Errorf("acquire query slot: %w", context.Cause(waiting)))
 	}
 	defer s.bulk.Release(1)
 	return s.read(ctx, fn)
 }
 
-// readOnce reports besides whether it got a connection.
+// readOnce makes one attempt and reports whether it acquired a connection.
 func (s *Store) readOnce(
 	ctx context.Context, fn func(context.Context, *pgx.Conn, session) error,
 ) (got bool, err error) {
@@ -145,7 +132,7 @@ func (s *Store) readOnce(
 	}
 	defer conn.Release()
 
-	// The caller's deadline holds, its cancellation does not (see the package comment).
+	// Honor the caller's deadline but not its cancellation (see the package comment).
 	end := time.Now().Add(s.work)
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(end) {
 		end = deadline
@@ -163,15 +150,14 @@ func (s *Store) readOnce(
 	return true, nil
 }
 
-// recoverConn ends a transaction that failed, so that the connection can be used again; the pool
-// closes a connection that is still inside one.
+// recoverConn rolls back any open transaction so that the pool can reuse the connection.
 func recoverConn(ctx context.Context, conn *pgx.Conn) {
 	if !conn.IsClosed() && conn.PgConn().TxStatus() != 'I' {
 		_, _ = conn.Exec(ctx, "ROLLBACK") // if this fails too, the pool closes the connection
 	}
 }
 
-// failure gives err its reason. Nothing that Postgres says reaches a client.
+// failure maps a database error to a fault reason without exposing its text to clients.
 func failure(ctx context.Context, err error) error {
 	var known *fault.Error
 	switch {
@@ -186,6 +172,6 @@ func failure(ctx context.Context, err error) error {
 	case postgres.IsUnavailable(err), postgres.IsRetryable(err):
 		return fault.Wrap(fault.Overloaded, "", err)
 	default:
-		return err // the server's interceptor makes it internal, with a reference to the log
+		return err // the gRPC interceptor logs it and returns Internal
 	}
 }

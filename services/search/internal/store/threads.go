@@ -13,24 +13,22 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
-// maxParticipants is how many authors of a thread are named, as in the summaries that ingest
-// publishes.
+// maxParticipants matches the limit in the thread summaries that ingest publishes.
 const maxParticipants = 10
 
-// Thread is what is known of a thread.
+// Thread summarizes a thread.
 type Thread struct {
-	// Root is its first event.
+	// Root is the root event's ID.
 	Root nostr.ID
-	// Replies is how many answer the root itself, Descendants how many are in the thread.
+	// Replies counts direct replies. Descendants counts replies at any depth.
 	Replies, Descendants uint32
-	// LastReplyAt is created_at of the newest, SummaryAt that of the summary that was published last.
+	// LastReplyAt and SummaryAt are the created_at of the newest reply and last published summary.
 	LastReplyAt, SummaryAt int64
-	// Participants are the authors of the newest 32, at most 10, the latest first.
+	// Participants lists up to 10 authors of the newest 32 replies, most recent first.
 	Participants []nostr.PubKey
 }
 
-// threads reads the counts and the newest replies of those of $3 that are the root of a thread and
-// may be read. A reply that has expired is counted until it is removed, and taken off here.
+// threads selects the counts and newest replies of each readable root in $3. The stored counts include expired replies until they are purged, so those are subtracted.
 //
 // Index: event_ids_pkey, events_time, reply_counts_pkey, replies_expiring, replies_root.
 var threads = strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
@@ -60,7 +58,7 @@ CROSS JOIN LATERAL (
 WHERE ` + access.Admitted + ` AND ` + access.ReadableEvent + ` AND ` + access.Present + `
 ORDER BY e.id, r.created_at DESC`)
 
-// Threads returns what is known of those of roots that the reader may read and that have replies.
+// Threads returns summaries for the roots that r can read and that have replies.
 func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
 	ids, keys := make([][]byte, len(roots)), make([][]byte, len(r.Keys))
 	for i := range roots {
@@ -98,39 +96,37 @@ func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) 
 	return list, err
 }
 
-// Page is a part of the replies of a thread.
+// Page selects a page of replies.
 type Page struct {
-	// Root is the thread's first event.
+	// Root is the root event's ID.
 	Root nostr.ID
-	// Depth is how deep replies are at most; those to the root are at 1.
+	// Depth is the maximum reply depth. Direct replies have depth 1.
 	Depth uint32
-	// Channel is the one that they are in, empty for any.
+	// Channel, if set, restricts the replies to that channel.
 	Channel string
-	// Kinds are those wanted, empty for all.
+	// Kinds, if set, restricts the replies to those kinds.
 	Kinds []nostr.Kind
-	// Newest has the newest come first, not the oldest.
+	// Newest reverses the default oldest-first order.
 	Newest bool
-	// AfterCreatedAt and AfterID are the place of the reply before the first. Without AfterID it is
-	// the first of all that are not older, or, of the newest first, of all.
+	// AfterCreatedAt and AfterID identify the previous page's last reply. Without AfterID, AfterCreatedAt is an inclusive lower bound in oldest-first order and is otherwise ignored.
 	AfterCreatedAt int64
 	AfterID        []byte
-	// Limit is how many are returned at most.
+	// Limit is the maximum number of replies.
 	Limit int
 }
 
-// pageBytes is the size of a page that is only one reply longer; a message of gRPC has 8 MiB.
+// pageBytes is a soft limit: the last reply may cross it. The gRPC message limit is 8 MiB.
 const pageBytes = 6 << 20
 
-// maxDepth is how deep threads are, as ingest makes them: a page that goes as deep has nothing to
-// pass over because of that.
+// maxDepth is ingest's limit on thread depth. A page with this depth excludes nothing by depth.
 const maxDepth = 100
 
-// maxLook is how many replies one statement looks at, more than a page at most. Those that are not
-// to be seen, or are of other kinds, are passed over as many at a time.
+// maxLook is the maximum number of replies that one statement scans, including those it filters out. It must exceed the largest page size.
 const maxLook = 1024
 
-// oldest and newest read a page of the replies to $3, the others of those that are at most $6 deep.
-// Of one second they are in the order of their ids either way.
+// Statements that scan a thread's replies. The shallow variants avoid reading replies deeper than requested. In both directions, ties are ordered by ascending ID.
+//
+// Parameters: community, keys, root, now, kinds, depth, cursor time, cursor ID, channel, row limit, byte limit.
 var (
 	// Index: replies_root, events_time, channels_pkey.
 	oldest = repliesOf(ofAnyDepth("(k.created_at, k.id) > ($7, $8)", inOrder), inOrder)
@@ -146,13 +142,13 @@ var (
 		"k.depth DESC, k.created_at DESC", inReverse), inReverse)
 )
 
-// The orders of replies.
+// Sort orders for replies.
 const (
 	inOrder   = "k.created_at, k.id"
 	inReverse = "k.created_at DESC, k.id"
 )
 
-// ofAnyDepth are the next replies of a thread, $10 of them.
+// ofAnyDepth selects the keys of the next $10 replies after the cursor.
 func ofAnyDepth(behind, order string) string {
 	return `
         SELECT k.created_at, k.id FROM ingest.replies k
@@ -161,9 +157,7 @@ func ofAnyDepth(behind, order string) string {
         ORDER BY ` + order + ` LIMIT $10`
 }
 
-// ofDepths is ofAnyDepth without reading what is deeper, of which there may be much more: it takes
-// as many of each depth. The index has no ids, so that it serves both orders: all of the last
-// second are read. One depth is written as a range of them, whose order no other index has.
+// ofDepths is like scanAllDepths but scans each depth separately and merges the results. Its index omits the ID so that it can serve both directions, which makes WITH TIES necessary. Callers express the depth as a range so that no other index can provide the order.
 func ofDepths(behind, along, order string) string {
 	return `
         SELECT k.created_at, k.id FROM (SELECT n::smallint AS depth FROM generate_series(1, $6::bigint) AS n) AS d
@@ -176,11 +170,7 @@ func ofDepths(behind, along, order string) string {
         ORDER BY ` + order + ` LIMIT $10`
 }
 
-// repliesOf is the statement for some replies k: which of them the reader may see and has asked
-// for, and, as far as their bytes are below $11, the events. A thread is in one channel, since
-// ingest takes no reply to what is in another: whether it may be read, and is in the channel asked
-// for, is found out by one of its replies. So a thread that may not be read costs the same, however
-// long it is.
+// repliesOf wraps a key scan in a full statement. For each key, it returns whether the reply is readable and matches, and the JSON if it starts within the first $11 bytes.
 func repliesOf(some, order string) string {
 	return strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
 SELECT k.created_at, k.id, k.raw IS NOT NULL, CASE WHEN k.before < $11 THEN k.raw END
@@ -202,8 +192,7 @@ FROM (
 ORDER BY ` + order)
 }
 
-// openThread holds if the thread of $3 is in a channel that the reader may read, and in $9 unless
-// that is empty.
+// openThread is true if thread $3 is in a readable channel, which must be $9 if that is set. Ingest keeps a thread within one channel, so checking one reply is enough. The cost of querying a hidden thread therefore does not reveal its length.
 //
 // Index: replies_root, events_time, channels_pkey.
 const openThread = `EXISTS (
@@ -221,7 +210,7 @@ const openThread = `EXISTS (
             ) AS ch
             WHERE ` + access.ReadableChannel + ` OFFSET 0)`
 
-// statement returns what looks at some replies of the page, and gives so many bytes of them.
+// statement returns the query that scans up to maxRows replies after p's cursor.
 func (p *Page) statement(r access.Reader, look, bytes int) (sql string, args []any) {
 	keys := make([][]byte, len(r.Keys))
 	for i := range r.Keys {
@@ -251,17 +240,16 @@ func (p *Page) statement(r access.Reader, look, bytes int) (sql string, args []a
 	}
 }
 
-// candidate is a reply that was looked at.
+// candidate is a scanned reply.
 type candidate struct {
 	CreatedAt int64
 	ID        []byte
-	// Seen is set when it belongs to the page; Raw is nil when it does not, or when too many bytes
-	// came before.
+	// Seen is true if the reply belongs in the results. Raw is nil if it does not, or if the byte limit was reached.
 	Seen bool
 	Raw  []byte
 }
 
-// look looks at the next replies, at most so many.
+// look returns up to maxRows candidates after p's cursor.
 func (p *Page) look(ctx context.Context, conn *pgx.Conn, r access.Reader, most, bytes int) ([]candidate, error) {
 	sql, args := p.statement(r, most, bytes)
 	rows, err := conn.Query(ctx, sql, args...)
@@ -275,8 +263,7 @@ func (p *Page) look(ctx context.Context, conn *pgx.Conn, r access.Reader, most, 
 	return found, nil
 }
 
-// Replies returns a page of the replies of a thread, raw, at most 6 MiB and one reply, and whether
-// there are others behind it.
+// Replies returns the JSON of a page of replies and reports whether another page follows. The page ends early once it reaches 6 MiB.
 func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		raws, more = nil, false

@@ -1,10 +1,6 @@
-// Package words decides what text search knows of an event, and what it understands of a query
-// (NIP-50).
+// Package words prepares event text and queries for NIP-50 full-text search.
 //
-// It owns the kinds that are indexed, the words that an event contributes, and which part of a
-// query are words. Splitting into words and matching is Postgres's: to_tsvector and
-// websearch_to_tsquery with the configuration 'simple', which has no stop words and no stemming,
-// and so no language. The package is pure.
+// Postgres does the tokenizing and matching. It uses the language-neutral "simple" configuration, which has no stemming or stop words.
 package words
 
 import (
@@ -15,20 +11,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Kinds returns the kinds that are indexed, ascending. They hold text for people: profiles, chat,
-// articles and their like. What is encrypted is not among them, and must never be.
+// Kinds returns the indexed kinds in ascending order. They must never include encrypted kinds.
 func Kinds() []nostr.Kind { return kind.List(func(r kind.Rules) bool { return r.Searchable }) }
 
 // IsIndexed reports whether events of the kind are indexed.
 func IsIndexed(k nostr.Kind) bool { return kind.Of(k).Searchable }
 
-// MaxBytes is how much of an event is indexed. Postgres has room for 1 MiB of words in a document,
-// and a text can have several times its size in words (a URL is one, and its host and path are
-// others).
+// MaxBytes is the maximum amount of text indexed per event. A tsvector is limited to 1 MiB and can be several times larger than its input: a URL, for example, produces three lexemes.
 const MaxBytes = 64 << 10
 
-// Of returns the text of an event: its content, after the title and summary of an article (NIP-23).
-// It is cut after MaxBytes, and NUL, which Postgres cannot keep, is a space.
+// Of returns the text to index: e's content, preceded by the title and summary for a NIP-23 article. It truncates the text to MaxBytes and replaces NUL, which Postgres rejects, with a space.
 func Of(e *nostr.Event) string {
 	content := e.Content
 	if e.Kind == nostr.KindArticle {
@@ -48,9 +40,7 @@ func Of(e *nostr.Event) string {
 	return withoutNUL(content)
 }
 
-// In returns what of a query is looked for: all but key:value pairs outside of quotes, which are
-// extensions of NIP-50 that we know none of. It is false when nothing is left. A URL is no such
-// pair.
+// In removes unquoted key:value extensions from a NIP-50 query, because none are supported. It returns false if no search terms remain.
 func In(query string) (string, bool) {
 	var kept []string
 	quoted := false
@@ -65,8 +55,7 @@ func In(query string) (string, bool) {
 	return strings.Join(kept, " "), len(kept) > 0
 }
 
-// isExtension reports whether a token is a key:value pair: a word, a colon, and what does not begin
-// with /.
+// isExtension reports whether token has the form key:value and is not a URL.
 func isExtension(token string) bool {
 	key, value, ok := strings.Cut(token, ":")
 	if !ok || key == "" || value == "" || value[0] == '/' {
