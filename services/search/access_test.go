@@ -33,9 +33,9 @@ func TestCheckAccess(t *testing.T) {
 	for i, k := range []nostr.PubKey{alice, carol} {
 		db.Promote(t, closed, []string{"owner", "admin"}[i], k)
 	}
-	banning := db.Community(t, "open", alice, bob, carol)
-	db.Promote(t, banning, "admin", alice, bob)
-	db.Ban(t, banning, bob, carol)
+	withBans := db.Community(t, "open", alice, bob, carol)
+	db.Promote(t, withBans, "admin", alice, bob)
+	db.Ban(t, withBans, bob, carol)
 
 	for _, tt := range []struct {
 		name      string
@@ -52,7 +52,7 @@ func TestCheckAccess(t *testing.T) {
 		{"closed, global", closed, "", []bool{true, false, true}, [2]uint64{7, 0}},
 		{"closed, open channel", closed, "lobby", []bool{true, false, true}, [2]uint64{7, 1}},
 		{"closed, private channel", closed, "secret", []bool{true, false, false}, [2]uint64{7, 9}},
-		{"banned, open community", banning, "", []bool{true, false, false}, [2]uint64{1, 0}},
+		{"banned, open community", withBans, "", []bool{true, false, false}, [2]uint64{1, 0}},
 		{"no such community", closed + 1000, "", []bool{false, false, false}, [2]uint64{0, 0}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -62,12 +62,12 @@ func TestCheckAccess(t *testing.T) {
 				MinCommunityAclVersion: 100, MinChannelAclVersion: 100,
 			})
 			require.NoError(t, err)
-			moderator := map[tenant.ID][]bool{closed: {true, false, true}, banning: {true, false, false}}[tt.community]
+			moderator := map[tenant.ID][]bool{closed: {true, false, true}, withBans: {true, false, false}}[tt.community]
 			if moderator == nil {
 				moderator = make([]bool, 3)
 			}
 			var banned [][]byte
-			if tt.community == banning {
+			if tt.community == withBans {
 				banned = principal(bob, carol).GetPubkeys()
 			}
 			slices.SortFunc(resp.Banned, bytes.Compare)
@@ -89,11 +89,11 @@ func TestCheckAccess(t *testing.T) {
 	}
 }
 
-// unnamed ignores the randomly generated community UUID.
-var unnamed = protocmp.IgnoreFields(&searchv1.ResolveCommunityResponse{}, "uuid")
+// ignoreUUID ignores the randomly generated community UUID.
+var ignoreUUID = protocmp.IgnoreFields(&searchv1.ResolveCommunityResponse{}, "uuid")
 
 // Every RPC treats an archived community as nonexistent. The host:port of an archived or deleted community must not fall back to the community registered without the port.
-func TestAnArchivedCommunityIsMissing(t *testing.T) {
+func TestService_HidesArchivedCommunity(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	alice := nostrtest.PubKey("alice")
@@ -105,7 +105,7 @@ func TestAnArchivedCommunityIsMissing(t *testing.T) {
 	db.Channel(t, archived, "lobby", "open", alice)
 	event := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("lobby"))
 	db.Insert(t, archived, event)
-	require.Equal(t, raws(event), read(t, c, queryFor(archived, principal(alice), nostr.Filter{})))
+	require.Equal(t, rawJSON(event), queryEvents(t, c, queryFor(archived, principal(alice), nostr.Filter{})))
 	db.Exec(t, `UPDATE ingest.communities SET archived_at = now(), acl_version = 7 WHERE id = $1`, int64(archived))
 
 	for _, host := range []string{"b.example", "a.example:8080", "a.example:9090", "missing.example"} {
@@ -117,8 +117,8 @@ func TestAnArchivedCommunityIsMissing(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, other, found.GetCommunity())
 
-	require.Empty(t, read(t, c, queryFor(archived, principal(alice), nostr.Filter{})))
-	require.Empty(t, read(t, c, queryFor(archived, principal(), nostr.Filter{})))
+	require.Empty(t, queryEvents(t, c, queryFor(archived, principal(alice), nostr.Filter{})))
+	require.Empty(t, queryEvents(t, c, queryFor(archived, principal(), nostr.Filter{})))
 	n, err := c.Count(t.Context(), &searchv1.CountRequest{
 		Community: int64(archived), Principal: principal(alice),
 		Filters: queryFor(archived, principal(alice), nostr.Filter{}).GetFilters(),
@@ -170,7 +170,7 @@ func TestResolveCommunity(t *testing.T) {
 		resp, err := c.ResolveCommunity(t.Context(), &searchv1.ResolveCommunityRequest{Host: host})
 		require.NoError(t, err, host)
 		require.Regexp(t, `^[0-9a-f-]{36}$`, resp.GetUuid())
-		require.Empty(t, cmp.Diff(want, resp, protocmp.Transform(), unnamed), host)
+		require.Empty(t, cmp.Diff(want, resp, protocmp.Transform(), ignoreUUID), host)
 	}
 	_, err := c.ResolveCommunity(t.Context(), &searchv1.ResolveCommunityRequest{
 		Host: "relay.example", Community: int64(plain), MinAclVersion: 4,
@@ -180,7 +180,7 @@ func TestResolveCommunity(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, cmp.Diff(&searchv1.ResolveCommunityResponse{
 		Community: int64(withPort), Name: "test", Closed: true, AclVersion: 1, Hosts: []string{"relay.example:8080"},
-	}, resp, protocmp.Transform(), unnamed))
+	}, resp, protocmp.Transform(), ignoreUUID))
 	for _, host := range []string{"", "other.example", "relay.example.evil", "http://relay.example", "relay.example\x00"} {
 		_, err := c.ResolveCommunity(t.Context(), &searchv1.ResolveCommunityRequest{Host: host})
 		require.Equal(t, fault.NotFound, fault.ReasonOf(err), host)
@@ -189,7 +189,7 @@ func TestResolveCommunity(t *testing.T) {
 }
 
 // A result is valid until the earliest expiry of the key's attestation, its ban or its owner's ban.
-func TestAccessSaysHowLongItHolds(t *testing.T) {
+func TestCheckAccess_ReportsExpiry(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.ReplicaLagTimeout = 50 * time.Millisecond
 	s, db := newService(t, cfg)
@@ -203,15 +203,15 @@ func TestAccessSaysHowLongItHolds(t *testing.T) {
 	for i, name := range names {
 		keys[i] = nostrtest.PubKey(name)
 	}
-	pardoned := nostrtest.PubKey("temporarily banned owner")
-	community := db.Community(t, "closed", owner, keys[0], keys[4], pardoned)
+	bannedOwner := nostrtest.PubKey("temporarily banned owner")
+	community := db.Community(t, "closed", owner, keys[0], keys[4], bannedOwner)
 	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES
 		($1, $2, $8, NULL), ($1, $3, $8, now() + interval '1 hour'), ($1, $4, $8, now() + interval '1 minute'), ($1, $5, $9, now() + interval '1 hour'),
 		($1, $6, $8, now() - interval '1 second'), ($1, $7, $8, '-infinity')`,
-		int64(community), keys[1][:], keys[2][:], keys[3][:], keys[5][:], keys[6][:], keys[7][:], owner[:], pardoned[:])
+		int64(community), keys[1][:], keys[2][:], keys[3][:], keys[5][:], keys[6][:], keys[7][:], owner[:], bannedOwner[:])
 	db.Exec(t, `INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, expires_at) VALUES
 		($1, $2, $2, now() + interval '1 minute'), ($1, $3, $3, now() + interval '1 minute'), ($1, $4, $4, now() - interval '1 minute')`,
-		int64(community), keys[4][:], pardoned[:], keys[0][:])
+		int64(community), keys[4][:], bannedOwner[:], keys[0][:])
 
 	before := time.Now()
 	for _, channel := range []string{"", "nowhere"} {

@@ -13,8 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-// seeded seeds the database and returns the event count. -short uses a smaller data set as a smoke test.
-func seeded(b *testing.B, db *fixture.DB) int {
+// seedEvents seeds the database and returns the event count. -short uses a smaller data set as a smoke test.
+func seedEvents(b *testing.B, db *fixture.DB) int {
 	b.Helper()
 	n := 100_000
 	if testing.Short() {
@@ -28,16 +28,16 @@ func seeded(b *testing.B, db *fixture.DB) int {
 func BenchmarkQuery(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	s.now = func() time.Time { return time.Unix(fixture.End, 0) }
-	n := seeded(b, db)
+	n := seedEvents(b, db)
 	c := serve(b, s)
 	reader := principal(fixture.Author(1))
 	tag := func(name byte, value string) []nostr.TagCondition {
 		return []nostr.TagCondition{{Name: name, Values: []string{value}}}
 	}
 	root, me := fixture.EventID(n/2), fixture.Author(1)
-	people := make([]nostr.PubKey, 50)
-	for i := range people {
-		people[i] = fixture.Author(i + 1)
+	authors := make([]nostr.PubKey, 50)
+	for i := range authors {
+		authors[i] = fixture.Author(i + 1)
 	}
 	channels := make([]string, 20)
 	for i := range channels {
@@ -52,8 +52,8 @@ func BenchmarkQuery(b *testing.B) {
 		{"thread", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('e', hex.EncodeToString(root[:]))}}},
 		{"mentions/50", []nostr.Filter{{Tags: tag('p', hex.EncodeToString(me[:])), Limit: limit(50)}}},
 		{"id", []nostr.Filter{{IDs: []nostr.ID{root}}}},
-		{"articles by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{30023}, Authors: people, Limit: limit(50)}}},
-		{"messages by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Authors: people, Limit: limit(50)}}},
+		{"articles by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{30023}, Authors: authors, Limit: limit(50)}}},
+		{"messages by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Authors: authors, Limit: limit(50)}}},
 		{
 			"all channels/500", []nostr.Filter{
 				{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: channels}}},
@@ -63,7 +63,7 @@ func BenchmarkQuery(b *testing.B) {
 		{"three filters", []nostr.Filter{
 			{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limit(50)},
 			{Kinds: []nostr.Kind{7}, Tags: tag('h', "c1"), Limit: limit(50)},
-			{Kinds: []nostr.Kind{30023}, Authors: people[:1]},
+			{Kinds: []nostr.Kind{30023}, Authors: authors[:1]},
 		}},
 		{"live only", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limit(0)}}},
 	} {
@@ -71,9 +71,9 @@ func BenchmarkQuery(b *testing.B) {
 			req := queryFor(fixture.Seeded, reader, bm.filters...)
 			events := 0
 			for b.Loop() {
-				answer, err := collect(c.Query(b.Context(), req))
+				responses, err := collect(c.Query(b.Context(), req))
 				require.NoError(b, err)
-				for _, resp := range answer {
+				for _, resp := range responses {
 					events += len(resp.GetEvents())
 				}
 			}
@@ -82,11 +82,11 @@ func BenchmarkQuery(b *testing.B) {
 	}
 }
 
-// BenchmarkWindow reads 50 top-level events from a channel whose newest 10,000 events are replies, with and without the in_thread flag.
-func BenchmarkWindow(b *testing.B) {
+// BenchmarkTopLevel reads 50 top-level events from a channel whose newest 10,000 events are replies, with and without the in_thread flag.
+func BenchmarkTopLevel(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	s.now = func() time.Time { return time.Unix(fixture.End, 0) }
-	seeded(b, db)
+	seedEvents(b, db)
 	c := serve(b, s)
 	db.Exec(b, `WITH hot AS (
 	INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw, in_thread)
@@ -99,17 +99,17 @@ SELECT 1, id, sha256('event50'), sha256('event50'), 1, false, pubkey, created_at
 	})
 	req.Paging = []*searchv1.Paging{{TopLevel: true}}
 	for _, bm := range []struct {
-		name  string
-		noted bool
+		name    string
+		flagged bool
 	}{{"flagged", true}, {"unflagged", false}} {
 		db.Exec(b, `UPDATE ingest.events SET in_thread = $1 WHERE channel_id = 2 AND created_at >= $2 AND in_thread <> $1`,
-			bm.noted, fixture.End-10_001)
+			bm.flagged, fixture.End-10_001)
 		db.Exec(b, `ANALYZE ingest.events`)
 		b.Run(bm.name, func(b *testing.B) {
 			for b.Loop() {
-				answer, err := collect(c.Query(b.Context(), req))
+				responses, err := collect(c.Query(b.Context(), req))
 				require.NoError(b, err)
-				require.Len(b, answer[0].GetEvents(), 50)
+				require.Len(b, responses[0].GetEvents(), 50)
 			}
 		})
 	}
@@ -118,7 +118,7 @@ SELECT 1, id, sha256('event50'), sha256('event50'), 1, false, pubkey, created_at
 // BenchmarkCount measures a large count near the limit and a small count of one thread.
 func BenchmarkCount(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
-	n := seeded(b, db)
+	n := seedEvents(b, db)
 	c := serve(b, s)
 	root := fixture.EventID(n / 2)
 	for name, f := range map[string]nostr.Filter{

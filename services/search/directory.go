@@ -14,12 +14,12 @@ import (
 func (s *Service) ResolveCommunity(
 	ctx context.Context, req *searchv1.ResolveCommunityRequest,
 ) (resp *searchv1.ResolveCommunityResponse, err error) {
-	end, err := s.admit(ctx, callResolve)
+	end, err := s.beginRequest(ctx, callResolve)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { end(err) }()
-	c, err := s.directory.Resolve(ctx, req.GetHost(), directory.Least{
+	c, err := s.directory.Resolve(ctx, req.GetHost(), directory.MinVersion{
 		Community: tenant.ID(req.GetCommunity()), Version: req.GetMinAclVersion(),
 	})
 	if err != nil {
@@ -28,7 +28,7 @@ func (s *Service) ResolveCommunity(
 	return &searchv1.ResolveCommunityResponse{
 		Community: int64(c.ID), Name: c.Name, Description: c.Description, Icon: c.Icon,
 		Closed: c.Closed, Hosts: c.Hosts, AclVersion: c.Version,
-		MinPow: c.MinPoW, BlockedNetworks: c.Blocked, Owner: c.Owner, Uuid: c.UUID,
+		MinPow: c.MinPoW, BlockedNetworks: c.BlockedNetworks, Owner: c.Owner, Uuid: c.UUID,
 	}, nil
 }
 
@@ -36,7 +36,7 @@ func (s *Service) ResolveCommunity(
 func (s *Service) CheckAccess(
 	ctx context.Context, req *searchv1.CheckAccessRequest,
 ) (resp *searchv1.CheckAccessResponse, err error) {
-	end, err := s.admit(ctx, callAccess)
+	end, err := s.beginRequest(ctx, callAccess)
 	if err != nil {
 		return nil, err
 	}
@@ -48,14 +48,14 @@ func (s *Service) CheckAccess(
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
-	topic, err := s.directory.Access(ctx, tenant.ID(req.GetCommunity()), req.GetChannel(), keys, access.Least{
-	Community: req.GetMinCommunityAclVersion(), Channel: req.GetMinChannelAclVersion(), Time: req.GetMinTime(),
+	topic, err := s.directory.Access(ctx, tenant.ID(req.GetCommunity()), req.GetChannel(), keys, access.MinState{
+		Community: req.GetMinCommunityAclVersion(), Channel: req.GetMinChannelAclVersion(), Time: req.GetMinTime(),
 	})
 	if err != nil {
 		return nil, err
 	}
 	resp = &searchv1.CheckAccessResponse{
-		Allowed: topic.Decide(req.GetChannel(), keys), Moderator: topic.Moderate(keys), ValidUntil: topic.Until(keys),
+		Allowed: topic.Allowed(req.GetChannel(), keys), Moderator: topic.CanModerate(keys), ValidUntil: topic.ValidUntil(keys),
 		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Exists,
 	}
 	for _, key := range topic.Banned {

@@ -66,16 +66,16 @@ func principal(keys ...nostr.PubKey) *commonv1.Principal {
 	return p
 }
 
-func queryFor(community tenant.ID, who *commonv1.Principal, filters ...nostr.Filter) *searchv1.QueryRequest {
-	req := &searchv1.QueryRequest{Community: int64(community), Principal: who}
+func queryFor(community tenant.ID, reader *commonv1.Principal, filters ...nostr.Filter) *searchv1.QueryRequest {
+	req := &searchv1.QueryRequest{Community: int64(community), Principal: reader}
 	for i := range filters {
 		req.Filters = append(req.Filters, nostrpb.FilterToProto(&filters[i]))
 	}
 	return req
 }
 
-func countFor(community tenant.ID, who *commonv1.Principal, filters ...nostr.Filter) *searchv1.CountRequest {
-	q := queryFor(community, who, filters...)
+func countFor(community tenant.ID, reader *commonv1.Principal, filters ...nostr.Filter) *searchv1.CountRequest {
+	q := queryFor(community, reader, filters...)
 	return &searchv1.CountRequest{Community: q.GetCommunity(), Principal: q.GetPrincipal(), Filters: q.GetFilters()}
 }
 
@@ -97,13 +97,13 @@ func collect(stream grpc.ServerStreamingClient[searchv1.QueryResponse], err erro
 	}
 }
 
-// read runs a query and returns the JSON of its events.
-func read(t *testing.T, c searchv1.SearchServiceClient, req *searchv1.QueryRequest) []string {
+// queryEvents runs a query and returns the JSON of its events.
+func queryEvents(t *testing.T, c searchv1.SearchServiceClient, req *searchv1.QueryRequest) []string {
 	t.Helper()
-	answer, err := collect(c.Query(t.Context(), req))
+	responses, err := collect(c.Query(t.Context(), req))
 	require.NoError(t, err)
 	list := []string{}
-	for _, resp := range answer {
+	for _, resp := range responses {
 		for _, raw := range resp.GetEvents() {
 			list = append(list, string(raw))
 		}
@@ -111,8 +111,8 @@ func read(t *testing.T, c searchv1.SearchServiceClient, req *searchv1.QueryReque
 	return list
 }
 
-// raws returns the stored JSON of each event.
-func raws(events ...*nostr.Event) []string {
+// rawJSON returns the stored JSON of each event.
+func rawJSON(events ...*nostr.Event) []string {
 	list := []string{}
 	for _, e := range events {
 		list = append(list, string(nostrtest.Raw(e)))

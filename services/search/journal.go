@@ -13,7 +13,7 @@ import (
 func (s *Service) ReadJournal(
 	ctx context.Context, req *searchv1.ReadJournalRequest,
 ) (resp *searchv1.ReadJournalResponse, err error) {
-	end, err := s.admit(ctx, callJournal)
+	end, err := s.beginRequest(ctx, callJournal)
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ const (
 func (s *Service) ListCommunities(
 	ctx context.Context, req *searchv1.ListCommunitiesRequest,
 ) (resp *searchv1.ListCommunitiesResponse, err error) {
-	end, err := s.admit(ctx, callList)
+	end, err := s.beginRequest(ctx, callList)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (s *Service) ListCommunities(
 func (s *Service) ListMembers(
 	ctx context.Context, req *searchv1.ListMembersRequest,
 ) (resp *searchv1.ListMembersResponse, err error) {
-	end, err := s.admit(ctx, callList)
+	end, err := s.beginRequest(ctx, callList)
 	if err != nil {
 		return nil, err
 	}
@@ -104,9 +104,9 @@ func badToken(token string) error {
 }
 
 // pageSize clamps a requested page size to limit, which is also the default.
-func pageSize(asked uint32, most int) int {
-	if asked == 0 || asked > uint32(most) {
-		return most
+func pageSize(requested uint32, limit int) int {
+	if requested == 0 || requested > uint32(limit) {
+		return limit
 	}
-	return int(asked)
+	return int(requested)
 }

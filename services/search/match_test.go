@@ -19,8 +19,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
-// world is an in-memory reference model of a community.
-type world struct {
+// model is an in-memory reference model of a community.
+type model struct {
 	closed   bool
 	members  []nostr.PubKey
 	admins   []nostr.PubKey // subset of members
@@ -37,23 +37,23 @@ type channel struct {
 }
 
 var (
-	people = []nostr.PubKey{
+	users = []nostr.PubKey{
 		nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol"), nostrtest.PubKey("dave"),
 	}
-	// hard holds tag values that postgres.TagKey hashes or that resemble its output.
-	hard = []string{
+	// edgeCaseTagValues holds tag values that postgres.TagKey hashes or that resemble its output.
+	edgeCaseTagValues = []string{
 		strings.Repeat("a", 200), strings.Repeat("a", 201), strings.Repeat("a", 202), "\x01", "\x01abc",
 		strings.Repeat("\x00", 300),
 	}
 )
 
-// private lists the stored kinds that have a restricted audience.
-var private = kind.List(func(r kind.Rules) bool {
+// restrictedKinds lists the stored kinds that have a restricted audience.
+var restrictedKinds = kind.List(func(r kind.Rules) bool {
 	return r.Readers != kind.Public && r.Class != kind.Ephemeral
 })
 
-// drawPartyTag generates a tag that can affect an event's audience.
-func drawPartyTag(t *rapid.T) nostr.Tag {
+// drawAudienceTag generates a tag that can affect an event's audience.
+func drawAudienceTag(t *rapid.T) nostr.Tag {
 	switch rapid.IntRange(0, 5).Draw(t, "audience tag") {
 	case 0:
 		return nostr.Tag{"shared", rapid.SampledFrom([]string{"true", "false"}).Draw(t, "shared")}
@@ -62,12 +62,12 @@ func drawPartyTag(t *rapid.T) nostr.Tag {
 	case 2:
 		return rapid.SampledFrom([]nostr.Tag{{"shared"}, {"shared", "true", "1"}, {"p"}, {"p", "invalid"}}).Draw(t, "bad tag")
 	default:
-		return nostr.Tag{"p", rapid.SampledFrom(people).Draw(t, "recipient").String()}
+		return nostr.Tag{"p", rapid.SampledFrom(users).Draw(t, "recipient").String()}
 	}
 }
 
-// strangers holds keys that have no events.
-var strangers = func() []nostr.PubKey {
+// unusedKeys holds keys that have no events.
+var unusedKeys = func() []nostr.PubKey {
 	list := make([]nostr.PubKey, 500)
 	for i := range list {
 		list[i] = nostr.PubKey{1, byte(i), byte(i >> 8)}
@@ -75,29 +75,29 @@ var strangers = func() []nostr.PubKey {
 	return list
 }()
 
-func drawWorld(t *rapid.T) *world {
-	some := func(what string) []nostr.PubKey {
-		return rapid.SliceOfNDistinct(rapid.SampledFrom(people), 0, 3, rapid.ID).Draw(t, what)
+func drawModel(t *rapid.T) *model {
+	drawUsers := func(label string) []nostr.PubKey {
+		return rapid.SliceOfNDistinct(rapid.SampledFrom(users), 0, 3, rapid.ID).Draw(t, label)
 	}
-	w := &world{closed: rapid.Bool().Draw(t, "closed"), members: some("members"), channels: map[string]channel{}}
-	if len(w.members) > 0 {
-		w.admins = w.members[:rapid.IntRange(0, 1).Draw(t, "admins")]
+	m := &model{closed: rapid.Bool().Draw(t, "closed"), members: drawUsers("members"), channels: map[string]channel{}}
+	if len(m.members) > 0 {
+		m.admins = m.members[:rapid.IntRange(0, 1).Draw(t, "admins")]
 	}
 	if rapid.IntRange(0, 2).Draw(t, "bans") == 0 {
-		w.banned = some("banned")
+		m.banned = drawUsers("banned")
 	}
 	for _, h := range []string{"lobby", "x", "y", "c0"} {
-		w.channels[h] = channel{rapid.Bool().Draw(t, h+" open"), some(h + " members")}
+		m.channels[h] = channel{rapid.Bool().Draw(t, h+" open"), drawUsers(h + " members")}
 	}
-	w.spread = rapid.SampledFrom([]int64{1, 12 * 3600, 10 * 86400}).Draw(t, "spread")
+	m.spread = rapid.SampledFrom([]int64{1, 12 * 3600, 10 * 86400}).Draw(t, "spread")
 	for _, e := range nostrtest.Events(0, 30).Draw(t, "events") {
-		e.CreatedAt = w.moment(e.CreatedAt)
+		e.CreatedAt = m.scaleTime(e.CreatedAt)
 		switch rapid.IntRange(0, 9).Draw(t, "variant") {
 		case 0:
-			e.Tags = append(e.Tags, nostr.Tag{"t", rapid.SampledFrom(hard).Draw(t, "edge case value")})
+			e.Tags = append(e.Tags, nostr.Tag{"t", rapid.SampledFrom(edgeCaseTagValues).Draw(t, "edge case value")})
 		case 1:
-			e.Kind = rapid.SampledFrom(private).Draw(t, "private kind")
-			e.Tags = append(e.Tags, rapid.SliceOfN(rapid.Custom(drawPartyTag), 0, 2).Draw(t, "audience tags")...)
+			e.Kind = rapid.SampledFrom(restrictedKinds).Draw(t, "private kind")
+			e.Tags = append(e.Tags, rapid.SliceOfN(rapid.Custom(drawAudienceTag), 0, 2).Draw(t, "audience tags")...)
 		case 2:
 			expires := rapid.SampledFrom([]int{1, testNow, testNow + 1}).Draw(t, "expires")
 			e.Tags = append(nostr.Tags{{"expiration", strconv.Itoa(expires)}}, e.Tags...)
@@ -111,84 +111,84 @@ func drawWorld(t *rapid.T) *world {
 			e.Tags = append(e.Tags, nostr.Tag{"k", rapid.SampledFrom([]string{"1", "9"}).Draw(t, "k tag")})
 		}
 		e.ID = e.ComputeID()
-		if slices.ContainsFunc(w.events, func(o *nostr.Event) bool { return o.ID == e.ID }) {
+		if slices.ContainsFunc(m.events, func(o *nostr.Event) bool { return o.ID == e.ID }) {
 			continue
 		}
-		if h, ok := fixture.ChannelOf(e); !ok || w.has(h) {
-			w.events = append(w.events, e) // ingest rejects events for unknown channels
+		if h, ok := fixture.ChannelOf(e); !ok || m.hasChannel(h) {
+			m.events = append(m.events, e) // ingest rejects events for unknown channels
 		}
 	}
-	w.events = fixture.Winners(w.events)
-	w.vanished = map[nostr.PubKey]int64{}
-	if len(w.events) > 0 && rapid.IntRange(0, 2).Draw(t, "vanishing") == 0 {
-		for _, k := range some("vanished") {
-			w.vanished[k] = rapid.SampledFrom(w.events).Draw(t, "until").CreatedAt
+	m.events = fixture.Winners(m.events)
+	m.vanished = map[nostr.PubKey]int64{}
+	if len(m.events) > 0 && rapid.IntRange(0, 2).Draw(t, "vanishing") == 0 {
+		for _, k := range drawUsers("vanished") {
+			m.vanished[k] = rapid.SampledFrom(m.events).Draw(t, "until").CreatedAt
 		}
 	}
-	return w
+	return m
 }
 
-// moment scales a generated timestamp's distance from nostrtest.Epoch.
-func (w *world) moment(at int64) int64 { return nostrtest.Epoch + (at-nostrtest.Epoch)*w.spread }
+// scaleTime scales a generated timestamp's distance from nostrtest.Epoch.
+func (m *model) scaleTime(at int64) int64 { return nostrtest.Epoch + (at-nostrtest.Epoch)*m.spread }
 
-func (w *world) has(h string) bool {
-	_, ok := w.channels[h]
+func (m *model) hasChannel(h string) bool {
+	_, ok := m.channels[h]
 	return ok
 }
 
-func (w *world) store(t *rapid.T, db *fixture.DB, at *access.Reader) {
-	admission := "open"
-	if w.closed {
-		admission = "closed"
+func (m *model) store(t *rapid.T, db *fixture.DB, r *access.Reader) {
+	mode := "open"
+	if m.closed {
+		mode = "closed"
 	}
-	at.Community = db.Community(t, admission, w.members...)
-	db.Promote(t, at.Community, "admin", w.admins...)
-	db.Ban(t, at.Community, w.banned...)
-	for k, until := range w.vanished {
-		db.Vanish(t, at.Community, k, until)
+	r.Community = db.Community(t, mode, m.members...)
+	db.Promote(t, r.Community, "admin", m.admins...)
+	db.Ban(t, r.Community, m.banned...)
+	for k, until := range m.vanished {
+		db.Vanish(t, r.Community, k, until)
 	}
-	for h, c := range w.channels {
+	for h, c := range m.channels {
 		visibility := "private"
 		if c.open {
 			visibility = "open"
 		}
-		db.Channel(t, at.Community, h, visibility, c.members...)
+		db.Channel(t, r.Community, h, visibility, c.members...)
 	}
-	db.Insert(t, at.Community, w.events...)
+	db.Insert(t, r.Community, m.events...)
 }
 
 // visible is the reference implementation of the access rules.
-func (w *world) visible(e *nostr.Event, r access.Reader) bool {
+func (m *model) visible(e *nostr.Event, r access.Reader) bool {
 	if at, ok := e.Expiration(); ok && at <= r.Now {
 		return false
 	}
 	keys := slices.DeleteFunc(slices.Clone(r.Keys), func(k nostr.PubKey) bool {
-		return slices.Contains(w.banned, k) || (w.closed && !slices.Contains(w.members, k))
+		return slices.Contains(m.banned, k) || (m.closed && !slices.Contains(m.members, k))
 	})
-	if len(keys) == 0 && (w.closed || len(r.Keys) > 0) {
+	if len(keys) == 0 && (m.closed || len(r.Keys) > 0) {
 		return false
 	}
-	if w.gone(e.PubKey, e) {
+	if m.hasVanished(e.PubKey, e) {
 		return false
 	}
 	if h, ok := fixture.ChannelOf(e); ok {
-		c := w.channels[h]
+		c := m.channels[h]
 		if !c.open && !slices.ContainsFunc(keys, func(k nostr.PubKey) bool { return slices.Contains(c.members, k) }) {
 			return false
 		}
 	}
 	audience := kind.AudienceOf(e)
 	return audience.IsPublic() || slices.ContainsFunc(keys, func(k nostr.PubKey) bool {
-		if e.PubKey != k && e.Kind == nostr.KindGiftWrap && w.gone(k, e) {
+		if e.PubKey != k && e.Kind == nostr.KindGiftWrap && m.hasVanished(k, e) {
 			return false
 		}
-		return audience.Has(k, slices.Contains(w.admins, k))
+		return audience.Has(k, slices.Contains(m.admins, k))
 	})
 }
 
-// gone reports whether k has a vanish request that covers e's timestamp.
-func (w *world) gone(k nostr.PubKey, e *nostr.Event) bool {
-	until, ok := w.vanished[k]
+// hasVanished reports whether k has a vanish request that covers e's timestamp.
+func (m *model) hasVanished(k nostr.PubKey, e *nostr.Event) bool {
+	until, ok := m.vanished[k]
 	return ok && until >= e.CreatedAt
 }
 
@@ -202,11 +202,11 @@ func matches(f *nostr.Filter, e *nostr.Event) bool {
 	return f.Match(e)
 }
 
-// answer returns the IDs that f should return, newest first.
-func (w *world) answer(f *nostr.Filter, r access.Reader, limit int) []nostr.ID {
+// expected returns the IDs that f should return, newest first.
+func (m *model) expected(f *nostr.Filter, r access.Reader, limit int) []nostr.ID {
 	list := []*nostr.Event{}
-	for _, e := range w.events {
-		if matches(f, e) && w.visible(e, r) {
+	for _, e := range m.events {
+		if matches(f, e) && m.visible(e, r) {
 			list = append(list, e)
 		}
 	}
@@ -223,33 +223,33 @@ func (w *world) answer(f *nostr.Filter, r access.Reader, limit int) []nostr.ID {
 	return ids
 }
 
-func drawFilter(t *rapid.T, w *world) *nostr.Filter {
-	f := nostrtest.Filter(w.events...).Draw(t, "filter")
+func drawFilter(t *rapid.T, m *model) *nostr.Filter {
+	f := nostrtest.Filter(m.events...).Draw(t, "filter")
 	for _, bound := range []*int64{f.Since, f.Until} {
 		if bound != nil {
-			*bound = w.moment(*bound)
+			*bound = m.scaleTime(*bound)
 		}
 	}
 	switch rapid.IntRange(0, 9).Draw(t, "filter variant") {
 	case 0:
 		f.Tags = addCondition(f.Tags, 't',
-			rapid.SliceOfNDistinct(rapid.SampledFrom(hard), 1, 3, rapid.ID).Draw(t, "edge case values"))
+			rapid.SliceOfNDistinct(rapid.SampledFrom(edgeCaseTagValues), 1, 3, rapid.ID).Draw(t, "edge case values"))
 	case 1:
 		f.Tags = addCondition(f.Tags, 'h',
 			rapid.SliceOfN(rapid.SampledFrom([]string{"lobby", "x", "y", "c0", "nowhere"}), 1, 3).Draw(t, "channels"))
 	case 2:
 		f.Tags = addCondition(f.Tags, 'k', []string{"1"})
 	case 3:
-		f.Kinds = rapid.SliceOfN(rapid.SampledFrom(private), 1, 4).Draw(t, "private kinds")
+		f.Kinds = rapid.SliceOfN(rapid.SampledFrom(restrictedKinds), 1, 4).Draw(t, "private kinds")
 	case 4:
 		f.Kinds = []nostr.Kind{0, 3, 10002, 30023, 39000}
-		f.Authors = people[:3]
+		f.Authors = users[:3]
 	case 6: // enough authors to trigger a stepped query
-		f.Authors = append(slices.Clone(people[:3]), strangers...)
+		f.Authors = append(slices.Clone(users[:3]), unusedKeys...)
 		f.Limit = limit(rapid.IntRange(len(f.Authors)/200, 5).Draw(t, "small limit"))
 		f.Tags = nil
 	case 5:
-		f.Tags = addCondition(f.Tags, 'p', []string{rapid.SampledFrom(people).Draw(t, "p tag").String()})
+		f.Tags = addCondition(f.Tags, 'p', []string{rapid.SampledFrom(users).Draw(t, "p tag").String()})
 	}
 	return &f
 }
@@ -260,7 +260,7 @@ func addCondition(tags []nostr.TagCondition, name byte, values []string) []nostr
 }
 
 // Queries, counts, pagination and access checks must agree with the model on random communities.
-func TestQueryEqualsMatch(t *testing.T) {
+func TestQuery_AgreesWithModel(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxLimit = 8
 	narrow, db := newService(t, cfg)
@@ -268,75 +268,75 @@ func TestQueryEqualsMatch(t *testing.T) {
 	require.NoError(t, err)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := rapid.SampledFrom([]*Service{narrow, wide}).Draw(rt, "service")
-		w := drawWorld(rt)
+		m := drawModel(rt)
 		r := access.Reader{
-			Keys: rapid.SliceOfNDistinct(rapid.SampledFrom(people), 0, 2, rapid.ID).Draw(rt, "reader"), Now: s.now().Unix(),
+			Keys: rapid.SliceOfNDistinct(rapid.SampledFrom(users), 0, 2, rapid.ID).Draw(rt, "reader"), Now: s.now().Unix(),
 		}
-		w.store(rt, db, &r)
+		m.store(rt, db, &r)
 		for range 4 {
 			filters := []*nostr.Filter{}
 			for range rapid.IntRange(1, 3).Draw(rt, "filters") {
-				filters = append(filters, drawFilter(rt, w))
+				filters = append(filters, drawFilter(rt, m))
 			}
-			w.check(t.Context(), rt, s, r, filters)
-			w.checkPages(t.Context(), rt, s, r, filters[0])
+			m.check(t.Context(), rt, s, r, filters)
+			m.checkPages(t.Context(), rt, s, r, filters[0])
 		}
-		w.checkAccess(t.Context(), rt, s, r)
+		m.checkAccess(t.Context(), rt, s, r)
 	})
 }
 
 // checkPages pages through f by cursor or by offset and checks for gaps and duplicates.
-func (w *world) checkPages(ctx context.Context, t *rapid.T, s *Service, r access.Reader, f *nostr.Filter) {
+func (m *model) checkPages(ctx context.Context, t *rapid.T, s *Service, r access.Reader, f *nostr.Filter) {
 	t.Helper()
-	want := w.answer(f, r, len(w.events))
-	size, byNumber := rapid.IntRange(1, 4).Draw(t, "page size"), rapid.Bool().Draw(t, "by offset")
-	one := *f
-	one.Limit = &size
+	want := m.expected(f, r, len(m.events))
+	size, byOffset := rapid.IntRange(1, 4).Draw(t, "page size"), rapid.Bool().Draw(t, "by offset")
+	paged := *f
+	paged.Limit = &size
 	var page plan.Page
 	got := []nostr.ID{}
 	for len(got) <= len(want) {
-		_, _, answers, err := s.query(ctx, r, []*nostr.Filter{&one}, []plan.Page{page})
+		_, _, results, err := s.query(ctx, r, []*nostr.Filter{&paged}, []plan.Page{page})
 		require.NoError(t, err)
-		if len(answers) == 0 || len(answers[0]) == 0 {
+		if len(results) == 0 || len(results[0]) == 0 {
 			break
 		}
-		for _, e := range answers[0] {
+		for _, e := range results[0] {
 			got = append(got, e.ID)
 		}
-		if byNumber {
+		if byOffset {
 			page.Offset = len(got)
 			continue
 		}
-		last := answers[0][len(answers[0])-1]
-		one.Until, page.After = &last.CreatedAt, last.ID[:]
+		last := results[0][len(results[0])-1]
+		paged.Until, page.After = &last.CreatedAt, last.ID[:]
 	}
 	require.Equal(t, want, got)
 }
 
-func (w *world) check(ctx context.Context, t *rapid.T, s *Service, r access.Reader, filters []*nostr.Filter) {
+func (m *model) check(ctx context.Context, t *rapid.T, s *Service, r access.Reader, filters []*nostr.Filter) {
 	t.Helper()
-	_, _, answers, err := s.query(ctx, r, filters, nil)
+	_, _, results, err := s.query(ctx, r, filters, nil)
 	require.NoError(t, err)
 	got := []nostr.ID{}
-	for e := range merge(answers) {
-		i := slices.IndexFunc(w.events, func(x *nostr.Event) bool { return x.ID == e.ID })
+	for e := range merge(results) {
+		i := slices.IndexFunc(m.events, func(x *nostr.Event) bool { return x.ID == e.ID })
 		require.GreaterOrEqual(t, i, 0)
-		require.Equal(t, string(w.events[i].AppendJSON(nil)), string(e.Raw), "JSON must be unchanged")
+		require.Equal(t, string(m.events[i].AppendJSON(nil)), string(e.Raw), "JSON must be unchanged")
 		got = append(got, e.ID)
 	}
-	in := map[nostr.ID]bool{}
+	withinLimit := map[nostr.ID]bool{}
 	all := map[nostr.ID]bool{}
 	for _, f := range filters {
-		for _, id := range w.answer(f, r, s.limit(f)) {
-			in[id] = true
+		for _, id := range m.expected(f, r, s.limit(f)) {
+			withinLimit[id] = true
 		}
-		for _, id := range w.answer(f, r, len(w.events)) {
+		for _, id := range m.expected(f, r, len(m.events)) {
 			all[id] = true
 		}
 	}
 	want := []nostr.ID{}
-	for _, id := range w.answer(&nostr.Filter{}, r, len(w.events)) { // all events, in result order
-		if in[id] {
+	for _, id := range m.expected(&nostr.Filter{}, r, len(m.events)) { // all events, in result order
+		if withinLimit[id] {
 			want = append(want, id)
 		}
 	}
@@ -345,11 +345,11 @@ func (w *world) check(ctx context.Context, t *rapid.T, s *Service, r access.Read
 	require.NoError(t, err)
 	require.Equal(t, len(all), n)
 	if offset, ok := hll.Offset(filters); ok {
-		resp, err := s.estimate(ctx, r, filters[0], offset)
+		resp, err := s.countWithSketch(ctx, r, filters[0], offset)
 		require.NoError(t, err)
 		require.Equal(t, uint64(n), resp.GetCount())
 		var registers hll.Registers
-		for _, e := range w.events {
+		for _, e := range m.events {
 			if all[e.ID] {
 				registers.Add(e.PubKey, offset)
 			}
@@ -359,20 +359,20 @@ func (w *world) check(ctx context.Context, t *rapid.T, s *Service, r access.Read
 }
 
 // checkAccess compares each user's topic access with the model.
-func (w *world) checkAccess(ctx context.Context, t *rapid.T, s *Service, r access.Reader) {
+func (m *model) checkAccess(ctx context.Context, t *rapid.T, s *Service, r access.Reader) {
 	t.Helper()
 	for _, h := range []string{"", "lobby", "x", "y", "c0", "nowhere"} {
-		topic, err := s.directory.Access(ctx, r.Community, h, people, access.Least{Community: 1, Channel: 1})
+		topic, err := s.directory.Access(ctx, r.Community, h, users, access.MinState{Community: 1, Channel: 1})
 		require.NoError(t, err)
-		allowed, moderates := topic.Decide(h, people), topic.Moderate(people)
-		for i, p := range people {
+		allowed, moderates := topic.Allowed(h, users), topic.CanModerate(users)
+		for i, p := range users {
 			e := &nostr.Event{Kind: nostr.KindChat}
 			if h != "" {
 				e.Tags = nostr.Tags{{"h", h}}
 			}
-			want := (h == "" || w.has(h)) && w.visible(e, access.Reader{Keys: []nostr.PubKey{p}, Now: r.Now})
+			want := (h == "" || m.hasChannel(h)) && m.visible(e, access.Reader{Keys: []nostr.PubKey{p}, Now: r.Now})
 			require.Equal(t, want, allowed[i], "%s in %q", p, h)
-			require.Equal(t, slices.Contains(w.admins, p) && !slices.Contains(w.banned, p), moderates[i], p)
+			require.Equal(t, slices.Contains(m.admins, p) && !slices.Contains(m.banned, p), moderates[i], p)
 		}
 	}
 }

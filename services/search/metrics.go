@@ -53,9 +53,9 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		return h
 	}
 	x := &metrics{
-		requests: seconds("apiary_search_request_duration", "Request latency, by call and error reason."),
+		requests:  seconds("apiary_search_request_duration", "Request latency, by call and error reason."),
 		statement: seconds("apiary_search_query_duration", "Execution time of one query filter, by plan driver."),
-		count: seconds("apiary_search_count_duration", "Execution time of one COUNT filter, by plan driver."),
+		count:     seconds("apiary_search_count_duration", "Execution time of one COUNT filter, by plan driver."),
 		drivers:   make(map[plan.Driver]metric.MeasurementOption),
 		outcomes:  make(map[outcome]metric.MeasurementOption),
 	}
@@ -77,25 +77,25 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	return x, errors.Join(errs...)
 }
 
-func (x *metrics) request(ctx context.Context, call string, err error, took time.Duration) {
+func (x *metrics) recordRequest(ctx context.Context, call string, err error, elapsed time.Duration) {
 	label, ok := x.outcomes[outcome{call, fault.ReasonOf(err)}]
 	if !ok { // Record panics on a nil option
 		label = metric.WithAttributeSet(attribute.NewSet())
 	}
-	x.requests.Record(ctx, took.Seconds(), label)
+	x.requests.Record(ctx, elapsed.Seconds(), label)
 }
 
-// queried returns a store.Observer that records query metrics.
-func (x *metrics) queried(ctx context.Context) func(*plan.Plan, time.Duration, int) {
-	return func(p *plan.Plan, took time.Duration, rows int) {
-		x.statement.Record(ctx, took.Seconds(), x.drivers[p.Shape.Driver])
+// queryObserver returns a store.Observer that records query metrics.
+func (x *metrics) queryObserver(ctx context.Context) func(*plan.Plan, time.Duration, int) {
+	return func(p *plan.Plan, elapsed time.Duration, rows int) {
+		x.statement.Record(ctx, elapsed.Seconds(), x.drivers[p.Shape.Driver])
 		x.rows.Record(ctx, int64(rows), x.drivers[p.Shape.Driver])
 	}
 }
 
-// counted returns a store.Observer that records COUNT metrics.
-func (x *metrics) counted(ctx context.Context) func(*plan.Plan, time.Duration, int) {
-	return func(p *plan.Plan, took time.Duration, _ int) {
-		x.count.Record(ctx, took.Seconds(), x.drivers[p.Shape.Driver])
+// countObserver returns a store.Observer that records COUNT metrics.
+func (x *metrics) countObserver(ctx context.Context) func(*plan.Plan, time.Duration, int) {
+	return func(p *plan.Plan, elapsed time.Duration, _ int) {
+		x.count.Record(ctx, elapsed.Seconds(), x.drivers[p.Shape.Driver])
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// tables maps every list except reported events to its store equivalent.
-var tables = map[searchv1.ModerationList]store.List{
+// storeLists maps every list except reported events to its store equivalent.
+var storeLists = map[searchv1.ModerationList]store.List{
 	searchv1.ModerationList_MODERATION_LIST_BANNED_PUBKEYS:  store.BannedPubKeys,
 	searchv1.ModerationList_MODERATION_LIST_ALLOWED_PUBKEYS: store.Members,
 	searchv1.ModerationList_MODERATION_LIST_BANNED_EVENTS:   store.BannedEvents,
@@ -23,7 +23,7 @@ var tables = map[searchv1.ModerationList]store.List{
 func (s *Service) ListModeration(
 	ctx context.Context, req *searchv1.ListModerationRequest,
 ) (resp *searchv1.ListModerationResponse, err error) {
-	end, err := s.admit(ctx, callModeration)
+	end, err := s.beginRequest(ctx, callModeration)
 	if err != nil {
 		return nil, err
 	}
@@ -49,11 +49,11 @@ func (s *Service) ListModeration(
 func (s *Service) moderation(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, list searchv1.ModerationList,
 ) ([]store.Entry, error) {
-	if table, ok := tables[list]; ok {
+	if table, ok := storeLists[list]; ok {
 		return s.store.Moderation(ctx, community, actor, table)
 	}
 	if list != searchv1.ModerationList_MODERATION_LIST_REPORTED_EVENTS {
 		return nil, fault.New(fault.Invalid, "unknown moderation list")
 	}
-	return s.store.Reported(ctx, community, actor, s.now().Unix(), s.cfg.MaxResponseSize)
+	return s.store.ReportedEvents(ctx, community, actor, s.now().Unix(), s.cfg.MaxResponseSize)
 }

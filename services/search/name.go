@@ -13,14 +13,14 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// maxName limits the local part of a NIP-05 identifier.
-const maxName = 64
+// maxNameBytes limits the local part of a NIP-05 identifier.
+const maxNameBytes = 64
 
 // ResolveName implements searchv1.SearchServiceServer. If several members use the same name, the one who joined first wins, so a new member cannot take over a name.
 func (s *Service) ResolveName(
 	ctx context.Context, req *searchv1.ResolveNameRequest,
 ) (resp *searchv1.ResolveNameResponse, err error) {
-	end, err := s.admit(ctx, callResolve)
+	end, err := s.beginRequest(ctx, callResolve)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (s *Service) ResolveName(
 		if err != nil {
 			return nil, fmt.Errorf("decode stored profile: %w", err)
 		}
-		if claims(profile, req.GetName(), req.GetHost()) {
+		if hasIdentifier(profile, req.GetName(), req.GetHost()) {
 			return &searchv1.ResolveNameResponse{Pubkey: profile.PubKey[:]}, nil
 		}
 	}
@@ -46,13 +46,13 @@ func (s *Service) ResolveName(
 
 // isName reports whether text is a valid lowercase NIP-05 local part.
 func isName(text string) bool {
-	return text != "" && len(text) <= maxName && !strings.ContainsFunc(text, func(r rune) bool {
+	return text != "" && len(text) <= maxNameBytes && !strings.ContainsFunc(text, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' && r != '.'
 	})
 }
 
-// claims reports whether the profile's nip05 field is name@host.
-func claims(profile *nostr.Event, name, host string) bool {
+// hasIdentifier reports whether the profile's nip05 field is name@host.
+func hasIdentifier(profile *nostr.Event, name, host string) bool {
 	var content struct {
 		NIP05 string `json:"nip05"`
 	}

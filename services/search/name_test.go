@@ -23,55 +23,55 @@ func TestResolveName(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	key := nostrtest.PubKey
-	here := db.Community(t, "closed", key("alice"), key("bob"), key("carol"), key("dave"), key("erin"),
+	community := db.Community(t, "closed", key("alice"), key("bob"), key("carol"), key("dave"), key("erin"),
 		key("frank"), key("gus"))
-	elsewhere := db.Community(t, "open", key("mallory"))
+	other := db.Community(t, "open", key("mallory"))
 	archived := db.Community(t, "open", key("olga"))
-	db.Ban(t, here, key("dave"))
+	db.Ban(t, community, key("dave"))
 	gus, dave := key("gus"), key("dave")
-	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`, int64(here), gus[:], dave[:])
+	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`, int64(community), gus[:], dave[:])
 	for i, name := range []string{"alice", "bob", "carol", "dave", "erin", "frank"} {
 		member := key(name)
 		db.Exec(t, `UPDATE ingest.community_members SET added_at = to_timestamp($3) WHERE community_id = $1 AND pubkey = $2`,
-			int64(here), member[:], 1000+i)
+			int64(community), member[:], 1000+i)
 	}
 	profile := func(community tenant.ID, name, content string) {
 		t.Helper()
 		e := nostrtest.Event(t, name, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(content))
 		db.Insert(t, community, e)
 		require.NoError(t, s.store.Index(t.Context(), []store.Document{{
-			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e),
+			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e),
 		}}))
 	}
-	profile(here, "alice", `{"about":"not bob@acme.example","nip05":"Alice@ACME.example"}`)
-	profile(here, "bob", `{"name":"Bob","nip05":"bob@acme.example"}`)
-	profile(here, "carol", `{"nip05":"bob@acme.example"}`)
-	profile(here, "dave", `{"nip05":"dave@acme.example"}`)
-	profile(here, "erin", `erin@acme.example`)
-	profile(here, "frank", `{"nip05":"_@acme.example:3000"}`)
-	profile(here, "gus", `{"nip05":"gus@acme.example"}`)
-	profile(here, "nonmember", `{"nip05":"nonmember@acme.example"}`)
+	profile(community, "alice", `{"about":"not bob@acme.example","nip05":"Alice@ACME.example"}`)
+	profile(community, "bob", `{"name":"Bob","nip05":"bob@acme.example"}`)
+	profile(community, "carol", `{"nip05":"bob@acme.example"}`)
+	profile(community, "dave", `{"nip05":"dave@acme.example"}`)
+	profile(community, "erin", `erin@acme.example`)
+	profile(community, "frank", `{"nip05":"_@acme.example:3000"}`)
+	profile(community, "gus", `{"nip05":"gus@acme.example"}`)
+	profile(community, "nonmember", `{"nip05":"nonmember@acme.example"}`)
 	profile(archived, "olga", `{"nip05":"olga@acme.example"}`)
-	ask := func(name string) (*searchv1.ResolveNameResponse, error) {
+	resolve := func(name string) (*searchv1.ResolveNameResponse, error) {
 		return c.ResolveName(t.Context(),
 			&searchv1.ResolveNameRequest{Community: int64(archived), Host: "acme.example", Name: name})
 	}
-	olga, err := ask("olga")
+	olga, err := resolve("olga")
 	require.NoError(t, err)
 	require.NotEmpty(t, olga.GetPubkey())
 	db.Exec(t, `UPDATE ingest.communities SET archived_at = now() WHERE id = $1`, int64(archived))
-	olga, err = ask("olga")
-	missing, missingErr := ask("unknown")
+	olga, err = resolve("olga")
+	missing, missingErr := resolve("unknown")
 	require.Equal(t, missing.GetPubkey(), olga.GetPubkey())
 	require.Equal(t, fault.ReasonOf(missingErr), fault.ReasonOf(err))
-	profile(elsewhere, "mallory", `{"nip05":"mallory@acme.example"}`)
+	profile(other, "mallory", `{"nip05":"mallory@acme.example"}`)
 
 	for i, tt := range []struct{ name, host, want string }{
 		{"alice", "acme.example", "alice"},
 		{"bob", "acme.example", "bob"}, // bob joined before carol
 		{"dave", "acme.example", ""},   // banned
-		{"gus", "acme.example", ""}, // owner is banned
-		{"erin", "acme.example", ""}, // profile is not JSON
+		{"gus", "acme.example", ""},    // owner is banned
+		{"erin", "acme.example", ""},   // profile is not JSON
 		{"_", "acme.example:3000", "frank"},
 		{"_", "acme.example", ""},
 		{"alice", "other.example", ""},
@@ -81,7 +81,7 @@ func TestResolveName(t *testing.T) {
 	} {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			resp, err := c.ResolveName(t.Context(),
-				&searchv1.ResolveNameRequest{Community: int64(here), Name: tt.name, Host: tt.host})
+				&searchv1.ResolveNameRequest{Community: int64(community), Name: tt.name, Host: tt.host})
 			if tt.want == "" {
 				require.Equal(t, fault.NotFound, fault.ReasonOf(err))
 				return
@@ -93,42 +93,42 @@ func TestResolveName(t *testing.T) {
 	}
 	for _, name := range []string{"", "Alice", "a b", "a@b", "é"} {
 		_, err := c.ResolveName(t.Context(),
-			&searchv1.ResolveNameRequest{Community: int64(here), Name: name, Host: "acme.example"})
+			&searchv1.ResolveNameRequest{Community: int64(community), Name: name, Host: "acme.example"})
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
 	}
 }
 
 // A member keeps their name despite many non-member profiles that use it. An expired ban has no effect.
-func TestStrangersTakeNoNames(t *testing.T) {
+func TestResolveName_IgnoresNonMembers(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	bob := nostrtest.PubKey("bob")
-	here := db.Community(t, "open", bob)
+	community := db.Community(t, "open", bob)
 	db.Exec(t, `INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, expires_at) VALUES ($1, $2, $2, now() - interval '1 minute')`,
-		int64(here), bob[:])
-	const strangers = 600
+		int64(community), bob[:])
+	const nonMembers = 600
 	var events []*nostr.Event
 	var documents []store.Document
-	for i := range strangers + 1 {
+	for i := range nonMembers + 1 {
 		author := "bob"
-		if i < strangers {
+		if i < nonMembers {
 			author = "non-member " + strconv.Itoa(i)
 		}
 		e := nostrtest.Event(t, author, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"bob@acme.example"}`))
 		events = append(events, e)
 		documents = append(documents,
-			store.Document{Community: here, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e)})
+			store.Document{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e)})
 	}
-	db.Insert(t, here, events...)
+	db.Insert(t, community, events...)
 	require.NoError(t, s.store.Index(t.Context(), documents))
 	resp, err := c.ResolveName(t.Context(),
-		&searchv1.ResolveNameRequest{Community: int64(here), Name: "bob", Host: "acme.example"})
+		&searchv1.ResolveNameRequest{Community: int64(community), Name: "bob", Host: "acme.example"})
 	require.NoError(t, err)
 	require.Equal(t, bob[:], resp.GetPubkey())
 }
 
 // The lookup has its own short timeout because non-members can make it arbitrarily expensive.
-func TestNamesAreLookedForBriefly(t *testing.T) {
+func TestResolveName_TimesOut(t *testing.T) {
 	pc := pgtest.Config(t)
 	pc.Role, pc.StatementTimeout, pc.LockTimeout = Role, 0, 0
 	pool, err := postgres.NewPool(t.Context(), pc, postgres.PoolOptions{ReadOnly: true})
@@ -143,11 +143,11 @@ func TestNamesAreLookedForBriefly(t *testing.T) {
 	require.NoError(t, err)
 	_, err = lock.Exec(t.Context(), `LOCK TABLE ingest.community_members IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
-	began := time.Now()
+	start := time.Now()
 	_, err = c.ResolveName(t.Context(),
 		&searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
-	require.Less(t, time.Since(began), cfg.QueryTimeout/2)
+	require.Less(t, time.Since(start), cfg.QueryTimeout/2)
 	require.NoError(t, lock.Rollback(t.Context()))
 	_, err = c.ResolveName(t.Context(),
 		&searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})

@@ -25,8 +25,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-// proxied returns a service that connects to Postgres through a fault-injecting proxy.
-func proxied(t *testing.T, cfg Config) (*Service, *faultproxy.Proxy) {
+// newProxiedService returns a service that connects to Postgres through a fault-injecting proxy.
+func newProxiedService(t *testing.T, cfg Config) (*Service, *faultproxy.Proxy) {
 	t.Helper()
 	direct, err := pgx.ParseConfig(pgtest.URL(t))
 	require.NoError(t, err)
@@ -35,12 +35,12 @@ func proxied(t *testing.T, cfg Config) (*Service, *faultproxy.Proxy) {
 		target = filepath.Join(direct.Host, ".s.PGSQL."+strconv.Itoa(int(direct.Port)))
 	}
 	proxy := faultproxy.New(t, target)
-	through := url.URL{
+	proxyURL := url.URL{
 		Scheme: "postgres", User: url.UserPassword(direct.User, direct.Password), Host: proxy.Addr(),
 		Path: direct.Database, RawQuery: "sslmode=disable",
 	}
 	pc := pgtest.Config(t)
-	pc.URL, pc.Role, pc.MaxConns = config.NewSecret(through.String()), Role, 5
+	pc.URL, pc.Role, pc.MaxConns = config.NewSecret(proxyURL.String()), Role, 5
 	pool, err := postgres.NewPool(t.Context(), pc, postgres.PoolOptions{ReadOnly: true})
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
@@ -49,8 +49,8 @@ func proxied(t *testing.T, cfg Config) (*Service, *faultproxy.Proxy) {
 	return s, proxy
 }
 
-// everyCall makes one query, count, host lookup and access check, and returns the errors by call.
-func everyCall(t *testing.T, c searchv1.SearchServiceClient) map[string]error {
+// callEach makes one query, count, host lookup and access check, and returns the errors by call.
+func callEach(t *testing.T, c searchv1.SearchServiceClient) map[string]error {
 	t.Helper()
 	errs := map[string]error{}
 	_, errs[callQuery] = collect(c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{})))
@@ -60,17 +60,17 @@ func everyCall(t *testing.T, c searchv1.SearchServiceClient) map[string]error {
 	return errs
 }
 
-func TestOutageOfPostgres(t *testing.T) {
+func TestService_SurvivesPostgresOutage(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.AcquireTimeout = 300 * time.Millisecond
-	s, proxy := proxied(t, cfg)
+	s, proxy := newProxiedService(t, cfg)
 	db := fixture.New(t.Context(), pgtest.New(t))
 	community := db.Community(t, "open")
 	db.Host(t, community, "relay.example")
 	c := serve(t, s)
 	requireReasons := func(want fault.Reason) {
 		t.Helper()
-		for call, err := range everyCall(t, c) {
+		for call, err := range callEach(t, c) {
 			require.Equal(t, want, fault.ReasonOf(err), "%s: %v", call, err)
 		}
 	}
@@ -81,9 +81,9 @@ func TestOutageOfPostgres(t *testing.T) {
 	requireReasons(fault.Accepted)
 
 	proxy.Cut()
-	begun := time.Now()
+	start := time.Now()
 	requireReasons(fault.Overloaded)
-	require.Less(t, time.Since(begun), 4*(cfg.AcquireTimeout+time.Second), "requests must fail fast")
+	require.Less(t, time.Since(start), 4*(cfg.AcquireTimeout+time.Second), "requests must fail fast")
 	proxy.Heal()
 	requireReasons(fault.Accepted)
 
@@ -103,7 +103,7 @@ func TestOutageOfPostgres(t *testing.T) {
 	}
 }
 
-func TestBusyPool(t *testing.T) {
+func TestService_OverloadedWhenPoolExhausted(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.AcquireTimeout = 50 * time.Millisecond
 	s, _ := newService(t, cfg)
@@ -113,12 +113,12 @@ func TestBusyPool(t *testing.T) {
 		require.NoError(t, err)
 		defer conn.Release()
 	}
-	for call, err := range everyCall(t, c) {
+	for call, err := range callEach(t, c) {
 		require.Equal(t, fault.Overloaded, fault.ReasonOf(err), call)
 	}
 }
 
-func TestSlowStatement(t *testing.T) {
+func TestQuery_StatementTimeout(t *testing.T) {
 	pc := pgtest.Config(t)
 	pc.Role, pc.StatementTimeout, pc.MaxConns = Role, 100*time.Millisecond, 1
 	pool, err := postgres.NewPool(t.Context(), pc, postgres.PoolOptions{ReadOnly: true})
@@ -140,66 +140,66 @@ func TestSlowStatement(t *testing.T) {
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 	require.NoError(t, lock.Rollback(t.Context()))
 
-	require.Empty(t, read(t, c, queryFor(community, principal(), nostr.Filter{})))
+	require.Empty(t, queryEvents(t, c, queryFor(community, principal(), nostr.Filter{})))
 	require.Equal(t, int64(1), pool.Stat().NewConnsCount(), "a timeout must not close the connection")
 }
 
 // A query can deadlock with ingest creating a partition. The client must not see the error.
-func TestADeadlockIsTriedAgain(t *testing.T) {
+func TestQuery_RetriesDeadlock(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	community, admin := db.Community(t, "open"), pgtest.New(t)
-	change, err := admin.Begin(t.Context())
+	ddl, err := admin.Begin(t.Context())
 	require.NoError(t, err)
-	defer change.Rollback(t.Context())
-	_, err = change.Exec(t.Context(),
+	defer ddl.Rollback(t.Context())
+	_, err = ddl.Exec(t.Context(),
 		`SET LOCAL deadlock_timeout = '1min'; LOCK TABLE ingest.events IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
-	answered := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		_, err := collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
-		answered <- err
+		done <- err
 	}()
 	require.Eventually(t, func() bool { // wait for the query to block on the lock
-		var waits bool
+		var blocked bool
 		err := admin.QueryRow(t.Context(), `SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database
-			WHERE d.datname = current_database() AND NOT l.granted)`).Scan(&waits)
-		return err == nil && waits
+			WHERE d.datname = current_database() AND NOT l.granted)`).Scan(&blocked)
+		return err == nil && blocked
 	}, 20*time.Second, 5*time.Millisecond)
-	_, err = change.Exec(t.Context(), `LOCK TABLE ingest.communities IN ACCESS EXCLUSIVE MODE`) // aborts the query
+	_, err = ddl.Exec(t.Context(), `LOCK TABLE ingest.communities IN ACCESS EXCLUSIVE MODE`) // aborts the query
 	require.NoError(t, err)
-	require.NoError(t, change.Rollback(t.Context()))
-	require.NoError(t, <-answered)
+	require.NoError(t, ddl.Rollback(t.Context()))
+	require.NoError(t, <-done)
 }
 
-func TestRequestsBeyondThePlacesAreRefused(t *testing.T) {
+func TestService_LimitsConcurrencyPerClass(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxRequests = 2
 	s, db := newService(t, cfg)
 	db.Host(t, db.Community(t, "open"), "relay.example")
 	c := serve(t, s)
 	for _, tt := range []struct {
-		places  *semaphore.Weighted
-		refused []string
+		slots    *semaphore.Weighted
+		rejected []string
 	}{
-		{s.places, []string{callQuery, callCount}},
-		{s.questions, []string{callAccess}},
-		{s.hosts, []string{callResolve}},
+		{s.querySlots, []string{callQuery, callCount}},
+		{s.accessSlots, []string{callAccess}},
+		{s.resolveSlots, []string{callResolve}},
 	} {
-		require.True(t, tt.places.TryAcquire(2))
-		for call, err := range everyCall(t, c) {
+		require.True(t, tt.slots.TryAcquire(2))
+		for call, err := range callEach(t, c) {
 			want := fault.Accepted
-			if slices.Contains(tt.refused, call) {
+			if slices.Contains(tt.rejected, call) {
 				want = fault.Overloaded
 			}
 			require.Equal(t, want, fault.ReasonOf(err), call)
 		}
-		tt.places.Release(2)
+		tt.slots.Release(2)
 	}
 }
 
 // Blocked queries must leave connections free for access checks and host lookups.
-func TestSlowQueriesLeaveRoom(t *testing.T) {
+func TestService_ReservesConnections(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.AcquireTimeout = 100 * time.Millisecond
 	s, db := newService(t, cfg)
@@ -221,35 +221,35 @@ func TestSlowQueriesLeaveRoom(t *testing.T) {
 	require.NoError(t, err)
 
 	slow := int(s.db.Config().MaxConns)
-	answered := make(chan error, slow)
+	done := make(chan error, slow)
 	for range slow {
 		go func() {
 			_, err := collect(c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{})))
-			answered <- err
+			done <- err
 		}()
 	}
 	for range 2 { // one per reserved connection
-		require.Equal(t, fault.Overloaded, fault.ReasonOf(<-answered))
+		require.Equal(t, fault.Overloaded, fault.ReasonOf(<-done))
 	}
-	errs := everyCall(t, c)
+	errs := callEach(t, c)
 	require.Equal(t, fault.Overloaded, fault.ReasonOf(errs[callCount]))
 	require.NoError(t, errs[callAccess])
 	require.NoError(t, errs[callResolve])
 
 	require.NoError(t, lock.Rollback(t.Context()))
 	for range slow - 2 {
-		require.NoError(t, <-answered)
+		require.NoError(t, <-done)
 	}
 }
 
-func TestDrainWaitsForRequests(t *testing.T) {
+func TestDrain_WaitsForInFlightRequests(t *testing.T) {
 	s, _ := newService(t, DefaultConfig())
-	end, err := s.admit(t.Context(), callQuery)
+	end, err := s.beginRequest(t.Context(), callQuery)
 	require.NoError(t, err)
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(t.Context()) }()
 	require.Eventually(t, func() bool { // new requests fail once Drain is waiting
-		other, err := s.admit(t.Context(), callQuery)
+		other, err := s.beginRequest(t.Context(), callQuery)
 		if err == nil {
 			other(nil)
 		}
@@ -264,7 +264,7 @@ func TestDrainWaitsForRequests(t *testing.T) {
 	require.NoError(t, <-drained)
 }
 
-func TestRoleCannotWrite(t *testing.T) {
+func TestRole_HasMinimalPrivileges(t *testing.T) {
 	db := fixture.New(t.Context(), pgtest.New(t))
 	community := db.Community(t, "open")
 	db.Insert(t, community, nostrtest.Event(t, "alice"))

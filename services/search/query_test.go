@@ -19,7 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-func TestQueryStreamsBoundedResponses(t *testing.T) {
+func TestQuery_ChunksResponses(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	community := db.Community(t, "open")
@@ -29,12 +29,12 @@ func TestQueryStreamsBoundedResponses(t *testing.T) {
 	events = append(events, big)
 	db.Insert(t, community, events...)
 
-	answer, err := collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
+	responses, err := collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
 	require.NoError(t, err)
-	require.Greater(t, len(answer), 4)
-	require.Less(t, len(answer), len(events)/4)
+	require.Greater(t, len(responses), 4)
+	require.Less(t, len(responses), len(events)/4)
 	seen := 0
-	for i, resp := range answer {
+	for i, resp := range responses {
 		require.Equal(t, i == 0, resp.GetSnapshot() != nil, "only the first response has the snapshot")
 		if len(resp.GetEvents()) > 1 {
 			require.LessOrEqual(t, proto.Size(resp), 32<<10, "response must fit grpc-go's pooled buffer")
@@ -44,7 +44,7 @@ func TestQueryStreamsBoundedResponses(t *testing.T) {
 	require.Equal(t, len(events), seen)
 }
 
-func TestQueryBytesOfAnAnswer(t *testing.T) {
+func TestQuery_ResponseSizeLimit(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxResponseSize = 100_000
 	s, db := newService(t, cfg)
@@ -52,36 +52,36 @@ func TestQueryBytesOfAnAnswer(t *testing.T) {
 	community := db.Community(t, "open")
 	large := nostrtest.Filler(t, "alice", 10, nostrtest.Content(strings.Repeat("x", 30_000)))
 	db.Insert(t, community, large...)
-	slices.SortFunc(large, byOrder)
+	slices.SortFunc(large, newestFirst)
 
 	alice := nostr.Filter{Authors: []nostr.PubKey{nostrtest.PubKey("alice")}}
-	require.Equal(t, raws(large[:4]...), read(t, c, queryFor(community, principal(), alice)),
+	require.Equal(t, rawJSON(large[:4]...), queryEvents(t, c, queryFor(community, principal(), alice)),
 		"results must end with the event that crosses the size limit")
 	for n, want := range map[int]bool{3: false, 4: true, 5: true} {
 		alice.Limit = &n
-		answer, err := collect(c.Query(t.Context(), queryFor(community, principal(), alice)))
+		responses, err := collect(c.Query(t.Context(), queryFor(community, principal(), alice)))
 		require.NoError(t, err)
-		require.Equal(t, want, answer[0].GetTruncated(), "limit %d", n)
+		require.Equal(t, want, responses[0].GetTruncated(), "limit %d", n)
 	}
 	alice.Limit = nil
-	require.Equal(t, raws(large[:2]...),
-		read(t, c, queryFor(community, principal(), alice, nostr.Filter{Kinds: []nostr.Kind{30}})),
+	require.Equal(t, rawJSON(large[:2]...),
+		queryEvents(t, c, queryFor(community, principal(), alice, nostr.Filter{Kinds: []nostr.Kind{30}})),
 		"filters must share the size limit")
 
 	cfg.MaxResponseSize = 1
 	s, err := New(cfg, Deps{DB: s.db})
 	require.NoError(t, err)
-	require.Equal(t, raws(large[0]), read(t, serve(t, s), queryFor(community, principal(), alice)), "at least one event")
+	require.Equal(t, rawJSON(large[0]), queryEvents(t, serve(t, s), queryFor(community, principal(), alice)), "at least one event")
 }
 
-func byOrder(a, b *nostr.Event) int {
+func newestFirst(a, b *nostr.Event) int {
 	if fixture.Before(a, b) {
 		return -1
 	}
 	return 1
 }
 
-func TestQueryLimits(t *testing.T) {
+func TestQuery_EventLimit(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxLimit = 5
 	s, db := newService(t, cfg)
@@ -89,7 +89,7 @@ func TestQueryLimits(t *testing.T) {
 	community := db.Community(t, "open")
 	events := nostrtest.Filler(t, "alice", 8)
 	db.Insert(t, community, events...)
-	slices.SortFunc(events, byOrder)
+	slices.SortFunc(events, newestFirst)
 	for _, tt := range []struct {
 		name  string
 		limit *int
@@ -101,29 +101,29 @@ func TestQueryLimits(t *testing.T) {
 		{"none", limit(0), 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := read(t, c, queryFor(community, principal(), nostr.Filter{Limit: tt.limit}))
-			require.Equal(t, raws(events[:tt.want]...), got)
+			got := queryEvents(t, c, queryFor(community, principal(), nostr.Filter{Limit: tt.limit}))
+			require.Equal(t, rawJSON(events[:tt.want]...), got)
 		})
 	}
 	t.Run("per filter", func(t *testing.T) {
-		got := read(t, c, queryFor(community, principal(),
+		got := queryEvents(t, c, queryFor(community, principal(),
 			nostr.Filter{Limit: limit(3)}, nostr.Filter{IDs: []nostr.ID{events[7].ID, events[0].ID}},
 			nostr.Filter{Limit: limit(0)}))
-		require.Equal(t, raws(events[0], events[1], events[2], events[7]), got)
+		require.Equal(t, rawJSON(events[0], events[1], events[2], events[7]), got)
 	})
 }
 
 // An event that matches several values of a tag condition counts once toward the limit.
-func TestQueryCountsAnEventOfSeveralValuesOnce(t *testing.T) {
+func TestQuery_DeduplicatesTagMatches(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	community := db.Community(t, "open")
 	both := nostrtest.Filler(t, "alice", 3, nostrtest.Tag("t", "a"), nostrtest.Tag("t", "b"),
 		nostrtest.Tag("t", "a", "again"))
 	db.Insert(t, community, both...)
-	slices.SortFunc(both, byOrder)
+	slices.SortFunc(both, newestFirst)
 	f := nostr.Filter{Tags: []nostr.TagCondition{{Name: 't', Values: []string{"b", "a", "a", "c"}}}, Limit: limit(3)}
-	require.Equal(t, raws(both...), read(t, c, queryFor(community, principal(), f)))
+	require.Equal(t, rawJSON(both...), queryEvents(t, c, queryFor(community, principal(), f)))
 	n, err := c.Count(t.Context(), countFor(community, principal(), f))
 	require.NoError(t, err)
 	require.Equal(t, uint64(3), n.GetCount())
@@ -131,7 +131,7 @@ func TestQueryCountsAnEventOfSeveralValuesOnce(t *testing.T) {
 }
 
 // Merging two sketches gives the sketch of all events. Hidden events do not contribute.
-func TestCountSketchesMerge(t *testing.T) {
+func TestCount_SketchesMerge(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	target := nostrtest.Event(t, "alice")
@@ -165,7 +165,7 @@ func TestCountSketchesMerge(t *testing.T) {
 }
 
 // Hidden and nonexistent data must produce identical responses.
-func TestHiddenIsMissing(t *testing.T) {
+func TestQuery_HiddenEqualsMissing(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
@@ -184,32 +184,32 @@ func TestHiddenIsMissing(t *testing.T) {
 	in := func(h string) nostr.Filter {
 		return nostr.Filter{Tags: []nostr.TagCondition{{Name: 'h', Values: []string{h}}}}
 	}
-	require.Equal(t, raws(message), read(t, c, queryFor(community, principal(alice), in("secret"))))
-	require.Equal(t, raws(note), read(t, c, queryFor(closed, principal(alice), nostr.Filter{})))
-	require.ElementsMatch(t, raws(message, wrap), read(t, c, queryFor(community, principal(alice), nostr.Filter{})))
+	require.Equal(t, rawJSON(message), queryEvents(t, c, queryFor(community, principal(alice), in("secret"))))
+	require.Equal(t, rawJSON(note), queryEvents(t, c, queryFor(closed, principal(alice), nostr.Filter{})))
+	require.ElementsMatch(t, rawJSON(message, wrap), queryEvents(t, c, queryFor(community, principal(alice), nostr.Filter{})))
 
 	for name, req := range map[string]*searchv1.QueryRequest{
-		"hidden channel":         queryFor(community, principal(bob), in("secret")),
-		"missing channel":        queryFor(community, principal(bob), in("nowhere")),
-		"invalid channel ID":     queryFor(community, principal(bob), in("no\x00where")),
-		"empty channel":          queryFor(community, principal(bob), in("empty")),
-		"hidden event by id":     queryFor(community, principal(bob), nostr.Filter{IDs: []nostr.ID{message.ID, wrap.ID}}),
-		"missing event by id":    queryFor(community, principal(bob), nostr.Filter{IDs: []nostr.ID{{1}, {2}}}),
-		"other user's wrap":       queryFor(community, principal(bob), nostr.Filter{Kinds: []nostr.Kind{nostr.KindGiftWrap}}),
-		"anonymous":                 queryFor(community, principal(), in("secret")),
-		"closed community":       queryFor(closed, principal(bob), nostr.Filter{}),
-		"missing community":      queryFor(closed+1000, principal(bob), nostr.Filter{}),
+		"hidden channel":      queryFor(community, principal(bob), in("secret")),
+		"missing channel":     queryFor(community, principal(bob), in("nowhere")),
+		"invalid channel ID":  queryFor(community, principal(bob), in("no\x00where")),
+		"empty channel":       queryFor(community, principal(bob), in("empty")),
+		"hidden event by id":  queryFor(community, principal(bob), nostr.Filter{IDs: []nostr.ID{message.ID, wrap.ID}}),
+		"missing event by id": queryFor(community, principal(bob), nostr.Filter{IDs: []nostr.ID{{1}, {2}}}),
+		"other user's wrap":   queryFor(community, principal(bob), nostr.Filter{Kinds: []nostr.Kind{nostr.KindGiftWrap}}),
+		"anonymous":           queryFor(community, principal(), in("secret")),
+		"closed community":    queryFor(closed, principal(bob), nostr.Filter{}),
+		"missing community":   queryFor(closed+1000, principal(bob), nostr.Filter{}),
 		"foreign event":       queryFor(closed, principal(alice), nostr.Filter{IDs: []nostr.ID{message.ID}}),
-		"anonymous, closed":         queryFor(closed, principal(), nostr.Filter{}),
-		"since after until":      queryFor(community, principal(alice), nostr.Filter{Since: at(2), Until: at(1)}),
-		"foreign channel": queryFor(closed, principal(alice), in("secret")),
+		"anonymous, closed":   queryFor(closed, principal(), nostr.Filter{}),
+		"since after until":   queryFor(community, principal(alice), nostr.Filter{Since: at(2), Until: at(1)}),
+		"foreign channel":     queryFor(closed, principal(alice), in("secret")),
 	} {
 		t.Run(name, func(t *testing.T) {
-			answer, err := collect(c.Query(t.Context(), req))
+			responses, err := collect(c.Query(t.Context(), req))
 			require.NoError(t, err)
-			require.Len(t, answer, 1)
-			answer[0].Snapshot = nil // varies between queries
-			require.Empty(t, cmp.Diff(&searchv1.QueryResponse{}, answer[0], protocmp.Transform()))
+			require.Len(t, responses, 1)
+			responses[0].Snapshot = nil // varies between queries
+			require.Empty(t, cmp.Diff(&searchv1.QueryResponse{}, responses[0], protocmp.Transform()))
 			n, err := c.Count(t.Context(), &searchv1.CountRequest{
 				Community: req.GetCommunity(), Principal: req.GetPrincipal(), Filters: req.GetFilters(),
 			})
@@ -221,7 +221,7 @@ func TestHiddenIsMissing(t *testing.T) {
 
 func at(sec int64) *int64 { return &sec }
 
-func TestCountRefusesWhatIsTooMuch(t *testing.T) {
+func TestCount_RejectsResultOverLimit(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxCount = 5
 	s, db := newService(t, cfg)
@@ -249,7 +249,7 @@ func TestCountRefusesWhatIsTooMuch(t *testing.T) {
 	require.Equal(t, uint64(5), n)
 }
 
-func TestRequestsAreChecked(t *testing.T) {
+func TestQuery_RejectsInvalidRequests(t *testing.T) {
 	s, _ := newService(t, DefaultConfig())
 	c := serve(t, s)
 	ok := &commonv1.Filter{}
@@ -262,7 +262,7 @@ func TestRequestsAreChecked(t *testing.T) {
 			Community: 1, Filters: []*commonv1.Filter{ok}, Principal: &commonv1.Principal{Pubkeys: [][]byte{{1}}},
 		},
 		"too many keys": {Community: 1, Filters: []*commonv1.Filter{ok}, Principal: principal(
-			make([]nostr.PubKey, maxPrincipal+1)...)},
+			make([]nostr.PubKey, maxPrincipalKeys+1)...)},
 		"short id":        {Community: 1, Filters: []*commonv1.Filter{{Ids: [][]byte{{1}}}}},
 		"too many values": {Community: 1, Filters: []*commonv1.Filter{{Kinds: values}}},
 	} {
@@ -277,22 +277,22 @@ func TestRequestsAreChecked(t *testing.T) {
 	}
 }
 
-func TestPagesAreChecked(t *testing.T) {
+func TestQuery_RejectsInvalidPaging(t *testing.T) {
 	s, _ := newService(t, DefaultConfig())
 	c := serve(t, s)
 	ok, until, id := &commonv1.Filter{}, &commonv1.Filter{Until: new(int64(testNow))}, make([]byte, 32)
 	for name, req := range map[string]*searchv1.QueryRequest{
-		"extra paging entry": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{}, {}}},
-		"missing paging entry":                   {Filters: []*commonv1.Filter{ok, ok}, Paging: []*searchv1.Paging{{}}},
-		"short cursor ID":              {Filters: []*commonv1.Filter{until}, Paging: []*searchv1.Paging{{AfterId: id[1:]}}},
-		"cursor without until":                {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{AfterId: id}}},
+		"extra paging entry":   {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{}, {}}},
+		"missing paging entry": {Filters: []*commonv1.Filter{ok, ok}, Paging: []*searchv1.Paging{{}}},
+		"short cursor ID":      {Filters: []*commonv1.Filter{until}, Paging: []*searchv1.Paging{{AfterId: id[1:]}}},
+		"cursor without until": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{AfterId: id}}},
 		"cursor with search": {
 			Filters: []*commonv1.Filter{{Search: "bees", Until: until.Until}}, Paging: []*searchv1.Paging{{AfterId: id}},
 		},
 		"top level without #h": {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{TopLevel: true}}},
-		"offset too large":                 {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{Offset: maxPaged + 1}}},
+		"offset too large":     {Filters: []*commonv1.Filter{ok}, Paging: []*searchv1.Paging{{Offset: maxPagedEvents + 1}}},
 		"offset plus limit too large": {
-			Filters: []*commonv1.Filter{{Limit: new(uint32(2))}}, Paging: []*searchv1.Paging{{Offset: maxPaged - 1}},
+			Filters: []*commonv1.Filter{{Limit: new(uint32(2))}}, Paging: []*searchv1.Paging{{Offset: maxPagedEvents - 1}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -304,7 +304,7 @@ func TestPagesAreChecked(t *testing.T) {
 }
 
 // A top-level query returns non-replies and direct replies that were broadcast.
-func TestTopLevelOfAChannel(t *testing.T) {
+func TestQuery_TopLevel(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	alice := nostrtest.PubKey("alice")
@@ -327,17 +327,17 @@ func TestTopLevelOfAChannel(t *testing.T) {
 		db.Exec(t, `INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
 			VALUES ($1, $2, $3, $3, $4, $5, $6, $7)`, int64(community), r.e.ID[:], root.ID[:], r.depth, r.broadcast, alice[:], r.e.CreatedAt)
 	}
-	ask := func(channel string, limit int, paging *searchv1.Paging, change func(*nostr.Filter)) []string {
+	query := func(channel string, limit int, paging *searchv1.Paging, mutate func(*nostr.Filter)) []string {
 		f := nostr.Filter{Limit: &limit, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{channel}}}}
-		change(&f)
+		mutate(&f)
 		req := queryFor(community, principal(alice), f)
 		paging.TopLevel = true
 		req.Paging = []*searchv1.Paging{paging}
-		return read(t, c, req)
+		return queryEvents(t, c, req)
 	}
 	// Flag only one reply, so the others exercise the lookup in the replies table.
 	db.Exec(t, `UPDATE ingest.events SET in_thread = true WHERE id = $1`, reply.ID[:])
-	for _, change := range []func(*nostr.Filter){
+	for _, mutate := range []func(*nostr.Filter){
 		func(*nostr.Filter) {},
 		func(f *nostr.Filter) { f.Kinds = []nostr.Kind{9} },
 		func(f *nostr.Filter) { f.Authors = []nostr.PubKey{alice} },
@@ -345,13 +345,13 @@ func TestTopLevelOfAChannel(t *testing.T) {
 			f.IDs = []nostr.ID{root.ID, reply.ID, deep.ID, broadcast.ID, deepBroadcast.ID, late.ID}
 		},
 	} {
-		require.Equal(t, raws(late, broadcast, root), ask("lobby", 10, &searchv1.Paging{}, change))
-		require.Equal(t, raws(late, broadcast), ask("lobby", 2, &searchv1.Paging{}, change))
-		require.Equal(t, raws(root), ask("lobby", 2, &searchv1.Paging{AfterId: broadcast.ID[:]}, func(f *nostr.Filter) {
-			change(f)
+		require.Equal(t, rawJSON(late, broadcast, root), query("lobby", 10, &searchv1.Paging{}, mutate))
+		require.Equal(t, rawJSON(late, broadcast), query("lobby", 2, &searchv1.Paging{}, mutate))
+		require.Equal(t, rawJSON(root), query("lobby", 2, &searchv1.Paging{AfterId: broadcast.ID[:]}, func(f *nostr.Filter) {
+			mutate(f)
 			f.Until = &broadcast.CreatedAt
 		}))
-		require.Empty(t, ask("secret", 10, &searchv1.Paging{}, change))
-		require.Empty(t, ask("nowhere", 10, &searchv1.Paging{}, change))
+		require.Empty(t, query("secret", 10, &searchv1.Paging{}, mutate))
+		require.Empty(t, query("nowhere", 10, &searchv1.Paging{}, mutate))
 	}
 }

@@ -23,19 +23,19 @@ var statuses = map[searchv1.ReportStatus]string{
 	searchv1.ReportStatus_REPORT_STATUS_ESCALATED:   "escalated",
 }
 
-// queueRequest is implemented by all ModerationService requests.
-type queueRequest interface {
+// moderatorRequest is implemented by all ModerationService requests.
+type moderatorRequest interface {
 	GetCommunity() int64
 	GetActor() []byte
 	GetLimit() uint32
 }
 
-// queue acquires a request slot, validates req and calls read.
-func queue[T any](
-	ctx context.Context, s *Service, req queueRequest,
+// listForModerator acquires a request slot, validates req and calls read.
+func listForModerator[T any](
+	ctx context.Context, s *Service, req moderatorRequest,
 	read func(context.Context, tenant.ID, nostr.PubKey, int) ([]T, error),
 ) (list []T, err error) {
-	end, err := s.admit(ctx, callModeration)
+	end, err := s.beginRequest(ctx, callModeration)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (s *Service) ListReports(
 	if !known {
 		return nil, fault.New(fault.Invalid, "unknown report status")
 	}
-	list, err := queue(ctx, s, req,
+	list, err := listForModerator(ctx, s, req,
 		func(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]store.Report, error) {
 			return s.store.Reports(ctx, community, actor, s.now().Unix(), s.cfg.MaxResponseSize, status, limit)
 		})
@@ -72,13 +72,13 @@ func (s *Service) ListReports(
 	resp := &searchv1.ListReportsResponse{}
 	size := 0
 	for _, r := range list {
-		if size += len(r.Event); size > maxQueueBytes {
+		if size += len(r.Event); size > maxReportBytes {
 			break
 		}
-		entry := &searchv1.ReportEntry{Event: r.Event, Action: r.Action, DecidedBy: r.By, DecideTime: timestamp(r.At)}
-		for number, word := range statuses {
-			if word == r.Status {
-				entry.Status = number
+		entry := &searchv1.ReportEntry{Event: r.Event, Action: r.Action, DecidedBy: r.DecidedBy, DecideTime: timestamp(r.DecidedAt)}
+		for value, name := range statuses {
+			if name == r.Status {
+				entry.Status = value
 			}
 		}
 		resp.Reports = append(resp.Reports, entry)
@@ -86,22 +86,22 @@ func (s *Service) ListReports(
 	return resp, nil
 }
 
-// maxQueueBytes limits the total size of the reports in a response. Older reports are omitted.
-const maxQueueBytes = 2 << 20
+// maxReportBytes limits the total size of the reports in a response. Older reports are omitted.
+const maxReportBytes = 2 << 20
 
 // ListActions implements searchv1.ModerationServiceServer.
 func (s *Service) ListActions(
 	ctx context.Context, req *searchv1.ListActionsRequest,
 ) (*searchv1.ListActionsResponse, error) {
-	list, err := queue(ctx, s, req, s.store.Actions)
+	list, err := listForModerator(ctx, s, req, s.store.Actions)
 	if err != nil {
 		return nil, err
 	}
 	resp := &searchv1.ListActionsResponse{Actions: make([]*searchv1.ActionEntry, len(list))}
 	for i, a := range list {
 		resp.Actions[i] = &searchv1.ActionEntry{
-			Action: a.Action, Actor: a.Actor, CommandId: a.Command, Pubkey: a.PubKey, EventId: a.ID, ReportId: a.From,
-			Subject: a.Subject, Reason: a.Reason, ExpireTime: timestamp(a.Expires), DecideTime: timestamppb.New(a.At),
+			Action: a.Action, Actor: a.Actor, CommandId: a.CommandID, Pubkey: a.PubKey, EventId: a.EventID, ReportId: a.ReportID,
+			Subject: a.Subject, Reason: a.Reason, ExpireTime: timestamp(a.ExpiresAt), DecideTime: timestamppb.New(a.DecidedAt),
 		}
 	}
 	return resp, nil
@@ -111,15 +111,15 @@ func (s *Service) ListActions(
 func (s *Service) ListRestrictions(
 	ctx context.Context, req *searchv1.ListRestrictionsRequest,
 ) (*searchv1.ListRestrictionsResponse, error) {
-	list, err := queue(ctx, s, req, s.store.Restrictions)
+	list, err := listForModerator(ctx, s, req, s.store.Restrictions)
 	if err != nil {
 		return nil, err
 	}
 	resp := &searchv1.ListRestrictionsResponse{Restrictions: make([]*searchv1.RestrictionEntry, len(list))}
 	for i, r := range list {
 		resp.Restrictions[i] = &searchv1.RestrictionEntry{
-			Pubkey: r.PubKey, Banned: r.Banned, Reason: r.Reason, DecidedBy: r.By,
-			DecideTime: timestamppb.New(r.At), ExpireTime: timestamp(r.Expires),
+			Pubkey: r.PubKey, Banned: r.Banned, Reason: r.Reason, DecidedBy: r.DecidedBy,
+			DecideTime: timestamppb.New(r.DecidedAt), ExpireTime: timestamp(r.ExpiresAt),
 		}
 	}
 	return resp, nil

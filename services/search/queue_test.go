@@ -12,7 +12,7 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-func TestListsOfModerators(t *testing.T) {
+func TestModerationService_Lists(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	serve(t, s)
 	alice, bob, carol := nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
@@ -28,13 +28,13 @@ VALUES ($1, $2, $3, now() + interval '1 minute', now() + interval '1 hour'), ($1
 	db.Exec(t, `
 INSERT INTO ingest.moderation_actions (community_id, action, actor, pubkey, reason) VALUES ($1, 'ban', $2, $3, 'one'), ($4, 'ban', $2, $3, 'other'), ($1, 'unban', $2, $3, 'two')`,
 		int64(community), alice[:], carol[:], int64(other))
-	report := func(of nostr.ID, at int64) *nostr.Event {
-		return nostrtest.Event(t, "dave", nostrtest.Kind(nostr.KindReport), nostrtest.Tag("e", of.String(), "spam"),
+	report := func(eventID nostr.ID, at int64) *nostr.Event {
+		return nostrtest.Event(t, "dave", nostrtest.Kind(nostr.KindReport), nostrtest.Tag("e", eventID.String(), "spam"),
 			nostrtest.CreatedAt(nostrtest.Epoch+at))
 	}
 	open, byTarget, escalated := report(nostr.ID{1}, 1), report(nostr.ID{2}, 2), report(nostr.ID{3}, 4)
-	since := report(nostr.ID{2}, 3) // made after the decision on its target
-	db.Insert(t, community, open, byTarget, since, escalated)
+	reopened := report(nostr.ID{2}, 3) // made after the decision on its target
+	db.Insert(t, community, open, byTarget, reopened, escalated)
 	target := nostr.ID{2}
 	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at) VALUES ($1, $2, $3, to_timestamp($4))`,
 		int64(community), target[:], alice[:], byTarget.CreatedAt)
@@ -75,7 +75,7 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	require.Equal(t, carol[:], restricted.GetRestrictions()[1].GetPubkey())
 	require.True(t, restricted.GetRestrictions()[1].GetBanned())
 
-	ask := func(actor nostr.PubKey, limit uint32) []error {
+	listAll := func(actor nostr.PubKey, limit uint32) []error {
 		_, a := s.ListReports(t.Context(),
 			&searchv1.ListReportsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
 		_, b := s.ListActions(t.Context(),
@@ -84,13 +84,13 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 			&searchv1.ListRestrictionsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
 		return []error{a, b, c}
 	}
-	for _, who := range []nostr.PubKey{bob, carol, {1}} {
-		for _, err := range ask(who, 1) {
+	for _, actor := range []nostr.PubKey{bob, carol, {1}} {
+		for _, err := range listAll(actor, 1) {
 			require.Equal(t, fault.Restricted, fault.ReasonOf(err))
 		}
 	}
 	for _, limit := range []uint32{0, 501} {
-		for _, err := range ask(alice, limit) {
+		for _, err := range listAll(alice, limit) {
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 		}
 	}
@@ -100,7 +100,7 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 }
 
 // A flood of reports from one member and their agent must not displace other reports. Banning the member hides the flood.
-func TestNobodyCrowdsOutReports(t *testing.T) {
+func TestListReports_PerMemberQuota(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxResponseSize = 4 << 20
 	s, db := newService(t, cfg)
@@ -111,17 +111,17 @@ func TestNobodyCrowdsOutReports(t *testing.T) {
 	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`, int64(community),
 		bot[:], mallory[:])
 	at := nostrtest.Epoch
-	report := func(by string, of nostr.ID, content string) *nostr.Event {
+	report := func(author string, eventID nostr.ID, content string) *nostr.Event {
 		at++
-		return nostrtest.Event(t, by, nostrtest.Kind(nostr.KindReport), nostrtest.Tag("e", of.String(), "spam"),
+		return nostrtest.Event(t, author, nostrtest.Kind(nostr.KindReport), nostrtest.Tag("e", eventID.String(), "spam"),
 			nostrtest.CreatedAt(at), nostrtest.Content(content))
 	}
-	const share = 500
+	const quota = 500
 	serious := nostr.ID{1}
 	all := []*nostr.Event{report("carol", serious, "")}
-	flood := func(by string, n int, content string) {
+	flood := func(author string, n int, content string) {
 		for i := range n {
-			all = append(all, report(by, nostr.ID{2, byte(i >> 8), byte(i), by[0]}, content))
+			all = append(all, report(author, nostr.ID{2, byte(i >> 8), byte(i), author[0]}, content))
 		}
 	}
 	flood("mallory", 40, strings.Repeat("x", 200<<10))
@@ -140,8 +140,8 @@ func TestNobodyCrowdsOutReports(t *testing.T) {
 		return a.GetReports(), b.GetEntries()
 	}
 	_, events := lists()
-	require.Len(t, events, share+1, "a member and their agent must share one quota")
-	require.Equal(t, serious.String(), events[share].GetValue())
+	require.Len(t, events, quota+1, "a member and their agent must share one quota")
+	require.Equal(t, serious.String(), events[quota].GetValue())
 
 	db.Ban(t, community, mallory)
 	reports, events := lists()
@@ -155,7 +155,7 @@ func TestNobodyCrowdsOutReports(t *testing.T) {
 INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES ($1, $2, 'dismissed', 'dismiss', $3)`,
 		int64(community), dismissed.ID[:], alice[:])
 	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at) VALUES ($1, $2, $3, to_timestamp($4))`,
-		int64(community), target(t, dismissed), alice[:], dismissed.CreatedAt)
+		int64(community), reportTarget(t, dismissed), alice[:], dismissed.CreatedAt)
 	again, events := lists()
 	require.Len(t, again, len(reports), "a dismissed report must not be listed as open")
 	require.Len(t, events, 1)
@@ -164,11 +164,11 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	require.NoError(t, err)
 	require.Len(t, resp.GetReports(), 2)
 	require.Equal(t, searchv1.ReportStatus_REPORT_STATUS_DISMISSED, resp.GetReports()[0].GetStatus())
-	require.Equal(t, raws(dismissed)[0], string(resp.GetReports()[0].GetEvent()))
+	require.Equal(t, rawJSON(dismissed)[0], string(resp.GetReports()[0].GetEvent()))
 }
 
-// target returns the ID of the reported event.
-func target(t *testing.T, report *nostr.Event) []byte {
+// reportTarget returns the ID of the reported event.
+func reportTarget(t *testing.T, report *nostr.Event) []byte {
 	t.Helper()
 	text, _ := report.Tags.First("e")
 	id, err := nostr.ParseID(text)

@@ -22,40 +22,40 @@ func (s *Service) Query(
 	req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse],
 ) (err error) {
 	ctx := stream.Context()
-	end, err := s.admit(ctx, callQuery)
+	end, err := s.beginRequest(ctx, callQuery)
 	if err != nil {
 		return err
 	}
 	defer func() { end(err) }()
-	reader, filters, err := s.readRequest(req)
+	reader, filters, err := s.parseRequest(req)
 	if err != nil {
 		return err
 	}
-	pages, err := readPaging(req.GetPaging(), filters)
+	pages, err := parsePaging(req.GetPaging(), filters)
 	if err != nil {
 		return err
 	}
-	snapshot, found, answers, err := s.query(ctx, reader, filters, pages)
+	snapshot, ranked, results, err := s.query(ctx, reader, filters, pages)
 	if err != nil {
 		return err
 	}
-	cut := slices.ContainsFunc(slices.Concat(found, answers), s.fills(len(filters)))
-	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Truncated: cut}, join(found, merge(answers)))
+	truncated := slices.ContainsFunc(slices.Concat(ranked, results), s.isTruncated(len(filters)))
+	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Truncated: truncated}, join(ranked, merge(results)))
 }
 
 // query runs filters in one snapshot and returns a result list for each filter that can match. Full-text results are in ranked, by relevance. The others are in results, newest first. pages must be empty or parallel to filters.
 func (s *Service) query(
 	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page,
-) (snap store.Snapshot, found, answers [][]store.Event, err error) {
-	share := s.share(len(filters))
+) (snap store.Snapshot, ranked, results [][]store.Event, err error) {
+	budget := s.share(len(filters))
 	var searches, others []plan.Plan
 	for i, f := range filters {
 		var p plan.Plan
 		var ok bool
 		if len(pages) == 0 {
-			p, ok = plan.Rows(f, r, s.limit(f), share)
+			p, ok = plan.Rows(f, r, s.limit(f), budget)
 		} else {
-			p, ok = plan.RowsOf(f, r, pages[i], s.limit(f), share)
+			p, ok = plan.PagedRows(f, r, pages[i], s.limit(f), budget)
 		}
 		switch {
 		case !ok:
@@ -65,48 +65,48 @@ func (s *Service) query(
 			others = append(others, p)
 		}
 	}
-	snap, answers, err = s.store.Query(ctx, slices.Concat(searches, others), s.metrics.queried(ctx))
+	snap, results, err = s.store.Query(ctx, slices.Concat(searches, others), s.metrics.queryObserver(ctx))
 	if err != nil {
 		return store.Snapshot{}, nil, nil, err
 	}
-	return snap, answers[:len(searches)], answers[len(searches):], nil
+	return snap, results[:len(searches)], results[len(searches):], nil
 }
 
 // share splits the response size limit evenly among the given number of filters.
 func (s *Service) share(filters int) int64 { return s.cfg.MaxResponseSize / int64(max(filters, 1)) }
 
-// fills returns a predicate that reports whether a filter's results exhausted its byte budget.
-func (s *Service) fills(filters int) func(answer []store.Event) bool {
-	share := s.share(filters)
-	return func(answer []store.Event) bool {
+// isTruncated returns a predicate that reports whether a filter's results exhausted its byte budget.
+func (s *Service) isTruncated(filters int) func(events []store.Event) bool {
+	budget := s.share(filters)
+	return func(events []store.Event) bool {
 		var size int64
-		for i := range answer {
-			size += int64(len(answer[i].Raw))
+		for i := range events {
+			size += int64(len(events[i].Raw))
 		}
-		return size >= share
+		return size >= budget
 	}
 }
 
 // join yields the ranked results followed by rest, without duplicates.
-func join(found [][]store.Event, rest iter.Seq[*store.Event]) iter.Seq[*store.Event] {
-	if len(found) == 0 {
+func join(ranked [][]store.Event, rest iter.Seq[*store.Event]) iter.Seq[*store.Event] {
+	if len(ranked) == 0 {
 		return rest
 	}
 	return func(yield func(*store.Event) bool) {
 		seen := make(map[nostr.ID]struct{})
-		for _, answer := range found {
-			for i := range answer {
-				if _, again := seen[answer[i].ID]; again {
+		for _, events := range ranked {
+			for i := range events {
+				if _, duplicate := seen[events[i].ID]; duplicate {
 					continue
 				}
-				seen[answer[i].ID] = struct{}{}
-				if !yield(&answer[i]) {
+				seen[events[i].ID] = struct{}{}
+				if !yield(&events[i]) {
 					return
 				}
 			}
 		}
 		for e := range rest {
-			if _, again := seen[e.ID]; !again && !yield(e) {
+			if _, duplicate := seen[e.ID]; !duplicate && !yield(e) {
 				return
 			}
 		}
@@ -122,10 +122,10 @@ func (s *Service) limit(f *nostr.Filter) int {
 }
 
 // merge merges sorted result lists into one newest-first sequence without duplicates.
-func merge(answers [][]store.Event) iter.Seq[*store.Event] {
+func merge(results [][]store.Event) iter.Seq[*store.Event] {
 	return func(yield func(*store.Event) bool) {
-		rest := make([][]store.Event, 0, len(answers))
-		for _, a := range answers {
+		rest := make([][]store.Event, 0, len(results))
+		for _, a := range results {
 			if len(a) > 0 {
 				rest = append(rest, a)
 			}
@@ -176,17 +176,17 @@ func send(
 
 // Count implements searchv1.SearchServiceServer.
 func (s *Service) Count(ctx context.Context, req *searchv1.CountRequest) (resp *searchv1.CountResponse, err error) {
-	end, err := s.admit(ctx, callCount)
+	end, err := s.beginRequest(ctx, callCount)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { end(err) }()
-	reader, filters, err := s.readRequest(req)
+	reader, filters, err := s.parseRequest(req)
 	if err != nil {
 		return nil, err
 	}
 	if offset, ok := hll.Offset(filters); ok {
-		return s.estimate(ctx, reader, filters[0], offset)
+		return s.countWithSketch(ctx, reader, filters[0], offset)
 	}
 	n, err := s.count(ctx, reader, filters)
 	if err != nil {
@@ -195,8 +195,8 @@ func (s *Service) Count(ctx context.Context, req *searchv1.CountRequest) (resp *
 	return &searchv1.CountResponse{Count: uint64(n)}, nil
 }
 
-// estimate counts the events that match f and includes a NIP-45 HyperLogLog sketch.
-func (s *Service) estimate(
+// countWithSketch counts the events that match f and includes a NIP-45 HyperLogLog sketch.
+func (s *Service) countWithSketch(
 	ctx context.Context, r access.Reader, f *nostr.Filter, offset int,
 ) (*searchv1.CountResponse, error) {
 	var registers hll.Registers
@@ -204,18 +204,18 @@ func (s *Service) estimate(
 	n := 0
 	if p, ok := plan.Authors(f, r, tooMany); ok {
 		var err error
-		if n, registers, err = s.store.Estimate(ctx, p, offset, s.metrics.counted(ctx)); err != nil {
+		if n, registers, err = s.store.CountWithSketch(ctx, p, offset, s.metrics.countObserver(ctx)); err != nil {
 			return nil, err
 		}
 	}
 	if n >= tooMany {
-		return nil, errTooMany
+		return nil, errCountTooLarge
 	}
 	return &searchv1.CountResponse{Count: uint64(n), Hll: registers[:]}, nil
 }
 
-// errTooMany rejects a count above the limit. Clients would mistake a capped count for an exact one.
-var errTooMany = fault.New(fault.Restricted, "count filter requires narrower constraints")
+// errCountTooLarge rejects a count above the limit. Clients would mistake a capped count for an exact one.
+var errCountTooLarge = fault.New(fault.Restricted, "count filter requires narrower constraints")
 
 // count counts the distinct events that filters match.
 func (s *Service) count(ctx context.Context, r access.Reader, filters []*nostr.Filter) (int, error) {
@@ -233,12 +233,12 @@ func (s *Service) count(ctx context.Context, r access.Reader, filters []*nostr.F
 	if len(plans) == 0 {
 		return 0, nil
 	}
-	n, err := s.store.Count(ctx, plans, len(filters) == 1, tooMany, s.metrics.counted(ctx))
+	n, err := s.store.Count(ctx, plans, len(filters) == 1, tooMany, s.metrics.countObserver(ctx))
 	if err != nil {
 		return 0, err
 	}
 	if n >= tooMany {
-		return 0, errTooMany
+		return 0, errCountTooLarge
 	}
 	return n, nil
 }

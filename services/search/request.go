@@ -16,11 +16,11 @@ import (
 
 // Request limits. These are a backstop: gateways enforce the limits advertised to clients.
 const (
-	maxFilters    = 10
-	maxPrincipal  = 16
-	maxValues     = 10_000 // total IDs, authors, kinds and tag values
-	maxAccessKeys = 4096
-	maxPaged      = 5000 // offset plus limit, per filter
+	maxFilters       = 10
+	maxPrincipalKeys = 16
+	maxValues        = 10_000 // total IDs, authors, kinds and tag values
+	maxAccessKeys    = 4096
+	maxPagedEvents   = 5000 // offset plus limit, per filter
 )
 
 var errNoCommunity = errors.New("community is required")
@@ -32,15 +32,15 @@ type filtersRequest interface {
 	GetFilters() []*commonv1.Filter
 }
 
-// readRequest validates and converts req. Errors have reason Invalid.
-func (s *Service) readRequest(req filtersRequest) (access.Reader, []*nostr.Filter, error) {
+// parseRequest validates and converts req. Errors have reason Invalid.
+func (s *Service) parseRequest(req filtersRequest) (access.Reader, []*nostr.Filter, error) {
 	bad := func(err error) (access.Reader, []*nostr.Filter, error) {
 		return access.Reader{}, nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
 	if req.GetCommunity() <= 0 {
 		return bad(errNoCommunity)
 	}
-	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipal)
+	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipalKeys)
 	if err != nil {
 		return bad(fmt.Errorf("principal: %w", err))
 	}
@@ -86,8 +86,8 @@ func parseKeys(list [][]byte, limit int) ([]nostr.PubKey, error) {
 	return keys, nil
 }
 
-// readPaging validates and converts the paging options for filters. Errors have reason Invalid.
-func readPaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page, error) {
+// parsePaging validates and converts the paging options for filters. Errors have reason Invalid.
+func parsePaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page, error) {
 	if len(list) == 0 {
 		return nil, nil
 	}
@@ -102,13 +102,13 @@ func readPaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page, 
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: cursor ID has %d bytes, want 32", i, len(after)))
 		case len(after) != 0 && (f.Until == nil || f.Search != ""):
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: a cursor ID requires until and no search", i))
-		case m.GetOffset() > maxPaged || (f.Limit != nil && int(m.GetOffset())+*f.Limit > maxPaged):
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: offset plus limit exceeds %d", i, maxPaged))
+		case m.GetOffset() > maxPagedEvents || (f.Limit != nil && int(m.GetOffset())+*f.Limit > maxPagedEvents):
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: offset plus limit exceeds %d", i, maxPagedEvents))
 		}
 		if channels, _ := f.Tag('h'); m.GetTopLevel() && (len(channels) != 1 || f.Search != "") {
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: top_level requires one channel and no search", i))
 		}
-		pages[i] = plan.Page{After: m.GetAfterId(), Offset: int(m.GetOffset()), Top: m.GetTopLevel(), Prefix: m.GetPrefix()}
+		pages[i] = plan.Page{After: m.GetAfterId(), Offset: int(m.GetOffset()), TopLevel: m.GetTopLevel(), Prefix: m.GetPrefix()}
 	}
 	return pages, nil
 }

@@ -54,9 +54,9 @@ type Service struct {
 	store     *store.Store
 	directory *directory.Directory
 	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups can starve the access checks that live delivery depends on.
-	places, questions, hosts *semaphore.Weighted
-	metrics                  *metrics
-	index                    *index.Index // nil without a bus
+	querySlots, accessSlots, resolveSlots *semaphore.Weighted
+	metrics                               *metrics
+	index                                 *index.Index // nil without a bus
 }
 
 // New validates cfg and creates a Service. It performs no I/O.
@@ -89,11 +89,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	return &Service{
 		cfg: cfg, db: deps.DB, log: deps.Log, now: deps.Now, store: st,
-		directory: directory.New(st, cfg.ReplicaLagTimeout),
-		places:    semaphore.NewWeighted(cfg.MaxRequests),
-		questions: semaphore.NewWeighted(cfg.MaxRequests),
-		hosts:     semaphore.NewWeighted(cfg.MaxRequests),
-		metrics:   m, index: ix,
+		directory:    directory.New(st, cfg.ReplicaLagTimeout),
+		querySlots:   semaphore.NewWeighted(cfg.MaxRequests),
+		accessSlots:  semaphore.NewWeighted(cfg.MaxRequests),
+		resolveSlots: semaphore.NewWeighted(cfg.MaxRequests),
+		metrics:      m, index: ix,
 	}, nil
 }
 
@@ -105,21 +105,21 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterModerationServiceServer(r, s)
 }
 
-// schemaRetry is the delay between schema checks while Postgres is unavailable or not migrated.
-const schemaRetry = 10 * time.Second
+// schemaRetryInterval is the delay between schema checks while Postgres is unavailable or not migrated.
+const schemaRetryInterval = 10 * time.Second
 
 // Run waits for the database schema to be current and then runs the indexer until ctx is done. It calls ready immediately, even if Postgres is unavailable.
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	ready()
-	tick := time.NewTicker(schemaRetry)
+	tick := time.NewTicker(schemaRetryInterval)
 	defer tick.Stop()
-	for said := false; ctx.Err() == nil; {
+	for logged := false; ctx.Err() == nil; {
 		err := s.checkSchema(ctx)
 		if err == nil {
 			break
 		}
-		if errors.Is(err, postgres.ErrSchemaBehind) && !said {
-			said = true
+		if errors.Is(err, postgres.ErrSchemaBehind) && !logged {
+			logged = true
 			s.log.LogAttrs(ctx, slog.LevelError, "database schema is out of date", slog.Any(telemetry.KeyError, err))
 		}
 		select {
@@ -142,32 +142,32 @@ func (s *Service) checkSchema(ctx context.Context) error {
 
 // Drain rejects new requests and blocks until in-flight requests finish or ctx is done.
 func (s *Service) Drain(ctx context.Context) error {
-	for _, places := range []*semaphore.Weighted{s.places, s.questions, s.hosts} {
+	for _, slots := range []*semaphore.Weighted{s.querySlots, s.accessSlots, s.resolveSlots} {
 		// Take every slot. TryAcquire already fails while this call is waiting.
-		if err := places.Acquire(ctx, s.cfg.MaxRequests); err != nil {
+		if err := slots.Acquire(ctx, s.cfg.MaxRequests); err != nil {
 			return fmt.Errorf("wait for in-flight requests: %w", err)
 		}
 	}
 	return nil
 }
 
-// admit takes a request slot or fails immediately with Overloaded. The caller must call end with the request's error to release the slot and record metrics.
-func (s *Service) admit(ctx context.Context, call string) (end func(error), err error) {
-	begun := time.Now()
-	places := s.places
+// beginRequest takes a request slot or fails immediately with Overloaded. The caller must call end with the request's error to release the slot and record metrics.
+func (s *Service) beginRequest(ctx context.Context, call string) (end func(error), err error) {
+	start := time.Now()
+	slots := s.querySlots
 	switch call {
 	case callAccess, callJournal:
-		places = s.questions
+		slots = s.accessSlots
 	case callResolve:
-		places = s.hosts
+		slots = s.resolveSlots
 	}
-	if !places.TryAcquire(1) {
+	if !slots.TryAcquire(1) {
 		err := fault.New(fault.Overloaded, "")
-		s.metrics.request(ctx, call, err, time.Since(begun))
+		s.metrics.recordRequest(ctx, call, err, time.Since(start))
 		return nil, err
 	}
 	return func(err error) {
-		places.Release(1)
-		s.metrics.request(ctx, call, err, time.Since(begun))
+		slots.Release(1)
+		s.metrics.recordRequest(ctx, call, err, time.Since(start))
 	}, nil
 }

@@ -27,7 +27,7 @@ func visible(s store.Snapshot, xid uint64) bool {
 }
 
 // With concurrent writers, an event is in the results if and only if its transaction is visible in the returned snapshot.
-func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
+func TestSnapshot_MatchesResults(t *testing.T) {
 	const writers, rounds, readers = 4, 30, 2
 	cfg := DefaultConfig()
 	cfg.MaxLimit = maxLimit
@@ -42,11 +42,11 @@ func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
 		writing.Go(func() { failed <- commitAll(t.Context(), pool, community, events[w*rounds:(w+1)*rounds]) })
 	}
 	done := make(chan struct{})
-	type answer struct {
+	type result struct {
 		snapshot store.Snapshot
 		ids      map[nostr.ID]bool
 	}
-	answers := make([][]answer, readers)
+	results := make([][]result, readers)
 	errs := make([]error, readers)
 	for i := range readers {
 		reading.Go(func() {
@@ -66,7 +66,7 @@ func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
 					errs[i] = fmt.Errorf("the filters saw %d and %d events", len(parts[0]), len(parts[1]))
 					return
 				}
-				answers[i] = append(answers[i], answer{snapshot, ids})
+				results[i] = append(results[i], result{snapshot, ids})
 				select {
 				case <-done:
 					return
@@ -98,7 +98,7 @@ func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
 	require.NoError(t, pool.QueryRow(t.Context(), `SELECT system_identifier FROM pg_control_system()`).Scan(&database))
 
 	partial := 0
-	for _, a := range slices.Concat(answers...) {
+	for _, a := range slices.Concat(results...) {
 		require.Equal(t, uint64(database), a.snapshot.DatabaseID)
 		for id, xid := range xids {
 			require.Equal(t, visible(a.snapshot, xid), a.ids[id], "xid %d, snapshot %+v", xid, a.snapshot)
@@ -111,11 +111,11 @@ func TestSnapshotSaysWhatTheAnswerHolds(t *testing.T) {
 }
 
 // TakenAt falls between the start times of the previous and next transactions.
-func TestSnapshotSaysWhenItWasTaken(t *testing.T) {
+func TestSnapshot_TakenAt(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	community := db.Community(t, "open")
 	pool := pgtest.New(t)
-	began := func() (microseconds int64) {
+	txStartTime := func() (microseconds int64) {
 		require.NoError(t, pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
 			return tx.QueryRow(t.Context(),
 				`SELECT (extract(epoch FROM transaction_timestamp()) * 1000000)::bigint, pg_current_xact_id()`).
@@ -124,12 +124,12 @@ func TestSnapshotSaysWhenItWasTaken(t *testing.T) {
 		return microseconds
 	}
 	for range 20 {
-		before := began()
+		before := txStartTime()
 		snapshot, _, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
 			[]*nostr.Filter{{}}, nil)
 		require.NoError(t, err)
 		require.Less(t, before, snapshot.TakenAt)
-		require.Less(t, snapshot.TakenAt, began())
+		require.Less(t, snapshot.TakenAt, txStartTime())
 		require.Equal(t, snapshot.TakenAt, snapshot.Proto().GetTakenAt())
 	}
 }

@@ -22,18 +22,18 @@ const (
 func (s *Service) DescribeThreads(
 	ctx context.Context, req *searchv1.DescribeThreadsRequest,
 ) (resp *searchv1.DescribeThreadsResponse, err error) {
-	end, err := s.admit(ctx, callQuery)
+	end, err := s.beginRequest(ctx, callQuery)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { end(err) }()
-	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipal)
+	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipalKeys)
 	switch n := len(req.GetRoots()); {
 	case err != nil:
 	case req.GetCommunity() <= 0:
-	err = errNoCommunity
+		err = errNoCommunity
 	case n > maxRoots:
-	err = fmt.Errorf("request has %d roots, maximum is %d", n, maxRoots)
+		err = fmt.Errorf("request has %d roots, maximum is %d", n, maxRoots)
 	}
 	roots := make([]nostr.ID, len(req.GetRoots()))
 	for i, root := range req.GetRoots() {
@@ -53,13 +53,13 @@ func (s *Service) DescribeThreads(
 	resp = &searchv1.DescribeThreadsResponse{}
 	for i := range list {
 		t := &list[i]
-		one := &searchv1.Thread{
+		thread := &searchv1.Thread{
 			Root: t.Root[:], Replies: t.Replies, Descendants: t.Descendants, LastReplyAt: t.LastReplyAt, SummaryAt: t.SummaryAt,
 		}
 		for k := range t.Participants {
-			one.Participants = append(one.Participants, t.Participants[k][:])
+			thread.Participants = append(thread.Participants, t.Participants[k][:])
 		}
-		resp.Threads = append(resp.Threads, one)
+		resp.Threads = append(resp.Threads, thread)
 	}
 	return resp, nil
 }
@@ -68,28 +68,28 @@ func (s *Service) DescribeThreads(
 func (s *Service) QueryThread(
 	ctx context.Context, req *searchv1.QueryThreadRequest,
 ) (resp *searchv1.QueryThreadResponse, err error) {
-	end, err := s.admit(ctx, callQuery)
+	end, err := s.beginRequest(ctx, callQuery)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { end(err) }()
-	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipal)
+	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipalKeys)
 	page := store.Page{
 		Depth: req.GetDepth(), Channel: req.GetChannel(), Limit: int(req.GetLimit()),
-		Newest: req.GetNewestFirst(), AfterCreatedAt: req.GetAfterCreatedAt(), AfterID: req.GetAfterId(),
+		NewestFirst: req.GetNewestFirst(), AfterCreatedAt: req.GetAfterCreatedAt(), AfterID: req.GetAfterId(),
 	}
 	switch after := len(req.GetAfterId()); {
 	case err != nil:
 	case req.GetCommunity() <= 0:
-	err = errNoCommunity
+		err = errNoCommunity
 	case page.Limit < 1 || page.Limit > maxReplies:
-	err = fmt.Errorf("limit must be 1 to %d", maxReplies)
+		err = fmt.Errorf("limit must be 1 to %d", maxReplies)
 	case len(req.GetKinds()) > maxValues:
-	err = fmt.Errorf("request has %d kinds, maximum is %d", len(req.GetKinds()), maxValues)
+		err = fmt.Errorf("request has %d kinds, maximum is %d", len(req.GetKinds()), maxValues)
 	case len(req.GetRoot()) != len(page.Root):
-	err = fmt.Errorf("root ID has %d bytes, want 32", len(req.GetRoot()))
+		err = fmt.Errorf("root ID has %d bytes, want 32", len(req.GetRoot()))
 	case after != 0 && after != len(page.Root):
-	err = fmt.Errorf("cursor ID has %d bytes, want 32", after)
+		err = fmt.Errorf("cursor ID has %d bytes, want 32", after)
 	case page.Channel != "" && !access.IsChannel(page.Channel):
 		return &searchv1.QueryThreadResponse{}, nil // an invalid channel ID matches nothing
 	}

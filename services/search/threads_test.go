@@ -16,7 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -79,11 +79,11 @@ func TestDescribeThreads(t *testing.T) {
 	require.Empty(t, resp.GetThreads())
 
 	for name, req := range map[string]*searchv1.DescribeThreadsRequest{
-		"no community": {Roots: req.GetRoots()},
-		"short root ID": {Community: 1, Roots: [][]byte{{1}}},
-		"empty root ID": {Community: 1, Principal: principal(alice, bob), Roots: [][]byte{nil}},
+		"no community":   {Roots: req.GetRoots()},
+		"short root ID":  {Community: 1, Roots: [][]byte{{1}}},
+		"empty root ID":  {Community: 1, Principal: principal(alice, bob), Roots: [][]byte{nil}},
 		"too many roots": {Community: 1, Roots: slices.Repeat([][]byte{long.ID[:]}, maxRoots+1)},
-		"short key": {Community: 1, Principal: &commonv1.Principal{Pubkeys: [][]byte{{1}}}},
+		"short key":      {Community: 1, Principal: &commonv1.Principal{Pubkeys: [][]byte{{1}}}},
 	} {
 		_, err := c.DescribeThreads(t.Context(), req)
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
@@ -97,11 +97,11 @@ func TestQueryThread(t *testing.T) {
 	community := db.Community(t, "open")
 	db.Channel(t, community, "lobby", "open")
 	db.Channel(t, community, "secret", "private", bob)
-	made := 0
+	created := 0
 	event := func(channel string, kind nostr.Kind, at int64) *nostr.Event {
-		made++
+		created++
 		e := nostrtest.Event(t, "alice", nostrtest.Kind(kind), nostrtest.CreatedAt(at), nostrtest.Channel(channel),
-			nostrtest.Content(strconv.Itoa(made)))
+			nostrtest.Content(strconv.Itoa(created)))
 		db.Insert(t, community, e)
 		return e
 	}
@@ -121,7 +121,7 @@ func TestQueryThread(t *testing.T) {
 	root, replies := thread("lobby")
 	secret, hidden := thread("secret")
 	more := false
-	ask := func(req *searchv1.QueryThreadRequest) []string {
+	query := func(req *searchv1.QueryThreadRequest) []string {
 		t.Helper()
 		req.Community = int64(community)
 		if req.GetLimit() == 0 {
@@ -137,33 +137,33 @@ func TestQueryThread(t *testing.T) {
 		return list
 	}
 	reader := principal(alice)
-	require.Equal(t, raws(replies...), ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100}))
-	require.Equal(t, raws(replies[:3]...),
-		ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 1}))
-	require.Equal(t, raws(replies...),
-		ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "lobby"}))
-	require.Empty(t, ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "secret"}))
-	require.Empty(t, ask(&searchv1.QueryThreadRequest{
+	require.Equal(t, rawJSON(replies...), query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100}))
+	require.Equal(t, rawJSON(replies[:3]...),
+		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 1}))
+	require.Equal(t, rawJSON(replies...),
+		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "lobby"}))
+	require.Empty(t, query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "secret"}))
+	require.Empty(t, query(&searchv1.QueryThreadRequest{
 		Principal: reader, Root: root.ID[:], Depth: 100, Channel: "no\x00where",
 	}))
-	require.Len(t, ask(&searchv1.QueryThreadRequest{
+	require.Len(t, query(&searchv1.QueryThreadRequest{
 		Principal: reader, Root: root.ID[:], Depth: 100, Kinds: []uint32{9},
 	}), 3)
-	require.Empty(t, ask(&searchv1.QueryThreadRequest{Principal: reader, Root: secret.ID[:], Depth: 100}))
-	require.Equal(t, raws(hidden...),
-		ask(&searchv1.QueryThreadRequest{Principal: principal(bob), Root: secret.ID[:], Depth: 100}))
-	walked := []string{}
+	require.Empty(t, query(&searchv1.QueryThreadRequest{Principal: reader, Root: secret.ID[:], Depth: 100}))
+	require.Equal(t, rawJSON(hidden...),
+		query(&searchv1.QueryThreadRequest{Principal: principal(bob), Root: secret.ID[:], Depth: 100}))
+	got := []string{}
 	req := &searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Limit: 2}
 	for i := 0; i < len(replies); i += 2 {
-		walked = append(walked, ask(req)...)
+		got = append(got, query(req)...)
 		require.Equal(t, i+2 < len(replies), more, "more must be false on the last page, even if it is full")
 		last := replies[i+1]
 		req.AfterCreatedAt, req.AfterId = last.CreatedAt, last.ID[:]
 	}
-	require.Equal(t, raws(replies...), walked)
-	require.Empty(t, ask(req))
-	require.Equal(t, raws(replies[3:]...),
-		ask(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, AfterCreatedAt: 3}),
+	require.Equal(t, rawJSON(replies...), got)
+	require.Empty(t, query(req))
+	require.Equal(t, rawJSON(replies[3:]...),
+		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, AfterCreatedAt: 3}),
 		"without a cursor ID, the time bound is inclusive")
 
 	newest := slices.Clone(replies)
@@ -173,22 +173,22 @@ func TestQueryThread(t *testing.T) {
 	for size := 1; size <= len(newest)+1; size++ {
 		for _, depth := range []uint32{2, 100} {
 			for reverse, want := range map[bool][]*nostr.Event{true: newest, false: replies} {
-				walked = []string{}
+				got = []string{}
 				req = &searchv1.QueryThreadRequest{
 					Principal: reader, Root: root.ID[:], Depth: depth, Channel: "lobby", NewestFirst: reverse, Limit: uint32(size),
 				}
 				for more = true; more; {
-					walked = append(walked, ask(req)...)
-					last := want[len(walked)-1]
+					got = append(got, query(req)...)
+					last := want[len(got)-1]
 					req.AfterCreatedAt, req.AfterId = last.CreatedAt, last.ID[:]
-					require.Equal(t, len(walked) < len(want), more, "pages of %d", size)
+					require.Equal(t, len(got) < len(want), more, "pages of %d", size)
 				}
-				require.Equal(t, raws(want...), walked, "pages of %d", size)
+				require.Equal(t, rawJSON(want...), got, "pages of %d", size)
 			}
 		}
 	}
 	for _, channel := range []string{"", "secret", "lobby"} {
-		require.Empty(t, ask(&searchv1.QueryThreadRequest{
+		require.Empty(t, query(&searchv1.QueryThreadRequest{
 			Principal: reader, Root: secret.ID[:], Depth: 100, Channel: channel, NewestFirst: true,
 		}))
 		require.False(t, more)
@@ -204,18 +204,18 @@ func TestQueryThread(t *testing.T) {
 			VALUES ($1, $2, $3, $3, 1, false, $4, $5)`, int64(community), e.ID[:], root.ID[:], alice[:], e.CreatedAt)
 	}
 	for _, first := range []bool{true, false} {
-		require.Len(t, ask(&searchv1.QueryThreadRequest{
+		require.Len(t, query(&searchv1.QueryThreadRequest{
 			Principal: reader, Root: root.ID[:], Depth: 1, NewestFirst: first,
 		}), 6)
 		require.True(t, more)
 	}
 
 	for name, req := range map[string]*searchv1.QueryThreadRequest{
-		"no community": {Root: root.ID[:], Limit: 1},
-		"no root":      {Community: 1, Limit: 1},
-		"no limit":     {Community: 1, Root: root.ID[:]},
-		"limit too large":     {Community: 1, Root: root.ID[:], Limit: maxReplies + 1},
-		"short cursor ID":   {Community: 1, Root: root.ID[:], Limit: 1, AfterId: []byte{1}},
+		"no community":    {Root: root.ID[:], Limit: 1},
+		"no root":         {Community: 1, Limit: 1},
+		"no limit":        {Community: 1, Root: root.ID[:]},
+		"limit too large": {Community: 1, Root: root.ID[:], Limit: maxReplies + 1},
+		"short cursor ID": {Community: 1, Root: root.ID[:], Limit: 1, AfterId: []byte{1}},
 	} {
 		_, err := c.QueryThread(t.Context(), req)
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
@@ -223,10 +223,10 @@ func TestQueryThread(t *testing.T) {
 }
 
 // Five matching replies are scattered among thousands that have the wrong kind, are too deep, or have a vanished author.
-func TestRepliesThatAreNotWanted(t *testing.T) {
+func TestQueryThread_SkipsFilteredReplies(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
-	alice, gone := nostrtest.PubKey("alice"), nostrtest.PubKey("vanished")
+	alice, vanished := nostrtest.PubKey("alice"), nostrtest.PubKey("vanished")
 	community := db.Community(t, "open")
 	db.Channel(t, community, "lobby", "open")
 	root := nostrtest.Event(t, "alice", nostrtest.Kind(9), nostrtest.CreatedAt(1), nostrtest.Channel("lobby"))
@@ -239,11 +239,11 @@ func TestRepliesThatAreNotWanted(t *testing.T) {
 		wanted = append(wanted, e)
 	}
 	db.Exec(t, `INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, 1000000, $2)`,
-		int64(community), gone[:])
+		int64(community), vanished[:])
 	db.Exec(t, `
 INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw)
 SELECT $1, sha256(n::text::bytea), CASE n % 3 WHEN 1 THEN $2::bytea ELSE $3 END, CASE n % 3 WHEN 0 THEN 45003 WHEN 1 THEN 45001 ELSE 9 END, n,
-    (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = 'lobby'), '{}' FROM generate_series(2, 5000) AS n`, int64(community), gone[:], alice[:])
+    (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = 'lobby'), '{}' FROM generate_series(2, 5000) AS n`, int64(community), vanished[:], alice[:])
 	db.Exec(t, `
 INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
 SELECT e.community_id, e.id, $2, $2, CASE e.kind WHEN 9 THEN 7 ELSE 1 END, false, e.pubkey, e.created_at
@@ -252,7 +252,7 @@ FROM ingest.events e WHERE e.community_id = $1 AND e.id <> $2`, int64(community)
 	newest := slices.Clone(wanted)
 	slices.Reverse(newest)
 	for reverse, list := range map[bool][]*nostr.Event{false: wanted, true: newest} {
-		want := raws(list...)
+		want := rawJSON(list...)
 		for size := 1; size <= 2*(len(want)+1); size++ {
 			req := &searchv1.QueryThreadRequest{
 				Community: int64(community), Principal: principal(alice), Root: root.ID[:], Depth: 100, Kinds: []uint32{45001},
@@ -261,19 +261,19 @@ FROM ingest.events e WHERE e.community_id = $1 AND e.id <> $2`, int64(community)
 			if size%2 > 0 {
 				req.Depth = 6
 			}
-			for walked := 0; ; {
+			for got := 0; ; {
 				resp, err := c.QueryThread(t.Context(), req)
 				require.NoError(t, err)
 				for _, raw := range resp.GetEvents() {
-					require.Equal(t, want[walked], string(raw))
-					walked++
+					require.Equal(t, want[got], string(raw))
+					got++
 				}
-				require.Equal(t, walked < len(want), resp.GetMore())
+				require.Equal(t, got < len(want), resp.GetMore())
 				if !resp.GetMore() {
-					require.Equal(t, len(want), walked)
+					require.Equal(t, len(want), got)
 					break
 				}
-				last := list[walked-1]
+				last := list[got-1]
 				req.AfterCreatedAt, req.AfterId = last.CreatedAt, last.ID[:]
 			}
 		}

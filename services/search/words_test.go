@@ -22,14 +22,14 @@ import (
 
 var vocabulary = []string{"bees", "wax", "hive", "queen", "honey", "dance"}
 
-// speak fills the indexed events with random words.
-func (w *world) speak(t *rapid.T) {
-	said := rapid.SliceOfN(rapid.SampledFrom(vocabulary), 0, 6)
-	kept := w.events[:0]
+// drawContent fills the indexed events with random words.
+func (m *model) drawContent(t *rapid.T) {
+	text := rapid.SliceOfN(rapid.SampledFrom(vocabulary), 0, 6)
+	kept := m.events[:0]
 	seen := map[nostr.ID]bool{}
-	for _, e := range w.events {
+	for _, e := range m.events {
 		if words.IsIndexed(e.Kind) {
-			e.Content = strings.Join(said.Draw(t, "said"), "content")
+			e.Content = strings.Join(text.Draw(t, "said"), "content")
 			e.ID = e.ComputeID()
 		}
 		if !seen[e.ID] {
@@ -37,17 +37,17 @@ func (w *world) speak(t *rapid.T) {
 		}
 		seen[e.ID] = true
 	}
-	w.events = kept
+	m.events = kept
 }
 
 // index adds the model's events to the full-text index.
-func (w *world) index(ctx context.Context, t *rapid.T, s *Service, r access.Reader) {
+func (m *model) index(ctx context.Context, t *rapid.T, s *Service, r access.Reader) {
 	t.Helper()
 	var docs []store.Document
-	for _, e := range w.events {
+	for _, e := range m.events {
 		if words.IsIndexed(e.Kind) {
 			docs = append(docs, store.Document{
-				Community: r.Community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e),
+				Community: r.Community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e),
 			})
 		}
 	}
@@ -82,30 +82,30 @@ func drawQuery(t *rapid.T) (query string, groups [][]string) {
 	return query, groups
 }
 
-// says is the reference implementation of full-text matching.
-func says(e *nostr.Event, groups [][]string) bool {
-	said := " " + strings.Join(strings.Fields(words.Of(e)), " ") + " "
+// matchesQuery is the reference implementation of full-text matching.
+func matchesQuery(e *nostr.Event, groups [][]string) bool {
+	text := " " + strings.Join(strings.Fields(words.Extract(e)), " ") + " "
 	return slices.ContainsFunc(groups, func(group []string) bool {
 		return !slices.ContainsFunc(group, func(term string) bool {
 			word, negated := strings.CutPrefix(strings.ToLower(term), "-")
-			return strings.Contains(said, " "+strings.Trim(word, `"`)+" ") == negated
+			return strings.Contains(text, " "+strings.Trim(word, `"`)+" ") == negated
 		})
 	})
 }
 
 // A search returns the readable events that match both the query and the filter, ordered by rank.
-func TestSearchEqualsReading(t *testing.T) {
+func TestFullText_AgreesWithModel(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	rapid.Check(t, func(rt *rapid.T) {
-		w := drawWorld(rt)
-		w.speak(rt)
+		m := drawModel(rt)
+		m.drawContent(rt)
 		r := access.Reader{
-			Keys: rapid.SliceOfNDistinct(rapid.SampledFrom(people), 0, 2, rapid.ID).Draw(rt, "reader"), Now: s.now().Unix(),
+			Keys: rapid.SliceOfNDistinct(rapid.SampledFrom(users), 0, 2, rapid.ID).Draw(rt, "reader"), Now: s.now().Unix(),
 		}
-		w.store(rt, db, &r)
-		w.index(t.Context(), rt, s, r)
+		m.store(rt, db, &r)
+		m.index(t.Context(), rt, s, r)
 		for range 4 {
-			f := drawFilter(rt, w)
+			f := drawFilter(rt, m)
 			if rapid.Bool().Draw(rt, "words only") {
 				f = &nostr.Filter{Limit: f.Limit}
 			}
@@ -113,14 +113,14 @@ func TestSearchEqualsReading(t *testing.T) {
 			plain := *f
 			f.Search = query
 			var want []*nostr.Event
-			for _, e := range w.events {
-				if words.IsIndexed(e.Kind) && !f.MatchesNothing && matches(&plain, e) && w.visible(e, r) && says(e, groups) {
+			for _, e := range m.events {
+				if words.IsIndexed(e.Kind) && !f.MatchesNothing && matches(&plain, e) && m.visible(e, r) && matchesQuery(e, groups) {
 					want = append(want, e)
 				}
 			}
 			ranks := rank(t.Context(), rt, s, want, query)
 			slices.SortFunc(want, func(a, b *nostr.Event) int {
-				return cmp.Or(cmp.Compare(ranks[b.ID], ranks[a.ID]), byOrder(a, b))
+				return cmp.Or(cmp.Compare(ranks[b.ID], ranks[a.ID]), newestFirst(a, b))
 			})
 			n, err := s.count(t.Context(), r, []*nostr.Filter{f})
 			require.NoError(rt, err)
@@ -144,29 +144,29 @@ func TestSearchEqualsReading(t *testing.T) {
 
 // rank computes each event's relevance in Postgres without using the index.
 func rank(ctx context.Context, t *rapid.T, s *Service, events []*nostr.Event, query string) map[nostr.ID]float32 {
-	query, _ = words.In(query)
+	query, _ = words.CleanQuery(query)
 	ranks := map[nostr.ID]float32{}
 	for _, e := range events {
 		var r float32
 		require.NoError(t, s.db.QueryRow(ctx,
 			`SELECT ts_rank_cd(to_tsvector('simple', $1), websearch_to_tsquery('simple', $2))`,
-			words.Of(e), query).Scan(&r))
+			words.Extract(e), query).Scan(&r))
 		ranks[e.ID] = r
 	}
 	return ranks
 }
 
 // Search results precede other results, without duplicates. Deleted events are omitted even while they remain in the index, and queries without terms match nothing.
-func TestSearchAmongOtherFilters(t *testing.T) {
+func TestFullText_CombinedWithOtherFilters(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	community, other := db.Community(t, "open"), db.Community(t, "open")
-	say := func(at int64, text string) *nostr.Event {
+	message := func(at int64, text string) *nostr.Event {
 		return nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(text),
 			nostrtest.CreatedAt(nostrtest.Epoch+at))
 	}
-	best, good, plain, deleted, foreign := say(1, "bees bees bees"), say(2, "bees and wax"), say(3, "wax"),
-		say(4, "bees"), say(5, "bees")
+	best, good, plain, deleted, foreign := message(1, "bees bees bees"), message(2, "bees and wax"), message(3, "wax"),
+		message(4, "bees"), message(5, "bees")
 	db.Insert(t, community, best, good, plain, deleted)
 	db.Insert(t, other, foreign)
 	for _, e := range []*nostr.Event{best, good, plain, deleted} {
@@ -177,14 +177,14 @@ func TestSearchAmongOtherFilters(t *testing.T) {
 		[]store.Document{{Community: other, ID: foreign.ID, CreatedAt: foreign.CreatedAt, Kind: 9, Text: "bees"}}))
 	db.Exec(t, `DELETE FROM ingest.events WHERE id = $1`, deleted.ID[:])
 
-	require.Equal(t, raws(best, good, plain),
-		read(t, c, queryFor(community, principal(), nostr.Filter{}, nostr.Filter{Search: "bees"})))
-	require.Equal(t, raws(best), read(t, c,
+	require.Equal(t, rawJSON(best, good, plain),
+		queryEvents(t, c, queryFor(community, principal(), nostr.Filter{}, nostr.Filter{Search: "bees"})))
+	require.Equal(t, rawJSON(best), queryEvents(t, c,
 		queryFor(community, principal(), nostr.Filter{Search: "bees", Limit: limit(1)})))
-	require.Equal(t, raws(plain, good),
-		read(t, c, queryFor(community, principal(), nostr.Filter{Search: "wax"}, nostr.Filter{Search: "wax bees"})))
-	for _, nothing := range []string{" ", "language:en", "--", `""`, "!", "'community 2'", "honey"} {
-		require.Empty(t, read(t, c, queryFor(community, principal(), nostr.Filter{Search: nothing})), nothing)
+	require.Equal(t, rawJSON(plain, good),
+		queryEvents(t, c, queryFor(community, principal(), nostr.Filter{Search: "wax"}, nostr.Filter{Search: "wax bees"})))
+	for _, query := range []string{" ", "language:en", "--", `""`, "!", "'community 2'", "honey"} {
+		require.Empty(t, queryEvents(t, c, queryFor(community, principal(), nostr.Filter{Search: query})), query)
 	}
 	rows, err := s.db.Query(t.Context(), `SHOW enable_bitmapscan`)
 	require.NoError(t, err)
@@ -194,7 +194,7 @@ func TestSearchAmongOtherFilters(t *testing.T) {
 }
 
 // Worst-case texts must not exceed Postgres's tsvector limits.
-func TestLongTextsAreIndexed(t *testing.T) {
+func TestFullText_IndexesLargeTexts(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	community := db.Community(t, "open")
 	var b strings.Builder
@@ -216,7 +216,7 @@ func TestLongTextsAreIndexed(t *testing.T) {
 			nostrtest.CreatedAt(nostrtest.Epoch+int64(i)))
 		db.Insert(t, community, e)
 		require.NoError(t, s.store.Index(t.Context(),
-			[]store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e)}}))
+			[]store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e)}}))
 	}
 	_, found, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
 		[]*nostr.Filter{{Search: "é"}}, nil)
@@ -224,7 +224,7 @@ func TestLongTextsAreIndexed(t *testing.T) {
 	require.Len(t, found[0], 1)
 }
 
-func TestSearchByPrefix(t *testing.T) {
+func TestFullText_Prefix(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	community := db.Community(t, "open")
 	texts := []string{"bees and beetles", "a beehive", "honey", "it's a bee's"}
@@ -233,7 +233,7 @@ func TestSearchByPrefix(t *testing.T) {
 			nostrtest.Content(text))
 		db.Insert(t, community, e)
 		require.NoError(t, s.store.Index(t.Context(), []store.Document{{
-			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Of(e),
+			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e),
 		}}))
 	}
 	for search, want := range map[string][]string{
@@ -254,9 +254,9 @@ func TestSearchByPrefix(t *testing.T) {
 			[]plan.Page{{Prefix: true}})
 		require.NoError(t, err, search)
 		got := []string{}
-		for _, answer := range found {
-			for i := range answer {
-				e, err := wire.DecodeEvent(answer[i].Raw, wire.Limits{})
+		for _, events := range found {
+			for i := range events {
+				e, err := wire.DecodeEvent(events[i].Raw, wire.Limits{})
 				require.NoError(t, err)
 				got = append(got, e.Content)
 			}

@@ -51,12 +51,12 @@ type Topic struct {
 	Standby bool
 	// Time is when expirations were evaluated, in Unix microseconds on the database clock.
 	Time int64
-	// Ends lists the keys that have a ban or attestation expiring after Time.
-	Ends []End
+	// Expiries lists the keys that have a ban or attestation expiring after Time.
+	Expiries []Expiry
 }
 
-// End is the next time a key's access may change, in Unix microseconds.
-type End struct {
+// Expiry is the next time a key's access may change, in Unix microseconds.
+type Expiry struct {
 	Key nostr.PubKey
 	At  int64
 }
@@ -74,8 +74,8 @@ type Channel struct {
 	Members []nostr.PubKey
 }
 
-// Decide reports whether each key can read channel h, or the global topic if h is empty.
-func (t *Topic) Decide(h string, keys []nostr.PubKey) []bool {
+// Allowed reports whether each key can read channel h, or the global topic if h is empty.
+func (t *Topic) Allowed(h string, keys []nostr.PubKey) []bool {
 	allowed := make([]bool, len(keys))
 	if !t.Exists || (h != "" && t.Channel == nil) {
 		return allowed
@@ -91,35 +91,35 @@ func (t *Topic) Decide(h string, keys []nostr.PubKey) []bool {
 	return allowed
 }
 
-// Moderate reports whether each key is an owner or admin who is not banned.
-func (t *Topic) Moderate(keys []nostr.PubKey) []bool {
-	moderates, banned := set(false, t.Moderators), set(false, t.Banned)
-	answer := make([]bool, len(keys))
+// CanModerate reports whether each key is an owner or admin who is not banned.
+func (t *Topic) CanModerate(keys []nostr.PubKey) []bool {
+	isModerator, banned := set(false, t.Moderators), set(false, t.Banned)
+	result := make([]bool, len(keys))
 	if !t.Exists {
-		return answer
+		return result
 	}
 	for i, k := range keys {
-		answer[i] = moderates(k) && !banned(k)
+		result[i] = isModerator(k) && !banned(k)
 	}
-	return answer
+	return result
 }
 
-// Until returns, for each key, when the results of Allowed and CanModerate expire, or 0 if they last until the next ACL change.
-func (t *Topic) Until(keys []nostr.PubKey) []int64 {
-	ends := make(map[nostr.PubKey]int64, len(t.Ends))
-	for _, e := range t.Ends {
-		ends[e.Key] = e.At
+// ValidUntil returns, for each key, when the results of Allowed and CanModerate expire, or 0 if they last until the next ACL change.
+func (t *Topic) ValidUntil(keys []nostr.PubKey) []int64 {
+	expiries := make(map[nostr.PubKey]int64, len(t.Expiries))
+	for _, e := range t.Expiries {
+		expiries[e.Key] = e.At
 	}
 	until := make([]int64, len(keys))
 	for i, k := range keys {
-		until[i] = ends[k]
+		until[i] = expiries[k]
 	}
 	return until
 }
 
 // set returns a predicate that matches the given keys, or any key if all is true.
-func set(everybody bool, keys []nostr.PubKey) func(nostr.PubKey) bool {
-	if everybody {
+func set(all bool, keys []nostr.PubKey) func(nostr.PubKey) bool {
+	if all {
 		return func(nostr.PubKey) bool { return true }
 	}
 	in := make(map[nostr.PubKey]struct{}, len(keys))
@@ -132,8 +132,8 @@ func set(everybody bool, keys []nostr.PubKey) func(nostr.PubKey) bool {
 	}
 }
 
-// Least is the oldest state that is acceptable for an access check.
-type Least struct {
+// MinState is the oldest state that is acceptable for an access check.
+type MinState struct {
 	// Community and Channel are ACL versions.
 	Community, Channel uint64
 	// Time is in Unix microseconds on the database clock.
@@ -143,8 +143,8 @@ type Least struct {
 // Behind reports whether t is older than want, in which case the caller should wait and retry.
 //
 // Versions are compared only on a standby. A primary has every committed version, so a lower one there means that the channel was deleted. Time is always compared, because the clock of a standby or a newly promoted primary may be behind.
-func (t *Topic) Behind(least Least) bool {
-	if t.Time < least.Time {
+func (t *Topic) Behind(want MinState) bool {
+	if t.Time < want.Time {
 		return true
 	}
 	if !t.Standby {
@@ -154,11 +154,11 @@ func (t *Topic) Behind(least Least) bool {
 	if t.Channel != nil {
 		have = t.Channel.Version
 	}
-	return t.CommunityVersion < least.Community || have < least.Channel
+	return t.CommunityVersion < want.Community || have < want.Channel
 }
 
-// maxChannel matches the constraint on ingest.channels.h.
-const maxChannel = 64
+// maxChannelBytes matches the constraint on ingest.channels.h.
+const maxChannelBytes = 64
 
 // IsChannel reports whether h is a valid channel ID: 1 to 64 characters from [A-Za-z0-9_-]. Check it before passing client input to Postgres, which rejects text that contains NUL.
 func IsChannel(h string) bool {
@@ -169,5 +169,5 @@ func IsChannel(h string) bool {
 			return false
 		}
 	}
-	return h != "" && len(h) <= maxChannel
+	return h != "" && len(h) <= maxChannelBytes
 }

@@ -60,38 +60,38 @@ const (
         WHERE ch.community_id = @community AND ch.id = e.channel_id AND ch.h = ANY (@channels::text[])
             AND ` + ReadableChannel + ` OFFSET 0)`
 
-	// Present is true unless a NIP-62 vanish request from its author covers event e.
+	// NotVanished is true unless a NIP-62 vanish request from its author covers event e.
 	//
 	// Index: vanished_pkey.
-	Present = `(NOT (SELECT has_vanished FROM reader) OR NOT EXISTS (
+	NotVanished = `(NOT (SELECT has_vanished FROM reader) OR NOT EXISTS (
         SELECT FROM ingest.vanished v
         WHERE v.community_id = @community AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0))`
 )
 
-// Party is true if the reader is in event e's audience. It is the SQL equivalent of kind.AudienceOf. Rules that the indexed tags cannot express use the synthetic tag from kind.Mark. A gift wrap is also hidden from a recipient who later asked to vanish.
+// InAudience is true if the reader is in event e's audience. It is the SQL equivalent of kind.AudienceOf. Rules that the indexed tags cannot express use the synthetic tag from kind.Mark. A gift wrap is also hidden from a recipient who later asked to vanish.
 //
 // Index: event_tags_value, vanished_pkey.
-var Party = `(e.kind <> ALL (` + kinds(kind.Parties, kind.Author, kind.Shared, kind.Owner, kind.Moderators) + `)
-        OR (e.kind <> ALL (` + kinds(kind.Owner) + `) AND e.pubkey = ANY ((SELECT keys FROM reader)::bytea[]))
-        OR (e.kind = ANY (` + kinds(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
-        OR (e.kind = ANY (` + kinds(kind.Shared) + `) AND EXISTS (
+var InAudience = `(e.kind <> ALL (` + kindArray(kind.Parties, kind.Author, kind.Shared, kind.Owner, kind.Moderators) + `)
+        OR (e.kind <> ALL (` + kindArray(kind.Owner) + `) AND e.pubkey = ANY ((SELECT keys FROM reader)::bytea[]))
+        OR (e.kind = ANY (` + kindArray(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
+        OR (e.kind = ANY (` + kindArray(kind.Shared) + `) AND EXISTS (
             SELECT FROM ingest.event_tags s
             WHERE s.community_id = @community AND s.name = '` + kind.MarkName + `' AND s.value = '` + kind.MarkPublic + `'
                 AND s.created_at = e.created_at AND s.id = e.id OFFSET 0))
-        OR (e.kind = ANY (` + kinds(kind.Parties, kind.Owner) + `) AND EXISTS (
+        OR (e.kind = ANY (` + kindArray(kind.Parties, kind.Owner) + `) AND EXISTS (
             SELECT FROM unnest((SELECT keys FROM reader)::bytea[]) AS q (key)
             WHERE EXISTS (
                 SELECT FROM ingest.event_tags p
                 WHERE p.community_id = @community
-                    AND p.name = CASE WHEN e.kind = ANY (` + kinds(kind.Owner) + `) THEN '` + kind.MarkName + `' ELSE 'p' END
+                    AND p.name = CASE WHEN e.kind = ANY (` + kindArray(kind.Owner) + `) THEN '` + kind.MarkName + `' ELSE 'p' END
                     AND p.value = convert_to(encode(q.key, 'hex'), 'UTF8')
                     AND p.created_at = e.created_at AND p.id = e.id OFFSET 0)
                 AND (e.kind <> 1059 OR NOT EXISTS (
                     SELECT FROM ingest.vanished v
                     WHERE v.community_id = @community AND v.pubkey = q.key AND v.until >= e.created_at OFFSET 0)) OFFSET 0)))`
 
-// kinds returns a SQL array literal of the kinds that have one of the given reader rules.
-func kinds(readers ...kind.Readers) string {
+// kindArray returns a SQL array literal of the kinds that have one of the given reader rules.
+func kindArray(readers ...kind.Readers) string {
 	var list []string
 	for _, k := range kind.List(func(r kind.Rules) bool { return slices.Contains(readers, r.Readers) }) {
 		list = append(list, strconv.Itoa(int(k)))

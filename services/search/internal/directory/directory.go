@@ -35,11 +35,11 @@ type Directory struct {
 // New returns a directory that waits up to wait for a replica to catch up.
 func New(s Store, wait time.Duration) *Directory { return &Directory{store: s, wait: wait} }
 
-// errUnknown is returned for both unregistered and malformed hosts.
-var errUnknown = fault.New(fault.NotFound, "no such community")
+// errUnknownHost is returned for both unregistered and malformed hosts.
+var errUnknownHost = fault.New(fault.NotFound, "no such community")
 
-// Least is the oldest acceptable state of one community. The zero value accepts any state.
-type Least struct {
+// MinVersion is the oldest acceptable state of one community. The zero value accepts any state.
+type MinVersion struct {
 	// Community is the community that the requirement applies to.
 	Community tenant.ID
 	// Version is the minimum ACL version.
@@ -47,36 +47,36 @@ type Least struct {
 }
 
 // behind reports whether c is an outdated result from a standby. A result for another community is acceptable because it cannot grant access to this one.
-func (l Least) behind(c *store.Community) bool {
+func (l MinVersion) behind(c *store.Community) bool {
 	return c.Standby && c.ID == l.Community && c.Version < l.Version
 }
 
 // Resolve returns the community for host, trying it with its port first and then without. It fails with NotFound if the host is unknown or malformed or the community is archived. It fails with Overloaded if a standby does not reach want in time.
-func (d *Directory) Resolve(ctx context.Context, host string, least Least) (store.Community, error) {
-	c, err := d.find(ctx, host, least)
+func (d *Directory) Resolve(ctx context.Context, host string, want MinVersion) (store.Community, error) {
+	c, err := d.find(ctx, host, want)
 	if err == nil && c.Archived {
-		return store.Community{}, errUnknown
+		return store.Community{}, errUnknownHost
 	}
 	return c, err
 }
 
 // Find is like Resolve but includes archived communities and never waits. It is for operators.
 func (d *Directory) Find(ctx context.Context, host string) (store.Community, error) {
-	return d.find(ctx, host, Least{})
+	return d.find(ctx, host, MinVersion{})
 }
 
-func (d *Directory) find(ctx context.Context, host string, least Least) (c store.Community, err error) {
+func (d *Directory) find(ctx context.Context, host string, want MinVersion) (c store.Community, err error) {
 	host, err = tenant.NormalizeHost(host)
 	if err != nil {
-		return store.Community{}, errUnknown
+		return store.Community{}, errUnknownHost
 	}
 	err = d.await(ctx, func() (bool, error) {
 		var ok bool
 		c, ok, err = d.store.CommunityByHost(ctx, tenant.Candidates(host))
 		if err == nil && !ok {
-			err = errUnknown
+			err = errUnknownHost
 		}
-		return err == nil && least.behind(&c), err
+		return err == nil && want.behind(&c), err
 	})
 	if err != nil {
 		return store.Community{}, err
@@ -86,26 +86,26 @@ func (d *Directory) find(ctx context.Context, host string, least Least) (c store
 
 // Backoff intervals for polling a lagging database.
 const (
-	firstLook = 10 * time.Millisecond
-	lastLook  = 200 * time.Millisecond
+	initialPollInterval = 10 * time.Millisecond
+	maxPollInterval     = 200 * time.Millisecond
 )
 
 var errBehind = errors.New("database has not caught up to the requested state")
 
 // Access returns the access state of channel h, or of the global topic if h is empty. An invalid h is treated as a nonexistent channel. It fails with Overloaded if the database does not reach want in time.
 func (d *Directory) Access(
-	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, least access.Least,
+	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, want access.MinState,
 ) (access.Topic, error) {
 	if !access.IsChannel(h) {
 		h = "" // matches no channel
 	}
 	if h == "" {
-		least.Channel = 0
+		want.Channel = 0
 	}
 	var topic access.Topic
 	err := d.await(ctx, func() (behind bool, err error) {
 		topic, err = d.store.TopicAccess(ctx, community, h, keys)
-		return err == nil && topic.Behind(least), err
+		return err == nil && topic.Behind(want), err
 	})
 	if err != nil {
 		return access.Topic{}, err
@@ -114,17 +114,17 @@ func (d *Directory) Access(
 }
 
 // await calls poll until it fails or is no longer behind. It returns Overloaded after d.wait.
-func (d *Directory) await(ctx context.Context, look func() (behind bool, err error)) error {
-	waiting, cancel := context.WithTimeoutCause(ctx, d.wait, errBehind)
+func (d *Directory) await(ctx context.Context, poll func() (behind bool, err error)) error {
+	waitCtx, cancel := context.WithTimeoutCause(ctx, d.wait, errBehind)
 	defer cancel()
-	retry := backoff.ExponentialBackOff{InitialInterval: firstLook, MaxInterval: lastLook, Multiplier: 2}
+	retry := backoff.ExponentialBackOff{InitialInterval: initialPollInterval, MaxInterval: maxPollInterval, Multiplier: 2}
 	for {
-		behind, err := look()
+		behind, err := poll()
 		if err != nil || !behind {
 			return err
 		}
-		if !lifecycle.Sleep(waiting, retry.NextBackOff()) {
-			if cause := context.Cause(waiting); !errors.Is(cause, errBehind) {
+		if !lifecycle.Sleep(waitCtx, retry.NextBackOff()) {
+			if cause := context.Cause(waitCtx); !errors.Is(cause, errBehind) {
 				return cause
 			}
 			return fault.Wrap(fault.Overloaded, "", errBehind)

@@ -16,19 +16,19 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// replica simulates a standby whose ACL version advances over time.
-type replica struct {
-	begun   time.Time
-	primary bool
-	err     error
-	asked   []string // channels passed to TopicAccess
+// fakeReplica simulates a standby whose ACL version advances over time.
+type fakeReplica struct {
+	start    time.Time
+	primary  bool
+	err      error
+	channels []string // channels passed to TopicAccess
 }
 
 // version starts at 1 and increases every 100 ms.
-func (r *replica) version() uint64 { return 1 + uint64(time.Since(r.begun)/(100*time.Millisecond)) }
+func (r *fakeReplica) version() uint64 { return 1 + uint64(time.Since(r.start)/(100*time.Millisecond)) }
 
 // CommunityByHost resolves every host to community 1. lost.example is removed at version 3, and archived.example is archived at version 4.
-func (r *replica) CommunityByHost(_ context.Context, hosts []string) (store.Community, bool, error) {
+func (r *fakeReplica) CommunityByHost(_ context.Context, hosts []string) (store.Community, bool, error) {
 	v := r.version()
 	c := store.Community{ID: 1, Version: v, Standby: !r.primary}
 	switch hosts[0] {
@@ -40,8 +40,8 @@ func (r *replica) CommunityByHost(_ context.Context, hosts []string) (store.Comm
 	return c, true, r.err
 }
 
-func (r *replica) TopicAccess(_ context.Context, _ tenant.ID, h string, _ []nostr.PubKey) (access.Topic, error) {
-	r.asked = append(r.asked, h)
+func (r *fakeReplica) TopicAccess(_ context.Context, _ tenant.ID, h string, _ []nostr.PubKey) (access.Topic, error) {
+	r.channels = append(r.channels, h)
 	v := r.version()
 	return access.Topic{
 		Exists: true, Open: true, Standby: !r.primary, CommunityVersion: v, Time: time.Now().UnixMicro(),
@@ -49,13 +49,13 @@ func (r *replica) TopicAccess(_ context.Context, _ tenant.ID, h string, _ []nost
 	}, r.err
 }
 
-func TestAccessWaitsForTheReplica(t *testing.T) {
+func TestAccess_WaitsForReplica(t *testing.T) {
 	for _, tt := range []struct {
 		name               string
 		primary            bool
 		community, channel uint64
 		time               time.Duration
-		waits              time.Duration
+		wait               time.Duration
 		reason             fault.Reason
 	}{
 		{"up to date", false, 1, 1, 0, 0, fault.Accepted},
@@ -69,14 +69,14 @@ func TestAccessWaitsForTheReplica(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				begun := time.Now()
-				d := New(&replica{begun: begun, primary: tt.primary}, time.Second)
-				topic, err := d.Access(t.Context(), 1, "lobby", nil, access.Least{
-					Community: tt.community, Channel: tt.channel, Time: begun.Add(tt.time).UnixMicro(),
+				start := time.Now()
+				d := New(&fakeReplica{start: start, primary: tt.primary}, time.Second)
+				topic, err := d.Access(t.Context(), 1, "lobby", nil, access.MinState{
+					Community: tt.community, Channel: tt.channel, Time: start.Add(tt.time).UnixMicro(),
 				})
 				require.Equal(t, tt.reason, fault.ReasonOf(err))
-				require.GreaterOrEqual(t, time.Since(begun), tt.waits)
-				require.LessOrEqual(t, time.Since(begun), tt.waits+lastLook)
+				require.GreaterOrEqual(t, time.Since(start), tt.wait)
+				require.LessOrEqual(t, time.Since(start), tt.wait+maxPollInterval)
 				if err == nil && !tt.primary {
 					require.GreaterOrEqual(t, topic.CommunityVersion, tt.community)
 					require.GreaterOrEqual(t, topic.Channel.Version, tt.channel)
@@ -86,30 +86,30 @@ func TestAccessWaitsForTheReplica(t *testing.T) {
 	}
 }
 
-func TestResolveWaitsForTheReplica(t *testing.T) {
+func TestResolve_WaitsForReplica(t *testing.T) {
 	for _, tt := range []struct {
 		name, host string
 		primary    bool
-		least      Least
-		waits      time.Duration
+		want       MinVersion
+		wait       time.Duration
 		reason     fault.Reason
 	}{
-		{"no minimum version", "lost.example", false, Least{}, 0, fault.Accepted},
-		{"up to date", "lost.example", false, Least{1, 1}, 0, fault.Accepted},
-		{"minimum for another community", "lost.example", false, Least{2, 100}, 0, fault.Accepted},
-		{"host removed", "lost.example", false, Least{1, 3}, 200 * time.Millisecond, fault.NotFound},
-		{"community archived", "archived.example", false, Least{1, 4}, 300 * time.Millisecond, fault.NotFound},
-		{"host unchanged", "kept.example", false, Least{1, 4}, 300 * time.Millisecond, fault.Accepted},
-		{"too far behind", "kept.example", false, Least{1, 100}, time.Second, fault.Overloaded},
-		{"primary ignores versions", "kept.example", true, Least{1, 100}, 0, fault.Accepted},
+		{"no minimum version", "lost.example", false, MinVersion{}, 0, fault.Accepted},
+		{"up to date", "lost.example", false, MinVersion{1, 1}, 0, fault.Accepted},
+		{"minimum for another community", "lost.example", false, MinVersion{2, 100}, 0, fault.Accepted},
+		{"host removed", "lost.example", false, MinVersion{1, 3}, 200 * time.Millisecond, fault.NotFound},
+		{"community archived", "archived.example", false, MinVersion{1, 4}, 300 * time.Millisecond, fault.NotFound},
+		{"host unchanged", "kept.example", false, MinVersion{1, 4}, 300 * time.Millisecond, fault.Accepted},
+		{"too far behind", "kept.example", false, MinVersion{1, 100}, time.Second, fault.Overloaded},
+		{"primary ignores versions", "kept.example", true, MinVersion{1, 100}, 0, fault.Accepted},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				begun := time.Now()
-				c, err := New(&replica{begun: begun, primary: tt.primary}, time.Second).Resolve(t.Context(), tt.host, tt.least)
+				start := time.Now()
+				c, err := New(&fakeReplica{start: start, primary: tt.primary}, time.Second).Resolve(t.Context(), tt.host, tt.want)
 				require.Equal(t, tt.reason, fault.ReasonOf(err))
-				require.GreaterOrEqual(t, time.Since(begun), tt.waits)
-				require.LessOrEqual(t, time.Since(begun), tt.waits+lastLook)
+				require.GreaterOrEqual(t, time.Since(start), tt.wait)
+				require.LessOrEqual(t, time.Since(start), tt.wait+maxPollInterval)
 				if err == nil {
 					require.EqualValues(t, 1, c.ID)
 				}
@@ -118,31 +118,31 @@ func TestResolveWaitsForTheReplica(t *testing.T) {
 	}
 }
 
-func TestAccessEndsWithTheCaller(t *testing.T) {
+func TestAccess_HonorsCallerDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		_, err := New(&replica{begun: time.Now()}, time.Second).Access(ctx, 1, "", nil,
-			access.Least{Community: 100, Time: time.Now().UnixMicro()})
+		_, err := New(&fakeReplica{start: time.Now()}, time.Second).Access(ctx, 1, "", nil,
+			access.MinState{Community: 100, Time: time.Now().UnixMicro()})
 		require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 	})
 }
 
-func TestAccessOfWhatCannotBeAChannel(t *testing.T) {
+func TestAccess_InvalidChannelID(t *testing.T) {
 	for _, h := range []string{"", "a b", "no\x00where", "ä"} {
-		r := &replica{begun: time.Now()}
+		r := &fakeReplica{start: time.Now()}
 		// The minimum channel version must be ignored.
-		_, err := New(r, time.Second).Access(t.Context(), 1, h, nil, access.Least{Community: 1, Channel: 100})
+		_, err := New(r, time.Second).Access(t.Context(), 1, h, nil, access.MinState{Community: 1, Channel: 100})
 		require.NoError(t, err)
-		require.Equal(t, []string{""}, r.asked, "an invalid channel ID must not reach the store")
+		require.Equal(t, []string{""}, r.channels, "an invalid channel ID must not reach the store")
 	}
 }
 
-func TestErrorsOfTheStorePass(t *testing.T) {
-	broken := errors.New("broken")
-	d := New(&replica{err: broken}, time.Second)
-	_, err := d.Access(t.Context(), 1, "", nil, access.Least{})
-	require.ErrorIs(t, err, broken)
-	_, err = d.Resolve(t.Context(), "relay.example", Least{})
-	require.ErrorIs(t, err, broken)
+func TestDirectory_PropagatesStoreErrors(t *testing.T) {
+	errStore := errors.New("broken")
+	d := New(&fakeReplica{err: errStore}, time.Second)
+	_, err := d.Access(t.Context(), 1, "", nil, access.MinState{})
+	require.ErrorIs(t, err, errStore)
+	_, err = d.Resolve(t.Context(), "relay.example", MinVersion{})
+	require.ErrorIs(t, err, errStore)
 }

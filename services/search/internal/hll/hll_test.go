@@ -59,8 +59,8 @@ func offsetOfHash(value string) int {
 	return 8 + int(sum[16]>>4)
 }
 
-// naive is a reference implementation of NIP-45 that works on bit strings.
-func naive(authors []nostr.PubKey, offset int) Registers {
+// referenceSketch is a reference implementation of NIP-45 that works on bit strings.
+func referenceSketch(authors []nostr.PubKey, offset int) Registers {
 	var r Registers
 	for _, a := range authors {
 		var text strings.Builder
@@ -79,7 +79,7 @@ func naive(authors []nostr.PubKey, offset int) Registers {
 }
 
 // Sketches must match the reference, and merging two must give the sketch of the union.
-func TestRegisters(t *testing.T) {
+func TestRegisters_MatchReference(t *testing.T) {
 	t.Parallel()
 	keys := rapid.SliceOf(rapid.Custom(func(t *rapid.T) (k nostr.PubKey) {
 		copy(k[:], rapid.SliceOfN(rapid.OneOf(rapid.Just(byte(0)), rapid.Byte()), 32, 32).Draw(t, "key"))
@@ -93,7 +93,7 @@ func TestRegisters(t *testing.T) {
 			}
 			return r
 		}
-		require.Equal(t, naive(a, offset), sketch(a))
+		require.Equal(t, referenceSketch(a, offset), sketch(a))
 		merged, other := sketch(a), sketch(b)
 		for i := range merged {
 			merged[i] = max(merged[i], other[i])

@@ -151,7 +151,7 @@ func (x *Index) text(ctx context.Context, raw []byte) (string, bool) {
 		x.log.LogAttrs(ctx, slog.LevelError, "event cannot be indexed", slog.Any(telemetry.KeyError, err))
 		return "", false
 	}
-	return words.Of(e), true
+	return words.Extract(e), true
 }
 
 // walkSoon makes the next walk begin at once, or after the one under way.

@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
-func TestDrivers(t *testing.T) {
+func TestRows_ChoosesShape(t *testing.T) {
 	keys := func(n int) []nostr.PubKey {
 		list := make([]nostr.PubKey, n)
 		for i := range list {
@@ -71,12 +71,12 @@ func TestDrivers(t *testing.T) {
 	}
 }
 
-func TestNothingToRun(t *testing.T) {
+func TestPlan_SkipsUnsatisfiableFilters(t *testing.T) {
 	one, two := int64(1), int64(2)
 	for name, f := range map[string]nostr.Filter{
-		"empty list":      {MatchesNothing: true},
-		"since after until":  {Since: &two, Until: &one},
-		"no search terms": {Search: "lang:en"},
+		"empty list":        {MatchesNothing: true},
+		"since after until": {Since: &two, Until: &one},
+		"no search terms":   {Search: "lang:en"},
 		"invalid channel IDs": {
 			Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"a b", "", "\x00", strings.Repeat("a", 65)}}},
 		},
@@ -91,7 +91,7 @@ func TestNothingToRun(t *testing.T) {
 }
 
 // Every filter must map to one of the fixed statements, with all parameters bound.
-func TestEveryFilterHasAStatement(t *testing.T) {
+func TestPlan_UsesKnownStatements(t *testing.T) {
 	known := map[string]bool{}
 	for _, sql := range All() {
 		known[sql] = true

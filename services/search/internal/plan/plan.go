@@ -40,14 +40,14 @@ type Page struct {
 	After []byte
 	// Offset is the number of events to skip. It must not be negative.
 	Offset int
-	// Top excludes replies that were not broadcast. The filter must have one channel and no search query.
-	Top bool
+	// TopLevel excludes replies that were not broadcast. The filter must have one channel and no search query.
+	TopLevel bool
 	// Prefix matches the last word of the search query as a prefix.
 	Prefix bool
 }
 
-// RowsOf is like Rows but applies page.
-func RowsOf(f *nostr.Filter, r access.Reader, page Page, limit int, maxBytes int64) (Plan, bool) {
+// PagedRows is like Rows but applies page.
+func PagedRows(f *nostr.Filter, r access.Reader, page Page, limit int, maxBytes int64) (Plan, bool) {
 	return buildPage(f, r, outRows, &page, limit, maxBytes)
 }
 
@@ -85,14 +85,14 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	}
 	var query string
 	if f.Search != "" {
-		if query, ok = words.In(f.Search); !ok {
+		if query, ok = words.CleanQuery(f.Search); !ok {
 			return Plan{}, false
 		}
 	}
 	tags := tagsOf(f)
-	driver := choose(f, channels, tags)
+	driver := chooseDriver(f, channels, tags)
 	s := Shape{
-		Driver: driver, Channel: channelForm(channels, f.Kinds), Party: partyPossible(f.Kinds), Paged: page != nil, out: out,
+		Driver: driver, Channel: channelCheck(channels, f.Kinds), Audience: needsAudienceCheck(f.Kinds), Paged: page != nil, out: out,
 	}
 	a := arguments{
 		"community":   int64(r.Community),
@@ -111,7 +111,7 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 		"ranked":      int64(max(maxRanked, limit)),
 	}
 	if page != nil {
-		s.Top, s.Prefix = page.Top, page.Prefix && driver == DriverWords
+		s.TopLevel, s.Prefix = page.TopLevel, page.Prefix && driver == DriverText
 		a["rows"], a["offset"] = int64(rows), int64(page.Offset)
 		a["cursor"], a["after"] = a["until"], append([]byte{}, page.After...)
 	}
@@ -122,12 +122,12 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 		if len(t.values) == 1 {
 			a["value"] = t.values[0]
 		} else {
-			s.Many = true
+			s.MultiValue = true
 			a["values"] = t.values
 		}
 	}
 	s.Tags = a.addTags(tags)
-	if out == outRows && driver.steps() && !s.Top && a.drivers(driver)*limit >= manyRows {
+	if out == outRows && driver.canStep() && !s.TopLevel && a.driverValues(driver)*limit >= stepThreshold {
 		s.Stepped = true
 		a.addSteps(r.Now)
 	}
@@ -162,8 +162,8 @@ func (a arguments) addTags(tags []condition) TagChecks {
 	return ManyTags
 }
 
-// manyRows is the worst-case candidate count at which a query is split into time steps.
-const manyRows = 2000
+// stepThreshold is the worst-case candidate count at which a query is split into time steps.
+const stepThreshold = 2000
 
 // Lookback of the first two steps, in seconds.
 const (
@@ -171,8 +171,8 @@ const (
 	secondStep = 30 * firstStep
 )
 
-// drivers returns the number of values that d scans separately.
-func (a arguments) drivers(d Driver) int {
+// driverValues returns the number of values that d scans separately.
+func (a arguments) driverValues(d Driver) int {
 	switch d {
 	case DriverChannel:
 		return len(a["channelkeys"].([][]byte))
@@ -195,18 +195,18 @@ func (a arguments) addSteps(now int64) {
 	a["since3"], a["until3"] = since, min(until, second-1)
 }
 
-// choose selects the driver as described in the package comment. DriverTag and DriverAction scan tags[0].
-func choose(f *nostr.Filter, channels []string, tags []condition) Driver {
+// chooseDriver selects the driver as described in the package comment. DriverTag and DriverAction scan tags[0].
+func chooseDriver(f *nostr.Filter, channels []string, tags []condition) Driver {
 	switch {
 	case f.Search != "":
-		return DriverWords
+		return DriverText
 	case len(f.IDs) > 0:
 		return DriverIDs
 	case len(f.Authors) > 0 && allAddressed(f.Kinds) && len(f.Kinds)*len(f.Authors) <= maxAddresses:
 		return DriverAddress
 	case len(tags) > 0 && isAction(&tags[0], f.Kinds):
 		return DriverAction
-	case len(tags) > 0 && !tags[0].class:
+	case len(tags) > 0 && !tags[0].unselective:
 		return DriverTag
 	case channels != nil:
 		return DriverChannel
@@ -231,8 +231,8 @@ func allAddressed(kinds []nostr.Kind) bool {
 	return len(kinds) > 0
 }
 
-// partyPossible reports whether a filter on kinds can match events with a restricted audience.
-func partyPossible(kinds []nostr.Kind) bool {
+// needsAudienceCheck reports whether a filter on kinds can match events with a restricted audience.
+func needsAudienceCheck(kinds []nostr.Kind) bool {
 	return len(kinds) == 0 || slices.ContainsFunc(kinds, func(k nostr.Kind) bool {
 		return kind.Of(k).Readers != kind.Public
 	})
@@ -240,9 +240,9 @@ func partyPossible(kinds []nostr.Kind) bool {
 
 // condition is a tag condition other than #h.
 type condition struct {
-	name   string
-	values [][]byte // sorted, distinct postgres.TagKey values
-	class  bool
+	name        string
+	values      [][]byte // sorted, distinct postgres.TagKey values
+	unselective bool
 }
 
 // tagsOf returns the tag conditions other than #h, best driver first: selective tags, then fewest values. Ties are broken by name so that equal filters get equal plans.
@@ -252,11 +252,11 @@ func tagsOf(f *nostr.Filter) []condition {
 		if c.Name == 'h' {
 			continue
 		}
-		tags = append(tags, condition{name: string([]byte{c.Name}), values: tagKeys(c.Values), class: isClass(c.Name)})
+		tags = append(tags, condition{name: string([]byte{c.Name}), values: tagKeys(c.Values), unselective: isUnselective(c.Name)})
 	}
 	slices.SortFunc(tags, func(x, y condition) int {
-		if x.class != y.class {
-			if x.class {
+		if x.unselective != y.unselective {
+			if x.unselective {
 				return 1
 			}
 			return -1
@@ -266,8 +266,8 @@ func tagsOf(f *nostr.Filter) []condition {
 	return tags
 }
 
-// isClass reports whether the tag holds a category that many events share: a kind, label or label namespace.
-func isClass(name byte) bool {
+// isUnselective reports whether the tag holds a category that many events share: a kind, label or label namespace.
+func isUnselective(name byte) bool {
 	switch name {
 	case 'k', 'K', 'l', 'L':
 		return true
@@ -297,8 +297,8 @@ func channelsOf(f *nostr.Filter) ([]string, bool) {
 	return slices.Compact(channels), len(channels) > 0
 }
 
-// channelForm selects how #h is checked.
-func channelForm(channels []string, kinds []nostr.Kind) Channels {
+// channelCheck selects how #h is checked.
+func channelCheck(channels []string, kinds []nostr.Kind) ChannelCheck {
 	isState := func(k nostr.Kind) bool { return kind.Of(k).Scope == kind.State }
 	switch {
 	case channels == nil:
@@ -310,9 +310,9 @@ func channelForm(channels []string, kinds []nostr.Kind) Channels {
 	}
 }
 
-func bound(v *int64, none int64) int64 {
+func bound(v *int64, fallback int64) int64 {
 	if v == nil {
-		return none
+		return fallback
 	}
 	return *v
 }

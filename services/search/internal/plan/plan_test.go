@@ -9,7 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
-func TestStatementsPrepare(t *testing.T) {
+func TestAll_StatementsAreValidSQL(t *testing.T) {
 	pool := pgtest.NewAs(t, "apiary_search")
 	conn, err := pool.Acquire(t.Context())
 	require.NoError(t, err)

@@ -19,9 +19,9 @@ const (
 	DriverAuthors
 	DriverKinds
 	DriverTime
-	DriverWords
+	DriverText
 	DriverAction
-	drivers
+	numDrivers
 )
 
 // String returns the driver's metric label.
@@ -39,7 +39,7 @@ func (d Driver) String() string {
 		return "authors"
 	case DriverKinds:
 		return "kinds"
-	case DriverWords:
+	case DriverText:
 		return "text"
 	case DriverAction:
 		return "action"
@@ -48,12 +48,12 @@ func (d Driver) String() string {
 	}
 }
 
-// steps reports whether queries with this driver can be split into time steps.
-func (d Driver) steps() bool { return d == DriverChannel || d == DriverAuthors || d == DriverKinds }
+// canStep reports whether queries with this driver can be split into time steps.
+func (d Driver) canStep() bool { return d == DriverChannel || d == DriverAuthors || d == DriverKinds }
 
 // Drivers returns all drivers.
 func Drivers() []Driver {
-	all := make([]Driver, drivers)
+	all := make([]Driver, numDrivers)
 	for i := range all {
 		all[i] = Driver(i)
 	}
@@ -70,13 +70,13 @@ const (
 	ManyTags
 )
 
-// Channels is the way a statement checks #h.
-type Channels uint8
+// ChannelCheck is the way a statement checks #h.
+type ChannelCheck uint8
 
 // ChannelCheck values.
 const (
 	// AnyChannel means that the filter has no #h.
-	AnyChannel Channels = iota
+	AnyChannel ChannelCheck = iota
 	// InChannel means that the filter has #h and its kinds exclude channel state.
 	InChannel
 	// InChannelWithState means that the filter has #h and can match channel state.
@@ -96,20 +96,20 @@ const (
 type Shape struct {
 	// Driver produces the candidates.
 	Driver Driver
-	// Many is true if DriverTag scans several values and may produce duplicates.
-	Many bool
+	// MultiValue is true if DriverTag scans several values and may produce duplicates.
+	MultiValue bool
 	// Stepped is true if the query scans recent time ranges first.
 	Stepped bool
 	// Tags covers the tag conditions other than the driver's.
 	Tags TagChecks
 	// Channel covers the #h condition.
-	Channel Channels
-	// Party is true if candidates need an audience check.
-	Party bool
+	Channel ChannelCheck
+	// Audience is true if candidates need an audience check.
+	Audience bool
 	// Paged is true if the query has a Page.
 	Paged bool
-	// Top is true if replies are excluded.
-	Top bool
+	// TopLevel is true if replies are excluded.
+	TopLevel bool
 	// Prefix is true if the last search word is a prefix.
 	Prefix bool
 
@@ -119,7 +119,7 @@ type Shape struct {
 // String returns a name for tests and logs, such as "tag.many+tags+audience/rows".
 func (s Shape) String() string {
 	name := s.Driver.String()
-	if s.Many {
+	if s.MultiValue {
 		name += ".many"
 	}
 	if s.Stepped {
@@ -127,13 +127,13 @@ func (s Shape) String() string {
 	}
 	name += [...]string{"", "+tag", "+tags"}[s.Tags]
 	name += [...]string{"", "+channel", "+channel+state"}[s.Channel]
-	if s.Party {
+	if s.Audience {
 		name += "+audience"
 	}
 	if s.Paged {
 		name += ".paged"
 	}
-	if s.Top {
+	if s.TopLevel {
 		name += ".top"
 	}
 	if s.Prefix {
@@ -148,22 +148,22 @@ type statement struct {
 	params []string
 }
 
-// table returns the read-only map of all statements, building it on first use.
-var table = sync.OnceValue(func() map[Shape]statement {
+// statements returns the read-only map of all statements, building it on first use.
+var statements = sync.OnceValue(func() map[Shape]statement {
 	t := make(map[Shape]statement)
 	for s := range shapes {
-		t[s] = number(text(s))
+		t[s] = numberParams(render(s))
 	}
 	return t
 })
 
 // shapes yields every reachable shape. It enumerates field combinations as a mixed-radix number.
 func shapes(yield func(Shape) bool) {
-	for d := range drivers {
+	for d := range numDrivers {
 		for i := range 2 * 3 * 3 * 2 * 2 * 4 * 2 * 2 * 2 {
 			s := Shape{
-				Driver: d, Many: i%2 == 1, Tags: TagChecks(i / 2 % 3), Channel: Channels(i / 6 % 3),
-				Party: i/18%2 == 1, Stepped: i/36%2 == 1, out: output(i / 72 % 4), Paged: i/288%2 == 1, Top: i/576%2 == 1,
+				Driver: d, MultiValue: i%2 == 1, Tags: TagChecks(i / 2 % 3), Channel: ChannelCheck(i / 6 % 3),
+				Audience: i/18%2 == 1, Stepped: i/36%2 == 1, out: output(i / 72 % 4), Paged: i/288%2 == 1, TopLevel: i/576%2 == 1,
 				Prefix: i/1152 == 1,
 			}
 			if !possible(s) {
@@ -178,48 +178,48 @@ func shapes(yield func(Shape) bool) {
 
 // possible reports whether buildPage can produce s.
 func possible(s Shape) bool {
-	if s.Stepped && (!s.Driver.steps() || s.out != outRows) {
+	if s.Stepped && (!s.Driver.canStep() || s.out != outRows) {
 		return false
 	}
-	if s.Prefix && (!s.Paged || s.Driver != DriverWords) {
+	if s.Prefix && (!s.Paged || s.Driver != DriverText) {
 		return false
 	}
-	if s.Top && (!s.Paged || s.Stepped || s.Channel == AnyChannel || s.Driver == DriverWords) {
+	if s.TopLevel && (!s.Paged || s.Stepped || s.Channel == AnyChannel || s.Driver == DriverText) {
 		return false
 	}
 	if s.Paged && s.out != outRows {
 		return false
 	}
-	if s.Many && s.out == outAuthors {
+	if s.MultiValue && s.out == outAuthors {
 		return false // Authors allows only one value per tag
 	}
 	switch s.Driver {
 	case DriverChannel:
-		return !s.Many && s.Channel != AnyChannel
+		return !s.MultiValue && s.Channel != AnyChannel
 	case DriverAuthors:
-		return !s.Many && s.Channel == AnyChannel
+		return !s.MultiValue && s.Channel == AnyChannel
 	case DriverKinds, DriverTime:
-		return !s.Many && s.Channel == AnyChannel && s.Tags == NoTags
+		return !s.MultiValue && s.Channel == AnyChannel && s.Tags == NoTags
 	case DriverTag:
 		return true
 	default:
-		return !s.Many
+		return !s.MultiValue
 	}
 }
 
-func statementOf(s Shape) statement { return table()[s] }
+func statementOf(s Shape) statement { return statements()[s] }
 
 // All returns every statement, keyed by shape name. It is used by tests.
 func All() map[string]string {
 	all := make(map[string]string)
-	for s, st := range table() {
+	for s, st := range statements() {
 		all[s.String()] = st.sql
 	}
 	return all
 }
 
-// number replaces each @name with a $n placeholder, numbered by first use. An @ without a name, as in the @@ operator, is left unchanged.
-func number(text string) statement {
+// numberParams replaces each @name with a $n placeholder, numbered by first use. An @ without a name, as in the @@ operator, is left unchanged.
+func numberParams(text string) statement {
 	var st statement
 	var b strings.Builder
 	parts := strings.Split(text, "@")

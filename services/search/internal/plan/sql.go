@@ -11,12 +11,12 @@ import (
 // SQL fragments. The alias k is a candidate's key (created_at, id), e is its event, and d is one of the driver's values.
 const (
 	// Conditions on event columns. A NULL list means no restriction.
-	unexpired = `(e.expires_at IS NULL OR e.expires_at > @now)`
-	ofKinds   = `(@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))`
-	ofAuthors = `(@authors::bytea[] IS NULL OR e.pubkey = ANY (@authors::bytea[]))`
+	unexpired     = `(e.expires_at IS NULL OR e.expires_at > @now)`
+	kindMatches   = `(@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))`
+	authorMatches = `(@authors::bytea[] IS NULL OR e.pubkey = ANY (@authors::bytea[]))`
 
-	// tagOfKinds filters on the tag row's kind, which avoids an event lookup.
-	tagOfKinds = `(@kinds::int[] IS NULL OR k.kind = ANY (@kinds::int[]))`
+	// tagKindMatches filters on the tag row's kind, which avoids an event lookup.
+	tagKindMatches = `(@kinds::int[] IS NULL OR k.kind = ANY (@kinds::int[]))`
 
 	// lookup fetches the event for key k, probing only one partition. Close it with lookupEnd.
 	//
@@ -27,14 +27,14 @@ const (
             FROM ingest.events e
             WHERE e.community_id = @community AND e.created_at = k.created_at AND e.id = k.id
                 AND ` + unexpired
-	end = ` OFFSET 0
+	lookupEnd = ` OFFSET 0
         ) AS e`
-	lookupOfAuthors = lookup + " AND " + ofAuthors + end
-	lookupChecked   = lookup + " AND " + ofKinds + " AND " + ofAuthors + end
+	lookupByAuthor        = lookup + " AND " + authorMatches + lookupEnd
+	lookupByKindAndAuthor = lookup + " AND " + kindMatches + " AND " + authorMatches + lookupEnd
 
 	// Time range conditions, which also enable partition pruning.
-	spanKey   = `k.created_at BETWEEN @since AND @until`
-	spanEvent = `e.created_at BETWEEN @since AND @until`
+	keyInRange   = `k.created_at BETWEEN @since AND @until`
+	eventInRange = `e.created_at BETWEEN @since AND @until`
 
 	// stateInChannel makes channel state (kinds 39000 to 39003) match #h only if it has an h tag. These events belong to a channel through their d tag.
 	//
@@ -63,10 +63,10 @@ const (
                 WHERE t.community_id = @community AND t.name = c.name AND t.value = c.value
                     AND t.created_at = e.created_at AND t.id = e.id OFFSET 0))`
 
-	// shown lets a top-level channel query use its partial index. The topLevel check still excludes replies that were stored without the in_thread flag.
+	// notInThread lets a top-level channel query use its partial index. The topLevel check still excludes replies that were stored without the in_thread flag.
 	//
 	// Index: events_shown.
-	shown = ` AND NOT e.in_thread`
+	notInThread = ` AND NOT e.in_thread`
 
 	// topLevel is true if e is not a reply, or is a direct reply that was broadcast to the channel.
 	//
@@ -75,16 +75,16 @@ const (
             SELECT FROM ingest.replies r
             WHERE r.community_id = @community AND r.id = e.id AND NOT (r.broadcast AND r.depth = 1) OFFSET 0)`
 
-	// query parses the search query.
-	query = `websearch_to_tsquery('simple', @words::text)`
+	// tsQuery parses the search query.
+	tsQuery = `websearch_to_tsquery('simple', @words::text)`
 	// prefixQuery is tsQuery with :* appended to the final quoted word. A query that ends in a negated phrase ends with a parenthesis and is left unchanged.
 	prefixQuery = `regexp_replace(nullif(websearch_to_tsquery('simple', @words::text)::text, ''), '''$', ''':*')::tsquery`
 
-// matching is true if document d matches the search. Every document contains a lexeme for its community that user text cannot produce, so the GIN index skips other communities. The + 0 stops the planner from using a B-tree index for those conditions.
-//
-// Index: documents_words.
-	matching    = `numnode(` + query + `) > 0
-                    AND d.words @@ (` + query + ` && quote_literal('community ' || @community::bigint)::tsquery)
+	// documentMatches is true if document d matches the search. Every document contains a lexeme for its community that user text cannot produce, so the GIN index skips other communities. The + 0 stops the planner from using a B-tree index for those conditions.
+	//
+	// Index: documents_words.
+	documentMatches = `numnode(` + tsQuery + `) > 0
+                    AND d.words @@ (` + tsQuery + ` && quote_literal('community ' || @community::bigint)::tsquery)
                     AND d.community_id + 0 = @community AND d.created_at + 0 BETWEEN @since AND @until
                     AND (@kinds::int[] IS NULL OR d.kind = ANY (@kinds::int[]))`
 
@@ -92,7 +92,7 @@ const (
 	newestKey    = "\n        ORDER BY k.created_at DESC, k.id LIMIT @limit"
 	newestEvent  = "\n        ORDER BY e.created_at DESC, e.id LIMIT @limit"
 	newestRanked = "\n        ORDER BY k.created_at DESC, k.id LIMIT @ranked"
-	some         = "\n        LIMIT @limit"
+	limitOnly    = "\n        LIMIT @limit"
 
 	// afterCursor is the middle of the keyset condition built by cursorCondition. Earlier events in the cursor's second are scanned again and filtered out.
 	afterCursor = `.created_at < @cursor OR `
@@ -111,7 +111,7 @@ type source struct {
 	byKey bool
 }
 
-var sources = [drivers]source{
+var sources = [numDrivers]source{
 	DriverIDs: {
 		// Index: event_ids_pkey. Keys are sorted first so that event lookups stop at the limit.
 		scan: `(
@@ -122,7 +122,7 @@ var sources = [drivers]source{
             ) AS i
             WHERE i.created_at BETWEEN @since AND @until
             ORDER BY i.created_at DESC, i.id OFFSET 0
-        ) AS k` + lookupChecked,
+        ) AS k` + lookupByKindAndAuthor,
 		byKey: true,
 	},
 	DriverAddress: {
@@ -136,14 +136,14 @@ var sources = [drivers]source{
             ) AS a
             WHERE a.created_at BETWEEN @since AND @until
             ORDER BY a.created_at DESC, a.id OFFSET 0
-        ) AS k` + lookup + end,
+        ) AS k` + lookup + lookupEnd,
 		byKey: true,
 	},
 	DriverTag: {
 		// Index: event_tags_value.
-		scan: `ingest.event_tags k` + lookupOfAuthors,
-		conditions: ` AND k.community_id = @community AND k.name = @tag AND k.value = @value AND ` + tagOfKinds +
-			` AND ` + spanKey,
+		scan: `ingest.event_tags k` + lookupByAuthor,
+		conditions: ` AND k.community_id = @community AND k.name = @tag AND k.value = @value AND ` + tagKindMatches +
+			` AND ` + keyInRange,
 		byKey: true,
 	},
 	DriverChannel: {
@@ -155,50 +155,50 @@ var sources = [drivers]source{
         ) AS ch`,
 		where: access.ReadableChannel,
 		scan:  `ingest.events e`,
-		conditions: ` AND e.community_id = @community AND e.channel_id = ch.id AND ` + spanEvent + ` AND ` + unexpired +
-			` AND ` + ofKinds + ` AND ` + ofAuthors,
+		conditions: ` AND e.community_id = @community AND e.channel_id = ch.id AND ` + eventInRange + ` AND ` + unexpired +
+			` AND ` + kindMatches + ` AND ` + authorMatches,
 	},
 	DriverAuthors: {
 		// Index: events_author.
 		outer: `unnest(@authors::bytea[]) AS d (pubkey)`,
 		scan:  `ingest.events e`,
-		conditions: ` AND e.community_id = @community AND e.pubkey = d.pubkey AND ` + spanEvent + ` AND ` + unexpired +
-			` AND ` + ofKinds,
+		conditions: ` AND e.community_id = @community AND e.pubkey = d.pubkey AND ` + eventInRange + ` AND ` + unexpired +
+			` AND ` + kindMatches,
 	},
 	DriverKinds: {
 		// Index: events_kind.
 		outer:      `unnest(@kinds::int[]) AS d (kind)`,
 		scan:       `ingest.events e`,
-		conditions: ` AND e.community_id = @community AND e.kind = d.kind AND ` + spanEvent + ` AND ` + unexpired,
+		conditions: ` AND e.community_id = @community AND e.kind = d.kind AND ` + eventInRange + ` AND ` + unexpired,
 	},
-	DriverWords: {
+	DriverText: {
 		// Index: documents_words. Keys are sorted first, as for DriverIDs.
 		scan: `(
             SELECT d.created_at, d.id FROM (
                 SELECT d.created_at, d.id FROM search.documents d
-                WHERE ` + matching + ` OFFSET 0
+                WHERE ` + documentMatches + ` OFFSET 0
             ) AS d
             WHERE @ids::bytea[] IS NULL OR d.id = ANY (@ids::bytea[])
             ORDER BY d.created_at DESC, d.id OFFSET 0
-        ) AS k` + lookupChecked,
+        ) AS k` + lookupByKindAndAuthor,
 		byKey: true,
 	},
 	DriverAction: {
 		// Index: event_tags_action. The kinds must be literals for the planner to use this partial index.
-		scan: `ingest.event_tags k` + lookupOfAuthors,
-		conditions: ` AND k.community_id = @community AND k.name = 'p' AND k.kind IN (` + actions() +
-			`) AND k.value = @value AND ` + tagOfKinds + ` AND ` + spanKey,
+		scan: `ingest.event_tags k` + lookupByAuthor,
+		conditions: ` AND k.community_id = @community AND k.name = 'p' AND k.kind IN (` + actionKinds() +
+			`) AND k.value = @value AND ` + tagKindMatches + ` AND ` + keyInRange,
 		byKey: true,
 	},
 	DriverTime: {
 		// Index: events_time.
 		scan:       `ingest.events e`,
-		conditions: ` AND e.community_id = @community AND ` + spanEvent + ` AND ` + unexpired,
+		conditions: ` AND e.community_id = @community AND ` + eventInRange + ` AND ` + unexpired,
 	},
 }
 
-// actions returns the comma-separated kinds covered by event_tags_action.
-func actions() string {
+// actionKinds returns the comma-separated kinds covered by event_tags_action.
+func actionKinds() string {
 	var list []string
 	for _, k := range kind.List(func(r kind.Rules) bool { return r.Feeds&kind.NeedsAction != 0 }) {
 		list = append(list, strconv.Itoa(int(k)))
@@ -206,72 +206,72 @@ func actions() string {
 	return strings.Join(list, ", ")
 }
 
-// manyValues is the source for DriverTag with several values.
+// multiValueSource is the source for DriverTag with several values.
 //
 // Index: event_tags_value, once for each value.
-var manyValues = source{
+var multiValueSource = source{
 	outer: `unnest(@values::bytea[]) AS d (value)`,
-	scan:  `ingest.event_tags k` + lookupOfAuthors,
-	conditions: ` AND k.community_id = @community AND k.name = @tag AND k.value = d.value AND ` + tagOfKinds +
-		` AND ` + spanKey,
+	scan:  `ingest.event_tags k` + lookupByAuthor,
+	conditions: ` AND k.community_id = @community AND k.name = @tag AND k.value = d.value AND ` + tagKindMatches +
+		` AND ` + keyInRange,
 	byKey: true,
 }
 
-// text returns the SQL for s, with @name parameters.
-func text(s Shape) string {
+// render returns the SQL for s, with @name parameters.
+func render(s Shape) string {
 	src := sources[s.Driver]
-	if s.Many {
-		src = manyValues
+	if s.MultiValue {
+		src = multiValueSource
 	}
 	switch s.out {
 	case outCount:
-		return access.ReaderCTE + "\nSELECT count(*) FROM (\n    SELECT " + distinctIf(s.Many) + "x.id FROM (" +
-			candidates(s, src, "e.id", some) + "\n    ) AS x LIMIT @limit\n) AS c"
+		return access.ReaderCTE + "\nSELECT count(*) FROM (\n    SELECT " + distinctIf(s.MultiValue) + "x.id FROM (" +
+			candidates(s, src, "e.id", limitOnly) + "\n    ) AS x LIMIT @limit\n) AS c"
 	case outIDs:
-		return access.ReaderCTE + "\nSELECT " + distinctIf(s.Many) + "x.id FROM (" +
-			candidates(s, src, "e.id", some) + "\n) AS x LIMIT @limit"
+		return access.ReaderCTE + "\nSELECT " + distinctIf(s.MultiValue) + "x.id FROM (" +
+			candidates(s, src, "e.id", limitOnly) + "\n) AS x LIMIT @limit"
 	case outAuthors:
-		return access.ReaderCTE + "\nSELECT x.pubkey FROM (" + candidates(s, src, "e.pubkey", some) + "\n) AS x LIMIT @limit"
+		return access.ReaderCTE + "\nSELECT x.pubkey FROM (" + candidates(s, src, "e.pubkey", limitOnly) + "\n) AS x LIMIT @limit"
 	case outRows:
 	}
 	if s.Prefix {
 		return strings.ReplaceAll(access.ReaderCTE+
-			ranked(s.rows(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked)), query, prefixQuery)
+			ranked(s.limitClause(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked)), tsQuery, prefixQuery)
 	}
-	if s.Driver == DriverWords {
-		return access.ReaderCTE + ranked(s.rows(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked))
+	if s.Driver == DriverText {
+		return access.ReaderCTE + ranked(s.limitClause(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked))
 	}
 	newest := newestEvent
 	if src.byKey {
 		newest = newestKey
 	}
 	if s.Stepped {
-		return access.ReaderCTE + steps(s.rows(), candidates(s, src, "e.created_at, e.id, e.raw", newest))
+		return access.ReaderCTE + stepped(s.limitClause(), candidates(s, src, "e.created_at, e.id, e.raw", newest))
 	}
-	if !s.Many {
+	if !s.MultiValue {
 		return access.ReaderCTE + withinBytes("\n        SELECT x.created_at, x.id, x.raw FROM ("+
 			candidates(s, src, "e.created_at, e.id, e.raw", newest)+
-			"\n        ) AS x\n        ORDER BY x.created_at DESC, x.id "+s.rows())
+			"\n        ) AS x\n        ORDER BY x.created_at DESC, x.id "+s.limitClause())
 	}
 	// An event can match several values, so deduplicate the keys before fetching the JSON.
 	return access.ReaderCTE + withinBytes(`
         SELECT k.created_at, k.id, e.raw FROM (
             SELECT DISTINCT x.created_at, x.id FROM (`+candidates(s, src, "e.created_at, e.id", newest)+`
             ) AS x
-            ORDER BY x.created_at DESC, x.id `+s.rows()+`
-        ) AS k`+lookup+end)
+            ORDER BY x.created_at DESC, x.id `+s.limitClause()+`
+        ) AS k`+lookup+lookupEnd)
 }
 
-// rows returns the LIMIT clause for the final result.
-func (s Shape) rows() string {
+// limitClause returns the LIMIT clause for the final result.
+func (s Shape) limitClause() string {
 	if s.Paged {
 		return pageRows
 	}
 	return firstRows
 }
 
-// steps runs the candidate scan over three time ranges, newest first, skipping older ranges once the limit is reached. This avoids reading limit rows for each of many values and discarding most of them.
-func steps(rows, candidates string) string {
+// stepped runs the candidate scan over three time ranges, newest first, skipping older ranges once the limit is reached. This avoids reading limit rows for each of many values and discarding most of them.
+func stepped(rows, candidates string) string {
 	step := func(n, filled string) string {
 		in := strings.NewReplacer("@since", "@since"+n, "@until", "@until"+n).Replace(candidates)
 		return ",\ns" + n + " AS MATERIALIZED (\n        SELECT x.created_at, x.id, x.raw FROM (" + in +
@@ -288,7 +288,7 @@ func steps(rows, candidates string) string {
 func candidates(s Shape, src source, columns, newest string) string {
 	scan := "\n        SELECT " + columns + "\n        FROM " + src.scan +
 		checks(s) +
-		"\n        WHERE " + access.Admitted + src.conditions + window(s) + after(s, src) + newest
+		"\n        WHERE " + access.Admitted + src.conditions + topLevelCondition(s) + cursorCondition(s, src) + newest
 	if src.outer == "" {
 		return scan
 	}
@@ -299,18 +299,18 @@ func candidates(s Shape, src source, columns, newest string) string {
 	return "\n        SELECT y.* FROM " + src.outer + "\n        CROSS JOIN LATERAL (" + scan + "\n        ) AS y" + where
 }
 
-// window returns the partial index condition for a top-level channel query, if it applies.
-func window(s Shape) string {
-	if s.Top && s.Driver == DriverChannel {
-		return shown
+// topLevelCondition returns the partial index condition for a top-level channel query, if it applies.
+func topLevelCondition(s Shape) string {
+	if s.TopLevel && s.Driver == DriverChannel {
+		return notInThread
 	}
 	return ""
 }
 
-// after returns the keyset condition that skips earlier pages.
-func after(s Shape, src source) string {
+// cursorCondition returns the keyset condition that skips earlier pages.
+func cursorCondition(s Shape, src source) string {
 	switch {
-	case !s.Paged || s.Driver == DriverWords: // ranked results have no keyset cursor
+	case !s.Paged || s.Driver == DriverText: // ranked results have no keyset cursor
 		return ""
 	case src.byKey:
 		return " AND (k" + afterCursor + "k.id > @after)"
@@ -339,13 +339,13 @@ func checks(s Shape) string {
 	case ManyTags:
 		c = append(c, manyTags)
 	}
-	if s.Top {
+	if s.TopLevel {
 		c = append(c, topLevel)
 	}
-	if s.Party {
-		c = append(c, access.Party)
+	if s.Audience {
+		c = append(c, access.InAudience)
 	}
-	c = append(c, access.Present)
+	c = append(c, access.NotVanished)
 	return "\n        CROSS JOIN LATERAL (SELECT WHERE " + strings.Join(c, "\n            AND ") + " OFFSET 0) AS allowed"
 }
 
@@ -374,7 +374,7 @@ SELECT created_at, id, raw FROM (
         SELECT x.created_at, x.id, x.raw, d.rank FROM (` + candidates + `
         ) AS x
         CROSS JOIN LATERAL (
-            SELECT ts_rank_cd(d.words, ` + query + `) AS rank FROM search.documents d
+            SELECT ts_rank_cd(d.words, ` + tsQuery + `) AS rank FROM search.documents d
             WHERE d.community_id = @community AND d.id = x.id OFFSET 0
         ) AS d
         ORDER BY d.rank DESC, x.created_at DESC, x.id ` + rows + `

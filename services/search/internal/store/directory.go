@@ -27,8 +27,8 @@ type Community struct {
 	Hosts []string
 	// MinPoW is the minimum NIP-13 difficulty of an event, in bits.
 	MinPoW uint32
-	// Blocked lists up to 1,024 blocked CIDR prefixes, most recent first.
-	Blocked []string
+	// BlockedNetworks lists up to 1,024 blocked CIDR prefixes, most recent first.
+	BlockedNetworks []string
 	// Owner is the key of the owner who joined first, if any.
 	Owner []byte
 	// UUID is the public identifier.
@@ -39,7 +39,7 @@ type Community struct {
 	Standby bool
 }
 
-const maxBlocked = 1024
+const maxBlockedNetworks = 1024
 
 // communityByHost selects the community for the first registered host in $1. A deleted community's host stays registered without a community, so it does not fall through to later hosts.
 //
@@ -65,8 +65,8 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 	found := false
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		c = Community{}
-		err := conn.QueryRow(ctx, communityByHost, hosts, maxBlocked).
-			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Version, &c.Hosts, &c.MinPoW, &c.Blocked, &c.Owner,
+		err := conn.QueryRow(ctx, communityByHost, hosts, maxBlockedNetworks).
+			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Version, &c.Hosts, &c.MinPoW, &c.BlockedNetworks, &c.Owner,
 				&c.UUID, &c.Archived, &c.Standby)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
@@ -129,10 +129,10 @@ func (s *Store) TopicAccess(
 		t = access.Topic{}
 		var ch access.Channel
 		var hasChannel bool
-		var members, banned, moderators, agents, channelMembers, ends [][]byte
+		var members, banned, moderators, agents, channelMembers, expiries [][]byte
 		err := conn.QueryRow(ctx, topicAccess, int64(community), h, list).Scan(&t.Standby, &t.Time, &t.Exists, &t.Open,
 			&t.CommunityVersion, &members, &banned, &moderators, &agents, &hasChannel, &ch.Open, &ch.Version,
-			&channelMembers, &ends)
+			&channelMembers, &expiries)
 		if err != nil {
 			return fmt.Errorf("read topic access: %w", err)
 		}
@@ -140,8 +140,8 @@ func (s *Store) TopicAccess(
 		for _, a := range agents { // 32-byte agent key, 32-byte owner key
 			t.Agents = append(t.Agents, access.Agent{Key: nostr.PubKey(a[:32]), Owner: nostr.PubKey(a[32:])})
 		}
-		for _, e := range ends { // 32-byte key, 8-byte time
-			t.Ends = append(t.Ends, access.End{Key: nostr.PubKey(e[:32]), At: int64(binary.BigEndian.Uint64(e[32:]))})
+		for _, e := range expiries { // 32-byte key, 8-byte time
+			t.Expiries = append(t.Expiries, access.Expiry{Key: nostr.PubKey(e[:32]), At: int64(binary.BigEndian.Uint64(e[32:]))})
 		}
 		if hasChannel {
 			ch.Members = pubkeys(channelMembers)

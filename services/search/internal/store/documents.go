@@ -107,10 +107,10 @@ type Caretaker struct {
 // TakeCare calls fn unless another replica is looking after the index just now; it reports whether
 // it did.
 func (s *Store) TakeCare(ctx context.Context, fn func(context.Context, *Caretaker) error) (bool, error) {
-	waiting, cancel := context.WithTimeoutCause(ctx, s.wait, errNoConnection)
+	waiting, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
 	if err := s.bulk.Acquire(waiting, 1); err != nil {
-		return false, failure(ctx, fmt.Errorf("wait for other queries: %w", context.Cause(waiting)))
+		return false, toFault(ctx, fmt.Errorf("wait for other queries: %w", context.Cause(waiting)))
 	}
 	defer s.bulk.Release(1)
 	conn, err := s.pool.Acquire(waiting)
@@ -118,7 +118,7 @@ func (s *Store) TakeCare(ctx context.Context, fn func(context.Context, *Caretake
 		return false, fmt.Errorf("acquire connection: %w", err)
 	}
 	defer conn.Release()
-	c := &Caretaker{conn: conn.Conn(), work: s.work}
+	c := &Caretaker{conn: conn.Conn(), work: s.queryTimeout}
 	var mine bool
 	err = c.do(ctx, func(ctx context.Context) error {
 		if _, err := sessionOf(ctx, c.conn); err != nil {

@@ -13,13 +13,13 @@ import (
 
 // Limits on a CommunitySummary.
 const (
-	// MaxCounted is the cap on the member count.
-	MaxCounted = 100_000
-	maxHosts   = 100
+	// MaxMemberCount is the cap on the member count.
+	MaxMemberCount = 100_000
+	maxHosts       = 100
 )
 
-// ListedCommunity is an entry in the operator's list of communities.
-type ListedCommunity struct {
+// CommunitySummary is an entry in the operator's list of communities.
+type CommunitySummary struct {
 	// ID is the surrogate key. It increases with creation order.
 	ID tenant.ID
 	// Name is shown to clients (NIP-11).
@@ -51,13 +51,13 @@ SELECT c.id, c.name, c.access = 'closed', c.created_at,
 FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`
 
 // Communities returns up to limit communities with IDs greater than after, oldest first.
-func (s *Store) Communities(ctx context.Context, after tenant.ID, limit int) (list []ListedCommunity, err error) {
+func (s *Store) Communities(ctx context.Context, after tenant.ID, limit int) (list []CommunitySummary, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
-		rows, err := conn.Query(ctx, communities, int64(after), limit, maxHosts, MaxCounted)
+		rows, err := conn.Query(ctx, communities, int64(after), limit, maxHosts, MaxMemberCount)
 		if err != nil {
 			return fmt.Errorf("list communities: %w", err)
 		}
-		list, err = pgx.CollectRows(rows, pgx.RowToStructByPos[ListedCommunity])
+		list, err = pgx.CollectRows(rows, pgx.RowToStructByPos[CommunitySummary])
 		if err != nil {
 			return fmt.Errorf("list communities: %w", err)
 		}

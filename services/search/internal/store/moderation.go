@@ -15,9 +15,9 @@ import (
 
 // Limits on a moderation list.
 const (
-	MaxEntries    = 10_000
-	maxEntryBytes = 4 << 20
-	maxReason     = 512
+	MaxEntries     = 10_000
+	maxListBytes   = 4 << 20
+	maxReasonBytes = 512
 )
 
 // Entry is an entry in a moderation list.
@@ -57,18 +57,18 @@ SELECT kind::text, '' FROM ingest.allowed_kinds WHERE community_id = $1 ORDER BY
 SELECT network::text, reason FROM ingest.blocked_networks WHERE community_id = $1 ORDER BY decided_at DESC, network LIMIT $2`,
 }
 
-// moderates checks that $2 is an owner or admin of active community $1 and is not banned.
+// isModerator checks that $2 is an owner or admin of active community $1 and is not banned.
 //
 // Index: community_members_pkey, banned_pubkeys_pkey, agents_pkey, communities_pkey.
-const moderates = `
+const isModerator = `
 SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 AND role IN ('owner', 'admin'))
     AND NOT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)
     AND EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND archived_at IS NULL)`
 
-// decided selects the events in $2 that are banned or were reviewed since their latest report, whose time is in $3. A report made after a review reopens it, because the event may have been edited.
+// decidedTargets selects the events in $2 that are banned or were reviewed since their latest report, whose time is in $3. A report made after a review reopens it, because the event may have been edited.
 //
 // Index: decided_reports_pkey, banned_events_pkey.
-const decided = `
+const decidedTargets = `
 SELECT q.id FROM unnest($2::bytea[], $3::bigint[]) AS q (id, reported_at)
 WHERE EXISTS (SELECT FROM ingest.decided_reports d
         WHERE d.community_id = $1 AND d.target_id = q.id AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
@@ -88,25 +88,25 @@ func (s *Store) Moderation(
 		if err != nil {
 			return fmt.Errorf("read moderation list: %w", err)
 		}
-		entries = fitting(entries)
+		entries = truncateEntries(entries)
 		return nil
 	})
 	return entries, err
 }
 
-// Reported returns the distinct events that have open NIP-56 reports, most recently reported first, each with the latest report's reason. It ignores reports that expired by now (Unix seconds) and reads at most maxBytes of reports. It fails with Restricted unless actor is a moderator.
-func (s *Store) Reported(
-	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, bytes int64,
+// ReportedEvents returns the distinct events that have open NIP-56 reports, most recently reported first, each with the latest report's reason. It ignores reports that expired by now (Unix seconds) and reads at most maxBytes of reports. It fails with Restricted unless actor is a moderator.
+func (s *Store) ReportedEvents(
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, maxBytes int64,
 ) (entries []Entry, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {
 		entries = nil
 		reported := make(map[nostr.ID]string)
 		var order [][]byte
 		var latest []int64
-		err := readReports(ctx, tx, community, now, bytes, func(_ []byte, e *nostr.Event) {
+		err := readReports(ctx, tx, community, now, maxBytes, func(_ []byte, e *nostr.Event) {
 			for t := range e.Tags.All("e") {
 				id, err := nostr.ParseID(t.Value())
-				if _, again := reported[id]; again || err != nil || len(order) == MaxEntries {
+				if _, seen := reported[id]; seen || err != nil || len(order) == MaxEntries {
 					continue
 				}
 				reported[id] = reasonOf(t, e.Content)
@@ -116,7 +116,7 @@ func (s *Store) Reported(
 		if err != nil {
 			return err
 		}
-		rows, err := tx.Query(ctx, decided, int64(community), order, latest)
+		rows, err := tx.Query(ctx, decidedTargets, int64(community), order, latest)
 		if err != nil {
 			return fmt.Errorf("find decisions: %w", err)
 		}
@@ -132,7 +132,7 @@ func (s *Store) Reported(
 				entries = append(entries, Entry{nostr.ID(b).String(), reason})
 			}
 		}
-		entries = fitting(entries)
+		entries = truncateEntries(entries)
 		return nil
 	})
 	return entries, err
@@ -146,7 +146,7 @@ func (s *Store) asModerator(
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly},
 			func(tx pgx.Tx) error {
 				var ok bool
-				if err := tx.QueryRow(ctx, moderates, int64(community), actor[:]).Scan(&ok); err != nil {
+				if err := tx.QueryRow(ctx, isModerator, int64(community), actor[:]).Scan(&ok); err != nil {
 					return fmt.Errorf("read role: %w", err)
 				}
 				if !ok {
@@ -163,11 +163,11 @@ func reasonOf(t nostr.Tag, content string) string {
 	if len(t) > 2 && t[2] != "" {
 		reason = strings.TrimSuffix(t[2]+": "+content, ": ")
 	}
-	return cut(reason, maxReason)
+	return truncate(reason, maxReasonBytes)
 }
 
-// cut shortens text to at most limit bytes without splitting a UTF-8 sequence.
-func cut(text string, limit int) string {
+// truncate shortens text to at most limit bytes without splitting a UTF-8 sequence.
+func truncate(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}
@@ -177,11 +177,11 @@ func cut(text string, limit int) string {
 	return text[:limit]
 }
 
-// fitting returns the longest prefix of entries that fits in maxListBytes.
-func fitting(entries []Entry) []Entry {
+// truncateEntries returns the longest prefix of entries that fits in maxListBytes.
+func truncateEntries(entries []Entry) []Entry {
 	size := 0
 	for i, e := range entries {
-		if size += len(e.Value) + len(e.Reason); size > maxEntryBytes {
+		if size += len(e.Value) + len(e.Reason); size > maxListBytes {
 			return entries[:i]
 		}
 	}

@@ -11,19 +11,19 @@ import (
 
 // Limits on a NIP-05 lookup.
 const (
-	maxMentions     = 500
-	maxClaims       = 32
-	maxProfileBytes = 64 << 10
+	maxProfilesScanned = 500
+	maxProfiles        = 32
+	maxProfileBytes    = 64 << 10
 	// profilesTimeout lowers the statement timeout to at most 2 seconds. Non-members can publish any number of matching profiles, and the row limits do not bound the cost of skipping them.
 	profilesTimeout = `SELECT set_config('statement_timeout', '2s', true)
 WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
 )
 
-// profilesNaming uses the full-text index to find member profiles that contain $2, earliest member first. The limit applies after the membership check so that non-members cannot displace a member's profile.
+// profilesByText uses the full-text index to find member profiles that contain $2, earliest member first. The limit applies after the membership check so that non-members cannot displace a member's profile.
 //
 // Index: documents_words, events_time, communities_pkey, community_members_pkey,
 // banned_pubkeys_pkey, agents_pkey, vanished_pkey.
-const profilesNaming = `
+const profilesByText = `
 SELECT e.raw FROM (
     SELECT e.*, m.added_at FROM search.documents d
     CROSS JOIN LATERAL (
@@ -51,12 +51,12 @@ func (s *Store) Profiles(ctx context.Context, community tenant.ID, text string, 
 	var raws [][]byte
 	err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-			for _, set := range []string{allowBitmaps, profilesTimeout} {
+			for _, set := range []string{enableBitmapScan, profilesTimeout} {
 				if _, err := tx.Exec(ctx, set); err != nil {
 					return fmt.Errorf("configure profile lookup: %w", err)
 				}
 			}
-			rows, err := tx.Query(ctx, profilesNaming, int64(community), text, now, maxMentions, maxClaims, maxProfileBytes)
+			rows, err := tx.Query(ctx, profilesByText, int64(community), text, now, maxProfilesScanned, maxProfiles, maxProfileBytes)
 			if err == nil {
 				raws, err = pgx.CollectRows(rows, pgx.RowTo[[]byte])
 			}

@@ -131,12 +131,12 @@ func statements(t *testing.T) []statement {
 	}{
 		{"thread", Page{Root: root, Depth: 100, Limit: planLimit}},
 		{
-			"thread_newest", Page{Root: root, Depth: 100, Channel: "c1", Kinds: []nostr.Kind{9}, Newest: true, Limit: planLimit},
+			"thread_newest", Page{Root: root, Depth: 100, Channel: "c1", Kinds: []nostr.Kind{9}, NewestFirst: true, Limit: planLimit},
 		},
 		{"thread_shallow", Page{Root: root, Depth: 2, Limit: planLimit}},
-		{"thread_shallow_newest", Page{Root: root, Depth: 2, Newest: true, Limit: planLimit}},
+		{"thread_shallow_newest", Page{Root: root, Depth: 2, NewestFirst: true, Limit: planLimit}},
 	} {
-		sql, args := c.page.statement(r, planLimit+1, pageBytes)
+		sql, args := c.page.statement(r, planLimit+1, maxPageBytes)
 		list = append(list, statement{c.name, 1, plan.Plan{SQL: sql, Args: args}})
 	}
 	keys := [][]byte{r.Keys[0][:]}
@@ -146,36 +146,36 @@ func statements(t *testing.T) []statement {
 }
 
 // Each statement must have its golden plan on both empty and populated tables. It must read few rows beyond its limit, allowing for hidden events and one row of read-ahead per partition.
-func TestPlans(t *testing.T) {
+func TestPlans_MatchGolden(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
 	db.Partitions(t)
 	before := map[string]string{}
 	for _, c := range statements(t) {
 		tree, parents := s.explain(t, c.plan, true)
-		before[c.name] = tree.normalise(parents)
+		before[c.name] = tree.normalize(parents)
 		require.Empty(t, tree.filteredKeys(parents), "%s on empty partitions", c.name)
 	}
 	db.Seed(t, 60_000)
 	for _, c := range statements(t) {
 		t.Run(c.name, func(t *testing.T) {
 			tree, parents := s.explain(t, c.plan, true)
-			golden(t, c.name, tree.normalise(parents))
+			golden(t, c.name, tree.normalize(parents))
 			require.Empty(t, tree.filteredKeys(parents), "key columns must be index conditions, not filters")
-			require.Equal(t, tree.normalise(parents), before[c.name], "plan differs on empty partitions")
-			read := tree.read(parents)
+			require.Equal(t, tree.normalize(parents), before[c.name], "plan differs on empty partitions")
+			read := tree.rowsRead(parents)
 			require.NotZero(t, read)
 			require.LessOrEqual(t, read, float64(c.values*(3*planLimit+fixture.Months+1)), "rows read")
 
 			// Even the default planner settings must not cause a sequential scan of events.
 			tree, _ = s.explain(t, c.plan, false)
-			require.NotContains(t, tree.scanned(), "Seq Scan", "default planner settings")
+			require.NotContains(t, tree.scanTypes(), "Seq Scan", "default planner settings")
 		})
 	}
 }
 
 // Most replies in this thread are too deep or have the wrong kind. Deep replies must not be read, and the others must count toward the scan limit.
-func TestAPageOfAThreadReadsNoMoreThanItLooksAt(t *testing.T) {
+func TestReplies_BoundsRowsScanned(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
 	community := db.Community(t, "open")
@@ -190,16 +190,16 @@ SELECT community_id, id, $1, $1, CASE WHEN created_at % 100 = 0 THEN 1 ELSE 3 EN
 	r := access.Reader{Community: community, Now: fixture.End}
 	for _, page := range []Page{
 		{Depth: 2},
-		{Depth: 2, Newest: true},
+		{Depth: 2, NewestFirst: true},
 		{Depth: 100, Kinds: []nostr.Kind{1}},
-		{Depth: 100, Kinds: []nostr.Kind{1}, Newest: true},
+		{Depth: 100, Kinds: []nostr.Kind{1}, NewestFirst: true},
 		{Depth: 99, Kinds: []nostr.Kind{1}},
 	} {
 		page.Root = root
-		sql, args := page.statement(r, planLimit, pageBytes)
+		sql, args := page.statement(r, planLimit, maxPageBytes)
 		tree, parents := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
 		// Allow planLimit+1 replies at each of two depths, planLimit events, and one reply and one event for the channel check.
-		require.LessOrEqual(t, tree.read(parents), float64(2*(planLimit+1)+planLimit+2), page)
+		require.LessOrEqual(t, tree.rowsRead(parents), float64(2*(planLimit+1)+planLimit+2), page)
 	}
 }
 
@@ -208,7 +208,7 @@ func (c *planCase) plan(t *testing.T) plan.Plan {
 	r := access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
 	p, ok := plan.Rows(&c.filter, r, planLimit, 1<<20)
 	if c.name == "window" {
-		p, ok = plan.RowsOf(&c.filter, r, plan.Page{Top: true}, planLimit, 1<<20)
+		p, ok = plan.PagedRows(&c.filter, r, plan.Page{TopLevel: true}, planLimit, 1<<20)
 	}
 	require.True(t, ok)
 	return p
@@ -233,7 +233,7 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, paren
 			}
 			delete(conn.PgConn().CustomData(), sessionKey)
 		}
-		if searches(&p) { // as inSnapshot does
+		if isFullText(&p) { // as inSnapshot does
 			if err := exec("SET enable_bitmapscan = on"); err != nil {
 				return err
 			}
@@ -307,11 +307,11 @@ func literal(t *testing.T, arg any) string {
 	return ""
 }
 
-// numbered matches the numeric suffix that Postgres adds to a repeated alias.
-var numbered = regexp.MustCompile(`_[0-9]+\.`)
+// aliasSuffix matches the numeric suffix that Postgres adds to a repeated alias.
+var aliasSuffix = regexp.MustCompile(`_[0-9]+\.`)
 
-// normalise renders the plan without details that vary by partition or Postgres version.
-func (n *node) normalise(parents map[string]string) string {
+// normalize renders the plan without details that vary by partition or Postgres version.
+func (n *node) normalize(parents map[string]string) string {
 	var b strings.Builder
 	n.render(&b, parents, 0)
 	return b.String()
@@ -336,7 +336,7 @@ func (n *node) render(b *strings.Builder, parents map[string]string, depth int) 
 		fmt.Fprintf(b, " using %s", base(n.Index))
 	}
 	if len(n.SortKey) > 0 {
-		fmt.Fprintf(b, " by %s", numbered.ReplaceAllString(strings.Join(n.SortKey, ", "), "."))
+		fmt.Fprintf(b, " by %s", aliasSuffix.ReplaceAllString(strings.Join(n.SortKey, ", "), "."))
 	}
 	b.WriteString("\n")
 	var subs []string
@@ -358,28 +358,28 @@ func (n *node) render(b *strings.Builder, parents map[string]string, depth int) 
 	}
 }
 
-// read returns the number of rows scanned in the event tables, including filtered rows.
-func (n *node) read(parents map[string]string) float64 {
+// rowsRead returns the number of rows scanned in the event tables, including filtered rows.
+func (n *node) rowsRead(parents map[string]string) float64 {
 	sum := 0.0
 	if slices.Contains([]string{"events", "event_tags", "event_ids", "addresses", "documents", "replies"},
 		cmp.Or(parents[n.Relation], n.Relation)) {
 		sum = (n.Rows + n.Removed) * n.Loops
 	}
 	for i := range n.Plans {
-		sum += n.Plans[i].read(parents)
+		sum += n.Plans[i].rowsRead(parents)
 	}
 	return sum
 }
 
-// keys lists, by table, an index column that must never appear in a filter. That would mean scanning every row with the same index prefix.
-var keys = map[string]string{
+// keyColumns lists, by table, an index column that must never appear in a filter. That would mean scanning every row with the same index prefix.
+var keyColumns = map[string]string{
 	"event_tags": "value", "replies": "root_id", "community_members": "pubkey", "banned_pubkeys": "pubkey",
 }
 
 // filteredKeys returns the plan's filters on keyColumns.
 func (n *node) filteredKeys(parents map[string]string) []string {
 	var list []string
-	if column := keys[cmp.Or(parents[n.Relation], n.Relation)]; column != "" && strings.Contains(n.Filter, column+" ") {
+	if column := keyColumns[cmp.Or(parents[n.Relation], n.Relation)]; column != "" && strings.Contains(n.Filter, column+" ") {
 		list = append(list, n.Relation+": "+n.Filter)
 	}
 	for i := range n.Plans {
@@ -388,14 +388,14 @@ func (n *node) filteredKeys(parents map[string]string) []string {
 	return list
 }
 
-// scanned returns the scan types used on the monthly partitions and event_ids.
-func (n *node) scanned() []string {
+// scanTypes returns the scan types used on the monthly partitions and event_ids.
+func (n *node) scanTypes() []string {
 	var list []string
 	if strings.HasPrefix(n.Relation, "event") && !strings.HasSuffix(n.Relation, "_default") {
 		list = append(list, n.Type)
 	}
 	for i := range n.Plans {
-		list = append(list, n.Plans[i].scanned()...)
+		list = append(list, n.Plans[i].scanTypes()...)
 	}
 	return list
 }

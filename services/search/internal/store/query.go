@@ -34,7 +34,7 @@ func (e *Event) Before(other *Event) bool {
 }
 
 // Observer receives each plan's duration and row count, in execution order.
-type Observer func(p *plan.Plan, took time.Duration, rows int)
+type Observer func(p *plan.Plan, elapsed time.Duration, rows int)
 
 // Statements that wrap the plans in a batch. Under REPEATABLE READ, the first query takes the snapshot for all of them.
 const (
@@ -43,8 +43,8 @@ const (
     (extract(epoch FROM pg_catalog.clock_timestamp()) * 1000000)::bigint`
 	commit = `COMMIT`
 	// Bitmap scans are enabled only for full-text search, because GIN indexes require them.
-	allowBitmaps  = `SET LOCAL enable_bitmapscan = on`
-	forbidBitmaps = `SET LOCAL enable_bitmapscan = off`
+	enableBitmapScan  = `SET LOCAL enable_bitmapscan = on`
+	disableBitmapScan = `SET LOCAL enable_bitmapscan = off`
 )
 
 var errStandby = errors.New("database is a standby; queries require the primary")
@@ -52,12 +52,12 @@ var errStandby = errors.New("database is a standby; queries require the primary"
 // Query runs plans from plan.Rows in one snapshot and returns the snapshot and each plan's events. It fails with Overloaded on a standby, where replication lag could leave a gap between history and live delivery.
 func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) (Snapshot, [][]Event, error) {
 	var snap Snapshot
-	var answers [][]Event
+	var results [][]Event
 	err := s.inSnapshot(ctx, plans, func(taken Snapshot, standby bool) error {
 		if standby {
 			return fault.Wrap(fault.Overloaded, "", errStandby)
 		}
-		snap, answers = taken, make([][]Event, 0, len(plans))
+		snap, results = taken, make([][]Event, 0, len(plans))
 		return nil
 	}, func(p *plan.Plan, rows pgx.Rows) (int, error) {
 		var events []Event
@@ -74,17 +74,17 @@ func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) 
 			e.Raw = bytes.Clone(raw)
 			events = append(events, e)
 		}
-		answers = append(answers, events)
+		results = append(results, events)
 		return len(events), rows.Err()
 	}, observe)
 	if err != nil {
 		return Snapshot{}, nil, err
 	}
-	return snap, answers, nil
+	return snap, results, nil
 }
 
 // Count returns the number of distinct events that match any plan, capped at limit. If aggregated is true, plans must be a single plan from plan.Count. Otherwise they must come from plan.IDs.
-func (s *Store) Count(ctx context.Context, plans []plan.Plan, counted bool, limit int, observe Observer) (int, error) {
+func (s *Store) Count(ctx context.Context, plans []plan.Plan, aggregated bool, limit int, observe Observer) (int, error) {
 	count := 0
 	var seen map[nostr.ID]struct{}
 	err := s.inSnapshot(ctx, plans, func(Snapshot, bool) error {
@@ -93,7 +93,7 @@ func (s *Store) Count(ctx context.Context, plans []plan.Plan, counted bool, limi
 	}, func(p *plan.Plan, rows pgx.Rows) (int, error) {
 		n := 0
 		for ; rows.Next(); n++ {
-			if counted {
+			if aggregated {
 				if err := rows.Scan(&count); err != nil {
 					return 0, err
 				}
@@ -112,14 +112,14 @@ func (s *Store) Count(ctx context.Context, plans []plan.Plan, counted bool, limi
 	if err != nil {
 		return 0, err
 	}
-	if !counted {
+	if !aggregated {
 		count = len(seen)
 	}
 	return min(count, limit), nil
 }
 
-// Estimate runs a plan from plan.Authors and returns the event count and a NIP-45 sketch of the authors. offset comes from hll.Offset.
-func (s *Store) Estimate(
+// CountWithSketch runs a plan from plan.Authors and returns the event count and a NIP-45 sketch of the authors. offset comes from hll.Offset.
+func (s *Store) CountWithSketch(
 	ctx context.Context, p plan.Plan, offset int, observe Observer,
 ) (n int, registers hll.Registers, err error) {
 	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot, bool) error {
@@ -144,37 +144,37 @@ func (s *Store) Estimate(
 // inSnapshot runs plans in one transaction and one round trip. It calls onSnapshot and then onRows for each plan. A retry repeats all of the calls, so onSnapshot must reset any accumulated state.
 func (s *Store) inSnapshot(
 	ctx context.Context, plans []plan.Plan,
-	opened func(taken Snapshot, standby bool) error,
-	answer func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
+	onSnapshot func(taken Snapshot, standby bool) error,
+	onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
 ) error {
 	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, session session) error {
 		var batch pgx.Batch
 		batch.Queue(begin)
 		batch.Queue(readSnapshot)
 		for i := range plans {
-			if searches(&plans[i]) {
-				batch.Queue(allowBitmaps)
+			if isFullText(&plans[i]) {
+				batch.Queue(enableBitmapScan)
 			}
 			batch.Queue(plans[i].SQL, plans[i].Args...)
-			if searches(&plans[i]) {
-				batch.Queue(forbidBitmaps)
+			if isFullText(&plans[i]) {
+				batch.Queue(disableBitmapScan)
 			}
 		}
 		batch.Queue(commit)
 		results := conn.SendBatch(ctx, &batch)
-		err := readResults(results, session, plans, opened, answer, observe)
-		if closed := results.Close(); err == nil && closed != nil {
-			err = fmt.Errorf("end snapshot: %w", closed)
+		err := readResults(results, session, plans, onSnapshot, onRows, observe)
+		if closeErr := results.Close(); err == nil && closeErr != nil {
+			err = fmt.Errorf("end snapshot: %w", closeErr)
 		}
 		return err
 	})
 }
 
-func searches(p *plan.Plan) bool { return p.Shape.Driver == plan.DriverWords }
+func isFullText(p *plan.Plan) bool { return p.Shape.Driver == plan.DriverText }
 
 func readResults(
 	results pgx.BatchResults, session session, plans []plan.Plan,
-	opened func(Snapshot, bool) error, answer func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
+	onSnapshot func(Snapshot, bool) error, onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
 ) error {
 	if _, err := results.Exec(); err != nil {
 		return fmt.Errorf("begin snapshot: %w", err)
@@ -190,12 +190,12 @@ func readResults(
 		return err
 	}
 	taken.TakenAt = takenAt
-	if err := opened(taken, standby); err != nil {
+	if err := onSnapshot(taken, standby); err != nil {
 		return err
 	}
 	last := time.Now()
-	set := func(p *plan.Plan) error {
-		if !searches(p) {
+	readSetResult := func(p *plan.Plan) error {
+		if !isFullText(p) {
 			return nil
 		}
 		if _, err := results.Exec(); err != nil {
@@ -204,19 +204,19 @@ func readResults(
 		return nil
 	}
 	for i := range plans {
-		if err := set(&plans[i]); err != nil {
+		if err := readSetResult(&plans[i]); err != nil {
 			return err
 		}
 		rows, err := results.Query()
 		if err != nil {
 			return fmt.Errorf("run plan %s: %w", plans[i].Shape, err)
 		}
-		n, err := answer(&plans[i], rows)
+		n, err := onRows(&plans[i], rows)
 		rows.Close()
 		if err != nil {
 			return fmt.Errorf("read plan %s: %w", plans[i].Shape, err)
 		}
-		if err := set(&plans[i]); err != nil {
+		if err := readSetResult(&plans[i]); err != nil {
 			return err
 		}
 		now := time.Now()

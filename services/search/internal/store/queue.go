@@ -19,28 +19,28 @@ type Report struct {
 	// Status is open, resolved, dismissed or escalated.
 	Status string
 	// Action, DecidedBy and DecidedAt describe the report's resolution, if it has one.
-	Action string
-	By     []byte
-	At     *time.Time
+	Action    string
+	DecidedBy []byte
+	DecidedAt *time.Time
 }
 
 // Action is an entry in the moderation log.
 type Action struct {
-	Action                           string
-	Actor, Command, PubKey, ID, From []byte
-	Subject, Reason                  string
-	Expires                          *time.Time
-	At                               time.Time
+	Action                                      string
+	Actor, CommandID, PubKey, EventID, ReportID []byte
+	Subject, Reason                             string
+	ExpiresAt                                   *time.Time
+	DecidedAt                                   time.Time
 }
 
 // Restriction is an active ban or timeout.
 type Restriction struct {
-	PubKey  []byte
-	Banned  bool
-	Reason  string
-	By      []byte
-	At      time.Time
-	Expires *time.Time
+	PubKey    []byte
+	Banned    bool
+	Reason    string
+	DecidedBy []byte
+	DecidedAt time.Time
+	ExpiresAt *time.Time
 }
 
 const (
@@ -106,17 +106,17 @@ ORDER BY 5 DESC, 1 LIMIT $2`
 
 // Limits on reading reports. The per-member quotas keep one member from burying other reports.
 const (
-	maxNewest     = 100_000
-	reporterShare = 500
-	reporterBytes = 1 << 20
+	maxReportsScanned       = 100_000
+	maxReportsPerMember     = 500
+	maxReportBytesPerMember = 1 << 20
 )
 
 // readReports calls each for up to MaxEntries reports totaling at most maxBytes, newest first.
 func readReports(
-	ctx context.Context, tx pgx.Tx, community tenant.ID, now, bytes int64, each func(raw []byte, e *nostr.Event),
+	ctx context.Context, tx pgx.Tx, community tenant.ID, now, maxBytes int64, each func(raw []byte, e *nostr.Event),
 ) error {
-	rows, err := tx.Query(ctx, reports, int64(community), now, maxNewest, reporterShare, min(reporterBytes, bytes),
-		bytes, MaxEntries)
+	rows, err := tx.Query(ctx, reports, int64(community), now, maxReportsScanned, maxReportsPerMember, min(maxReportBytesPerMember, maxBytes),
+		maxBytes, MaxEntries)
 	if err != nil {
 		return fmt.Errorf("find reports: %w", err)
 	}
@@ -137,14 +137,14 @@ func readReports(
 
 // Reports returns up to limit reports, newest first, filtered by status unless it is empty. See ReportedEvents for now and maxBytes. It fails with Restricted unless actor is a moderator.
 func (s *Store) Reports(
-	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, bytes int64, status string, limit int,
+	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, maxBytes int64, status string, limit int,
 ) (list []Report, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {
 		list = nil
 		var all []Report
 		var ids, targets [][]byte
 		var reported []int64
-		err := readReports(ctx, tx, community, now, bytes, func(raw []byte, e *nostr.Event) {
+		err := readReports(ctx, tx, community, now, maxBytes, func(raw []byte, e *nostr.Event) {
 			target := e.ID // fallback for a report without an e tag
 			if text, ok := e.Tags.First("e"); ok {
 				if id, err := nostr.ParseID(text); err == nil {
@@ -164,13 +164,13 @@ func (s *Store) Reports(
 		}
 		n := 0
 		var r Report
-		if _, err := pgx.ForEachRow(rows, []any{&r.Status, &r.Action, &r.By, &r.At}, func() error {
+		if _, err := pgx.ForEachRow(rows, []any{&r.Status, &r.Action, &r.DecidedBy, &r.DecidedAt}, func() error {
 			r.Event = all[n].Event
 			n++
 			if (status == "" || r.Status == status) && len(list) < limit {
 				list = append(list, r)
 			}
-			r.By, r.At = nil, nil
+			r.DecidedBy, r.DecidedAt = nil, nil
 			return nil
 		}); err != nil {
 			return fmt.Errorf("read decisions: %w", err)
@@ -182,17 +182,17 @@ func (s *Store) Reports(
 
 // Actions returns up to limit moderation log entries, newest first. It fails with Restricted unless actor is a moderator.
 func (s *Store) Actions(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]Action, error) {
-	return ofModerator[Action](ctx, s, community, actor, actions, limit)
+	return listAsModerator[Action](ctx, s, community, actor, actions, limit)
 }
 
 // Restrictions returns up to limit active bans and timeouts, newest first. It fails with Restricted unless actor is a moderator.
 func (s *Store) Restrictions(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int,
 ) ([]Restriction, error) {
-	return ofModerator[Restriction](ctx, s, community, actor, restrictions, limit)
+	return listAsModerator[Restriction](ctx, s, community, actor, restrictions, limit)
 }
 
-func ofModerator[T any](
+func listAsModerator[T any](
 	ctx context.Context, s *Store, community tenant.ID, actor nostr.PubKey, query string, limit int,
 ) (list []T, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {

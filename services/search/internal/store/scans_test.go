@@ -20,8 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// named maps the Go name of each statement in this package to its SQL.
-var named = map[string]string{
+// staticStatements maps the Go name of each statement in this package to its SQL.
+var staticStatements = map[string]string{
 	"communityByHost":  communityByHost,
 	"topicAccess":      topicAccess,
 	"insertDocuments":  insertDocuments,
@@ -30,9 +30,9 @@ var named = map[string]string{
 	"sweepDocuments":   sweepDocuments,
 	"communities":      communities,
 	"members":          members,
-	"moderates":        moderates,
-	"decided":          decided,
-	"profilesNaming":   profilesNaming,
+	"moderates":        isModerator,
+	"decided":          decidedTargets,
+	"profilesNaming":   profilesByText,
 	"profilesTimeout":  profilesTimeout,
 	"readSnapshot":     readSnapshot,
 	"decisions":        decisions,
@@ -49,11 +49,11 @@ var named = map[string]string{
 	"newestShallow":    newestShallow,
 }
 
-// pieces lists the SQL declarations that are not single, complete statements.
-var pieces = []string{"openThread", "lists"}
+// fragments lists the SQL declarations that are not single, complete statements.
+var fragments = []string{"openThread", "lists"}
 
-// searching lists the statements that run with bitmap scans enabled.
-var searching = []string{"profilesNaming"}
+// fullTextStatements lists the statements that run with bitmap scans enabled.
+var fullTextStatements = []string{"profilesNaming"}
 
 var sqlVerb = regexp.MustCompile(`\b(SELECT|INSERT|UPDATE|DELETE)\b`)
 
@@ -104,11 +104,11 @@ func hasSQL(e ast.Expr) (has bool) {
 }
 
 // Every statement must use the indexes in the golden file and no sequential scans. Full index scans are flagged for review but allowed, because the planner may choose them on empty tables.
-func TestStatementsGoAlongIndexes(t *testing.T) {
-	all := maps.Clone(named)
+func TestStatements_UseIndexes(t *testing.T) {
+	all := maps.Clone(staticStatements)
 	for _, name := range sqlNames(t) {
-		if !slices.Contains(pieces, name) {
-			require.Contains(t, named, name, "add the new statement to staticStatements")
+		if !slices.Contains(fragments, name) {
+			require.Contains(t, staticStatements, name, "add the new statement to staticStatements")
 		}
 	}
 	for i, text := range lists {
@@ -120,7 +120,7 @@ func TestStatementsGoAlongIndexes(t *testing.T) {
 		b.Reset()
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			bitmaps := "off"
-			if slices.Contains(searching, name) {
+			if slices.Contains(fullTextStatements, name) {
 				bitmaps = "on"
 			}
 			if _, err := conn.Exec(ctx, "SET enable_bitmapscan = "+bitmaps); err != nil {

@@ -14,30 +14,30 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
-// attempts limits how often a read is tried. Retries cover stale pooled connections after a server restart and deadlocks with schema changes.
-const attempts = 3
+// maxAttempts limits how often a read is tried. Retries cover stale pooled connections after a server restart and deadlocks with schema changes.
+const maxAttempts = 3
 
 // Store runs statements on a connection pool. It is safe for concurrent use.
 type Store struct {
-	pool *pgxpool.Pool
-	wait, work time.Duration
+	pool                         *pgxpool.Pool
+	acquireTimeout, queryTimeout time.Duration
 	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host lookups and access checks.
 	bulk *semaphore.Weighted
 }
 
 // Bulk reads leave reservedConns connections free in pools of at least minConnsToReserve.
 const (
-	spare     = 2
-	spareFrom = 4
+	reservedConns     = 2
+	minConnsToReserve = 4
 )
 
 // New returns a Store that uses pool. acquireTimeout limits the wait for a connection, and queryTimeout limits each read once it has one.
-func New(pool *pgxpool.Pool, wait, work time.Duration) *Store {
-	most := int64(pool.Config().MaxConns)
-	if most >= spareFrom {
-		most -= spare
+func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration) *Store {
+	bulkConns := int64(pool.Config().MaxConns)
+	if bulkConns >= minConnsToReserve {
+		bulkConns -= reservedConns
 	}
-	return &Store{pool: pool, wait: wait, work: work, bulk: semaphore.NewWeighted(most)}
+	return &Store{pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: semaphore.NewWeighted(bulkConns)}
 }
 
 // session holds values cached per connection.
@@ -87,31 +87,31 @@ func sessionOf(ctx context.Context, conn *pgx.Conn) (session, error) {
 func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx.Conn, session session) error) error {
 	var err error
 	for attempt := 1; ; attempt++ {
-		var got bool
-		got, err = s.readOnce(ctx, fn)
+		var acquired bool
+		acquired, err = s.readOnce(ctx, fn)
 		broken := postgres.IsUnavailable(err)
-		again := broken || postgres.IsRetryable(err)
-		if err == nil || !got || attempt == attempts || ctx.Err() != nil || postgres.IsTimeout(err) || !again {
+		retryable := broken || postgres.IsRetryable(err)
+		if err == nil || !acquired || attempt == maxAttempts || ctx.Err() != nil || postgres.IsTimeout(err) || !retryable {
 			break
 		}
-		if broken && attempt == attempts-1 {
+		if broken && attempt == maxAttempts-1 {
 			s.pool.Reset() // other pooled connections are probably stale too
 		}
 	}
 	if err != nil {
-		return failure(ctx, err)
+		return toFault(ctx, err)
 	}
 	return nil
 }
 
-var errNoConnection = errors.New("timed out waiting for a database connection")
+var errAcquireTimeout = errors.New("timed out waiting for a database connection")
 
 // readBulk is like read but does not use the reserved connections.
 func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn, session) error) error {
-	waiting, cancel := context.WithTimeoutCause(ctx, s.wait, errNoConnection)
+	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
-	if err := s.bulk.Acquire(waiting, 1); err != nil {
-		return failure(ctx, fmt.Errorf("acquire query slot: %w", context.Cause(waiting)))
+	if err := s.bulk.Acquire(acquireCtx, 1); err != nil {
+		return toFault(ctx, fmt.Errorf("acquire query slot: %w", context.Cause(acquireCtx)))
 	}
 	defer s.bulk.Release(1)
 	return s.read(ctx, fn)
@@ -120,31 +120,31 @@ func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn
 // readOnce makes one attempt and reports whether it acquired a connection.
 func (s *Store) readOnce(
 	ctx context.Context, fn func(context.Context, *pgx.Conn, session) error,
-) (got bool, err error) {
-	waiting, cancel := context.WithTimeoutCause(ctx, s.wait, errNoConnection)
+) (acquired bool, err error) {
+	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
-	conn, err := s.pool.Acquire(waiting)
+	conn, err := s.pool.Acquire(acquireCtx)
 	if err != nil {
-		if errors.Is(context.Cause(waiting), errNoConnection) {
-			return false, fmt.Errorf("%w: %w", errNoConnection, err)
+		if errors.Is(context.Cause(acquireCtx), errAcquireTimeout) {
+			return false, fmt.Errorf("%w: %w", errAcquireTimeout, err)
 		}
 		return false, fmt.Errorf("acquire connection: %w", err)
 	}
 	defer conn.Release()
 
 	// Honor the caller's deadline but not its cancellation (see the package comment).
-	end := time.Now().Add(s.work)
+	end := time.Now().Add(s.queryTimeout)
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(end) {
 		end = deadline
 	}
-	work, stop := context.WithDeadline(context.WithoutCancel(ctx), end)
+	queryCtx, stop := context.WithDeadline(context.WithoutCancel(ctx), end)
 	defer stop()
-	session, err := sessionOf(work, conn.Conn())
+	session, err := sessionOf(queryCtx, conn.Conn())
 	if err != nil {
 		return true, err
 	}
-	if err := fn(work, conn.Conn(), session); err != nil {
-		recoverConn(work, conn.Conn())
+	if err := fn(queryCtx, conn.Conn(), session); err != nil {
+		recoverConn(queryCtx, conn.Conn())
 		return true, err
 	}
 	return true, nil
@@ -157,13 +157,13 @@ func recoverConn(ctx context.Context, conn *pgx.Conn) {
 	}
 }
 
-// failure maps a database error to a fault reason without exposing its text to clients.
-func failure(ctx context.Context, err error) error {
+// toFault maps a database error to a fault reason without exposing its text to clients.
+func toFault(ctx context.Context, err error) error {
 	var known *fault.Error
 	switch {
 	case errors.As(err, &known):
 		return known
-	case errors.Is(err, errNoConnection):
+	case errors.Is(err, errAcquireTimeout):
 		return fault.Wrap(fault.Overloaded, "", err)
 	case errors.Is(ctx.Err(), context.Canceled):
 		return fault.Wrap(fault.Canceled, "", err)

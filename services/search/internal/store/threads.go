@@ -55,7 +55,7 @@ CROSS JOIN LATERAL (
     WHERE r.community_id = @community AND r.root_id = e.id AND (r.expires_at IS NULL OR r.expires_at > $4)
     ORDER BY r.created_at DESC, r.id DESC LIMIT 32
 ) AS r
-WHERE ` + access.Admitted + ` AND ` + access.ReadableEvent + ` AND ` + access.Present + `
+WHERE ` + access.Admitted + ` AND ` + access.ReadableEvent + ` AND ` + access.NotVanished + `
 ORDER BY e.id, r.created_at DESC`)
 
 // Threads returns summaries for the roots that r can read and that have replies.
@@ -106,8 +106,8 @@ type Page struct {
 	Channel string
 	// Kinds, if set, restricts the replies to those kinds.
 	Kinds []nostr.Kind
-	// Newest reverses the default oldest-first order.
-	Newest bool
+	// NewestFirst reverses the default oldest-first order.
+	NewestFirst bool
 	// AfterCreatedAt and AfterID identify the previous page's last reply. Without AfterID, AfterCreatedAt is an inclusive lower bound in oldest-first order and is otherwise ignored.
 	AfterCreatedAt int64
 	AfterID        []byte
@@ -115,69 +115,69 @@ type Page struct {
 	Limit int
 }
 
-// pageBytes is a soft limit: the last reply may cross it. The gRPC message limit is 8 MiB.
-const pageBytes = 6 << 20
+// maxPageBytes is a soft limit: the last reply may cross it. The gRPC message limit is 8 MiB.
+const maxPageBytes = 6 << 20
 
 // maxDepth is ingest's limit on thread depth. A page with this depth excludes nothing by depth.
 const maxDepth = 100
 
-// maxLook is the maximum number of replies that one statement scans, including those it filters out. It must exceed the largest page size.
-const maxLook = 1024
+// maxScanRows is the maximum number of replies that one statement scans, including those it filters out. It must exceed the largest page size.
+const maxScanRows = 1024
 
 // Statements that scan a thread's replies. The shallow variants avoid reading replies deeper than requested. In both directions, ties are ordered by ascending ID.
 //
 // Parameters: community, keys, root, now, kinds, depth, cursor time, cursor ID, channel, row limit, byte limit.
 var (
 	// Index: replies_root, events_time, channels_pkey.
-	oldest = repliesOf(ofAnyDepth("(k.created_at, k.id) > ($7, $8)", inOrder), inOrder)
+	oldest = repliesOf(scanAllDepths("(k.created_at, k.id) > ($7, $8)", oldestFirst), oldestFirst)
 	// Index: replies_newest, events_time, channels_pkey.
-	newest = repliesOf(ofAnyDepth("k.created_at <= $7 AND (k.created_at < $7 OR k.id > $8)", inReverse), inReverse)
+	newest = repliesOf(scanAllDepths("k.created_at <= $7 AND (k.created_at < $7 OR k.id > $8)", newestFirst), newestFirst)
 	// Index: replies_depth, replies_root, events_time, channels_pkey.
-	oldestShallow = repliesOf(ofDepths(
+	oldestShallow = repliesOf(scanByDepth(
 		"(k.depth, k.created_at) >= (d.depth, $7) AND k.depth <= d.depth AND (k.created_at > $7 OR k.id > $8)",
-		"k.depth, k.created_at", inOrder), inOrder)
+		"k.depth, k.created_at", oldestFirst), oldestFirst)
 	// Index: replies_depth, replies_root, events_time, channels_pkey.
-	newestShallow = repliesOf(ofDepths(
+	newestShallow = repliesOf(scanByDepth(
 		"(k.depth, k.created_at) <= (d.depth, $7) AND k.depth >= d.depth AND (k.created_at < $7 OR k.id > $8)",
-		"k.depth DESC, k.created_at DESC", inReverse), inReverse)
+		"k.depth DESC, k.created_at DESC", newestFirst), newestFirst)
 )
 
 // Sort orders for replies.
 const (
-	inOrder   = "k.created_at, k.id"
-	inReverse = "k.created_at DESC, k.id"
+	oldestFirst = "k.created_at, k.id"
+	newestFirst = "k.created_at DESC, k.id"
 )
 
-// ofAnyDepth selects the keys of the next $10 replies after the cursor.
-func ofAnyDepth(behind, order string) string {
+// scanAllDepths selects the keys of the next $10 replies after the cursor.
+func scanAllDepths(afterCursor, order string) string {
 	return `
         SELECT k.created_at, k.id FROM ingest.replies k
-        WHERE ` + access.Admitted + ` AND ` + openThread + ` AND k.community_id = @community AND k.root_id = $3 AND k.depth <= $6
-            AND ` + behind + `
+        WHERE ` + access.Admitted + ` AND ` + readableThread + ` AND k.community_id = @community AND k.root_id = $3 AND k.depth <= $6
+            AND ` + afterCursor + `
         ORDER BY ` + order + ` LIMIT $10`
 }
 
-// ofDepths is like scanAllDepths but scans each depth separately and merges the results. Its index omits the ID so that it can serve both directions, which makes WITH TIES necessary. Callers express the depth as a range so that no other index can provide the order.
-func ofDepths(behind, along, order string) string {
+// scanByDepth is like scanAllDepths but scans each depth separately and merges the results. Its index omits the ID so that it can serve both directions, which makes WITH TIES necessary. Callers express the depth as a range so that no other index can provide the order.
+func scanByDepth(afterCursor, indexOrder, order string) string {
 	return `
         SELECT k.created_at, k.id FROM (SELECT n::smallint AS depth FROM generate_series(1, $6::bigint) AS n) AS d
         CROSS JOIN LATERAL (
             SELECT k.created_at, k.id FROM ingest.replies k
-            WHERE k.community_id = @community AND k.root_id = $3 AND ` + behind + `
-            ORDER BY ` + along + ` FETCH FIRST ($10) ROWS WITH TIES
+            WHERE k.community_id = @community AND k.root_id = $3 AND ` + afterCursor + `
+            ORDER BY ` + indexOrder + ` FETCH FIRST ($10) ROWS WITH TIES
         ) AS k
-        WHERE ` + access.Admitted + ` AND ` + openThread + `
+        WHERE ` + access.Admitted + ` AND ` + readableThread + `
         ORDER BY ` + order + ` LIMIT $10`
 }
 
 // repliesOf wraps a key scan in a full statement. For each key, it returns whether the reply is readable and matches, and the JSON if it starts within the first $11 bytes.
-func repliesOf(some, order string) string {
+func repliesOf(scan, order string) string {
 	return strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
 SELECT k.created_at, k.id, k.raw IS NOT NULL, CASE WHEN k.before < $11 THEN k.raw END
 FROM (
     SELECT k.created_at, k.id, e.raw,
         coalesce(sum(octet_length(e.raw)) OVER (ORDER BY ` + order + ` ROWS UNBOUNDED PRECEDING) - octet_length(e.raw), 0) AS before
-    FROM (` + some + `
+    FROM (` + scan + `
     ) AS k
     LEFT JOIN LATERAL (
         SELECT e.raw FROM (
@@ -186,16 +186,16 @@ FROM (
                 AND (e.expires_at IS NULL OR e.expires_at > $4)
                 AND ($5::int[] IS NULL OR e.kind = ANY ($5::int[])) OFFSET 0
         ) AS e
-        WHERE ` + access.ReadableEvent + ` AND ` + access.Present + ` AND ` + access.Party + ` OFFSET 0
+        WHERE ` + access.ReadableEvent + ` AND ` + access.NotVanished + ` AND ` + access.InAudience + ` OFFSET 0
     ) AS e ON true
 ) AS k
 ORDER BY ` + order)
 }
 
-// openThread is true if thread $3 is in a readable channel, which must be $9 if that is set. Ingest keeps a thread within one channel, so checking one reply is enough. The cost of querying a hidden thread therefore does not reveal its length.
+// readableThread is true if thread $3 is in a readable channel, which must be $9 if that is set. Ingest keeps a thread within one channel, so checking one reply is enough. The cost of querying a hidden thread therefore does not reveal its length.
 //
 // Index: replies_root, events_time, channels_pkey.
-const openThread = `EXISTS (
+const readableThread = `EXISTS (
             SELECT FROM (
                 SELECT k.created_at, k.id FROM ingest.replies k
                 WHERE k.community_id = @community AND k.root_id = $3 ORDER BY k.created_at, k.id LIMIT 1
@@ -211,7 +211,7 @@ const openThread = `EXISTS (
             WHERE ` + access.ReadableChannel + ` OFFSET 0)`
 
 // statement returns the query that scans up to maxRows replies after p's cursor.
-func (p *Page) statement(r access.Reader, look, bytes int) (sql string, args []any) {
+func (p *Page) statement(r access.Reader, maxRows, maxBytes int) (sql string, args []any) {
 	keys := make([][]byte, len(r.Keys))
 	for i := range r.Keys {
 		keys[i] = r.Keys[i][:]
@@ -222,21 +222,21 @@ func (p *Page) statement(r access.Reader, look, bytes int) (sql string, args []a
 	}
 	at := p.AfterCreatedAt
 	switch shallow := p.Depth < maxDepth; {
-	case p.Newest && shallow:
+	case p.NewestFirst && shallow:
 		sql = newestShallow
-	case p.Newest:
+	case p.NewestFirst:
 		sql = newest
 	case shallow:
 		sql = oldestShallow
 	default:
 		sql = oldest
 	}
-	if p.Newest && len(p.AfterID) == 0 {
+	if p.NewestFirst && len(p.AfterID) == 0 {
 		at = math.MaxInt64
 	}
 	return sql, []any{
 		int64(r.Community), keys, p.Root[:], r.Now, kinds, int64(min(p.Depth, math.MaxInt16)),
-		at, append([]byte{}, p.AfterID...), p.Channel, int64(look), int64(bytes),
+		at, append([]byte{}, p.AfterID...), p.Channel, int64(maxRows), int64(maxBytes),
 	}
 }
 
@@ -244,14 +244,14 @@ func (p *Page) statement(r access.Reader, look, bytes int) (sql string, args []a
 type candidate struct {
 	CreatedAt int64
 	ID        []byte
-	// Seen is true if the reply belongs in the results. Raw is nil if it does not, or if the byte limit was reached.
-	Seen bool
-	Raw  []byte
+	// Matched is true if the reply belongs in the results. Raw is nil if it does not, or if the byte limit was reached.
+	Matched bool
+	Raw     []byte
 }
 
-// look returns up to maxRows candidates after p's cursor.
-func (p *Page) look(ctx context.Context, conn *pgx.Conn, r access.Reader, most, bytes int) ([]candidate, error) {
-	sql, args := p.statement(r, most, bytes)
+// scan returns up to maxRows candidates after p's cursor.
+func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRows, maxBytes int) ([]candidate, error) {
+	sql, args := p.statement(r, maxRows, maxBytes)
 	rows, err := conn.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, fmt.Errorf("read replies: %w", err)
@@ -267,27 +267,27 @@ func (p *Page) look(ctx context.Context, conn *pgx.Conn, r access.Reader, most, 
 func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		raws, more = nil, false
-		rest, left := page, pageBytes
-		for most := page.Limit + 1; ; most = min(2*most, maxLook) {
-			found, err := rest.look(ctx, conn, r, most, left)
+		next, bytesLeft := page, maxPageBytes
+		for maxRows := page.Limit + 1; ; maxRows = min(2*maxRows, maxScanRows) {
+			found, err := next.scan(ctx, conn, r, maxRows, bytesLeft)
 			if err != nil {
 				return err
 			}
 			for _, c := range found {
-				if !c.Seen {
+				if !c.Matched {
 					continue
 				}
 				if len(raws) == page.Limit || c.Raw == nil {
 					more = true
 					return nil
 				}
-				raws, left = append(raws, c.Raw), left-len(c.Raw)
+				raws, bytesLeft = append(raws, c.Raw), bytesLeft-len(c.Raw)
 			}
-			if len(found) < most {
+			if len(found) < maxRows {
 				return nil
 			}
 			last := found[len(found)-1]
-			rest.AfterCreatedAt, rest.AfterID = last.CreatedAt, last.ID
+			next.AfterCreatedAt, next.AfterID = last.CreatedAt, last.ID
 		}
 	})
 	return raws, more, err

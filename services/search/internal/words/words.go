@@ -20,8 +20,8 @@ func IsIndexed(k nostr.Kind) bool { return kind.Of(k).Searchable }
 // MaxBytes is the maximum amount of text indexed per event. A tsvector is limited to 1 MiB and can be several times larger than its input: a URL, for example, produces three lexemes.
 const MaxBytes = 64 << 10
 
-// Of returns the text to index: e's content, preceded by the title and summary for a NIP-23 article. It truncates the text to MaxBytes and replaces NUL, which Postgres rejects, with a space.
-func Of(e *nostr.Event) string {
+// Extract returns the text to index: e's content, preceded by the title and summary for a NIP-23 article. It truncates the text to MaxBytes and replaces NUL, which Postgres rejects, with a space.
+func Extract(e *nostr.Event) string {
 	content := e.Content
 	if e.Kind == nostr.KindArticle {
 		for _, name := range []string{"summary", "title"} {
@@ -40,8 +40,8 @@ func Of(e *nostr.Event) string {
 	return withoutNUL(content)
 }
 
-// In removes unquoted key:value extensions from a NIP-50 query, because none are supported. It returns false if no search terms remain.
-func In(query string) (string, bool) {
+// CleanQuery removes unquoted key:value extensions from a NIP-50 query, because none are supported. It returns false if no search terms remain.
+func CleanQuery(query string) (string, bool) {
 	var kept []string
 	quoted := false
 	for _, token := range strings.Fields(withoutNUL(query)) {

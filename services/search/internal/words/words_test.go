@@ -19,18 +19,18 @@ func TestKinds(t *testing.T) {
 	require.True(t, IsIndexed(9))
 }
 
-func TestOf(t *testing.T) {
+func TestExtract(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "a b", Of(&nostr.Event{Kind: 9, Content: "a\x00b", Tags: nostr.Tags{{"title", "no"}}}))
-	require.Equal(t, "Bees\nTheir dance\nhive", Of(&nostr.Event{
+	require.Equal(t, "a b", Extract(&nostr.Event{Kind: 9, Content: "a\x00b", Tags: nostr.Tags{{"title", "no"}}}))
+	require.Equal(t, "Bees\nTheir dance\nhive", Extract(&nostr.Event{
 		Kind: 30023, Content: "hive", Tags: nostr.Tags{{"summary", "Their dance"}, {"title", "Bees"}, {"title", "not this"}},
 	}))
-	long := Of(&nostr.Event{Kind: 9, Content: "x" + strings.Repeat("é", MaxBytes)})
+	long := Extract(&nostr.Event{Kind: 9, Content: "x" + strings.Repeat("é", MaxBytes)})
 	require.Len(t, long, MaxBytes-1)
 	require.True(t, utf8.ValidString(long))
 }
 
-func TestIn(t *testing.T) {
+func TestCleanQuery(t *testing.T) {
 	t.Parallel()
 	for query, want := range map[string]string{
 		"best nostr apps":                  "best nostr apps",
@@ -42,7 +42,7 @@ func TestIn(t *testing.T) {
 		"":                                 "",
 		" \x00\t":                          "",
 	} {
-		got, ok := In(query)
+		got, ok := CleanQuery(query)
 		require.Equal(t, want, got, query)
 		require.Equal(t, want != "", ok, query)
 	}
