@@ -92,7 +92,8 @@ func TestCheckAccess(t *testing.T) {
 // ignoreUUID ignores the randomly generated community UUID.
 var ignoreUUID = protocmp.IgnoreFields(&searchv1.ResolveCommunityResponse{}, "uuid")
 
-// Every RPC treats an archived community as nonexistent. The host:port of an archived or deleted community must not fall back to the community registered without the port.
+// Every RPC treats an archived community as nonexistent. The host:port of an archived or deleted
+// community must not fall back to the community registered without the port.
 func TestService_HidesArchivedCommunity(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)

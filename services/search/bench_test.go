@@ -13,7 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-// seedEvents seeds the database and returns the event count. -short uses a smaller data set as a smoke test.
+// seedEvents seeds the database and returns the event count. -short uses a smaller data set as a
+// smoke test.
 func seedEvents(b *testing.B, db *fixture.DB) int {
 	b.Helper()
 	n := 100_000
@@ -82,7 +83,8 @@ func BenchmarkQuery(b *testing.B) {
 	}
 }
 
-// BenchmarkTopLevel reads 50 top-level events from a channel whose newest 10,000 events are replies, with and without the in_thread flag.
+// BenchmarkTopLevel reads 50 top-level events from a channel whose newest 10,000 events are
+// replies, with and without the in_thread flag.
 func BenchmarkTopLevel(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	s.now = func() time.Time { return time.Unix(fixture.End, 0) }

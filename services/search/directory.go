@@ -55,7 +55,8 @@ func (s *Service) CheckAccess(
 		return nil, err
 	}
 	resp = &searchv1.CheckAccessResponse{
-		Allowed: topic.Allowed(req.GetChannel(), keys), Moderator: topic.CanModerate(keys), ValidUntil: topic.ValidUntil(keys),
+		Allowed: topic.Allowed(req.GetChannel(), keys), Moderator: topic.CanModerate(keys),
+		ValidUntil:          topic.ValidUntil(keys),
 		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Exists,
 	}
 	for _, key := range topic.Banned {

@@ -1,6 +1,8 @@
-// Package search serves all reads: queries, counts, full-text search, threads, host lookups, access checks and moderation lists.
+// Package search serves all reads: queries, counts, full-text search, threads, host lookups, access
+// checks and moderation lists.
 //
-// It has read-only access to ingest's tables and owns the full-text index in the search schema. It keeps no state between requests, so any request can be retried on any replica.
+// It has read-only access to ingest's tables and owns the full-text index in the search schema. It
+// keeps no state between requests, so any request can be retried on any replica.
 //
 // # Guarantees
 //
@@ -15,5 +17,8 @@
 //
 // # Response limits
 //
-// A filter returns at most Config.MaxLimit events. The filters in a query also split Config.MaxResponseSize evenly. A filter stops after the event that exhausts its share, so even an oversized event is returned. NIP-01 allows returning fewer events than requested; clients fetch the rest with until.
+// A filter returns at most Config.MaxLimit events. The filters in a query also split
+// Config.MaxResponseSize evenly. A filter stops after the event that exhausts its share, so even an
+// oversized event is returned. NIP-01 allows returning fewer events than requested; clients fetch
+// the rest with until.
 package search

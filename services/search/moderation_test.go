@@ -32,7 +32,8 @@ func TestListModeration(t *testing.T) {
 	db.Exec(t, `INSERT INTO ingest.blocked_networks (community_id, network, reason, decided_by) VALUES ($1, '10.0.0.0/8', 'flood', $2)`, int64(community), alice[:])
 
 	target, decided, banned, hidden, reopened := nostr.ID{1}, nostr.ID{2}, nostr.ID{7}, nostr.ID{4}, nostr.ID{5}
-	report := func(author string, at int64, eventID nostr.ID, kind, content string, more ...nostrtest.Option) *nostr.Event {
+	report := func(author string, at int64, eventID nostr.ID, kind, content string,
+		more ...nostrtest.Option) *nostr.Event {
 		return nostrtest.Event(t, author,
 			append(more, nostrtest.Kind(nostr.KindReport), nostrtest.CreatedAt(nostrtest.Epoch+at),
 				nostrtest.Tag("e", eventID.String(), kind), nostrtest.Tag("p", bob.String()), nostrtest.Content(content))...)

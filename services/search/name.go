@@ -16,7 +16,8 @@ import (
 // maxNameBytes limits the local part of a NIP-05 identifier.
 const maxNameBytes = 64
 
-// ResolveName implements searchv1.SearchServiceServer. If several members use the same name, the one who joined first wins, so a new member cannot take over a name.
+// ResolveName implements searchv1.SearchServiceServer. If several members use the same name, the
+// one who joined first wins, so a new member cannot take over a name.
 func (s *Service) ResolveName(
 	ctx context.Context, req *searchv1.ResolveNameRequest,
 ) (resp *searchv1.ResolveNameResponse, err error) {

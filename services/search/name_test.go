@@ -15,8 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
-	"github.com/apiary-relay/apiary/services/search/internal/words"
 )
 
 func TestResolveName(t *testing.T) {
@@ -29,7 +29,8 @@ func TestResolveName(t *testing.T) {
 	archived := db.Community(t, "open", key("olga"))
 	db.Ban(t, community, key("dave"))
 	gus, dave := key("gus"), key("dave")
-	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`, int64(community), gus[:], dave[:])
+	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`, int64(community),
+		gus[:], dave[:])
 	for i, name := range []string{"alice", "bob", "carol", "dave", "erin", "frank"} {
 		member := key(name)
 		db.Exec(t, `UPDATE ingest.community_members SET added_at = to_timestamp($3) WHERE community_id = $1 AND pubkey = $2`,
@@ -40,7 +41,7 @@ func TestResolveName(t *testing.T) {
 		e := nostrtest.Event(t, name, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(content))
 		db.Insert(t, community, e)
 		require.NoError(t, s.store.Index(t.Context(), []store.Document{{
-			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e),
+			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e),
 		}}))
 	}
 	profile(community, "alice", `{"about":"not bob@acme.example","nip05":"Alice@ACME.example"}`)
@@ -98,7 +99,8 @@ func TestResolveName(t *testing.T) {
 	}
 }
 
-// A member keeps their name despite many non-member profiles that use it. An expired ban has no effect.
+// A member keeps their name despite many non-member profiles that use it. An expired ban has no
+// effect.
 func TestResolveName_IgnoresNonMembers(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -117,7 +119,7 @@ func TestResolveName_IgnoresNonMembers(t *testing.T) {
 		e := nostrtest.Event(t, author, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"bob@acme.example"}`))
 		events = append(events, e)
 		documents = append(documents,
-			store.Document{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e)})
+			store.Document{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e)})
 	}
 	db.Insert(t, community, events...)
 	require.NoError(t, s.store.Index(t.Context(), documents))

@@ -71,7 +71,8 @@ func TestQuery_ResponseSizeLimit(t *testing.T) {
 	cfg.MaxResponseSize = 1
 	s, err := New(cfg, Deps{DB: s.db})
 	require.NoError(t, err)
-	require.Equal(t, rawJSON(large[0]), queryEvents(t, serve(t, s), queryFor(community, principal(), alice)), "at least one event")
+	require.Equal(t, rawJSON(large[0]), queryEvents(t, serve(t, s), queryFor(community, principal(), alice)),
+		"at least one event")
 }
 
 func newestFirst(a, b *nostr.Event) int {
@@ -186,7 +187,8 @@ func TestQuery_HiddenEqualsMissing(t *testing.T) {
 	}
 	require.Equal(t, rawJSON(message), queryEvents(t, c, queryFor(community, principal(alice), in("secret"))))
 	require.Equal(t, rawJSON(note), queryEvents(t, c, queryFor(closed, principal(alice), nostr.Filter{})))
-	require.ElementsMatch(t, rawJSON(message, wrap), queryEvents(t, c, queryFor(community, principal(alice), nostr.Filter{})))
+	require.ElementsMatch(t, rawJSON(message, wrap),
+		queryEvents(t, c, queryFor(community, principal(alice), nostr.Filter{})))
 
 	for name, req := range map[string]*searchv1.QueryRequest{
 		"hidden channel":      queryFor(community, principal(bob), in("secret")),

@@ -108,7 +108,9 @@ func parsePaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page,
 		if channels, _ := f.Tag('h'); m.GetTopLevel() && (len(channels) != 1 || f.Search != "") {
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: top_level requires one channel and no search", i))
 		}
-		pages[i] = plan.Page{After: m.GetAfterId(), Offset: int(m.GetOffset()), TopLevel: m.GetTopLevel(), Prefix: m.GetPrefix()}
+		pages[i] = plan.Page{
+			After: m.GetAfterId(), Offset: int(m.GetOffset()), TopLevel: m.GetTopLevel(), Prefix: m.GetPrefix(),
+		}
 	}
 	return pages, nil
 }

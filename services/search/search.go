@@ -30,7 +30,8 @@ const Role = "apiary_search"
 type Deps struct {
 	// DB is a pool whose connections use Role. The service does not close it.
 	DB *pgxpool.Pool
-	// Bus feeds the full-text indexer. If it is nil, this replica serves searches but does not index. The service does not close it.
+	// Bus feeds the full-text indexer. If it is nil, this replica serves searches but does not index.
+	// The service does not close it.
 	Bus *bus.Bus
 	// Log may be nil.
 	Log *slog.Logger
@@ -53,7 +54,8 @@ type Service struct {
 	now       func() time.Time
 	store     *store.Store
 	directory *directory.Directory
-	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups can starve the access checks that live delivery depends on.
+	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups
+	// can starve the access checks that live delivery depends on.
 	querySlots, accessSlots, resolveSlots *semaphore.Weighted
 	metrics                               *metrics
 	index                                 *index.Index // nil without a bus
@@ -105,10 +107,12 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterModerationServiceServer(r, s)
 }
 
-// schemaRetryInterval is the delay between schema checks while Postgres is unavailable or not migrated.
+// schemaRetryInterval is the delay between schema checks while Postgres is unavailable or not
+// migrated.
 const schemaRetryInterval = 10 * time.Second
 
-// Run waits for the database schema to be current and then runs the indexer until ctx is done. It calls ready immediately, even if Postgres is unavailable.
+// Run waits for the database schema to be current and then runs the indexer until ctx is done. It
+// calls ready immediately, even if Postgres is unavailable.
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	ready()
 	tick := time.NewTicker(schemaRetryInterval)
@@ -151,7 +155,8 @@ func (s *Service) Drain(ctx context.Context) error {
 	return nil
 }
 
-// beginRequest takes a request slot or fails immediately with Overloaded. The caller must call end with the request's error to release the slot and record metrics.
+// beginRequest takes a request slot or fails immediately with Overloaded. The caller must call end
+// with the request's error to release the slot and record metrics.
 func (s *Service) beginRequest(ctx context.Context, call string) (end func(error), err error) {
 	start := time.Now()
 	slots := s.querySlots

@@ -26,7 +26,8 @@ func visible(s store.Snapshot, xid uint64) bool {
 	return xid < s.Xmin || (xid < s.Xmax && !slices.Contains(s.InProgress, xid))
 }
 
-// With concurrent writers, an event is in the results if and only if its transaction is visible in the returned snapshot.
+// With concurrent writers, an event is in the results if and only if its transaction is visible in
+// the returned snapshot.
 func TestSnapshot_MatchesResults(t *testing.T) {
 	const writers, rounds, readers = 4, 30, 2
 	cfg := DefaultConfig()
@@ -134,7 +135,8 @@ func TestSnapshot_TakenAt(t *testing.T) {
 	}
 }
 
-// commitAll commits one to three events per transaction. A random delay before each commit makes concurrent transactions overlap.
+// commitAll commits one to three events per transaction. A random delay before each commit makes
+// concurrent transactions overlap.
 func commitAll(ctx context.Context, pool *pgxpool.Pool, community tenant.ID, events []*nostr.Event) error {
 	for len(events) > 0 {
 		n := min(len(events), 1+rand.IntN(3))

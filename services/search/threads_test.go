@@ -137,12 +137,15 @@ func TestQueryThread(t *testing.T) {
 		return list
 	}
 	reader := principal(alice)
-	require.Equal(t, rawJSON(replies...), query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100}))
+	require.Equal(t, rawJSON(replies...),
+		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100}))
 	require.Equal(t, rawJSON(replies[:3]...),
 		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 1}))
 	require.Equal(t, rawJSON(replies...),
 		query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "lobby"}))
-	require.Empty(t, query(&searchv1.QueryThreadRequest{Principal: reader, Root: root.ID[:], Depth: 100, Channel: "secret"}))
+	require.Empty(t, query(&searchv1.QueryThreadRequest{
+		Principal: reader, Root: root.ID[:], Depth: 100, Channel: "secret",
+	}))
 	require.Empty(t, query(&searchv1.QueryThreadRequest{
 		Principal: reader, Root: root.ID[:], Depth: 100, Channel: "no\x00where",
 	}))
@@ -222,7 +225,8 @@ func TestQueryThread(t *testing.T) {
 	}
 }
 
-// Five matching replies are scattered among thousands that have the wrong kind, are too deep, or have a vanished author.
+// Five matching replies are scattered among thousands that have the wrong kind, are too deep, or
+// have a vanished author.
 func TestQueryThread_SkipsFilteredReplies(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)

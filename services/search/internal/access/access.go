@@ -11,7 +11,9 @@
 //   - A NIP-62 vanish request hides the key's earlier events and the gift wraps sent to it.
 //   - Hidden data is indistinguishable from nonexistent data.
 //
-// The rules have two implementations that must agree. SQL fragments embed them in every event query, so permissions and events come from the same snapshot. Topic.Allowed evaluates the community and channel rules for a batch of keys.
+// The rules have two implementations that must agree. SQL fragments embed them in every event
+// query, so permissions and events come from the same snapshot. Topic.Allowed evaluates the
+// community and channel rules for a batch of keys.
 package access
 
 import (
@@ -29,7 +31,8 @@ type Reader struct {
 	Now int64
 }
 
-// Topic is a snapshot of one topic's access state. Its key lists include only the keys being checked.
+// Topic is a snapshot of one topic's access state. Its key lists include only the keys being
+// checked.
 type Topic struct {
 	// Exists is false if the community is missing or archived.
 	Exists bool
@@ -104,7 +107,8 @@ func (t *Topic) CanModerate(keys []nostr.PubKey) []bool {
 	return result
 }
 
-// ValidUntil returns, for each key, when the results of Allowed and CanModerate expire, or 0 if they last until the next ACL change.
+// ValidUntil returns, for each key, when the results of Allowed and CanModerate expire, or 0 if
+// they last until the next ACL change.
 func (t *Topic) ValidUntil(keys []nostr.PubKey) []int64 {
 	expiries := make(map[nostr.PubKey]int64, len(t.Expiries))
 	for _, e := range t.Expiries {
@@ -142,7 +146,9 @@ type MinState struct {
 
 // Behind reports whether t is older than want, in which case the caller should wait and retry.
 //
-// Versions are compared only on a standby. A primary has every committed version, so a lower one there means that the channel was deleted. Time is always compared, because the clock of a standby or a newly promoted primary may be behind.
+// Versions are compared only on a standby. A primary has every committed version, so a lower one
+// there means that the channel was deleted. Time is always compared, because the clock of a standby
+// or a newly promoted primary may be behind.
 func (t *Topic) Behind(want MinState) bool {
 	if t.Time < want.Time {
 		return true
@@ -160,7 +166,8 @@ func (t *Topic) Behind(want MinState) bool {
 // maxChannelBytes matches the constraint on ingest.channels.h.
 const maxChannelBytes = 64
 
-// IsChannel reports whether h is a valid channel ID: 1 to 64 characters from [A-Za-z0-9_-]. Check it before passing client input to Postgres, which rejects text that contains NUL.
+// IsChannel reports whether h is a valid channel ID: 1 to 64 characters from [A-Za-z0-9_-]. Check
+// it before passing client input to Postgres, which rejects text that contains NUL.
 func IsChannel(h string) bool {
 	for i := range len(h) {
 		switch c := h[i]; {

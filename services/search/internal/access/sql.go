@@ -8,9 +8,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// SQL fragments for event queries. Callers replace the @name parameters with $n placeholders. The fragments never contain client input.
+// SQL fragments for event queries. Callers replace the @name parameters with $n placeholders. The
+// fragments never contain client input.
 const (
-	// ReaderCTE defines the reader relation used by the other fragments. It has one row, or none if the community is missing or archived. Parameters: @community, @keys. Columns:
+	// ReaderCTE defines the reader relation used by the other fragments. It has one row, or none if
+	// the community is missing or archived. Parameters: @community, @keys. Columns:
 	//
 	//   - keys: the reader's keys that have access to the community.
 	//   - admitted: keys is not empty, or the reader is anonymous and the community is open.
@@ -68,10 +70,13 @@ const (
         WHERE v.community_id = @community AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0))`
 )
 
-// InAudience is true if the reader is in event e's audience. It is the SQL equivalent of kind.AudienceOf. Rules that the indexed tags cannot express use the synthetic tag from kind.Mark. A gift wrap is also hidden from a recipient who later asked to vanish.
+// InAudience is true if the reader is in event e's audience. It is the SQL equivalent of
+// kind.AudienceOf. Rules that the indexed tags cannot express use the synthetic tag from kind.Mark.
+// A gift wrap is also hidden from a recipient who later asked to vanish.
 //
 // Index: event_tags_value, vanished_pkey.
-var InAudience = `(e.kind <> ALL (` + kindArray(kind.Parties, kind.Author, kind.Shared, kind.Owner, kind.Moderators) + `)
+var InAudience = `(e.kind <> ALL (` + kindArray(kind.Parties, kind.Author, kind.Shared, kind.Owner, kind.Moderators) +
+	`)
         OR (e.kind <> ALL (` + kindArray(kind.Owner) + `) AND e.pubkey = ANY ((SELECT keys FROM reader)::bytea[]))
         OR (e.kind = ANY (` + kindArray(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
         OR (e.kind = ANY (` + kindArray(kind.Shared) + `) AND EXISTS (

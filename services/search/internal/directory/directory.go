@@ -1,6 +1,8 @@
-// Package directory resolves hosts to communities and reads the access state of topics. If the database is behind the version that the caller requires, it waits for it to catch up.
+// Package directory resolves hosts to communities and reads the access state of topics. If the
+// database is behind the version that the caller requires, it waits for it to catch up.
 //
-// Nothing is cached here. Gateways and fan-out nodes cache the results because they receive the change notifications.
+// Nothing is cached here. Gateways and fan-out nodes cache the results because they receive the
+// change notifications.
 package directory
 
 import (
@@ -46,12 +48,15 @@ type MinVersion struct {
 	Version uint64
 }
 
-// behind reports whether c is an outdated result from a standby. A result for another community is acceptable because it cannot grant access to this one.
+// behind reports whether c is an outdated result from a standby. A result for another community is
+// acceptable because it cannot grant access to this one.
 func (l MinVersion) behind(c *store.Community) bool {
 	return c.Standby && c.ID == l.Community && c.Version < l.Version
 }
 
-// Resolve returns the community for host, trying it with its port first and then without. It fails with NotFound if the host is unknown or malformed or the community is archived. It fails with Overloaded if a standby does not reach want in time.
+// Resolve returns the community for host, trying it with its port first and then without. It fails
+// with NotFound if the host is unknown or malformed or the community is archived. It fails with
+// Overloaded if a standby does not reach want in time.
 func (d *Directory) Resolve(ctx context.Context, host string, want MinVersion) (store.Community, error) {
 	c, err := d.find(ctx, host, want)
 	if err == nil && c.Archived {
@@ -92,7 +97,9 @@ const (
 
 var errBehind = errors.New("database has not caught up to the requested state")
 
-// Access returns the access state of channel h, or of the global topic if h is empty. An invalid h is treated as a nonexistent channel. It fails with Overloaded if the database does not reach want in time.
+// Access returns the access state of channel h, or of the global topic if h is empty. An invalid h
+// is treated as a nonexistent channel. It fails with Overloaded if the database does not reach want
+// in time.
 func (d *Directory) Access(
 	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, want access.MinState,
 ) (access.Topic, error) {

@@ -27,7 +27,8 @@ type fakeReplica struct {
 // version starts at 1 and increases every 100 ms.
 func (r *fakeReplica) version() uint64 { return 1 + uint64(time.Since(r.start)/(100*time.Millisecond)) }
 
-// CommunityByHost resolves every host to community 1. lost.example is removed at version 3, and archived.example is archived at version 4.
+// CommunityByHost resolves every host to community 1. lost.example is removed at version 3, and
+// archived.example is archived at version 4.
 func (r *fakeReplica) CommunityByHost(_ context.Context, hosts []string) (store.Community, bool, error) {
 	v := r.version()
 	c := store.Community{ID: 1, Version: v, Standby: !r.primary}

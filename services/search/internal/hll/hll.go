@@ -1,4 +1,5 @@
-// Package hll computes NIP-45 HyperLogLog sketches. Clients merge the sketches from several relays to estimate the number of distinct authors that match a filter.
+// Package hll computes NIP-45 HyperLogLog sketches. Clients merge the sketches from several relays
+// to estimate the number of distinct authors that match a filter.
 package hll
 
 import (
@@ -26,7 +27,8 @@ func (r *Registers) Add(author nostr.PubKey, offset int) {
 	*register = max(*register, byte(zeros+1))
 }
 
-// Offset returns the index of the public key byte that selects a register. It returns false unless there is exactly one filter, with one tag condition that has one value.
+// Offset returns the index of the public key byte that selects a register. It returns false unless
+// there is exactly one filter, with one tag condition that has one value.
 func Offset(filters []*nostr.Filter) (int, bool) {
 	if len(filters) != 1 || len(filters[0].Tags) != 1 || len(filters[0].Tags[0].Values) != 1 {
 		return 0, false
@@ -36,7 +38,8 @@ func Offset(filters []*nostr.Filter) (int, bool) {
 	return int(digit) + 8, err == nil
 }
 
-// hexOf maps a tag value to 64 hex digits. An ID or key maps to itself, an address to its key, and anything else to its SHA-256 hash.
+// hexOf maps a tag value to 64 hex digits. An ID or key maps to itself, an address to its key, and
+// anything else to its SHA-256 hash.
 func hexOf(value string) string {
 	if id, err := nostr.ParseID(value); err == nil {
 		return id.String()

@@ -31,8 +31,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
-	"github.com/apiary-relay/apiary/services/search/internal/words"
 )
 
 // Consumer is the name of the durable consumer.
@@ -134,7 +134,7 @@ func (x *Index) handle(ctx context.Context, batch []bus.Msg) error {
 func (x *Index) document(ctx context.Context, envelope *commonv1.Envelope) (store.Document, bool) {
 	h := envelope.GetHeader()
 	kind := nostr.Kind(h.GetKind())
-	if !words.IsIndexed(kind) || len(h.GetId()) != len(nostr.ID{}) {
+	if !fulltext.IsIndexed(kind) || len(h.GetId()) != len(nostr.ID{}) {
 		return store.Document{}, false
 	}
 	content, ok := x.text(ctx, envelope.GetRaw())
@@ -151,7 +151,7 @@ func (x *Index) text(ctx context.Context, raw []byte) (string, bool) {
 		x.log.LogAttrs(ctx, slog.LevelError, "event cannot be indexed", slog.Any(telemetry.KeyError, err))
 		return "", false
 	}
-	return words.Extract(e), true
+	return fulltext.Extract(e), true
 }
 
 // walkSoon makes the next walk begin at once, or after the one under way.
@@ -193,7 +193,7 @@ func (x *Index) walk(ctx context.Context, c *store.Caretaker) error {
 		if community, err = c.NextCommunity(ctx, community); err != nil || community == 0 {
 			return err
 		}
-		for _, kind := range words.Kinds() {
+		for _, kind := range fulltext.Kinds() {
 			err := pages(ctx, pageEvents, func(after store.Place) (store.Place, int, error) {
 				last, seen, added, err := c.Missing(ctx, community, kind, after, pageEvents, func(raw []byte) (string, bool) {
 					return x.text(ctx, raw)

@@ -1,12 +1,17 @@
-// Package plan compiles a NIP-01 filter into a SQL statement that reads few rows beyond those it returns. All functions are safe for concurrent use.
+// Package plan compiles a NIP-01 filter into a SQL statement that reads few rows beyond those it
+// returns. All functions are safe for concurrent use.
 //
 // # Statements
 //
-// The set of statements is fixed, with one per Shape. A filter selects a shape, and its values become arguments. Client input therefore never appears in SQL text, statements can be prepared and reused, and tests can cover all of them.
+// The set of statements is fixed, with one per Shape. A filter selects a shape, and its values
+// become arguments. Client input therefore never appears in SQL text, statements can be prepared
+// and reused, and tests can cover all of them.
 //
 // # Drivers
 //
-// A shape's Driver is the index scan that produces candidates, newest first. The remaining conditions and the access rules are applied before the limit. The first applicable row of this table selects the driver:
+// A shape's Driver is the index scan that produces candidates, newest first. The remaining
+// conditions and the access rules are applied before the limit. The first applicable row of this
+// table selects the driver:
 //
 //	driver   filter has                            indexes
 //	text     a NIP-50 query                        documents_words (GIN), events_time
@@ -22,17 +27,26 @@
 //	kinds    kinds                                 events_kind
 //	time     none of the above                     events_time
 //
-// A driver with several values uses a LATERAL join to read up to limit candidates per value, and keeps the newest overall. If that could read many rows, the statement is stepped: it tries the last day, then the last 30 days, then the rest, and stops once it reaches the limit.
+// A driver with several values uses a LATERAL join to read up to limit candidates per value, and
+// keeps the newest overall. If that could read many rows, the statement is stepped: it tries the
+// last day, then the last 30 days, then the rest, and stops once it reaches the limit.
 //
 // # Planner control
 //
-// Each statement has only one good plan, and statistics for the current month's partition are always outdated. OFFSET 0 stops Postgres from flattening a subquery, which keeps it a per-candidate lookup. Package store also disables the other join and scan methods. It enables bitmap scans only for full-text search, because GIN indexes require them.
+// Each statement has only one good plan, and statistics for the current month's partition are
+// always outdated. OFFSET 0 stops Postgres from flattening a subquery, which keeps it a
+// per-candidate lookup. Package store also disables the other join and scan methods. It enables
+// bitmap scans only for full-text search, because GIN indexes require them.
 //
 // # Full-text search
 //
-// A search ranks the newest 10,000 readable matches by relevance, then recency. Indexing is asynchronous, but results are read from the events table, so deleted events never appear.
+// A search ranks the newest 10,000 readable matches by relevance, then recency. Indexing is
+// asynchronous, but results are read from the events table, so deleted events never appear.
 //
 // # Semantics
 //
-// Without a search query, a plan selects the stored events that satisfy nostr.Filter.Match and the rules in package access. The exception is #h, which matches the event's channel, as in live delivery. Additional h tags and h tags on non-channel events are ignored. Long tag values are compared by SHA-256 digest (see postgres.TagKey).
+// Without a search query, a plan selects the stored events that satisfy nostr.Filter.Match and the
+// rules in package access. The exception is #h, which matches the event's channel, as in live
+// delivery. Additional h tags and h tags on non-channel events are ignored. Long tag values are
+// compared by SHA-256 digest (see postgres.TagKey).
 package plan

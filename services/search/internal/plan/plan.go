@@ -10,7 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/search/internal/access"
-	"github.com/apiary-relay/apiary/services/search/internal/words"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 )
 
 // Plan is a SQL statement with its arguments.
@@ -23,24 +23,28 @@ type Plan struct {
 	Args []any
 }
 
-// maxAddresses is the maximum number of (kind, author) pairs for DriverAddress. Above it, an ordered index scan is cheaper.
+// maxAddresses is the maximum number of (kind, author) pairs for DriverAddress. Above it, an
+// ordered index scan is cheaper.
 const maxAddresses = 4096
 
 // maxRanked is the number of most recent full-text matches that are ranked.
 const maxRanked = 10_000
 
-// Rows plans a query for up to limit events. The result ends with the event that brings the total JSON size to maxBytes or more. It returns false if nothing can match.
+// Rows plans a query for up to limit events. The result ends with the event that brings the total
+// JSON size to maxBytes or more. It returns false if nothing can match.
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {
 	return build(f, r, outRows, limit, maxBytes)
 }
 
 // Page holds pagination and matching options.
 type Page struct {
-	// After is an optional event ID. Events created exactly at the filter's Until match only if their ID is greater. It is ignored for full-text search.
+	// After is an optional event ID. Events created exactly at the filter's Until match only if their
+	// ID is greater. It is ignored for full-text search.
 	After []byte
 	// Offset is the number of events to skip. It must not be negative.
 	Offset int
-	// TopLevel excludes replies that were not broadcast. The filter must have one channel and no search query.
+	// TopLevel excludes replies that were not broadcast. The filter must have one channel and no
+	// search query.
 	TopLevel bool
 	// Prefix matches the last word of the search query as a prefix.
 	Prefix bool
@@ -51,17 +55,20 @@ func PagedRows(f *nostr.Filter, r access.Reader, page Page, limit int, maxBytes 
 	return buildPage(f, r, outRows, &page, limit, maxBytes)
 }
 
-// Count plans a query for the number of matches, capped at limit. It returns false if nothing can match.
+// Count plans a query for the number of matches, capped at limit. It returns false if nothing can
+// match.
 func Count(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outCount, limit, 0)
 }
 
-// IDs plans a query for up to limit distinct, unordered event IDs. It is used to count the union of several filters. It returns false if nothing can match.
+// IDs plans a query for up to limit distinct, unordered event IDs. It is used to count the union of
+// several filters. It returns false if nothing can match.
 func IDs(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outIDs, limit, 0)
 }
 
-// Authors plans a query for the author of each of up to limit events, unordered. Each tag condition must have only one value. It returns false if nothing can match.
+// Authors plans a query for the author of each of up to limit events, unordered. Each tag condition
+// must have only one value. It returns false if nothing can match.
 func Authors(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outAuthors, limit, 0)
 }
@@ -85,14 +92,15 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	}
 	var query string
 	if f.Search != "" {
-		if query, ok = words.CleanQuery(f.Search); !ok {
+		if query, ok = fulltext.CleanQuery(f.Search); !ok {
 			return Plan{}, false
 		}
 	}
 	tags := tagsOf(f)
 	driver := chooseDriver(f, channels, tags)
 	s := Shape{
-		Driver: driver, Channel: channelCheck(channels, f.Kinds), Audience: needsAudienceCheck(f.Kinds), Paged: page != nil, out: out,
+		Driver: driver, Channel: channelCheck(channels, f.Kinds), Audience: needsAudienceCheck(f.Kinds),
+		Paged: page != nil, out: out,
 	}
 	a := arguments{
 		"community":   int64(r.Community),
@@ -195,7 +203,8 @@ func (a arguments) addSteps(now int64) {
 	a["since3"], a["until3"] = since, min(until, second-1)
 }
 
-// chooseDriver selects the driver as described in the package comment. DriverTag and DriverAction scan tags[0].
+// chooseDriver selects the driver as described in the package comment. DriverTag and DriverAction
+// scan tags[0].
 func chooseDriver(f *nostr.Filter, channels []string, tags []condition) Driver {
 	switch {
 	case f.Search != "":
@@ -245,14 +254,17 @@ type condition struct {
 	unselective bool
 }
 
-// tagsOf returns the tag conditions other than #h, best driver first: selective tags, then fewest values. Ties are broken by name so that equal filters get equal plans.
+// tagsOf returns the tag conditions other than #h, best driver first: selective tags, then fewest
+// values. Ties are broken by name so that equal filters get equal plans.
 func tagsOf(f *nostr.Filter) []condition {
 	var tags []condition
 	for _, c := range f.Tags {
 		if c.Name == 'h' {
 			continue
 		}
-		tags = append(tags, condition{name: string([]byte{c.Name}), values: tagKeys(c.Values), unselective: isUnselective(c.Name)})
+		tags = append(tags, condition{
+			name: string([]byte{c.Name}), values: tagKeys(c.Values), unselective: isUnselective(c.Name),
+		})
 	}
 	slices.SortFunc(tags, func(x, y condition) int {
 		if x.unselective != y.unselective {
@@ -266,7 +278,8 @@ func tagsOf(f *nostr.Filter) []condition {
 	return tags
 }
 
-// isUnselective reports whether the tag holds a category that many events share: a kind, label or label namespace.
+// isUnselective reports whether the tag holds a category that many events share: a kind, label or
+// label namespace.
 func isUnselective(name byte) bool {
 	switch name {
 	case 'k', 'K', 'l', 'L':
@@ -281,7 +294,8 @@ func isAction(c *condition, kinds []nostr.Kind) bool {
 		!slices.ContainsFunc(kinds, func(k nostr.Kind) bool { return kind.Of(k).Feeds&kind.NeedsAction == 0 })
 }
 
-// channelsOf returns the valid channel IDs in #h, or nil if f has no #h. It returns false if #h contains only invalid IDs.
+// channelsOf returns the valid channel IDs in #h, or nil if f has no #h. It returns false if #h
+// contains only invalid IDs.
 func channelsOf(f *nostr.Filter) ([]string, bool) {
 	values, ok := f.Tag('h')
 	if !ok {
@@ -317,7 +331,8 @@ func bound(v *int64, fallback int64) int64 {
 	return *v
 }
 
-// keysOf converts the reader's keys. The result is never nil: an anonymous reader must be an empty array, not NULL.
+// keysOf converts the reader's keys. The result is never nil: an anonymous reader must be an empty
+// array, not NULL.
 func keysOf(keys []nostr.PubKey) [][]byte {
 	list := make([][]byte, len(keys))
 	for i := range keys {
@@ -362,7 +377,8 @@ func kindsOf(kinds []nostr.Kind) []int32 {
 	return slices.Compact(list)
 }
 
-// distinct sorts list and removes duplicates, which would produce duplicate candidates. It returns nil for an empty list.
+// distinct sorts list and removes duplicates, which would produce duplicate candidates. It returns
+// nil for an empty list.
 func distinct(list [][]byte) [][]byte {
 	if len(list) == 0 {
 		return nil

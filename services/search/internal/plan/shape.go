@@ -218,7 +218,8 @@ func All() map[string]string {
 	return all
 }
 
-// numberParams replaces each @name with a $n placeholder, numbered by first use. An @ without a name, as in the @@ operator, is left unchanged.
+// numberParams replaces each @name with a $n placeholder, numbered by first use. An @ without a
+// name, as in the @@ operator, is left unchanged.
 func numberParams(text string) statement {
 	var st statement
 	var b strings.Builder

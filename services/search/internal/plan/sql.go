@@ -8,7 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
-// SQL fragments. The alias k is a candidate's key (created_at, id), e is its event, and d is one of the driver's values.
+// SQL fragments. The alias k is a candidate's key (created_at, id), e is its event, and d is one of
+// the driver's values.
 const (
 	// Conditions on event columns. A NULL list means no restriction.
 	unexpired     = `(e.expires_at IS NULL OR e.expires_at > @now)`
@@ -36,7 +37,8 @@ const (
 	keyInRange   = `k.created_at BETWEEN @since AND @until`
 	eventInRange = `e.created_at BETWEEN @since AND @until`
 
-	// stateInChannel makes channel state (kinds 39000 to 39003) match #h only if it has an h tag. These events belong to a channel through their d tag.
+	// stateInChannel makes channel state (kinds 39000 to 39003) match #h only if it has an h tag.
+	// These events belong to a channel through their d tag.
 	//
 	// Index: event_tags_value, for those four kinds only.
 	stateInChannel = `(e.kind NOT BETWEEN 39000 AND 39003 OR EXISTS (
@@ -46,7 +48,9 @@ const (
                 WHERE h.community_id = @community AND h.name = 'h' AND h.value = v.value
                     AND h.created_at = e.created_at AND h.id = e.id OFFSET 0) OFFSET 0))`
 
-	// oneTag and manyTags check an event's tag conditions. They probe once per value with unnest. With value = ANY (list), the planner may use a filter instead of an index condition when a partition looks empty, and then scan every tag with that name for each candidate.
+	// oneTag and manyTags check an event's tag conditions. They probe once per value with unnest. With
+	// value = ANY (list), the planner may use a filter instead of an index condition when a partition
+	// looks empty, and then scan every tag with that name for each candidate.
 	//
 	// Index: event_tags_value.
 	oneTag = `EXISTS (
@@ -63,7 +67,8 @@ const (
                 WHERE t.community_id = @community AND t.name = c.name AND t.value = c.value
                     AND t.created_at = e.created_at AND t.id = e.id OFFSET 0))`
 
-	// notInThread lets a top-level channel query use its partial index. The topLevel check still excludes replies that were stored without the in_thread flag.
+	// notInThread lets a top-level channel query use its partial index. The topLevel check still
+	// excludes replies that were stored without the in_thread flag.
 	//
 	// Index: events_shown.
 	notInThread = ` AND NOT e.in_thread`
@@ -77,10 +82,13 @@ const (
 
 	// tsQuery parses the search query.
 	tsQuery = `websearch_to_tsquery('simple', @words::text)`
-	// prefixQuery is tsQuery with :* appended to the final quoted word. A query that ends in a negated phrase ends with a parenthesis and is left unchanged.
+	// prefixQuery is tsQuery with :* appended to the final quoted word. A query that ends in a negated
+	// phrase ends with a parenthesis and is left unchanged.
 	prefixQuery = `regexp_replace(nullif(websearch_to_tsquery('simple', @words::text)::text, ''), '''$', ''':*')::tsquery`
 
-	// documentMatches is true if document d matches the search. Every document contains a lexeme for its community that user text cannot produce, so the GIN index skips other communities. The + 0 stops the planner from using a B-tree index for those conditions.
+	// documentMatches is true if document d matches the search. Every document contains a lexeme for
+	// its community that user text cannot produce, so the GIN index skips other communities. The + 0
+	// stops the planner from using a B-tree index for those conditions.
 	//
 	// Index: documents_words.
 	documentMatches = `numnode(` + tsQuery + `) > 0
@@ -94,7 +102,8 @@ const (
 	newestRanked = "\n        ORDER BY k.created_at DESC, k.id LIMIT @ranked"
 	limitOnly    = "\n        LIMIT @limit"
 
-	// afterCursor is the middle of the keyset condition built by cursorCondition. Earlier events in the cursor's second are scanned again and filtered out.
+	// afterCursor is the middle of the keyset condition built by cursorCondition. Earlier events in
+	// the cursor's second are scanned again and filtered out.
 	afterCursor = `.created_at < @cursor OR `
 	// firstRows and pageRows limit the final result.
 	firstRows = "LIMIT @limit"
@@ -103,7 +112,8 @@ const (
 
 // source holds the SQL for a driver's scan.
 type source struct {
-	// outer is the FROM clause that produces the driver's values as d, or empty for a single scan. where is an optional condition on those values.
+	// outer is the FROM clause that produces the driver's values as d, or empty for a single scan.
+	// where is an optional condition on those values.
 	outer, where string
 	// scan is the FROM clause that runs for each value. conditions is appended to its WHERE clause.
 	scan, conditions string
@@ -231,7 +241,8 @@ func render(s Shape) string {
 		return access.ReaderCTE + "\nSELECT " + distinctIf(s.MultiValue) + "x.id FROM (" +
 			candidates(s, src, "e.id", limitOnly) + "\n) AS x LIMIT @limit"
 	case outAuthors:
-		return access.ReaderCTE + "\nSELECT x.pubkey FROM (" + candidates(s, src, "e.pubkey", limitOnly) + "\n) AS x LIMIT @limit"
+		return access.ReaderCTE + "\nSELECT x.pubkey FROM (" + candidates(s, src, "e.pubkey", limitOnly) +
+			"\n) AS x LIMIT @limit"
 	case outRows:
 	}
 	if s.Prefix {
@@ -270,7 +281,9 @@ func (s Shape) limitClause() string {
 	return firstRows
 }
 
-// stepped runs the candidate scan over three time ranges, newest first, skipping older ranges once the limit is reached. This avoids reading limit rows for each of many values and discarding most of them.
+// stepped runs the candidate scan over three time ranges, newest first, skipping older ranges once
+// the limit is reached. This avoids reading limit rows for each of many values and discarding most
+// of them.
 func stepped(rows, candidates string) string {
 	step := func(n, filled string) string {
 		in := strings.NewReplacer("@since", "@since"+n, "@until", "@until"+n).Replace(candidates)
@@ -299,7 +312,8 @@ func candidates(s Shape, src source, columns, newest string) string {
 	return "\n        SELECT y.* FROM " + src.outer + "\n        CROSS JOIN LATERAL (" + scan + "\n        ) AS y" + where
 }
 
-// topLevelCondition returns the partial index condition for a top-level channel query, if it applies.
+// topLevelCondition returns the partial index condition for a top-level channel query, if it
+// applies.
 func topLevelCondition(s Shape) string {
 	if s.TopLevel && s.Driver == DriverChannel {
 		return notInThread
@@ -349,7 +363,8 @@ func checks(s Shape) string {
 	return "\n        CROSS JOIN LATERAL (SELECT WHERE " + strings.Join(c, "\n            AND ") + " OFFSET 0) AS allowed"
 }
 
-// withinBytes keeps the rows that start within the first @bytes of JSON. octet_length does not detoast, so the JSON of omitted rows is never fetched.
+// withinBytes keeps the rows that start within the first @bytes of JSON. octet_length does not
+// detoast, so the JSON of omitted rows is never fetched.
 func withinBytes(rows string) string {
 	return `
 SELECT created_at, id, raw FROM (
@@ -362,7 +377,8 @@ WHERE before < @bytes
 ORDER BY created_at DESC, id`
 }
 
-// ranked orders full-text candidates by relevance, then recency, and applies the same size limit as withinBytes.
+// ranked orders full-text candidates by relevance, then recency, and applies the same size limit as
+// withinBytes.
 //
 // Index: documents_pkey.
 func ranked(rows, candidates string) string {

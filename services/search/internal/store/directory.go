@@ -41,7 +41,8 @@ type Community struct {
 
 const maxBlockedNetworks = 1024
 
-// communityByHost selects the community for the first registered host in $1. A deleted community's host stays registered without a community, so it does not fall through to later hosts.
+// communityByHost selects the community for the first registered host in $1. A deleted community's
+// host stays registered without a community, so it does not fall through to later hosts.
 //
 // Index: community_hosts_pkey, communities_pkey, community_hosts_community, blocked_networks_pkey,
 // community_members_pkey.
@@ -59,14 +60,16 @@ FROM (
 ) AS h
 JOIN ingest.communities c ON c.id = h.community_id`
 
-// CommunityByHost returns the community for the first registered host and reports whether it found one. hosts must be normalized and in order of preference.
+// CommunityByHost returns the community for the first registered host and reports whether it found
+// one. hosts must be normalized and in order of preference.
 func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community, bool, error) {
 	var c Community
 	found := false
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		c = Community{}
 		err := conn.QueryRow(ctx, communityByHost, hosts, maxBlockedNetworks).
-			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Version, &c.Hosts, &c.MinPoW, &c.BlockedNetworks, &c.Owner,
+			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Version, &c.Hosts, &c.MinPoW,
+				&c.BlockedNetworks, &c.Owner,
 				&c.UUID, &c.Archived, &c.Standby)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
@@ -80,7 +83,9 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 	return c, found, err
 }
 
-// topicAccess reads the access state of community $1 and channel $2 for keys $3. It is one statement so that it sees one snapshot. It reports now(), which the views also use for expiration, and each key's earliest future expiry.
+// topicAccess reads the access state of community $1 and channel $2 for keys $3. It is one
+// statement so that it sees one snapshot. It reports now(), which the views also use for
+// expiration, and each key's earliest future expiry.
 //
 // Index: communities_pkey, channels_h_key, community_members_pkey, channel_members_pkey,
 // banned_pubkeys_pkey, agents_pkey.
@@ -116,7 +121,8 @@ FROM (SELECT) AS one
 LEFT JOIN ingest.communities c ON c.id = $1
 LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = $2`
 
-// TopicAccess returns the access state of channel h for the given keys. An empty h selects the global topic.
+// TopicAccess returns the access state of channel h for the given keys. An empty h selects the
+// global topic.
 func (s *Store) TopicAccess(
 	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey,
 ) (access.Topic, error) {

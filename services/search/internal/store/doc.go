@@ -1,6 +1,11 @@
-// Package store executes the search service's SQL. Event queries come from package plan and include their own access checks. The only data it writes is the full-text index.
+// Package store executes the search service's SQL. Event queries come from package plan and include
+// their own access checks. The only data it writes is the full-text index.
 //
-// Results are buffered, so a slow client never holds a database connection. Canceling a request does not cancel its running statement, because that would close the connection. The caller's deadline and the statement timeout still apply.
+// Results are buffered, so a slow client never holds a database connection. Canceling a request
+// does not cancel its running statement, because that would close the connection. The caller's
+// deadline and the statement timeout still apply.
 //
-// A statement takes ACCESS SHARE locks on every monthly partition that it might read: about two to five locks per month of events. Deployments with years of history or many replicas should raise max_locks_per_transaction. When the lock table is full, requests fail with Overloaded.
+// A statement takes ACCESS SHARE locks on every monthly partition that it might read: about two to
+// five locks per month of events. Deployments with years of history or many replicas should raise
+// max_locks_per_transaction. When the lock table is full, requests fail with Overloaded.
 package store

@@ -82,7 +82,8 @@ type Member struct {
 const members = `
 SELECT pubkey, role, added_at FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2 ORDER BY pubkey LIMIT $3`
 
-// Members returns up to limit members with keys greater than after, ordered by key. Pass an empty, non-nil after for the first page.
+// Members returns up to limit members with keys greater than after, ordered by key. Pass an empty,
+// non-nil after for the first page.
 func (s *Store) Members(ctx context.Context, community tenant.ID, after []byte, limit int) (list []Member, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		list = nil

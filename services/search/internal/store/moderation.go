@@ -65,7 +65,9 @@ SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND 
     AND NOT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)
     AND EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND archived_at IS NULL)`
 
-// decidedTargets selects the events in $2 that are banned or were reviewed since their latest report, whose time is in $3. A report made after a review reopens it, because the event may have been edited.
+// decidedTargets selects the events in $2 that are banned or were reviewed since their latest
+// report, whose time is in $3. A report made after a review reopens it, because the event may have
+// been edited.
 //
 // Index: decided_reports_pkey, banned_events_pkey.
 const decidedTargets = `
@@ -74,7 +76,8 @@ WHERE EXISTS (SELECT FROM ingest.decided_reports d
         WHERE d.community_id = $1 AND d.target_id = q.id AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
     OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.id OFFSET 0)`
 
-// Moderation returns a list, truncated to MaxEntries and 4 MiB. Kinds are in ascending order and other lists are newest first. It fails with Restricted unless actor is a moderator.
+// Moderation returns a list, truncated to MaxEntries and 4 MiB. Kinds are in ascending order and
+// other lists are newest first. It fails with Restricted unless actor is a moderator.
 func (s *Store) Moderation(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, list List,
 ) (entries []Entry, err error) {
@@ -94,7 +97,10 @@ func (s *Store) Moderation(
 	return entries, err
 }
 
-// ReportedEvents returns the distinct events that have open NIP-56 reports, most recently reported first, each with the latest report's reason. It ignores reports that expired by now (Unix seconds) and reads at most maxBytes of reports. It fails with Restricted unless actor is a moderator.
+// ReportedEvents returns the distinct events that have open NIP-56 reports, most recently reported
+// first, each with the latest report's reason. It ignores reports that expired by now (Unix
+// seconds) and reads at most maxBytes of reports. It fails with Restricted unless actor is a
+// moderator.
 func (s *Store) ReportedEvents(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, maxBytes int64,
 ) (entries []Entry, err error) {

@@ -85,7 +85,7 @@ func planCases() []planCase {
 		{"authors", 3, nostr.Filter{Authors: authors, Kinds: []nostr.Kind{1, 7, 9}}},
 		{"kinds", 2, nostr.Filter{Kinds: []nostr.Kind{7, 9}}},
 		{"time", 1, nostr.Filter{}},
-		{"words", 1, nostr.Filter{Search: "bees"}},
+		{"text", 1, nostr.Filter{Search: "bees"}},
 		{
 			"feed_mentions", 1, nostr.Filter{
 				Kinds: feedKinds(kind.Mentions), Tags: []nostr.TagCondition{tag('p', hexOf(fixture.Author(3)))},
@@ -131,7 +131,9 @@ func statements(t *testing.T) []statement {
 	}{
 		{"thread", Page{Root: root, Depth: 100, Limit: planLimit}},
 		{
-			"thread_newest", Page{Root: root, Depth: 100, Channel: "c1", Kinds: []nostr.Kind{9}, NewestFirst: true, Limit: planLimit},
+			"thread_newest", Page{
+				Root: root, Depth: 100, Channel: "c1", Kinds: []nostr.Kind{9}, NewestFirst: true, Limit: planLimit,
+			},
 		},
 		{"thread_shallow", Page{Root: root, Depth: 2, Limit: planLimit}},
 		{"thread_shallow_newest", Page{Root: root, Depth: 2, NewestFirst: true, Limit: planLimit}},
@@ -145,7 +147,8 @@ func statements(t *testing.T) []statement {
 	})
 }
 
-// Each statement must have its golden plan on both empty and populated tables. It must read few rows beyond its limit, allowing for hidden events and one row of read-ahead per partition.
+// Each statement must have its golden plan on both empty and populated tables. It must read few
+// rows beyond its limit, allowing for hidden events and one row of read-ahead per partition.
 func TestPlans_MatchGolden(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
@@ -174,7 +177,8 @@ func TestPlans_MatchGolden(t *testing.T) {
 	}
 }
 
-// Most replies in this thread are too deep or have the wrong kind. Deep replies must not be read, and the others must count toward the scan limit.
+// Most replies in this thread are too deep or have the wrong kind. Deep replies must not be read,
+// and the others must count toward the scan limit.
 func TestReplies_BoundsRowsScanned(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
@@ -198,7 +202,8 @@ SELECT community_id, id, $1, $1, CASE WHEN created_at % 100 = 0 THEN 1 ELSE 3 EN
 		page.Root = root
 		sql, args := page.statement(r, planLimit, maxPageBytes)
 		tree, parents := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
-		// Allow planLimit+1 replies at each of two depths, planLimit events, and one reply and one event for the channel check.
+		// Allow planLimit+1 replies at each of two depths, planLimit events, and one reply and one event
+		// for the channel check.
 		require.LessOrEqual(t, tree.rowsRead(parents), float64(2*(planLimit+1)+planLimit+2), page)
 	}
 }
@@ -214,7 +219,8 @@ func (c *planCase) plan(t *testing.T) plan.Plan {
 	return p
 }
 
-// explain runs EXPLAIN ANALYZE on the generic plan for p. parents maps each partition and its indexes to their parents. If tuned is false, the default scan and join methods are enabled.
+// explain runs EXPLAIN ANALYZE on the generic plan for p. parents maps each partition and its
+// indexes to their parents. If tuned is false, the default scan and join methods are enabled.
 func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, parents map[string]string) {
 	t.Helper()
 	args := make([]string, len(p.Args))
@@ -371,7 +377,8 @@ func (n *node) rowsRead(parents map[string]string) float64 {
 	return sum
 }
 
-// keyColumns lists, by table, an index column that must never appear in a filter. That would mean scanning every row with the same index prefix.
+// keyColumns lists, by table, an index column that must never appear in a filter. That would mean
+// scanning every row with the same index prefix.
 var keyColumns = map[string]string{
 	"event_tags": "value", "replies": "root_id", "community_members": "pubkey", "banned_pubkeys": "pubkey",
 }
@@ -379,7 +386,8 @@ var keyColumns = map[string]string{
 // filteredKeys returns the plan's filters on keyColumns.
 func (n *node) filteredKeys(parents map[string]string) []string {
 	var list []string
-	if column := keyColumns[cmp.Or(parents[n.Relation], n.Relation)]; column != "" && strings.Contains(n.Filter, column+" ") {
+	if column := keyColumns[cmp.Or(parents[n.Relation], n.Relation)]; column != "" &&
+		strings.Contains(n.Filter, column+" ") {
 		list = append(list, n.Relation+": "+n.Filter)
 	}
 	for i := range n.Plans {

@@ -36,7 +36,8 @@ func (e *Event) Before(other *Event) bool {
 // Observer receives each plan's duration and row count, in execution order.
 type Observer func(p *plan.Plan, elapsed time.Duration, rows int)
 
-// Statements that wrap the plans in a batch. Under REPEATABLE READ, the first query takes the snapshot for all of them.
+// Statements that wrap the plans in a batch. Under REPEATABLE READ, the first query takes the
+// snapshot for all of them.
 const (
 	begin        = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
 	readSnapshot = `SELECT pg_catalog.pg_current_snapshot()::text, pg_catalog.pg_is_in_recovery(),
@@ -49,7 +50,9 @@ const (
 
 var errStandby = errors.New("database is a standby; queries require the primary")
 
-// Query runs plans from plan.Rows in one snapshot and returns the snapshot and each plan's events. It fails with Overloaded on a standby, where replication lag could leave a gap between history and live delivery.
+// Query runs plans from plan.Rows in one snapshot and returns the snapshot and each plan's events.
+// It fails with Overloaded on a standby, where replication lag could leave a gap between history
+// and live delivery.
 func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) (Snapshot, [][]Event, error) {
 	var snap Snapshot
 	var results [][]Event
@@ -83,8 +86,11 @@ func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) 
 	return snap, results, nil
 }
 
-// Count returns the number of distinct events that match any plan, capped at limit. If aggregated is true, plans must be a single plan from plan.Count. Otherwise they must come from plan.IDs.
-func (s *Store) Count(ctx context.Context, plans []plan.Plan, aggregated bool, limit int, observe Observer) (int, error) {
+// Count returns the number of distinct events that match any plan, capped at limit. If aggregated
+// is true, plans must be a single plan from plan.Count. Otherwise they must come from plan.IDs.
+func (s *Store) Count(
+	ctx context.Context, plans []plan.Plan, aggregated bool, limit int, observe Observer,
+) (int, error) {
 	count := 0
 	var seen map[nostr.ID]struct{}
 	err := s.inSnapshot(ctx, plans, func(Snapshot, bool) error {
@@ -118,7 +124,8 @@ func (s *Store) Count(ctx context.Context, plans []plan.Plan, aggregated bool, l
 	return min(count, limit), nil
 }
 
-// CountWithSketch runs a plan from plan.Authors and returns the event count and a NIP-45 sketch of the authors. offset comes from hll.Offset.
+// CountWithSketch runs a plan from plan.Authors and returns the event count and a NIP-45 sketch of
+// the authors. offset comes from hll.Offset.
 func (s *Store) CountWithSketch(
 	ctx context.Context, p plan.Plan, offset int, observe Observer,
 ) (n int, registers hll.Registers, err error) {
@@ -141,7 +148,8 @@ func (s *Store) CountWithSketch(
 	return n, registers, err
 }
 
-// inSnapshot runs plans in one transaction and one round trip. It calls onSnapshot and then onRows for each plan. A retry repeats all of the calls, so onSnapshot must reset any accumulated state.
+// inSnapshot runs plans in one transaction and one round trip. It calls onSnapshot and then onRows
+// for each plan. A retry repeats all of the calls, so onSnapshot must reset any accumulated state.
 func (s *Store) inSnapshot(
 	ctx context.Context, plans []plan.Plan,
 	onSnapshot func(taken Snapshot, standby bool) error,

@@ -30,9 +30,9 @@ var staticStatements = map[string]string{
 	"sweepDocuments":   sweepDocuments,
 	"communities":      communities,
 	"members":          members,
-	"moderates":        isModerator,
-	"decided":          decidedTargets,
-	"profilesNaming":   profilesByText,
+	"isModerator":      isModerator,
+	"decidedTargets":   decidedTargets,
+	"profilesByText":   profilesByText,
 	"profilesTimeout":  profilesTimeout,
 	"readSnapshot":     readSnapshot,
 	"decisions":        decisions,
@@ -50,10 +50,10 @@ var staticStatements = map[string]string{
 }
 
 // fragments lists the SQL declarations that are not single, complete statements.
-var fragments = []string{"openThread", "lists"}
+var fragments = []string{"readableThread", "lists"}
 
 // fullTextStatements lists the statements that run with bitmap scans enabled.
-var fullTextStatements = []string{"profilesNaming"}
+var fullTextStatements = []string{"profilesByText"}
 
 var sqlVerb = regexp.MustCompile(`\b(SELECT|INSERT|UPDATE|DELETE)\b`)
 
@@ -103,7 +103,8 @@ func hasSQL(e ast.Expr) (has bool) {
 	return has
 }
 
-// Every statement must use the indexes in the golden file and no sequential scans. Full index scans are flagged for review but allowed, because the planner may choose them on empty tables.
+// Every statement must use the indexes in the golden file and no sequential scans. Full index scans
+// are flagged for review but allowed, because the planner may choose them on empty tables.
 func TestStatements_UseIndexes(t *testing.T) {
 	all := maps.Clone(staticStatements)
 	for _, name := range sqlNames(t) {
@@ -130,7 +131,7 @@ func TestStatements_UseIndexes(t *testing.T) {
 			for _, scan := range pgtest.Scans(t, conn, all[name]) {
 				require.NotEqual(t, "Seq Scan", scan.Node, "%s: %s", name, scan)
 				if scan.Unbounded {
-					b.WriteString("  from end to end:")
+					b.WriteString("  full scan:")
 				}
 				b.WriteString("  " + scan.String() + "\n")
 			}

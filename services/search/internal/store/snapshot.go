@@ -15,7 +15,8 @@ type Snapshot struct {
 	// Transactions below Xmin are visible, as are those below Xmax that are not in InProgress.
 	Xmin, Xmax uint64
 	InProgress []uint64
-	// TakenAt is an upper bound on when the snapshot was taken, in Unix microseconds on the database clock.
+	// TakenAt is an upper bound on when the snapshot was taken, in Unix microseconds on the database
+	// clock.
 	TakenAt int64
 }
 

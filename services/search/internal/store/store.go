@@ -14,14 +14,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
-// maxAttempts limits how often a read is tried. Retries cover stale pooled connections after a server restart and deadlocks with schema changes.
+// maxAttempts limits how often a read is tried. Retries cover stale pooled connections after a
+// server restart and deadlocks with schema changes.
 const maxAttempts = 3
 
 // Store runs statements on a connection pool. It is safe for concurrent use.
 type Store struct {
 	pool                         *pgxpool.Pool
 	acquireTimeout, queryTimeout time.Duration
-	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host lookups and access checks.
+	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host
+	// lookups and access checks.
 	bulk *semaphore.Weighted
 }
 
@@ -31,13 +33,16 @@ const (
 	minConnsToReserve = 4
 )
 
-// New returns a Store that uses pool. acquireTimeout limits the wait for a connection, and queryTimeout limits each read once it has one.
+// New returns a Store that uses pool. acquireTimeout limits the wait for a connection, and
+// queryTimeout limits each read once it has one.
 func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration) *Store {
 	bulkConns := int64(pool.Config().MaxConns)
 	if bulkConns >= minConnsToReserve {
 		bulkConns -= reservedConns
 	}
-	return &Store{pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: semaphore.NewWeighted(bulkConns)}
+	return &Store{
+		pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: semaphore.NewWeighted(bulkConns),
+	}
 }
 
 // session holds values cached per connection.
@@ -48,7 +53,9 @@ type session struct {
 // sessionKey is the session's key in the connection's custom data.
 const sessionKey = "apiary.search.session"
 
-// prepareSession configures the planner for the statements in package plan. It forces generic plans with nested loops over indexes, because statistics for a new partition are unreliable. It also disables parallel workers and JIT compilation.
+// prepareSession configures the planner for the statements in package plan. It forces generic plans
+// with nested loops over indexes, because statistics for a new partition are unreliable. It also
+// disables parallel workers and JIT compilation.
 const prepareSession = `SELECT system_identifier,
     set_config('plan_cache_mode', 'force_generic_plan', false),
     set_config('enable_seqscan', 'off', false),
@@ -83,7 +90,8 @@ func sessionOf(ctx context.Context, conn *pgx.Conn) (session, error) {
 	return s, nil
 }
 
-// read runs fn on a pooled connection, retrying after a broken connection or a deadlock. fn must be idempotent. Errors are classified by toFault.
+// read runs fn on a pooled connection, retrying after a broken connection or a deadlock. fn must be
+// idempotent. Errors are classified by toFault.
 func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx.Conn, session session) error) error {
 	var err error
 	for attempt := 1; ; attempt++ {

@@ -28,7 +28,8 @@ type Thread struct {
 	Participants []nostr.PubKey
 }
 
-// threads selects the counts and newest replies of each readable root in $3. The stored counts include expired replies until they are purged, so those are subtracted.
+// threads selects the counts and newest replies of each readable root in $3. The stored counts
+// include expired replies until they are purged, so those are subtracted.
 //
 // Index: event_ids_pkey, events_time, reply_counts_pkey, replies_expiring, replies_root.
 var threads = strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
@@ -108,7 +109,8 @@ type Page struct {
 	Kinds []nostr.Kind
 	// NewestFirst reverses the default oldest-first order.
 	NewestFirst bool
-	// AfterCreatedAt and AfterID identify the previous page's last reply. Without AfterID, AfterCreatedAt is an inclusive lower bound in oldest-first order and is otherwise ignored.
+	// AfterCreatedAt and AfterID identify the previous page's last reply. Without AfterID,
+	// AfterCreatedAt is an inclusive lower bound in oldest-first order and is otherwise ignored.
 	AfterCreatedAt int64
 	AfterID        []byte
 	// Limit is the maximum number of replies.
@@ -121,12 +123,15 @@ const maxPageBytes = 6 << 20
 // maxDepth is ingest's limit on thread depth. A page with this depth excludes nothing by depth.
 const maxDepth = 100
 
-// maxScanRows is the maximum number of replies that one statement scans, including those it filters out. It must exceed the largest page size.
+// maxScanRows is the maximum number of replies that one statement scans, including those it filters
+// out. It must exceed the largest page size.
 const maxScanRows = 1024
 
-// Statements that scan a thread's replies. The shallow variants avoid reading replies deeper than requested. In both directions, ties are ordered by ascending ID.
+// Statements that scan a thread's replies. The shallow variants avoid reading replies deeper than
+// requested. In both directions, ties are ordered by ascending ID.
 //
-// Parameters: community, keys, root, now, kinds, depth, cursor time, cursor ID, channel, row limit, byte limit.
+// Parameters: community, keys, root, now, kinds, depth, cursor time, cursor ID, channel, row limit,
+// byte limit.
 var (
 	// Index: replies_root, events_time, channels_pkey.
 	oldest = repliesOf(scanAllDepths("(k.created_at, k.id) > ($7, $8)", oldestFirst), oldestFirst)
@@ -157,7 +162,9 @@ func scanAllDepths(afterCursor, order string) string {
         ORDER BY ` + order + ` LIMIT $10`
 }
 
-// scanByDepth is like scanAllDepths but scans each depth separately and merges the results. Its index omits the ID so that it can serve both directions, which makes WITH TIES necessary. Callers express the depth as a range so that no other index can provide the order.
+// scanByDepth is like scanAllDepths but scans each depth separately and merges the results. Its
+// index omits the ID so that it can serve both directions, which makes WITH TIES necessary. Callers
+// express the depth as a range so that no other index can provide the order.
 func scanByDepth(afterCursor, indexOrder, order string) string {
 	return `
         SELECT k.created_at, k.id FROM (SELECT n::smallint AS depth FROM generate_series(1, $6::bigint) AS n) AS d
@@ -170,7 +177,8 @@ func scanByDepth(afterCursor, indexOrder, order string) string {
         ORDER BY ` + order + ` LIMIT $10`
 }
 
-// repliesOf wraps a key scan in a full statement. For each key, it returns whether the reply is readable and matches, and the JSON if it starts within the first $11 bytes.
+// repliesOf wraps a key scan in a full statement. For each key, it returns whether the reply is
+// readable and matches, and the JSON if it starts within the first $11 bytes.
 func repliesOf(scan, order string) string {
 	return strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
 SELECT k.created_at, k.id, k.raw IS NOT NULL, CASE WHEN k.before < $11 THEN k.raw END
@@ -192,7 +200,9 @@ FROM (
 ORDER BY ` + order)
 }
 
-// readableThread is true if thread $3 is in a readable channel, which must be $9 if that is set. Ingest keeps a thread within one channel, so checking one reply is enough. The cost of querying a hidden thread therefore does not reveal its length.
+// readableThread is true if thread $3 is in a readable channel, which must be $9 if that is set.
+// Ingest keeps a thread within one channel, so checking one reply is enough. The cost of querying a
+// hidden thread therefore does not reveal its length.
 //
 // Index: replies_root, events_time, channels_pkey.
 const readableThread = `EXISTS (
@@ -244,7 +254,8 @@ func (p *Page) statement(r access.Reader, maxRows, maxBytes int) (sql string, ar
 type candidate struct {
 	CreatedAt int64
 	ID        []byte
-	// Matched is true if the reply belongs in the results. Raw is nil if it does not, or if the byte limit was reached.
+	// Matched is true if the reply belongs in the results. Raw is nil if it does not, or if the byte
+	// limit was reached.
 	Matched bool
 	Raw     []byte
 }
@@ -263,7 +274,8 @@ func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRow
 	return found, nil
 }
 
-// Replies returns the JSON of a page of replies and reports whether another page follows. The page ends early once it reaches 6 MiB.
+// Replies returns the JSON of a page of replies and reports whether another page follows. The page
+// ends early once it reaches 6 MiB.
 func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		raws, more = nil, false

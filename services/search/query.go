@@ -40,14 +40,17 @@ func (s *Service) Query(
 		return err
 	}
 	truncated := slices.ContainsFunc(slices.Concat(ranked, results), s.isTruncated(len(filters)))
-	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Truncated: truncated}, join(ranked, merge(results)))
+	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Truncated: truncated},
+		join(ranked, merge(results)))
 }
 
-// query runs filters in one snapshot and returns a result list for each filter that can match. Full-text results are in ranked, by relevance. The others are in results, newest first. pages must be empty or parallel to filters.
+// query runs filters in one snapshot and returns a result list for each filter that can match.
+// Full-text results are in ranked, by relevance. The others are in results, newest first. pages
+// must be empty or parallel to filters.
 func (s *Service) query(
 	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page,
 ) (snap store.Snapshot, ranked, results [][]store.Event, err error) {
-	budget := s.share(len(filters))
+	budget := s.bytesPerFilter(len(filters))
 	var searches, others []plan.Plan
 	for i, f := range filters {
 		var p plan.Plan
@@ -72,12 +75,15 @@ func (s *Service) query(
 	return snap, results[:len(searches)], results[len(searches):], nil
 }
 
-// share splits the response size limit evenly among the given number of filters.
-func (s *Service) share(filters int) int64 { return s.cfg.MaxResponseSize / int64(max(filters, 1)) }
+// bytesPerFilter splits the response size limit evenly among the given number of filters.
+func (s *Service) bytesPerFilter(filters int) int64 {
+	return s.cfg.MaxResponseSize / int64(max(filters, 1))
+}
 
-// isTruncated returns a predicate that reports whether a filter's results exhausted its byte budget.
+// isTruncated returns a predicate that reports whether a filter's results exhausted its byte
+// budget.
 func (s *Service) isTruncated(filters int) func(events []store.Event) bool {
-	budget := s.share(filters)
+	budget := s.bytesPerFilter(filters)
 	return func(events []store.Event) bool {
 		var size int64
 		for i := range events {
@@ -153,7 +159,8 @@ func merge(results [][]store.Event) iter.Seq[*store.Event] {
 	}
 }
 
-// send streams events in chunks of about rpc.BatchBytes. resp is the first chunk and is sent even if there are no events.
+// send streams events in chunks of about rpc.BatchBytes. resp is the first chunk and is sent even
+// if there are no events.
 func send(
 	stream grpc.ServerStreamingServer[searchv1.QueryResponse], resp *searchv1.QueryResponse, events iter.Seq[*store.Event],
 ) error {
@@ -214,7 +221,8 @@ func (s *Service) countWithSketch(
 	return &searchv1.CountResponse{Count: uint64(n), Hll: registers[:]}, nil
 }
 
-// errCountTooLarge rejects a count above the limit. Clients would mistake a capped count for an exact one.
+// errCountTooLarge rejects a count above the limit. Clients would mistake a capped count for an
+// exact one.
 var errCountTooLarge = fault.New(fault.Restricted, "count filter requires narrower constraints")
 
 // count counts the distinct events that filters match.

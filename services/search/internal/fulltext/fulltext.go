@@ -1,7 +1,8 @@
-// Package words prepares event text and queries for NIP-50 full-text search.
+// Package fulltext prepares event text and queries for NIP-50 full-text search.
 //
-// Postgres does the tokenizing and matching. It uses the language-neutral "simple" configuration, which has no stemming or stop words.
-package words
+// Postgres does the tokenizing and matching. It uses the language-neutral "simple" configuration,
+// which has no stemming or stop words.
+package fulltext
 
 import (
 	"strings"
@@ -17,10 +18,13 @@ func Kinds() []nostr.Kind { return kind.List(func(r kind.Rules) bool { return r.
 // IsIndexed reports whether events of the kind are indexed.
 func IsIndexed(k nostr.Kind) bool { return kind.Of(k).Searchable }
 
-// MaxBytes is the maximum amount of text indexed per event. A tsvector is limited to 1 MiB and can be several times larger than its input: a URL, for example, produces three lexemes.
+// MaxBytes is the maximum amount of text indexed per event. A tsvector is limited to 1 MiB and can
+// be several times larger than its input: a URL, for example, produces three lexemes.
 const MaxBytes = 64 << 10
 
-// Extract returns the text to index: e's content, preceded by the title and summary for a NIP-23 article. It truncates the text to MaxBytes and replaces NUL, which Postgres rejects, with a space.
+// Extract returns the text to index: e's content, preceded by the title and summary for a NIP-23
+// article. It truncates the text to MaxBytes and replaces NUL, which Postgres rejects, with a
+// space.
 func Extract(e *nostr.Event) string {
 	content := e.Content
 	if e.Kind == nostr.KindArticle {
@@ -40,7 +44,8 @@ func Extract(e *nostr.Event) string {
 	return withoutNUL(content)
 }
 
-// CleanQuery removes unquoted key:value extensions from a NIP-50 query, because none are supported. It returns false if no search terms remain.
+// CleanQuery removes unquoted key:value extensions from a NIP-50 query, because none are supported.
+// It returns false if no search terms remain.
 func CleanQuery(query string) (string, bool) {
 	var kept []string
 	quoted := false

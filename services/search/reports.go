@@ -75,7 +75,9 @@ func (s *Service) ListReports(
 		if size += len(r.Event); size > maxReportBytes {
 			break
 		}
-		entry := &searchv1.ReportEntry{Event: r.Event, Action: r.Action, DecidedBy: r.DecidedBy, DecideTime: timestamp(r.DecidedAt)}
+		entry := &searchv1.ReportEntry{
+			Event: r.Event, Action: r.Action, DecidedBy: r.DecidedBy, DecideTime: timestamp(r.DecidedAt),
+		}
 		for value, name := range statuses {
 			if name == r.Status {
 				entry.Status = value

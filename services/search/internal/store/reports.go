@@ -44,7 +44,8 @@ type Restriction struct {
 }
 
 const (
-	// decisions selects the outcome of reports $2, given their first targets $3 and creation times $4. A NIP-86 decision on a target resolves all reports about it up to that time.
+	// decisions selects the outcome of reports $2, given their first targets $3 and creation times $4.
+	// A NIP-86 decision on a target resolves all reports about it up to that time.
 	//
 	// Index: report_decisions_pkey, decided_reports_pkey, banned_events_pkey.
 	decisions = `
@@ -58,9 +59,12 @@ FROM unnest($2::bytea[], $3::bytea[], $4::bigint[]) WITH ORDINALITY AS q (id, ta
 LEFT JOIN ingest.report_decisions r ON r.community_id = $1 AND r.report_id = q.id
 ORDER BY q.n`
 
-	// reports selects recent reports, newest first. A member and their agents share one quota. Reports from banned users are included only if they were resolved, so that the outcome stays visible. The JSON is fetched only for the selected rows.
+	// reports selects recent reports, newest first. A member and their agents share one quota. Reports
+	// from banned users are included only if they were resolved, so that the outcome stays visible.
+	// The JSON is fetched only for the selected rows.
 	//
-	// Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total count.
+	// Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total
+	// count.
 	//
 	// Index: events_kind, agents_pkey, banned_pubkeys_pkey, report_decisions_pkey, events_time.
 	reports = `
@@ -115,7 +119,8 @@ const (
 func readReports(
 	ctx context.Context, tx pgx.Tx, community tenant.ID, now, maxBytes int64, each func(raw []byte, e *nostr.Event),
 ) error {
-	rows, err := tx.Query(ctx, reports, int64(community), now, maxReportsScanned, maxReportsPerMember, min(maxReportBytesPerMember, maxBytes),
+	rows, err := tx.Query(ctx, reports, int64(community), now, maxReportsScanned, maxReportsPerMember,
+		min(maxReportBytesPerMember, maxBytes),
 		maxBytes, MaxEntries)
 	if err != nil {
 		return fmt.Errorf("find reports: %w", err)
@@ -135,7 +140,8 @@ func readReports(
 	return nil
 }
 
-// Reports returns up to limit reports, newest first, filtered by status unless it is empty. See ReportedEvents for now and maxBytes. It fails with Restricted unless actor is a moderator.
+// Reports returns up to limit reports, newest first, filtered by status unless it is empty. See
+// ReportedEvents for now and maxBytes. It fails with Restricted unless actor is a moderator.
 func (s *Store) Reports(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, now, maxBytes int64, status string, limit int,
 ) (list []Report, err error) {
@@ -180,12 +186,14 @@ func (s *Store) Reports(
 	return list, err
 }
 
-// Actions returns up to limit moderation log entries, newest first. It fails with Restricted unless actor is a moderator.
+// Actions returns up to limit moderation log entries, newest first. It fails with Restricted unless
+// actor is a moderator.
 func (s *Store) Actions(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]Action, error) {
 	return listAsModerator[Action](ctx, s, community, actor, actions, limit)
 }
 
-// Restrictions returns up to limit active bans and timeouts, newest first. It fails with Restricted unless actor is a moderator.
+// Restrictions returns up to limit active bans and timeouts, newest first. It fails with Restricted
+// unless actor is a moderator.
 func (s *Store) Restrictions(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int,
 ) ([]Restriction, error) {

@@ -14,12 +14,15 @@ const (
 	maxProfilesScanned = 500
 	maxProfiles        = 32
 	maxProfileBytes    = 64 << 10
-	// profilesTimeout lowers the statement timeout to at most 2 seconds. Non-members can publish any number of matching profiles, and the row limits do not bound the cost of skipping them.
+	// profilesTimeout lowers the statement timeout to at most 2 seconds. Non-members can publish any
+	// number of matching profiles, and the row limits do not bound the cost of skipping them.
 	profilesTimeout = `SELECT set_config('statement_timeout', '2s', true)
 WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
 )
 
-// profilesByText uses the full-text index to find member profiles that contain $2, earliest member first. The limit applies after the membership check so that non-members cannot displace a member's profile.
+// profilesByText uses the full-text index to find member profiles that contain $2, earliest member
+// first. The limit applies after the membership check so that non-members cannot displace a
+// member's profile.
 //
 // Index: documents_words, events_time, communities_pkey, community_members_pkey,
 // banned_pubkeys_pkey, agents_pkey, vanished_pkey.
@@ -46,7 +49,8 @@ WHERE octet_length(e.raw) <= $6
         WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)
 ORDER BY e.added_at, e.pubkey LIMIT $5`
 
-// Profiles returns the JSON of up to 32 member profiles (kind 0) that contain text, earliest member first. It skips profiles that are larger than 64 KiB or expired by now (Unix seconds).
+// Profiles returns the JSON of up to 32 member profiles (kind 0) that contain text, earliest member
+// first. It skips profiles that are larger than 64 KiB or expired by now (Unix seconds).
 func (s *Store) Profiles(ctx context.Context, community tenant.ID, text string, now int64) ([][]byte, error) {
 	var raws [][]byte
 	err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
@@ -56,7 +60,8 @@ func (s *Store) Profiles(ctx context.Context, community tenant.ID, text string, 
 					return fmt.Errorf("configure profile lookup: %w", err)
 				}
 			}
-			rows, err := tx.Query(ctx, profilesByText, int64(community), text, now, maxProfilesScanned, maxProfiles, maxProfileBytes)
+			rows, err := tx.Query(ctx, profilesByText, int64(community), text, now, maxProfilesScanned, maxProfiles,
+				maxProfileBytes)
 			if err == nil {
 				raws, err = pgx.CollectRows(rows, pgx.RowTo[[]byte])
 			}

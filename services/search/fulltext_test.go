@@ -15,9 +15,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/search/internal/access"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
-	"github.com/apiary-relay/apiary/services/search/internal/words"
 )
 
 var vocabulary = []string{"bees", "wax", "hive", "queen", "honey", "dance"}
@@ -28,7 +28,7 @@ func (m *model) drawContent(t *rapid.T) {
 	kept := m.events[:0]
 	seen := map[nostr.ID]bool{}
 	for _, e := range m.events {
-		if words.IsIndexed(e.Kind) {
+		if fulltext.IsIndexed(e.Kind) {
 			e.Content = strings.Join(text.Draw(t, "said"), "content")
 			e.ID = e.ComputeID()
 		}
@@ -45,9 +45,9 @@ func (m *model) index(ctx context.Context, t *rapid.T, s *Service, r access.Read
 	t.Helper()
 	var docs []store.Document
 	for _, e := range m.events {
-		if words.IsIndexed(e.Kind) {
+		if fulltext.IsIndexed(e.Kind) {
 			docs = append(docs, store.Document{
-				Community: r.Community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e),
+				Community: r.Community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e),
 			})
 		}
 	}
@@ -84,7 +84,7 @@ func drawQuery(t *rapid.T) (query string, groups [][]string) {
 
 // matchesQuery is the reference implementation of full-text matching.
 func matchesQuery(e *nostr.Event, groups [][]string) bool {
-	text := " " + strings.Join(strings.Fields(words.Extract(e)), " ") + " "
+	text := " " + strings.Join(strings.Fields(fulltext.Extract(e)), " ") + " "
 	return slices.ContainsFunc(groups, func(group []string) bool {
 		return !slices.ContainsFunc(group, func(term string) bool {
 			word, negated := strings.CutPrefix(strings.ToLower(term), "-")
@@ -114,7 +114,8 @@ func TestFullText_AgreesWithModel(t *testing.T) {
 			f.Search = query
 			var want []*nostr.Event
 			for _, e := range m.events {
-				if words.IsIndexed(e.Kind) && !f.MatchesNothing && matches(&plain, e) && m.visible(e, r) && matchesQuery(e, groups) {
+				if fulltext.IsIndexed(e.Kind) && !f.MatchesNothing && matches(&plain, e) && m.visible(e, r) &&
+					matchesQuery(e, groups) {
 					want = append(want, e)
 				}
 			}
@@ -144,19 +145,20 @@ func TestFullText_AgreesWithModel(t *testing.T) {
 
 // rank computes each event's relevance in Postgres without using the index.
 func rank(ctx context.Context, t *rapid.T, s *Service, events []*nostr.Event, query string) map[nostr.ID]float32 {
-	query, _ = words.CleanQuery(query)
+	query, _ = fulltext.CleanQuery(query)
 	ranks := map[nostr.ID]float32{}
 	for _, e := range events {
 		var r float32
 		require.NoError(t, s.db.QueryRow(ctx,
 			`SELECT ts_rank_cd(to_tsvector('simple', $1), websearch_to_tsquery('simple', $2))`,
-			words.Extract(e), query).Scan(&r))
+			fulltext.Extract(e), query).Scan(&r))
 		ranks[e.ID] = r
 	}
 	return ranks
 }
 
-// Search results precede other results, without duplicates. Deleted events are omitted even while they remain in the index, and queries without terms match nothing.
+// Search results precede other results, without duplicates. Deleted events are omitted even while
+// they remain in the index, and queries without terms match nothing.
 func TestFullText_CombinedWithOtherFilters(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -198,7 +200,7 @@ func TestFullText_IndexesLargeTexts(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	community := db.Community(t, "open")
 	var b strings.Builder
-	for i := 0; b.Len() < words.MaxBytes; i++ {
+	for i := 0; b.Len() < fulltext.MaxBytes; i++ {
 		for n := i; ; n /= 26 {
 			b.WriteByte('a' + byte(n%26))
 			if n < 26 {
@@ -210,13 +212,13 @@ func TestFullText_IndexesLargeTexts(t *testing.T) {
 		b.WriteByte(' ')
 	}
 	for i, text := range []string{
-		b.String(), strings.Repeat("x", words.MaxBytes), strings.Repeat("é ", words.MaxBytes/3),
+		b.String(), strings.Repeat("x", fulltext.MaxBytes), strings.Repeat("é ", fulltext.MaxBytes/3),
 	} {
 		e := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(text),
 			nostrtest.CreatedAt(nostrtest.Epoch+int64(i)))
 		db.Insert(t, community, e)
 		require.NoError(t, s.store.Index(t.Context(),
-			[]store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e)}}))
+			[]store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e)}}))
 	}
 	_, found, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
 		[]*nostr.Filter{{Search: "é"}}, nil)
@@ -233,7 +235,7 @@ func TestFullText_Prefix(t *testing.T) {
 			nostrtest.Content(text))
 		db.Insert(t, community, e)
 		require.NoError(t, s.store.Index(t.Context(), []store.Document{{
-			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: words.Extract(e),
+			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e),
 		}}))
 	}
 	for search, want := range map[string][]string{

@@ -57,7 +57,8 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 		searchv1.ReportStatus_REPORT_STATUS_RESOLVED, searchv1.ReportStatus_REPORT_STATUS_OPEN,
 	}, statuses(500, searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED))
 	require.Len(t, statuses(2, searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED), 2)
-	require.Len(t, statuses(3, searchv1.ReportStatus_REPORT_STATUS_OPEN), 2, "the status filter must apply before the limit")
+	require.Len(t, statuses(3, searchv1.ReportStatus_REPORT_STATUS_OPEN), 2,
+		"the status filter must apply before the limit")
 	require.Empty(t, statuses(2, searchv1.ReportStatus_REPORT_STATUS_DISMISSED))
 
 	actions, err := s.ListActions(t.Context(),
@@ -99,7 +100,8 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 }
 
-// A flood of reports from one member and their agent must not displace other reports. Banning the member hides the flood.
+// A flood of reports from one member and their agent must not displace other reports. Banning the
+// member hides the flood.
 func TestListReports_PerMemberQuota(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxResponseSize = 4 << 20
