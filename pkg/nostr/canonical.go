@@ -7,12 +7,13 @@ import (
 	"sync"
 )
 
-// AppendCanonical appends the form that is hashed into the id (NIP-01):
-// [0,"<pubkey>",<created_at>,<kind>,<tags>,"<content>"] in UTF-8 without whitespace. Of the
-// characters in strings, only ", \ and those below 0x20 are escaped: \b \t \n \f \r \" \\ as NIP-01
-// lists them, and the control characters that it does not mention as \u00xx, which is what
-// JSON.stringify gives and what all the clients in use compute. Everything else, 0x7f, U+2028, <, >
-// and & included, is verbatim.
+// AppendCanonical appends the NIP-01 serialization that is hashed to form the event ID:
+//
+//	[0,"<pubkey>",<created_at>,<kind>,<tags>,"<content>"]
+//
+// Strings use the escapes listed in NIP-01: \b \t \n \f \r \" \\. Other bytes below 0x20 are
+// written as \u00xx, matching JSON.stringify and existing clients. Everything else is written
+// verbatim, including 0x7f, U+2028, <, > and &.
 func (e *Event) AppendCanonical(dst []byte) []byte {
 	dst = append(dst, `[0,"`...)
 	dst = hex.AppendEncode(dst, e.PubKey[:])
@@ -27,8 +28,8 @@ func (e *Event) AppendCanonical(dst []byte) []byte {
 	return append(dst, ']')
 }
 
-// AppendJSON appends the event as a JSON object in the field order of NIP-01, with the escapes of
-// AppendCanonical.
+// AppendJSON appends the event as a JSON object with fields in NIP-01 order. Strings are escaped as
+// in AppendCanonical.
 func (e *Event) AppendJSON(dst []byte) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = hex.AppendEncode(dst, e.ID[:])
@@ -47,7 +48,7 @@ func (e *Event) AppendJSON(dst []byte) []byte {
 	return append(dst, `"}`...)
 }
 
-// maxPooledBuffer keeps one huge event from pinning its buffer for ever.
+// maxPooledBuffer prevents a large event from pinning a large buffer in the pool.
 const maxPooledBuffer = 64 << 10
 
 var canonicalBuffers = sync.Pool{New: func() any { b := make([]byte, 0, 4096); return &b }}
@@ -81,7 +82,8 @@ func appendTags(dst []byte, tags Tags) []byte {
 	return append(dst, ']')
 }
 
-// escapes holds for each byte 0 if it stands for itself, the letter of its short escape, or 'u'.
+// escapes maps each byte to the character that follows the backslash in its escape sequence, or to
+// 0 if it needs no escaping.
 var escapes = func() (t [256]byte) {
 	for i := range 0x20 {
 		t[i] = 'u'
@@ -91,7 +93,7 @@ var escapes = func() (t [256]byte) {
 	return t
 }()
 
-// AppendString appends s as a JSON string with the escapes of AppendCanonical.
+// AppendString appends s as a JSON string, escaped as in Event.AppendCanonical.
 func AppendString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	start := 0

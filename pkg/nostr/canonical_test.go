@@ -16,12 +16,11 @@ import (
 // jsCase is one entry of testdata/ids.json.
 type jsCase struct {
 	Name, Wire, Canonical, ID string
-	Refused                   bool
+	Rejected                  bool
 }
 
-// TestIDsOfJavaScript pins canonical forms and ids against what a JavaScript engine computes,
-// because that is what nearly all clients are.
-func TestIDsOfJavaScript(t *testing.T) {
+// Most clients are written in JavaScript, so IDs must match those computed with JSON.stringify.
+func TestComputeID_MatchesJavaScript(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile("testdata/ids.json")
 	require.NoError(t, err)
@@ -32,7 +31,7 @@ func TestIDsOfJavaScript(t *testing.T) {
 		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()
 			ev, err := wire.DecodeEvent([]byte(c.Wire), wire.DefaultLimits())
-			if c.Refused {
+			if c.Rejected {
 				require.ErrorContains(t, err, "surrogate")
 				return
 			}
@@ -48,7 +47,7 @@ func TestIDsOfJavaScript(t *testing.T) {
 	}
 }
 
-func TestCheckIDNoticesEveryField(t *testing.T) {
+func TestCheckID_CoversEveryField(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*nostr.Event){
 		"pubkey":        func(e *nostr.Event) { e.PubKey[31] ^= 1 },
@@ -71,8 +70,7 @@ func TestCheckIDNoticesEveryField(t *testing.T) {
 	}
 }
 
-// TestAppendStringIsJSON compares the encoder with the standard library's decoder.
-func TestAppendStringIsJSON(t *testing.T) {
+func TestAppendString_ProducesValidJSON(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s := nostrtest.Text().Draw(t, "s")
@@ -82,7 +80,7 @@ func TestAppendStringIsJSON(t *testing.T) {
 	})
 }
 
-func TestAppendersAppend(t *testing.T) {
+func TestEvent_AppendPreservesPrefix(t *testing.T) {
 	t.Parallel()
 	e := nostrtest.Event(t, "alice", nostrtest.Content("hi"))
 	require.Equal(t, "x"+string(e.AppendJSON(nil)), string(e.AppendJSON([]byte("x"))))

@@ -1,10 +1,10 @@
 package nostr
 
-// MaxChannelID is how long a channel id may be in bytes.
+// MaxChannelID is the maximum length of a channel ID, in bytes.
 const MaxChannelID = 64
 
-// ValidChannelID reports whether h can be the id of a channel: 1 to MaxChannelID of A–Z, a–z, 0–9,
-// - and _. NIP-29 wants groups of a-z0-9-_; others exist and do no harm.
+// ValidChannelID reports whether h consists of 1 to MaxChannelID characters from [A-Za-z0-9_-].
+// NIP-29 allows only lowercase letters, but uppercase IDs occur in practice.
 func ValidChannelID(h string) bool {
 	if h == "" || len(h) > MaxChannelID {
 		return false

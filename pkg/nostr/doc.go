@@ -1,16 +1,11 @@
-// Package nostr is the vocabulary of the protocol: events, tags, kinds, filters, keys, canonical
-// ids and BIP-340 signatures (NIP-01). It owns what an event is and when a filter matches it.
+// Package nostr defines the core types of the Nostr protocol (NIP-01): events, tags, kinds,
+// filters, keys and signatures. Package wire encodes and decodes frames, and package auth validates
+// authentication events.
 //
-// Verifying is the costly part: Event.Verify takes one event, VerifyEach a batch of them for less
-// each.
+// The package does no I/O other than reading crypto/rand. All functions are safe for concurrent
+// use, but an Event or Filter must not be modified once it is shared between goroutines.
 //
-// It is pure: no I/O but the system's random source, no clock, no logging, no goroutines, and it
-// must stay so; decoding of frames is in nostr/wire, authentication events are judged in
-// nostr/auth. All functions are safe for concurrent use; values are plain data and belong to
-// whoever holds them. An Event or Filter that several goroutines can see must not be changed any
-// more.
-//
-// Strings of events and filters are valid UTF-8 and may hold any code point, NUL included;
-// nostr/wire guarantees it for what comes from clients. A string made in Go that is not valid UTF-8
-// has no canonical form: such an event's id means nothing.
+// Strings in events and filters must be valid UTF-8 and may contain any code point, including NUL.
+// Package wire guarantees this for client input. The ID of an event that contains invalid UTF-8 is
+// undefined.
 package nostr

@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Event is a Nostr event (NIP-01). CreatedAt is in Unix seconds and may be negative. Only ID and
-// Sig are not covered by the signature directly: ID is derived, Sig signs ID.
+// Event is a Nostr event (NIP-01). CreatedAt is in Unix seconds and may be negative. ID is the hash
+// of all other fields except Sig, and Sig is the signature of ID.
 type Event struct {
 	ID        ID
 	PubKey    PubKey
@@ -18,19 +18,19 @@ type Event struct {
 	Sig       Sig
 }
 
-// DTag returns the value that addresses an addressable event: of the first d tag, "" if there is
-// none (NIP-01).
+// DTag returns the value of the first d tag, or "" if there is none. It identifies an addressable
+// event (NIP-01).
 func (e *Event) DTag() string {
 	d, _ := e.Tags.First("d")
 	return d
 }
 
-// Channel returns the value of the first h tag and whether there is an h tag (NIP-29). The value is
-// as the author wrote it: it may not be a possible channel id, or empty.
+// Channel returns the value of the first h tag (NIP-29) and reports whether the tag is present. The
+// value is not validated; see ValidChannelID.
 func (e *Event) Channel() (string, bool) { return e.Tags.First("h") }
 
-// Expiration returns the Unix second at which the event expires (NIP-40), and false if it has no
-// expiration tag or the first one is not a decimal integer that fits an int64.
+// Expiration returns the NIP-40 expiration time in Unix seconds. It returns false if there is no
+// expiration tag or the first one is not a decimal int64.
 func (e *Event) Expiration() (int64, bool) {
 	v, ok := e.Tags.First("expiration")
 	if !ok || v == "" || v[0] == '+' {
@@ -40,8 +40,8 @@ func (e *Event) Expiration() (int64, bool) {
 	return at, err == nil
 }
 
-// LogValue shows what a log may hold of an event: the kind and the first 8 digits of id and author,
-// never content nor tags.
+// LogValue implements slog.LogValuer. It logs the kind and the first 8 hex digits of the ID and
+// public key, but never the content or tags.
 func (e *Event) LogValue() slog.Value {
 	if e == nil {
 		return slog.StringValue("none")

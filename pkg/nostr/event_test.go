@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-func TestKindClasses(t *testing.T) {
+func TestKind_Classes(t *testing.T) {
 	t.Parallel()
 	for kind, class := range map[nostr.Kind]string{
 		0: "replaceable", 1: "regular", 2: "regular", 3: "replaceable", 4: "regular", 41: "regular",
@@ -30,7 +30,7 @@ func TestKindClasses(t *testing.T) {
 	}
 }
 
-func TestEveryKindHasOneClass(t *testing.T) {
+func TestKind_HasExactlyOneClass(t *testing.T) {
 	t.Parallel()
 	for k := range 1 << 16 {
 		n := 0
@@ -49,7 +49,7 @@ func TestTags(t *testing.T) {
 	t.Parallel()
 	tags := nostr.Tags{{}, {"d"}, {"d", "second"}, {"e", "x", "y"}, {"e"}, {"E", "z"}}
 	v, ok := tags.First("d")
-	require.True(t, ok, "a tag without value is there")
+	require.True(t, ok, "a tag without a value is still present")
 	require.Empty(t, v)
 	v, ok = tags.First("e")
 	require.True(t, ok)
@@ -60,7 +60,7 @@ func TestTags(t *testing.T) {
 	require.Equal(t, 1, tags.Count("E"))
 	require.Zero(t, tags.Count("p"))
 	for tag := range tags.All("e") {
-		require.Equal(t, "x", tag.Value(), "stops when told to")
+		require.Equal(t, "x", tag.Value(), "iteration starts at the first match")
 		break
 	}
 	require.Empty(t, nostr.Tag{}.Key())
@@ -73,7 +73,7 @@ func TestTags(t *testing.T) {
 	}
 }
 
-func TestEventAccessors(t *testing.T) {
+func TestEvent_Accessors(t *testing.T) {
 	t.Parallel()
 	e := nostrtest.Event(t, "alice", nostrtest.Tag("d", "x"), nostrtest.Tag("d", "y"), nostrtest.Channel("lobby"))
 	require.Equal(t, "x", e.DTag())
@@ -84,14 +84,14 @@ func TestEventAccessors(t *testing.T) {
 	e = nostrtest.Event(t, "alice", nostrtest.Tag("h"))
 	require.Empty(t, e.DTag())
 	h, ok = e.Channel()
-	require.True(t, ok, "a malformed h tag is not a missing one")
+	require.True(t, ok, "a malformed h tag is still present")
 	require.Empty(t, h)
 
 	_, ok = nostrtest.Event(t, "alice").Channel()
 	require.False(t, ok)
 }
 
-func TestExpiration(t *testing.T) {
+func TestEvent_Expiration(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]int64{
 		"1600000000": 1600000000, "0": 0, "-5": -5, "9223372036854775807": 9223372036854775807,
@@ -108,7 +108,7 @@ func TestExpiration(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestEventLogValue(t *testing.T) {
+func TestEvent_LogValue(t *testing.T) {
 	t.Parallel()
 	e := nostrtest.Event(t, "alice", nostrtest.Content("a secret"), nostrtest.Tag("h", "hideout"))
 	var out bytes.Buffer
@@ -134,15 +134,15 @@ func TestParseHex(t *testing.T) {
 	require.False(t, id.IsZero())
 	require.True(t, nostr.PubKey{}.IsZero())
 
-	var back nostr.ID
+	var decoded nostr.ID
 	text, err := id.MarshalText()
 	require.NoError(t, err)
-	require.NoError(t, back.UnmarshalText(text))
-	require.Equal(t, id, back)
+	require.NoError(t, decoded.UnmarshalText(text))
+	require.Equal(t, id, decoded)
 
 	for name, bad := range map[string]string{
 		"empty": "", "short": good[:63], "even shorter": good[:62], "long": good + "0", "longer": good + "00",
-		"upper case": strings.ToUpper(good), "one upper": "A" + good[1:], "not hex": good[:63] + "g",
+		"uppercase": strings.ToUpper(good), "one upper": "A" + good[1:], "not hex": good[:63] + "g",
 		"blank": " " + good[1:], "NUL": good[:63] + "\x00", "prefix": "0x" + good[2:], "high bytes": good[:62] + "é",
 	} {
 		t.Run(name, func(t *testing.T) {

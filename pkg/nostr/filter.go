@@ -6,25 +6,26 @@ import (
 	"strconv"
 )
 
-// Filter is a NIP-01 filter. A nil list does not restrict; a list that was present and empty on the
-// wire makes the whole filter match nothing, which MatchesNothing records (the list itself is nil).
+// Filter is a NIP-01 filter. A nil list matches any event. An empty list on the wire matches no
+// event, and is decoded as a nil list with MatchesNothing set.
 type Filter struct {
 	IDs     []ID
 	Authors []PubKey
 	Kinds   []Kind
-	// Tags are the #x conditions, at most one per letter, all of which must hold.
+	// Tags holds the #x conditions, at most one per letter. All must match.
 	Tags []TagCondition
 	// Since and Until bound created_at, both inclusive, in Unix seconds.
 	Since, Until *int64
-	// Limit bounds the stored events returned, never negative; it says nothing about live events.
+	// Limit is the maximum number of stored events to return. It is never negative and does not apply
+	// to live events.
 	Limit *int
-	// Search is the NIP-50 query, "" for none. Match ignores it: who answers a search decides.
+	// Search is the optional NIP-50 query. Match ignores it.
 	Search string
-	// MatchesNothing is set when some list was present and empty.
+	// MatchesNothing is set if any list was present but empty.
 	MatchesNothing bool
 }
 
-// TagCondition holds for an event that has a tag of this name whose first value is one of Values.
+// TagCondition matches an event that has a tag called Name whose first value is in Values.
 type TagCondition struct {
 	// Name is one letter, a–z or A–Z.
 	Name byte
@@ -32,9 +33,8 @@ type TagCondition struct {
 	Values []string
 }
 
-// Match reports whether the event passes the filter (NIP-01): all conditions that are present hold.
-// Of a tag only the first value counts, and a tag without a value matches nothing. Limit and Search
-// are ignored, so a filter with limit 0 still matches what is live.
+// Match reports whether e satisfies every condition in the filter (NIP-01). Only the first value of
+// each tag is compared, and a tag without a value never matches. Limit and Search are ignored.
 func (f *Filter) Match(e *Event) bool {
 	if f.MatchesNothing ||
 		(f.Since != nil && e.CreatedAt < *f.Since) ||
@@ -61,7 +61,7 @@ func (c *TagCondition) match(tags Tags) bool {
 	return false
 }
 
-// Tag returns the values of the condition on the tag with this name, and whether there is one.
+// Tag returns the values of the named tag condition and reports whether the condition is present.
 func (f *Filter) Tag(name byte) ([]string, bool) {
 	for i := range f.Tags {
 		if f.Tags[i].Name == name {
@@ -71,8 +71,8 @@ func (f *Filter) Tag(name byte) ([]string, bool) {
 	return nil, false
 }
 
-// AppendJSON appends the filter as a JSON object. A filter with MatchesNothing is written with
-// "ids":[], whatever its IDs, besides its other conditions.
+// AppendJSON appends the filter as a JSON object. If MatchesNothing is set, it writes "ids":[]
+// instead of f.IDs.
 func (f *Filter) AppendJSON(dst []byte) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
@@ -125,13 +125,13 @@ func (f *Filter) AppendJSON(dst []byte) []byte {
 	return append(dst, '}')
 }
 
-func appendList[T any](dst []byte, list []T, one func([]byte, T) []byte) []byte {
+func appendList[T any](dst []byte, list []T, appendElem func([]byte, T) []byte) []byte {
 	dst = append(dst, '[')
 	for i, v := range list {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = one(dst, v)
+		dst = appendElem(dst, v)
 	}
 	return append(dst, ']')
 }

@@ -5,8 +5,7 @@ import (
 	"strconv"
 )
 
-// LeadingZeroBits returns how many bits of the id are zero before the first that is one, 0 to 256:
-// the difficulty that NIP-13 speaks of.
+// LeadingZeroBits returns the ID's proof-of-work difficulty (NIP-13), from 0 to 256.
 func (id ID) LeadingZeroBits() int {
 	n := 0
 	for _, b := range id {
@@ -18,9 +17,8 @@ func (id ID) LeadingZeroBits() int {
 	return n
 }
 
-// CommittedDifficulty returns the difficulty that the author set out for: the third element of the
-// first nonce tag (NIP-13). It is false without such a tag, and when the element is missing or no
-// number of bits of an id.
+// CommittedDifficulty returns the target difficulty in the third element of the first nonce tag
+// (NIP-13). It returns false if the target is missing or is not an integer from 0 to 256.
 func (e *Event) CommittedDifficulty() (int, bool) {
 	for t := range e.Tags.All("nonce") {
 		if len(t) < 3 {

@@ -11,7 +11,7 @@ import (
 func TestLeadingZeroBits(t *testing.T) {
 	for text, want := range map[string]int{
 		"000000000e9d97a1ab09fc381030b346cdd7a142ad57e6df0b46dc9bef6c7e2d": 36, // NIP-13
-		"000006d8c378af1779d2feebc7603a125d99eca0ccf1085959b307f64e5dd358": 21, // its mined note
+		"000006d8c378af1779d2feebc7603a125d99eca0ccf1085959b307f64e5dd358": 21, // the example note in NIP-13
 		"002f000000000000000000000000000000000000000000000000000000000000": 10,
 		"8000000000000000000000000000000000000000000000000000000000000000": 0,
 		"7f00000000000000000000000000000000000000000000000000000000000000": 1,
@@ -32,13 +32,13 @@ func TestCommittedDifficulty(t *testing.T) {
 		ok   bool
 	}{
 		{"none", nil, 0, false},
-		{"of NIP-13", nostr.Tags{{"nonce", "776797", "20"}}, 20, true},
-		{"the first counts", nostr.Tags{{"t", "x"}, {"nonce", "1", "5"}, {"nonce", "1", "30"}}, 5, true},
+		{"NIP-13 example", nostr.Tags{{"nonce", "776797", "20"}}, 20, true},
+		{"first tag wins", nostr.Tags{{"t", "x"}, {"nonce", "1", "5"}, {"nonce", "1", "30"}}, 5, true},
 		{"without a target", nostr.Tags{{"nonce", "1"}}, 0, false},
-		{"no number", nostr.Tags{{"nonce", "1", "many"}}, 0, false},
+		{"not a number", nostr.Tags{{"nonce", "1", "many"}}, 0, false},
 		{"negative", nostr.Tags{{"nonce", "1", "-1"}}, 0, false},
-		{"all of it", nostr.Tags{{"nonce", "1", "256"}}, 256, true},
-		{"more than there is", nostr.Tags{{"nonce", "1", "257"}}, 0, false},
+		{"maximum", nostr.Tags{{"nonce", "1", "256"}}, 256, true},
+		{"above the maximum", nostr.Tags{{"nonce", "1", "257"}}, 0, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, ok := (&nostr.Event{Tags: c.tags}).CommittedDifficulty()

@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// MaxReminderDelay is how far ahead of its acceptance a reminder may be due (NIP-ER). It is
-// enforced on writing and advertised in NIP-11 as max_not_before_delta.
+// MaxReminderDelay is how far in the future a reminder may be scheduled (NIP-ER). It is advertised
+// in NIP-11 as max_not_before_delta.
 const MaxReminderDelay = 365 * 24 * time.Hour
 
-// maxNotBefore is the greatest integer that clients in JavaScript hold exactly.
+// maxNotBefore is JavaScript's Number.MAX_SAFE_INTEGER.
 const maxNotBefore = 1<<53 - 1
 
-// ErrNotBefore says that an event has several not_before tags, or one whose value is no canonical
-// decimal number from 0 to 2^53-1.
+// ErrNotBefore is returned if an event has multiple not_before tags, or the value is not a
+// canonical decimal integer from 0 to 2^53-1.
 var ErrNotBefore = errors.New("malformed not_before")
 
-// NotBefore returns when a reminder is due, in Unix seconds, from its not_before tag (NIP-ER), and
-// false if it has none: it is done or cancelled then. The error is ErrNotBefore.
+// NotBefore returns a reminder's due time in Unix seconds (NIP-ER). It returns false if there is no
+// not_before tag, which means that the reminder is completed or canceled. A malformed tag yields
+// ErrNotBefore.
 func (e *Event) NotBefore() (int64, bool, error) {
 	switch e.Tags.Count("not_before") {
 	case 0:

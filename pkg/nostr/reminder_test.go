@@ -20,7 +20,7 @@ func TestNotBefore(t *testing.T) {
 	}
 	_, ok, err := (&nostr.Event{Tags: nostr.Tags{{"d", "1"}}}).NotBefore()
 	require.NoError(t, err)
-	require.False(t, ok, "a reminder that is done")
+	require.False(t, ok, "a completed reminder has no due time")
 	for _, tags := range []nostr.Tags{
 		{{"not_before"}},
 		{{"not_before", ""}},

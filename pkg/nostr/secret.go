@@ -11,11 +11,11 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 )
 
-// ErrBadSecret is returned for text that is not a secret key. It never quotes the text.
-var ErrBadSecret = errors.New("not a secret key: 64 lower-case hex digits, above zero and below the group order")
+// ErrBadSecret is returned for an invalid secret key. It never includes the input.
+var ErrBadSecret = errors.New("not a secret key: expected 64 lowercase hex digits in the secp256k1 range")
 
-// SecretKey signs events. Every way of printing it prints "redacted"; only Hex reveals it. The zero
-// value is not a key. Safe for concurrent use.
+// SecretKey is a signing key. It formats, logs and marshals as "redacted"; only Hex reveals it. The
+// zero value is invalid. A SecretKey is safe for concurrent use.
 type SecretKey struct {
 	key *btcec.PrivateKey
 	pub PubKey
@@ -30,7 +30,7 @@ func GenerateSecretKey() (*SecretKey, error) {
 	return newSecretKey(key), nil
 }
 
-// ParseSecretKey parses 64 lower-case hexadecimal digits. The error is ErrBadSecret.
+// ParseSecretKey parses 64 lowercase hex digits or returns ErrBadSecret.
 func ParseSecretKey(s string) (*SecretKey, error) {
 	var raw [32]byte
 	defer clear(raw[:])
@@ -50,16 +50,16 @@ func newSecretKey(key *btcec.PrivateKey) *SecretKey {
 	return k
 }
 
-// PubKey returns the public key that verifies what the key signs.
+// PubKey returns the corresponding public key.
 func (k SecretKey) PubKey() PubKey { return k.pub }
 
-// Hex returns the key itself as 64 lower-case hexadecimal digits.
+// Hex returns the secret key as 64 lowercase hex digits.
 func (k SecretKey) Hex() string { return hex.EncodeToString(k.key.Serialize()) }
 
 // String returns "redacted".
 func (k SecretKey) String() string { return redacted }
 
-// Format prints "redacted" whatever the verb, so that no %x or %#v reaches the scalar.
+// Format prints "redacted" for every verb, including %x and %#v.
 func (k SecretKey) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, redacted) }
 
 // LogValue returns "redacted".
@@ -70,10 +70,9 @@ func (k SecretKey) MarshalText() ([]byte, error) { return []byte(redacted), nil 
 
 const redacted = "redacted"
 
-// Sign sets PubKey, ID and Sig. The signature is deterministic: BIP-340 with auxiliary data of
-// zeros, and it is verified before it is returned, so that a fault of the machine cannot leak the
-// key. An error means that the key is the zero value or that the arithmetic went wrong; the event
-// is then not usable.
+// Sign sets e's PubKey, ID and Sig. Signatures are deterministic because the BIP-340 auxiliary data
+// is zero. Each is verified before it is returned, so that a hardware fault cannot leak the key.
+// Sign returns ErrBadSecret for a nil or zero key. After any error, e must not be used.
 func (e *Event) Sign(secret *SecretKey) error {
 	if secret == nil || secret.key == nil {
 		return ErrBadSecret
@@ -88,8 +87,8 @@ func (e *Event) Sign(secret *SecretKey) error {
 	return nil
 }
 
-// SignDigest returns the BIP-340 signature of a digest that is no event's id. It is deterministic,
-// like Sign. The caller sees to it that the digest cannot be that of something else.
+// SignDigest returns a deterministic BIP-340 signature of digest. The caller must use domain
+// separation so that the digest cannot be mistaken for an event ID.
 func (k *SecretKey) SignDigest(digest *[32]byte) (Sig, error) {
 	if k == nil || k.key == nil {
 		return Sig{}, ErrBadSecret
@@ -101,7 +100,7 @@ func (k *SecretKey) SignDigest(digest *[32]byte) (Sig, error) {
 	return sig, nil
 }
 
-// sign makes the BIP-340 signature of msg with the auxiliary data aux.
+// sign returns the BIP-340 signature of msg with auxiliary data aux.
 func sign(secret *SecretKey, msg *[32]byte, aux [32]byte) (Sig, error) {
 	s, err := schnorr.Sign(secret.key, msg[:], schnorr.CustomNonce(aux))
 	if err != nil {

@@ -1,12 +1,12 @@
 package nostr
 
-// Tag is one tag: its name, then its values (NIP-01). On the wire a tag has at least one element.
+// Tag is a name followed by zero or more values (NIP-01).
 type Tag []string
 
 // Tags are the tags of an event in their signed order.
 type Tags []Tag
 
-// Key returns the tag's name, "" for an empty tag.
+// Key returns the tag's name, or "" if the tag is empty.
 func (t Tag) Key() string {
 	if len(t) == 0 {
 		return ""
@@ -14,7 +14,7 @@ func (t Tag) Key() string {
 	return t[0]
 }
 
-// Value returns the tag's first value, "" if it has none.
+// Value returns the tag's first value, or "" if it has none.
 func (t Tag) Value() string {
 	if len(t) < 2 {
 		return ""
@@ -22,8 +22,8 @@ func (t Tag) Value() string {
 	return t[1]
 }
 
-// First returns the first value of the first tag with this name, and whether there is such a tag. A
-// tag without a value gives "", true, so that a malformed tag is not taken for an absent one.
+// First returns the value of the first tag with the given name and reports whether the tag is
+// present. A tag without a value yields ("", true).
 func (ts Tags) First(name string) (string, bool) {
 	for _, t := range ts {
 		if len(t) > 0 && t[0] == name {
@@ -53,7 +53,8 @@ func (ts Tags) Count(name string) int {
 	return n
 }
 
-// IsIndexed reports whether filters can ask for tags of this name: one letter, a–z or A–Z (NIP-01).
+// IsIndexed reports whether filters can match the named tag. NIP-01 indexes only tags whose name is
+// a single ASCII letter.
 func IsIndexed(name string) bool {
 	return len(name) == 1 && IsTagLetter(name[0])
 }

@@ -1,17 +1,16 @@
 package nostr
 
 import (
-	"crypto/sha256"
 	"errors"
 
-	"github.com/btcsuite/btcd/btcec/v2"
+	"github.com/apiary-relay/apiary/pkg/nostr/bip340"
 )
 
 var (
-	// ErrBadID is returned when an event's id is not the hash of its canonical form.
+	// ErrBadID is returned when an event's ID is not the hash of its canonical form.
 	ErrBadID = errors.New("event id does not match its content")
-	// ErrBadSignature is returned when the signature is not the author's for this id, which includes
-	// an author that is no point of the curve.
+	// ErrBadSignature is returned when the signature does not match the ID and public key, or the
+	// public key is not on the curve.
 	ErrBadSignature = errors.New("event signature is not valid")
 )
 
@@ -23,8 +22,8 @@ func (e *Event) CheckID() error {
 	return nil
 }
 
-// CheckSignature returns ErrBadSignature unless Sig signs ID. It does not look at what ID stands
-// for: use Verify for an event from outside.
+// CheckSignature returns ErrBadSignature unless Sig is a valid signature of ID. It does not check
+// that ID matches the content, so use Verify for untrusted events.
 func (e *Event) CheckSignature() error {
 	if !VerifySignature(&e.PubKey, (*[32]byte)(&e.ID), &e.Sig) {
 		return ErrBadSignature
@@ -32,9 +31,9 @@ func (e *Event) CheckSignature() error {
 	return nil
 }
 
-// Verify checks the id, then the signature. The error is ErrBadID or ErrBadSignature. It allocates
-// nothing in the steady state, never blocks and takes some 150 µs of CPU, so it belongs into a
-// bounded pool; VerifyEach does many events for less.
+// Verify checks the ID and then the signature, returning ErrBadID or ErrBadSignature. It takes
+// about 150 µs of CPU time, so servers should limit its concurrency. VerifyEach is faster for many
+// events.
 func (e *Event) Verify() error {
 	if err := e.CheckID(); err != nil {
 		return err
@@ -42,73 +41,52 @@ func (e *Event) Verify() error {
 	return e.CheckSignature()
 }
 
-// VerifySignature reports whether sig is a BIP-340 signature by pub over msg. BIP-340 signs
-// messages of any length; everything that Nostr signs is a hash of 32 bytes.
+// VerifySignature reports whether sig is pub's BIP-340 signature of the digest msg.
 func VerifySignature(pub *PubKey, msg *[32]byte, sig *Sig) bool {
-	return verify(pub, msg[:], sig)
+	return bip340.Verify((*[32]byte)(pub), msg[:], (*[64]byte)(sig))
 }
 
-// verify is BIP-340's verification, for a message of any length, so that all its vectors apply. The
-// equation is computed here on btcec's curve arithmetic, because the library's own entry point
-// takes 32 bytes only, allocates on every call and does not refuse s ≥ n, as BIP-340 demands.
-func verify(pub *PubKey, msg []byte, sig *Sig) bool {
-	var p, sG, eP, r btcec.JacobianPoint
-	if !liftX(pub, &p) {
-		return false
-	}
-	var rx btcec.FieldVal
-	if rx.SetByteSlice(sig[:32]) {
-		return false // r ≥ p
-	}
-	var s btcec.ModNScalar
-	if s.SetByteSlice(sig[32:]) {
-		return false // s ≥ n
-	}
-	e := challenge(sig, pub, msg)
+// minBatch is the smallest batch that is faster than individual verification, as measured by
+// BenchmarkVerifyBatch in package bip340.
+const minBatch = 8
 
-	// R = s·G − e·P must be finite, with an even y and x = r.
-	e.Negate()
-	btcec.ScalarBaseMultNonConst(&s, &sG)
-	btcec.ScalarMultNonConst(&e, &p, &eP)
-	btcec.AddNonConst(&sG, &eP, &r)
-	if (r.X.IsZero() && r.Y.IsZero()) || r.Z.IsZero() {
-		return false
+// VerifyEach verifies the ID and signature of each event. It returns nil if all events are valid.
+// Otherwise it returns one entry per event: nil, ErrBadID or ErrBadSignature.
+//
+// Signatures are verified as a batch when there are enough of them. A batch of 64 events takes
+// about half the CPU time of 64 calls to Event.Verify, or a third if it has only 16 authors.
+//
+// If the batch fails, each signature is verified individually, for a total of about 1.75 times the
+// unbatched cost. Bisecting would cost about the same for one bad signature, and much more when an
+// attacker sends many.
+//
+// VerifyEach runs on the calling goroutine and does not retain events.
+func VerifyEach(events []*Event) []error {
+	var errs []error
+	reject := func(i int, err error) {
+		if errs == nil {
+			errs = make([]error, len(events))
+		}
+		errs[i] = err
 	}
-	r.ToAffine()
-	return !r.Y.IsOdd() && rx.Equals(&r.X)
-}
-
-// liftX sets p to the point with this x and an even y; false if x is no x of the curve.
-func liftX(x *PubKey, p *btcec.JacobianPoint) bool {
-	if p.X.SetByteSlice(x[:]) {
-		return false // x ≥ p
+	batch := make([]bip340.Item, 0, len(events))
+	for i, e := range events {
+		if err := e.CheckID(); err != nil {
+			reject(i, err)
+			continue
+		}
+		batch = append(batch, bip340.Item{PubKey: (*[32]byte)(&e.PubKey), Msg: e.ID[:], Sig: (*[64]byte)(&e.Sig)})
 	}
-	if !btcec.DecompressY(&p.X, false, &p.Y) {
-		return false
+	if len(batch) >= minBatch && bip340.VerifyBatch(batch) {
+		return errs
 	}
-	p.Y.Normalize()
-	p.Z.SetInt(1)
-	return true
-}
-
-// challengeTag is SHA-256("BIP0340/challenge") twice, the prefix of the tagged hash.
-var challengeTag = func() (t [64]byte) {
-	h := sha256.Sum256([]byte("BIP0340/challenge"))
-	copy(t[:32], h[:])
-	copy(t[32:], h[:])
-	return t
-}()
-
-// challenge returns e = int(taggedHash(r ‖ pub ‖ msg)) mod n. For 32 bytes the buffer stays on the
-// stack.
-func challenge(sig *Sig, pub *PubKey, msg []byte) btcec.ModNScalar {
-	in := make([]byte, 0, 160)
-	in = append(in, challengeTag[:]...)
-	in = append(in, sig[:32]...)
-	in = append(in, pub[:]...)
-	in = append(in, msg...)
-	h := sha256.Sum256(in)
-	var e btcec.ModNScalar
-	e.SetBytes(&h)
-	return e
+	for i, e := range events {
+		if errs != nil && errs[i] != nil {
+			continue
+		}
+		if err := e.CheckSignature(); err != nil {
+			reject(i, err)
+		}
+	}
+	return errs
 }

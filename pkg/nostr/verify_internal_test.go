@@ -1,128 +1,151 @@
 package nostr
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/csv"
 	"encoding/hex"
 	"os"
+	"strings"
 	"testing"
 
-	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
 
-// vector is one line of testdata/bip340-vectors.csv.
-type vector struct {
-	secret, aux, msg []byte
-	pub              PubKey
-	sig              Sig
-	valid            bool
-	name             string
+// signedEvents returns n distinct events, signed round-robin by the given number of authors.
+func signedEvents(tb testing.TB, n, authors int) []*Event {
+	tb.Helper()
+	keys := make([]*SecretKey, authors)
+	for i := range keys {
+		seed := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i)))
+		k, err := ParseSecretKey(ID(seed).String())
+		require.NoError(tb, err)
+		keys[i] = k
+	}
+	events := make([]*Event, n)
+	for i := range events {
+		events[i] = &Event{Kind: KindText, CreatedAt: int64(i), Content: "event"}
+		require.NoError(tb, events[i].Sign(keys[i%authors]))
+	}
+	return events
 }
 
-func vectors(t *testing.T) []vector {
-	t.Helper()
-	f, err := os.Open("testdata/bip340-vectors.csv")
+// cloneEvents returns shallow copies of events.
+func cloneEvents(events []*Event) []*Event {
+	out := make([]*Event, len(events))
+	for i, e := range events {
+		c := *e
+		out[i] = &c
+	}
+	return out
+}
+
+func TestVerifyEach_MatchesVerify(t *testing.T) {
+	t.Parallel()
+	pool := signedEvents(t, 40, 7)
+	rapid.Check(t, func(t *rapid.T) {
+		events := cloneEvents(rapid.SliceOfN(rapid.SampledFrom(pool), 0, 24).Draw(t, "events"))
+		for range rapid.IntRange(-4, 3).Draw(t, "corruptions") {
+			if len(events) == 0 {
+				break
+			}
+			corrupt(t, rapid.SampledFrom(events).Draw(t, "event"))
+		}
+		want, bad := make([]error, len(events)), false
+		for i, e := range events {
+			want[i] = e.Verify()
+			bad = bad || want[i] != nil
+		}
+		if !bad {
+			want = nil
+		}
+		require.Equal(t, want, VerifyEach(events))
+	})
+}
+
+func corrupt(t *rapid.T, e *Event) {
+	switch rapid.IntRange(0, 6).Draw(t, "how") {
+	case 0:
+		e.Content += "!"
+	case 1:
+		e.Sig[rapid.IntRange(0, 63).Draw(t, "byte")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
+	case 2:
+		e.PubKey[rapid.IntRange(0, 31).Draw(t, "byte")] ^= 1
+		e.ID = e.ComputeID()
+	case 3: // negated s
+		var s btcec.ModNScalar
+		s.SetByteSlice(e.Sig[32:])
+		b := s.Negate().Bytes()
+		copy(e.Sig[32:], b[:])
+	case 4: // r ≥ p
+		for i := range e.Sig[:32] {
+			e.Sig[i] = 0xff
+		}
+	case 5: // s ≥ n
+		for i := range e.Sig[32:] {
+			e.Sig[32+i] = 0xff
+		}
+	case 6:
+		e.Sig = Sig{}
+	}
+}
+
+// The two errors would cancel out if the batch coefficients were equal.
+func TestVerifyEach_RejectsOffsettingSignatures(t *testing.T) {
+	t.Parallel()
+	events := cloneEvents(signedEvents(t, 16, 16))
+	require.Nil(t, VerifyEach(events))
+	for i, delta := range map[int]uint32{3: 5, 11: 5} {
+		var s, d btcec.ModNScalar
+		s.SetByteSlice(events[i].Sig[32:])
+		d.SetInt(delta)
+		if i == 11 {
+			d.Negate()
+		}
+		b := s.Add(&d).Bytes()
+		copy(events[i].Sig[32:], b[:])
+	}
+	errs := VerifyEach(events)
+	require.Len(t, errs, len(events))
+	for i, err := range errs {
+		if i == 3 || i == 11 {
+			require.ErrorIs(t, err, ErrBadSignature)
+		} else {
+			require.NoError(t, err)
+		}
+	}
+}
+
+func TestSign_BIP340Vectors(t *testing.T) {
+	t.Parallel()
+	f, err := os.Open("bip340/testdata/vectors.csv")
 	require.NoError(t, err)
 	defer f.Close()
 	rows, err := csv.NewReader(f).ReadAll()
 	require.NoError(t, err)
 	require.Len(t, rows, 1+19)
-	var vs []vector
-	for _, r := range rows[1:] {
-		v := vector{
-			secret: unhexed(t, r[1]), aux: unhexed(t, r[3]), msg: unhexed(t, r[4]),
-			valid: r[6] == "TRUE", name: r[0] + " " + r[7],
-		}
-		copy(v.pub[:], unhexed(t, r[2]))
-		copy(v.sig[:], unhexed(t, r[5]))
-		vs = append(vs, v)
+	decode := func(s string) []byte {
+		b, err := hex.DecodeString(s)
+		require.NoError(t, err)
+		return b
 	}
-	return vs
-}
-
-func unhexed(t *testing.T, s string) []byte {
-	t.Helper()
-	b, err := hex.DecodeString(s)
-	require.NoError(t, err)
-	return b
-}
-
-func TestVerifyBIP340Vectors(t *testing.T) {
-	t.Parallel()
-	for _, v := range vectors(t) {
-		t.Run(v.name, func(t *testing.T) {
-			t.Parallel()
-			require.Equal(t, v.valid, verify(&v.pub, v.msg, &v.sig))
-			if len(v.msg) == 32 {
-				require.Equal(t, v.valid, VerifySignature(&v.pub, (*[32]byte)(v.msg), &v.sig))
-			}
-		})
-	}
-}
-
-func TestSignBIP340Vectors(t *testing.T) {
-	t.Parallel()
-	for _, v := range vectors(t) {
-		if len(v.secret) == 0 || len(v.msg) != 32 {
+	for _, row := range rows[1:] {
+		name, secret, msg := row[0], strings.ToLower(row[1]), decode(row[4])
+		if len(msg) != 32 {
 			continue
 		}
-		t.Run(v.name, func(t *testing.T) {
-			t.Parallel()
-			k, err := ParseSecretKey(hex.EncodeToString(v.secret))
-			require.NoError(t, err)
-			require.Equal(t, v.pub, k.PubKey())
-			sig, err := sign(k, (*[32]byte)(v.msg), [32]byte(v.aux))
-			require.NoError(t, err)
-			require.Equal(t, v.sig, sig)
-		})
-	}
-}
-
-// TestVerifyRefusesLargeS: s + n is the same scalar, so accepting it would make signatures
-// malleable where it fits 256 bits.
-func TestVerifyRefusesLargeS(t *testing.T) {
-	t.Parallel()
-	v := vectors(t)[0]
-	for i := range v.sig[32:] {
-		v.sig[32+i] = 0xff
-	}
-	require.False(t, verify(&v.pub, v.msg, &v.sig))
-}
-
-// TestVerifyAgreesWithLibrary flips one bit at most and compares with btcec's own verification.
-func TestVerifyAgreesWithLibrary(t *testing.T) {
-	t.Parallel()
-	k, err := ParseSecretKey("0b432b2677937381aef05bb02a66ecd012773062cf3fa2549e44f58ed2401710")
-	require.NoError(t, err)
-	rapid.Check(t, func(t *rapid.T) {
-		msg := [32]byte(rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "msg"))
-		aux := [32]byte(rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "aux"))
-		pub := k.PubKey()
-		sig, err := sign(k, &msg, aux)
-		require.NoError(t, err)
-		all := make([]byte, 0, 128)
-		all = append(append(append(all, msg[:]...), pub[:]...), sig[:]...)
-		if flip := rapid.IntRange(-200, 8*128-1).Draw(t, "flip"); flip >= 0 {
-			all[flip/8] ^= 1 << (flip % 8)
+		pub, want := PubKey(decode(row[2])), Sig(decode(row[5]))
+		require.Equal(t, row[6] == "TRUE", VerifySignature(&pub, (*[32]byte)(msg), &want), name)
+		if secret == "" {
+			continue
 		}
-		msg, pub, sig = [32]byte(all[:32]), PubKey(all[32:64]), Sig(all[64:])
-		require.Equal(t, libraryVerifies(pub, msg, sig), VerifySignature(&pub, &msg, &sig))
-	})
-}
-
-func libraryVerifies(pub PubKey, msg [32]byte, sig Sig) bool {
-	p, err := schnorr.ParsePubKey(pub[:])
-	if err != nil {
-		return false
+		key, err := ParseSecretKey(secret)
+		require.NoError(t, err, name)
+		require.Equal(t, pub, key.PubKey(), name)
+		got, err := sign(key, (*[32]byte)(msg), [32]byte(decode(row[3])))
+		require.NoError(t, err, name)
+		require.Equal(t, want, got, name)
 	}
-	s, err := schnorr.ParseSignature(sig[:])
-	return err == nil && s.Verify(msg[:], p)
-}
-
-func TestVerifyDoesNotAllocate(t *testing.T) {
-	v := vectors(t)[0]
-	require.Zero(t, testing.AllocsPerRun(10, func() {
-		_ = verify(&v.pub, v.msg, &v.sig)
-	}))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-func TestSignedEventsVerify(t *testing.T) {
+func TestVerify_AcceptsOnlyIntactSignature(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		e := nostrtest.SignedEvent().Draw(t, "event")
@@ -25,7 +25,7 @@ func TestSignedEventsVerify(t *testing.T) {
 	})
 }
 
-func TestSignatureOfAnotherAuthor(t *testing.T) {
+func TestVerify_RejectsWrongAuthor(t *testing.T) {
 	t.Parallel()
 	e := nostrtest.Event(t, "alice")
 	e.PubKey = nostrtest.PubKey("bob")
@@ -33,10 +33,10 @@ func TestSignatureOfAnotherAuthor(t *testing.T) {
 	require.ErrorIs(t, e.Verify(), nostr.ErrBadSignature)
 	e.PubKey = nostr.PubKey{}
 	e.ID = e.ComputeID()
-	require.ErrorIs(t, e.Verify(), nostr.ErrBadSignature, "an author that is no point of the curve")
+	require.ErrorIs(t, e.Verify(), nostr.ErrBadSignature, "public key not on the curve")
 }
 
-func TestSignWithoutKey(t *testing.T) {
+func TestSign_RejectsMissingKey(t *testing.T) {
 	t.Parallel()
 	var e nostr.Event
 	require.ErrorIs(t, e.Sign(nil), nostr.ErrBadSecret)
@@ -50,7 +50,7 @@ func TestParseSecretKey(t *testing.T) {
 		"zero":        strings.Repeat("0", 64),
 		"group order": "fffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141",
 		"too large":   strings.Repeat("f", 64),
-		"upper case":  strings.Repeat("A", 64),
+		"uppercase":   strings.Repeat("A", 64),
 		"short":       strings.Repeat("1", 63),
 		"long":        strings.Repeat("1", 65),
 		"not hex":     strings.Repeat("g", 64),
@@ -80,8 +80,7 @@ func TestGenerateSecretKey(t *testing.T) {
 	require.Equal(t, a.PubKey(), again.PubKey())
 }
 
-// TestSecretKeyIsNeverPrinted looks for the key in whatever a careless print could make of it.
-func TestSecretKeyIsNeverPrinted(t *testing.T) {
+func TestSecretKey_IsRedacted(t *testing.T) {
 	t.Parallel()
 	k := nostrtest.Key("alice")
 	var out bytes.Buffer

@@ -137,7 +137,7 @@ func TestWindowsAreChecked(t *testing.T) {
 		`[{"depth_limit":-1,"#e":["` + id +
 			`"]}]`: "invalid filters: depth_limit is of another type",
 		`[{"depth_limit":1,"depthLimit":1,"#e":["` + id +
-			`"]}]`: "invalid filters: filter has a key twice",
+			`"]}]`: "invalid filters: filter has a duplicate key",
 		`[{"top_level":true,"#h":["no good"]}]`: "a value of #h is not a channel id",
 		`[{"top_level":true,"#h":["a"],"kinds":[1059]}]`: "p-gated events require " +
 			"#p matching your pubkey",

@@ -9,20 +9,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The page in the repository is what the table says.
-func TestKindsAreFresh(t *testing.T) {
+func TestPage_IsUpToDate(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "kinds.md")
 	var stdout, stderr bytes.Buffer
 	require.Zero(t, run([]string{"-o", out}, &stdout, &stderr), stderr.String())
 	require.Empty(t, stdout.String())
 	got, err := os.ReadFile(out)
 	require.NoError(t, err)
-	want, err := os.ReadFile("../../services/docs/kinds.md")
+	want, err := os.ReadFile("../../services/docs/reference/kinds.md")
 	require.NoError(t, err)
 	require.Equal(t, string(want), string(got), "run make doc")
 }
 
-func TestMistakes(t *testing.T) {
+func TestRun_Arguments(t *testing.T) {
 	for _, c := range []struct {
 		args   []string
 		code   int

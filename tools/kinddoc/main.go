@@ -1,7 +1,6 @@
-// Command kinddoc writes the page of event kinds, services/docs/kinds.md, from the table of
-// pkg/nostr/kind:
+// Command kinddoc generates the event kind reference from the registry in pkg/nostr/kind:
 //
-//	kinddoc -o services/docs/kinds.md
+//	kinddoc -o services/docs/reference/kinds.md
 package main
 
 import (
@@ -13,7 +12,6 @@ import (
 	"path/filepath"
 )
 
-// The exit codes, as of all our programs.
 const (
 	exitFailure = 1
 	exitUsage   = 2
@@ -21,7 +19,7 @@ const (
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
-// run is the program; it returns the exit code.
+// run executes the command and returns its exit code.
 func run(args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("kinddoc", flag.ContinueOnError)
 	flags.SetOutput(stderr)
@@ -48,5 +46,5 @@ func write(out string, stdout io.Writer) error {
 		_, err := stdout.Write(page())
 		return err
 	}
-	return os.WriteFile(filepath.Clean(out), page(), 0o644) //nolint:gosec // a page of the documentation
+	return os.WriteFile(filepath.Clean(out), page(), 0o644) //nolint:gosec // documentation is world-readable
 }

@@ -9,18 +9,20 @@ import (
 )
 
 //go:embed kinds.md.tmpl
-var words string
+var intro string
 
-// page returns the page: the words, and the table after them.
+// page renders the introduction followed by the table of kinds.
 func page() []byte {
 	var b strings.Builder
-	b.WriteString(words)
-	b.WriteString("\n| kind | name | meaning | source | kept | channel | sent by | read by | filters | form | |\n")
+	b.WriteString(intro)
+	b.WriteString("\n| Kind | Name | Description | Source | Storage | Channel | Sender | Readers | Filter | " +
+		"Shape | Flags |\n")
 	b.WriteString("| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, row := range kind.All() {
 		for _, cell := range []string{
-			numbers(row), row.Name, row.Description, row.Source, classes[row.Class], scopes[row.Scope],
-			senders[row.Sender], readers[row.Readers], asks[row.Constraint], form(row.Shape), marks(row.Rules),
+			kindRange(row), row.Name, row.Description, row.Source, classes[row.Class], scopes[row.Scope],
+			senders[row.Sender], readers[row.Readers], constraints[row.Constraint], describeShape(row.Shape),
+			flagLetters(row.Rules),
 		} {
 			b.WriteString("| ")
 			if cell != "" {
@@ -32,33 +34,32 @@ func page() []byte {
 	return []byte(b.String())
 }
 
-func numbers(row kind.Info) string {
+func kindRange(row kind.Info) string {
 	if row.First == row.Last {
 		return fmt.Sprint(row.First)
 	}
 	return fmt.Sprintf("%d–%d", row.First, row.Last)
 }
 
-// form is what an event has to be like.
-func form(f kind.Shape) string {
-	var words []string
-	if w := namings[f.D]; w != "" {
-		words = append(words, w)
+func describeShape(f kind.Shape) string {
+	var parts []string
+	if w := dTagRules[f.D]; w != "" {
+		parts = append(parts, w)
 	}
 	if f.OneP {
-		words = append(words, "one `p`")
+		parts = append(parts, "one `p`")
 	}
 	if f.Encrypted {
-		words = append(words, "encrypted")
+		parts = append(parts, "encrypted")
 	}
-	return strings.Join(words, ", ")
+	return strings.Join(parts, ", ")
 }
 
-// marks are the letters of what else holds for a kind.
-func marks(r kind.Rules) string {
+// flagLetters returns the contents of the Flags column.
+func flagLetters(r kind.Rules) string {
 	var letters strings.Builder
 	for _, m := range []struct {
-		holds  bool
+		set    bool
 		letter string
 	}{
 		{r.Searchable, "S"},
@@ -68,34 +69,35 @@ func marks(r kind.Rules) string {
 		{r.Feeds&kind.NeedsAction != 0, "N"},
 		{r.Feeds&kind.Activity != 0, "F"},
 	} {
-		if m.holds {
+		if m.set {
 			letters.WriteString(m.letter)
 		}
 	}
 	return letters.String()
 }
 
-// The words of the columns; what goes without saying is empty.
+// Cell text for each rule. Defaults are left blank.
 var (
 	classes = map[kind.Class]string{
-		kind.Regular: "all", kind.Replaceable: "one an author", kind.Ephemeral: "no", kind.Addressable: "one a `d`",
-		kind.Unstored: "never",
+		kind.Regular: "regular", kind.Replaceable: "replaceable", kind.Ephemeral: "ephemeral",
+		kind.Addressable: "addressable", kind.Unstored: "unstored",
 	}
 	scopes = map[kind.Scope]string{
-		kind.Optional: "", kind.Global: "none", kind.Channel: "needed", kind.Target: "its target's", kind.State: "of `d`",
+		kind.Optional: "", kind.Global: "none", kind.Channel: "required", kind.Target: "target", kind.State: "`d` tag",
 	}
 	senders = map[kind.Sender]string{
-		kind.AnyWriter: "", kind.WebSocketOnly: "WebSocket", kind.Command: "command", kind.Relay: "relay", kind.AuthToken: "never",
-		kind.Reserved: "nobody",
+		kind.AnyWriter: "", kind.WebSocketOnly: "WebSocket", kind.Command: "command", kind.Relay: "relay",
+		kind.AuthToken: "auth token", kind.Reserved: "reserved",
 	}
 	readers = map[kind.Readers]string{
 		kind.Public: "", kind.Parties: "parties", kind.Author: "author", kind.Shared: "if shared", kind.Owner: "owner",
 		kind.Moderators: "moderators",
 	}
-	namings = map[kind.DTagRule]string{
-		kind.AnyDTag: "", kind.NonEmptyDTag: "one `d`", kind.SlugDTag: "`d` a slug", kind.HashDTag: "`d` a hash",
+	dTagRules = map[kind.DTagRule]string{
+		kind.AnyDTag: "", kind.NonEmptyDTag: "one `d`", kind.SlugDTag: "slug `d`", kind.HashDTag: "hash `d`",
 	}
-	asks = map[kind.Constraint]string{
-		kind.Unconstrained: "", kind.OwnP: "own `#p`", kind.OwnAuthor: "own `authors`", kind.OwnAuthorOrP: "own `#p` or `authors`",
+	constraints = map[kind.Constraint]string{
+		kind.Unconstrained: "", kind.OwnP: "own `#p`", kind.OwnAuthor: "own `authors`",
+		kind.OwnAuthorOrP: "own `#p` or `authors`",
 	}
 )

@@ -13,37 +13,32 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// AttestationTag is the name of the tag by which an owner attests that a key is its agent's
-// (NIP-OA).
+// AttestationTag is the name of the tag in which an owner attests to an agent's key (NIP-OA).
 const AttestationTag = "auth"
 
-// maxConditions is the length of the longest conditions, in bytes. NIP-OA knows no bound; what is
-// longer attests nothing.
+// maxConditions is the maximum length of the conditions string, in bytes. NIP-OA sets no limit.
 const maxConditions = 1024
 
-// What an attestation can lack. Who is shown none, or more than one, has been told of no owner
-// either: ErrNoAttestation.
+// Attestation errors. ErrNoAttestation covers both a missing tag and multiple tags.
 var (
 	ErrNoAttestation = errors.New("there must be exactly one auth tag")
-	ErrAttestation   = errors.New("the auth tag must have four elements: auth, the owner's key, the " +
-		"conditions, the owner's signature")
-	ErrConditions   = errors.New("the conditions of the auth tag are malformed")
-	ErrSelfAttested = errors.New("nobody attests for itself")
-	ErrOwner        = errors.New("the signature of the auth tag is not the owner's, for this key and these conditions")
+	ErrAttestation   = errors.New(`the auth tag must be ["auth", <owner pubkey>, <conditions>, <signature>]`)
+	ErrConditions    = errors.New("malformed auth tag conditions")
+	ErrSelfAttested  = errors.New("owner and agent must be different keys")
+	ErrOwner         = errors.New("auth tag signature does not match the owner, agent and conditions")
 )
 
-// Attestation is an owner's signed word that a key is its agent's (NIP-OA). It says nothing about
-// who wrote an event, and gives the agent nothing by itself: what an owner's agents may do is the
-// relay's to say.
+// Attestation is an owner's signed statement that a key belongs to one of its agents (NIP-OA). It
+// does not change the authorship of events, and grants only the access that relay policy allows.
 type Attestation struct {
-	// Owner is the key that attests, and Agent the one that it attests for; they differ.
+	// Owner signed the attestation for Agent. The two keys always differ.
 	Owner, Agent nostr.PubKey
 	// after and before are the bounds of created_at, both exclusive.
 	after, before int64
 }
 
-// AttestationOf returns what an event's auth tag attests of its author. It looks at the tag alone: the
-// caller has verified the event. The error is one of those above.
+// AttestationOf verifies ev's auth tag for ev's author. The caller must verify the event itself. It
+// returns ErrNoAttestation or an error from ParseAttestation.
 func AttestationOf(ev *nostr.Event) (Attestation, error) {
 	if ev.Tags.Count(AttestationTag) != 1 {
 		return Attestation{}, ErrNoAttestation
@@ -54,8 +49,8 @@ func AttestationOf(ev *nostr.Event) (Attestation, error) {
 	return Attestation{}, ErrNoAttestation
 }
 
-// DecodeAttestation is ParseAttestation of a tag in the form of a JSON array, which HTTP requests
-// carry in the header X-Auth-Tag.
+// DecodeAttestation is like ParseAttestation but takes the tag as a JSON array, as sent in the
+// X-Auth-Tag HTTP header.
 func DecodeAttestation(text string, agent nostr.PubKey) (Attestation, error) {
 	var tag nostr.Tag
 	if len(text) > maxHTTPHeader || json.Unmarshal([]byte(text), &tag) != nil {
@@ -64,9 +59,8 @@ func DecodeAttestation(text string, agent nostr.PubKey) (Attestation, error) {
 	return ParseAttestation(tag, agent)
 }
 
-// ParseAttestation reads a tag that is shown by an agent, and verifies it: its form, its conditions
-// and the owner's signature over agent and conditions, byte by byte. The error is one of those
-// above.
+// ParseAttestation parses an auth tag presented by agent and verifies the owner's signature. It
+// returns ErrAttestation, ErrSelfAttested, ErrConditions or ErrOwner if the tag is invalid.
 func ParseAttestation(tag nostr.Tag, agent nostr.PubKey) (Attestation, error) {
 	if len(tag) != 4 || tag[0] != AttestationTag {
 		return Attestation{}, ErrAttestation
@@ -93,8 +87,8 @@ func ParseAttestation(tag nostr.Tag, agent nostr.PubKey) (Attestation, error) {
 	return a, nil
 }
 
-// Attest returns the tag by which an owner attests that a key is its agent's. The error is
-// ErrConditions, saying which part of them is wrong, or ErrSelfAttested.
+// Attest returns an auth tag in which owner attests to agent. It returns ErrSelfAttested if the
+// keys are equal, or an error wrapping ErrConditions if conditions is malformed.
 func Attest(owner *nostr.SecretKey, agent nostr.PubKey, conditions string) (nostr.Tag, error) {
 	if owner.PubKey() == agent {
 		return nil, ErrSelfAttested
@@ -103,7 +97,7 @@ func Attest(owner *nostr.SecretKey, agent nostr.PubKey, conditions string) (nost
 		return nil, fmt.Errorf("%w: longer than %d bytes", ErrConditions, maxConditions)
 	}
 	if bad, ok := new(Attestation).parseConditions(conditions); !ok {
-		return nil, fmt.Errorf("%w: %q is none of kind=NUMBER, created_at<UNIXTIME and created_at>UNIXTIME",
+		return nil, fmt.Errorf("%w: %q must be kind=NUMBER, created_at<UNIXTIME or created_at>UNIXTIME",
 			ErrConditions, bad)
 	}
 	digest := attestationDigest(agent, conditions)
@@ -114,15 +108,16 @@ func Attest(owner *nostr.SecretKey, agent nostr.PubKey, conditions string) (nost
 	return nostr.Tag{AttestationTag, owner.PubKey().String(), conditions, sig.String()}, nil
 }
 
-// attestationDigest is what an owner signs. The conditions stand in it as they are in the tag.
+// attestationDigest returns the digest that the owner signs. conditions is not normalized.
 func attestationDigest(agent nostr.PubKey, conditions string) [32]byte {
 	return sha256.Sum256([]byte("nostr:agent-auth:" + agent.String() + ":" + conditions))
 }
 
-// parseConditions reads clauses that are joined by &. All of them hold together, so of several
-// bounds the narrowest counts. Which kinds of events the agent may sign is read, and is none of a
-// proof's concern: a proof is of another kind than what the agent will send. It returns the first
-// clause that is malformed, if one is.
+// parseConditions parses clauses joined by "&" and narrows a's time bounds to satisfy all of them.
+// On failure it returns the first malformed clause.
+//
+// kind= clauses are validated but not enforced, because the authentication event that carries the
+// tag has a different kind from the events that the agent will publish.
 func (a *Attestation) parseConditions(text string) (bad string, ok bool) {
 	if len(text) > maxConditions {
 		return text, false
@@ -131,24 +126,24 @@ func (a *Attestation) parseConditions(text string) (bad string, ok bool) {
 		return "", true
 	}
 	for clause := range strings.SplitSeq(text, "&") {
-		at := strings.IndexAny(clause, "=<>")
-		if at < 0 {
+		op := strings.IndexAny(clause, "=<>")
+		if op < 0 {
 			return clause, false
 		}
-		value := clause[at+1:]
-		switch clause[:at+1] {
+		value := clause[op+1:]
+		switch clause[:op+1] {
 		case "kind=":
-			if _, ok := canonical(value, math.MaxUint16); !ok {
+			if _, ok := parseDecimal(value, math.MaxUint16); !ok {
 				return clause, false
 			}
 		case "created_at<":
-			n, ok := canonical(value, math.MaxUint32)
+			n, ok := parseDecimal(value, math.MaxUint32)
 			if !ok {
 				return clause, false
 			}
 			a.before = min(a.before, n)
 		case "created_at>":
-			n, ok := canonical(value, math.MaxUint32)
+			n, ok := parseDecimal(value, math.MaxUint32)
 			if !ok {
 				return clause, false
 			}
@@ -160,22 +155,20 @@ func (a *Attestation) parseConditions(text string) (bad string, ok bool) {
 	return "", true
 }
 
-// canonical reads a decimal number from 0 to most without leading zeros.
-func canonical(s string, most uint64) (int64, bool) {
+// parseDecimal parses a decimal integer in [0, limit] without leading zeros.
+func parseDecimal(s string, limit uint64) (int64, bool) {
 	n, err := strconv.ParseUint(s, 10, 32)
-	if err != nil || n > most || strconv.FormatUint(n, 10) != s {
+	if err != nil || n > limit || strconv.FormatUint(n, 10) != s {
 		return 0, false
 	}
 	return int64(n), true
 }
 
-// Covers reports whether the attestation holds for an event with this created_at, in Unix seconds.
-// NIP-OA leaves it to the verifier to make sure that an event is not dated back: proofs are fresh
-// (CheckAuthEvent, CheckHTTPAuth).
+// Covers reports whether the attestation is valid at createdAt, in Unix seconds. The caller must
+// rule out backdated events, as CheckAuthEvent and CheckHTTPAuth do.
 func (a Attestation) Covers(createdAt int64) bool { return a.after < createdAt && createdAt < a.before }
 
-// Until returns from when on the attestation does not hold any more, the zero Time if it does for
-// ever.
+// Until returns the time at which the attestation expires, or the zero Time if it never does.
 func (a Attestation) Until() time.Time {
 	if a.before == math.MaxInt64 {
 		return time.Time{}

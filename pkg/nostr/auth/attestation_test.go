@@ -13,12 +13,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// The test vector of NIP-OA: the owner's secret key is 1, the agent's is 2.
+// The NIP-OA test vector. The owner's secret key is 1 and the agent's is 2.
 const (
 	vectorOwner      = "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798"
 	vectorAgent      = "c6047f9441ed7d6d3045406e95c07cd85c778e4b8cef3ca7abac09b95c709ee5"
 	vectorConditions = "kind=1&created_at<1713957000"
-	vectorSig        = "8b7df2575caf0a108374f8471722b233c53f9ff827a8b0f91861966c3b9dd5cb2e189eae9f49d72187674c2f5bd244145e10ff86c9f257ffe65a1ee5f108b369"
+	vectorSig        = "8b7df2575caf0a108374f8471722b233c53f9ff827a8b0f91861966c3b9dd5cb" +
+		"2e189eae9f49d72187674c2f5bd244145e10ff86c9f257ffe65a1ee5f108b369"
 )
 
 func attest(tb testing.TB, owner, agent, conditions string) nostr.Tag {
@@ -28,7 +29,7 @@ func attest(tb testing.TB, owner, agent, conditions string) nostr.Tag {
 	return tag
 }
 
-func TestAttestationVector(t *testing.T) {
+func TestAttestation_TestVector(t *testing.T) {
 	t.Parallel()
 	agent, err := nostr.ParsePubKey(vectorAgent)
 	require.NoError(t, err)
@@ -38,7 +39,7 @@ func TestAttestationVector(t *testing.T) {
 	require.Equal(t, vectorOwner, a.Owner.String())
 	require.Equal(t, agent, a.Agent)
 	require.True(t, a.Covers(1713956999))
-	require.False(t, a.Covers(1713957000), "the bounds are strict")
+	require.False(t, a.Covers(1713957000), "bounds are exclusive")
 	require.Equal(t, time.Unix(1713957000, 0), a.Until())
 
 	text, err := json.Marshal(tag)
@@ -49,13 +50,13 @@ func TestAttestationVector(t *testing.T) {
 
 	owner, err := nostr.ParseSecretKey(strings.Repeat("0", 63) + "1")
 	require.NoError(t, err)
-	made, err := auth.Attest(owner, agent, vectorConditions)
+	signed, err := auth.Attest(owner, agent, vectorConditions)
 	require.NoError(t, err)
-	_, err = auth.ParseAttestation(made, agent)
+	_, err = auth.ParseAttestation(signed, agent)
 	require.NoError(t, err)
 }
 
-func TestAttestationIsForOneAgent(t *testing.T) {
+func TestParseAttestation_RejectsInvalidTags(t *testing.T) {
 	t.Parallel()
 	good := attest(t, "alice", "bot", "")
 	a, err := auth.ParseAttestation(good, nostrtest.PubKey("bot"))
@@ -73,35 +74,35 @@ func TestAttestationIsForOneAgent(t *testing.T) {
 		tag  nostr.Tag
 		want error
 	}{
-		"another's owner":          {change(1, nostrtest.PubKey("bob").String()), auth.ErrOwner},
-		"no point of the curve":    {change(1, strings.Repeat("f", 64)), auth.ErrOwner},
-		"upper case":               {change(1, strings.ToUpper(good[1])), auth.ErrAttestation},
-		"other conditions":         {change(2, "kind=9"), auth.ErrOwner},
-		"a signature that is none": {change(3, "00"), auth.ErrAttestation},
-		"another tag":              {change(0, "delegation"), auth.ErrAttestation},
-		"three elements":           {good[:3], auth.ErrAttestation},
-		"five elements":            {append(change(0, "auth"), ""), auth.ErrAttestation},
-		"no element":               {nil, auth.ErrAttestation},
-		"the agent's own word":     {change(1, nostrtest.PubKey("bot").String()), auth.ErrSelfAttested},
+		"wrong owner":            {change(1, nostrtest.PubKey("bob").String()), auth.ErrOwner},
+		"owner not on the curve": {change(1, strings.Repeat("f", 64)), auth.ErrOwner},
+		"uppercase":              {change(1, strings.ToUpper(good[1])), auth.ErrAttestation},
+		"modified conditions":    {change(2, "kind=9"), auth.ErrOwner},
+		"malformed signature":    {change(3, "00"), auth.ErrAttestation},
+		"wrong tag name":         {change(0, "delegation"), auth.ErrAttestation},
+		"three elements":         {good[:3], auth.ErrAttestation},
+		"five elements":          {append(change(0, "auth"), ""), auth.ErrAttestation},
+		"empty tag":              {nil, auth.ErrAttestation},
+		"self-attested":          {change(1, nostrtest.PubKey("bot").String()), auth.ErrSelfAttested},
 	} {
 		_, err := auth.ParseAttestation(c.tag, nostrtest.PubKey("bot"))
 		require.ErrorIs(t, err, c.want, name)
 	}
 	_, err = auth.ParseAttestation(good, nostrtest.PubKey("mallory"))
-	require.ErrorIs(t, err, auth.ErrOwner, "what is said of one agent says nothing of another")
+	require.ErrorIs(t, err, auth.ErrOwner, "the tag must not be valid for another agent")
 	_, err = auth.Attest(nostrtest.Key("alice"), nostrtest.PubKey("alice"), "")
 	require.ErrorIs(t, err, auth.ErrSelfAttested)
 }
 
-func TestAttestSaysWhichConditionIsMalformed(t *testing.T) {
+func TestAttest_ReportsMalformedCondition(t *testing.T) {
 	t.Parallel()
 	_, err := auth.Attest(nostrtest.Key("alice"), nostrtest.PubKey("bot"), "kind=1&foo=1&bar")
-	require.EqualError(t, err, `the conditions of the auth tag are malformed: "foo=1" is none of kind=NUMBER, created_at<UNIXTIME and created_at>UNIXTIME`)
+	require.EqualError(t, err, `malformed auth tag conditions: "foo=1" must be kind=NUMBER, created_at<UNIXTIME or created_at>UNIXTIME`)
 	_, err = auth.Attest(nostrtest.Key("alice"), nostrtest.PubKey("bot"), strings.Repeat("kind=1&", 200)+"kind=1")
-	require.EqualError(t, err, "the conditions of the auth tag are malformed: longer than 1024 bytes")
+	require.EqualError(t, err, "malformed auth tag conditions: longer than 1024 bytes")
 }
 
-func TestAttestationConditions(t *testing.T) {
+func TestAttestation_Conditions(t *testing.T) {
 	t.Parallel()
 	for _, conditions := range []string{
 		"kind=1&", "&kind=1", "kind=1&&kind=2", "&", "kind=01", "kind=-1", "kind=65536", "kind=", "kind", "Kind=1",
@@ -141,16 +142,16 @@ func TestAttestationConditions(t *testing.T) {
 	}
 }
 
-func TestAttested(t *testing.T) {
+func TestAttestationOf(t *testing.T) {
 	t.Parallel()
 	tag := nostrtest.Tag(attest(t, "alice", "bot", "")...)
 	a, err := auth.AttestationOf(nostrtest.Event(t, "bot", tag))
 	require.NoError(t, err)
 	require.Equal(t, nostrtest.PubKey("alice"), a.Owner)
 	for name, opts := range map[string][]nostrtest.Option{
-		"none":                {},
-		"two":                 {tag, tag},
-		"one and a malformed": {tag, nostrtest.Tag("auth")},
+		"none":                        {},
+		"two":                         {tag, tag},
+		"one valid and one malformed": {tag, nostrtest.Tag("auth")},
 	} {
 		_, err := auth.AttestationOf(nostrtest.Event(t, "bot", opts...))
 		require.ErrorIs(t, err, auth.ErrNoAttestation, name)
@@ -170,14 +171,14 @@ func TestDecodeAttestation(t *testing.T) {
 	}
 }
 
-// FuzzAttestation: whatever the conditions, what an owner attests is read back for its agent and
-// for nobody else, and what was not signed attests nothing.
+// FuzzAttestation checks that an attestation verifies only for the agent and conditions that were
+// signed.
 func FuzzAttestation(f *testing.F) {
 	f.Add("", "", int64(0))
 	f.Add(vectorConditions, "kind=1", int64(1713957000))
 	f.Add("created_at>5&created_at<9", "created_at<9&created_at>5", int64(9))
 	f.Add("kind=01", "kind=1&", int64(-1))
-	f.Fuzz(func(t *testing.T, conditions, others string, at int64) {
+	f.Fuzz(func(t *testing.T, conditions, otherConditions string, at int64) {
 		tag, err := auth.Attest(nostrtest.Key("alice"), nostrtest.PubKey("bot"), conditions)
 		if err != nil {
 			require.ErrorIs(t, err, auth.ErrConditions)
@@ -199,16 +200,15 @@ func FuzzAttestation(f *testing.F) {
 		}
 		_, err = auth.ParseAttestation(tag, nostrtest.PubKey("mallory"))
 		require.ErrorIs(t, err, auth.ErrOwner)
-		if others != conditions {
-			tag[2] = others
+		if otherConditions != conditions {
+			tag[2] = otherConditions
 			_, err = auth.ParseAttestation(tag, nostrtest.PubKey("bot"))
 			require.Error(t, err)
 		}
 	})
 }
 
-// FuzzAttestationHeader: of whatever stands in the header, only what an owner has signed attests
-// anything.
+// FuzzAttestationHeader checks that only headers signed by the owner are accepted.
 func FuzzAttestationHeader(f *testing.F) {
 	good, err := json.Marshal(attest(f, "alice", "bot", "kind=9"))
 	require.NoError(f, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// What a proof can lack. A bad id or signature is nostr.ErrBadID or nostr.ErrBadSignature.
+// Authentication errors. An invalid ID or signature yields nostr.ErrBadID or nostr.ErrBadSignature.
 var (
 	ErrKind      = errors.New("wrong kind of authentication event")
 	ErrTime      = errors.New("authentication event is too old or from the future")
@@ -19,16 +19,19 @@ var (
 	ErrRelay = errors.New("authentication event must have exactly one relay tag, with the URL of this relay")
 )
 
-// CheckAuthEvent checks a client's answer to a NIP-42 challenge: the kind, created_at within window
-// of now, exactly one challenge tag equal to challenge, exactly one relay tag that names one of
-// hosts, the id and the signature, in this order. An empty challenge is never met.
+// CheckAuthEvent validates a client's response to a NIP-42 challenge. It checks, in order:
 //
-// hosts are the authorities that may stand in the relay tag: those of the community, and the one
-// that the client connected to. They are compared as tenant.NormalizeHost has them and must be
-// exact, so that an answer given to one relay is worth nothing at another. Besides, the URL is ws
-// or wss, whichever, since TLS may end before us, and has no path but a trailing slash.
+//   - the kind (ErrKind)
+//   - that created_at is within window of now (ErrTime)
+//   - that there is exactly one challenge tag, non-empty and equal to challenge (ErrChallenge)
+//   - that there is exactly one relay tag and it names one of hosts (ErrRelay)
+//   - the ID and signature
+//
+// hosts lists the community's hosts and the host that the client connected to. They must match
+// exactly after tenant.NormalizeHost, which prevents replay against another relay. Both ws and wss
+// are accepted because a proxy may terminate TLS.
 func CheckAuthEvent(ev *nostr.Event, challenge string, hosts []string, now time.Time, window time.Duration) error {
-	switch got, ok := one(ev, "challenge"); {
+	switch got, ok := singleTag(ev, "challenge"); {
 	case ev.Kind != nostr.KindAuth:
 		return ErrKind
 	case !within(ev.CreatedAt, now, window):
@@ -36,19 +39,19 @@ func CheckAuthEvent(ev *nostr.Event, challenge string, hosts []string, now time.
 	case !ok || got == "" || got != challenge:
 		return ErrChallenge
 	}
-	if relay, ok := one(ev, "relay"); !ok || !isRelay(relay, hosts) {
+	if relay, ok := singleTag(ev, "relay"); !ok || !matchesRelay(relay, hosts) {
 		return ErrRelay
 	}
 	return ev.Verify()
 }
 
-func isRelay(relay string, hosts []string) bool {
+func matchesRelay(relay string, hosts []string) bool {
 	host, ok := RelayHost(relay)
-	return ok && isHost(host, hosts)
+	return ok && matchesHost(host, hosts)
 }
 
-// RelayHost returns the authority that a relay URL names, as tenant.NormalizeHost has it; false for
-// what is no ws or wss URL of a host alone.
+// RelayHost returns the host of a relay URL, normalized by tenant.NormalizeHost. It returns false
+// unless relay is a ws or wss URL with no query and no path other than "/".
 func RelayHost(relay string) (string, bool) {
 	u, ok := parseURL(relay, "ws", "wss")
 	if !ok || (u.Path != "" && u.Path != "/") || u.RawQuery != "" || u.ForceQuery {
@@ -58,18 +61,17 @@ func RelayHost(relay string) (string, bool) {
 	return host, err == nil
 }
 
-// parseURL parses an absolute URL with one of two schemes and without user and fragment.
-func parseURL(s, scheme, orScheme string) (*url.URL, bool) {
+// parseURL parses an absolute URL that has one of the two schemes and no user info or fragment.
+func parseURL(s, scheme, tlsScheme string) (*url.URL, bool) {
 	u, err := url.Parse(s)
-	if err != nil || (u.Scheme != scheme && u.Scheme != orScheme) || u.Opaque != "" || u.User != nil || u.Fragment != "" {
+	if err != nil || (u.Scheme != scheme && u.Scheme != tlsScheme) || u.Opaque != "" || u.User != nil || u.Fragment != "" {
 		return nil, false
 	}
 	return u, true
 }
 
-// isHost reports whether host is one of hosts once all are normalised. What cannot be normalised is
-// nobody's.
-func isHost(host string, hosts []string) bool {
+// matchesHost reports whether host is in hosts after normalization. Invalid hosts never match.
+func matchesHost(host string, hosts []string) bool {
 	host, err := tenant.NormalizeHost(host)
 	if err != nil {
 		return false
@@ -80,16 +82,16 @@ func isHost(host string, hosts []string) bool {
 	})
 }
 
-// one returns the value of the tag with this name if there is exactly one.
-func one(ev *nostr.Event, name string) (string, bool) {
+// singleTag returns the value of the named tag if it occurs exactly once.
+func singleTag(ev *nostr.Event, name string) (string, bool) {
 	if ev.Tags.Count(name) != 1 {
 		return "", false
 	}
 	return ev.Tags.First(name)
 }
 
-// within reports whether at, in Unix seconds, is at most window away from now. It is exact in whole
-// seconds and does not overflow for any at.
+// within reports whether the Unix time at is within window of now. It compares whole seconds and is
+// safe from overflow for any timestamp.
 func within(at int64, now time.Time, window time.Duration) bool {
 	seconds := int64(window / time.Second)
 	return at >= now.Unix()-seconds && at <= now.Unix()+seconds

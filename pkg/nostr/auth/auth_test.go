@@ -33,7 +33,7 @@ func TestCheckAuthEvent(t *testing.T) {
 			nostrtest.Kind(nostr.KindAuth), nostrtest.Tag("relay", relayURL), nostrtest.Tag("challenge", challenge),
 		}
 	}
-	without := func(tags ...nostrtest.Option) []nostrtest.Option {
+	withOnly := func(tags ...nostrtest.Option) []nostrtest.Option {
 		return append([]nostrtest.Option{nostrtest.Kind(nostr.KindAuth)}, tags...)
 	}
 	relay, chal := nostrtest.Tag("relay", relayURL), nostrtest.Tag("challenge", challenge)
@@ -41,38 +41,38 @@ func TestCheckAuthEvent(t *testing.T) {
 		opts []nostrtest.Option
 		want error
 	}{
-		"good":                   {good(), nil},
-		"other tags are allowed": {append(good(), nostrtest.Tag("auth", "x", "", "y"), nostrtest.Content("hi")), nil},
-		"oldest":                 {append(good(), nostrtest.CreatedAt(nostrtest.Epoch-60)), nil},
-		"newest":                 {append(good(), nostrtest.CreatedAt(nostrtest.Epoch+60)), nil},
-		"too old":                {append(good(), nostrtest.CreatedAt(nostrtest.Epoch-61)), auth.ErrTime},
-		"too new":                {append(good(), nostrtest.CreatedAt(nostrtest.Epoch+61)), auth.ErrTime},
-		"end of time":            {append(good(), nostrtest.CreatedAt(math.MaxInt64)), auth.ErrTime},
-		"beginning of time":      {append(good(), nostrtest.CreatedAt(math.MinInt64)), auth.ErrTime},
-		"wrong kind":             {append(good(), nostrtest.Kind(nostr.KindText)), auth.ErrKind},
-		"NIP-98 kind":            {append(good(), nostrtest.Kind(nostr.KindHTTPAuth)), auth.ErrKind},
-		"no challenge":           {without(relay), auth.ErrChallenge},
-		"challenge of another":   {without(relay, nostrtest.Tag("challenge", "3a7e")), auth.ErrChallenge},
-		"challenge in capitals":  {without(relay, nostrtest.Tag("challenge", "3A7F")), auth.ErrChallenge},
-		"challenge without text": {without(relay, nostrtest.Tag("challenge")), auth.ErrChallenge},
-		"two challenges":         {append(good(), chal), auth.ErrChallenge},
-		"challenge and a guess":  {append(good(), nostrtest.Tag("challenge", "x")), auth.ErrChallenge},
-		"no relay":               {without(chal), auth.ErrRelay},
-		"two relays":             {append(good(), relay), auth.ErrRelay},
-		"relay without URL":      {without(chal, nostrtest.Tag("relay")), auth.ErrRelay},
+		"good":                      {good(), nil},
+		"other tags are allowed":    {append(good(), nostrtest.Tag("auth", "x", "", "y"), nostrtest.Content("hi")), nil},
+		"oldest":                    {append(good(), nostrtest.CreatedAt(nostrtest.Epoch-60)), nil},
+		"newest":                    {append(good(), nostrtest.CreatedAt(nostrtest.Epoch+60)), nil},
+		"too old":                   {append(good(), nostrtest.CreatedAt(nostrtest.Epoch-61)), auth.ErrTime},
+		"too new":                   {append(good(), nostrtest.CreatedAt(nostrtest.Epoch+61)), auth.ErrTime},
+		"maximum timestamp":         {append(good(), nostrtest.CreatedAt(math.MaxInt64)), auth.ErrTime},
+		"minimum timestamp":         {append(good(), nostrtest.CreatedAt(math.MinInt64)), auth.ErrTime},
+		"wrong kind":                {append(good(), nostrtest.Kind(nostr.KindText)), auth.ErrKind},
+		"NIP-98 kind":               {append(good(), nostrtest.Kind(nostr.KindHTTPAuth)), auth.ErrKind},
+		"no challenge":              {withOnly(relay), auth.ErrChallenge},
+		"wrong challenge":           {withOnly(relay, nostrtest.Tag("challenge", "3a7e")), auth.ErrChallenge},
+		"uppercase challenge":       {withOnly(relay, nostrtest.Tag("challenge", "3A7F")), auth.ErrChallenge},
+		"challenge without a value": {withOnly(relay, nostrtest.Tag("challenge")), auth.ErrChallenge},
+		"two challenges":            {append(good(), chal), auth.ErrChallenge},
+		"right and wrong challenge": {append(good(), nostrtest.Tag("challenge", "x")), auth.ErrChallenge},
+		"no relay":                  {withOnly(chal), auth.ErrRelay},
+		"two relays":                {append(good(), relay), auth.ErrRelay},
+		"relay without URL":         {withOnly(chal, nostrtest.Tag("relay")), auth.ErrRelay},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			err := check(nostrtest.Event(t, "alice", c.opts...))
 			require.ErrorIs(t, err, c.want)
 			if c.want != nil {
-				require.NotContains(t, err.Error(), challenge, "a refusal tells nothing")
+				require.NotContains(t, err.Error(), challenge, "the error must not leak the challenge")
 			}
 		})
 	}
 }
 
-func TestCheckAuthEventRelay(t *testing.T) {
+func TestCheckAuthEvent_RelayURL(t *testing.T) {
 	t.Parallel()
 	for url, ok := range map[string]bool{
 		"wss://team.example.com":                  true,
@@ -115,12 +115,13 @@ func TestCheckAuthEventRelay(t *testing.T) {
 		}
 	}
 	ev := nostrtest.Auth(t, "alice", challenge, relayURL, nostrtest.Epoch)
-	require.ErrorIs(t, auth.CheckAuthEvent(ev, challenge, nil, now, window), auth.ErrRelay, "no host, no relay")
+	require.ErrorIs(t, auth.CheckAuthEvent(ev, challenge, nil, now, window), auth.ErrRelay,
+		"an empty host list matches nothing")
 	require.ErrorIs(t, auth.CheckAuthEvent(ev, challenge, []string{"", "/"}, now, window), auth.ErrRelay)
 	require.NoError(t, auth.CheckAuthEvent(ev, challenge, []string{"", "TEAM.example.com:443"}, now, window))
 }
 
-func TestCheckAuthEventVerifies(t *testing.T) {
+func TestCheckAuthEvent_VerifiesIDAndSignature(t *testing.T) {
 	t.Parallel()
 	ev := nostrtest.Auth(t, "alice", challenge, relayURL, nostrtest.Epoch)
 	ev.PubKey = nostrtest.PubKey("bob")
@@ -129,7 +130,7 @@ func TestCheckAuthEventVerifies(t *testing.T) {
 	require.ErrorIs(t, check(ev), nostr.ErrBadSignature)
 }
 
-func TestEmptyChallengeIsNeverMet(t *testing.T) {
+func TestCheckAuthEvent_RejectsEmptyChallenge(t *testing.T) {
 	t.Parallel()
 	for _, tag := range []nostrtest.Option{nostrtest.Tag("challenge", ""), nostrtest.Tag("challenge")} {
 		ev := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindAuth), nostrtest.Tag("relay", relayURL), tag)

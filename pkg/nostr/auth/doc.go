@@ -1,10 +1,7 @@
-// Package auth judges the events with which clients prove who they are: NIP-42 on a connection,
-// NIP-98 on an HTTP request; and the attestations by which they show whose agents they are
-// (NIP-OA). It owns these checks and nothing around them: it issues no challenges, keeps no record
-// of what was used before and knows no members. A caller that must not accept a proof twice
-// remembers the returned event's id for the length of the window.
+// Package auth validates authentication events for WebSocket connections (NIP-42) and HTTP requests
+// (NIP-98), and owner attestations for agents (NIP-OA).
 //
-// Everything is a pure function of its arguments, the time included; there is no state and no
-// goroutine. The texts of all errors may be shown to the client: they quote nothing and say nothing
-// about what the relay holds.
+// The package is stateless. Callers issue challenges, check membership, and prevent replay by
+// recording event IDs for the length of the validity window. Validation errors contain no client
+// input or relay data and are safe to return to clients.
 package auth

@@ -19,8 +19,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// FuzzAuthEvent: whatever the tags of an answer are, it is taken for one challenge of one relay at
-// one time. The answer is signed, so that the signature does not hide what comes before it.
+// FuzzAuthEvent checks that an accepted event is bound to one challenge, relay and time window. The
+// events are signed so that a signature failure does not mask the other checks.
 func FuzzAuthEvent(f *testing.F) {
 	f.Add("relay", relayURL, "challenge", challenge, int64(0), uint16(nostr.KindAuth), "")
 	f.Add("challenge", challenge, "relay", "ws://LOCALHOST.:3000", int64(-60), uint16(nostr.KindAuth), "hi")
@@ -53,14 +53,13 @@ func FuzzAuthEvent(f *testing.F) {
 	})
 }
 
-// FuzzHTTPAuth: whatever a signed event says, it is taken for one request: the method, the target,
-// the body and a host of the community.
+// FuzzHTTPAuth checks that an accepted event is bound to one method, target, body and host.
 func FuzzHTTPAuth(f *testing.F) {
 	f.Add(requestURL, "POST", "", []byte(nil), target, "POST", int64(0))
 	f.Add("http://localhost:3000/query?", "post", "x", []byte("[{}]"), "/query?", "POST", int64(60))
 	f.Add("https://TEAM.example.com", "GET", "", []byte("a"), "/", "get", int64(-61))
 	f.Add("https://team.example.com/a%2Fb/../c", "GET", "", []byte(nil), "https://x/a%2Fb/../c", "GET", int64(1))
-	// does not fit a header
+	// This seed exceeds the header size limit.
 	f.Add(requestURL+"?"+strings.Repeat("\x01", 3<<10), "GET", "", []byte(nil), "/", "GET", int64(0))
 	f.Fuzz(func(t *testing.T, u, signedMethod, payload string, body []byte, target, method string, age int64) {
 		opts := []nostrtest.Option{
@@ -92,25 +91,25 @@ func FuzzHTTPAuth(f *testing.F) {
 		require.Contains(t, []string{"http", "https"}, signed.Scheme)
 		require.Nil(t, signed.User)
 		if strings.HasPrefix(target, "/") {
-			require.Equal(t, target, signed.RequestURI(), "and so no other target")
+			require.Equal(t, target, signed.RequestURI())
 		}
 
-		again := func(method, target string, hosts []string, now time.Time) error {
+		recheck := func(method, target string, hosts []string, now time.Time) error {
 			_, err := auth.CheckHTTPAuth(header(ev), method, target, sum[:], hosts, now)
 			return err
 		}
-		require.ErrorIs(t, again(method+"x", target, hosts, now), auth.ErrMethod)
-		require.ErrorIs(t, again(method, target, []string{"other.example.com"}, now), auth.ErrURL)
-		require.ErrorIs(t, again(method, target, hosts, now.Add(3*auth.HTTPWindow)), auth.ErrTime)
+		require.ErrorIs(t, recheck(method+"x", target, hosts, now), auth.ErrMethod)
+		require.ErrorIs(t, recheck(method, target, []string{"other.example.com"}, now), auth.ErrURL)
+		require.ErrorIs(t, recheck(method, target, hosts, now.Add(3*auth.HTTPWindow)), auth.ErrTime)
 		if auth.SignsBody(got) {
 			sum[0] ^= 1
-			require.ErrorIs(t, again(method, target, hosts, now), auth.ErrPayload)
+			require.ErrorIs(t, recheck(method, target, hosts, now), auth.ErrPayload)
 		}
 	})
 }
 
-// FuzzHTTPAuthHeader: of whatever stands in an Authorization header, only the base64 of an event is
-// looked at, and nothing unsigned passes.
+// FuzzHTTPAuthHeader checks that a header is accepted only if it contains a base64-encoded, signed
+// event.
 func FuzzHTTPAuthHeader(f *testing.F) {
 	ev := nostrtest.Event(f, "alice", nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.Tag("u", requestURL),
 		nostrtest.Tag("method", "GET"))
@@ -139,7 +138,7 @@ func FuzzHTTPAuthHeader(f *testing.F) {
 	})
 }
 
-// requireAuthError requires one of the errors that the package names.
+// requireAuthError requires err to be one of the documented errors.
 func requireAuthError(t *testing.T, err error) {
 	t.Helper()
 	var malformed *wire.DecodeError
@@ -154,7 +153,7 @@ func requireAuthError(t *testing.T, err error) {
 			return
 		}
 	}
-	require.NoError(t, err, "an error that nobody knows")
+	require.NoError(t, err, "undocumented error")
 }
 
 func mustURL(t *testing.T, s string) *url.URL {

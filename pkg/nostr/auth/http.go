@@ -13,33 +13,31 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-// What an HTTP proof can lack besides.
+// Errors specific to NIP-98.
 var (
-	ErrHeader  = errors.New("authorization header must be Nostr and a base64 event")
+	ErrHeader  = errors.New("authorization header must have the form 'Nostr <base64 event>'")
 	ErrURL     = errors.New("authentication event must have exactly one u tag, with the URL of this request")
 	ErrMethod  = errors.New("authentication event must have exactly one method tag, with the method of this request")
 	ErrPayload = errors.New("the payload tag must be the SHA-256 of the body")
 )
 
 const (
-	// HTTPWindow is how far created_at of a NIP-98 event may be from now; NIP-98 suggests it.
+	// HTTPWindow is the maximum clock skew for a NIP-98 event, as suggested by the NIP.
 	HTTPWindow = 60 * time.Second
-	// maxHTTPHeader bounds the Authorization header, in bytes.
+	// maxHTTPHeader is the maximum size of an authentication header, in bytes.
 	maxHTTPHeader = 16 << 10
 )
 
-// CheckHTTPAuth checks a NIP-98 Authorization header and returns its event: the kind, created_at
-// within HTTPWindow of now, exactly one u and one method tag for this request, the payload if there
-// is one, the id and the signature.
+// CheckHTTPAuth validates a NIP-98 Authorization header and returns its event. The event must be
+// correctly signed, be dated within HTTPWindow of now, and have exactly one u tag and one method
+// tag that match the request. The method is case-insensitive.
 //
-// target is the request's path and query as the client sent them (http.Request.RequestURI); it must
-// be equal byte by byte, except that an absent path is "/". hosts are the authorities that may
-// stand in the URL, as in CheckAuthEvent; http and https are the same here, since TLS may end
-// before us. The method is compared without case.
+// target is the raw path and query (http.Request.RequestURI). It must match exactly, except that an
+// empty path equals "/". hosts lists the allowed hosts, as for CheckAuthEvent. Both http and https
+// are accepted because a proxy may terminate TLS.
 //
-// bodyHash is the SHA-256 of the body, nil for a request without a body. A payload tag must equal
-// it when there is one. It need not be there (NIP-98 leaves that to the server): a caller that
-// demands it asks SignsBody.
+// bodyHash is the SHA-256 of the body, or nil if there is no body. The payload tag is optional but
+// must match bodyHash if present. Use SignsBody to require it.
 func CheckHTTPAuth(
 	header, method, target string, bodyHash []byte, hosts []string, now time.Time,
 ) (*nostr.Event, error) {
@@ -55,7 +53,7 @@ func CheckHTTPAuth(
 
 // CheckPayload returns ErrPayload if ev has a payload tag that differs from bodyHash.
 func CheckPayload(ev *nostr.Event, bodyHash []byte) error {
-	if !isPayload(ev, bodyHash) {
+	if !matchesPayload(ev, bodyHash) {
 		return ErrPayload
 	}
 	return nil
@@ -73,10 +71,10 @@ func CheckHTTPToken(header, method, target string, hosts []string, now time.Time
 	if !within(ev.CreatedAt, now, HTTPWindow) {
 		return nil, ErrTime
 	}
-	if u, ok := one(ev, "u"); !ok || !isRequest(u, target, hosts) {
+	if u, ok := singleTag(ev, "u"); !ok || !matchesRequest(u, target, hosts) {
 		return nil, ErrURL
 	}
-	if m, ok := one(ev, "method"); !ok || !strings.EqualFold(m, method) {
+	if m, ok := singleTag(ev, "method"); !ok || !strings.EqualFold(m, method) {
 		return nil, ErrMethod
 	}
 	if err := ev.Verify(); err != nil {
@@ -85,10 +83,11 @@ func CheckHTTPToken(header, method, target string, hosts []string, now time.Time
 	return ev, nil
 }
 
-// SignsBody reports whether an event that CheckHTTPAuth has returned covers the request's body.
+// SignsBody reports whether ev, as returned by CheckHTTPAuth, covers the request body.
 func SignsBody(ev *nostr.Event) bool { return ev.Tags.Count("payload") == 1 }
 
-// parseHeader takes "Nostr <base64>", the scheme in any case (RFC 9110), the padding optional.
+// parseHeader parses "Nostr <base64>". The scheme is case-insensitive (RFC 9110) and padding is
+// optional.
 func parseHeader(header string) (*nostr.Event, error) {
 	scheme, encoded, ok := strings.Cut(header, " ")
 	if !ok || len(header) > maxHTTPHeader || !strings.EqualFold(scheme, "Nostr") {
@@ -102,13 +101,13 @@ func parseHeader(header string) (*nostr.Event, error) {
 	return wire.DecodeEvent(raw, wire.DefaultLimits())
 }
 
-func isRequest(u, target string, hosts []string) bool {
+func matchesRequest(u, target string, hosts []string) bool {
 	signed, ok := parseURL(u, "http", "https")
-	if !ok || !isHost(signed.Host, hosts) {
+	if !ok || !matchesHost(signed.Host, hosts) {
 		return false
 	}
 	if !strings.HasPrefix(target, "/") {
-		// The absolute form of a request line, or a caller's URL: its host says nothing.
+		// The target is an absolute URL. Ignore its host, which the client controls.
 		t, err := url.Parse(target)
 		if err != nil {
 			return false
@@ -118,11 +117,11 @@ func isRequest(u, target string, hosts []string) bool {
 	return signed.RequestURI() == target
 }
 
-func isPayload(ev *nostr.Event, bodyHash []byte) bool {
+func matchesPayload(ev *nostr.Event, bodyHash []byte) bool {
 	if ev.Tags.Count("payload") == 0 {
 		return true
 	}
-	payload, ok := one(ev, "payload")
+	payload, ok := singleTag(ev, "payload")
 	if bodyHash == nil {
 		empty := sha256.Sum256(nil)
 		bodyHash = empty[:]

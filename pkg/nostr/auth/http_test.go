@@ -39,22 +39,22 @@ func TestCheckHTTPAuth(t *testing.T) {
 		body []byte
 		want error
 	}{
-		"good":                     {httpAuth(t, requestURL, "GET"), nil, nil},
-		"http instead of https":    {httpAuth(t, "http://team.example.com"+target, "GET"), nil, nil},
-		"host in another spelling": {httpAuth(t, "https://TEAM.example.com:443"+target, "GET"), nil, nil},
-		"method in lower case":     {httpAuth(t, requestURL, "get"), nil, nil},
-		"body without payload":     {httpAuth(t, requestURL, "GET"), body[:], nil},
-		"payload":                  {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), body[:], nil},
-		"payload in upper case": {
+		"good":                  {httpAuth(t, requestURL, "GET"), nil, nil},
+		"http instead of https": {httpAuth(t, "http://team.example.com"+target, "GET"), nil, nil},
+		"unnormalized host":     {httpAuth(t, "https://TEAM.example.com:443"+target, "GET"), nil, nil},
+		"method in lowercase":   {httpAuth(t, requestURL, "get"), nil, nil},
+		"body without payload":  {httpAuth(t, requestURL, "GET"), body[:], nil},
+		"payload":               {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), body[:], nil},
+		"payload in uppercase": {
 			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", strings.ToUpper(payload))), body[:], nil,
 		},
-		"payload of no body": {
+		"payload for an empty body": {
 			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", hex.EncodeToString(empty[:]))), nil, nil,
 		},
 		"payload but no body": {
 			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), nil, auth.ErrPayload,
 		},
-		"payload of another body": {
+		"payload mismatch": {
 			httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", payload)), empty[:], auth.ErrPayload,
 		},
 		"empty payload": {httpAuth(t, requestURL, "GET", nostrtest.Tag("payload", "")), body[:], auth.ErrPayload},
@@ -79,14 +79,14 @@ func TestCheckHTTPAuth(t *testing.T) {
 		"other query": {
 			httpAuth(t, "https://team.example.com/api/events?limit=6&x=%2F", "GET"), nil, auth.ErrURL,
 		},
-		"query in another spelling": {
+		"differently escaped query": {
 			httpAuth(t, "https://team.example.com/api/events?limit=5&x=/", "GET"), nil, auth.ErrURL,
 		},
 		"no query":        {httpAuth(t, "https://team.example.com/api/events", "GET"), nil, auth.ErrURL},
 		"only a path":     {httpAuth(t, target, "GET"), nil, auth.ErrURL},
 		"with a fragment": {httpAuth(t, requestURL+"#x", "GET"), nil, auth.ErrURL},
 		"with a user":     {httpAuth(t, "https://alice@team.example.com"+target, "GET"), nil, auth.ErrURL},
-		"URL of a relay":  {httpAuth(t, "wss://team.example.com"+target, "GET"), nil, auth.ErrURL},
+		"WebSocket URL":   {httpAuth(t, "wss://team.example.com"+target, "GET"), nil, auth.ErrURL},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -102,7 +102,7 @@ func TestCheckHTTPAuth(t *testing.T) {
 	}
 }
 
-func TestCheckHTTPAuthTargets(t *testing.T) {
+func TestCheckHTTPAuth_Targets(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		signed, target string
@@ -129,7 +129,7 @@ func TestCheckHTTPAuthTargets(t *testing.T) {
 	}
 }
 
-func TestCheckHTTPAuthHeader(t *testing.T) {
+func TestCheckHTTPAuth_HeaderSyntax(t *testing.T) {
 	t.Parallel()
 	ev := httpAuth(t, requestURL, "GET")
 	for _, h := range []string{
@@ -154,7 +154,7 @@ func TestCheckHTTPAuthHeader(t *testing.T) {
 	}
 }
 
-func TestCheckHTTPAuthVerifies(t *testing.T) {
+func TestCheckHTTPAuth_VerifiesIDAndSignature(t *testing.T) {
 	t.Parallel()
 	ev := httpAuth(t, requestURL, "GET")
 	ev.Content = "changed"

@@ -7,127 +7,116 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Class says what is kept of the events of a kind.
+// Class determines how events of a kind are stored.
 type Class uint8
 
-// The classes: those of NIP-01, and what is never an event of its own.
+// Storage classes. All except Unstored are defined by NIP-01.
 const (
-	// Regular events are all kept.
+	// Regular events are all stored.
 	Regular Class = iota
-	// Replaceable events are kept once for each author.
+	// Replaceable events replace the author's previous event of the same kind.
 	Replaceable
-	// Ephemeral events are passed on and not kept.
+	// Ephemeral events are delivered live but not stored.
 	Ephemeral
-	// Addressable events are kept once for each author and d tag.
+	// Addressable events replace the author's previous event with the same kind and d tag.
 	Addressable
-	// Unstored events are neither kept nor passed on: commands that leave an effect, proofs of who
-	// asks, and what the relay makes up for one answer.
+	// Unstored events are neither stored nor delivered live. They include some commands,
+	// authentication tokens, and events that the relay synthesizes for a single response.
 	Unstored
 )
 
-// Scope says what the h tag of an event means.
+// Scope determines which channel an event belongs to.
 type Scope uint8
 
-// The scopes.
 const (
-	// Optional events are in the channel that their h tag names, without one in none.
+	// Optional events belong to the channel in their h tag, if they have one.
 	Optional Scope = iota
-	// Global events are in no channel; an h tag means nothing to the relay.
+	// Global events never belong to a channel. Any h tag is ignored.
 	Global
-	// Channel events are not accepted without an h tag.
+	// Channel events require an h tag.
 	Channel
-	// Target events are in the channel of what they are about; their h tag names it where they have
-	// one.
+	// Target events belong to the channel of the event they refer to. An h tag, if present, names that
+	// channel.
 	Target
-	// State is the state of the channel that the d tag names. It is delivered to those who ask for
-	// that channel, and to those who ask for no channel, of whoever may read it.
+	// State events describe the channel named by their d tag. Users who can read that channel receive
+	// them on both channel and global subscriptions.
 	State
 )
 
-// Sender says who may submit events of a kind.
+// Sender restricts how events of a kind may be submitted.
 type Sender uint8
 
-// The senders.
 const (
-	// AnyWriter who may write may send them.
+	// AnyWriter events may be sent by any user with write access.
 	AnyWriter Sender = iota
-	// WebSocketOnly is anybody who may write, over a WebSocket and not over HTTP.
+	// WebSocketOnly is like AnyWriter, but the events cannot be submitted over HTTP.
 	WebSocketOnly
-	// Command events ask the relay to do something: it does that or refuses them.
+	// Command events request an action. The relay either executes or rejects them.
 	Command
-	// Relay events are signed with the relay's own key. Clients take them for the relay's word.
+	// Relay events must be signed with the relay's key, because clients treat them as authoritative.
 	Relay
-	// AuthToken events authorize a connection or a request that carries them, and must not be published:
-	// whoever gets one could use it.
+	// AuthToken events authenticate a connection or request. They must not be published, because any
+	// reader could replay them.
 	AuthToken
-	// Reserved events may not be sent by anybody.
+	// Reserved events are always rejected.
 	Reserved
 )
 
-// Feeds are the feeds of a reader that events are in: what somebody who was away wants to see
-// first.
+// Feeds is a bit set of the per-user feeds that include a kind.
 type Feeds uint8
 
-// The feeds.
 const (
-	// Mentions are events whose p tags name the reader.
+	// Mentions contains events that name the reader in a p tag.
 	Mentions Feeds = 1 << iota
-	// NeedsAction are events whose p tags name the reader as who has to do something.
+	// NeedsAction contains events that name the reader in a p tag and require a response.
 	NeedsAction
-	// Activity is what others say and do.
+	// Activity contains other users' messages and job updates.
 	Activity
 )
 
-// Rules are what holds for a kind.
+// Rules describes how the relay handles a kind.
 type Rules struct {
-	// Class says what is kept.
-	Class Class
-	// Scope says where events belong.
-	Scope Scope
-	// Sender says who may submit them.
-	Sender Sender
-	// Readers says who may read them, of those who may read their channel or the community.
-	Readers Readers
-	// Constraint says what a filter has to say that names the kind.
+	Class      Class
+	Scope      Scope
+	Sender     Sender
+	Readers    Readers
 	Constraint Constraint
-	// Shape is what they have to be like. Shared events have to say whether they are in no other than
-	// the one way.
-	Shape Shape
-	// Searchable kinds hold text for people and are in the text index (NIP-50).
+	Shape      Shape
+	// Searchable kinds are added to the full-text index (NIP-50).
 	Searchable bool
-	// Audited kinds have an entry in the community's audit log.
+	// Audited kinds are recorded in the community's audit log.
 	Audited bool
-	// Triggers is set where events may start workflows.
+	// Triggers is set if the kind can start a workflow.
 	Triggers bool
-	// Feeds are the feeds that events are in. They are of kinds that everybody may read.
+	// Feeds must be zero unless Readers is Public.
 	Feeds Feeds
-	// Known is set for the kinds that the table names. The zero Kind is known.
+	// Known is set if the kind is registered.
 	Known bool
 }
 
-// Info is a row of the table: a kind, or some that are next to each other.
+// Info is a registry entry for one kind or a contiguous range of kinds.
 type Info struct {
-	// First and Last are the kinds; mostly they are one.
+	// First and Last are the inclusive bounds of the range. They are equal for a single kind.
 	First, Last nostr.Kind
-	// Name is that of the constant in package nostr without "Kind", empty for numbers that are set
-	// aside.
+	// Name is the name of the constant in package nostr without the "Kind" prefix. It is empty for
+	// reserved ranges.
 	Name string
-	// Description is what the kind is for, in a few words.
+	// Description is a short phrase for the reference documentation.
 	Description string
-	// Source is the NIP or BUD that defines it, empty for the product's own.
+	// Source is the NIP or BUD that defines the kind. It is empty for nonstandard kinds.
 	Source string
 	Rules
 }
 
-// Of returns the rules of a kind. It is one look-up in an array.
+// Of returns the rules for k in constant time.
 func Of(k nostr.Kind) Rules { return rules[index[k]] }
 
-// All returns the table, ascending.
+// All returns a copy of the registry in ascending order of kind.
 func All() []Info { return slices.Clone(rows) }
 
-// Lookup returns the row of a kind, and whether the table names it.
+// Lookup returns the entry for k and reports whether k is registered.
 func Lookup(k nostr.Kind) (Info, bool) {
-	at, found := slices.BinarySearchFunc(rows, k, func(row Info, k nostr.Kind) int {
+	i, found := slices.BinarySearchFunc(rows, k, func(row Info, k nostr.Kind) int {
 		if row.First <= k && k <= row.Last {
 			return 0
 		}
@@ -136,10 +125,10 @@ func Lookup(k nostr.Kind) (Info, bool) {
 	if !found {
 		return Info{}, false
 	}
-	return rows[at], true
+	return rows[i], true
 }
 
-// List returns the kinds of the table for whose rules want holds, ascending.
+// List returns the registered kinds whose rules satisfy want, in ascending order.
 func List(want func(Rules) bool) []nostr.Kind {
 	var list []nostr.Kind
 	for _, r := range rows {
@@ -154,14 +143,14 @@ func List(want func(Rules) bool) []nostr.Kind {
 }
 
 var (
-	rows = complete(table)
-	// rules are the different rules, few enough for a byte: those of unknown kinds by class first.
-	rules, index = build(rows)
+	rows = withDefaults(table)
+	// rules holds the distinct rule sets, of which there must be at most 256. index maps each kind to
+	// its position in rules.
+	rules, index = buildIndex(rows)
 )
 
-// complete fills in what the table leaves out: a row is of one kind, its class is that of its
-// numbers, and what is kept, or done at a command, is audited.
-func complete(table []Info) []Info {
+// withDefaults returns a copy of table with the derived fields filled in.
+func withDefaults(table []Info) []Info {
 	all := slices.Clone(table)
 	for i := range all {
 		r := &all[i]
@@ -179,7 +168,7 @@ func isAudited(r Rules) bool {
 	return r.Sender != Reserved && r.Class != Ephemeral && (r.Class != Unstored || r.Sender == Command)
 }
 
-// classOf returns the class by NIP-01.
+// classOf returns the class of k's NIP-01 range.
 func classOf(k nostr.Kind) Class {
 	switch {
 	case k.IsReplaceable():
@@ -193,8 +182,9 @@ func classOf(k nostr.Kind) Class {
 	}
 }
 
-// build makes the look-up: for each kind the place of its rules.
-func build(rows []Info) (rules []Rules, index *[1 << 16]uint8) {
+// buildIndex builds the lookup tables for Of. The first rule sets are the defaults for unregistered
+// kinds, indexed by Class.
+func buildIndex(rows []Info) (rules []Rules, index *[1 << 16]uint8) {
 	index = new([1 << 16]uint8)
 	for c := Regular; c <= Addressable; c++ {
 		r := Rules{Class: c}
@@ -205,13 +195,13 @@ func build(rows []Info) (rules []Rules, index *[1 << 16]uint8) {
 		index[k] = uint8(classOf(nostr.Kind(k)))
 	}
 	for _, row := range rows {
-		at := slices.Index(rules, row.Rules)
-		if at < 0 {
-			at = len(rules)
+		i := slices.Index(rules, row.Rules)
+		if i < 0 {
+			i = len(rules)
 			rules = append(rules, row.Rules)
 		}
 		for k := int(row.First); k <= int(row.Last); k++ {
-			index[k] = uint8(at)
+			index[k] = uint8(i)
 		}
 	}
 	return rules, index

@@ -14,9 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Every constant of package nostr has its row, of the same name, and no row is of another's
-// numbers.
-func TestTheTableHasTheConstants(t *testing.T) {
+func TestTable_MatchesKindConstants(t *testing.T) {
 	file, err := parser.ParseFile(token.NewFileSet(), "../kind.go", nil, 0)
 	require.NoError(t, err)
 	var constants []string
@@ -29,7 +27,7 @@ func TestTheTableHasTheConstants(t *testing.T) {
 	var names []string
 	last := -1
 	for _, row := range kind.All() {
-		require.Greater(t, int(row.First), last, "%s is in order", row.Name)
+		require.Greater(t, int(row.First), last, "%s is out of order", row.Name)
 		require.GreaterOrEqual(t, row.Last, row.First)
 		last = int(row.Last)
 		require.NotEmpty(t, row.Description, "kind %d", row.First)
@@ -40,7 +38,6 @@ func TestTheTableHasTheConstants(t *testing.T) {
 	require.Equal(t, constants, names)
 }
 
-// The look-up agrees with the table, and with the ranges of NIP-01 for everything else.
 func TestLookup(t *testing.T) {
 	for _, row := range kind.All() {
 		for _, k := range []nostr.Kind{row.First, row.Last} {
@@ -75,7 +72,7 @@ func TestOf(t *testing.T) {
 	}
 }
 
-func TestSetsOfKinds(t *testing.T) {
+func TestList(t *testing.T) {
 	list := kind.List
 	require.Equal(t, []nostr.Kind{0, 9, 30023, 40002, 45001, 45003}, list(func(r kind.Rules) bool { return r.Searchable }))
 	require.Equal(t, []nostr.Kind{9021, 30179, 30300, 30350, 41010, 41011, 41012}, list(func(r kind.Rules) bool {
@@ -99,14 +96,13 @@ func TestSetsOfKinds(t *testing.T) {
 	require.Equal(t, []nostr.Kind{40007, 46010}, in(kind.NeedsAction))
 	require.Equal(t, []nostr.Kind{9, 40002, 43001, 43003, 43004, 45001}, in(kind.Activity))
 	for _, k := range list(func(r kind.Rules) bool { return r.Readers != kind.Public || r.Class == kind.Ephemeral }) {
-		require.Zero(t, kind.Of(k).Feeds, "kind %d is not for everybody", k)
-		require.False(t, kind.Of(k).Searchable, "kind %d is not for everybody", k)
-		require.False(t, kind.Of(k).Triggers, "kind %d is not for everybody", k)
+		require.Zero(t, kind.Of(k).Feeds, "kind %d is private or ephemeral", k)
+		require.False(t, kind.Of(k).Searchable, "kind %d is private or ephemeral", k)
+		require.False(t, kind.Of(k).Triggers, "kind %d is private or ephemeral", k)
 	}
 }
 
-// What an answer is made of afterwards does not change the table.
-func TestAllIsACopy(t *testing.T) {
+func TestAll_ReturnsCopy(t *testing.T) {
 	all := kind.All()
 	all[0].Description = "changed"
 	require.NotEqual(t, all, kind.All())

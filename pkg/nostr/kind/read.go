@@ -6,80 +6,81 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Readers says who may read events of a kind, of those who may read their channel or the community.
+// Readers restricts read access to a kind. It applies in addition to the channel and community
+// access checks.
 type Readers uint8
 
-// The readers.
 const (
-	// Public may read them.
+	// Public adds no restriction.
 	Public Readers = iota
-	// Parties are the author and whom a p tag names.
+	// Parties allows the author and the users named in p tags.
 	Parties
-	// Author is the author alone.
+	// Author allows only the author.
 	Author
-	// Shared is the author, and everybody once the event says so: exactly one shared tag, exactly
-	// ["shared","true"].
+	// Shared allows only the author, unless the event has exactly one shared tag and that tag is
+	// ["shared","true"]. The event is then public.
 	Shared
-	// Owner is the one key that the p tags name, and not even the author. Where they name several it
-	// is nobody.
+	// Owner allows only the user named in the p tags, not the author. An event whose p tags differ is
+	// unreadable.
 	Owner
-	// Moderators are the author and who moderates the community.
+	// Moderators allows the author and the community's moderators.
 	Moderators
 )
 
-// Audience is who may read one event, of those who may read its channel or the community.
+// Audience is the set of users allowed to read an event, subject to the channel and community
+// access checks.
 type Audience struct {
-	everybody  bool
+	public     bool
 	moderators bool
 	keys       map[nostr.PubKey]struct{}
 }
 
-// AudienceOf returns who may read an event. p tags that name no key name nobody.
+// AudienceOf returns the audience of e. Malformed p tags grant no access.
 func AudienceOf(e *nostr.Event) Audience {
 	switch Of(e.Kind).Readers {
 	case Parties:
 		return Audience{keys: keysOf(e, e.PubKey)}
 	case Author:
-		return Audience{keys: only(e.PubKey)}
+		return Audience{keys: singleKey(e.PubKey)}
 	case Shared:
-		return Audience{everybody: isShared(e.Tags), keys: only(e.PubKey)}
+		return Audience{public: isShared(e.Tags), keys: singleKey(e.PubKey)}
 	case Owner:
 		return Audience{keys: ownerOf(e)}
 	case Moderators:
-		return Audience{moderators: true, keys: only(e.PubKey)}
+		return Audience{moderators: true, keys: singleKey(e.PubKey)}
 	default:
-		return Audience{everybody: true}
+		return Audience{public: true}
 	}
 }
 
-// IsPublic reports whether there is nobody whom the event is kept from.
-func (a Audience) IsPublic() bool { return a.everybody }
+// IsPublic reports whether the audience is unrestricted.
+func (a Audience) IsPublic() bool { return a.public }
 
-// Has reports whether a key, which may moderate the community, is of the audience.
-func (a Audience) Has(key nostr.PubKey, moderates bool) bool {
-	if a.everybody || (a.moderators && moderates) {
+// Has reports whether key is in the audience.
+func (a Audience) Has(key nostr.PubKey, isModerator bool) bool {
+	if a.public || (a.moderators && isModerator) {
 		return true
 	}
 	_, ok := a.keys[key]
 	return ok
 }
 
-// MayHave reports whether one of the keys is of the audience, or would be if it moderated the
-// community.
+// MayHave reports whether any of keys could be in the audience. It assumes that they are
+// moderators.
 func (a Audience) MayHave(keys []nostr.PubKey) bool {
-	return a.everybody || slices.ContainsFunc(keys, func(k nostr.PubKey) bool { return a.Has(k, true) })
+	return a.public || slices.ContainsFunc(keys, func(k nostr.PubKey) bool { return a.Has(k, true) })
 }
 
-// MarkName is the name of the tag that Mark's value is stored under, next to an event's own tags.
-// It is longer than a letter, so that no filter can ask for it.
+// MarkName is the name of the synthetic tag that stores the result of Mark. It is longer than one
+// letter so that client filters cannot match it.
 const MarkName = "audience"
 
-// MarkPublic marks an event of a Shared kind that is everybody's.
+// MarkPublic is the mark of a Shared event that its author has made public.
 const MarkPublic = "*"
 
-// Mark returns what has to be stored with an event to find out about its audience without reading
-// it, where single tags do not tell: that it is shared, or the key of its owner in hexadecimal. It
-// is false for all others, which need none.
+// Mark returns a value to index with e so that queries can check its audience without parsing it.
+// The value is MarkPublic for a public Shared event, or the owner's hex public key for an Owner
+// event. For all other events, Mark returns false.
 func Mark(e *nostr.Event) (string, bool) {
 	switch Of(e.Kind).Readers {
 	case Shared:
@@ -93,14 +94,14 @@ func Mark(e *nostr.Event) (string, bool) {
 	return "", false
 }
 
-func only(key nostr.PubKey) map[nostr.PubKey]struct{} {
+func singleKey(key nostr.PubKey) map[nostr.PubKey]struct{} {
 	return map[nostr.PubKey]struct{}{key: {}}
 }
 
-// keysOf returns the keys that p tags name, and those given.
-func keysOf(e *nostr.Event, more ...nostr.PubKey) map[nostr.PubKey]struct{} {
+// keysOf returns the public keys in e's p tags, plus the extra keys.
+func keysOf(e *nostr.Event, extra ...nostr.PubKey) map[nostr.PubKey]struct{} {
 	keys := make(map[nostr.PubKey]struct{})
-	for _, k := range more {
+	for _, k := range extra {
 		keys[k] = struct{}{}
 	}
 	for t := range e.Tags.All("p") {
@@ -111,7 +112,7 @@ func keysOf(e *nostr.Event, more ...nostr.PubKey) map[nostr.PubKey]struct{} {
 	return keys
 }
 
-// ownerOf returns the key that all p tags name, nobody if they differ.
+// ownerOf returns the single key named by e's p tags, or nil if the tags differ.
 func ownerOf(e *nostr.Event) map[nostr.PubKey]struct{} {
 	first, _ := e.Tags.First("p")
 	for t := range e.Tags.All("p") {
@@ -122,11 +123,10 @@ func ownerOf(e *nostr.Event) map[nostr.PubKey]struct{} {
 	return keysOf(e)
 }
 
-// sharedTag makes an event of a Shared kind everybody's.
 var sharedTag = nostr.Tag{"shared", "true"}
 
-// isShared reports whether there is one shared tag and it is exactly that: a form that only looks
-// like it keeps the event private.
+// isShared reports whether tags has exactly one shared tag and it equals sharedTag. Any other form
+// leaves the event private.
 func isShared(tags nostr.Tags) bool {
 	shared := false
 	for _, t := range tags {
@@ -141,57 +141,57 @@ func isShared(tags nostr.Tags) bool {
 	return shared
 }
 
-// Constraint says what a filter has to say about who reads, if it names the kind.
+// Constraint is a condition that a filter must include in order to request a kind.
 type Constraint uint8
 
-// What filters have to say.
 const (
-	// Unconstrained has to be said.
+	// Unconstrained kinds can be requested by any filter.
 	Unconstrained Constraint = iota
-	// OwnP is that all values of #p are the reader's keys, and that there is one.
+	// OwnP requires a non-empty #p list that contains only the reader's keys.
 	OwnP
-	// OwnAuthor is that all authors are the reader's keys, and that there is one.
+	// OwnAuthor requires a non-empty authors list that contains only the reader's keys.
 	OwnAuthor
-	// OwnAuthorOrP is one of both.
+	// OwnAuthorOrP requires either OwnAuthor or OwnP.
 	OwnAuthorOrP
 )
 
-// What filters are refused with.
+// Rejection messages. Clients match these strings.
 const (
-	refusedP      = "p-gated events require #p matching your pubkey"
-	refusedAuthor = "author-only kinds require authors=[self]"
-	refusedEither = "agent-engram reads require authors=[self] or #p=[self]"
+	msgRequireP         = "p-gated events require #p matching your pubkey"
+	msgRequireAuthor    = "author-only kinds require authors=[self]"
+	msgRequireAuthorOrP = "agent-engram reads require authors=[self] or #p=[self]"
 )
 
-// FilterRejection returns why a filter of who reads with these keys is not accepted, empty if it is; the
-// reason is that of NIP-01's "restricted:".
+// FilterRejection checks f against the Constraint of each kind it lists, for a reader authenticated
+// with keys. It returns the message for a "restricted:" rejection, or "" if f is allowed.
 //
-// It concerns filters that name a kind whose events are not for everybody without saying whose they
-// want, so that a client learns of its mistake. It is no protection: what the reader may not see is
-// left out of every answer (AudienceOf), and so a filter without kinds is never refused. One with
-// ids is refused only if it names a kind of Owner. One that names author-only kinds and others as
-// well is for the others.
+// The check only helps clients notice mistakes. Access is enforced separately, by filtering results
+// with AudienceOf. These filters are therefore allowed:
+//
+//   - filters without kinds
+//   - filters with IDs, unless they list an Owner kind
+//   - filters that mix OwnAuthor kinds with other allowed kinds
 func FilterRejection(f *nostr.Filter, keys []nostr.PubKey) string {
 	ownP, ownAuthor := isOwnP(f, keys), isOwn(f.Authors, keys)
-	others := false
+	hasOtherKinds := false
 	for _, k := range f.Kinds {
 		r := Of(k)
-		others = others || r.Constraint != OwnAuthor
+		hasOtherKinds = hasOtherKinds || r.Constraint != OwnAuthor
 		switch {
 		case len(f.IDs) > 0 && r.Readers != Owner:
 		case r.Constraint == OwnP && !ownP:
-			return refusedP
+			return msgRequireP
 		case r.Constraint == OwnAuthorOrP && !ownP && !ownAuthor:
-			return refusedEither
+			return msgRequireAuthorOrP
 		}
 	}
-	if len(f.Kinds) > 0 && !others && len(f.IDs) == 0 && !ownAuthor {
-		return refusedAuthor
+	if len(f.Kinds) > 0 && !hasOtherKinds && len(f.IDs) == 0 && !ownAuthor {
+		return msgRequireAuthor
 	}
 	return ""
 }
 
-// isOwn reports whether wanted is not empty and all of it among keys.
+// isOwn reports whether wanted is a non-empty subset of keys.
 func isOwn(wanted, keys []nostr.PubKey) bool {
 	return len(wanted) > 0 && !slices.ContainsFunc(wanted, func(k nostr.PubKey) bool { return !slices.Contains(keys, k) })
 }

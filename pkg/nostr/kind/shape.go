@@ -1,29 +1,26 @@
 package kind
 
-// Shape is what an event has to be like to be accepted, beyond what NIP-01 says. The zero Form asks
-// for nothing.
+// Shape lists the structural requirements that a kind adds to NIP-01. The zero value has none.
 type Shape struct {
-	// D says what its d tag must be.
+	// D constrains the d tag.
 	D DTagRule
-	// OneP is set when it must have exactly one p tag, with a key.
+	// OneP requires exactly one p tag, which must contain a public key.
 	OneP bool
-	// Encrypted is set when its content must be encrypted (NIP-44, version 2), as far as one can tell
-	// without the key.
+	// Encrypted requires content in the format of a NIP-44 version 2 payload.
 	Encrypted bool
 }
 
-// DTagRule says what the d tag of an event must be.
+// DTagRule constrains an event's d tag.
 type DTagRule uint8
 
-// The namings. All but AnyName want exactly one d tag.
+// Every rule except AnyDTag requires exactly one d tag.
 const (
-	// AnyDTag is any number of d tags, of which the first counts.
+	// AnyDTag allows any number of d tags. The first one is used.
 	AnyDTag DTagRule = iota
-	// NonEmptyDTag is one that is not empty.
+	// NonEmptyDTag requires a non-empty value.
 	NonEmptyDTag
-	// SlugDTag is a short name that may stand in an address: a-z and 0-9, and after the first character
-	// also _ and -, at most 64.
+	// SlugDTag requires a value that matches [a-z0-9][a-z0-9_-]{0,63}.
 	SlugDTag
-	// HashDTag is 64 lower-case hexadecimal digits.
+	// HashDTag requires 64 lowercase hex digits.
 	HashDTag
 )

@@ -1,19 +1,28 @@
 package kind
 
-import "github.com/apiary-relay/apiary/pkg/nostr"
+import (
+	"slices"
 
-// table holds the kinds that have rules of their own or a name of their own, ascending. Name is
-// that of the constant in package nostr without "Kind"; rows of numbers that are only set aside
-// have none. What a row leaves out follows from the rest, see build.
-var table = []Info{
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// table lists the registered kinds in ascending order. withDefaults fills in the derived fields.
+var table = slices.Concat(standardKinds, workspaceKinds)
+
+// standardKinds lists the kinds below 40000, whose ranges are defined by NIP-01.
+var standardKinds = []Info{
 	{
 		First: nostr.KindMetadata, Name: "Metadata", Description: "user metadata", Source: "NIP-01",
 		Rules: Rules{Scope: Global, Searchable: true},
 	},
 	{First: nostr.KindText, Name: "Text", Description: "text note", Source: "NIP-01", Rules: Rules{Feeds: Mentions}},
-	{First: nostr.KindContacts, Name: "Contacts", Description: "follow list", Source: "NIP-02", Rules: Rules{Scope: Global}},
 	{
-		First: nostr.KindDirectMessage, Name: "DirectMessage", Description: "encrypted direct message", Source: "NIP-04",
+		First: nostr.KindContacts, Name: "Contacts", Description: "follow list", Source: "NIP-02",
+		Rules: Rules{Scope: Global},
+	},
+	{
+		First: nostr.KindDirectMessage, Name: "DirectMessage",
+		Description: "encrypted direct message", Source: "NIP-04",
 		Rules: Rules{Readers: Parties},
 	},
 	{
@@ -26,17 +35,21 @@ var table = []Info{
 		Rules: Rules{Scope: Target, Triggers: true},
 	},
 	{
-		First: nostr.KindChat, Name: "Chat", Description: "chat message, in a channel", Source: "NIP-C7",
+		First: nostr.KindChat, Name: "Chat", Description: "chat message in a channel", Source: "NIP-C7",
 		Rules: Rules{Scope: Channel, Searchable: true, Triggers: true, Feeds: Mentions | Activity},
 	},
 	{First: nostr.KindGenericRepost, Name: "GenericRepost", Description: "repost of another kind", Source: "NIP-18"},
 	{
-		First: nostr.KindPublicChatMetadata, Name: "PublicChatMetadata", Description: "metadata of a public chat",
-		Source: "NIP-28",
+		First: nostr.KindPublicChatMetadata, Name: "PublicChatMetadata",
+		Description: "public chat metadata", Source: "NIP-28",
 	},
-	{First: nostr.KindVanish, Name: "Vanish", Description: "request to vanish", Source: "NIP-62", Rules: Rules{Scope: Global}},
 	{
-		First: nostr.KindGiftWrap, Name: "GiftWrap", Description: "gift wrap, signed by a throw-away key", Source: "NIP-59",
+		First: nostr.KindVanish, Name: "Vanish", Description: "request to vanish", Source: "NIP-62",
+		Rules: Rules{Scope: Global},
+	},
+	{
+		First: nostr.KindGiftWrap, Name: "GiftWrap",
+		Description: "gift wrap, signed with a one-time key", Source: "NIP-59",
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP},
 	},
 	{First: nostr.KindFileMetadata, Name: "FileMetadata", Description: "file metadata", Source: "NIP-94"},
@@ -46,16 +59,21 @@ var table = []Info{
 		Rules: Rules{Feeds: Mentions},
 	},
 	{
-		First: nostr.KindGitPullRequestUpdate, Name: "GitPullRequestUpdate", Description: "update of a pull request",
-		Source: "NIP-34", Rules: Rules{Feeds: Mentions},
+		First: nostr.KindGitPullRequestUpdate, Name: "GitPullRequestUpdate",
+		Description: "pull request update", Source: "NIP-34",
+		Rules: Rules{Feeds: Mentions},
 	},
-	{First: nostr.KindGitIssue, Name: "GitIssue", Description: "issue", Source: "NIP-34", Rules: Rules{Feeds: Mentions}},
+	{
+		First: nostr.KindGitIssue, Name: "GitIssue", Description: "issue", Source: "NIP-34",
+		Rules: Rules{Feeds: Mentions},
+	},
 	{
 		First: nostr.KindGitStatusOpen, Name: "GitStatusOpen", Description: "status: open", Source: "NIP-34",
 		Rules: Rules{Feeds: Mentions},
 	},
 	{
-		First: nostr.KindGitStatusMerged, Name: "GitStatusMerged", Description: "status: merged or resolved", Source: "NIP-34",
+		First: nostr.KindGitStatusMerged, Name: "GitStatusMerged",
+		Description: "status: merged or resolved", Source: "NIP-34",
 		Rules: Rules{Feeds: Mentions},
 	},
 	{
@@ -75,7 +93,8 @@ var table = []Info{
 		Rules: Rules{Scope: Global, Sender: Relay},
 	},
 	{
-		First: nostr.KindRelayMemberRemoved, Name: "RelayMemberRemoved", Description: "member removed", Source: "NIP-43",
+		First: nostr.KindRelayMemberRemoved, Name: "RelayMemberRemoved",
+		Description: "member removed", Source: "NIP-43",
 		Rules: Rules{Scope: Global, Sender: Relay},
 	},
 	{
@@ -83,7 +102,8 @@ var table = []Info{
 		Rules: Rules{Scope: Global, Sender: Relay},
 	},
 	{
-		First: nostr.KindIdentityUnarchived, Name: "IdentityUnarchived", Description: "identity unarchived", Source: "NIP-IA",
+		First: nostr.KindIdentityUnarchived, Name: "IdentityUnarchived",
+		Description: "identity unarchived", Source: "NIP-IA",
 		Rules: Rules{Scope: Global, Sender: Relay},
 	},
 	{
@@ -99,15 +119,16 @@ var table = []Info{
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
-		First: 9003, Last: 9004, Description: "reserved for the moderation of channels", Source: "NIP-29",
+		First: 9003, Last: 9004, Description: "reserved for channel moderation", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
-		First: nostr.KindDeleteEvent, Name: "DeleteEvent", Description: "delete an event of a channel", Source: "NIP-29",
+		First: nostr.KindDeleteEvent, Name: "DeleteEvent",
+		Description: "delete an event from a channel", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
-		First: 9006, Description: "reserved for the moderation of channels", Source: "NIP-29",
+		First: 9006, Description: "reserved for channel moderation", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
@@ -127,15 +148,15 @@ var table = []Info{
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
-		First: 9011, Last: 9020, Description: "reserved for the moderation of channels", Source: "NIP-29",
+		First: 9011, Last: 9020, Description: "reserved for channel moderation", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
-		First: nostr.KindJoinRequest, Name: "JoinRequest", Description: "ask to join", Source: "NIP-29",
+		First: nostr.KindJoinRequest, Name: "JoinRequest", Description: "request to join a channel", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Command, Readers: Author},
 	},
 	{
-		First: nostr.KindLeaveRequest, Name: "LeaveRequest", Description: "leave", Source: "NIP-29",
+		First: nostr.KindLeaveRequest, Name: "LeaveRequest", Description: "leave a channel", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
@@ -143,28 +164,33 @@ var table = []Info{
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
-		First: nostr.KindRelayRemoveMember, Name: "RelayRemoveMember", Description: "remove a member from the community",
-		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
+		First: nostr.KindRelayRemoveMember, Name: "RelayRemoveMember",
+		Description: "remove a member from the community",
+		Rules:       Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
-		First: nostr.KindRelayChangeRole, Name: "RelayChangeRole", Description: "change a member's role in the community",
-		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
+		First: nostr.KindRelayChangeRole, Name: "RelayChangeRole",
+		Description: "change a member's role in the community",
+		Rules:       Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
-		First: nostr.KindRelaySetProfile, Name: "RelaySetProfile", Description: "set the community's icon and display settings",
-		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
+		First: nostr.KindRelaySetProfile, Name: "RelaySetProfile",
+		Description: "set the community's icon and display settings",
+		Rules:       Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
-		First: 9034, Description: "reserved for the administration of the community",
+		First: 9034, Description: "reserved for community administration",
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
 		First: nostr.KindIdentityArchiveRequest, Name: "IdentityArchiveRequest",
-		Description: "ask for an identity to be archived", Source: "NIP-IA", Rules: Rules{Scope: Global, Sender: Command},
+		Description: "request to archive an identity", Source: "NIP-IA",
+		Rules: Rules{Scope: Global, Sender: Command},
 	},
 	{
 		First: nostr.KindIdentityUnarchiveRequest, Name: "IdentityUnarchiveRequest",
-		Description: "ask for an identity to be unarchived", Source: "NIP-IA", Rules: Rules{Scope: Global, Sender: Command},
+		Description: "request to unarchive an identity", Source: "NIP-IA",
+		Rules: Rules{Scope: Global, Sender: Command},
 	},
 	{
 		First: nostr.KindBan, Name: "Ban", Description: "ban a key from the community",
@@ -175,7 +201,7 @@ var table = []Info{
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
-		First: nostr.KindTimeout, Name: "Timeout", Description: "silence a key for a time",
+		First: nostr.KindTimeout, Name: "Timeout", Description: "time out a user",
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
@@ -186,9 +212,18 @@ var table = []Info{
 		First: nostr.KindResolveReport, Name: "ResolveReport", Description: "resolve or dismiss a report",
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
-	{First: nostr.KindMuteList, Name: "MuteList", Description: "mute list", Source: "NIP-51", Rules: Rules{Scope: Global}},
-	{First: nostr.KindPinList, Name: "PinList", Description: "pinned notes", Source: "NIP-51", Rules: Rules{Scope: Global}},
-	{First: nostr.KindRelayList, Name: "RelayList", Description: "relay list", Source: "NIP-65", Rules: Rules{Scope: Global}},
+	{
+		First: nostr.KindMuteList, Name: "MuteList", Description: "mute list", Source: "NIP-51",
+		Rules: Rules{Scope: Global},
+	},
+	{
+		First: nostr.KindPinList, Name: "PinList", Description: "pinned notes", Source: "NIP-51",
+		Rules: Rules{Scope: Global},
+	},
+	{
+		First: nostr.KindRelayList, Name: "RelayList", Description: "relay list", Source: "NIP-65",
+		Rules: Rules{Scope: Global},
+	},
 	{
 		First: nostr.KindBookmarkList, Name: "BookmarkList", Description: "bookmarks", Source: "NIP-51",
 		Rules: Rules{Scope: Global},
@@ -198,7 +233,7 @@ var table = []Info{
 		Rules: Rules{Scope: Global},
 	},
 	{
-		First: nostr.KindAgentProfile, Name: "AgentProfile", Description: "an agent's profile: who may add it to channels",
+		First: nostr.KindAgentProfile, Name: "AgentProfile", Description: "agent profile and channel invitation policy",
 		Rules: Rules{Scope: Global},
 	},
 	{
@@ -206,13 +241,14 @@ var table = []Info{
 		Rules: Rules{Scope: Global, Sender: Relay},
 	},
 	{
-		First: nostr.KindArchivedIdentities, Name: "ArchivedIdentities", Description: "list of archived identities",
-		Source: "NIP-IA", Rules: Rules{Scope: Global, Sender: Relay},
+		First: nostr.KindArchivedIdentities, Name: "ArchivedIdentities",
+		Description: "list of archived identities", Source: "NIP-IA",
+		Rules: Rules{Scope: Global, Sender: Relay},
 	},
-	{First: nostr.KindPresence, Name: "Presence", Description: "presence of a user", Rules: Rules{Sender: WebSocketOnly}},
-	{First: nostr.KindTyping, Name: "Typing", Description: "somebody is typing", Rules: Rules{Sender: WebSocketOnly}},
+	{First: nostr.KindPresence, Name: "Presence", Description: "user presence", Rules: Rules{Sender: WebSocketOnly}},
+	{First: nostr.KindTyping, Name: "Typing", Description: "typing indicator", Rules: Rules{Sender: WebSocketOnly}},
 	{
-		First: nostr.KindLiveGiftWrap, Name: "LiveGiftWrap", Description: "gift wrap that is not stored", Source: "NIP-59",
+		First: nostr.KindLiveGiftWrap, Name: "LiveGiftWrap", Description: "ephemeral gift wrap", Source: "NIP-59",
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties},
 	},
 	{
@@ -220,13 +256,15 @@ var table = []Info{
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
 	},
 	{
-		First: nostr.KindPairing, Name: "Pairing", Description: "pairing of devices", Source: "NIP-AB",
+		First: nostr.KindPairing, Name: "Pairing", Description: "device pairing", Source: "NIP-AB",
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly},
 	},
 	{
-		First: nostr.KindAgentFrame, Name: "AgentFrame", Description: "encrypted telemetry or control of an agent",
-		Source: "NIP-AO", Rules: Rules{
-			Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP, Shape: Shape{OneP: true, Encrypted: true},
+		First: nostr.KindAgentFrame, Name: "AgentFrame",
+		Description: "encrypted agent telemetry or control", Source: "NIP-AO",
+		Rules: Rules{
+			Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP,
+			Shape: Shape{OneP: true, Encrypted: true},
 		},
 	},
 	{
@@ -234,8 +272,9 @@ var table = []Info{
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
 	},
 	{
-		First: nostr.KindIdentityBinding, Name: "IdentityBinding", Description: "proof that a key belongs to an identity",
-		Rules: Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
+		First: nostr.KindIdentityBinding, Name: "IdentityBinding",
+		Description: "proof that a key belongs to an identity",
+		Rules:       Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
 	},
 	{
 		First: nostr.KindHuddleReaction, Name: "HuddleReaction", Description: "emoji in a huddle",
@@ -246,18 +285,23 @@ var table = []Info{
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
 	},
 	{
-		First: nostr.KindRelayJoinRequest, Name: "RelayJoinRequest", Description: "join the relay with an invite code",
-		Source: "NIP-43", Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
+		First: nostr.KindRelayJoinRequest, Name: "RelayJoinRequest",
+		Description: "join the relay with an invite code", Source: "NIP-43",
+		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
-		First: nostr.KindRelayInvite, Name: "RelayInvite", Description: "invite code, made by the relay on request",
-		Source: "NIP-43", Rules: Rules{Class: Unstored, Scope: Global, Sender: Relay},
+		First: nostr.KindRelayInvite, Name: "RelayInvite",
+		Description: "invite code, issued by the relay on request", Source: "NIP-43",
+		Rules: Rules{Class: Unstored, Scope: Global, Sender: Relay},
 	},
 	{
 		First: nostr.KindRelayLeaveRequest, Name: "RelayLeaveRequest", Description: "leave the relay", Source: "NIP-43",
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
-	{First: nostr.KindFollowSet, Name: "FollowSet", Description: "follow set", Source: "NIP-51", Rules: Rules{Scope: Global}},
+	{
+		First: nostr.KindFollowSet, Name: "FollowSet", Description: "follow set", Source: "NIP-51",
+		Rules: Rules{Scope: Global},
+	},
 	{
 		First: nostr.KindBookmarkSet, Name: "BookmarkSet", Description: "bookmark set", Source: "NIP-51",
 		Rules: Rules{Scope: Global},
@@ -266,34 +310,48 @@ var table = []Info{
 		First: nostr.KindArticle, Name: "Article", Description: "long-form article", Source: "NIP-23",
 		Rules: Rules{Searchable: true},
 	},
-	{First: nostr.KindEmojiSet, Name: "EmojiSet", Description: "emoji set", Source: "NIP-51", Rules: Rules{Scope: Global}},
 	{
-		First: nostr.KindReadState, Name: "ReadState", Description: "application data, as of NIP-RS read positions",
-		Source: "NIP-78", Rules: Rules{Scope: Global},
+		First: nostr.KindEmojiSet, Name: "EmojiSet", Description: "emoji set", Source: "NIP-51",
+		Rules: Rules{Scope: Global},
+	},
+	{
+		First: nostr.KindReadState, Name: "ReadState",
+		Description: "application data, such as NIP-RS read positions", Source: "NIP-78",
+		Rules: Rules{Scope: Global},
 	},
 	{
 		First: nostr.KindAgentMemory, Name: "AgentMemory", Description: "an agent's memory (engram)", Source: "NIP-AE",
-		Rules: Rules{Scope: Global, Readers: Parties, Constraint: OwnAuthorOrP, Shape: Shape{D: HashDTag, OneP: true, Encrypted: true}},
+		Rules: Rules{
+			Scope: Global, Readers: Parties, Constraint: OwnAuthorOrP,
+			Shape: Shape{D: HashDTag, OneP: true, Encrypted: true},
+		},
 	},
 	{
-		First: nostr.KindPersona, Name: "Persona", Description: "persona of an agent",
+		First: nostr.KindPersona, Name: "Persona", Description: "agent persona",
 		Rules: Rules{Scope: Global, Readers: Shared, Shape: Shape{D: SlugDTag}},
 	},
-	{First: nostr.KindTeam, Name: "Team", Description: "team of agents", Rules: Rules{Scope: Global, Shape: Shape{D: NonEmptyDTag}}},
 	{
-		First: nostr.KindManagedAgent, Name: "ManagedAgent", Description: "public side of a managed agent",
+		First: nostr.KindTeam, Name: "Team", Description: "team of agents",
 		Rules: Rules{Scope: Global, Shape: Shape{D: NonEmptyDTag}},
 	},
 	{
-		First: nostr.KindTeamCatalog, Name: "TeamCatalog", Description: "team of agents with its members, to be shared",
+		First: nostr.KindManagedAgent, Name: "ManagedAgent", Description: "public state of a managed agent",
+		Rules: Rules{Scope: Global, Shape: Shape{D: NonEmptyDTag}},
+	},
+	{
+		First: nostr.KindTeamCatalog, Name: "TeamCatalog", Description: "shareable agent team, including its members",
 		Rules: Rules{Scope: Global, Readers: Shared, Shape: Shape{D: NonEmptyDTag}},
 	},
 	{
-		First: nostr.KindPrivateManagedAgent, Name: "PrivateManagedAgent", Description: "private side of a managed agent",
-		Rules: Rules{Scope: Global, Readers: Author, Constraint: OwnAuthor, Shape: Shape{D: NonEmptyDTag, Encrypted: true}},
+		First: nostr.KindPrivateManagedAgent, Name: "PrivateManagedAgent",
+		Description: "private state of a managed agent",
+		Rules: Rules{
+			Scope: Global, Readers: Author, Constraint: OwnAuthor,
+			Shape: Shape{D: NonEmptyDTag, Encrypted: true},
+		},
 	},
 	{
-		First: nostr.KindReminder, Name: "Reminder", Description: "reminder of its author's", Source: "NIP-ER",
+		First: nostr.KindReminder, Name: "Reminder", Description: "personal reminder", Source: "NIP-ER",
 		Rules: Rules{Shape: Shape{D: NonEmptyDTag}, Scope: Global, Readers: Author, Constraint: OwnAuthor},
 	},
 	{
@@ -301,22 +359,23 @@ var table = []Info{
 		Rules: Rules{Scope: Global},
 	},
 	{
-		First: nostr.KindPushLease, Name: "PushLease", Description: "lease of push notifications", Source: "NIP-PL",
+		First: nostr.KindPushLease, Name: "PushLease", Description: "push notification lease", Source: "NIP-PL",
 		Rules: Rules{Scope: Global, Sender: Command, Readers: Author, Constraint: OwnAuthor},
 	},
-	{First: nostr.KindGitRepository, Name: "GitRepository", Description: "announcement of a repository", Source: "NIP-34"},
-	{First: nostr.KindGitState, Name: "GitState", Description: "state of a repository", Source: "NIP-34"},
+	{First: nostr.KindGitRepository, Name: "GitRepository", Description: "repository announcement", Source: "NIP-34"},
+	{First: nostr.KindGitState, Name: "GitState", Description: "repository state", Source: "NIP-34"},
 	{
-		First: nostr.KindWorkflow, Name: "Workflow", Description: "definition of a workflow",
+		First: nostr.KindWorkflow, Name: "Workflow", Description: "workflow definition",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
-	{First: nostr.KindProject, Name: "Project", Description: "project of several repositories", Source: "NIP-MP"},
+	{First: nostr.KindProject, Name: "Project", Description: "multi-repository project", Source: "NIP-MP"},
 	{
-		First: nostr.KindHiddenConversations, Name: "HiddenConversations", Description: "conversations that a user has hidden",
-		Rules: Rules{Scope: Global, Sender: Relay, Readers: Owner, Constraint: OwnP},
+		First: nostr.KindHiddenConversations, Name: "HiddenConversations",
+		Description: "conversations that a user has hidden",
+		Rules:       Rules{Scope: Global, Sender: Relay, Readers: Owner, Constraint: OwnP},
 	},
 	{
-		First: nostr.KindRelayRole, Name: "RelayRole", Description: "what a role of members is", Source: "NIP-43",
+		First: nostr.KindRelayRole, Name: "RelayRole", Description: "member role definition", Source: "NIP-43",
 		Rules: Rules{Scope: Global, Sender: Relay},
 	},
 	{
@@ -336,173 +395,23 @@ var table = []Info{
 		Rules: Rules{Scope: State, Sender: Relay},
 	},
 	{
-		First: nostr.KindGroupCall, Name: "GroupCall", Description: "who is in a channel's live call", Source: "NIP-29",
+		First: nostr.KindGroupCall, Name: "GroupCall", Description: "live call participants", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Relay},
 	},
 	{
-		First: nostr.KindThreadSummary, Name: "ThreadSummary", Description: "summary of a thread",
+		First: nostr.KindThreadSummary, Name: "ThreadSummary", Description: "thread summary",
 		Rules: Rules{Class: Unstored, Scope: Channel, Sender: Relay},
 	},
 	{
-		First: nostr.KindWindowBounds, Name: "WindowBounds", Description: "bounds of a page of a channel",
+		First: nostr.KindWindowBounds, Name: "WindowBounds", Description: "channel page bounds",
 		Rules: Rules{Class: Unstored, Scope: Channel, Sender: Relay},
 	},
 	{
-		First: nostr.KindThreadBounds, Name: "ThreadBounds", Description: "bounds of a page of a thread",
+		First: nostr.KindThreadBounds, Name: "ThreadBounds", Description: "thread page bounds",
 		Rules: Rules{Class: Unstored, Scope: Channel, Sender: Relay},
 	},
 	{
-		First: 39008, Last: 39009, Description: "reserved for the state of channels", Source: "NIP-29",
+		First: 39008, Last: 39009, Description: "reserved for channel state", Source: "NIP-29",
 		Rules: Rules{Scope: Channel, Sender: Relay},
-	},
-	{
-		First: nostr.KindStreamMessageV2, Name: "StreamMessageV2", Description: "channel message with rich content",
-		Rules: Rules{Scope: Channel, Searchable: true, Feeds: Mentions | Activity},
-	},
-	{
-		First: nostr.KindMessageEdit, Name: "MessageEdit", Description: "edit of a channel message", Rules: Rules{Scope: Channel},
-	},
-	{First: nostr.KindMessagePin, Name: "MessagePin", Description: "pinned channel message", Rules: Rules{Scope: Channel}},
-	{
-		First: nostr.KindMessageBookmark, Name: "MessageBookmark", Description: "bookmarked channel message",
-		Rules: Rules{Scope: Channel},
-	},
-	{
-		First: nostr.KindScheduledMessage, Name: "ScheduledMessage", Description: "channel message to be sent later",
-		Rules: Rules{Scope: Channel},
-	},
-	{
-		First: nostr.KindMessageReminder, Name: "MessageReminder", Description: "reminder of a channel message",
-		Rules: Rules{Scope: Channel, Feeds: NeedsAction},
-	},
-	{
-		First: nostr.KindMessageDiff, Name: "MessageDiff", Description: "channel message that is a diff",
-		Rules: Rules{Scope: Channel, Triggers: true},
-	},
-	{
-		First: nostr.KindSystemMessage, Name: "SystemMessage", Description: "notice in a channel",
-		Rules: Rules{Scope: Channel, Sender: Relay},
-	},
-	{First: nostr.KindCanvas, Name: "Canvas", Description: "document that a channel shares", Rules: Rules{Scope: Channel}},
-	{
-		First: nostr.KindChannelSummary, Name: "ChannelSummary", Description: "summary of a channel",
-		Rules: Rules{Class: Unstored, Sender: Relay},
-	},
-	{
-		First: nostr.KindPresenceSnapshot, Name: "PresenceSnapshot", Description: "who is present",
-		Rules: Rules{Class: Unstored, Sender: Relay},
-	},
-	{
-		First: nostr.KindConversationCreated, Name: "ConversationCreated", Description: "reserved: conversation created",
-		Rules: Rules{Sender: Reserved},
-	},
-	{
-		First: nostr.KindOpenConversation, Name: "OpenConversation", Description: "open a conversation (direct messages)",
-		Rules: Rules{Scope: Global, Sender: Command, Readers: Author},
-	},
-	{
-		First: nostr.KindAddToConversation, Name: "AddToConversation",
-		Description: "open a conversation with more members than the one that h names",
-		Rules:       Rules{Scope: Global, Sender: Command, Readers: Author},
-	},
-	{
-		First: nostr.KindHideConversation, Name: "HideConversation", Description: "hide the conversation that h names",
-		Rules: Rules{Scope: Global, Sender: Command, Readers: Author},
-	},
-	{
-		First: nostr.KindFeedback, Name: "Feedback", Description: "feedback to who runs the relay",
-		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
-	},
-	{First: nostr.KindJobRequest, Name: "JobRequest", Description: "job for an agent: request", Rules: Rules{Feeds: Activity}},
-	{First: nostr.KindJobAccepted, Name: "JobAccepted", Description: "job for an agent: accepted"},
-	{
-		First: nostr.KindJobProgress, Name: "JobProgress", Description: "job for an agent: progress",
-		Rules: Rules{Feeds: Activity},
-	},
-	{First: nostr.KindJobResult, Name: "JobResult", Description: "job for an agent: result", Rules: Rules{Feeds: Activity}},
-	{First: nostr.KindJobCancel, Name: "JobCancel", Description: "job for an agent: cancelled"},
-	{First: nostr.KindJobError, Name: "JobError", Description: "job for an agent: failed"},
-	{
-		First: nostr.KindMemberAdded, Name: "MemberAdded", Description: "notice to who was added to a channel",
-		Rules: Rules{Scope: Global, Sender: Relay, Readers: Parties, Constraint: OwnP},
-	},
-	{
-		First: nostr.KindMemberRemoved, Name: "MemberRemoved", Description: "notice to who was removed from a channel",
-		Rules: Rules{Scope: Global, Sender: Relay, Readers: Parties, Constraint: OwnP},
-	},
-	{
-		First: nostr.KindTurnMetric, Name: "TurnMetric", Description: "what an agent's turn used, for its owner",
-		Source: "NIP-AM", Rules: Rules{Scope: Global, Readers: Owner, Constraint: OwnP, Shape: Shape{OneP: true, Encrypted: true}},
-	},
-	{
-		First: nostr.KindForumPost, Name: "ForumPost", Description: "forum post of a channel",
-		Rules: Rules{Scope: Channel, Searchable: true, Feeds: Mentions | Activity},
-	},
-	{
-		First: nostr.KindForumVote, Name: "ForumVote", Description: "vote on a forum post or comment",
-		Rules: Rules{Scope: Channel},
-	},
-	{
-		First: nostr.KindForumComment, Name: "ForumComment", Description: "forum comment of a channel",
-		Rules: Rules{Scope: Channel, Searchable: true, Feeds: Mentions},
-	},
-	{
-		First: nostr.KindWorkflowTriggered, Name: "WorkflowTriggered", Description: "a workflow was triggered",
-		Rules: Rules{Sender: Relay},
-	},
-	{
-		First: nostr.KindWorkflowStepStarted, Name: "WorkflowStepStarted", Description: "a step began",
-		Rules: Rules{Sender: Relay},
-	},
-	{
-		First: nostr.KindWorkflowStepCompleted, Name: "WorkflowStepCompleted", Description: "a step ended",
-		Rules: Rules{Sender: Relay},
-	},
-	{
-		First: nostr.KindWorkflowStepFailed, Name: "WorkflowStepFailed", Description: "a step failed",
-		Rules: Rules{Sender: Relay},
-	},
-	{First: nostr.KindWorkflowCompleted, Name: "WorkflowCompleted", Description: "a run ended", Rules: Rules{Sender: Relay}},
-	{First: nostr.KindWorkflowFailed, Name: "WorkflowFailed", Description: "a run failed", Rules: Rules{Sender: Relay}},
-	{
-		First: nostr.KindWorkflowCanceled, Name: "WorkflowCanceled", Description: "a run was cancelled",
-		Rules: Rules{Sender: Relay},
-	},
-	{
-		First: nostr.KindApprovalRequested, Name: "ApprovalRequested", Description: "a run waits for an approval",
-		Rules: Rules{Sender: Relay, Feeds: NeedsAction},
-	},
-	{
-		First: nostr.KindApprovalGranted, Name: "ApprovalGranted", Description: "an approval was granted",
-		Rules: Rules{Sender: Relay},
-	},
-	{
-		First: nostr.KindApprovalDenied, Name: "ApprovalDenied", Description: "an approval was denied",
-		Rules: Rules{Sender: Relay},
-	},
-	{
-		First: nostr.KindTriggerWorkflow, Name: "TriggerWorkflow", Description: "trigger a workflow",
-		Rules: Rules{Sender: Command},
-	},
-	{First: nostr.KindGrantApproval, Name: "GrantApproval", Description: "grant an approval", Rules: Rules{Sender: Command}},
-	{First: nostr.KindDenyApproval, Name: "DenyApproval", Description: "deny an approval", Rules: Rules{Sender: Command}},
-	{
-		First: nostr.KindAuditEntry, Name: "AuditEntry", Description: "reserved: entry of the audit log",
-		Rules: Rules{Sender: Reserved},
-	},
-	{First: nostr.KindHuddleStarted, Name: "HuddleStarted", Description: "huddle started", Rules: Rules{Scope: Channel}},
-	{
-		First: nostr.KindHuddleJoined, Name: "HuddleJoined", Description: "somebody joined a huddle",
-		Rules: Rules{Scope: Channel},
-	},
-	{First: nostr.KindHuddleLeft, Name: "HuddleLeft", Description: "somebody left a huddle", Rules: Rules{Scope: Channel}},
-	{First: nostr.KindHuddleEnded, Name: "HuddleEnded", Description: "huddle ended", Rules: Rules{Scope: Channel}},
-	{
-		First: nostr.KindHuddleGuidelines, Name: "HuddleGuidelines", Description: "guidelines of a huddle",
-		Rules: Rules{Scope: Channel},
-	},
-	{
-		First: nostr.KindMediaUpload, Name: "MediaUpload", Description: "reserved: upload in the audit log",
-		Rules: Rules{Class: Unstored, Sender: Reserved},
 	},
 }

@@ -2,37 +2,37 @@ package nip19
 
 import "strings"
 
-// charset is bech32's alphabet; the index of a character is its five bits.
+// charset is the bech32 alphabet, indexed by 5-bit value.
 const charset = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 
-// checksum is how many characters the checksum takes.
-const checksum = 6
+// checksumLen is the length of the checksum, in characters.
+const checksumLen = 6
 
-// encodeBech32 returns data under a lower-case prefix.
+// encodeBech32 encodes data with the given prefix, which must be lowercase.
 func encodeBech32(prefix string, data []byte) string {
-	five := regroup(data, 8, 5)
-	if rest := len(data) * 8 % 5; rest > 0 {
+	groups := regroup(data, 8, 5)
+	if extraBits := len(data) * 8 % 5; extraBits > 0 {
 		last := data[len(data)-1]
-		five = append(five, last<<(5-rest)&31)
+		groups = append(groups, last<<(5-extraBits)&31)
 	}
-	sum := polymod(prefix, append(five, make([]byte, checksum)...)) ^ 1
-	for i := range checksum {
-		five = append(five, byte(sum>>(5*(checksum-1-i)))&31)
+	sum := polymod(prefix, append(groups, make([]byte, checksumLen)...)) ^ 1
+	for i := range checksumLen {
+		groups = append(groups, byte(sum>>(5*(checksumLen-1-i)))&31)
 	}
 	var text strings.Builder
 	text.WriteString(prefix)
 	text.WriteByte('1')
-	for _, v := range five {
+	for _, v := range groups {
 		text.WriteByte(charset[v])
 	}
 	return text.String()
 }
 
-// decodeBech32 returns the prefix, in lower case, and the data of a bech32 text, which is all lower
-// or all upper case. There is exactly one text of either case for a prefix and data.
+// decodeBech32 returns the lowercase prefix and the data of a bech32 string. It rejects mixed case
+// and non-canonical padding.
 func decodeBech32(text string) (prefix string, data []byte, ok bool) {
 	for _, c := range []byte(text) {
-		if c < 33 || c > 126 { // a Kelvin sign, too, is a k in lower case
+		if c < 33 || c > 126 { // check before ToLower, which maps the Kelvin sign to "k"
 			return "", nil, false
 		}
 	}
@@ -41,34 +41,33 @@ func decodeBech32(text string) (prefix string, data []byte, ok bool) {
 		return "", nil, false
 	}
 	end := strings.LastIndexByte(lower, '1')
-	if end < 1 || len(lower)-end-1 < checksum {
+	if end < 1 || len(lower)-end-1 < checksumLen {
 		return "", nil, false
 	}
 	prefix = lower[:end]
-	five := make([]byte, 0, len(lower)-end-1)
+	groups := make([]byte, 0, len(lower)-end-1)
 	for _, c := range []byte(lower[end+1:]) {
 		v := strings.IndexByte(charset, c)
 		if v < 0 {
 			return "", nil, false
 		}
-		five = append(five, byte(v))
+		groups = append(groups, byte(v))
 	}
-	if polymod(prefix, five) != 1 {
+	if polymod(prefix, groups) != 1 {
 		return "", nil, false
 	}
-	five = five[:len(five)-checksum]
-	// What is left over after the last byte is padding: less than a character, and zero.
-	rest := len(five) * 5 % 8
-	if rest >= 5 || rest > 0 && five[len(five)-1]&(1<<rest-1) != 0 {
+	groups = groups[:len(groups)-checksumLen]
+	// Trailing bits are padding. There must be fewer than five, all zero.
+	extraBits := len(groups) * 5 % 8
+	if extraBits >= 5 || extraBits > 0 && groups[len(groups)-1]&(1<<extraBits-1) != 0 {
 		return "", nil, false
 	}
-	return prefix, regroup(five, 5, 8), true
+	return prefix, regroup(groups, 5, 8), true
 }
 
-// regroup takes a sequence of groups of from bits for one of to bits, without what is left over at
-// the end.
+// regroup converts between group widths, given in bits. It drops an incomplete final group.
 func regroup(groups []byte, from, to int) []byte {
-	out := make([]byte, 0, len(groups)*from/to+1+checksum)
+	out := make([]byte, 0, len(groups)*from/to+1+checksumLen)
 	acc, bits := 0, 0
 	for _, g := range groups {
 		acc = acc<<from | int(g)

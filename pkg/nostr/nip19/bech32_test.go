@@ -9,14 +9,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 )
 
-// TestBech32 are vectors of BIP-173 that are whole bytes.
+// These are the BIP-173 test vectors whose data is a whole number of bytes.
 func TestBech32(t *testing.T) {
 	t.Parallel()
+	const longPrefix = "an83characterlonghumanreadablepartthatcontainsthenumber1andtheexcludedcharactersbio"
 	for text, prefix := range map[string]string{
-		"A12UEL5L": "a",
-		"a12uel5l": "a",
-		"an83characterlonghumanreadablepartthatcontainsthenumber1andtheexcludedcharactersbio1tt5tgs": "an83characterlonghumanreadablepartthatcontainsthenumber1andtheexcludedcharactersbio",
-		"abcdef1qpzry9x8gf2tvdw0s3jn54khce6mua7lmqqqxw":                                              "abcdef",
+		"A12UEL5L":             "a",
+		"a12uel5l":             "a",
+		longPrefix + "1tt5tgs": longPrefix,
+		"abcdef1qpzry9x8gf2tvdw0s3jn54khce6mua7lmqqqxw": "abcdef",
 		"?1ezyfcl": "?",
 	} {
 		got, data, ok := nip19.DecodeBech32(text)

@@ -1,8 +1,7 @@
-// Package nip19 reads and writes the names by which people know keys and events (NIP-19): npub,
-// note, nprofile, nevent, naddr. They are for showing and typing only; frames and filters carry
-// hex. The package must never take a secret key: nsec is refused like any other name it does not
-// know.
+// Package nip19 encodes and decodes the NIP-19 identifiers npub, note, nprofile, nevent and naddr.
+// They are for display and user input only; frames and filters use hex. Secret keys (nsec) are
+// deliberately unsupported.
 //
-// Everything is a pure function; nothing panics on any input. The bech32 under it (BIP-173) is
-// forty lines of our own, because the usual module brings a Bitcoin node's dependencies with it.
+// The package includes a small bech32 (BIP-173) implementation because the usual library pulls in
+// the dependencies of a Bitcoin node.
 package nip19

@@ -1,6 +1,6 @@
 package nip19
 
-// The bech32 under the names, for tests of it.
+// Exported for tests.
 var (
 	EncodeBech32 = encodeBech32
 	DecodeBech32 = decodeBech32

@@ -10,22 +10,22 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// maxText bounds what is read and written, in characters; NIP-19 suggests it.
+// maxText is the maximum length of an identifier in characters, as suggested by NIP-19.
 const maxText = 5000
 
 var (
-	// ErrText is returned for what is no name of NIP-19, or not one for keys and events.
+	// ErrText is returned for a malformed or unsupported identifier.
 	ErrText = errors.New("not an npub, note, nprofile, nevent or naddr")
-	// ErrPubKey is returned for what names no public key.
-	ErrPubKey = errors.New("not a public key: 64 hex digits, npub or nprofile")
-	// ErrRef is returned for a Ref that cannot be written.
+	// ErrPubKey is returned for input that does not identify a public key.
+	ErrPubKey = errors.New("not a public key: expected 64 hex digits, npub or nprofile")
+	// ErrRef is returned for a Ref that cannot be encoded.
 	ErrRef = errors.New("too long for NIP-19, or of unknown type")
 )
 
-// Type is the prefix of a name, which says what it names.
+// Type is the bech32 prefix of an identifier.
 type Type string
 
-// The types of NIP-19, but nsec, which is a secret, and nrelay, which is deprecated.
+// Supported types. nsec and the deprecated nrelay are omitted.
 const (
 	PubKey  Type = "npub"
 	Note    Type = "note"
@@ -34,26 +34,26 @@ const (
 	Address Type = "naddr"
 )
 
-// Ref is what a name names. Which fields are set depends on the type.
+// Ref is a decoded identifier. Type determines which fields are set.
 type Ref struct {
 	Type Type
-	// PubKey is the key of PubKey and Profile, the author of Address, and of Event where HasAuthor is
-	// set.
+	// PubKey is the user's key for the PubKey and Profile types. It is the author for Address, and for
+	// Event if HasAuthor is set.
 	PubKey    nostr.PubKey
 	HasAuthor bool
-	// ID is the event of Note and Event.
+	// ID is set for Note and Event.
 	ID nostr.ID
-	// Kind is the kind of Address, and of Event where HasKind is set.
+	// Kind is set for Address, and for Event if HasKind is set.
 	Kind    nostr.Kind
 	HasKind bool
-	// Identifier is the d tag of Address, at most 255 bytes.
+	// Identifier is the d tag of an Address, at most 255 bytes.
 	Identifier string
-	// Relays are where Profile, Event and Address may be found, each at most 255 bytes. Nobody has
-	// checked that they are URLs.
+	// Relays holds relay hints for Profile, Event and Address, each at most 255 bytes. They are not
+	// validated as URLs.
 	Relays []string
 }
 
-// The types of a TLV entry.
+// TLV entry types.
 const (
 	tlvSpecial = iota
 	tlvRelay
@@ -61,8 +61,8 @@ const (
 	tlvKind
 )
 
-// ParsePubKey takes a public key as people write it: 64 hexadecimal digits of either case, npub or
-// nprofile. The error is ErrPubKey.
+// ParsePubKey parses a public key given as 64 case-insensitive hex digits, an npub or an nprofile.
+// It returns ErrPubKey for any other input.
 func ParsePubKey(text string) (nostr.PubKey, error) {
 	if key, err := nostr.ParsePubKey(strings.ToLower(text)); err == nil {
 		return key, nil
@@ -74,9 +74,9 @@ func ParsePubKey(text string) (nostr.PubKey, error) {
 	return ref.PubKey, nil
 }
 
-// Decode reads a name of at most 5,000 characters. Entries that NIP-19 does not know are passed
-// over; one that is there twice, but relays, is refused, since readers differ in which counts. The
-// error is ErrText.
+// Decode parses an identifier of at most 5,000 characters or returns ErrText. Unknown TLV entries
+// are skipped. Duplicate entries other than relays are rejected, because implementations disagree
+// on which one wins.
 func Decode(text string) (Ref, error) {
 	if len(text) > maxText {
 		return Ref{}, ErrText
@@ -88,11 +88,11 @@ func Decode(text string) (Ref, error) {
 	ref := Ref{Type: Type(prefix)}
 	switch ref.Type {
 	case PubKey:
-		ok = fill(ref.PubKey[:], data)
+		ok = copyExact(ref.PubKey[:], data)
 	case Note:
-		ok = fill(ref.ID[:], data)
+		ok = copyExact(ref.ID[:], data)
 	case Profile, Event, Address:
-		ok = ref.entries(data)
+		ok = ref.parseEntries(data)
 	default:
 		ok = false
 	}
@@ -102,8 +102,8 @@ func Decode(text string) (Ref, error) {
 	return ref, nil
 }
 
-// entries reads the TLV list of a Profile, Event or Address.
-func (r *Ref) entries(data []byte) bool {
+// parseEntries parses the TLV list of a Profile, Event or Address.
+func (r *Ref) parseEntries(data []byte) bool {
 	var seen [tlvKind + 1]bool
 	for len(data) > 0 {
 		if len(data) < 2 || len(data)-2 < int(data[1]) {
@@ -118,30 +118,30 @@ func (r *Ref) entries(data []byte) bool {
 			return false
 		}
 		seen[kind] = true
-		if !r.entry(kind, value) {
+		if !r.parseEntry(kind, value) {
 			return false
 		}
 	}
 	return seen[tlvSpecial] && (r.Type != Address || seen[tlvAuthor] && seen[tlvKind])
 }
 
-func (r *Ref) entry(kind byte, value []byte) bool {
+func (r *Ref) parseEntry(kind byte, value []byte) bool {
 	switch {
 	case kind == tlvRelay:
 		r.Relays = append(r.Relays, string(value))
 		return utf8.Valid(value)
 	case kind == tlvSpecial && r.Type == Profile:
-		return fill(r.PubKey[:], value)
+		return copyExact(r.PubKey[:], value)
 	case kind == tlvSpecial && r.Type == Event:
-		return fill(r.ID[:], value)
+		return copyExact(r.ID[:], value)
 	case kind == tlvSpecial:
 		r.Identifier = string(value)
 		return utf8.Valid(value)
 	case r.Type == Profile:
-		return true // an author or a kind says nothing of a profile
+		return true // author and kind do not apply to profiles
 	case kind == tlvAuthor:
 		r.HasAuthor = true
-		return fill(r.PubKey[:], value)
+		return copyExact(r.PubKey[:], value)
 	default:
 		if len(value) != 4 {
 			return false
@@ -152,8 +152,8 @@ func (r *Ref) entry(kind byte, value []byte) bool {
 	}
 }
 
-// Encode writes the name, in lower case. The error is ErrRef: an unknown type, an identifier or
-// relay of more than 255 bytes, or more than 5,000 characters in all.
+// Encode returns the lowercase identifier. It returns ErrRef if the type is unknown, a field
+// exceeds 255 bytes, or the result exceeds 5,000 characters.
 func (r Ref) Encode() (string, error) {
 	var data []byte
 	ok := true
@@ -193,5 +193,5 @@ func (r Ref) Encode() (string, error) {
 	return text, nil
 }
 
-// fill copies data of exactly dst's size.
-func fill(dst, data []byte) bool { return copy(dst, data) == len(data) && len(data) == len(dst) }
+// copyExact copies data to dst and reports whether their lengths are equal.
+func copyExact(dst, data []byte) bool { return copy(dst, data) == len(data) && len(data) == len(dst) }

@@ -13,11 +13,11 @@ import (
 const (
 	keyHex  = "7e7e9c42a91bfef19fa929e5fda1b72e0ebc1a4c1141673e2794234d86addf4e"
 	npub    = "npub10elfcs4fr0l0r8af98jlmgdh9c8tcxjvz9qkw038js35mp4dma8qzvjptg"
-	profile = "nprofile1qqsrhuxx8l9ex335q7he0f09aej04zpazpl0ne2cgukyawd24mayt8gpp4mhxue69uhhytnc9e3k7mgpz4mhxue69uhkg6nzv9ejuumpv34kytnrdaksjlyr9p"
+	profile = "nprofile1qqsrhuxx8l9ex335q7he0f09aej04zpazpl0ne2cgukyawd24mayt8gpp4mhxue69uhhytnc9e3k7mgpz4mhxue69uhk" +
+		"g6nzv9ejuumpv34kytnrdaksjlyr9p"
 )
 
-// TestVectors are the examples of NIP-19.
-func TestVectors(t *testing.T) {
+func TestRef_SpecExamples(t *testing.T) {
 	t.Parallel()
 	key, err := nostr.ParsePubKey(keyHex)
 	require.NoError(t, err)
@@ -40,7 +40,7 @@ func TestVectors(t *testing.T) {
 	require.Equal(t, profile, text)
 }
 
-func TestEveryTypeIsReadAsItIsWritten(t *testing.T) {
+func TestRef_RoundTrip(t *testing.T) {
 	t.Parallel()
 	key, err := nostr.ParsePubKey(keyHex)
 	require.NoError(t, err)
@@ -64,7 +64,7 @@ func TestEveryTypeIsReadAsItIsWritten(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, ref, got)
 		got, err = nip19.Decode(strings.ToUpper(text))
-		require.NoError(t, err, "a QR code is in upper case")
+		require.NoError(t, err, "QR codes use uppercase")
 		require.Equal(t, ref, got)
 	}
 }
@@ -88,28 +88,28 @@ func TestParsePubKey(t *testing.T) {
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecode_RejectsInvalidInput(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
-		"nothing":            "",
-		"another checksum":   npub[:len(npub)-1] + "q",
-		"mixed case":         "N" + npub[1:],
-		"no prefix":          npub[4:],
-		"no data":            "npub1",
-		"a secret key":       "nsec1vl029mgpspedva04g90vltkh6fvh240zqtv9k0t9af8935ke9laqsnlfe5",
-		"a word of bech32m":  "a1lqfn3a",
-		"an empty bech32":    "a12uel5l",
-		"a Kelvin sign":      strings.Replace(npub, "k", "\u212a", 1),
-		"one in upper case":  strings.Replace(strings.ToUpper(npub), "K", "\u212a", 1),
-		"a character of 1":   strings.Replace(npub, "q", "b", 1),
-		"more than is taken": npub + strings.Repeat("q", 5000),
+		"empty":                    "",
+		"wrong checksum":           npub[:len(npub)-1] + "q",
+		"mixed case":               "N" + npub[1:],
+		"no prefix":                npub[4:],
+		"no data":                  "npub1",
+		"secret key":               "nsec1vl029mgpspedva04g90vltkh6fvh240zqtv9k0t9af8935ke9laqsnlfe5",
+		"bech32m checksum":         "a1lqfn3a",
+		"unknown prefix":           "a12uel5l",
+		"Kelvin sign":              strings.Replace(npub, "k", "\u212a", 1),
+		"Kelvin sign in uppercase": strings.Replace(strings.ToUpper(npub), "K", "\u212a", 1),
+		"invalid character":        strings.Replace(npub, "q", "b", 1),
+		"too long":                 npub + strings.Repeat("q", 5000),
 	} {
 		_, err := nip19.Decode(text)
 		require.ErrorIs(t, err, nip19.ErrText, name)
 	}
 }
 
-func TestEncodeRefuses(t *testing.T) {
+func TestEncode_RejectsInvalidRef(t *testing.T) {
 	t.Parallel()
 	for _, ref := range []nip19.Ref{
 		{},
@@ -123,7 +123,7 @@ func TestEncodeRefuses(t *testing.T) {
 	}
 }
 
-// FuzzDecode: what is taken has one reading, which can be written and read again.
+// FuzzDecode checks that every accepted identifier survives a round trip.
 func FuzzDecode(f *testing.F) {
 	f.Add(npub)
 	f.Add(strings.ToUpper(npub))
@@ -146,25 +146,24 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		require.LessOrEqual(t, len(text), 5000)
-		named := ref.Type == nip19.PubKey || ref.Type == nip19.Profile
-		require.Equal(t, named, keyErr == nil)
-		if named {
+		hasKey := ref.Type == nip19.PubKey || ref.Type == nip19.Profile
+		require.Equal(t, hasKey, keyErr == nil)
+		if hasKey {
 			require.Equal(t, ref.PubKey, key)
 		}
-		again, err := ref.Encode()
+		encoded, err := ref.Encode()
 		require.NoError(t, err)
-		second, err := nip19.Decode(again)
-		require.NoError(t, err, again)
+		second, err := nip19.Decode(encoded)
+		require.NoError(t, err, encoded)
 		require.Equal(t, ref, second)
 		if ref.Type == nip19.PubKey || ref.Type == nip19.Note {
-			require.Equal(t, strings.ToLower(text), again, "a key has one spelling")
+			require.Equal(t, strings.ToLower(text), encoded, "the encoding must be canonical")
 		}
 	})
 }
 
-// FuzzRef: whatever entries a name has, reading it after its checksum gives what a plain reading of
-// the entries says. Of random text hardly any has a checksum, so here the fuzzer chooses what is
-// under it.
+// FuzzRef fuzzes the TLV parser. Random strings almost never have a valid checksum, so it generates
+// the payload and encodes it.
 func FuzzRef(f *testing.F) {
 	f.Add("naddr", []byte("\x00\x01d\x02\x20"+strings.Repeat("k", 32)+"\x03\x04\x00\x00\x75\x47"))
 	f.Add("nevent", []byte("\x00\x20"+strings.Repeat("i", 32)+"\x01\x03wss\xff\x00"))
@@ -185,12 +184,12 @@ func FuzzRef(f *testing.F) {
 		}
 		require.True(t, ok)
 		require.Equal(t, prefix, string(ref.Type))
-		again, err := ref.Encode()
+		encoded, err := ref.Encode()
 		require.NoError(t, err)
-		second, err := nip19.Decode(again)
+		second, err := nip19.Decode(encoded)
 		require.NoError(t, err)
 		require.Equal(t, ref, second)
-		require.LessOrEqual(t, len(again), len(text), "what is not known is left out, nothing is added")
+		require.LessOrEqual(t, len(encoded), len(text), "re-encoding may only drop entries")
 		require.LessOrEqual(t, len(ref.Identifier), 255)
 		for _, relay := range ref.Relays {
 			require.Contains(t, string(data), relay)
@@ -198,7 +197,7 @@ func FuzzRef(f *testing.F) {
 	})
 }
 
-// isPrefix reports whether BIP-173 takes prefix, in lower case.
+// isPrefix reports whether prefix is a valid lowercase BIP-173 prefix.
 func isPrefix(prefix string) bool {
 	for _, c := range []byte(prefix) {
 		if c < 33 || c > 126 || c >= 'A' && c <= 'Z' {

@@ -2,8 +2,8 @@ package nostrpb
 
 import "github.com/apiary-relay/apiary/pkg/fault"
 
-// Fixed takes an id or a key from a message: 32 bytes. The error is Invalid and names the message's
-// field.
+// Fixed converts a protobuf bytes field to a 32-byte ID or key. If the length is wrong, it returns
+// a fault.Invalid error that names field.
 func Fixed[K ~[32]byte](b []byte, field string) (K, error) {
 	if len(b) != len(K{}) {
 		return K{}, fault.New(fault.Invalid, field+" must be 32 bytes")

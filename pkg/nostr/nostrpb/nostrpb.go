@@ -1,6 +1,5 @@
-// Package nostrpb converts between nostr filters and the cluster's protobuf messages, so that
-// package nostr need not know protobuf. It owns no state, starts no goroutines and is safe for
-// concurrent use.
+// Package nostrpb converts between nostr types and protobuf messages, which keeps the protobuf
+// dependency out of package nostr.
 package nostrpb
 
 import (
@@ -13,15 +12,14 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// ErrBadFilter is wrapped by every error of FilterFromProto.
+// ErrBadFilter is wrapped by every error that FilterFromProto returns.
 var ErrBadFilter = errors.New("malformed filter message")
 
-// MaxSearch is the longest NIP-50 query that a message carries, in bytes.
+// MaxSearch is the maximum length of a NIP-50 query in a message, in bytes.
 const MaxSearch = 256
 
-// FilterToProto converts a filter. The message shares no memory with f. What the
-// message cannot say is left out: the caller drops a filter with MatchesNothing before. A limit
-// above the uint32 range becomes its largest value.
+// FilterToProto converts f to a message that shares no memory with it. The limit is clamped to the
+// uint32 range. The message cannot represent MatchesNothing, so callers must drop such filters.
 func FilterToProto(f *nostr.Filter) *commonv1.Filter {
 	m := &commonv1.Filter{Since: clone(f.Since), Until: clone(f.Until), Search: f.Search}
 	for _, id := range f.IDs {
@@ -47,10 +45,9 @@ func FilterToProto(f *nostr.Filter) *commonv1.Filter {
 	return m
 }
 
-// FilterFromProto converts a message of another service. It never trusts it: keys of the wrong
-// length, kinds out of range, names that are no letter, a letter twice, a condition without values,
-// values that are not UTF-8 and a search longer than MaxSearch are errors that wrap ErrBadFilter.
-// The filter shares no memory with m.
+// FilterFromProto validates m and converts it to a filter that shares no memory with it. It returns
+// an error wrapping ErrBadFilter for an invalid ID, key, kind or tag condition, or for a query
+// longer than MaxSearch.
 func FilterFromProto(m *commonv1.Filter) (*nostr.Filter, error) {
 	if m == nil {
 		return nil, fmt.Errorf("%w: missing", ErrBadFilter)
@@ -94,8 +91,8 @@ func addCondition(f *nostr.Filter, c *commonv1.TagCondition) error {
 	if !nostr.IsIndexed(name) {
 		return fmt.Errorf("%w: tag name %q", ErrBadFilter, name)
 	}
-	if _, twice := f.Tag(name[0]); twice {
-		return fmt.Errorf("%w: tag %q twice", ErrBadFilter, name)
+	if _, dup := f.Tag(name[0]); dup {
+		return fmt.Errorf("%w: duplicate tag %q", ErrBadFilter, name)
 	}
 	if len(c.GetValues()) == 0 {
 		return fmt.Errorf("%w: tag %q without values", ErrBadFilter, name)

@@ -14,7 +14,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-func TestRoundTrip(t *testing.T) {
+func TestFilter_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		events := nostrtest.Events(1, 4).Draw(t, "events")
@@ -26,27 +26,27 @@ func TestRoundTrip(t *testing.T) {
 		require.NoError(t, err)
 		var m commonv1.Filter
 		require.NoError(t, proto.Unmarshal(wire, &m))
-		back, err := nostrpb.FilterFromProto(&m)
+		decoded, err := nostrpb.FilterFromProto(&m)
 		require.NoError(t, err)
-		require.Equal(t, &f, back)
+		require.Equal(t, &f, decoded)
 	})
 }
 
-func TestNoSharedMemory(t *testing.T) {
+func TestFilter_ConversionsCopy(t *testing.T) {
 	t.Parallel()
 	since := int64(5)
 	f := nostr.Filter{IDs: []nostr.ID{{1}}, Authors: []nostr.PubKey{{2}}, Since: &since}
 	m := nostrpb.FilterToProto(&f)
-	back, err := nostrpb.FilterFromProto(m)
+	decoded, err := nostrpb.FilterFromProto(m)
 	require.NoError(t, err)
 	m.Ids[0][0], m.Authors[0][0], *m.Since = 9, 9, 9
 	require.Equal(t, nostr.ID{1}, f.IDs[0])
 	require.Equal(t, nostr.PubKey{2}, f.Authors[0])
 	require.Equal(t, int64(5), *f.Since)
-	require.Equal(t, &f, back)
+	require.Equal(t, &f, decoded)
 }
 
-func TestRefused(t *testing.T) {
+func TestFilterFromProto_RejectsInvalidMessage(t *testing.T) {
 	t.Parallel()
 	cond := func(name string, values ...[]byte) *commonv1.Filter {
 		return &commonv1.Filter{Tags: []*commonv1.TagCondition{{Name: name, Values: values}}}
@@ -61,7 +61,7 @@ func TestRefused(t *testing.T) {
 		"not a letter": cond("1", []byte("x")),
 		"no values":    cond("e"),
 		"not UTF-8":    cond("e", []byte{0xff}),
-		"twice": {
+		"duplicate tag": {
 			Tags: []*commonv1.TagCondition{{Name: "e", Values: [][]byte{{}}}, {Name: "e", Values: [][]byte{{}}}},
 		},
 		"long search":   {Search: strings.Repeat("x", nostrpb.MaxSearch+1)},
@@ -75,7 +75,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-func TestLimits(t *testing.T) {
+func TestFilter_ClampsLimit(t *testing.T) {
 	t.Parallel()
 	for limit, want := range map[int]uint32{0: 0, 1: 1, 1 << 31: 1 << 31, 1 << 40: 1<<32 - 1, -1: 0} {
 		m := nostrpb.FilterToProto(&nostr.Filter{Limit: &limit})

@@ -1,21 +1,21 @@
-// Writes ids.json: for each event, as the text a client would send, its canonical form and id by the
-// JSON.stringify and SHA-256 of this engine. Run: node gen-ids.mjs > ids.json
+// Generates ids.json, which lists events with their canonical form and ID as computed by
+// JSON.stringify and SHA-256. Usage: node gen-ids.mjs > ids.json
 import { createHash } from "node:crypto";
 
 const pubkey = "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798";
 const cases = [];
 
-// add takes the wire text of created_at, kind, tags and content, so that escapes are ours to choose.
-function add(name, content, { tags = "[]", kind = "1", created_at = "1700000000", refused } = {}) {
+// add takes each field as raw JSON so that a case can choose its own escapes.
+function add(name, content, { tags = "[]", kind = "1", created_at = "1700000000", rejected } = {}) {
   const text = `{"pubkey":"${pubkey}","created_at":${created_at},"kind":${kind},"tags":${tags},"content":${content}`;
   const e = JSON.parse(text + "}");
   const canonical = JSON.stringify([0, e.pubkey, e.created_at, e.kind, e.tags, e.content]);
   const id = createHash("sha256").update(canonical, "utf8").digest("hex");
   const wire = `${text},"id":"${id}","sig":"${"00".repeat(64)}"}`;
-  cases.push(refused ? { name, wire, refused } : { name, wire, canonical, id });
+  cases.push(rejected ? { name, wire, rejected } : { name, wire, canonical, id });
 }
 
-// str adds a string as the engine would write it: as content, and as a tag's value.
+// str adds two cases for s: one as content and one as a tag value.
 function str(name, s, options = {}) {
   add(name, JSON.stringify(s), options);
   add(`${name} in a tag`, '""', { ...options, tags: JSON.stringify([["t", s], [s]]) });
@@ -34,7 +34,7 @@ str("delete and C1", "\x7f\u0080\u009f");
 str("non-characters", "\ufffe\uffff\ufdd0\u{1ffff}\u{10ffff}");
 str("replacement character", "\ufffd");
 str("astral", "😀 𝄞 👩‍👩‍👧‍👦 🇩🇪");
-str("combining, not normalised", "e\u0301 \u00e9 \u1e9b\u0323 ﬁ");
+str("combining, not normalized", "e\u0301 \u00e9 \u1e9b\u0323 ﬁ");
 str("right to left", "\u202eשלום مرحبا");
 str("scripts", "日本語 한국어 ελληνικά кириллица हिन्दी");
 for (let c = 0; c < 0x20; c++) str(`control 0x${hex(c)}`, `a${String.fromCharCode(c)}b`);
@@ -43,7 +43,7 @@ str("all of latin 1", Array.from({ length: 0x100 }, (_, c) => String.fromCharCod
 str("json in json", JSON.stringify({ name: "a\"b", about: "c\nd\u2028" }));
 str("long", "0123456789abcdef\n".repeat(600));
 
-// Other ways to write the same strings.
+// Alternative encodings of the same strings.
 add("escaped solidus", '"a\\/b <\\/script>"');
 add("escaped ascii", '"\\u0041\\u0042\\u005A \\u003c\\u003E\\u0026"');
 add("escaped quote and backslash by code", '"\\u0022\\u005c\\u005C"');
@@ -72,7 +72,7 @@ add("empty strings", '""', { tags: '[[""],["",""]]' });
 add("many elements", '""', { tags: '[["e","a","b","c","d"],["p"],["t","x"]]' });
 add("whitespace around everything", '  "x"  ', { tags: ' [ [ "t" ,\t"x" ] ,\n[ "u" ] ] ', kind: " 7 ", created_at: " 5 " });
 
-// Half a surrogate pair is no text in UTF-8.
+// Unpaired surrogates cannot be represented in UTF-8.
 for (const [name, s] of Object.entries({
   "lone high surrogate": '"\\ud800"',
   "lone low surrogate": '"\\udc00"',
@@ -82,8 +82,8 @@ for (const [name, s] of Object.entries({
   "surrogates swapped": '"\\ude00\\ud83d"',
   "high surrogate before an escaped n": '"\\ud83d\\n"',
 })) {
-  add(name, s, { refused: true });
-  add(`${name} in a tag`, '""', { tags: `[["t",${s}]]`, refused: true });
+  add(name, s, { rejected: true });
+  add(`${name} in a tag`, '""', { tags: `[["t",${s}]]`, rejected: true });
 }
 
 process.stdout.write("[\n" + cases.map((c) => JSON.stringify(c)).join(",\n") + "\n]\n");

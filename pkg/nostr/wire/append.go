@@ -7,7 +7,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// AppendOK appends ["OK",<id>,<ok>,<msg>] (NIP-01). msg has its prefix already.
+// AppendOK appends ["OK",<id>,<ok>,<msg>] (NIP-01). msg must include its machine-readable prefix.
 func AppendOK(dst []byte, id nostr.ID, ok bool, msg string) []byte {
 	dst = append(dst, `["OK","`...)
 	dst = hex.AppendEncode(dst, id[:])
@@ -18,8 +18,8 @@ func AppendOK(dst []byte, id nostr.ID, ok bool, msg string) []byte {
 	return append(dst, ']')
 }
 
-// AppendEvent appends ["EVENT",<subID>,<raw>] (NIP-01). raw is an event object that was decoded
-// before; its bytes go out as they are.
+// AppendEvent appends ["EVENT",<subID>,<raw>] (NIP-01). raw is copied verbatim and must be a valid
+// event object.
 func AppendEvent(dst []byte, subID string, raw []byte) []byte {
 	dst = append(dst, `["EVENT",`...)
 	dst = nostr.AppendString(dst, subID)
@@ -33,7 +33,8 @@ func AppendEOSE(dst []byte, subID string) []byte {
 	return append(nostr.AppendString(append(dst, `["EOSE",`...), subID), ']')
 }
 
-// AppendClosed appends ["CLOSED",<subID>,<msg>] (NIP-01). msg has its prefix already.
+// AppendClosed appends ["CLOSED",<subID>,<msg>] (NIP-01). msg must include its machine-readable
+// prefix.
 func AppendClosed(dst []byte, subID, msg string) []byte {
 	dst = nostr.AppendString(append(dst, `["CLOSED",`...), subID)
 	return append(nostr.AppendString(append(dst, ','), msg), ']')
@@ -56,8 +57,8 @@ func AppendCount(dst []byte, subID string, n uint64) []byte {
 	return append(strconv.AppendUint(dst, n, 10), "}]"...)
 }
 
-// AppendCountHLL appends ["COUNT",<subID>,{"count":<n>,"hll":"<hex>"}], with the registers of
-// NIP-45's HyperLogLog, one byte each; without registers it is AppendCount.
+// AppendCountHLL appends ["COUNT",<subID>,{"count":<n>,"hll":"<hex>"}] (NIP-45). registers holds
+// one byte per HyperLogLog register. If it is empty, the hll field is omitted.
 func AppendCountHLL(dst []byte, subID string, n uint64, registers []byte) []byte {
 	dst = AppendCount(dst, subID, n)
 	if len(registers) == 0 {

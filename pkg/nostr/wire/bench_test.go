@@ -54,7 +54,7 @@ func BenchmarkDecodeEvent(b *testing.B) {
 			}
 		}
 	})
-	// What the standard library takes for the same fields, with none of the strictness.
+	// Baseline: encoding/json decoding the same fields without validation.
 	b.Run("encoding/json", func(b *testing.B) {
 		b.SetBytes(int64(len(raw)))
 		b.ReportAllocs()

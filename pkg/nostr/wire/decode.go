@@ -7,13 +7,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Decode decodes a client's frame (NIP-01, NIP-42, NIP-45). Of an event it checks the syntax and
-// finds the id; DecodeEvent does the rest. The frame shares b only as RawEvent. An error is a
-// *DecodeError.
+// Decode decodes a client frame (NIP-01, NIP-42, NIP-45). For an event, it only checks the JSON
+// syntax and extracts the ID; use DecodeEvent to decode the rest. Frame.RawEvent aliases b, and all
+// other fields are copies. Errors are of type *DecodeError.
 func Decode(b []byte, l Limits) (Frame, error) {
 	d := frameDecoder{scanner: scanner{b: b, max: l.depth()}, limits: l}
 	if !d.decode() {
-		return Frame{}, d.refuse(DecodeError{
+		return Frame{}, d.newError(DecodeError{
 			Label: d.f.Label, SubID: d.f.SubID, EventID: d.f.EventID, HaveID: d.f.HaveID,
 			Unsupported: d.unsupported,
 		})
@@ -21,7 +21,7 @@ func Decode(b []byte, l Limits) (Frame, error) {
 	return d.f, nil
 }
 
-// frameDecoder decodes one frame into f, of which as much is filled in as was read.
+// frameDecoder decodes one frame into f. On failure, f holds the fields decoded so far.
 type frameDecoder struct {
 	scanner
 	limits      Limits
@@ -30,7 +30,7 @@ type frameDecoder struct {
 }
 
 func (d *frameDecoder) decode() bool {
-	tooLarge := over(len(d.b), d.limits.Frame)
+	tooLarge := exceeds(len(d.b), d.limits.Frame)
 	if d.peek() != '[' {
 		return d.fail("a frame must be a JSON array")
 	}
@@ -39,7 +39,7 @@ func (d *frameDecoder) decode() bool {
 	}
 	switch d.f.Label {
 	case LabelEvent, LabelAuth:
-		// The id of a frame that is too large is looked for in refuse.
+		// newError recovers the event ID from an oversized frame.
 		if tooLarge {
 			return d.tooLarge()
 		}
@@ -82,7 +82,7 @@ func (d *frameDecoder) label() bool {
 	return true
 }
 
-// next takes the comma before an element.
+// next consumes the comma before an element.
 func (d *frameDecoder) next() bool {
 	if d.peek() == ']' {
 		return d.fail(d.f.Label.String() + " is too short")
@@ -90,7 +90,7 @@ func (d *frameDecoder) next() bool {
 	return d.expect(',')
 }
 
-// close takes the end of the frame.
+// close consumes the end of the frame.
 func (d *frameDecoder) close() bool {
 	if d.peek() == ',' {
 		return d.fail(d.f.Label.String() + " is too long")
@@ -111,14 +111,14 @@ func (d *frameDecoder) subID() bool {
 		return false
 	case t.size == 0:
 		return d.failAt(t.start, "a subscription id must not be empty")
-	case over(t.size, d.limits.SubID):
+	case exceeds(t.size, d.limits.SubID):
 		return d.failAt(t.start, fmt.Sprintf("a subscription id must not be longer than %d bytes", d.limits.SubID))
 	}
 	d.f.SubID = string(d.bytes(t))
 	return true
 }
 
-// event takes an event object, checking its syntax only.
+// event consumes an event object, checking only its syntax and ID.
 func (d *frameDecoder) event() bool {
 	if d.peek() != '{' {
 		return d.fail("event must be a JSON object")
@@ -127,7 +127,7 @@ func (d *frameDecoder) event() bool {
 	ok := d.object(func(key text) bool {
 		field := eventField(d.bytes(key))
 		if seen&field != 0 {
-			return d.failAt(key.start, "event has a field twice")
+			return d.failAt(key.start, "event has a duplicate field")
 		}
 		seen |= field
 		if field == fieldID {
@@ -152,7 +152,7 @@ func (d *frameDecoder) filters() bool {
 		if !d.next() {
 			return false
 		}
-		if over(len(d.f.Filters)+1, d.limits.Filters) {
+		if exceeds(len(d.f.Filters)+1, d.limits.Filters) {
 			return d.fail(fmt.Sprintf("%s has more than %d filters", d.f.Label, d.limits.Filters))
 		}
 		f := filterDecoder{scanner: &d.scanner, limits: d.limits}
@@ -164,7 +164,7 @@ func (d *frameDecoder) filters() bool {
 		}
 		d.f.Filters = append(d.f.Filters, f.f)
 	}
-	// What is malformed is said before what is unknown, so the rest is read first.
+	// Syntax errors take precedence over unknown keys, so finish parsing first.
 	if unsupported != "" {
 		if !d.close() {
 			return false
@@ -175,37 +175,37 @@ func (d *frameDecoder) filters() bool {
 	return true
 }
 
-// DecodeFilter decodes one filter object, with nothing after it, by the rules of REQ. An error is a
-// *DecodeError; Unsupported tells an unknown key from a malformed filter.
+// DecodeFilter decodes a single filter object with the same rules as in a REQ. Errors are of type
+// *DecodeError, with Unsupported set if the only problem is an unknown key.
 func DecodeFilter(b []byte, l Limits) (nostr.Filter, error) {
-	// In a frame the filter is inside one array.
+	// Start at depth 1 to account for the array that encloses a filter in a frame.
 	s := scanner{b: b, depth: 1, max: l.depth()}
 	f := filterDecoder{scanner: &s, limits: l}
 	switch {
-	case over(len(b), l.Frame):
+	case exceeds(len(b), l.Frame):
 		s.fail(fmt.Sprintf("filter is larger than %d bytes", l.Frame))
 	case !f.decode() || !s.end():
 	case f.unsupported != "":
 		s.fail(f.unsupported)
-		return nostr.Filter{}, s.refuse(DecodeError{Unsupported: true})
+		return nostr.Filter{}, s.newError(DecodeError{Unsupported: true})
 	default:
 		return f.f, nil
 	}
-	return nostr.Filter{}, s.refuse(DecodeError{})
+	return nostr.Filter{}, s.newError(DecodeError{})
 }
 
-// DecodeFilters decodes an array of filters, with nothing after it, by the rules of REQ: 1 to
-// Filters of them. An error is a *DecodeError.
+// DecodeFilters decodes an array of 1 to l.Filters filters with the same rules as in a REQ. Errors
+// are of type *DecodeError.
 func DecodeFilters(b []byte, l Limits) ([]nostr.Filter, error) {
 	s := scanner{b: b, max: l.depth()}
 	var filters []nostr.Filter
 	unsupported := ""
-	ok := !over(len(b), l.Frame) || s.fail(fmt.Sprintf("filters are larger than %d bytes", l.Frame))
+	ok := !exceeds(len(b), l.Frame) || s.fail(fmt.Sprintf("filters are larger than %d bytes", l.Frame))
 	if ok && s.peek() != '[' {
 		ok = s.fail("filters must be a JSON array")
 	}
 	ok = ok && s.array(func(i int) bool {
-		if over(i+1, l.Filters) {
+		if exceeds(i+1, l.Filters) {
 			return s.fail(fmt.Sprintf("more than %d filters", l.Filters))
 		}
 		f := filterDecoder{scanner: &s, limits: l}
@@ -221,27 +221,26 @@ func DecodeFilters(b []byte, l Limits) ([]nostr.Filter, error) {
 	switch {
 	case !ok:
 	case len(filters) == 0:
-		s.fail("there must be a filter")
+		s.fail("at least one filter is required")
 	case unsupported != "":
 		s.fail(unsupported)
-		return nil, s.refuse(DecodeError{Unsupported: true})
+		return nil, s.newError(DecodeError{Unsupported: true})
 	default:
 		return filters, nil
 	}
-	return nil, s.refuse(DecodeError{})
+	return nil, s.newError(DecodeError{})
 }
 
-// filterDecoder decodes one filter. unsupported is set when it has a key that we do not know and is
-// otherwise well-formed.
+// filterDecoder decodes one filter. An unknown key sets unsupported but does not stop decoding.
 type filterDecoder struct {
 	*scanner
 	limits      Limits
 	f           nostr.Filter
-	seen        uint64 // keys that were there: a bit each
+	seen        uint64 // bit set of the keys decoded so far
 	unsupported string
 }
 
-// The bits of seen: the letters of tag conditions take the low 52.
+// Bits in filterDecoder.seen. The low 52 bits are for tag letters.
 const (
 	seenIDs = 1 << (52 + iota)
 	seenAuthors
@@ -262,22 +261,22 @@ func (d *filterDecoder) decode() bool {
 func (d *filterDecoder) member(key text) bool {
 	switch k := d.bytes(key); string(k) {
 	case "ids":
-		return d.once(key, seenIDs) && d.ids()
+		return d.markSeen(key, seenIDs) && d.ids()
 	case "authors":
-		return d.once(key, seenAuthors) && d.authors()
+		return d.markSeen(key, seenAuthors) && d.authors()
 	case "kinds":
-		return d.once(key, seenKinds) && d.kinds()
+		return d.markSeen(key, seenKinds) && d.kinds()
 	case "since":
-		return d.once(key, seenSince) && d.time("since", &d.f.Since)
+		return d.markSeen(key, seenSince) && d.time("since", &d.f.Since)
 	case "until":
-		return d.once(key, seenUntil) && d.time("until", &d.f.Until)
+		return d.markSeen(key, seenUntil) && d.time("until", &d.f.Until)
 	case "limit":
-		return d.once(key, seenLimit) && d.limit()
+		return d.markSeen(key, seenLimit) && d.limit()
 	case "search":
-		return d.once(key, seenSearch) && d.search()
+		return d.markSeen(key, seenSearch) && d.search()
 	default:
 		if len(k) == 2 && k[0] == '#' && nostr.IsTagLetter(k[1]) {
-			return d.once(key, letterBit(k[1])) && d.tag(k[1])
+			return d.markSeen(key, letterBit(k[1])) && d.tag(k[1])
 		}
 		d.unsupported = "filter contains unknown elements"
 		return d.skip()
@@ -291,15 +290,15 @@ func letterBit(c byte) uint64 {
 	return 1 << (c - 'A')
 }
 
-func (d *filterDecoder) once(key text, bit uint64) bool {
+func (d *filterDecoder) markSeen(key text, bit uint64) bool {
 	if d.seen&bit != 0 {
-		return d.failAt(key.start, "filter has a key twice")
+		return d.failAt(key.start, "filter has a duplicate key")
 	}
 	d.seen |= bit
 	return true
 }
 
-// list takes an array of at most ListValues elements.
+// list consumes an array of at most ListValues elements.
 func (d *filterDecoder) list(name string, element func() bool) bool {
 	if d.peek() != '[' {
 		return d.fail(name + " must be an array")
@@ -307,7 +306,7 @@ func (d *filterDecoder) list(name string, element func() bool) bool {
 	n := 0
 	ok := d.array(func(int) bool {
 		n++
-		if over(n, d.limits.ListValues) {
+		if exceeds(n, d.limits.ListValues) {
 			return d.fail(fmt.Sprintf("%s has more than %d values", name, d.limits.ListValues))
 		}
 		return element()
@@ -321,32 +320,32 @@ func (d *filterDecoder) list(name string, element func() bool) bool {
 func (d *filterDecoder) ids() bool {
 	return d.list("ids", func() bool {
 		d.f.IDs = append(d.f.IDs, nostr.ID{})
-		return d.hex(d.f.IDs[len(d.f.IDs)-1][:], "a value of ids")
+		return d.hex(d.f.IDs[len(d.f.IDs)-1][:], "element of ids")
 	})
 }
 
 func (d *filterDecoder) authors() bool {
 	return d.list("authors", func() bool {
 		d.f.Authors = append(d.f.Authors, nostr.PubKey{})
-		return d.hex(d.f.Authors[len(d.f.Authors)-1][:], "a value of authors")
+		return d.hex(d.f.Authors[len(d.f.Authors)-1][:], "element of authors")
 	})
 }
 
 func (d *filterDecoder) kinds() bool {
 	return d.list("kinds", func() bool {
-		k, ok := d.int64("a value of kinds", 0, math.MaxUint16)
+		k, ok := d.int64("element of kinds", 0, math.MaxUint16)
 		d.f.Kinds = append(d.f.Kinds, nostr.Kind(k))
 		return ok
 	})
 }
 
-// tag takes the values of a tag condition. NIP-01 wants ids and keys for #e and #p; other values
-// are taken too, they match what some event says.
+// tag consumes the values of a tag condition. It accepts any string, even though NIP-01 specifies
+// hex values for #e and #p.
 func (d *filterDecoder) tag(letter byte) bool {
 	c := nostr.TagCondition{Name: letter}
 	ok := d.list("a tag condition", func() bool {
 		if d.peek() != '"' {
-			return d.fail("a value of a tag condition must be a string")
+			return d.fail("a tag condition value must be a string")
 		}
 		t, ok := d.str()
 		if ok {
@@ -381,7 +380,7 @@ func (d *filterDecoder) search() bool {
 	if !ok {
 		return false
 	}
-	if over(t.size, d.limits.Search) {
+	if exceeds(t.size, d.limits.Search) {
 		return d.failAt(t.start, fmt.Sprintf("search is longer than %d bytes", d.limits.Search))
 	}
 	d.f.Search = string(d.bytes(t))

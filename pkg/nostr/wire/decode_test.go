@@ -17,8 +17,8 @@ var hexID = strings.Repeat("0123456789abcdef", 4)
 
 func decode(s string) (wire.Frame, error) { return wire.Decode([]byte(s), wire.DefaultLimits()) }
 
-// refused returns the error of a frame that must be refused.
-func refused(t *testing.T, frame string, l wire.Limits) *wire.DecodeError {
+// requireRejected requires Decode to reject frame and returns the error.
+func requireRejected(t *testing.T, frame string, l wire.Limits) *wire.DecodeError {
 	t.Helper()
 	f, err := wire.Decode([]byte(frame), l)
 	var de *wire.DecodeError
@@ -30,11 +30,11 @@ func refused(t *testing.T, frame string, l wire.Limits) *wire.DecodeError {
 	return de
 }
 
-func TestDecodeEventFrame(t *testing.T) {
+func TestDecode_EventFrame(t *testing.T) {
 	t.Parallel()
 	ev := nostrtest.Event(t, "alice", nostrtest.Channel("lobby"), nostrtest.Content("a]}\"b"))
 	raw := string(nostrtest.Raw(ev))
-	spaced := " \t\r\n" + strings.ReplaceAll(raw, `":`, "\" :\n ") // between tokens only: no string of it has ":
+	spaced := " \t\r\n" + strings.ReplaceAll(raw, `":`, "\" :\n ") // matches only between tokens
 	for name, frame := range map[string]string{
 		"plain":   `["EVENT",` + raw + `]`,
 		"spaced":  "\n[ \"EVENT\" ,\t" + spaced + "\r\n] ",
@@ -53,7 +53,7 @@ func TestDecodeEventFrame(t *testing.T) {
 			}
 			require.Equal(t, want, f.Label)
 			if name == "spaced" {
-				require.Equal(t, strings.TrimLeft(spaced, " \t\r\n"), string(f.RawEvent), "exactly the object's bytes")
+				require.Equal(t, strings.TrimLeft(spaced, " \t\r\n"), string(f.RawEvent), "RawEvent must span the object")
 			} else {
 				require.Equal(t, raw, string(f.RawEvent))
 			}
@@ -65,7 +65,7 @@ func TestDecodeEventFrame(t *testing.T) {
 	}
 }
 
-func TestDecodeOtherFrames(t *testing.T) {
+func TestDecode_SubscriptionFrames(t *testing.T) {
 	t.Parallel()
 	kind1 := []nostr.Filter{{Kinds: []nostr.Kind{1}}}
 	for frame, want := range map[string]wire.Frame{
@@ -81,7 +81,7 @@ func TestDecodeOtherFrames(t *testing.T) {
 	}
 }
 
-func TestDecodeRefusesFrames(t *testing.T) {
+func TestDecode_RejectsMalformedFrames(t *testing.T) {
 	t.Parallel()
 	for frame, msg := range map[string]string{
 		``:                                    "must be a JSON array",
@@ -104,8 +104,8 @@ func TestDecodeRefusesFrames(t *testing.T) {
 		`["EVENT",1]`:                         "event must be a JSON object",
 		`["EVENT",[]]`:                        "event must be a JSON object",
 		`["EVENT",{}]`:                        "event has no id",
-		`["EVENT",{"id":1}]`:                  "id must be lower-case hex",
-		`["EVENT",{"id":"ab"}]`:               "id must be lower-case hex",
+		`["EVENT",{"id":1}]`:                  "id must be lowercase hex",
+		`["EVENT",{"id":"ab"}]`:               "id must be lowercase hex",
 		`["EVENT",{"ID":"` + hexID + `"}]`:    "event has no id",
 		`["EVENT",{"id":"` + hexID + `",}]`:   "malformed JSON",
 		`["EVENT",{"id":"` + hexID + `"},1]`:  "EVENT is too long",
@@ -130,7 +130,7 @@ func TestDecodeRefusesFrames(t *testing.T) {
 		`["CLOSE","s",{}]`:                    "CLOSE is too long",
 		`["CLOSE","s"`:                        "unexpected end",
 		"[\"CLOSE\",\"\xff\"]":                "not valid UTF-8",
-		"[\"CLOSE\",\"\xed\xa0\x80\"]":        "not valid UTF-8", // a surrogate in UTF-8's clothes
+		"[\"CLOSE\",\"\xed\xa0\x80\"]":        "not valid UTF-8", // UTF-8-encoded surrogate
 		"[\"CLOSE\",\"\xc0\x80\"]":            "not valid UTF-8", // overlong
 		"[\"CLOSE\",\"\xf4\x90\x80\x80\"]":    "not valid UTF-8", // beyond U+10FFFF
 		"[\"CLOSE\",\"\xe2\x80\"]":            "not valid UTF-8",
@@ -150,15 +150,15 @@ func TestDecodeRefusesFrames(t *testing.T) {
 		`['CLOSE','s']`:                       "begin with its type",
 		`["CLOSE","s"]["CLOSE","s"]`:          "after the end",
 		`/**/["CLOSE","s"]`:                   "must be a JSON array",
-		`["REQ","s",{"kinds":[1],"kinds":[]}`: "key twice",
+		`["REQ","s",{"kinds":[1],"kinds":[]}`: "duplicate key",
 	} {
-		require.ErrorContains(t, refused(t, frame, wire.DefaultLimits()), msg, frame)
+		require.ErrorContains(t, requireRejected(t, frame, wire.DefaultLimits()), msg, frame)
 	}
 }
 
-// TestRefusedFrameKnowsWhomToAnswer: an answer needs the label, the subscription or the event's id,
-// whatever else is wrong and wherever it is.
-func TestRefusedFrameKnowsWhomToAnswer(t *testing.T) {
+// The relay needs the label and the subscription or event ID to address its response, wherever in
+// the frame the error is.
+func TestDecode_ErrorIdentifiesRequest(t *testing.T) {
 	t.Parallel()
 	id, err := nostr.ParseID(hexID)
 	require.NoError(t, err)
@@ -175,16 +175,16 @@ func TestRefusedFrameKnowsWhomToAnswer(t *testing.T) {
 		"id after an array":         `{"tags":[["id","` + strings.Repeat("f", 64) + `"]],,` + field + `}]`,
 		"truncated":                 `{"tags":[["a","b"]],` + field + `,"content":"this goes on and`,
 		"spaced and truncated":      ` { "x" : "y" , "id" : "` + hexID + `" , `,
-		"twice":                     `{` + field + `,` + field + `}]`,
-		"wrong, then another":       `{"id":7,` + field + `}]`,
+		"duplicate id":              `{` + field + `,` + field + `}]`,
+		"invalid id, then valid id": `{"id":7,` + field + `}]`,
 		"too long":                  `{` + field + `},{}]`,
-		"something after the end":   `{` + field + `}] x`,
-		"closed with the wrong one": `{` + field + `]]`,
+		"trailing data":             `{` + field + `}] x`,
+		"mismatched bracket":        `{` + field + `]]`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			for _, label := range []wire.Label{wire.LabelEvent, wire.LabelAuth} {
-				de := refused(t, `["`+label.String()+`",`+frame, wire.DefaultLimits())
+				de := requireRejected(t, `["`+label.String()+`",`+frame, wire.DefaultLimits())
 				require.Equal(t, label, de.Label)
 				require.True(t, de.HaveID)
 				require.Equal(t, id, de.EventID)
@@ -193,18 +193,18 @@ func TestRefusedFrameKnowsWhomToAnswer(t *testing.T) {
 		})
 	}
 	for name, frame := range map[string]string{
-		"none":             `{"kind":1}]`,
-		"not an object":    `[]]`,
-		"in another":       `{"x":{` + field + `}}]`,
-		"as a value":       `{"x":"id","y":"` + hexID + `"}]`,
-		"upper case":       `{"id":"` + strings.ToUpper(hexID) + `"}]`,
-		"cut":              `{"id":"` + hexID[:63],
-		"after the object": `{"kind":1},{` + field + `}]`,
-		"key without end":  `{"id`,
+		"none":               `{"kind":1}]`,
+		"not an object":      `[]]`,
+		"in a nested object": `{"x":{` + field + `}}]`,
+		"as a value":         `{"x":"id","y":"` + hexID + `"}]`,
+		"uppercase":          `{"id":"` + strings.ToUpper(hexID) + `"}]`,
+		"truncated":          `{"id":"` + hexID[:63],
+		"after the object":   `{"kind":1},{` + field + `}]`,
+		"unterminated key":   `{"id`,
 	} {
 		t.Run("unreadable: "+name, func(t *testing.T) {
 			t.Parallel()
-			de := refused(t, `["EVENT",`+frame, wire.DefaultLimits())
+			de := requireRejected(t, `["EVENT",`+frame, wire.DefaultLimits())
 			require.Equal(t, wire.LabelEvent, de.Label)
 			require.False(t, de.HaveID)
 			require.True(t, de.EventID.IsZero())
@@ -214,26 +214,26 @@ func TestRefusedFrameKnowsWhomToAnswer(t *testing.T) {
 		`["REQ","s"]`, `["REQ","s",{"kinds":[1.5]}]`, `["REQ","s",{}`, `["REQ","s",{"bogus":1}]`,
 		"[\"COUNT\",\"s\",{\"#t\":[\"\xff\"]}]", `["CLOSE","s",1]`,
 	} {
-		de := refused(t, frame, wire.DefaultLimits())
+		de := requireRejected(t, frame, wire.DefaultLimits())
 		require.NotEqual(t, wire.LabelUnknown, de.Label, frame)
 		require.Equal(t, "s", de.SubID, frame)
 		require.False(t, de.HaveID, frame)
 	}
 }
 
-func TestLimitsOfFrames(t *testing.T) {
+func TestDecode_Limits(t *testing.T) {
 	t.Parallel()
 	ev := nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("x", 200)))
 	event := string(wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
 	for name, c := range map[string]struct {
-		limits  wire.Limits
-		frame   string // fits exactly
-		tooMuch string
-		msg     string
+		limits    wire.Limits
+		frame     string // fits exactly
+		overLimit string
+		msg       string
 	}{
-		"frame":        {wire.Limits{Frame: len(event)}, event, event + " ", "frame is larger than"},
-		"frame of REQ": {wire.Limits{Frame: 14}, `["REQ","s",{}]`, `["REQ","s",{}] `, "frame is larger than"},
-		"sub id":       {wire.Limits{SubID: 4}, `["CLOSE","éé"]`, `["CLOSE","éé."]`, "not be longer than 4 bytes"},
+		"frame":     {wire.Limits{Frame: len(event)}, event, event + " ", "frame is larger than"},
+		"REQ frame": {wire.Limits{Frame: 14}, `["REQ","s",{}]`, `["REQ","s",{}] `, "frame is larger than"},
+		"sub id":    {wire.Limits{SubID: 4}, `["CLOSE","éé"]`, `["CLOSE","éé."]`, "not be longer than 4 bytes"},
 		"escaped sub": {
 			wire.Limits{SubID: 4}, `["CLOSE","\ud83d\ude00"]`, `["CLOSE","\ud83d\ude00\n"]`, "not be longer than 4 bytes",
 		},
@@ -244,7 +244,7 @@ func TestLimitsOfFrames(t *testing.T) {
 		"tag values": {
 			wire.Limits{ListValues: 2}, `["REQ","s",{"#t":["",""]}]`, `["REQ","s",{"#t":["","",""]}]`, "more than 2 values",
 		},
-		"lists apart": {
+		"limit applies per list": {
 			wire.Limits{ListValues: 2}, `["REQ","s",{"#t":["",""],"#e":["",""]}]`, `["REQ","s",{"#t":["",""],"#e":["","",""]}]`,
 			"more than 2 values",
 		},
@@ -261,19 +261,19 @@ func TestLimitsOfFrames(t *testing.T) {
 			t.Parallel()
 			_, err := wire.Decode([]byte(c.frame), c.limits)
 			require.NoError(t, err)
-			require.ErrorContains(t, refused(t, c.tooMuch, c.limits), c.msg)
+			require.ErrorContains(t, requireRejected(t, c.overLimit, c.limits), c.msg)
 		})
 	}
-	de := refused(t, event+" ", wire.Limits{Frame: 10})
+	de := requireRejected(t, event+" ", wire.Limits{Frame: 10})
 	require.Equal(t, wire.LabelEvent, de.Label)
-	require.True(t, de.HaveID, "an EVENT that is too large is still answered")
+	require.True(t, de.HaveID, "an oversized EVENT still needs an OK")
 	require.Equal(t, ev.ID, de.EventID)
-	require.Equal(t, "s", refused(t, `["REQ","s",{}]`, wire.Limits{Frame: 10}).SubID)
-	require.Empty(t, refused(t, `["REQ","sss",{}]`, wire.Limits{SubID: 2}).SubID, "what is too long is not sent back")
+	require.Equal(t, "s", requireRejected(t, `["REQ","s",{}]`, wire.Limits{Frame: 10}).SubID)
+	require.Empty(t, requireRejected(t, `["REQ","sss",{}]`, wire.Limits{SubID: 2}).SubID,
+		"an oversized ID must not be echoed")
 }
 
-// TestNestingIsBounded: not even without limits can an input make the decoder recurse or grow.
-func TestNestingIsBounded(t *testing.T) {
+func TestDecode_EnforcesMaxDepth(t *testing.T) {
 	t.Parallel()
 	nested := func(n int) string {
 		return `["EVENT",{"id":"` + hexID + `","x":` + strings.Repeat(`[{"":`, n) + `1` + strings.Repeat(`}]`, n) + `}]`
@@ -281,12 +281,12 @@ func TestNestingIsBounded(t *testing.T) {
 	deep := wire.Limits{Depth: 1 << 30}
 	_, err := wire.Decode([]byte(nested((wire.MaxDepth-2)/2)), deep)
 	require.NoError(t, err)
-	refused(t, nested((wire.MaxDepth-2)/2+1), deep)
-	refused(t, nested(1_000_000), deep)
-	refused(t, nested(1_000_000), wire.Limits{})
+	requireRejected(t, nested((wire.MaxDepth-2)/2+1), deep)
+	requireRejected(t, nested(1_000_000), deep)
+	requireRejected(t, nested(1_000_000), wire.Limits{})
 }
 
-func TestDecodeDoesNotShareInput(t *testing.T) {
+func TestDecode_CopiesStrings(t *testing.T) {
 	t.Parallel()
 	b := []byte(`["REQ","sub",{"#t":["value"],"search":"query"}]`)
 	f, err := wire.Decode(b, wire.DefaultLimits())
@@ -297,7 +297,7 @@ func TestDecodeDoesNotShareInput(t *testing.T) {
 	require.Equal(t, "query", f.Filters[0].Search)
 }
 
-func TestReqRoundTrip(t *testing.T) {
+func TestDecode_ReqRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		events := nostrtest.Events(1, 3).Draw(t, "events")
@@ -305,7 +305,7 @@ func TestReqRoundTrip(t *testing.T) {
 		filters[0].Search = nostrtest.Text().Draw(t, "search")
 		for i := range filters {
 			if filters[i].MatchesNothing {
-				filters[i].IDs = nil // it is written as the empty list
+				filters[i].IDs = nil // encoded as an empty list
 			}
 		}
 		sub := nostrtest.Text().Filter(func(s string) bool { return s != "" }).Draw(t, "sub")
@@ -323,7 +323,7 @@ func TestReqRoundTrip(t *testing.T) {
 	})
 }
 
-func TestLabels(t *testing.T) {
+func TestLabel_String(t *testing.T) {
 	t.Parallel()
 	for l := wire.LabelUnknown; l <= wire.LabelNotice; l++ {
 		require.NotEmpty(t, l.String())

@@ -1,35 +1,23 @@
-// Package wire reads and writes the frames between clients and relays (NIP-01, NIP-42, NIP-45). It
-// owns the syntax of a frame and the limits on it: what a decoder of this package returns is valid
-// UTF-8, inside the limits, and means the same to every JSON reader. It must never judge content:
-// ids, signatures, kinds and rights are others' business.
+// Package wire encodes and decodes the frames exchanged by clients and relays (NIP-01, NIP-42,
+// NIP-45). It checks syntax and size limits only. Callers verify IDs, signatures and permissions.
 //
-// Decoding is one pass over the bytes by a scanner of our own. Limits are checked before memory is
-// taken, nothing recurses, and nothing panics on any input. Encoding appends to a slice of the
-// caller. There is no state and no goroutine; everything is safe for concurrent use.
+// The decoders make a single pass, check limits before allocating, and do not recurse. The encoders
+// append to a caller-provided slice. All functions are safe for concurrent use.
 //
-// # JSON, strictly
+// # Strict JSON
 //
-// RFC 8259, with everything refused on which readers differ:
+// The decoders accept RFC 8259, except for input that JSON parsers interpret differently:
 //
-//   - The bytes must be valid UTF-8. A \u escape of a surrogate without its partner is refused,
-//     because
-//     no UTF-8 text can carry it and JavaScript would compute another id than we. All other escapes
-//     are taken, \/ and \u0000 included; control characters must be escaped.
-//   - A key twice in an event or a filter is refused, because readers differ in which one counts.
-//     Inside
-//     the value of an unknown key of an event it is not looked at.
-//   - Integers are an optional minus and decimal digits without a leading zero. A fraction or an
-//     exponent is refused even when the value is whole (1.0, 1e10), because the id is computed from
-//     digits and others would write them differently. -0 is 0, as in JSON.stringify. created_at,
-//     since
-//     and until take the whole int64 range, also beyond 2^53 where JavaScript loses digits; from
-//     2^63 on
-//     they are refused. Kinds are 0 to 65535. A limit above 2^31-1 means 2^31-1.
-//   - Nothing but whitespace may follow the frame or the event.
-//   - Keys may be empty strings. Nesting is limited.
+//   - Input must be valid UTF-8. Unpaired surrogate escapes are rejected because UTF-8 cannot
+//     represent them. All other escapes are accepted, including \/ and \u0000.
+//   - A known key may occur only once in an event or filter.
+//   - Integers must not have a fraction or exponent (1.0, 1e10), because implementations would
+//     serialize them differently when computing the event ID. -0 is read as 0.
+//   - created_at, since and until may be any int64. Kinds range from 0 to 65535. A limit is
+//     clamped to 2^31-1.
+//   - Only whitespace may follow the value, and nesting depth is limited.
 //
-// An event has its seven fields, each once and of its type. Keys that NIP-01 does not know are
-// checked for syntax and otherwise ignored; DecodeEventExtra says whether there were any. A filter
-// with a key that we do not know is refused as unsupported, because ignoring it would return too
-// much.
+// An event must have all seven NIP-01 fields. Unknown event keys are checked for syntax and
+// ignored; DecodeEventExtra reports them. A filter with an unknown key is rejected as unsupported,
+// because ignoring the key would match too many events.
 package wire

@@ -8,7 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// The fields of an event, as bits of a set.
+// Bit flags for the event fields, in the order of fieldNames.
 const (
 	fieldID = 1 << iota
 	fieldPubKey
@@ -21,7 +21,7 @@ const (
 
 var fieldNames = [...]string{"id", "pubkey", "created_at", "kind", "tags", "content", "sig"}
 
-// eventField returns the bit of an event's field, 0 for an unknown key.
+// eventField returns the flag for key, or 0 if the key is unknown.
 func eventField(key []byte) int {
 	for i, name := range fieldNames {
 		if string(key) == name {
@@ -31,35 +31,33 @@ func eventField(key []byte) int {
 	return 0
 }
 
-// DecodeEvent decodes an event object (NIP-01) strictly: the seven fields, each once and of its
-// type, nothing after it. It checks neither id nor signature. The event shares no memory with raw.
-// An error is a *DecodeError with label EVENT and the event's id if it could be read.
+// DecodeEvent decodes a NIP-01 event object without verifying its ID or signature. The result does
+// not alias raw. Errors are of type *DecodeError and include the event ID if it could be read.
 func DecodeEvent(raw []byte, l Limits) (*nostr.Event, error) {
 	ev, _, err := DecodeEventExtra(raw, l)
 	return ev, err
 }
 
-// DecodeEventExtra is DecodeEvent and besides reports whether the object has keys that NIP-01 does
-// not know. They are not signed: who passes raw on passes them on, who encodes the event drops
-// them.
+// DecodeEventExtra is like DecodeEvent but also reports whether the object has unknown keys. The
+// signature does not cover them. To strip them, re-encode the event instead of forwarding raw.
 func DecodeEventExtra(raw []byte, l Limits) (ev *nostr.Event, extra bool, err error) {
-	// In a frame the event is inside one array; count it here too, so that both decoders agree.
+	// Start at depth 1 to account for the enclosing frame array, as Decode does.
 	d := eventDecoder{scanner: scanner{b: raw, depth: 1, max: l.depth()}, limits: l}
 	if !d.decode() {
-		return nil, false, d.refuse(DecodeError{
+		return nil, false, d.newError(DecodeError{
 			Label: LabelEvent, EventID: d.ev.ID, HaveID: d.seen&fieldID != 0,
 		})
 	}
 	return d.ev, d.extra, nil
 }
 
-// eventDecoder decodes one event. src is a copy of the input as a string, of which the event's
-// strings without escapes are slices: one allocation instead of one per string.
+// eventDecoder decodes one event. It copies the input to src once and returns substrings of it for
+// strings without escapes, which avoids an allocation per string.
 type eventDecoder struct {
 	scanner
 	limits  Limits
 	src     string
-	scratch []byte // of unescaping
+	scratch []byte // buffer for unescaping
 	ev      *nostr.Event
 	seen    int
 	extra   bool
@@ -67,7 +65,7 @@ type eventDecoder struct {
 
 func (d *eventDecoder) decode() bool {
 	d.ev = &nostr.Event{}
-	if over(len(d.b), d.limits.Frame) {
+	if exceeds(len(d.b), d.limits.Frame) {
 		return d.fail(fmt.Sprintf("event is larger than %d bytes", d.limits.Frame))
 	}
 	d.src = string(d.b)
@@ -88,7 +86,7 @@ func (d *eventDecoder) decode() bool {
 func (d *eventDecoder) member(key text) bool {
 	field := eventField(d.bytes(key))
 	if d.seen&field != 0 {
-		return d.failAt(key.start, "event has a field twice")
+		return d.failAt(key.start, "event has a duplicate field")
 	}
 	var ok bool
 	switch field {
@@ -118,8 +116,8 @@ func (d *eventDecoder) member(key text) bool {
 	return ok
 }
 
-// tags takes the array of arrays of strings. The elements of all tags go into one slice, which is
-// cut up at the end, when it cannot move any more.
+// tags consumes the tags array. All tags share one backing slice, which is subdivided only after it
+// has stopped growing.
 func (d *eventDecoder) tags() bool {
 	if d.peek() != '[' {
 		return d.fail("tags must be an array")
@@ -129,7 +127,7 @@ func (d *eventDecoder) tags() bool {
 		ends     = make([]int, 0, 8)
 	)
 	ok := d.array(func(i int) bool {
-		if over(i+1, d.limits.Tags) {
+		if exceeds(i+1, d.limits.Tags) {
 			return d.fail(fmt.Sprintf("event has more than %d tags", d.limits.Tags))
 		}
 		if d.peek() != '[' {
@@ -137,10 +135,10 @@ func (d *eventDecoder) tags() bool {
 		}
 		start := len(elements)
 		ok := d.array(func(j int) bool {
-			if over(j+1, d.limits.TagValues) {
+			if exceeds(j+1, d.limits.TagValues) {
 				return d.fail(fmt.Sprintf("a tag has more than %d elements", d.limits.TagValues))
 			}
-			v, ok := d.string("a tag's element", 0)
+			v, ok := d.string("a tag element", 0)
 			elements = append(elements, v)
 			return ok
 		})
@@ -162,7 +160,7 @@ func (d *eventDecoder) tags() bool {
 	return true
 }
 
-// string takes a string of at most limit bytes.
+// string consumes a string of at most limit bytes.
 func (d *eventDecoder) string(name string, limit int) (string, bool) {
 	if d.peek() != '"' {
 		return "", d.fail(name + " must be a string")
@@ -171,7 +169,7 @@ func (d *eventDecoder) string(name string, limit int) (string, bool) {
 	if !ok {
 		return "", false
 	}
-	if over(t.size, limit) {
+	if exceeds(t.size, limit) {
 		return "", d.failAt(t.start, fmt.Sprintf("%s is longer than %d bytes", name, limit))
 	}
 	if !t.escaped {
@@ -181,7 +179,7 @@ func (d *eventDecoder) string(name string, limit int) (string, bool) {
 	return string(d.scratch), true
 }
 
-// hex fills dst from a string of lower-case hexadecimal digits of the right length.
+// hex fills dst from a string of lowercase hexadecimal digits of the right length.
 func (s *scanner) hex(dst []byte, name string) bool {
 	if s.peek() == '"' {
 		t, ok := s.str()
@@ -193,12 +191,12 @@ func (s *scanner) hex(dst []byte, name string) bool {
 		}
 		s.i = t.start
 	}
-	return s.fail(name + " must be lower-case hex of its exact length")
+	return s.fail(name + " must be lowercase hex of the correct length")
 }
 
-// refuse completes e from the scanner's state and from what a tolerant look at the input can still
-// find.
-func (s *scanner) refuse(e DecodeError) *DecodeError {
+// newError adds the scanner's message and offset to e. If e lacks the event ID, newError tries to
+// recover it with a Salvager.
+func (s *scanner) newError(e DecodeError) *DecodeError {
 	e.Msg, e.Offset = s.msg, s.i
 	if (e.Label == LabelEvent || e.Label == LabelAuth) && !e.HaveID {
 		var salvager Salvager

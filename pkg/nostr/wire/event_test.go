@@ -14,9 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// object returns an event object with some fields replaced, in their text form; "" leaves a field
-// out.
-func object(replace map[string]string) string {
+// eventJSON returns a well-formed event with the given fields replaced by raw JSON. An empty value
+// omits the field.
+func eventJSON(replace map[string]string) string {
 	fields := []string{"id", "pubkey", "created_at", "kind", "tags", "content", "sig"}
 	values := map[string]string{
 		"id": `"` + hexID + `"`, "pubkey": `"` + hexID + `"`, "created_at": "1", "kind": "1", "tags": "[]",
@@ -39,20 +39,20 @@ func decodeEvent(s string) (*nostr.Event, error) {
 	return wire.DecodeEvent([]byte(s), wire.DefaultLimits())
 }
 
-func TestDecodeEventRefuses(t *testing.T) {
+func TestDecodeEvent_RejectsMalformedFields(t *testing.T) {
 	t.Parallel()
-	_, err := decodeEvent(object(nil))
+	_, err := decodeEvent(eventJSON(nil))
 	require.NoError(t, err)
 	for _, c := range []struct{ field, value, msg string }{
 		{"id", "", "event has no id"},
-		{"id", "null", "id must be lower-case hex"},
-		{"id", `""`, "id must be lower-case hex"},
-		{"id", `"` + strings.ToUpper(hexID) + `"`, "id must be lower-case hex"},
-		{"id", `"` + hexID + hexID + `"`, "id must be lower-case hex"},
+		{"id", "null", "id must be lowercase hex"},
+		{"id", `""`, "id must be lowercase hex"},
+		{"id", `"` + strings.ToUpper(hexID) + `"`, "id must be lowercase hex"},
+		{"id", `"` + hexID + hexID + `"`, "id must be lowercase hex"},
 		{"pubkey", "", "event has no pubkey"},
-		{"pubkey", `"` + hexID[1:] + `"`, "pubkey must be lower-case hex"},
+		{"pubkey", `"` + hexID[1:] + `"`, "pubkey must be lowercase hex"},
 		{"sig", "", "event has no sig"},
-		{"sig", `"` + hexID + `"`, "sig must be lower-case hex"},
+		{"sig", `"` + hexID + `"`, "sig must be lowercase hex"},
 		{"created_at", "", "event has no created_at"},
 		{"created_at", `"1"`, "created_at must be an integer"},
 		{"created_at", "null", "created_at must be an integer"},
@@ -88,9 +88,9 @@ func TestDecodeEventRefuses(t *testing.T) {
 		{"content", "\"\xff\"", "not valid UTF-8"},
 		{"content", "\"\t\"", "control character"},
 		{"content", `"` + "\x1f" + `"`, "control character"},
-		{"content", `"","content":""`, "field twice"},
-		{"kind", `1,"k\u0069nd":1`, "field twice"},
-		{"tags", `[],"id":"` + hexID + `"`, "field twice"},
+		{"content", `"","content":""`, "duplicate field"},
+		{"kind", `1,"k\u0069nd":1`, "duplicate field"},
+		{"tags", `[],"id":"` + hexID + `"`, "duplicate field"},
 		{"content", `"","x":nope`, "malformed JSON"},
 		{"content", `"","x":[1,]`, "malformed JSON"},
 		{"content", `"","x":{"a"}`, "malformed JSON"},
@@ -99,7 +99,7 @@ func TestDecodeEventRefuses(t *testing.T) {
 		{"content", `"","x":"` + "\xff" + `"`, "not valid UTF-8"},
 		{"content", `"","x":` + strings.Repeat("[", 100) + strings.Repeat("]", 100), "nested too deeply"},
 	} {
-		_, err := decodeEvent(object(map[string]string{c.field: c.value}))
+		_, err := decodeEvent(eventJSON(map[string]string{c.field: c.value}))
 		var de *wire.DecodeError
 		require.ErrorAs(t, err, &de, "%s: %s", c.field, c.value)
 		require.ErrorContains(t, de, c.msg, "%s: %s", c.field, c.value)
@@ -107,20 +107,21 @@ func TestDecodeEventRefuses(t *testing.T) {
 		require.Equal(t, c.field != "id", de.HaveID, "%s: %s", c.field, c.value)
 	}
 	for _, s := range []string{
-		"", " ", "null", "[]", `""`, object(nil) + ",", object(nil) + object(nil), object(nil) + "\x00", object(nil)[:20],
+		"", " ", "null", "[]", `""`, eventJSON(nil) + ",", eventJSON(nil) + eventJSON(nil), eventJSON(nil) + "\x00",
+		eventJSON(nil)[:20],
 	} {
 		_, err := decodeEvent(s)
 		require.Error(t, err, s)
 	}
 }
 
-func TestDecodeEventNumbers(t *testing.T) {
+func TestDecodeEvent_Numbers(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]int64{
 		"0": 0, "-0": 0, "-1": -1, "9007199254740991": 1<<53 - 1, "9007199254740992": 1 << 53,
 		"9007199254740993": 1<<53 + 1, "9223372036854775807": 1<<63 - 1, "-9223372036854775808": -1 << 63,
 	} {
-		ev, err := decodeEvent(object(map[string]string{"created_at": text}))
+		ev, err := decodeEvent(eventJSON(map[string]string{"created_at": text}))
 		require.NoError(t, err, text)
 		require.Equal(t, want, ev.CreatedAt)
 	}
@@ -128,14 +129,14 @@ func TestDecodeEventNumbers(t *testing.T) {
 
 func TestDecodeEventExtra(t *testing.T) {
 	t.Parallel()
-	want, extra, err := wire.DecodeEventExtra([]byte(object(nil)), wire.DefaultLimits())
+	want, extra, err := wire.DecodeEventExtra([]byte(eventJSON(nil)), wire.DefaultLimits())
 	require.NoError(t, err)
 	require.False(t, extra)
 	for _, member := range []string{
 		`"":1`, `"seen":["wss://x",{"":{"":[]}}]`, `"Id":"x"`, `"id ":null`, `"x":1e400`, `"x":-0.0e-0`, `"x":true,"x":false`,
 		`"x":{}`, `"x":[]`, `"x":[{},[],"",0,null,{"a":1,"b":[2]}]`,
 	} {
-		ev, extra, err := wire.DecodeEventExtra([]byte(object(map[string]string{"content": `"",` + member})),
+		ev, extra, err := wire.DecodeEventExtra([]byte(eventJSON(map[string]string{"content": `"",` + member})),
 			wire.DefaultLimits())
 		require.NoError(t, err, member)
 		require.True(t, extra, member)
@@ -143,25 +144,25 @@ func TestDecodeEventExtra(t *testing.T) {
 	}
 }
 
-func TestDecodeEventKeysMayBeEscaped(t *testing.T) {
+func TestDecodeEvent_AcceptsEscapedKeys(t *testing.T) {
 	t.Parallel()
-	s := strings.Replace(object(nil), `"id"`, `"\u0069d"`, 1)
+	s := strings.Replace(eventJSON(nil), `"id"`, `"\u0069d"`, 1)
 	ev, err := decodeEvent(s)
 	require.NoError(t, err)
 	require.Equal(t, hexID, ev.ID.String())
-	s = strings.Replace(object(nil), `"id":"0`, `"id":"\u0030`, 1)
+	s = strings.Replace(eventJSON(nil), `"id":"0`, `"id":"\u0030`, 1)
 	ev, err = decodeEvent(s)
 	require.NoError(t, err)
 	require.Equal(t, hexID, ev.ID.String())
 }
 
-func TestLimitsOfEvents(t *testing.T) {
+func TestDecodeEvent_Limits(t *testing.T) {
 	t.Parallel()
-	size := len(object(nil))
+	size := len(eventJSON(nil))
 	for name, c := range map[string]struct {
-		limits        wire.Limits
-		fits, tooMuch map[string]string
-		msg           string
+		limits          wire.Limits
+		fits, overLimit map[string]string
+		msg             string
 	}{
 		"size": {wire.Limits{Frame: size}, nil, map[string]string{"kind": "10"}, "larger than"},
 		"content": {
@@ -187,9 +188,9 @@ func TestLimitsOfEvents(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := wire.DecodeEvent([]byte(object(c.fits)), c.limits)
+			_, err := wire.DecodeEvent([]byte(eventJSON(c.fits)), c.limits)
 			require.NoError(t, err)
-			_, err = wire.DecodeEvent([]byte(object(c.tooMuch)), c.limits)
+			_, err = wire.DecodeEvent([]byte(eventJSON(c.overLimit)), c.limits)
 			require.ErrorContains(t, err, c.msg)
 			var de *wire.DecodeError
 			require.ErrorAs(t, err, &de)
@@ -198,7 +199,7 @@ func TestLimitsOfEvents(t *testing.T) {
 	}
 }
 
-func TestDecodeEventDoesNotShareInput(t *testing.T) {
+func TestDecodeEvent_CopiesInput(t *testing.T) {
 	t.Parallel()
 	want := nostrtest.Event(t, "alice", nostrtest.Content("hello"), nostrtest.Tag("t", "x\n"))
 	raw := nostrtest.Raw(want)
@@ -210,7 +211,7 @@ func TestDecodeEventDoesNotShareInput(t *testing.T) {
 	require.NoError(t, want.Verify())
 }
 
-func TestEventRoundTrip(t *testing.T) {
+func TestDecodeEvent_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		ev := nostrtest.UnsignedEvent().Draw(t, "event")
@@ -227,13 +228,11 @@ func TestEventRoundTrip(t *testing.T) {
 	})
 }
 
-// TestIDIsStable: whatever whitespace, order of fields and escapes a client chooses, the event and
-// its id are the same.
-func TestIDIsStable(t *testing.T) {
+func TestDecodeEvent_IDIsIndependentOfEncoding(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		ev := nostrtest.UnsignedEvent().Draw(t, "event")
-		raw := respell(t, ev)
+		raw := encodeRandomly(t, ev)
 		got, err := wire.DecodeEvent(raw, wire.DefaultLimits())
 		require.NoError(t, err, "%s", raw)
 		require.Equal(t, ev, got)
@@ -241,8 +240,8 @@ func TestIDIsStable(t *testing.T) {
 	})
 }
 
-// respell writes an event in another way than AppendJSON does.
-func respell(t *rapid.T, ev *nostr.Event) []byte {
+// encodeRandomly encodes ev with random whitespace, field order and escapes.
+func encodeRandomly(t *rapid.T, ev *nostr.Event) []byte {
 	space := func() string {
 		return rapid.StringOfN(rapid.SampledFrom([]rune(" \t\r\n")), 0, 2, -1).Draw(t, "space")
 	}
@@ -250,13 +249,13 @@ func respell(t *rapid.T, ev *nostr.Event) []byte {
 		var sb strings.Builder
 		sb.WriteByte('"')
 		for _, r := range s {
-			switch how := rapid.IntRange(0, 3).Draw(t, "escape"); {
-			case how == 0 && r > 0xffff:
+			switch style := rapid.IntRange(0, 3).Draw(t, "escape"); {
+			case style == 0 && r > 0xffff:
 				hi, lo := 0xd800+(r-0x10000)>>10, 0xdc00+(r-0x10000)&0x3ff
 				fmt.Fprintf(&sb, `\u%04x\u%04X`, hi, lo)
-			case how == 0 || (r < 0x20 && how == 1):
+			case style == 0 || (r < 0x20 && style == 1):
 				fmt.Fprintf(&sb, `\u%04X`, r)
-			case r == '/' && how == 1:
+			case r == '/' && style == 1:
 				sb.WriteString(`\/`)
 			default:
 				sb.Write(nostr.AppendString(nil, string(r))[1:])

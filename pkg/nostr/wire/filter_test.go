@@ -25,30 +25,30 @@ func TestDecodeFilter(t *testing.T) {
 		return []nostr.TagCondition{{Name: name, Values: values}}
 	}
 	for s, want := range map[string]nostr.Filter{
-		`{}`:                                   {},
-		` { } `:                                {},
-		`{"ids":["` + hexID + `"]}`:            {IDs: []nostr.ID{id}},
-		`{"authors":["` + hexID + `"]}`:        {Authors: []nostr.PubKey{nostr.PubKey(id)}},
-		`{"kinds":[0,1,65535, 1]}`:             {Kinds: []nostr.Kind{0, 1, 65535, 1}},
-		`{"kinds":[-0]}`:                       {Kinds: []nostr.Kind{0}},
-		`{"#e":["x"],"#E":["y"]}`:              {Tags: append(cond('e', "x"), cond('E', "y")...)},
-		`{"#z":["\u0000","\u2028","😀",""]}`:    {Tags: cond('z', "\x00", "\u2028", "😀", "")},
-		`{"\u0023t":["x"]}`:                    {Tags: cond('t', "x")},
-		`{"since":1,"until":2,"limit":3}`:      {Since: ptr(int64(1)), Until: ptr(int64(2)), Limit: ptr(3)},
-		`{"since":-1}`:                         {Since: ptr(int64(-1))},
-		`{"since":-0}`:                         {Since: ptr(int64(0))},
-		`{"since":9007199254740993}`:           {Since: ptr(int64(1<<53 + 1))},
-		`{"until":9223372036854775807}`:        {Until: ptr(int64(math.MaxInt64))},
-		`{"since":-9223372036854775808}`:       {Since: ptr(int64(math.MinInt64))},
-		`{"limit":0}`:                          {Limit: ptr(0)},
-		`{"limit":9007199254740993}`:           {Limit: ptr(math.MaxInt32)},
-		`{"search":"best nostr apps"}`:         {Search: "best nostr apps"},
-		`{"search":""}`:                        {},
-		`{"ids":[]}`:                           {MatchesNothing: true},
-		`{"kinds":[],"limit":1}`:               {MatchesNothing: true, Limit: ptr(1)},
-		`{"#e":[]}`:                            {MatchesNothing: true},
-		`{"authors":[],"kinds":[1]}`:           {MatchesNothing: true, Kinds: []nostr.Kind{1}},
-		`{"#p":["not a key, matches nobody"]}`: {Tags: cond('p', "not a key, matches nobody")},
+		`{}`:                                {},
+		` { } `:                             {},
+		`{"ids":["` + hexID + `"]}`:         {IDs: []nostr.ID{id}},
+		`{"authors":["` + hexID + `"]}`:     {Authors: []nostr.PubKey{nostr.PubKey(id)}},
+		`{"kinds":[0,1,65535, 1]}`:          {Kinds: []nostr.Kind{0, 1, 65535, 1}},
+		`{"kinds":[-0]}`:                    {Kinds: []nostr.Kind{0}},
+		`{"#e":["x"],"#E":["y"]}`:           {Tags: append(cond('e', "x"), cond('E', "y")...)},
+		`{"#z":["\u0000","\u2028","😀",""]}`: {Tags: cond('z', "\x00", "\u2028", "😀", "")},
+		`{"\u0023t":["x"]}`:                 {Tags: cond('t', "x")},
+		`{"since":1,"until":2,"limit":3}`:   {Since: ptr(int64(1)), Until: ptr(int64(2)), Limit: ptr(3)},
+		`{"since":-1}`:                      {Since: ptr(int64(-1))},
+		`{"since":-0}`:                      {Since: ptr(int64(0))},
+		`{"since":9007199254740993}`:        {Since: ptr(int64(1<<53 + 1))},
+		`{"until":9223372036854775807}`:     {Until: ptr(int64(math.MaxInt64))},
+		`{"since":-9223372036854775808}`:    {Since: ptr(int64(math.MinInt64))},
+		`{"limit":0}`:                       {Limit: ptr(0)},
+		`{"limit":9007199254740993}`:        {Limit: ptr(math.MaxInt32)},
+		`{"search":"best nostr apps"}`:      {Search: "best nostr apps"},
+		`{"search":""}`:                     {},
+		`{"ids":[]}`:                        {MatchesNothing: true},
+		`{"kinds":[],"limit":1}`:            {MatchesNothing: true, Limit: ptr(1)},
+		`{"#e":[]}`:                         {MatchesNothing: true},
+		`{"authors":[],"kinds":[1]}`:        {MatchesNothing: true, Kinds: []nostr.Kind{1}},
+		`{"#p":["not a key"]}`:              {Tags: cond('p', "not a key")},
 	} {
 		got, err := decodeFilter(s)
 		require.NoError(t, err, s)
@@ -56,7 +56,7 @@ func TestDecodeFilter(t *testing.T) {
 	}
 }
 
-func TestDecodeFilterRefuses(t *testing.T) {
+func TestDecodeFilter_RejectsMalformedInput(t *testing.T) {
 	t.Parallel()
 	for s, msg := range map[string]string{
 		``:                              "must be a JSON object",
@@ -70,13 +70,13 @@ func TestDecodeFilterRefuses(t *testing.T) {
 		`{"ids":null}`:                  "ids must be an array",
 		`{"ids":"` + hexID + `"}`:       "ids must be an array",
 		`{"ids":{}}`:                    "ids must be an array",
-		`{"ids":[1]}`:                   "lower-case hex",
-		`{"ids":[null]}`:                "lower-case hex",
-		`{"ids":[""]}`:                  "lower-case hex",
-		`{"ids":["` + hexID[:8] + `"]}`: "lower-case hex",
-		`{"ids":["` + strings.ToUpper(hexID) + `"]}`: "lower-case hex",
-		`{"authors":["` + hexID + `0"]}`:             "lower-case hex",
-		`{"authors":["` + hexID[:63] + `g"]}`:        "lower-case hex",
+		`{"ids":[1]}`:                   "lowercase hex",
+		`{"ids":[null]}`:                "lowercase hex",
+		`{"ids":[""]}`:                  "lowercase hex",
+		`{"ids":["` + hexID[:8] + `"]}`: "lowercase hex",
+		`{"ids":["` + strings.ToUpper(hexID) + `"]}`: "lowercase hex",
+		`{"authors":["` + hexID + `0"]}`:             "lowercase hex",
+		`{"authors":["` + hexID[:63] + `g"]}`:        "lowercase hex",
 		`{"authors":["` + hexID + `" "x"]}`:          "malformed JSON",
 		`{"kinds":1}`:                                "kinds must be an array",
 		`{"kinds":["1"]}`:                            "kinds must be an integer",
@@ -111,11 +111,11 @@ func TestDecodeFilterRefuses(t *testing.T) {
 		`{"#e":["\ud800"]}`:                          "surrogate",
 		`{"search":1}`:                               "search must be a string",
 		`{"search":null}`:                            "search must be a string",
-		`{"ids":[],"ids":[]}`:                        "key twice",
-		`{"#e":["x"],"#e":["x"]}`:                    "key twice",
-		`{"#E":["x"],"\u0023E":["x"]}`:               "key twice",
-		`{"limit":1,"limit":1}`:                      "key twice",
-		`{"search":"","search":""}`:                  "key twice",
+		`{"ids":[],"ids":[]}`:                        "duplicate key",
+		`{"#e":["x"],"#e":["x"]}`:                    "duplicate key",
+		`{"#E":["x"],"\u0023E":["x"]}`:               "duplicate key",
+		`{"limit":1,"limit":1}`:                      "duplicate key",
+		`{"search":"","search":""}`:                  "duplicate key",
 	} {
 		_, err := decodeFilter(s)
 		var de *wire.DecodeError
@@ -125,9 +125,8 @@ func TestDecodeFilterRefuses(t *testing.T) {
 	}
 }
 
-// TestDecodeFilterUnsupported: what is well-formed and unknown is not invalid, and what is both
-// unknown and malformed is.
-func TestDecodeFilterUnsupported(t *testing.T) {
+// An unknown key is reported as unsupported only if the input is otherwise well-formed.
+func TestDecodeFilter_UnknownKeys(t *testing.T) {
 	t.Parallel()
 	for _, s := range []string{
 		`{"bogus":1}`, `{"":null}`, `{"#":["x"]}`, `{"##":["x"]}`, `{"#ee":["x"]}`, `{"#1":["x"]}`, `{"#é":["x"]}`,
@@ -140,7 +139,7 @@ func TestDecodeFilterUnsupported(t *testing.T) {
 		require.True(t, de.Unsupported, s)
 		require.Equal(t, "filter contains unknown elements", de.Msg)
 
-		de = refused(t, `["REQ","s",{},`+s+`,{"kinds":[1]}]`, wire.DefaultLimits())
+		de = requireRejected(t, `["REQ","s",{},`+s+`,{"kinds":[1]}]`, wire.DefaultLimits())
 		require.True(t, de.Unsupported, s)
 		require.Equal(t, "s", de.SubID)
 	}
@@ -148,6 +147,6 @@ func TestDecodeFilterUnsupported(t *testing.T) {
 		`["REQ","s",{"bogus":1},{"kinds":[1.5]}]`, `["REQ","s",{"bogus":1,"limit":-1}]`, `["REQ","s",{"bogus":01}]`,
 		`["REQ","s",{"bogus":1}`, `["REQ","s",{"bogus":1}] x`, `["REQ","s",{"bogus":"\ud800"}]`,
 	} {
-		require.False(t, refused(t, frame, wire.DefaultLimits()).Unsupported, frame)
+		require.False(t, requireRejected(t, frame, wire.DefaultLimits()).Unsupported, frame)
 	}
 }

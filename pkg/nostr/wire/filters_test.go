@@ -18,7 +18,7 @@ func TestDecodeFilters(t *testing.T) {
 	for s, msg := range map[string]string{
 		``:                                      "must be a JSON array",
 		`{}`:                                    "must be a JSON array",
-		`[]`:                                    "there must be a filter",
+		`[]`:                                    "at least one filter is required",
 		`[1]`:                                   "must be a JSON object",
 		`[{}`:                                   "",
 		`[{}] x`:                                "unexpected data",

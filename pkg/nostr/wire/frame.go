@@ -5,7 +5,8 @@ import "github.com/apiary-relay/apiary/pkg/nostr"
 // Label is the first element of a frame.
 type Label uint8
 
-// The labels of NIP-01, NIP-42 and NIP-45. LabelUnknown is what could not be read.
+// Labels defined by NIP-01, NIP-42 and NIP-45. LabelUnknown stands for a missing or unrecognized
+// label.
 const (
 	LabelUnknown Label = iota
 	LabelEvent
@@ -32,7 +33,8 @@ var labels = [...]string{
 	LabelNotice:  "NOTICE",
 }
 
-// String returns the label as it is on the wire, "unknown" for none; a closed set, fit for metrics.
+// String returns the wire form of the label, or "unknown". The set of results is fixed, so it is
+// safe to use as a metric label.
 func (l Label) String() string {
 	if int(l) >= len(labels) {
 		return labels[LabelUnknown]
@@ -53,46 +55,46 @@ func labelOf(s []byte) Label {
 type Frame struct {
 	// Label is EVENT, REQ, COUNT, CLOSE or AUTH.
 	Label Label
-	// SubID is the subscription or query id of REQ, COUNT and CLOSE; never empty there.
+	// SubID is the non-empty subscription or query ID in a REQ, COUNT or CLOSE.
 	SubID string
-	// RawEvent is the event object of EVENT and AUTH: exactly its bytes, a slice of the input. It is a
-	// syntactically valid JSON object without duplicate keys, not yet a valid event.
+	// RawEvent is the event object in an EVENT or AUTH. It aliases the input. It is valid JSON without
+	// duplicate NIP-01 fields, but may not be a valid event.
 	RawEvent []byte
 	// EventID is the value of the event's id field if HaveID is set.
 	EventID nostr.ID
-	// HaveID is set when the event object has an id of 64 lower-case hexadecimal digits.
+	// HaveID is set when the event object has an ID of 64 lowercase hexadecimal digits.
 	HaveID bool
-	// Filters are the filters of REQ and COUNT; at least one.
+	// Filters holds the one or more filters in a REQ or COUNT.
 	Filters []nostr.Filter
 }
 
-// Limits bound what a decoder accepts. 0 switches a limit off, except Depth.
+// Limits holds the maximum sizes that a decoder accepts. Zero disables any limit except Depth.
 type Limits struct {
 	// Frame is the size of the whole frame, or of the event for DecodeEvent, in bytes.
 	Frame int
 	// Content is the size of an event's content, unescaped, in bytes.
 	Content int
-	// SubID is the size of a subscription id, unescaped, in bytes.
+	// SubID is the size of a subscription ID, unescaped, in bytes.
 	SubID int
 	// Filters is the number of filters in one REQ or COUNT.
 	Filters int
-	// Tags is the number of tags of an event.
+	// Tags is the number of tags per event.
 	Tags int
-	// TagValues is the number of elements of one tag, its name included.
+	// TagValues is the number of elements per tag, including the name.
 	TagValues int
-	// ListValues is the number of values in one list of a filter.
+	// ListValues is the number of values in each list of a filter.
 	ListValues int
 	// Search is the size of a NIP-50 query, unescaped, in bytes.
 	Search int
-	// Depth is how deep arrays and objects may nest, the frame's own array included; an event needs 4.
-	// 0 means the default; it cannot exceed MaxDepth.
+	// Depth is the nesting depth of arrays and objects, including the frame array. An event needs 4.
+	// Zero selects the default, and values above MaxDepth are clamped.
 	Depth int
 }
 
 // MaxDepth is the deepest nesting that Limits can allow.
 const MaxDepth = 256
 
-// DefaultLimits returns the limits that clients are promised.
+// DefaultLimits returns the relay's default limits.
 func DefaultLimits() Limits {
 	return Limits{
 		Frame:      512 << 10,
@@ -114,26 +116,25 @@ func (l Limits) depth() int {
 	return min(l.Depth, MaxDepth)
 }
 
-// over reports whether n exceeds limit, where 0 is no limit.
-func over(n, limit int) bool { return limit > 0 && n > limit }
+// exceeds reports whether n is over limit. A zero limit means unlimited.
+func exceeds(n, limit int) bool { return limit > 0 && n > limit }
 
-// DecodeError says why a frame was refused, and to whom the answer goes: an EVENT or AUTH gets an
-// OK if HaveID is set, a REQ or COUNT gets a CLOSED if SubID is set, anything else a NOTICE.
+// DecodeError describes a rejected frame. The relay responds with OK if HaveID is set, with CLOSED
+// if SubID is set for a REQ or COUNT, and with NOTICE otherwise.
 type DecodeError struct {
 	// Label is the frame's label if it could be read.
 	Label Label
-	// SubID is the subscription id if it could be read and is within its limit, else empty.
+	// SubID is the subscription ID, or empty if it was unreadable or too long.
 	SubID string
-	// EventID is the event's id if HaveID is set, also when what follows it is broken.
+	// EventID is valid if HaveID is set.
 	EventID nostr.ID
-	// HaveID is set when the event's id could be read.
+	// HaveID is set when the event's ID could be read.
 	HaveID bool
-	// Unsupported is set when the frame is well-formed but asks for what we do not do, so that the
-	// reason is UNSUPPORTED rather than INVALID.
+	// Unsupported is set if the frame is well-formed but uses an unsupported feature.
 	Unsupported bool
-	// Msg is public text without a prefix. It never quotes the input at length.
+	// Msg is safe to send to the client. It has no NIP-01 prefix.
 	Msg string
-	// Offset is the byte at which the fault was noticed.
+	// Offset is the byte offset at which the error was detected.
 	Offset int
 }
 

@@ -15,11 +15,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-// FuzzDecode: whatever comes in, the decoder does not panic, what it takes is JSON that
-// encoding/json reads the same, and what it has understood can be said again.
+// FuzzDecode checks that accepted frames agree with encoding/json and survive a round trip.
 func FuzzDecode(f *testing.F) {
 	for _, s := range []string{
-		`["EVENT",` + object(nil) + `]`, `["AUTH",{"id":"` + hexID + `","":[{}]}]`, `["CLOSE","\ud83d\ude00"]`,
+		`["EVENT",` + eventJSON(nil) + `]`, `["AUTH",{"id":"` + hexID + `","":[{}]}]`, `["CLOSE","\ud83d\ude00"]`,
 		`["REQ","s",{"kinds":[1],"#e":["x"],"limit":-0},{"ids":[]}]`, `["COUNT","s",{"bogus":1e9}]`,
 	} {
 		f.Add([]byte(s))
@@ -51,39 +50,39 @@ func FuzzDecode(f *testing.F) {
 			require.Len(t, elements, 2)
 			require.True(t, got.HaveID)
 			requireRaw(t, b, elements[1], got.RawEvent)
-			require.Equal(t, got.EventID.String(), read[string](t, members(t, got.RawEvent)["id"]))
+			require.Equal(t, got.EventID.String(), unmarshal[string](t, members(t, got.RawEvent)["id"]))
 		} else {
 			require.Len(t, elements, 2+len(got.Filters))
-			require.Equal(t, got.SubID, read[string](t, elements[1]))
+			require.Equal(t, got.SubID, unmarshal[string](t, elements[1]))
 			for i, raw := range elements[2:] {
 				requireFilter(t, raw, got.Filters[i])
 			}
 		}
-		// A frame may become longer, by "ids":[] for a filter that matches nothing.
+		// Re-encoding can grow the frame by adding "ids":[] to a filter that matches nothing.
 		l.Frame = 0
 		second, err := wire.Decode(again, l)
 		require.NoError(t, err, "%s", again)
-		normalise(got.Filters)
-		normalise(second.Filters)
+		normalize(got.Filters)
+		normalize(second.Filters)
 		require.Equal(t, got, second)
 	})
 }
 
-// FuzzSalvager: however a frame is cut, the same id is found in it, and of a frame that is valid it
-// is the one that Decode finds.
+// FuzzSalvager checks that the result is independent of chunk boundaries and agrees with Decode for
+// valid frames.
 func FuzzSalvager(f *testing.F) {
 	for _, s := range []string{
-		`["EVENT",` + object(nil) + `]`, `["EVENT",{"id":"` + hexID + `"`,
+		`["EVENT",` + eventJSON(nil) + `]`, `["EVENT",{"id":"` + hexID + `"`,
 		`["EVENT",{"a":["\"}",{"id":"x"}],"id" : "` + hexID,
 		`["EVENT",{"content":"\\","id":"` + hexID + `0"}]`, `{}{"id":"` + hexID + `"}`,
 	} {
 		f.Add([]byte(s), uint16(len(s)/2))
 	}
-	f.Fuzz(func(t *testing.T, b []byte, cut uint16) {
+	f.Fuzz(func(t *testing.T, b []byte, split uint16) {
 		var whole, pieces, bytewise wire.Salvager
 		ended := whole.Feed(b)
 		id, found := whole.ID()
-		at := min(int(cut), len(b))
+		at := min(int(split), len(b))
 		require.Equal(t, ended, pieces.Feed(b[:at]) || pieces.Feed(b[at:]))
 		for _, c := range b {
 			bytewise.Feed([]byte{c})
@@ -99,10 +98,11 @@ func FuzzSalvager(f *testing.F) {
 	})
 }
 
-// FuzzDecodeRelay: the same of what a relay sends.
+// FuzzDecodeRelay checks that accepted relay frames agree with encoding/json and survive a round
+// trip.
 func FuzzDecodeRelay(f *testing.F) {
 	for _, s := range []string{
-		`["EVENT","s",` + object(nil) + `]`, `["OK","` + hexID + `",true,""]`, `["EOSE","s"]`,
+		`["EVENT","s",` + eventJSON(nil) + `]`, `["OK","` + hexID + `",true,""]`, `["EOSE","s"]`,
 		`["CLOSED","s","error: \u00e9"]`,
 		`["NOTICE","x"]`, `["AUTH","challenge"]`, `["COUNT","s",{"approximate":true,"count":3,"hll":"00"}]`,
 		`["COUNT","s",{"count":1,"count":2}]`,
@@ -123,28 +123,28 @@ func FuzzDecodeRelay(f *testing.F) {
 			requireRaw(t, b, elements[2], got.RawEvent)
 			again = wire.AppendEvent(nil, got.SubID, got.RawEvent)
 		case wire.LabelOK:
-			require.Equal(t, got.EventID.String(), read[string](t, elements[1]))
-			require.Equal(t, got.OK, read[bool](t, elements[2]))
-			require.Equal(t, got.Message, read[string](t, elements[3]))
+			require.Equal(t, got.EventID.String(), unmarshal[string](t, elements[1]))
+			require.Equal(t, got.OK, unmarshal[bool](t, elements[2]))
+			require.Equal(t, got.Message, unmarshal[string](t, elements[3]))
 			again = wire.AppendOK(nil, got.EventID, got.OK, got.Message)
 		case wire.LabelEOSE:
 			again = wire.AppendEOSE(nil, got.SubID)
 		case wire.LabelClosed:
-			require.Equal(t, got.Message, read[string](t, elements[2]))
+			require.Equal(t, got.Message, unmarshal[string](t, elements[2]))
 			again = wire.AppendClosed(nil, got.SubID, got.Message)
 		case wire.LabelNotice:
 			again = wire.AppendNotice(nil, got.Message)
 		case wire.LabelAuth:
 			again = wire.AppendAuth(nil, got.Message)
 		case wire.LabelCount:
-			require.EqualValues(t, got.Count, read[int64](t, members(t, elements[2])["count"]))
+			require.EqualValues(t, got.Count, unmarshal[int64](t, members(t, elements[2])["count"]))
 			require.Contains(t, []int{0, wire.Registers}, len(got.HLL))
 			again = wire.AppendCountHLL(nil, got.SubID, got.Count, got.HLL)
 		default:
 			t.Fatalf("a relay cannot send %s", got.Label)
 		}
 		if got.SubID != "" {
-			require.Equal(t, got.SubID, read[string](t, elements[1]))
+			require.Equal(t, got.SubID, unmarshal[string](t, elements[1]))
 		}
 		second, err := wire.DecodeRelay(again)
 		require.NoError(t, err, "%s", again)
@@ -152,11 +152,10 @@ func FuzzDecodeRelay(f *testing.F) {
 	})
 }
 
-// FuzzDecodeEvent: an event that is taken reads the same with encoding/json, survives encoding, and
-// its encoded form is a fixed point.
+// FuzzDecodeEvent checks that accepted events agree with encoding/json and survive a round trip.
 func FuzzDecodeEvent(f *testing.F) {
-	f.Add([]byte(object(nil)))
-	f.Add([]byte(object(map[string]string{
+	f.Add([]byte(eventJSON(nil)))
+	f.Add([]byte(eventJSON(map[string]string{
 		"tags": `[["e","\u0000"],["-"]]`, "content": `"\ud83d\ude00\/","x":{"":[1.5e3,null]}`,
 	})))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -169,13 +168,13 @@ func FuzzDecodeEvent(f *testing.F) {
 		require.True(t, utf8.Valid(b))
 		std := members(t, b)
 		require.Equal(t, extra, len(std) > 7)
-		require.Equal(t, ev.ID.String(), read[string](t, std["id"]))
-		require.Equal(t, ev.PubKey.String(), read[string](t, std["pubkey"]))
-		require.Equal(t, ev.Sig.String(), read[string](t, std["sig"]))
-		require.Equal(t, ev.CreatedAt, read[int64](t, std["created_at"]))
-		require.EqualValues(t, ev.Kind, read[int64](t, std["kind"]))
-		require.Equal(t, ev.Content, read[string](t, std["content"]))
-		require.Equal(t, ev.Tags, read[nostr.Tags](t, std["tags"]))
+		require.Equal(t, ev.ID.String(), unmarshal[string](t, std["id"]))
+		require.Equal(t, ev.PubKey.String(), unmarshal[string](t, std["pubkey"]))
+		require.Equal(t, ev.Sig.String(), unmarshal[string](t, std["sig"]))
+		require.Equal(t, ev.CreatedAt, unmarshal[int64](t, std["created_at"]))
+		require.EqualValues(t, ev.Kind, unmarshal[int64](t, std["kind"]))
+		require.Equal(t, ev.Content, unmarshal[string](t, std["content"]))
+		require.Equal(t, ev.Tags, unmarshal[nostr.Tags](t, std["tags"]))
 
 		l.Frame = 0
 		again := ev.AppendJSON(nil)
@@ -187,13 +186,12 @@ func FuzzDecodeEvent(f *testing.F) {
 		require.Equal(t, ev.ComputeID(), second.ComputeID())
 
 		frame, err := wire.Decode(wire.AppendClientEvent(nil, b), l)
-		require.NoError(t, err, "both decoders take the same events")
+		require.NoError(t, err, "Decode must accept every event that DecodeEvent accepts")
 		require.Equal(t, ev.ID, frame.EventID)
 	})
 }
 
-// FuzzFilter: a filter that is taken reads the same with encoding/json, and encoding what was
-// decoded gives the same filter.
+// FuzzFilter checks that accepted filters agree with encoding/json and survive a round trip.
 func FuzzFilter(f *testing.F) {
 	for _, s := range []string{
 		`{}`, `{"ids":["` + hexID + `"],"authors":["` + hexID + `"],"kinds":[1,-0]}`, `{"#e":["x","\u0000"],"#E":[]}`,
@@ -209,24 +207,24 @@ func FuzzFilter(f *testing.F) {
 			return
 		}
 		requireFilter(t, b, got)
-		require.NoError(t, listErr, "both decoders take the same filters")
+		require.NoError(t, listErr, "DecodeFilters must accept every filter that DecodeFilter accepts")
 		require.Equal(t, []nostr.Filter{got}, list)
 		again := got.AppendJSON(nil)
 		second, err := wire.DecodeFilter(again, wire.Limits{})
 		require.NoError(t, err, "%s", again)
 		filters := []nostr.Filter{got, second}
-		normalise(filters)
+		normalize(filters)
 		require.Equal(t, filters[0], filters[1])
 		require.Equal(t, string(filters[0].AppendJSON(nil)), string(filters[1].AppendJSON(nil)))
 	})
 }
 
-// FuzzLimits: a decoder with limits takes exactly what it takes without them and is within them,
-// and however the input asks for memory, no more is taken than a small multiple of its size.
+// FuzzLimits checks that limits reject exactly the inputs that exceed them, and that allocation is
+// linear in the input size.
 func FuzzLimits(f *testing.F) {
 	f.Add([]byte(`["REQ","sub",{"ids":["`+hexID+`"],"#e":["x","y"]},{"search":"some words"}]`), uint8(1), uint8(2),
 		uint8(2), uint8(1), uint8(4), uint16(120))
-	f.Add([]byte(object(map[string]string{"tags": `[["e","x"],["p","y","z"]]`, "content": `"caf\u00e9"`})), uint8(4),
+	f.Add([]byte(eventJSON(map[string]string{"tags": `[["e","x"],["p","y","z"]]`, "content": `"caf\u00e9"`})), uint8(4),
 		uint8(3), uint8(2), uint8(5), uint8(4), uint16(500))
 	f.Fuzz(func(t *testing.T, b []byte, text, values, lists, small, depth uint8, frame uint16) {
 		l := wire.Limits{
@@ -237,22 +235,22 @@ func FuzzLimits(f *testing.F) {
 		if l.Depth > 0 {
 			levels = l.Depth
 		}
-		free := wire.Limits{Depth: wire.MaxDepth}
+		unlimited := wire.Limits{Depth: wire.MaxDepth}
 
-		all, err := wire.Decode(b, free)
+		all, err := wire.Decode(b, unlimited)
 		before := allocated()
-		_, limited := wire.Decode(b, l)
+		_, limitErr := wire.Decode(b, l)
 		requireBounded(t, b, before)
 		ok := err == nil && fits(len(b), l.Frame) && nesting(b) <= levels && frameWithin(all, l)
-		require.Equal(t, ok, limited == nil, "without limits: %v, with: %v", err, limited)
+		require.Equal(t, ok, limitErr == nil, "without limits: %v, with: %v", err, limitErr)
 
-		ev, err := wire.DecodeEvent(b, free)
+		ev, err := wire.DecodeEvent(b, unlimited)
 		before = allocated()
-		_, limited = wire.DecodeEvent(b, l)
+		_, limitErr = wire.DecodeEvent(b, l)
 		requireBounded(t, b, before)
-		// The event stands in a frame, which is a level of nesting.
+		// DecodeEvent counts the enclosing frame as one nesting level.
 		ok = err == nil && fits(len(b), l.Frame) && nesting(b) < levels && eventWithin(ev, l)
-		require.Equal(t, ok, limited == nil, "without limits: %v, with: %v", err, limited)
+		require.Equal(t, ok, limitErr == nil, "without limits: %v, with: %v", err, limitErr)
 	})
 }
 
@@ -278,7 +276,7 @@ func eventWithin(ev *nostr.Event, l wire.Limits) bool {
 
 func fits(n, limit int) bool { return limit == 0 || n <= limit }
 
-// nesting is how deep arrays and objects of valid JSON go.
+// nesting returns the maximum nesting depth of the valid JSON in b.
 func nesting(b []byte) int {
 	depth, deepest, quoted := 0, 0, false
 	for i := 0; i < len(b); i++ {
@@ -298,23 +296,22 @@ func nesting(b []byte) int {
 	return deepest
 }
 
-// allocated is how much this process has ever allocated, in bytes.
+// allocated returns the cumulative number of bytes allocated by the process.
 func allocated() uint64 {
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return stats.TotalAlloc
 }
 
-// requireBounded allows the densest input, an empty string in a list, its string header and the
-// growth of the slice, and besides what other goroutines of the test do meanwhile.
+// requireBounded checks the bytes allocated while decoding b. The per-byte allowance covers the
+// worst case, a list of empty strings. The fixed allowance covers other goroutines.
 func requireBounded(t *testing.T, b []byte, before uint64) {
 	t.Helper()
 	require.Less(t, allocated()-before, uint64(256<<10+64*len(b)))
 }
 
-// normalise takes away what a filter that matches nothing says besides: it is written with an empty
-// list of ids, whichever list was empty.
-func normalise(filters []nostr.Filter) {
+// normalize clears the IDs of filters that match nothing, because encoding drops them.
+func normalize(filters []nostr.Filter) {
 	for i := range filters {
 		if filters[i].MatchesNothing {
 			filters[i].IDs = nil
@@ -333,14 +330,13 @@ func requireDecodeError(t *testing.T, b []byte, err error) {
 	require.LessOrEqual(t, de.Offset, len(b))
 }
 
-// requireFrame requires that encoding/json reads an array that begins with the label, and returns
-// its elements.
+// requireFrame parses b with encoding/json, checks its label, and returns its elements.
 func requireFrame(t *testing.T, b []byte, label wire.Label) []json.RawMessage {
 	t.Helper()
 	require.True(t, utf8.Valid(b))
-	elements := read[[]json.RawMessage](t, b)
+	elements := unmarshal[[]json.RawMessage](t, b)
 	require.GreaterOrEqual(t, len(elements), 2)
-	require.Equal(t, label.String(), read[string](t, elements[0]))
+	require.Equal(t, label.String(), unmarshal[string](t, elements[0]))
 	return elements
 }
 
@@ -360,30 +356,30 @@ func requireFilter(t *testing.T, raw []byte, f nostr.Filter) {
 	for key, value := range members(t, raw) {
 		switch key {
 		case "ids":
-			requireList(t, read[[]nostr.ID](t, value), f.IDs)
+			requireList(t, unmarshal[[]nostr.ID](t, value), f.IDs)
 			empty = empty || len(f.IDs) == 0
 		case "authors":
-			requireList(t, read[[]nostr.PubKey](t, value), f.Authors)
+			requireList(t, unmarshal[[]nostr.PubKey](t, value), f.Authors)
 			empty = empty || len(f.Authors) == 0
 		case "kinds":
 			var kinds []nostr.Kind
-			for _, k := range read[[]int64](t, value) { // -0 is an integer of JSON, and not of uint16
+			for _, k := range unmarshal[[]int64](t, value) { // encoding/json rejects -0 for unsigned types
 				kinds = append(kinds, nostr.Kind(k))
 			}
 			requireList(t, kinds, f.Kinds)
 			empty = empty || len(f.Kinds) == 0
 		case "since":
-			require.Equal(t, read[int64](t, value), *f.Since)
+			require.Equal(t, unmarshal[int64](t, value), *f.Since)
 		case "until":
-			require.Equal(t, read[int64](t, value), *f.Until)
+			require.Equal(t, unmarshal[int64](t, value), *f.Until)
 		case "limit":
-			require.EqualValues(t, min(read[int64](t, value), math.MaxInt32), *f.Limit)
+			require.EqualValues(t, min(unmarshal[int64](t, value), math.MaxInt32), *f.Limit)
 		case "search":
-			require.Equal(t, read[string](t, value), f.Search)
+			require.Equal(t, unmarshal[string](t, value), f.Search)
 		default:
 			require.Len(t, key, 2)
 			values, ok := f.Tag(key[1])
-			requireList(t, read[[]string](t, value), values)
+			requireList(t, unmarshal[[]string](t, value), values)
 			require.Equal(t, len(values) > 0, ok)
 			empty = empty || len(values) == 0
 			conditions += min(len(values), 1)
@@ -395,17 +391,18 @@ func requireFilter(t *testing.T, raw []byte, f nostr.Filter) {
 
 func requireList[T comparable](t *testing.T, want, got []T) {
 	t.Helper()
-	require.True(t, slices.Equal(want, got), "encoding/json has %d values, we %d, or in other order", len(want), len(got))
+	require.True(t, slices.Equal(want, got), "list differs from encoding/json: want %d values, got %d",
+		len(want), len(got))
 }
 
-// members is an object as encoding/json reads it; with exact keys, which it does not compare in a
-// struct.
+// members decodes an object into a map, because encoding/json matches struct fields
+// case-insensitively.
 func members(t *testing.T, b []byte) map[string]json.RawMessage {
 	t.Helper()
-	return read[map[string]json.RawMessage](t, b)
+	return unmarshal[map[string]json.RawMessage](t, b)
 }
 
-func read[T any](t *testing.T, b []byte) T {
+func unmarshal[T any](t *testing.T, b []byte) T {
 	t.Helper()
 	var v T
 	require.NoError(t, json.Unmarshal(b, &v), "%s", b)

@@ -7,35 +7,35 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// RelayFrame is a relay's frame, seen by a client. Which fields are set depends on the label.
+// RelayFrame is a frame sent by a relay. Label determines which fields are set.
 type RelayFrame struct {
 	// Label is EVENT, OK, EOSE, CLOSED, NOTICE, AUTH or COUNT.
 	Label Label
-	// SubID is the subscription or query id of EVENT, EOSE, CLOSED and COUNT.
+	// SubID is the subscription or query ID of EVENT, EOSE, CLOSED and COUNT.
 	SubID string
-	// RawEvent is the event object of EVENT: exactly its bytes, a slice of the input.
+	// RawEvent is the event object in an EVENT. It aliases the input.
 	RawEvent []byte
-	// EventID is the id in OK, and the id field of the event in EVENT.
+	// EventID is the ID in OK, and the id field of the event in EVENT.
 	EventID nostr.ID
-	// OK is the verdict of OK.
+	// OK reports whether the relay accepted the event.
 	OK bool
 	// Message is the text of OK, CLOSED and NOTICE, and the challenge of AUTH.
 	Message string
 	// Count is the number in COUNT.
 	Count uint64
-	// HLL are the 256 registers of NIP-45's HyperLogLog in COUNT, nil if the relay sent none.
+	// HLL holds the NIP-45 HyperLogLog registers in a COUNT, or nil if there are none.
 	HLL []byte
 }
 
-// Registers is the number of registers of NIP-45's HyperLogLog.
+// Registers is the number of registers in a NIP-45 HyperLogLog.
 const Registers = 256
 
-// DecodeRelay decodes a relay's frame (NIP-01, NIP-42, NIP-45). It is for clients, which bound what
-// they read themselves: no limit but the nesting is applied. An error is a *DecodeError.
+// DecodeRelay decodes a relay frame (NIP-01, NIP-42, NIP-45). It limits only the nesting depth, so
+// the caller must limit the frame size. Errors are of type *DecodeError.
 func DecodeRelay(b []byte) (RelayFrame, error) {
 	d := relayDecoder{frameDecoder: frameDecoder{scanner: scanner{b: b, max: DefaultLimits().depth()}}}
 	if !d.decode() {
-		return RelayFrame{}, d.refuse(DecodeError{
+		return RelayFrame{}, d.newError(DecodeError{
 			Label: d.f.Label, SubID: d.f.SubID, EventID: d.f.EventID, HaveID: d.f.HaveID,
 		})
 	}
@@ -60,7 +60,7 @@ func (d *relayDecoder) decode() bool {
 	case LabelEvent:
 		ok = d.next() && d.subID() && d.next() && d.event()
 	case LabelOK:
-		ok = d.next() && d.hex(d.f.EventID[:], "the id of OK") && d.next() && d.verdict() && d.next() && d.message()
+		ok = d.next() && d.hex(d.f.EventID[:], "event id") && d.next() && d.verdict() && d.next() && d.message()
 	case LabelEOSE:
 		ok = d.next() && d.subID()
 	case LabelClosed:
@@ -105,9 +105,8 @@ func (d *relayDecoder) message() bool {
 	return ok
 }
 
-// count takes {"count":n,"hll":"…"}; other keys (approximate) are passed over, and so is an hll of
-// another size than NIP-45's. A key of these two twice is refused, because readers differ in which
-// one counts.
+// count consumes {"count":n,"hll":"…"}. It ignores other keys and a malformed hll, and rejects a
+// duplicate count or hll key.
 func (d *relayDecoder) count() bool {
 	if d.peek() != '{' {
 		return d.fail("a count must be a JSON object")
@@ -116,7 +115,7 @@ func (d *relayDecoder) count() bool {
 	ok := d.object(func(key text) bool {
 		switch k := string(d.bytes(key)); {
 		case k == "count" && seen, k == "hll" && seenHLL:
-			return d.failAt(key.start, "a count has a key twice")
+			return d.failAt(key.start, "COUNT response has a duplicate key")
 		case k == "count":
 			seen = true
 			n, ok := d.int64("count", 0, math.MaxInt64)
@@ -133,12 +132,12 @@ func (d *relayDecoder) count() bool {
 		}
 	})
 	if ok && !seen {
-		return d.fail("a count has no number")
+		return d.fail("COUNT response has no count")
 	}
 	return ok
 }
 
-// registers takes the hll of a count.
+// registers consumes the value of the hll key.
 func (d *relayDecoder) registers() bool {
 	t, ok := d.str()
 	if !ok || t.size != hex.EncodedLen(Registers) {

@@ -12,8 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// TestAppenders shows every frame that we send, and that each appends.
-func TestAppenders(t *testing.T) {
+func TestAppend_AllFrameTypes(t *testing.T) {
 	t.Parallel()
 	id, err := nostr.ParseID(hexID)
 	require.NoError(t, err)
@@ -42,7 +41,7 @@ func TestAppenders(t *testing.T) {
 	}
 }
 
-func TestRelayRoundTrip(t *testing.T) {
+func TestDecodeRelay_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		ev := nostrtest.UnsignedEvent().Draw(t, "event")
@@ -74,12 +73,12 @@ func TestRelayRoundTrip(t *testing.T) {
 	})
 }
 
-func TestDecodeRelayOfOthers(t *testing.T) {
+func TestDecodeRelay_UnexpectedInput(t *testing.T) {
 	t.Parallel()
 	f, err := wire.DecodeRelay([]byte(` ["COUNT", "s", {"approximate": true, "count": 7, "hll": "00"}] `))
 	require.NoError(t, err)
 	require.Equal(t, uint64(7), f.Count)
-	require.Nil(t, f.HLL, "of another size")
+	require.Nil(t, f.HLL, "an hll of the wrong size is ignored")
 	f, err = wire.DecodeRelay([]byte(`["COUNT","s",{"hll":{"x":1},"count":7}]`))
 	require.NoError(t, err)
 	require.Nil(t, f.HLL)

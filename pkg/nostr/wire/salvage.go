@@ -6,36 +6,36 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Salvager looks for the id of an event in a frame that is not valid, or too large to be kept,
-// which it is given in pieces: for a key "id" directly in the frame's first object with a value of
-// 64 lower-case hexadecimal digits. It only tracks strings and nesting, so bad escapes, bad UTF-8,
-// limits and a missing end do not stop it, and it takes the same memory whatever the frame's size.
-// The zero Salvager is at the beginning of a frame.
+// Salvager extracts the event ID from a malformed or oversized frame, so that the relay can still
+// respond with an OK. It looks for an "id" key with 64 lowercase hex digits at the top level of the
+// first object.
+//
+// It reads the frame in chunks, uses constant memory, and tolerates bad escapes, invalid UTF-8 and
+// truncation. The zero value is ready to use.
 type Salvager struct {
 	id    nostr.ID
 	found bool
-	ended bool // nothing that follows matters
+	ended bool // no more input is needed
 
-	depth   int // of the first object and what is in it; 0 before it
-	isKey   bool
-	isName  bool // the last key was "id"
-	quoted  bool // within a string
-	escaped bool // the last byte of it is a backslash that escapes the next
-	long    bool // the string is longer than text
-	text    [2 * len(nostr.ID{})]byte
-	size    int
+	depth      int // nesting depth; 0 until the first object starts
+	isKey      bool
+	afterIDKey bool // the last key was "id"
+	quoted     bool // inside a string
+	escaped    bool // the previous byte started an escape sequence
+	overflow   bool // the current string does not fit in text
+	text       [2 * len(nostr.ID{})]byte
+	size       int
 }
 
-// ID returns the id once it was found.
+// ID returns the event ID and reports whether it has been found.
 func (s *Salvager) ID() (id nostr.ID, ok bool) { return s.id, s.found }
 
-// Feed takes the next piece and reports whether it needs no other: the id was found, or the object
-// has ended without one.
+// Feed scans the next chunk. It returns true once the ID is found or the object has ended.
 func (s *Salvager) Feed(b []byte) (done bool) {
 	for i := 0; i < len(b) && !s.ended; {
 		switch {
 		case s.quoted:
-			i += s.string(b[i:])
+			i += s.scanString(b[i:])
 		case s.depth == 0:
 			start := bytes.IndexByte(b[i:], '{')
 			if start < 0 {
@@ -44,37 +44,37 @@ func (s *Salvager) Feed(b []byte) (done bool) {
 			s.depth, s.isKey = 1, true
 			i += start + 1
 		default:
-			s.structure(b[i])
+			s.scanStructure(b[i])
 			i++
 		}
 	}
 	return s.ended
 }
 
-// structure takes a byte outside strings.
-func (s *Salvager) structure(c byte) {
+// scanStructure handles a byte outside a string.
+func (s *Salvager) scanStructure(c byte) {
 	switch c {
 	case '{', '[':
 		s.depth++
-		s.isKey, s.isName = false, false
+		s.isKey, s.afterIDKey = false, false
 	case '}', ']':
 		s.depth--
 		s.ended = s.depth == 0
-		s.isName = false
+		s.afterIDKey = false
 	case ',':
-		s.isKey, s.isName = s.depth == 1, false
+		s.isKey, s.afterIDKey = s.depth == 1, false
 	case ':':
 		s.isKey = false
 	case '"':
-		s.quoted, s.long, s.size = true, false, 0
+		s.quoted, s.overflow, s.size = true, false, 0
 	}
 }
 
-// string takes what of b belongs to the string that has begun, its closing quote included, and says
-// how much that is.
-func (s *Salvager) string(b []byte) (taken int) {
-	for taken < len(b) {
-		c := b[taken]
+// scanString consumes b through the closing quote of the current string, or to the end of b. It
+// returns the number of bytes consumed.
+func (s *Salvager) scanString(b []byte) (n int) {
+	for n < len(b) {
+		c := b[n]
 		switch {
 		case s.escaped:
 			s.escaped = false
@@ -82,29 +82,29 @@ func (s *Salvager) string(b []byte) (taken int) {
 			s.escaped = true
 		case c == '"':
 			s.quoted = false
-			s.value()
-			return taken + 1
+			s.endString()
+			return n + 1
 		}
 		if s.size < len(s.text) {
 			s.text[s.size] = c
 			s.size++
 		} else {
-			s.long = true
+			s.overflow = true
 		}
-		taken++
+		n++
 	}
-	return taken
+	return n
 }
 
-// value takes a string that has ended.
-func (s *Salvager) value() {
+// endString handles a completed key or value.
+func (s *Salvager) endString() {
 	if s.depth != 1 {
 		return
 	}
 	text := s.text[:s.size]
-	if !s.isKey && s.isName && !s.long && nostr.ParseHex(s.id[:], text) == nil {
+	if !s.isKey && s.afterIDKey && !s.overflow && nostr.ParseHex(s.id[:], text) == nil {
 		s.found, s.ended = true, true
 		return
 	}
-	s.isName = s.isKey && !s.long && string(text) == "id"
+	s.afterIDKey = s.isKey && !s.overflow && string(text) == "id"
 }

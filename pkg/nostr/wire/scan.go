@@ -2,13 +2,13 @@ package wire
 
 import "math"
 
-// scanner walks over JSON once. Its methods return false after they have set msg and left i at the
-// fault; nothing is to be called on it after that.
+// scanner is a single-pass JSON scanner. On an error, its methods set msg, leave i at the offending
+// byte and return false. The scanner must not be used after that.
 type scanner struct {
 	b     []byte
 	i     int
 	depth int // open arrays and objects
-	max   int // limit of depth, at most MaxDepth
+	max   int // maximum depth, at most MaxDepth
 	msg   string
 }
 
@@ -22,7 +22,8 @@ func (s *scanner) failAt(at int, msg string) bool {
 	return s.fail(msg)
 }
 
-// peek returns the next byte after whitespace, 0 at the end; a NUL byte is no JSON either.
+// peek skips whitespace and returns the next byte without consuming it. It returns 0, which is
+// never valid JSON, at the end of the input.
 func (s *scanner) peek() byte {
 	for s.i < len(s.b) {
 		switch c := s.b[s.i]; c {
@@ -35,7 +36,7 @@ func (s *scanner) peek() byte {
 	return 0
 }
 
-// unexpected fails because of the byte at i.
+// unexpected records a syntax error at the current position.
 func (s *scanner) unexpected() bool {
 	if s.i >= len(s.b) {
 		return s.fail("unexpected end of JSON")
@@ -43,7 +44,7 @@ func (s *scanner) unexpected() bool {
 	return s.fail("malformed JSON")
 }
 
-// expect takes the byte c after whitespace.
+// expect consumes the byte c after whitespace.
 func (s *scanner) expect(c byte) bool {
 	if s.peek() != c {
 		return s.unexpected()
@@ -75,7 +76,7 @@ func (s *scanner) leave() {
 	s.i++
 }
 
-// object takes an object, calling member with each key; member must take the value.
+// object consumes an object. It calls member for each key, and member must consume the value.
 func (s *scanner) object(member func(key text) bool) bool {
 	if s.peek() != '{' {
 		return s.unexpected()
@@ -104,7 +105,7 @@ func (s *scanner) object(member func(key text) bool) bool {
 	}
 }
 
-// array takes an array, calling element with the index of each element; element must take it.
+// array consumes an array. It calls element for each index, and element must consume the value.
 func (s *scanner) array(element func(i int) bool) bool {
 	if s.peek() != '[' {
 		return s.unexpected()
@@ -132,7 +133,7 @@ func (s *scanner) array(element func(i int) bool) bool {
 	}
 }
 
-// key takes an object's key and the colon after it.
+// key consumes an object's key and the colon after it.
 func (s *scanner) key() (text, bool) {
 	if s.peek() != '"' {
 		return text{}, s.unexpected()
@@ -141,8 +142,7 @@ func (s *scanner) key() (text, bool) {
 	return t, ok && s.expect(':')
 }
 
-// skip takes any value. It keeps its own stack of one bit per level, so that no input can exhaust
-// the goroutine's.
+// skip consumes any value. It tracks nesting in a bit stack instead of recursing.
 func (s *scanner) skip() bool {
 	var objects [MaxDepth / 64]uint64
 	isObject := func() bool { return objects[(s.depth-1)/64]>>((s.depth-1)%64)&1 == 1 }
@@ -174,7 +174,7 @@ func (s *scanner) skip() bool {
 				return false
 			}
 		}
-		// A value is complete: close what ends here, or go on to the next value.
+		// The value is complete. Close any containers that end here, then continue with the next value.
 		for {
 			if s.depth == base {
 				return true
@@ -201,7 +201,7 @@ func (s *scanner) skip() bool {
 	}
 }
 
-// scalar takes a string, number, true, false or null that begins with c.
+// scalar consumes a string, number, true, false or null that begins with c.
 func (s *scanner) scalar(c byte) bool {
 	switch c {
 	case '"':
@@ -227,7 +227,7 @@ func (s *scanner) literal(word string) bool {
 	return true
 }
 
-// boolean takes true or false.
+// boolean consumes true or false.
 func (s *scanner) boolean() (value, ok bool) {
 	if s.peek() == 't' {
 		return true, s.literal("true")
@@ -235,7 +235,7 @@ func (s *scanner) boolean() (value, ok bool) {
 	return false, s.literal("false")
 }
 
-// number takes a JSON number and reports whether it is written as an integer.
+// number consumes a JSON number and reports whether it is written as an integer.
 func (s *scanner) number() (integer, ok bool) {
 	if s.i < len(s.b) && s.b[s.i] == '-' {
 		s.i++
@@ -266,7 +266,7 @@ func (s *scanner) number() (integer, ok bool) {
 	return integer, true
 }
 
-// digits takes one or more decimal digits.
+// digits consumes one or more decimal digits.
 func (s *scanner) digits() bool {
 	start := s.i
 	for s.i < len(s.b) && s.b[s.i]-'0' <= 9 {
@@ -275,8 +275,8 @@ func (s *scanner) digits() bool {
 	return s.i > start
 }
 
-// int64 takes an integer between least and most; name is for the message.
-func (s *scanner) int64(name string, least, most int64) (int64, bool) {
+// int64 consumes an integer in [lo, hi]. name identifies the field in error messages.
+func (s *scanner) int64(name string, lo, hi int64) (int64, bool) {
 	s.peek()
 	start := s.i
 	if start < len(s.b) && s.b[start] != '-' && s.b[start]-'0' > 9 {
@@ -310,7 +310,7 @@ func (s *scanner) int64(name string, least, most int64) (int64, bool) {
 	default:
 		return 0, s.failAt(start, name+" is out of range")
 	}
-	if n < least || n > most {
+	if n < lo || n > hi {
 		return 0, s.failAt(start, name+" is out of range")
 	}
 	return n, true

@@ -5,19 +5,20 @@ import (
 	"unicode/utf8"
 )
 
-// text is a scanned string: b[start:end] between its quotes, size bytes once unescaped.
+// text locates a scanned string. b[start:end] is the content between the quotes, and size is its
+// unescaped length in bytes.
 type text struct {
 	start, end, size int
 	escaped          bool
 }
 
-// str takes the string whose opening quote is at i and checks its escapes and its UTF-8.
+// str consumes the string that starts at the current position and validates its escapes and UTF-8.
 func (s *scanner) str() (text, bool) {
 	s.i++
 	t := text{start: s.i}
-	saved := 0 // by how much unescaping shortens the string
+	saved := 0 // bytes removed by unescaping
 	for {
-		s.i = plain(s.b, s.i)
+		s.i = skipPlain(s.b, s.i)
 		if s.i >= len(s.b) {
 			return t, s.fail("unterminated string")
 		}
@@ -28,9 +29,9 @@ func (s *scanner) str() (text, bool) {
 			s.i++
 			return t, true
 		case c == '\\':
-			n, size := escape(s.b[s.i:])
+			n, size := measureEscape(s.b[s.i:])
 			if n == 0 {
-				return t, s.fail("malformed escape in a string, or a surrogate without its partner")
+				return t, s.fail("malformed escape or unpaired surrogate in a string")
 			}
 			t.escaped = true
 			saved += n - size
@@ -47,11 +48,12 @@ func (s *scanner) str() (text, bool) {
 	}
 }
 
-// plain returns the first index from i on at which str has to look: at a quote, a backslash, a byte
-// below 0x20 or one above 0x7f. It goes eight bytes at a time while there is none of these among
-// them: a subtraction borrows into a byte's highest bit exactly when the byte is too small. A
-// borrow may spill into the bytes above, so a hit says that there is one, not where.
-func plain(b []byte, i int) int {
+// skipPlain returns the index of the first quote, backslash, control byte or non-ASCII byte at or
+// after i.
+//
+// It tests eight bytes at a time: each subtraction sets a byte's high bit if that byte underflows.
+// A borrow can spill into higher bytes, so the second loop finds the exact position.
+func skipPlain(b []byte, i int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for len(b)-i >= 8 {
 		w := binary.LittleEndian.Uint64(b[i:])
@@ -68,14 +70,14 @@ func plain(b []byte, i int) int {
 	return i
 }
 
-// escape measures the escape at the start of b: n bytes that stand for size bytes of UTF-8; n is 0
-// if it is malformed or half a surrogate pair.
-func escape(b []byte) (n, size int) {
+// measureEscape returns the encoded length n and decoded size of the escape sequence at the start
+// of b. n is 0 for a malformed escape or an unpaired surrogate.
+func measureEscape(b []byte) (n, size int) {
 	if len(b) < 2 {
 		return 0, 0
 	}
 	if b[1] != 'u' {
-		if short(b[1]) == 0 {
+		if shortEscape(b[1]) == 0 {
 			return 0, 0
 		}
 		return 2, 1
@@ -87,8 +89,8 @@ func escape(b []byte) (n, size int) {
 	return n, utf8.RuneLen(r)
 }
 
-// short returns the character that a two-character escape stands for, 0 if there is no such escape.
-func short(c byte) byte {
+// shortEscape returns the byte represented by a backslash followed by c, or 0 if that is invalid.
+func shortEscape(c byte) byte {
 	switch c {
 	case '"', '\\', '/':
 		return c
@@ -107,8 +109,8 @@ func short(c byte) byte {
 	}
 }
 
-// unicodeEscape reads \uXXXX, or two of them that make a surrogate pair, and returns the code point
-// and how many bytes it took; 0 bytes if it is malformed or half a pair.
+// unicodeEscape decodes \uXXXX or a surrogate pair and returns the number of bytes consumed. n is 0
+// for a malformed escape or an unpaired surrogate.
 func unicodeEscape(b []byte) (r rune, n int) {
 	hi, ok := hex4(b)
 	if !ok {
@@ -127,7 +129,7 @@ func unicodeEscape(b []byte) (r rune, n int) {
 	return 0x10000 + (hi-0xd800)<<10 + (lo - 0xdc00), 12
 }
 
-// hex4 reads \uXXXX; JSON takes hexadecimal digits of either case.
+// hex4 decodes a single \uXXXX escape. The digits are case-insensitive.
 func hex4(b []byte) (rune, bool) {
 	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 		return 0, false
@@ -147,7 +149,7 @@ func hex4(b []byte) (rune, bool) {
 	return r, true
 }
 
-// bytes returns the unescaped string: a slice of the input, or new memory of exactly its size.
+// bytes returns the unescaped string. The result aliases the input if the string has no escapes.
 func (s *scanner) bytes(t text) []byte {
 	if !t.escaped {
 		return s.b[t.start:t.end]
@@ -155,7 +157,7 @@ func (s *scanner) bytes(t text) []byte {
 	return unescape(make([]byte, 0, t.size), s.b[t.start:t.end])
 }
 
-// unescape appends the unescaped form of b, which str has checked.
+// unescape appends the unescaped form of b, which must have been validated by str.
 func unescape(dst, b []byte) []byte {
 	for i := 0; i < len(b); {
 		if b[i] != '\\' {
@@ -167,7 +169,7 @@ func unescape(dst, b []byte) []byte {
 			continue
 		}
 		if b[i+1] != 'u' {
-			dst = append(dst, short(b[i+1]))
+			dst = append(dst, shortEscape(b[i+1]))
 			i += 2
 			continue
 		}

@@ -104,7 +104,7 @@ func takeOut(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
 		to := &kept
 		if slices.Contains(extensions, name) {
 			if slices.Contains(taken.names, name) {
-				return nil, nil, fault.New(fault.Invalid, "invalid filters: filter has a key twice")
+				return nil, nil, fault.New(fault.Invalid, "invalid filters: filter has a duplicate key")
 			}
 			to = &taken
 		}

@@ -44,7 +44,7 @@ func (s *Service) Attest(ctx context.Context, req *ingestv1.AttestRequest) (*ing
 		return nil, err
 	}
 	if owner == agent {
-		return nil, fault.New(fault.Invalid, "nobody attests for itself")
+		return nil, fault.New(fault.Invalid, "owner and agent must be different keys")
 	}
 	a := store.Attestation{Community: req.GetCommunity(), Agent: agent, Owner: owner}
 	if until := req.GetUntil(); until != nil {

@@ -1,33 +1,33 @@
-package nostr
+package bip340
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"math/bits"
 
 	"github.com/btcsuite/btcd/btcec/v2"
 )
 
-// sum collects terms kᵢ·Pᵢ of a sum of points and adds them up in far less work than one by one
-// (Pippenger's bucket method, on scalars of half length). It works on public data and is not
-// constant in time: no secret may go in.
+// sum computes the multiscalar product Σ kᵢ·Pᵢ with Pippenger's bucket method over 128-bit scalars.
+// It is not constant time and must only be given public data.
 type sum struct {
-	points  []btcec.JacobianPoint // affine: Z is 1, coordinates are normalised
-	scalars [][2]uint64           // of 128 bits, least limb first
+	points  []btcec.JacobianPoint // affine (Z = 1) with normalized coordinates
+	scalars [][2]uint64           // 128 bits each, least significant limb first
 }
 
-// newSum returns an empty sum with room for n terms of addFull and n of addHalf.
+// newSum returns an empty sum with capacity for n calls each of addFull and addHalf.
 func newSum(n int) *sum {
 	return &sum{points: make([]btcec.JacobianPoint, 0, 3*n), scalars: make([][2]uint64, 0, 3*n)}
 }
 
-// addHalf adds k·p for a k of 128 bits.
+// addHalf adds k·p for a 128-bit k.
 func (s *sum) addHalf(k [2]uint64, p *btcec.JacobianPoint) {
 	s.points = append(s.points, *p)
 	s.scalars = append(s.scalars, k)
 }
 
-// addFull adds k·p for any k, as two terms of half length: k = k₁ + k₂·λ, where λ·(x, y) = (β·x,
-// y).
+// addFull adds k·p for a 256-bit k. It uses the endomorphism λ·(x, y) = (β·x, y) to split the
+// product into two 128-bit terms.
 func (s *sum) addFull(k *btcec.ModNScalar, p *btcec.JacobianPoint) {
 	k1, k2 := split(k)
 	q := *p
@@ -36,7 +36,7 @@ func (s *sum) addFull(k *btcec.ModNScalar, p *btcec.JacobianPoint) {
 	s.addSigned(&k2, &q)
 }
 
-// addSigned adds k·p, where k or −k has 128 bits.
+// addSigned adds k·p, where k or −k fits in 128 bits. It may modify k.
 func (s *sum) addSigned(k *btcec.ModNScalar, p *btcec.JacobianPoint) {
 	q := *p
 	if k.IsOverHalfOrder() {
@@ -47,12 +47,12 @@ func (s *sum) addSigned(k *btcec.ModNScalar, p *btcec.JacobianPoint) {
 	s.addHalf([2]uint64(l[:2]), &q)
 }
 
-// total adds all terms up.
+// total evaluates the sum.
 //
-// The scalars are cut into windows of c bits with digits from −2ᶜ⁻¹ to 2ᶜ⁻¹. For one window, the
-// points with the same digit up to its sign are added into a bucket, and Σ d·bucket(d) is had from
-// the highest bucket down with two additions each. The windows are put together by c doublings
-// each.
+// Each scalar is split into c-bit windows with signed digits in [−2ᶜ⁻¹, 2ᶜ⁻¹]. Within a window,
+// points whose digits have the same magnitude share a bucket. A running sum from the highest bucket
+// down then yields Σ d·bucket(d) with two additions per bucket. The accumulator is doubled c times
+// between windows.
 func (s *sum) total() (acc btcec.JacobianPoint) {
 	c := windowBits(len(s.points))
 	windows := windowCount(c)
@@ -66,7 +66,7 @@ func (s *sum) total() (acc btcec.JacobianPoint) {
 		for range c {
 			btcec.DoubleNonConst(&acc, &acc)
 		}
-		clear(buckets) // all zeros is the point at infinity
+		clear(buckets) // the zero value is the point at infinity
 		for i := range s.points {
 			switch d := digits[i*windows+w]; {
 			case d > 0:
@@ -87,22 +87,22 @@ func (s *sum) total() (acc btcec.JacobianPoint) {
 	return acc
 }
 
-// windowCount is how many windows of c bits hold 128 bits and the carry of the signed digits.
+// windowCount returns the number of c-bit windows needed for 128 bits plus a final carry.
 func windowCount(c int) int { return 128/c + 1 }
 
-// windowBits returns the c with the fewest additions for n terms.
+// windowBits returns the window size that minimizes the number of additions for n terms.
 func windowBits(n int) int {
-	best, least := 0, 0
+	best, bestCost := 0, 0
 	for c := 2; c <= 12; c++ {
-		if cost := windowCount(c) * (n + 1<<c); best == 0 || cost < least {
-			best, least = c, cost
+		if cost := windowCount(c) * (n + 1<<c); best == 0 || cost < bestCost {
+			best, bestCost = c, cost
 		}
 	}
 	return best
 }
 
-// recode writes k in digits of c bits from −2ᶜ⁻¹ to 2ᶜ⁻¹, the least first. The last window has room
-// for the carry, since there are fewer than c bits left for it.
+// recode writes k as signed c-bit digits in [−2ᶜ⁻¹, 2ᶜ⁻¹], least significant first. The last window
+// covers fewer than c bits of k, so it can absorb the final carry.
 func recode(digits []int16, k [2]uint64, c int) {
 	carry := uint64(0)
 	for i := range digits {
@@ -117,35 +117,35 @@ func recode(digits []int16, k [2]uint64, c int) {
 	}
 }
 
-// window returns c bits of k from bit at on.
-func window(k [2]uint64, at, c int) uint64 {
+// window returns the c bits of k that start at the given bit offset.
+func window(k [2]uint64, offset, c int) uint64 {
 	var w uint64
 	switch {
-	case at >= 128:
+	case offset >= 128:
 		return 0
-	case at >= 64:
-		w = k[1] >> (at - 64)
-	case at == 0:
+	case offset >= 64:
+		w = k[1] >> (offset - 64)
+	case offset == 0:
 		w = k[0]
 	default:
-		w = k[0]>>at | k[1]<<(64-at)
+		w = k[0]>>offset | k[1]<<(64-offset)
 	}
 	return w & (1<<c - 1)
 }
 
-// The endomorphism of secp256k1 and the short basis of its lattice, as in "Faster Point
+// Constants for the secp256k1 endomorphism and its reduced lattice basis. See "Faster Point
 // Multiplication on Elliptic Curves with Efficient Endomorphisms" (Gallant, Lambert, Vanstone). g1
 // and g2 are 2³⁸⁴·b₂/n and −2³⁸⁴·b₁/n, rounded.
 var (
 	beta      = fieldOf("7ae96a2b657c07106e64479eac3434e99cf0497512f58995c1396c28719501ee")
-	negLambda = negated(scalarOf("5363ad4cc05c30e0a5261c028812645a122e22ea20816678df02967c1b23bd72"))
+	negLambda = scalarOf("5363ad4cc05c30e0a5261c028812645a122e22ea20816678df02967c1b23bd72").Negate()
 	negB1     = scalarOf("00000000000000000000000000000000e4437ed6010e88286f547fa90abfe4c3")
 	negB2     = scalarOf("fffffffffffffffffffffffffffffffe8a280ac50774346dd765cda83db1562c")
 	g1        = limbs(scalarOf("3086d221a7d46bcde86c90e49284eb153daa8a1471e8ca7fe893209a45dbb031"))
 	g2        = limbs(scalarOf("e4437ed6010e88286f547fa90abfe4c4221208ac9df506c61571b4ae8ac47f71"))
 )
 
-// split returns k1 and k2 with k = k1 + k2·λ mod n, each at most 128 bits up to its sign.
+// split returns k1 and k2 such that k = k1 + k2·λ mod n. The magnitude of each fits in 128 bits.
 func split(k *btcec.ModNScalar) (k1, k2 btcec.ModNScalar) {
 	l := limbs(k)
 	c1, c2 := mulShift(&l, &g1), mulShift(&l, &g2)
@@ -177,7 +177,7 @@ func mulShift(a, b *[4]uint64) *btcec.ModNScalar {
 	return &s
 }
 
-// limbs returns k in limbs of 64 bits, the least first.
+// limbs returns k as 64-bit limbs, least significant first.
 func limbs(k *btcec.ModNScalar) [4]uint64 {
 	b := k.Bytes()
 	return [4]uint64{
@@ -186,21 +186,22 @@ func limbs(k *btcec.ModNScalar) [4]uint64 {
 	}
 }
 
-// fieldOf and scalarOf take constants of this file; a typing error fails every test.
 func fieldOf(s string) *btcec.FieldVal {
-	var b [32]byte
 	var f btcec.FieldVal
-	_ = ParseHex(b[:], s)
-	f.SetBytes(&b)
+	f.SetByteSlice(mustDecodeHex(s))
 	return &f
 }
 
 func scalarOf(s string) *btcec.ModNScalar {
-	var b [32]byte
 	var k btcec.ModNScalar
-	_ = ParseHex(b[:], s)
-	k.SetBytes(&b)
+	k.SetByteSlice(mustDecodeHex(s))
 	return &k
 }
 
-func negated(k *btcec.ModNScalar) *btcec.ModNScalar { return k.Negate() }
+func mustDecodeHex(s string) []byte {
+	b, err := hex.DecodeString(s)
+	if err != nil {
+		panic(err)
+	}
+	return b
+}
