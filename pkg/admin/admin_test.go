@@ -41,10 +41,10 @@ func get(t *testing.T, s *admin.Server, path string) (code int, body string) {
 	return w.Code, w.Body.String()
 }
 
-func TestProbesFollowTheState(t *testing.T) {
+func TestServer_ProbesReflectState(t *testing.T) {
 	h := newHealth(t, discard)
 	s := admin.NewServer(admin.Config{}, admin.Deps{Log: discard, Health: h})
-	state := func(wantCode int, want string) {
+	requireState := func(wantCode int, want string) {
 		t.Helper()
 		code, body := get(t, s, "/readyz")
 		require.Equal(t, wantCode, code)
@@ -52,9 +52,9 @@ func TestProbesFollowTheState(t *testing.T) {
 		code, _ = get(t, s, "/healthz")
 		require.Equal(t, http.StatusOK, code)
 	}
-	state(http.StatusServiceUnavailable, "starting")
+	requireState(http.StatusServiceUnavailable, "starting")
 	h.SetReady()
-	state(http.StatusOK, "ready")
+	requireState(http.StatusOK, "ready")
 	select {
 	case <-h.Draining():
 		require.Fail(t, "not draining yet")
@@ -63,13 +63,12 @@ func TestProbesFollowTheState(t *testing.T) {
 	h.SetDraining()
 	h.SetDraining()
 	<-h.Draining()
-	state(http.StatusServiceUnavailable, "draining")
+	requireState(http.StatusServiceUnavailable, "draining")
 	h.SetReady()
-	state(http.StatusServiceUnavailable, "draining")
+	requireState(http.StatusServiceUnavailable, "draining")
 }
 
-// A dependency's outage is reported and changes nothing else.
-func TestDependencies(t *testing.T) {
+func TestHealth_ReportsOutageButStaysReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged strings.Builder
 		h := newHealth(t, slog.New(slog.NewTextHandler(&logged, nil)))
@@ -110,8 +109,8 @@ func TestDependencies(t *testing.T) {
 	})
 }
 
-// On the way out the process closes what it depends on, which needs nobody's attention.
-func TestDependenciesThatAreLeftAreNoWarning(t *testing.T) {
+// A process closes its own dependencies during shutdown, so failed checks are expected.
+func TestHealth_NoWarningWhileDraining(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged strings.Builder
 		h := newHealth(t, slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn})))
@@ -142,7 +141,7 @@ func wait(ctx context.Context, d time.Duration) {
 	<-timer.Done()
 }
 
-func TestMetric(t *testing.T) {
+func TestHealth_DependencyMetric(t *testing.T) {
 	reader := sdkmetric.NewManualReader()
 	h, err := admin.NewHealth(discard, sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("x"))
 	require.NoError(t, err)
@@ -154,7 +153,7 @@ func TestMetric(t *testing.T) {
 	require.Equal(t, int64(0), points[0].Value)
 }
 
-func TestStatusz(t *testing.T) {
+func TestServer_Statusz(t *testing.T) {
 	h := newHealth(t, discard)
 	h.AddCheck("postgres", func(context.Context) error { return nil })
 	s := admin.NewServer(admin.Config{}, admin.Deps{Log: discard, Health: h, Status: func() any {
@@ -174,7 +173,7 @@ func TestStatusz(t *testing.T) {
 	require.Equal(t, http.StatusInternalServerError, code)
 }
 
-func TestPaths(t *testing.T) {
+func TestServer_Routes(t *testing.T) {
 	metrics := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "m 1\n") })
 	s := admin.NewServer(admin.Config{}, admin.Deps{Log: discard, Health: newHealth(t, discard), Metrics: metrics})
 	code, body := get(t, s, "/metrics")
@@ -188,7 +187,7 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-func TestRunAndProbe(t *testing.T) {
+func TestProbe(t *testing.T) {
 	h := newHealth(t, discard)
 	s := admin.NewServer(admin.Config{Listen: "127.0.0.1:0"}, admin.Deps{Log: discard, Health: h})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -202,14 +201,14 @@ func TestRunAndProbe(t *testing.T) {
 	require.NoError(t, admin.Probe(t.Context(), addr, "/readyz"))
 
 	second := admin.NewServer(admin.Config{Listen: addr}, admin.Deps{Log: discard, Health: h})
-	require.ErrorContains(t, second.Run(t.Context(), func() {}), "listen for administration")
+	require.ErrorContains(t, second.Run(t.Context(), func() {}), "open admin listener")
 	cancel()
 	require.NoError(t, <-done)
 	require.Error(t, admin.Probe(t.Context(), addr, "/healthz"))
 	require.Error(t, admin.Probe(t.Context(), "%", "/healthz"))
 }
 
-func TestSwitchedOff(t *testing.T) {
+func TestServer_EmptyAddressDisablesListener(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	s := admin.NewServer(admin.Config{}, admin.Deps{Log: discard, Health: newHealth(t, discard)})
 	require.NoError(t, s.Run(ctx, cancel))

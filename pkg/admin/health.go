@@ -18,47 +18,47 @@ const (
 	checkTimeout  = 3 * time.Second
 )
 
-// Check asks a dependency whether it can be used now. It must obey ctx.
+// Check returns an error if a dependency is currently unusable. It must honor ctx.
 type Check func(ctx context.Context) error
 
-// Dependency is what the last check of a dependency found.
+// Dependency is the result of the latest check of a dependency.
 type Dependency struct {
 	Name string `json:"name"`
-	// Up is false until the first check succeeded.
+	// Up is false until the first check succeeds.
 	Up bool `json:"up"`
 	// Since is when Up last changed; zero before the first check.
 	Since time.Time `json:"since,omitzero"`
-	// Error is the text of the last failure, empty when up. It is for operators only.
+	// Error describes the latest failure and is empty while Up. It must not be shown to clients.
 	Error string `json:"error,omitempty"`
 }
 
-// Health is the state of a process as probes and operators see it:
+// Health tracks the state of a process for probes and operators:
 //
 //	[starting] ── SetReady ──▶ [ready] ── SetDraining ──▶ [draining]
 //	     └───────────────────── SetDraining ─────────────────▲
 //
-// Readiness is this state and nothing else. Dependencies are checked in the background by Run and
-// are reported, but a replica whose database is away stays ready: every replica would leave the
-// balancer at once, and the sockets that are open would be lost for nothing.
+// Readiness depends only on this state. Run checks dependencies in the background and reports them,
+// but they never affect readiness. Otherwise a database outage would remove every replica from the
+// load balancer and drop all open connections.
 //
 // All methods are safe for concurrent use.
 type Health struct {
 	log      *slog.Logger
 	draining chan struct{}
 
-	mu     sync.Mutex
-	ready  bool                  // guarded by mu
-	leave  bool                  // guarded by mu; draining is closed when set
-	checks map[string]Check      // guarded by mu
-	states map[string]Dependency // guarded by mu
+	mu         sync.Mutex
+	ready      bool                  // guarded by mu
+	isDraining bool                  // guarded by mu; set when draining is closed
+	checks     map[string]Check      // guarded by mu
+	states     map[string]Dependency // guarded by mu
 }
 
-// NewHealth returns a process that is starting. The meter gets apiary_dependency_up with the
-// attribute dependency; both arguments must not be nil.
+// NewHealth returns a Health in the starting state and registers the apiary_dependency_up gauge.
+// Both arguments are required.
 func NewHealth(log *slog.Logger, meter metric.Meter) (*Health, error) {
 	h := &Health{log: log, draining: make(chan struct{}), checks: map[string]Check{}, states: map[string]Dependency{}}
 	_, err := meter.Int64ObservableGauge("apiary_dependency_up",
-		metric.WithDescription("1 when the last background check of the dependency succeeded."),
+		metric.WithDescription("Whether the latest health check of the dependency succeeded (1) or failed (0)."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			for _, d := range h.Dependencies() {
 				up := int64(0)
@@ -75,32 +75,32 @@ func NewHealth(log *slog.Logger, meter metric.Meter) (*Health, error) {
 	return h, nil
 }
 
-// SetReady says that every part of the process has started.
+// SetReady records that all components have started.
 func (h *Health) SetReady() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.ready = true
 }
 
-// SetDraining says that the process is about to end. It cannot be taken back.
+// SetDraining records that the process is shutting down. It cannot be undone.
 func (h *Health) SetDraining() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.leave {
-		h.leave = true
+	if !h.isDraining {
+		h.isDraining = true
 		close(h.draining)
 	}
 }
 
-// Draining is closed when SetDraining was called. gRPC servers take it for their own health, and
-// handlers of long streams end them.
+// Draining returns a channel that SetDraining closes. Handlers of long-lived streams should return
+// when it closes.
 func (h *Health) Draining() <-chan struct{} { return h.draining }
 
-// Ready reports whether the process takes new work: started and not draining.
+// Ready reports whether the process has started and is not draining.
 func (h *Health) Ready() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.ready && !h.leave
+	return h.ready && !h.isDraining
 }
 
 // State returns "starting", "ready" or "draining".
@@ -108,7 +108,7 @@ func (h *Health) State() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case h.leave:
+	case h.isDraining:
 		return "draining"
 	case h.ready:
 		return "ready"
@@ -117,8 +117,8 @@ func (h *Health) State() string {
 	}
 }
 
-// AddCheck makes Run check a dependency every few seconds. name is from a closed set ("postgres",
-// "nats"); a second check of the same name replaces the first.
+// AddCheck registers a check that Run calls every five seconds, replacing any check with the same
+// name. name becomes a metric label, so it should be a constant such as "postgres".
 func (h *Health) AddCheck(name string, check Check) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -133,7 +133,7 @@ func (h *Health) Dependencies() []Dependency {
 	return slices.SortedFunc(maps.Values(h.states), func(a, b Dependency) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// Run checks the dependencies until ctx is done. It is ready at once.
+// Run calls ready immediately and checks the dependencies until ctx is done.
 func (h *Health) Run(ctx context.Context, ready func()) error {
 	ready()
 	tick := time.NewTicker(checkInterval)
@@ -148,42 +148,42 @@ func (h *Health) Run(ctx context.Context, ready func()) error {
 	}
 }
 
-// checkAll runs every check at the same time and waits for all.
+// checkAll runs all checks concurrently and waits for them.
 func (h *Health) checkAll(ctx context.Context) {
 	h.mu.Lock()
 	checks := maps.Clone(h.checks)
 	h.mu.Unlock()
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for name, check := range checks {
-		running.Go(func() {
-			one, cancel := context.WithTimeout(ctx, checkTimeout)
+		wg.Go(func() {
+			checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
 			defer cancel()
-			err := check(one)
-			if ctx.Err() == nil { // else it failed because the process ends
-				h.note(ctx, name, err)
+			err := check(checkCtx)
+			if ctx.Err() == nil { // ignore failures caused by shutdown
+				h.record(ctx, name, err)
 			}
 		})
 	}
-	running.Wait()
+	wg.Wait()
 }
 
-// note records the outcome of a check and logs a change.
-func (h *Health) note(ctx context.Context, name string, err error) {
+// record stores the result of a check and logs any state change.
+func (h *Health) record(ctx context.Context, name string, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	was := h.states[name]
-	now := Dependency{Name: name, Up: err == nil, Since: was.Since}
+	prev := h.states[name]
+	next := Dependency{Name: name, Up: err == nil, Since: prev.Since}
 	if err != nil {
-		now.Error = err.Error()
+		next.Error = err.Error()
 	}
-	changed := was.Since.IsZero() || was.Up != now.Up
+	changed := prev.Since.IsZero() || prev.Up != next.Up
 	if changed {
-		now.Since = time.Now()
+		next.Since = time.Now()
 	}
-	h.states[name] = now
+	h.states[name] = next
 	level := slog.LevelWarn
-	if h.leave {
-		level = slog.LevelInfo // it is we who close our end
+	if h.isDraining {
+		level = slog.LevelInfo // expected during shutdown
 	}
 	switch {
 	case !changed:

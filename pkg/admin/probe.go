@@ -7,11 +7,11 @@ import (
 	"net/http"
 )
 
-// ErrUnhealthy is returned by Probe for an answer other than 200.
+// ErrUnhealthy is returned by Probe for a status other than 200.
 var ErrUnhealthy = errors.New("unhealthy")
 
-// Probe asks a process's admin listener at addr (host:port) for a path such as /readyz. It is the
-// container health check of images that hold no shell.
+// Probe requests path, such as /readyz, from the admin listener at addr (host:port). It serves as
+// the health check in container images that have no shell.
 func Probe(ctx context.Context, addr, path string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, http.NoBody)
 	if err != nil {

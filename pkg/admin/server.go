@@ -1,11 +1,8 @@
-// Package admin is the second HTTP listener of every process: for probes, metrics and operators,
-// never for clients.
+// Package admin serves a process's operational endpoints: /healthz, /readyz, /metrics, /statusz and
+// /debug/pprof. The handlers respond from memory and never call a dependency.
 //
-// It owns the process's Health and the paths /healthz, /readyz, /metrics, /statusz and
-// /debug/pprof. No handler asks a dependency anything: a probe answers from memory. The listener
-// must not be reachable by clients, since it shows configuration (secrets redacted) and profiles.
-//
-// Health may be used from any goroutine. The Server's Run goroutine owns the listener.
+// The listener is unauthenticated and exposes profiles and configuration (with secrets redacted),
+// so it must not be reachable by clients.
 package admin
 
 import (
@@ -25,7 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 )
 
-// Config of the admin listener.
+// Config configures the admin listener.
 type Config struct {
 	Listen string `help:"Admin listen address (health, metrics, profiles), host:port. Keep clients away from it. Empty switches it off." default:"127.0.0.1:9090" hostport:"empty"`
 }
@@ -37,33 +34,33 @@ const (
 	closeTimeout = 2 * time.Second
 )
 
-// Deps of a Server.
+// Deps holds a Server's dependencies.
 type Deps struct {
 	Log    *slog.Logger
 	Health *Health
-	// Metrics serves /metrics; nil answers 404.
+	// Metrics serves /metrics. If it is nil, the path returns 404.
 	Metrics http.Handler
-	// Status makes the "process" part of /statusz, such as the settings that differ from their
-	// defaults, secrets redacted; it may be nil. The value is encoded as JSON.
+	// Status, if set, returns the value of the "process" field in /statusz. The value is encoded as
+	// JSON and must not contain secrets.
 	Status func() any
 }
 
 // Server is the admin listener, a lifecycle.Service.
 type Server struct {
-	cfg   Config
-	deps  Deps
-	begin time.Time
+	cfg       Config
+	deps      Deps
+	startedAt time.Time
 
 	mu   sync.Mutex
 	addr net.Addr // guarded by mu
 }
 
-// NewServer allocates a server; nothing is opened before Run.
+// NewServer returns a server that starts listening when Run is called.
 func NewServer(cfg Config, deps Deps) *Server {
-	return &Server{cfg: cfg, deps: deps, begin: time.Now()}
+	return &Server{cfg: cfg, deps: deps, startedAt: time.Now()}
 }
 
-// Addr returns the listener's address, nil before Run opened it.
+// Addr returns the listen address, or nil if the server is not listening yet.
 func (s *Server) Addr() net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +77,7 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, "tcp", s.cfg.Listen)
 	if err != nil {
-		return fmt.Errorf("listen for administration on %s: %w", s.cfg.Listen, err)
+		return fmt.Errorf("open admin listener on %s: %w", s.cfg.Listen, err)
 	}
 	s.mu.Lock()
 	s.addr = l.Addr()
@@ -96,14 +93,14 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	ready()
 	select {
 	case err := <-served:
-		return fmt.Errorf("serve administration: %w", err)
+		return fmt.Errorf("serve admin endpoints: %w", err)
 	case <-ctx.Done():
 	}
-	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout) // ctx is done
+	shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
-	err = srv.Shutdown(closing)
+	err = srv.Shutdown(shutdownCtx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = srv.Close() // a profile in progress does not hold the process up
+		err = srv.Close() // do not wait for a running profile
 	}
 	if serveErr := <-served; !errors.Is(serveErr, http.ErrServerClosed) {
 		err = errors.Join(err, serveErr)
@@ -111,18 +108,18 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	return err
 }
 
-// Handler returns the admin mux, for Run and for tests.
+// Handler returns the handler for all admin endpoints.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, http.StatusOK, "ok") // that this runs is the whole check
+		writeText(w, http.StatusOK, "ok")
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		code := http.StatusServiceUnavailable
 		if s.deps.Health.Ready() {
 			code = http.StatusOK
 		}
-		answer(w, code, s.deps.Health.State())
+		writeText(w, code, s.deps.Health.State())
 	})
 	mux.HandleFunc("GET /statusz", s.statusz)
 	if s.deps.Metrics != nil {
@@ -136,13 +133,13 @@ func (s *Server) Handler() http.Handler {
 	return mux
 }
 
-func answer(w http.ResponseWriter, code int, text string) {
+func writeText(w http.ResponseWriter, code int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(code)
-	_, _ = io.WriteString(w, text+"\n") // the prober is gone if this fails
+	_, _ = io.WriteString(w, text+"\n") // fails only if the client disconnected
 }
 
-// status is the document of /statusz.
+// status is the /statusz response.
 type status struct {
 	State        string       `json:"state"`
 	Version      string       `json:"version"`
@@ -155,7 +152,7 @@ type status struct {
 func (s *Server) statusz(w http.ResponseWriter, r *http.Request) {
 	doc := status{
 		State: s.deps.Health.State(), Version: buildinfo.Read().String(),
-		Uptime: time.Since(s.begin).Round(time.Second).String(), Goroutines: runtime.NumGoroutine(),
+		Uptime: time.Since(s.startedAt).Round(time.Second).String(), Goroutines: runtime.NumGoroutine(),
 		Dependencies: s.deps.Health.Dependencies(),
 	}
 	if s.deps.Status != nil {
@@ -163,10 +160,10 @@ func (s *Server) statusz(w http.ResponseWriter, r *http.Request) {
 	}
 	b, err := json.MarshalIndent(doc, "", "  ")
 	if err != nil {
-		s.deps.Log.LogAttrs(r.Context(), slog.LevelError, "status document cannot be encoded", slog.Any("error", err))
-		answer(w, http.StatusInternalServerError, "internal")
+		s.deps.Log.LogAttrs(r.Context(), slog.LevelError, "encoding status failed", slog.Any("error", err))
+		writeText(w, http.StatusInternalServerError, "internal")
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(append(b, '\n')) // the reader is gone if this fails
+	_, _ = w.Write(append(b, '\n')) // fails only if the client disconnected
 }

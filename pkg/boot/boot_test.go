@@ -111,7 +111,7 @@ func TestBadSettingsAreNamed(t *testing.T) {
 		"start-timeout must be positive, not -1s":                                                     {"--start-timeout=-1s"},
 		"drain: delay must not be negative, as -2m is":                                                {"--drain.delay=-2m"},
 		"drain: timeout must be positive, not 0s":                                                     {"--drain.timeout=0s"},
-		"trace: ratio 7 is not within 0 and 1":                                                        {"--trace.ratio=7"},
+		"trace: ratio 7 must be between 0 and 1":                                                        {"--trace.ratio=7"},
 		`--start-timeout: expected duration but got "x": `:                                            {"--start-timeout=x"},
 	} {
 		code, _, logs := start(t, never(t), args...)

@@ -1,5 +1,4 @@
-// Package buildinfo says which build is running, from what the Go toolchain stamped into it. It has
-// no state besides one value set by the linker; all functions are safe for concurrent use.
+// Package buildinfo reports the version and VCS information embedded in the running binary.
 package buildinfo
 
 import (
@@ -9,25 +8,26 @@ import (
 	"time"
 )
 
-// version is set at release: -ldflags "-X
-// github.com/apiary-relay/apiary/pkg/buildinfo.version=v1.2.3".
+// version is set in release builds with
+//
+//	-ldflags "-X github.com/apiary-relay/apiary/pkg/buildinfo.version=v1.2.3"
 var version string
 
 // Info describes a build.
 type Info struct {
-	// Version is the release, else the module version, else "dev".
+	// Version is the release version, falling back to the module version and then to "dev".
 	Version string
-	// Commit is the revision, empty when the build was made without version control.
+	// Commit is the VCS revision, or empty if unknown.
 	Commit string
-	// Time is the commit's time, zero when unknown.
+	// Time is the commit time, or zero if unknown.
 	Time time.Time
-	// Dirty: the tree had changes that are not in Commit.
+	// Dirty is set if the working tree had uncommitted changes.
 	Dirty bool
 	// Go is the toolchain, such as go1.26.8.
 	Go string
 }
 
-// Read returns the build of the running program.
+// Read returns the running binary's build information.
 func Read() Info { return read() }
 
 var read = sync.OnceValue(func() Info {
@@ -35,10 +35,10 @@ var read = sync.OnceValue(func() Info {
 	if !ok {
 		build = &debug.BuildInfo{}
 	}
-	return from(version, build)
+	return newInfo(version, build)
 })
 
-func from(version string, build *debug.BuildInfo) Info {
+func newInfo(version string, build *debug.BuildInfo) Info {
 	info := Info{Version: version, Go: runtime.Version()}
 	if info.Version == "" {
 		info.Version = build.Main.Version
@@ -61,7 +61,7 @@ func from(version string, build *debug.BuildInfo) Info {
 	return info
 }
 
-// String returns one line: version, short commit, a mark when dirty, toolchain.
+// String returns a summary such as "v1.2.3 (0123456789ab, modified) go1.26.8".
 func (i Info) String() string {
 	s := i.Version
 	if i.Commit != "" {

@@ -12,25 +12,24 @@ import (
 	"syscall"
 )
 
-// lockName is the file that carries the lock and the holder's process id.
+// lockName is the name of the lock file, which contains the holder's PID.
 const lockName = "lock"
 
-// openings is how often Open begins again when what it has found is discarded by the process
-// before.
-const openings = 10
+// maxOpenAttempts limits how often Open retries after errDiscarded.
+const maxOpenAttempts = 10
 
-// errDiscarded says that another process has removed what it had made while this one opened it.
-var errDiscarded = errors.New("another process has just removed it")
+// errDiscarded means that Open raced with another process's Discard.
+var errDiscarded = errors.New("removed concurrently by another process")
 
-// LockedError says that another process holds the directory.
+// LockedError is returned by Open when another process has locked the directory.
 type LockedError struct {
 	// Path is the directory.
 	Path string
-	// PID is the holder's process id, 0 when it could not be read.
+	// PID identifies the process that holds the lock. It is 0 if unknown.
 	PID int
 }
 
-// Error names the directory and, if known, the process that holds it.
+// Error implements the error interface.
 func (e *LockedError) Error() string {
 	if e.PID == 0 {
 		return fmt.Sprintf("data directory %s is in use by another process", e.Path)
@@ -38,57 +37,58 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("data directory %s is in use by process %d", e.Path, e.PID)
 }
 
-// Default returns where app keeps its data: /var/lib/<app> for root, otherwise $XDG_DATA_HOME/<app>
-// or ~/.local/share/<app>. It makes nothing. dataHome is the value of XDG_DATA_HOME.
+// Default returns app's default data directory without creating it: /var/lib/<app> for root, and
+// otherwise <dataHome>/<app> or ~/.local/share/<app>. dataHome is the value of XDG_DATA_HOME.
 func Default(app, dataHome string) (string, error) {
 	if os.Geteuid() == 0 {
 		return filepath.Join("/var/lib", app), nil
 	}
-	// The XDG rules: a relative path there is to be ignored.
+	// The XDG specification requires relative paths to be ignored.
 	if filepath.IsAbs(dataHome) {
 		return filepath.Join(dataHome, app), nil
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return "", fmt.Errorf("find a place for data: %w", err)
+		return "", fmt.Errorf("determine default data directory: %w", err)
 	}
 	return filepath.Join(home, ".local", "share", app), nil
 }
 
-// Dir is a directory that this process holds.
+// Dir is a data directory locked by this process.
 type Dir struct {
-	path string
-	lock *os.File
-	made made
+	path    string
+	lock    *os.File
+	created created
 }
 
-// made is what Open has made.
-type made struct {
-	// dirs are the directories that were not there, the innermost first.
+// created records what Open created, so that it can be removed again.
+type created struct {
+	// dirs lists the new directories, innermost first.
 	dirs []string
-	// lock is set when the lock file was not there.
+	// lock is set if the lock file is new.
 	lock bool
 }
 
-// Open makes the directory if it is not there and takes hold of it; a *HeldError says who has it
-// already. A directory that root makes may be entered, but not listed, by others, because Postgres
-// runs in it as an unprivileged user.
+// Open creates the directory if necessary and locks it. It returns a *LockedError if the directory
+// is already locked.
+//
+// New directories have mode 0700, or 0711 for root, because Postgres then runs inside them as an
+// unprivileged user.
 func Open(path string) (*Dir, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return nil, fmt.Errorf("open data directory: %w", err)
 	}
-	for range openings {
+	for range maxOpenAttempts {
 		var d *Dir
-		if d, err = open(path); err == nil || !errors.Is(err, errDiscarded) {
+		if d, err = tryOpen(path); err == nil || !errors.Is(err, errDiscarded) {
 			return d, err
 		}
 	}
 	return nil, err
 }
 
-// open is Open once.
-func open(path string) (d *Dir, err error) {
+func tryOpen(path string) (d *Dir, err error) {
 	d = &Dir{path: path}
 	defer func() {
 		if err == nil {
@@ -97,19 +97,19 @@ func open(path string) (d *Dir, err error) {
 		if d.lock != nil {
 			err = errors.Join(err, d.lock.Close())
 		}
-		d.made.removeDirs()
+		d.created.removeDirs()
 		d = nil
 	}()
 	mode := os.FileMode(0o700)
 	if os.Geteuid() == 0 {
 		mode = 0o711
 	}
-	d.made.dirs = missing(path)
+	d.created.dirs = missingDirs(path)
 	switch err := os.MkdirAll(path, mode); {
 	case errors.Is(err, fs.ErrNotExist):
-		return d, fmt.Errorf("make data directory %s: %w", path, errDiscarded)
+		return d, fmt.Errorf("create data directory %s: %w", path, errDiscarded)
 	case err != nil:
-		return d, fmt.Errorf("make data directory: %w", err)
+		return d, fmt.Errorf("create data directory: %w", err)
 	}
 	if err := d.openLock(); err != nil {
 		return d, err
@@ -120,7 +120,7 @@ func open(path string) (d *Dir, err error) {
 		}
 		return d, fmt.Errorf("lock data directory %s: %w", path, err)
 	}
-	// A lock on a file that is no longer there keeps nobody away.
+	// A lock on a deleted file does not exclude other processes.
 	if err := d.checkLock(); err != nil {
 		return d, err
 	}
@@ -130,8 +130,8 @@ func open(path string) (d *Dir, err error) {
 	return d, nil
 }
 
-// missing returns the directories of a path that are not there, the innermost first.
-func missing(path string) (dirs []string) {
+// missingDirs returns path and those of its ancestors that do not exist, innermost first.
+func missingDirs(path string) (dirs []string) {
 	for dir := path; ; dir = filepath.Dir(dir) {
 		if _, err := os.Lstat(dir); err == nil || dir == filepath.Dir(dir) {
 			return dirs
@@ -140,13 +140,13 @@ func missing(path string) (dirs []string) {
 	}
 }
 
-// openLock opens the lock file, and makes it if it is not there.
+// openLock opens or creates the lock file.
 func (d *Dir) openLock() error {
 	name := filepath.Join(d.path, lockName)
-	lock, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // the operator's directory
-	d.made.lock = err == nil
+	lock, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // path set by the operator
+	d.created.lock = err == nil
 	if errors.Is(err, fs.ErrExist) {
-		lock, err = os.OpenFile(name, os.O_RDWR, 0) //nolint:gosec // likewise
+		lock, err = os.OpenFile(name, os.O_RDWR, 0) //nolint:gosec // path set by the operator
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("open data directory %s: %w", d.path, errDiscarded)
@@ -158,29 +158,27 @@ func (d *Dir) openLock() error {
 	return nil
 }
 
-// checkLock reports whether the lock file is still the one that is locked.
+// checkLock returns errDiscarded if the locked file has been deleted or replaced.
 func (d *Dir) checkLock() error {
-	held, err := d.lock.Stat()
+	locked, err := d.lock.Stat()
 	if err != nil {
 		return fmt.Errorf("lock data directory %s: %w", d.path, err)
 	}
-	there, err := os.Stat(filepath.Join(d.path, lockName))
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(held, there) {
+	current, err := os.Stat(filepath.Join(d.path, lockName))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(locked, current) {
 		return fmt.Errorf("lock data directory %s: %w", d.path, errDiscarded)
 	}
 	return err
 }
 
-// removeDirs removes the directories that were made, as far as they are empty: in the others there
-// is somebody else's.
-func (m *made) removeDirs() {
-	for _, dir := range m.dirs {
-		_ = os.Remove(dir) // it fails on what is not empty, or could not be made
+// removeDirs removes the new directories that are still empty.
+func (c *created) removeDirs() {
+	for _, dir := range c.dirs {
+		_ = os.Remove(dir) // fails harmlessly if the directory is missing or not empty
 	}
 }
 
-// readPID returns the process id in the lock file, 0 when there is none (its holder may be writing
-// it).
+// readPID returns the PID in the lock file, or 0 if the holder has not written it yet.
 func readPID(lock io.Reader) int {
 	text, err := io.ReadAll(io.LimitReader(lock, 32))
 	if err != nil {
@@ -206,20 +204,19 @@ func (d *Dir) Path(names ...string) string {
 	return filepath.Join(append([]string{d.path}, names...)...)
 }
 
-// Close lets the directory go.
+// Close releases the lock.
 func (d *Dir) Close() error {
 	return d.lock.Close()
 }
 
-// Discard lets the directory go and removes what Open has made: the lock file, and of the
-// directories those that are empty then. It is for who finds out that there is nothing to be done
-// in it.
+// Discard releases the lock and removes the lock file and any empty directories that Open created.
+// Use it instead of Close when startup fails.
 func (d *Dir) Discard() error {
-	if !d.made.lock {
+	if !d.created.lock {
 		return d.lock.Close()
 	}
-	// While it is held: nobody else can believe to have it who looks whether the file is still there.
+	// Remove the file before unlocking, so that checkLock fails in any process that locks it next.
 	err := errors.Join(os.Remove(d.lock.Name()), d.lock.Close())
-	d.made.removeDirs()
+	d.created.removeDirs()
 	return err
 }

@@ -15,26 +15,25 @@ import (
 	"github.com/apiary-relay/apiary/pkg/datadir"
 )
 
-func TestOpenHoldsTheDirectory(t *testing.T) {
+func TestOpen_LocksDirectory(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a", "b")
 	dir, err := datadir.Open(path)
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join(path, "x", "y"), dir.Path("x", "y"))
 
 	_, err = datadir.Open(path)
-	var held *datadir.LockedError
-	require.ErrorAs(t, err, &held)
-	require.Equal(t, os.Getpid(), held.PID)
+	var locked *datadir.LockedError
+	require.ErrorAs(t, err, &locked)
+	require.Equal(t, os.Getpid(), locked.PID)
 	require.ErrorContains(t, err, path)
 
 	require.NoError(t, dir.Close())
-	again, err := datadir.Open(path)
+	reopened, err := datadir.Open(path)
 	require.NoError(t, err)
-	require.NoError(t, again.Close())
+	require.NoError(t, reopened.Close())
 }
 
-// Who finds out that there is nothing to be done leaves nothing behind that was not there.
-func TestDiscardRemovesWhatWasMade(t *testing.T) {
+func TestDiscard_RemovesOnlyWhatOpenCreated(t *testing.T) {
 	root := t.TempDir()
 	path := filepath.Join(root, "a", "b")
 	dir, err := datadir.Open(path)
@@ -48,7 +47,7 @@ func TestDiscardRemovesWhatWasMade(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(root, "a", "notes"), nil, 0o600))
 	require.NoError(t, dir.Discard())
 	require.NoDirExists(t, path)
-	require.FileExists(t, filepath.Join(root, "a", "notes"), "somebody else's")
+	require.FileExists(t, filepath.Join(root, "a", "notes"), "unrelated files must be preserved")
 
 	dir, err = datadir.Open(path)
 	require.NoError(t, err)
@@ -56,10 +55,10 @@ func TestDiscardRemovesWhatWasMade(t *testing.T) {
 	dir, err = datadir.Open(path)
 	require.NoError(t, err)
 	require.NoError(t, dir.Discard())
-	require.FileExists(t, filepath.Join(path, "lock"), "it was there before")
+	require.FileExists(t, filepath.Join(path, "lock"), "an existing lock file must be preserved")
 }
 
-func TestARefusedOpenLeavesNothing(t *testing.T) {
+func TestOpen_CleansUpOnFailure(t *testing.T) {
 	root := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(root, "file"), nil, 0o600))
 	_, err := datadir.Open(filepath.Join(root, "file", "data"))
@@ -71,23 +70,22 @@ func TestARefusedOpenLeavesNothing(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(root, "made"))
 }
 
-// A lock on a file that was removed meanwhile keeps nobody away, and must not be taken for one that
-// does.
-func TestThereIsOneHolderWhileOthersDiscard(t *testing.T) {
+// Open must not succeed by locking a file that a concurrent Discard has deleted.
+func TestOpen_ExclusiveDuringConcurrentDiscard(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
-	var holders, held atomic.Int32
+	var holders, opens atomic.Int32
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
 			for range 200 {
 				dir, err := datadir.Open(path)
 				if err != nil {
-					continue // it is held, or made and removed all the time
+					continue // locked, or discarded on every attempt
 				}
 				if holders.Add(1) > 1 {
-					t.Error("two hold the directory at once")
+					t.Error("directory locked twice")
 				}
-				held.Add(1)
+				opens.Add(1)
 				holders.Add(-1)
 				if err := dir.Discard(); err != nil {
 					t.Error(err)
@@ -96,10 +94,10 @@ func TestThereIsOneHolderWhileOthersDiscard(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	require.Positive(t, held.Load())
+	require.Positive(t, opens.Load())
 }
 
-func TestDefaultForOrdinaryUsers(t *testing.T) {
+func TestDefault(t *testing.T) {
 	path, err := datadir.Default("apiary", "/data")
 	require.NoError(t, err)
 	if os.Geteuid() == 0 {
@@ -131,7 +129,7 @@ func TestLoadOrCreate(t *testing.T) {
 	require.ErrorContains(t, err, "chmod 600")
 }
 
-func TestLoadOrCreateAtOnceGivesOneContent(t *testing.T) {
+func TestLoadOrCreate_ConcurrentCallersAgree(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "one.key")
 	var wg sync.WaitGroup
 	contents := make([]string, 8)
@@ -148,9 +146,9 @@ func TestLoadOrCreateAtOnceGivesOneContent(t *testing.T) {
 		require.Equal(t, contents[0], content)
 		require.NotEmpty(t, content)
 	}
-	left, err := filepath.Glob(filepath.Join(filepath.Dir(path), ".*"))
+	tempFiles, err := filepath.Glob(filepath.Join(filepath.Dir(path), ".*"))
 	require.NoError(t, err)
-	require.Empty(t, left)
+	require.Empty(t, tempFiles)
 }
 
 func TestReplace(t *testing.T) {

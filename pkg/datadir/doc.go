@@ -1,8 +1,6 @@
-// Package datadir owns the directory in which a program that keeps state on one machine lives:
-// where it is by default, who holds it, and how private files in it are made.
+// Package datadir locates and locks a local data directory and writes private files atomically.
 //
-// A directory is held by an advisory lock on a file in it, which the kernel gives back when the
-// holder dies in whatever way, so there is nothing stale to clean up. The package must never remove
-// anything it finds in the directory (what Open has made, Discard removes), and it must never run
-// two holders at once. A Dir is used by the goroutine that opened it; Path may be called by any.
+// The lock is an advisory file lock, which the kernel releases when the process exits, so a crash
+// never leaves a stale lock. The package never deletes files that it did not create. Of Dir's
+// methods, only Path is safe for concurrent use.
 package datadir

@@ -2,17 +2,17 @@
 
 package failpoint
 
-// Enabled says whether this is such a build.
+// Enabled reports whether failpoints are compiled in.
 const Enabled = false
 
-// Drops reports whether an event, given as its JSON, is to be kept from a subscription.
+// Drops reports whether to withhold the JSON-encoded event from a subscription.
 func Drops([]byte) bool { return false }
 
-// Duplicates reports whether it is to be delivered again.
+// Duplicates reports whether to deliver the event twice.
 func Duplicates([]byte) bool { return false }
 
-// Leaks reports whether it is to be delivered to who may not have it.
+// Leaks reports whether to deliver the event despite a failed access check.
 func Leaks([]byte) bool { return false }
 
-// Closes reports whether a subscription that it is delivered to is to be ended.
+// Closes reports whether to close the subscription that received the event.
 func Closes([]byte) bool { return false }

@@ -7,21 +7,21 @@ import (
 	"sync/atomic"
 )
 
-// Enabled says whether this is such a build.
+// Enabled reports whether failpoints are compiled in.
 const Enabled = true
 
-var dropped, repeated, leaked, closed atomic.Bool
+var dropped, duplicated, leaked, closed atomic.Bool
 
-// Drops reports whether an event, given as its JSON, is to be kept from a subscription.
+// Drops reports whether to withhold the JSON-encoded event from a subscription.
 func Drops(raw []byte) bool { return once(raw, MarkDrop, &dropped) }
 
-// Duplicates reports whether it is to be delivered again.
-func Duplicates(raw []byte) bool { return once(raw, MarkDuplicate, &repeated) }
+// Duplicates reports whether to deliver the event twice.
+func Duplicates(raw []byte) bool { return once(raw, MarkDuplicate, &duplicated) }
 
-// Leaks reports whether it is to be delivered to who may not have it.
+// Leaks reports whether to deliver the event despite a failed access check.
 func Leaks(raw []byte) bool { return once(raw, MarkLeak, &leaked) }
 
-// Closes reports whether a subscription that it is delivered to is to be ended.
+// Closes reports whether to close the subscription that received the event.
 func Closes(raw []byte) bool { return once(raw, MarkClose, &closed) }
 
 func once(raw []byte, mark string, done *atomic.Bool) bool {

@@ -1,21 +1,20 @@
-// Package failpoint makes live delivery wrong on purpose, in builds with the tag "failpoint" and
-// nowhere else, so that tools which look for faults can be tried on faults that are there
-// (tools/chaos). In all other builds, Enabled is the constant false and the compiler drops what is
-// behind it.
+// Package failpoint injects live-delivery bugs so that tests can confirm that tools/chaos detects
+// them. It is active only with the "failpoint" build tag. Otherwise Enabled is the constant false
+// and the compiler removes the guarded code.
 //
-// Such a build goes wrong for the events whose JSON contains one of the marks, once for each mark
-// in the life of a process, and does not end the subscriptions of who is removed from a channel.
-// The functions may be called by any goroutine.
+// Each failpoint fires once per process, for the first event whose JSON contains its marker. An
+// enabled build also fails to close the subscriptions of users removed from a channel. All
+// functions are safe for concurrent use.
 package failpoint
 
-// The marks, to be put into the content of an event.
+// Markers that trigger a failpoint when they appear in an event's content.
 const (
-	// MarkDrop has the event kept from one subscription that should have it.
+	// MarkDrop withholds the event from one matching subscription.
 	MarkDrop = "failpoint-drop"
-	// MarkDuplicate has it delivered to one subscription twice.
+	// MarkDuplicate delivers the event twice to one subscription.
 	MarkDuplicate = "failpoint-duplicate"
-	// MarkLeak has it delivered to one subscription that may not have it.
+	// MarkLeak delivers the event to one unauthorized subscription.
 	MarkLeak = "failpoint-leak"
-	// MarkClose has it delivered to one subscription that is then ended as if something had been lost.
+	// MarkClose closes one subscription as lagged after it receives the event.
 	MarkClose = "failpoint-close"
 )

@@ -1,67 +1,66 @@
-// Package fairqueue has a queue in which those who wait take turns, so that who has much waiting
-// does not make the others wait for all of it. It bounds nothing and wakes nobody: that is its
-// owner's.
+// Package fairqueue provides a queue that is FIFO per key and round-robin across keys, so one key's
+// backlog does not block the others. The caller handles size limits, locking and signaling.
 package fairqueue
 
 import "slices"
 
-// Queue holds values by whom they are of. Those of one key keep their order; keys take turns, one
-// value each. The zero value is empty. It is not safe for concurrent use.
+// Queue is a set of per-key FIFO queues that are served round-robin, one value at a time. The zero
+// value is an empty queue. It is not safe for concurrent use.
 type Queue[K comparable, V any] struct {
-	lines map[K][]V // none is empty
-	order []K       // each key that has a line, once
+	queues map[K][]V // never contains an empty queue
+	order  []K       // the keys of queues, in round-robin order
 }
 
-// Push appends a value to the line of its key.
-func (q *Queue[K, V]) Push(of K, value V) {
-	if q.lines == nil {
-		q.lines = make(map[K][]V)
+// Push appends value to key's queue.
+func (q *Queue[K, V]) Push(key K, value V) {
+	if q.queues == nil {
+		q.queues = make(map[K][]V)
 	}
-	line := q.lines[of]
-	if len(line) == 0 {
-		q.order = append(q.order, of)
+	values := q.queues[key]
+	if len(values) == 0 {
+		q.order = append(q.order, key)
 	}
-	q.lines[of] = append(line, value)
+	q.queues[key] = append(values, value)
 }
 
-// Empty reports whether nothing waits.
+// Empty reports whether the queue has no values.
 func (q *Queue[K, V]) Empty() bool { return len(q.order) == 0 }
 
-// Peek returns whose turn it is. It panics if the queue is empty.
-func (q *Queue[K, V]) Peek() V { return q.lines[q.order[0]][0] }
+// Peek returns the next value without removing it. It panics if the queue is empty.
+func (q *Queue[K, V]) Peek() V { return q.queues[q.order[0]][0] }
 
-// Pop takes out what Next returns. It panics if the queue is empty.
+// Pop removes and returns the next value. It panics if the queue is empty.
 func (q *Queue[K, V]) Pop() V {
-	who := q.order[0]
-	line := q.lines[who]
-	value := line[0]
-	clear(line[:1]) // what has been taken is not kept by the line
+	key := q.order[0]
+	values := q.queues[key]
+	value := values[0]
+	clear(values[:1]) // let the value be garbage collected
 	q.order = q.order[1:]
-	if len(line) == 1 {
-		delete(q.lines, who)
+	if len(values) == 1 {
+		delete(q.queues, key)
 		if len(q.order) == 0 {
-			q.order = nil // and its memory
+			q.order = nil // release the backing array
 		}
 		return value
 	}
-	q.lines[who], q.order = line[1:], append(q.order, who)
+	q.queues[key], q.order = values[1:], append(q.order, key)
 	return value
 }
 
-// Remove takes out what is unwanted and returns it, that of each key in its order.
-func (q *Queue[K, V]) Remove(unwanted func(V) bool) (removed []V) {
-	q.order = slices.DeleteFunc(q.order, func(who K) bool {
-		q.lines[who] = slices.DeleteFunc(q.lines[who], func(v V) bool {
-			if unwanted(v) {
+// Remove removes and returns the values that satisfy match, preserving their per-key order.
+func (q *Queue[K, V]) Remove(match func(V) bool) (removed []V) {
+	q.order = slices.DeleteFunc(q.order, func(key K) bool {
+		q.queues[key] = slices.DeleteFunc(q.queues[key], func(v V) bool {
+			if match(v) {
 				removed = append(removed, v)
 				return true
 			}
 			return false
 		})
-		if len(q.lines[who]) > 0 {
+		if len(q.queues[key]) > 0 {
 			return false
 		}
-		delete(q.lines, who)
+		delete(q.queues, key)
 		return true
 	})
 	return removed

@@ -1,13 +1,10 @@
-// Package fault is the error taxonomy of Apiary: one closed set of reasons, and for each reason its
-// NIP-01 prefix, its gRPC code and its HTTP status (see table.go).
+// Package fault defines Apiary's error reasons and maps each to a NIP-01 prefix, a gRPC code and an
+// HTTP status.
 //
-// It owns the text that clients see. Frame and FrameText are the only places where a NIP-01 message
-// is made, and the server interceptors are the only place where an error without a reason becomes
-// INTERNAL. The cause of an error (driver text, addresses, SQL) is for the log and never leaves the
-// process.
+// An Error separates the public message from the cause. Clients see only the message, formatted by
+// Frame or FrameText. The cause, which may contain addresses or SQL, is only logged. The server
+// interceptors convert errors without a reason to internal errors.
 //
-// A verdict on one event is data and travels as a Reason plus a message inside a response; an Error
-// means that a whole call failed.
-//
-// Everything here is a value or a pure function and safe for concurrent use.
+// An Error means that an entire call failed. The verdict on an individual event is instead returned
+// in the response, as a Reason and a message.
 package fault

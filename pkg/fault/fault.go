@@ -12,21 +12,20 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Error is a failure with a reason. Build it with New, Wrap or Internal; the fields are read only
-// afterwards.
+// Error is a failure with a Reason. Create one with New, Wrap or Internal, and do not modify it.
 type Error struct {
-	// Reason selects prefix, code and status.
+	// Reason determines the NIP-01 prefix, gRPC code and HTTP status.
 	Reason Reason
-	// Message is public, without prefix. It says nothing of what is hidden from the caller.
+	// Message is sent to the client. It has no prefix and must not reveal hidden data.
 	Message string
-	// Cause is for the log only and may be nil.
+	// Cause is logged but never sent. It may be nil.
 	Cause error
-	// RetryAfter is how long the caller should wait before it tries again; 0 says nothing.
+	// RetryAfter is how long the caller should wait before retrying. Zero means unspecified.
 	RetryAfter time.Duration
-	// Ref is the reference that the public text of an internal fault shares with the log, else empty.
+	// Ref links the public message of an internal error to its log entry.
 	Ref string
 
-	// remote: another process made this error, and logged it if it had to be.
+	// remote is set if the error came from another process, which has already logged it.
 	remote bool
 }
 
@@ -35,13 +34,13 @@ func New(reason Reason, publicMsg string) *Error {
 	return &Error{Reason: reason, Message: publicMsg}
 }
 
-// Wrap is New with a cause, which is kept for the log and for errors.Is but is never sent.
+// Wrap is like New but records a cause for logging and errors.Is.
 func Wrap(reason Reason, publicMsg string, cause error) *Error {
 	return &Error{Reason: reason, Message: publicMsg, Cause: cause}
 }
 
-// Internal turns err into an internal fault with a fresh reference: "internal (ref 1a2b3c4d)". The
-// reference is random, not a hash of the text, so that it tells a client nothing about the cause.
+// Internal wraps err as an internal error with a message such as "internal (ref 1a2b3c4d)". The
+// reference is random, so it reveals nothing about the cause.
 func Internal(err error) *Error {
 	var b [4]byte
 	_, _ = rand.Read(b[:]) // never fails (crypto/rand aborts the program instead)
@@ -49,18 +48,18 @@ func Internal(err error) *Error {
 	return &Error{Reason: InternalFault, Message: "internal (ref " + ref + ")", Cause: err, Ref: ref}
 }
 
-// After returns a copy of e that tells the caller to wait d before it tries again.
+// After returns a copy of e with RetryAfter set to d.
 func (e *Error) After(d time.Duration) *Error {
 	c := *e
 	c.RetryAfter = d
 	return &c
 }
 
-// Error returns the public text and the cause. It is for logs: send Frame or Message instead.
+// Error returns the public message followed by the cause. Use Frame or Message for client output.
 func (e *Error) Error() string {
 	s := FrameText(e.Reason, e.Message)
 	if s == "" {
-		s = "cancelled"
+		s = "canceled"
 	}
 	if e.Cause != nil {
 		s += ": " + e.Cause.Error()
@@ -71,7 +70,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// LogValue makes a group of reason, reference, public message and cause.
+// LogValue implements slog.LogValuer.
 func (e *Error) LogValue() slog.Value {
 	attrs := []slog.Attr{slog.String("reason", e.Reason.String()), slog.String("message", e.Message)}
 	if e.Ref != "" {
@@ -83,9 +82,9 @@ func (e *Error) LogValue() slog.Value {
 	return slog.GroupValue(attrs...)
 }
 
-// From turns any error into an *Error: one found in err's chain as it is, context errors and gRPC
-// statuses by what they mean, everything else as InternalFault with err as the cause and no
-// reference. A nil error gives nil.
+// From returns the first *Error in err's chain, or converts err to one. Context errors and gRPC
+// statuses map to the corresponding reason. Any other error becomes an InternalFault without a
+// reference. From(nil) returns nil.
 func From(err error) *Error {
 	if err == nil {
 		return nil
@@ -99,7 +98,7 @@ func From(err error) *Error {
 	case errors.Is(err, context.DeadlineExceeded):
 		return Wrap(Timeout, table[Timeout].fallback, err)
 	}
-	// Not status.FromError: it would put the text of whatever wraps the status into the message.
+	// status.FromError would copy the text of wrapping errors into the public message.
 	var carrier interface{ GRPCStatus() *status.Status }
 	if errors.As(err, &carrier) {
 		if s := carrier.GRPCStatus(); s.Code() != codes.OK {
@@ -109,8 +108,8 @@ func From(err error) *Error {
 	return Wrap(InternalFault, table[InternalFault].fallback, err)
 }
 
-// ReasonOf returns the reason of a local error or of one that crossed gRPC: Accepted for nil,
-// InternalFault for an error without a reason.
+// ReasonOf returns the reason for a local or gRPC error. It returns Accepted for nil and
+// InternalFault for an unclassified error.
 func ReasonOf(err error) Reason {
 	if err == nil {
 		return Accepted
@@ -118,8 +117,7 @@ func ReasonOf(err error) Reason {
 	return From(err).Reason
 }
 
-// Message returns the public message of err without prefix, never the text of a cause. It is empty
-// for nil and for a caller that left.
+// Message returns err's public message without a prefix. It is empty for nil and for cancellation.
 func Message(err error) string {
 	if err == nil {
 		return ""
@@ -131,8 +129,8 @@ func Message(err error) string {
 	return e.Message
 }
 
-// Frame returns the NIP-01 text for err: "invalid: bad signature". It is empty when err is nil or
-// the caller left, and then nothing is sent.
+// Frame returns the NIP-01 message for err, such as "invalid: bad signature". It is empty for nil
+// and for cancellation, in which case nothing should be sent.
 func Frame(err error) string {
 	if err == nil {
 		return ""

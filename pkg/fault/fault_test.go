@@ -19,8 +19,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// One line per reason: what each side of the relay makes of it.
-func TestTable(t *testing.T) {
+func TestTable_Mappings(t *testing.T) {
 	for _, c := range []struct {
 		reason fault.Reason
 		frame  string
@@ -56,14 +55,14 @@ func TestTable(t *testing.T) {
 	}
 }
 
-func TestTableCoversTheEnum(t *testing.T) {
+func TestTable_CoversAllReasons(t *testing.T) {
 	for n := range commonv1.Reason_name {
 		if r := fault.Reason(n); r != fault.Accepted && r != fault.Canceled {
 			require.NotEmpty(t, fault.FrameText(r, ""), r.String())
 		}
 	}
 	unknown := fault.Reason(len(commonv1.Reason_name))
-	require.Equal(t, codes.Internal, fault.Code(unknown), "a reason of a newer release")
+	require.Equal(t, codes.Internal, fault.Code(unknown), "an unknown reason maps to an internal error")
 	require.Equal(t, "error: internal", fault.FrameText(-1, ""))
 }
 
@@ -76,7 +75,7 @@ func TestSucceeded(t *testing.T) {
 
 var errDriver = errors.New("pq: password of 10.0.0.7 is hunter2")
 
-func TestCauseIsForTheLogOnly(t *testing.T) {
+func TestWrap_HidesCauseFromClients(t *testing.T) {
 	err := fmt.Errorf("publish batch: %w", fault.Wrap(fault.Overloaded, "try again", errDriver))
 	require.ErrorIs(t, err, errDriver)
 	require.ErrorContains(t, err, "hunter2")
@@ -86,7 +85,7 @@ func TestCauseIsForTheLogOnly(t *testing.T) {
 	require.NotContains(t, fault.From(err).GRPCStatus().String(), "hunter2")
 }
 
-func TestForeignErrors(t *testing.T) {
+func TestFrom_UnclassifiedErrors(t *testing.T) {
 	for _, c := range []struct {
 		err    error
 		reason fault.Reason
@@ -103,7 +102,7 @@ func TestForeignErrors(t *testing.T) {
 		},
 		{status.Error(codes.PermissionDenied, "hunter2"), fault.InternalFault, "error: internal"},
 		{status.Error(codes.Canceled, ""), fault.Canceled, ""},
-		{fmt.Errorf("ask: %w", status.Error(codes.DeadlineExceeded, "")), fault.Timeout, "error: timed out, try again"},
+		{fmt.Errorf("call: %w", status.Error(codes.DeadlineExceeded, "")), fault.Timeout, "error: timed out, try again"},
 		{status.Error(codes.Unimplemented, "unknown method"), fault.Unsupported, "unsupported: not supported"},
 		{status.Error(codes.NotFound, "row"), fault.NotFound, "error: not found"},
 		{status.Error(codes.Aborted, "tx"), fault.Conflict, "error: conflicting change, try again"},
@@ -115,21 +114,20 @@ func TestForeignErrors(t *testing.T) {
 	require.Nil(t, fault.From(nil))
 }
 
-func TestInternalHasAReference(t *testing.T) {
+func TestInternal_HasUniqueRef(t *testing.T) {
 	e := fault.Internal(errDriver)
 	require.Regexp(t, `^error: internal \(ref [0-9a-f]{8}\)$`, fault.Frame(e))
 	require.NotEqual(t, e.Ref, fault.Internal(errDriver).Ref)
 	require.ErrorIs(t, e, errDriver)
 }
 
-// A reason, its message, its reference and its delay survive a hop, and a second one.
-func TestRoundTrip(t *testing.T) {
+func TestGRPCStatus_SurvivesTwoHops(t *testing.T) {
 	for n := range commonv1.Reason_name {
 		r := fault.Reason(n)
 		if r == fault.Accepted {
 			continue
 		}
-		e := fault.New(r, "said "+r.String()).After(1500 * time.Millisecond)
+		e := fault.New(r, "message "+r.String()).After(1500 * time.Millisecond)
 		hop := fault.From(fmt.Errorf("call: %w", fault.From(e.GRPCStatus().Err()).GRPCStatus().Err()))
 		require.Equal(t, r, hop.Reason)
 		require.Equal(t, e.Message, hop.Message)
@@ -146,11 +144,12 @@ func TestLogValue(t *testing.T) {
 	slog.New(slog.NewTextHandler(&out, nil)).Info("x", slog.Any("error", e))
 	require.Contains(t, out.String(), "error.ref="+e.Ref)
 	require.Contains(t, out.String(), "hunter2")
-	require.Equal(t, "cancelled", fault.New(fault.Canceled, "").Error())
+	require.Equal(t, "canceled", fault.New(fault.Canceled, "").Error())
 }
 
-// call runs the unary and the stream interceptor around fn and returns what each sends and logs.
-func call(t *testing.T, fn func() error) (logged string, err error) {
+// intercept runs fn under both interceptors, checks that they agree, and returns the unary
+// interceptor's log output and error.
+func intercept(t *testing.T, fn func() error) (logged string, err error) {
 	t.Helper()
 	var out strings.Builder
 	log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -171,12 +170,12 @@ func (s stream) Context() context.Context { return s.ctx }
 
 func TestInterceptors(t *testing.T) {
 	t.Run("success", func(t *testing.T) {
-		logged, err := call(t, func() error { return nil })
+		logged, err := intercept(t, func() error { return nil })
 		require.NoError(t, err)
 		require.Empty(t, logged)
 	})
 	t.Run("no reason", func(t *testing.T) {
-		logged, err := call(t, func() error { return errDriver })
+		logged, err := intercept(t, func() error { return errDriver })
 		require.Equal(t, codes.Internal, status.Code(err))
 		require.NotContains(t, err.Error(), "hunter2")
 		require.Contains(t, logged, "level=ERROR")
@@ -184,60 +183,59 @@ func TestInterceptors(t *testing.T) {
 		require.Contains(t, logged, "error.ref="+fault.From(err).Ref)
 	})
 	t.Run("panic", func(t *testing.T) {
-		logged, err := call(t, func() error { panic("boom") })
+		logged, err := intercept(t, func() error { panic("boom") })
 		require.Regexp(t, `internal \(ref [0-9a-f]{8}\)`, fault.Message(err))
 		require.Contains(t, logged, "boom")
-		require.Contains(t, logged, "fault_test.go", "the stack")
+		require.Contains(t, logged, "fault_test.go", "the log must include the stack")
 	})
-	t.Run("refused", func(t *testing.T) {
-		logged, err := call(t, func() error { return fault.New(fault.Restricted, "not a channel member") })
+	t.Run("rejected", func(t *testing.T) {
+		logged, err := intercept(t, func() error { return fault.New(fault.Restricted, "not a channel member") })
 		require.Equal(t, "restricted: not a channel member", fault.Frame(err))
 		require.Contains(t, logged, "level=DEBUG")
 	})
 	t.Run("dependency down", func(t *testing.T) {
-		logged, err := call(t, func() error { return fault.Wrap(fault.Overloaded, "try again", errDriver) })
+		logged, err := intercept(t, func() error { return fault.Wrap(fault.Overloaded, "try again", errDriver) })
 		require.Equal(t, codes.Unavailable, status.Code(err))
 		require.Contains(t, logged, "level=WARN")
 	})
-	t.Run("caller left", func(t *testing.T) {
-		logged, err := call(t, func() error { return fmt.Errorf("send: %w", context.Canceled) })
+	t.Run("canceled by the caller", func(t *testing.T) {
+		logged, err := intercept(t, func() error { return fmt.Errorf("send: %w", context.Canceled) })
 		require.Equal(t, codes.Canceled, status.Code(err))
 		require.Contains(t, logged, "level=DEBUG")
 	})
-	t.Run("passed on from another service", func(t *testing.T) {
-		far := fault.Internal(errDriver)
-		logged, err := call(t, func() error { return fmt.Errorf("ask search: %w", far.GRPCStatus().Err()) })
-		require.Equal(t, far.Ref, fault.From(err).Ref, "the reference of the log line over there")
-		require.Contains(t, logged, "level=DEBUG", "it was logged there")
+	t.Run("propagated from another service", func(t *testing.T) {
+		remote := fault.Internal(errDriver)
+		logged, err := intercept(t, func() error { return fmt.Errorf("call search: %w", remote.GRPCStatus().Err()) })
+		require.Equal(t, remote.Ref, fault.From(err).Ref, "the remote reference must be preserved")
+		require.Contains(t, logged, "level=DEBUG", "the remote service already logged the error")
 	})
 	t.Run("foreign status", func(t *testing.T) {
-		logged, err := call(t, func() error { return status.Error(codes.Internal, "hunter2") })
+		logged, err := intercept(t, func() error { return status.Error(codes.Internal, "hunter2") })
 		require.NotContains(t, err.Error(), "hunter2")
 		require.Contains(t, logged, "level=ERROR")
 	})
 	t.Run("end of input", func(t *testing.T) {
-		_, err := call(t, func() error { return io.EOF })
+		_, err := intercept(t, func() error { return io.EOF })
 		require.Equal(t, codes.Internal, status.Code(err))
 	})
 }
 
-// A wait that is broken off because its caller has left is no dependency's fault, and nobody hears
-// the answer.
-func TestWhoHasLeftNeedsNoAttention(t *testing.T) {
+// Errors that follow the caller's cancellation do not indicate a failing dependency.
+func TestInterceptor_NoWarningAfterCancellation(t *testing.T) {
 	t.Parallel()
-	for _, gone := range []bool{false, true} {
+	for _, canceled := range []bool{false, true} {
 		var out strings.Builder
 		log := slog.New(slog.NewTextHandler(&out, nil))
-		ctx, leave := context.WithCancel(t.Context())
-		if gone {
-			leave()
+		ctx, cancel := context.WithCancel(t.Context())
+		if canceled {
+			cancel()
 		}
 		_, err := fault.UnaryServerInterceptor(log)(ctx, nil, &grpc.UnaryServerInfo{FullMethod: "/x/Y"},
 			func(context.Context, any) (any, error) {
 				return nil, fault.Wrap(fault.Overloaded, "", io.ErrClosedPipe)
 			})
-		leave()
+		cancel()
 		require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
-		require.Equal(t, !gone, strings.Contains(out.String(), "level=WARN"), out.String())
+		require.Equal(t, !canceled, strings.Contains(out.String(), "level=WARN"), out.String())
 	}
 }

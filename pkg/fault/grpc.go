@@ -11,8 +11,8 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// Domain is the ErrorInfo domain of our own statuses. A status without it comes from the transport
-// or from a foreign server, and its text is not shown to clients.
+// Domain is the ErrorInfo domain of Apiary's gRPC statuses. A status without it comes from the
+// transport or another server, and its message is never shown to clients.
 const Domain = "apiary"
 
 const (
@@ -20,9 +20,8 @@ const (
 	refKey       = "ref"
 )
 
-// GRPCStatus makes *Error a gRPC status error: the code of the reason, the public message, an
-// ErrorInfo with the reason, and a RetryInfo when there is something to wait for. The cause is left
-// out.
+// GRPCStatus converts e to a gRPC status with an ErrorInfo detail, and a RetryInfo detail if
+// RetryAfter is set. The cause is omitted.
 func (e *Error) GRPCStatus() *status.Status {
 	msg := e.Message
 	if msg == "" {
@@ -47,8 +46,8 @@ func (e *Error) GRPCStatus() *status.Status {
 	return withRetry
 }
 
-// fromStatus reads what GRPCStatus wrote. A status of another origin is mapped by its code and gets
-// the standard message.
+// fromStatus is the inverse of GRPCStatus. A status from outside Apiary is mapped by its code and
+// given the default message.
 func fromStatus(s *status.Status, err error) *Error {
 	e := &Error{Cause: err}
 	known := false
@@ -73,8 +72,8 @@ func fromStatus(s *status.Status, err error) *Error {
 	return e
 }
 
-// reasonOfCode maps the codes that gRPC itself and foreign servers produce. Codes that would blame
-// the caller for what it did not send become InternalFault.
+// reasonOfCode maps a status code from outside Apiary to a reason. Codes such as InvalidArgument
+// become InternalFault, because the client did not cause them.
 func reasonOfCode(c codes.Code) Reason {
 	switch c {
 	case codes.OK:

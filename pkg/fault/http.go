@@ -7,54 +7,53 @@ import (
 	"net/http"
 )
 
-// Handler is UnaryServerInterceptor for HTTP, as far as panics go: next's panic is logged with its
-// stack under the reference that the client gets, in {"error": …} with status 500 unless an answer
-// has begun. net/http would hang up and tell only its own error log. http.ErrAbortHandler is passed
-// on, for it asks for that.
+// Handler is HTTP middleware that recovers from panics. It logs the stack and responds with status
+// 500 and a JSON error that contains the log reference. If the response has already started, it
+// aborts the connection instead. http.ErrAbortHandler is propagated without logging.
 func Handler(log *slog.Logger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answer := &begun{ResponseWriter: w}
+		tw := &trackingWriter{ResponseWriter: w}
 		defer func() {
 			if v := recover(); v != nil {
-				answer.fail(r, log, v)
+				tw.handlePanic(r, log, v)
 			}
 		}()
-		next.ServeHTTP(answer, r)
+		next.ServeHTTP(tw, r)
 	})
 }
 
-// fail ends an answer whose handler panicked with v.
-func (b *begun) fail(r *http.Request, log *slog.Logger, v any) {
+// handlePanic finishes the response after the handler panicked with v.
+func (w *trackingWriter) handlePanic(r *http.Request, log *slog.Logger, v any) {
 	if err, ok := v.(error); ok && errors.Is(err, http.ErrAbortHandler) {
 		panic(v)
 	}
-	err := panicked(v)
+	err := panicError(v)
 	log.LogAttrs(r.Context(), slog.LevelError, "call failed", slog.String("method", r.Method+" "+r.URL.Path),
 		slog.Any("error", err))
-	if b.is {
-		panic(http.ErrAbortHandler) // half an answer must not look like a whole one
+	if w.started {
+		panic(http.ErrAbortHandler) // a partial response must not look complete
 	}
 	body, _ := json.Marshal(map[string]string{"error": Message(err)}) // strings always marshal
-	b.Header().Set("Content-Type", "application/json")
-	b.WriteHeader(http.StatusInternalServerError)
-	_, _ = b.Write(body) // an error means that the client has left
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusInternalServerError)
+	_, _ = w.Write(body) // fails only if the client disconnected
 }
 
-// begun notes whether an answer has begun.
-type begun struct {
+// trackingWriter records whether the response has started.
+type trackingWriter struct {
 	http.ResponseWriter
-	is bool
+	started bool
 }
 
-func (b *begun) WriteHeader(status int) {
-	b.is = true
-	b.ResponseWriter.WriteHeader(status)
+func (w *trackingWriter) WriteHeader(status int) {
+	w.started = true
+	w.ResponseWriter.WriteHeader(status)
 }
 
-func (b *begun) Write(p []byte) (int, error) {
-	b.is = true
-	return b.ResponseWriter.Write(p)
+func (w *trackingWriter) Write(p []byte) (int, error) {
+	w.started = true
+	return w.ResponseWriter.Write(p)
 }
 
-// Unwrap lets http.ResponseController reach what is below.
-func (b *begun) Unwrap() http.ResponseWriter { return b.ResponseWriter }
+// Unwrap supports http.ResponseController.
+func (w *trackingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

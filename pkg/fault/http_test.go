@@ -13,8 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
-// A handler's panic is seen by the operator and told to the client, and the next request is served.
-func TestHandlerPanics(t *testing.T) {
+func TestHandler_RecoversFromPanics(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
 	mux := http.NewServeMux()
@@ -50,7 +49,7 @@ func TestHandlerPanics(t *testing.T) {
 	require.Equal(t, http.StatusInternalServerError, status)
 	require.Regexp(t, `^\{"error":"internal \(ref [^)]+\)"\}$`, body)
 	_, _, err = get("/half")
-	require.Error(t, err, "half an answer is none")
+	require.Error(t, err, "a partial response must be aborted")
 	_, _, err = get("/abort")
 	require.Error(t, err)
 	status, body, err = get("/deadline")
@@ -58,10 +57,10 @@ func TestHandlerPanics(t *testing.T) {
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, "reached", body)
 
-	server.Close() // nothing writes to the log any more
+	server.Close() // wait for handlers before reading the log
 	require.Contains(t, log.String(), "GET /panic")
 	require.Contains(t, log.String(), "secret detail")
-	require.Contains(t, log.String(), "http_test.go", "with the stack")
+	require.Contains(t, log.String(), "http_test.go", "the log must include the stack")
 	require.Contains(t, log.String(), "too late")
-	require.NotContains(t, log.String(), "GET /abort", "that is no fault")
+	require.NotContains(t, log.String(), "GET /abort", "ErrAbortHandler must not be logged")
 }

@@ -10,28 +10,26 @@ import (
 	"google.golang.org/grpc"
 )
 
-// UnaryServerInterceptor sends every error of a handler as a status with a reason, logs those a
-// person or a graph should see, and turns a panic into an internal fault. log must not be nil; give
-// it a sampled handler, because a dependency that is down fails every call.
+// UnaryServerInterceptor logs handler errors, converts them to gRPC statuses with a reason, and
+// recovers from panics. log is required and should be sampled, because an outage fails every call.
 func UnaryServerInterceptor(log *slog.Logger) grpc.UnaryServerInterceptor {
-	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo,
-		handler grpc.UnaryHandler) (resp any, err error) {
+	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (resp any, err error) {
 		defer func() {
 			if r := recover(); r != nil {
-				resp, err = nil, panicked(r)
+				resp, err = nil, panicError(r)
 			}
 			err = report(ctx, log, info.FullMethod, err)
 		}()
-		return handler(ctx, req)
+		return next(ctx, req)
 	}
 }
 
-// StreamServerInterceptor is UnaryServerInterceptor for streams.
+// StreamServerInterceptor is the streaming counterpart of UnaryServerInterceptor.
 func StreamServerInterceptor(log *slog.Logger) grpc.StreamServerInterceptor {
 	return func(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
 		defer func() {
 			if r := recover(); r != nil {
-				err = panicked(r)
+				err = panicError(r)
 			}
 			err = report(ss.Context(), log, info.FullMethod, err)
 		}()
@@ -39,13 +37,13 @@ func StreamServerInterceptor(log *slog.Logger) grpc.StreamServerInterceptor {
 	}
 }
 
-// panicked makes the error of a recovered panic, with the stack for the log.
-func panicked(r any) error {
+// panicError converts a recovered value to an internal error that includes the stack.
+func panicError(r any) error {
 	return Internal(fmt.Errorf("recover from panic: %v\n%s", r, debug.Stack()))
 }
 
-// report logs err once, at the process where it began, and returns what is sent. An internal fault
-// that has no reference yet gets one here.
+// report logs err and returns the status to send, adding a reference to internal errors that lack
+// one. Errors from other processes are logged only at debug level.
 func report(ctx context.Context, log *slog.Logger, method string, err error) error {
 	if err == nil {
 		return nil
@@ -57,14 +55,14 @@ func report(ctx context.Context, log *slog.Logger, method string, err error) err
 	switch {
 	case e.Reason == InternalFault && !e.remote:
 		log.LogAttrs(ctx, slog.LevelError, "call failed", slog.String("method", method), slog.Any("error", e))
-	case Retryable(e.Reason) && e.Cause != nil && !e.remote && !left(ctx):
-		log.LogAttrs(ctx, slog.LevelWarn, "call refused", slog.String("method", method), slog.Any("error", e))
+	case Retryable(e.Reason) && e.Cause != nil && !e.remote && !callerCanceled(ctx):
+		log.LogAttrs(ctx, slog.LevelWarn, "call rejected", slog.String("method", method), slog.Any("error", e))
 	default:
-		log.LogAttrs(ctx, slog.LevelDebug, "call refused", slog.String("method", method), slog.Any("error", e))
+		log.LogAttrs(ctx, slog.LevelDebug, "call rejected", slog.String("method", method), slog.Any("error", e))
 	}
 	return e.GRPCStatus().Err()
 }
 
-// left reports whether the caller has left. What is said to it then is for nobody, and a cause such
-// as a wait that was broken off is no dependency's fault.
-func left(ctx context.Context) bool { return errors.Is(ctx.Err(), context.Canceled) }
+// callerCanceled reports whether the caller canceled the call. Errors after that point do not
+// indicate a failing dependency.
+func callerCanceled(ctx context.Context) bool { return errors.Is(ctx.Err(), context.Canceled) }

@@ -8,64 +8,62 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// Reason says why something was refused or failed. It is the enum of the protocol, so that a
-// verdict needs no translation.
+// Reason classifies a rejection or failure. It aliases the protobuf enum so that verdicts need no
+// conversion.
 type Reason = commonv1.Reason
 
-// The reasons, under shorter names than the generated ones. Their meaning is documented in
-// reason.proto.
+// Short names for the reasons defined in reason.proto.
 const (
-	// Accepted is the reason of a verdict that refuses nothing, and of a nil error.
+	// Accepted means success.
 	Accepted = commonv1.Reason_REASON_UNSPECIFIED
-	// Duplicate is a success for the writer of an event.
+	// Duplicate means that the event is already stored. Publishers treat it as success.
 	Duplicate = commonv1.Reason_REASON_DUPLICATE
-	// Invalid input never becomes valid by trying again.
+	// Invalid means that the input is malformed. Retrying will not help.
 	Invalid = commonv1.Reason_REASON_INVALID
-	// Pow asks for more proof of work (NIP-13).
+	// Pow means that the event has insufficient proof of work (NIP-13).
 	Pow = commonv1.Reason_REASON_POW
-	// AuthRequired asks for NIP-42 authentication.
+	// AuthRequired means that the client must authenticate first (NIP-42).
 	AuthRequired = commonv1.Reason_REASON_AUTH_REQUIRED
-	// Restricted refuses an authenticated caller.
+	// Restricted means that the authenticated caller lacks permission.
 	Restricted = commonv1.Reason_REASON_RESTRICTED
-	// Blocked refuses what was banned, or deleted before.
+	// Blocked means that the user or event is banned, or the event was deleted.
 	Blocked = commonv1.Reason_REASON_BLOCKED
-	// RateLimited asks the caller to come back later.
+	// RateLimited means that the caller exceeded a rate limit.
 	RateLimited = commonv1.Reason_REASON_RATE_LIMITED
-	// Mute says that nobody listens to an ephemeral event.
+	// Mute means that an ephemeral event had no subscribers.
 	Mute = commonv1.Reason_REASON_MUTE
-	// Unsupported is for what this relay does not do.
+	// Unsupported means that the relay does not implement the request.
 	Unsupported = commonv1.Reason_REASON_UNSUPPORTED
-	// NotFound covers what is missing and what is hidden; the two are not told apart.
+	// NotFound means that the resource is missing or hidden. The two are indistinguishable.
 	NotFound = commonv1.Reason_REASON_NOT_FOUND
-	// Conflict is a concurrent change that won after all retries.
+	// Conflict means that the request lost to a concurrent change on every retry.
 	Conflict = commonv1.Reason_REASON_CONFLICT
-	// Overloaded is shed load, a dependency that is down, or draining.
+	// Overloaded means that the service is shedding load, draining, or missing a dependency.
 	Overloaded = commonv1.Reason_REASON_OVERLOADED
-	// Timeout is a deadline that passed.
+	// Timeout means that a deadline expired.
 	Timeout = commonv1.Reason_REASON_TIMEOUT
-	// Canceled means that the caller left; nothing is sent to it.
+	// Canceled means that the caller canceled the request. No response is sent.
 	Canceled = commonv1.Reason_REASON_CANCELED
-	// InternalFault is a fault of the relay. Make it with Internal, which adds the log reference.
+	// InternalFault is an unexpected server error. Use Internal to create one with a log reference.
 	InternalFault = commonv1.Reason_REASON_INTERNAL
-	// Exists refuses an event because another one has done what it is for. It has the prefix of
-	// Duplicate (NIP-01), but is no success.
+	// Exists means that a different event already had the requested effect. It shares Duplicate's
+	// prefix but is a failure.
 	Exists = commonv1.Reason_REASON_EXISTS
 )
 
-// row is what the outside sees of one reason.
+// row is the external representation of a reason.
 type row struct {
-	prefix    string // NIP-01 or NIP-42 prefix without the colon; empty: nothing is sent
+	prefix    string // NIP-01 or NIP-42 prefix without the colon
 	fallback  string // public message when the error has none
 	code      codes.Code
 	status    int
 	retryable bool
 }
 
-// statusClientClosed is nginx's status for a client that left before the answer; net/http has no
-// name for it.
+// statusClientClosed is nginx's nonstandard "client closed request" status.
 const statusClientClosed = 499
 
-// table is indexed by Reason. A test fails when the enum grows and the table does not.
+// table is indexed by Reason.
 var table = [...]row{
 	Accepted:      {"", "", codes.OK, http.StatusOK, false},
 	Duplicate:     {"duplicate", "already have this", codes.AlreadyExists, http.StatusConflict, false},
@@ -83,10 +81,11 @@ var table = [...]row{
 	Timeout:       {"error", "timed out, try again", codes.DeadlineExceeded, http.StatusGatewayTimeout, true},
 	Canceled:      {"", "", codes.Canceled, statusClientClosed, false},
 	InternalFault: {"error", "internal", codes.Internal, http.StatusInternalServerError, false},
-	Exists:        {"duplicate", "this exists already", codes.AlreadyExists, http.StatusConflict, false},
+	Exists:        {"duplicate", "already exists", codes.AlreadyExists, http.StatusConflict, false},
 }
 
-// lookup returns the row of r. A reason from a newer release is treated as an internal fault.
+// lookup returns the row for r. An unknown reason, such as one from a newer release, is treated as
+// InternalFault.
 func lookup(r Reason) row {
 	if r < 0 || int(r) >= len(table) {
 		return table[InternalFault]
@@ -94,25 +93,25 @@ func lookup(r Reason) row {
 	return table[r]
 }
 
-// Code returns the gRPC code of r; codes.OK for Accepted.
+// Code returns the gRPC code for r.
 func Code(r Reason) codes.Code { return lookup(r).code }
 
-// HTTPStatus returns the HTTP status of a failure with reason r. A Duplicate verdict on an event is
-// a success and is answered 200 by whoever holds the verdict; as a failure it is a conflict.
+// HTTPStatus returns the HTTP status for a failure with reason r. Duplicate maps to 409, so check
+// Succeeded first when r is an event verdict.
 func HTTPStatus(r Reason) int { return lookup(r).status }
 
-// Retryable reports whether the same request may succeed when it is simply sent again.
+// Retryable reports whether resending the same request may succeed.
 func Retryable(r Reason) bool { return lookup(r).retryable }
 
-// Succeeded reports whether a verdict with reason r is `OK true` to the writer of an event.
+// Succeeded reports whether a verdict with reason r results in OK true.
 func Succeeded(r Reason) bool { return r == Accepted || r == Duplicate }
 
 // Prefix returns the NIP-01 or NIP-42 prefix of r without the colon; it is empty for Accepted and
-// Cancelled.
+// Canceled.
 func Prefix(r Reason) string { return lookup(r).prefix }
 
-// FrameText returns the text of an OK or CLOSED frame: "prefix: msg". An empty msg is replaced by
-// the standard text of the reason. Accepted gives msg alone, Cancelled gives the empty string.
+// FrameText returns the "prefix: msg" text for an OK or CLOSED frame. An empty msg selects the
+// reason's default message. It returns msg alone for Accepted, and "" for Canceled.
 func FrameText(r Reason, msg string) string {
 	t := lookup(r)
 	switch {

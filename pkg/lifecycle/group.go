@@ -13,27 +13,25 @@ import (
 	"time"
 )
 
-// Config bounds the phases of a Group. A zero duration takes the default, except DrainDelay, where
-// zero means no delay.
+// Config holds a Group's timeouts and callbacks. Zero durations select the defaults.
 type Config struct {
-	// StartTimeout bounds the time from a member's start to its ready call (default 60 s).
+	// StartTimeout is how long each member may take to become ready (default 60 s).
 	StartTimeout time.Duration
-	// DrainDelay is waited after OnDraining and before the first Drain, so that load balancers notice
-	// (default 0). It is skipped when the group stops because a member failed.
+	// DrainDelay is the time between OnDraining and the first Drain, which lets load balancers remove
+	// the process (default 0). It is skipped after a failure.
 	DrainDelay time.Duration
-	// DrainTimeout bounds all Drain calls together (default 10 s). Each gets an equal share of what is
-	// left, so time that one does not use goes to the next.
+	// DrainTimeout limits the total time of all Drain calls (default 10 s). Each member may use half
+	// of the remaining time, except the last, which may use all of it.
 	DrainTimeout time.Duration
-	// StopTimeout bounds the time from the cancellation of one member to its return (default 10 s).
-	// A member that is late is reported and left behind.
+	// StopTimeout is how long each member may take to return after cancellation (default 10 s). A
+	// member that takes longer is reported and abandoned.
 	StopTimeout time.Duration
 	// OnReady, if set, is called once every member is ready.
 	OnReady func()
-	// OnDraining, if set, is called when the group begins to stop, before anything else.
+	// OnDraining, if set, is called at the start of shutdown.
 	OnDraining func()
-	// OnFailure, if set, is called with the first failure of a member before anything is stopped,
-	// which may take a while; Run returns it too. A group in a group leaves it unset: its failure is
-	// its parent's.
+	// OnFailure, if set, is called with the first member failure before shutdown starts. Run also
+	// returns the error. Leave it unset in a nested group, whose parent reports the failure.
 	OnFailure func(error)
 	// Log may be nil.
 	Log *slog.Logger
@@ -46,26 +44,26 @@ const (
 )
 
 var (
-	// ErrReturned is in the error of a member that returned nil without having been asked to stop.
+	// ErrReturned is reported for a member that returns nil before shutdown.
 	ErrReturned = errors.New("returned before it was asked to stop")
-	// ErrNotReady is in the error of a member that was not ready in time.
+	// ErrNotReady is reported for a member that exceeds StartTimeout.
 	ErrNotReady = errors.New("not ready in time")
-	// ErrNotStopped is in the error of a member that did not return in time.
+	// ErrNotStopped is reported for a member that exceeds StopTimeout.
 	ErrNotStopped = errors.New("did not stop in time")
 )
 
-// Group runs services as one. Add them, then call Run once.
+// Group runs multiple services as one Service. Add the members, then call Run once.
 type Group struct {
-	cfg     Config
-	members []*member
-	addErr  error
-	drain   sync.Once
-	leaving atomic.Bool  // set when draining begins
-	failed  chan *member // buffered for every member
+	cfg       Config
+	members   []*member
+	addErr    error
+	drainOnce sync.Once
+	draining  atomic.Bool  // set when draining begins
+	failed    chan *member // has capacity for all members
 }
 
-// member is one service of a group and what became of it. Its fields are set by the Group's Run
-// goroutine, except err and unasked, which the member's goroutine sets before it closes done.
+// member is a service in a group. Its own goroutine sets err and exitedEarly before closing done.
+// The group's Run goroutine sets the other fields.
 type member struct {
 	name   string
 	svc    Service
@@ -73,8 +71,8 @@ type member struct {
 	ready  chan struct{}
 	done   chan struct{}
 	err    error
-	// unasked: Run returned before it was asked to; the member is then in the failed channel.
-	unasked bool
+	// exitedEarly is set if Run returned before shutdown. The member is then sent to Group.failed.
+	exitedEarly bool
 }
 
 // NewGroup returns an empty group.
@@ -94,9 +92,9 @@ func NewGroup(cfg Config) *Group {
 	return &Group{cfg: cfg}
 }
 
-// Add appends a service. after names members that must have been added before; the order of
-// addition is the order of start, so this documents and checks it. A mistake (a nil service, a name
-// used twice, an unknown name in after) is returned by Run.
+// Add appends a service. Members start in the order in which they are added. after asserts that the
+// named dependencies were added earlier. Run returns an error if svc is nil, name is a duplicate,
+// or a dependency is missing.
 func (g *Group) Add(name string, svc Service, after ...string) {
 	switch {
 	case svc == nil:
@@ -118,9 +116,8 @@ func (g *Group) has(name string) bool {
 	return slices.ContainsFunc(g.members, func(m *member) bool { return m.name == name })
 }
 
-// Run starts the members, calls ready (which may be nil), waits until ctx is done or a member
-// fails, and stops them. It returns nil after a stop that ctx asked for in which nothing went
-// wrong, else all errors joined, each with the member's name.
+// Run starts the members, calls ready if it is non-nil, and shuts down when ctx is done or a member
+// fails. It returns the members' errors, joined and prefixed with their names.
 func (g *Group) Run(ctx context.Context, ready func()) error {
 	if g.addErr != nil {
 		return g.addErr
@@ -146,11 +143,11 @@ func (g *Group) Run(ctx context.Context, ready func()) error {
 	return errors.Join(err, g.stop(ctx, started, err == nil))
 }
 
-// start brings the members up one by one and returns those that were started, ready or not.
+// start starts the members sequentially and returns those that it launched, ready or not.
 func (g *Group) start(ctx context.Context) ([]*member, error) {
 	for i, m := range g.members {
 		if ctx.Err() != nil {
-			return g.members[:i], nil //nolint:nilerr // being asked to stop is no failure
+			return g.members[:i], nil //nolint:nilerr // cancellation is a clean stop
 		}
 		begin := time.Now()
 		g.launch(ctx, m)
@@ -158,8 +155,8 @@ func (g *Group) start(ctx context.Context) ([]*member, error) {
 		var err error
 		select {
 		case <-m.ready:
-			g.cfg.Log.LogAttrs(ctx, slog.LevelDebug, "ready", slog.String("part", m.name),
-				slog.Duration("took", time.Since(begin)))
+			g.cfg.Log.LogAttrs(ctx, slog.LevelDebug, "ready", slog.String("component", m.name),
+				slog.Duration("duration", time.Since(begin)))
 		case failed := <-g.failed: // m, or one that started before it
 			err = failed.failure()
 		case <-ctx.Done():
@@ -176,19 +173,19 @@ func (g *Group) start(ctx context.Context) ([]*member, error) {
 
 // launch runs m in its own goroutine under a context that only the group cancels.
 func (g *Group) launch(ctx context.Context, m *member) {
-	// Values (trace, logger) come from the parent, its cancellation does not: see the package comment.
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	// Inherit the parent's values but not its cancellation, so that members stop in order.
+	memberCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	m.cancel, m.ready, m.done = cancel, make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(m.done)
-		m.err = runRecovered(own, m.svc, sync.OnceFunc(func() { close(m.ready) }))
-		if own.Err() != nil || (m.err == nil && g.leaving.Load()) {
-			return // asked to stop, or done with what Drain asked for
+		m.err = runRecovered(memberCtx, m.svc, sync.OnceFunc(func() { close(m.ready) }))
+		if memberCtx.Err() != nil || (m.err == nil && g.draining.Load()) {
+			return // canceled, or finished draining
 		}
 		if m.err == nil {
 			m.err = ErrReturned
 		}
-		m.unasked = true
+		m.exitedEarly = true
 		g.failed <- m
 	}()
 }
@@ -202,24 +199,24 @@ func runRecovered(ctx context.Context, svc Service, ready func()) (err error) {
 	return svc.Run(ctx, ready)
 }
 
-// failure is the error of a member from the failed channel. It waits for the last steps of m's
-// goroutine, so that m is not taken for alive afterwards.
+// failure returns the error of a member received from Group.failed. It waits for the member's
+// goroutine to exit so that alive reports false afterward.
 func (m *member) failure() error {
 	<-m.done
-	return m.phase("run", m.err)
+	return m.wrap("run", m.err)
 }
 
-// phase says which member failed in what. A member that is a group, with a part of the same name
-// that failed in the same, has said so already.
-func (m *member) phase(verb string, err error) error {
-	prefix := verb + " " + m.name + ": "
+// wrap prefixes err with the phase and member name, unless a nested group already added the same
+// prefix.
+func (m *member) wrap(phase string, err error) error {
+	prefix := phase + " " + m.name + ": "
 	if strings.HasPrefix(err.Error(), prefix) {
 		return err
 	}
 	return fmt.Errorf("%s%w", prefix, err)
 }
 
-// alive reports whether m's Run is still going on after it became ready.
+// alive reports whether m is ready and still running.
 func (m *member) alive() bool {
 	select {
 	case <-m.done:
@@ -237,10 +234,10 @@ func (m *member) alive() bool {
 // stop drains (unless a parent group already did) and cancels the started members, in reverse.
 // orderly is false after a failure.
 func (g *Group) stop(ctx context.Context, started []*member, orderly bool) error {
-	ctx = context.WithoutCancel(ctx) // it is done already; draining has its own bounds
+	ctx = context.WithoutCancel(ctx) // ctx may already be done; draining has its own timeout
 	var errs []error
-	g.drain.Do(func() {
-		g.leave()
+	g.drainOnce.Do(func() {
+		g.beginDrain()
 		if orderly && g.cfg.DrainDelay > 0 {
 			delay := time.NewTimer(g.cfg.DrainDelay)
 			defer delay.Stop()
@@ -250,14 +247,14 @@ func (g *Group) stop(ctx context.Context, started []*member, orderly bool) error
 				errs = append(errs, m.failure())
 			}
 		}
-		within, cancel := context.WithTimeout(ctx, g.cfg.DrainTimeout)
+		drainCtx, cancel := context.WithTimeout(ctx, g.cfg.DrainTimeout)
 		defer cancel()
-		errs = append(errs, g.drainMembers(within, started))
+		errs = append(errs, g.drainMembers(drainCtx, started))
 	})
 	for _, m := range slices.Backward(started) {
 		errs = append(errs, g.cancel(m))
 	}
-	// Members that failed while the group was stopping; the first failure was taken by Run.
+	// Collect failures that occurred during shutdown.
 	for {
 		select {
 		case m := <-g.failed:
@@ -268,33 +265,32 @@ func (g *Group) stop(ctx context.Context, started []*member, orderly bool) error
 	}
 }
 
-// leave announces that the group begins to stop.
-func (g *Group) leave() {
-	g.leaving.Store(true)
+func (g *Group) beginDrain() {
+	g.draining.Store(true)
 	if g.cfg.OnDraining != nil {
 		g.cfg.OnDraining()
 	}
 }
 
-// Drain makes a Group a Drainer for the group it is nested in. It drains the members in reverse
-// order by ctx's deadline (Config.DrainTimeout if ctx has none).
+// Drain implements Drainer for nested groups. It drains the members in reverse order before ctx's
+// deadline, or within Config.DrainTimeout if ctx has none.
 func (g *Group) Drain(ctx context.Context) error {
 	var err error
-	g.drain.Do(func() {
-		g.leave()
-		within, cancel := ctx, context.CancelFunc(func() {})
+	g.drainOnce.Do(func() {
+		g.beginDrain()
+		drainCtx, cancel := ctx, context.CancelFunc(func() {})
 		if _, ok := ctx.Deadline(); !ok {
-			within, cancel = context.WithTimeout(ctx, g.cfg.DrainTimeout)
+			drainCtx, cancel = context.WithTimeout(ctx, g.cfg.DrainTimeout)
 		}
 		defer cancel()
-		err = g.drainMembers(within, g.members)
+		err = g.drainMembers(drainCtx, g.members)
 	})
 	return err
 }
 
-// drainMembers calls Drain on the members that are alive, last added first, each but the last of
-// them under half of the time that is left before ctx's deadline: who was added last faces the
-// clients, and most of the others have little to finish without it.
+// drainMembers drains the running members in reverse order, giving each half of the remaining time
+// and the last one all of it. The first to drain gets the largest share because it serves clients,
+// and the others have little to do once it has finished.
 func (g *Group) drainMembers(ctx context.Context, members []*member) error {
 	deadline, _ := ctx.Deadline()
 	var drainers []*member
@@ -309,20 +305,21 @@ func (g *Group) drainMembers(ctx context.Context, members []*member) error {
 		if i < len(drainers)-1 {
 			share /= 2
 		}
-		one, cancel := context.WithTimeout(ctx, share)
+		memberCtx, cancel := context.WithTimeout(ctx, share)
 		begin := time.Now()
-		err := drainRecovered(one, m.svc.(Drainer)) //nolint:forcetypeassert // checked above
+		err := drainRecovered(memberCtx, m.svc.(Drainer)) //nolint:forcetypeassert // checked above
 		cancel()
 		if err != nil {
-			errs = append(errs, m.phase("drain", err))
+			errs = append(errs, m.wrap("drain", err))
 		}
-		g.cfg.Log.LogAttrs(ctx, slog.LevelInfo, "drained", slog.String("part", m.name),
-			slog.Duration("took", time.Since(begin)))
+		g.cfg.Log.LogAttrs(ctx, slog.LevelInfo, "drained", slog.String("component", m.name),
+			slog.Duration("duration", time.Since(begin)))
 	}
 	return errors.Join(errs...)
 }
 
-// drainRecovered calls Drain and returns at the latest when ctx ends, even if Drain does not.
+// drainRecovered calls Drain and recovers from panics. It waits at most one second after ctx is
+// done.
 func drainRecovered(ctx context.Context, d Drainer) error {
 	result := make(chan error, 1)
 	go func() {
@@ -338,7 +335,7 @@ func drainRecovered(ctx context.Context, d Drainer) error {
 		return err
 	case <-ctx.Done():
 	}
-	// A Drain that obeys ctx returns now; one that does not is left to the cancellation of Run.
+	// Give Drain a moment to return its own error before abandoning it.
 	grace := time.NewTimer(time.Second)
 	defer grace.Stop()
 	select {
@@ -349,18 +346,18 @@ func drainRecovered(ctx context.Context, d Drainer) error {
 	}
 }
 
-// cancel asks m to stop and waits for it.
+// cancel cancels m and waits for it to return.
 func (g *Group) cancel(m *member) error {
 	m.cancel()
-	late := time.NewTimer(g.cfg.StopTimeout)
-	defer late.Stop()
+	timeout := time.NewTimer(g.cfg.StopTimeout)
+	defer timeout.Stop()
 	select {
 	case <-m.done:
-	case <-late.C:
+	case <-timeout.C:
 		return fmt.Errorf("stop %s: %w (%s)", m.name, ErrNotStopped, g.cfg.StopTimeout)
 	}
-	if m.unasked || m.err == nil || errors.Is(m.err, context.Canceled) {
-		return nil // unasked: reported from the failed channel
+	if m.exitedEarly || m.err == nil || errors.Is(m.err, context.Canceled) {
+		return nil // an early exit is reported through g.failed
 	}
-	return m.phase("stop", m.err)
+	return m.wrap("stop", m.err)
 }

@@ -1,7 +1,6 @@
-// Package lifecycle starts and stops the parts of a process in one order, the same for every
-// binary.
+// Package lifecycle starts and stops the components of a process in a fixed order.
 //
-// A part is a Service. A Group runs several as one Service, so groups nest:
+// Each component is a Service. A Group is itself a Service, so groups can be nested:
 //
 //	          Run called          every ready()            ctx done, or a member fails
 //	[new] ───────────────▶ [starting] ─────────▶ [running] ──────────────────────────▶ [draining]
@@ -11,42 +10,39 @@
 //	                                                                ▼
 //	                                                             [done]
 //
-// Starting goes in the order of addition, one member at a time. Draining and stopping go in
-// reverse; a member's context is cancelled only after every member added later has returned. A
-// member's context is never cancelled by the parent context directly, because then a pool would
-// close under the services that still use it.
+// Members start one at a time, in the order in which they were added. They drain and stop in
+// reverse order. The parent context never cancels a member directly, because that could close a
+// connection pool while other members still use it.
 //
-// The Run goroutine of a Group owns all its state except the member list (fixed once Run is called)
-// and the drain flag (a sync.Once, because a parent may call Drain while Run is going on). The
-// package opens nothing, logs little and never exits the process.
+// A Group's state belongs to its Run goroutine. The exception is draining, which a parent group may
+// start concurrently and which is guarded by a sync.Once.
 package lifecycle
 
 import "context"
 
-// Service is a part of a process.
+// Service is a long-running component of a process.
 type Service interface {
-	// Run blocks. It calls ready once it can do its work (never more than once is needed, more is
-	// harmless), returns nil after a clean stop caused by ctx, and an error when it cannot go on. It
-	// waits for every goroutine it starts. A return before ctx is done counts as a failure, also when
-	// it is nil.
+	// Run blocks until ctx is done or the service fails, and waits for all of its goroutines. It calls
+	// ready once it can accept work; additional calls are ignored. It returns nil after a clean
+	// shutdown. Returning before shutdown is a failure, even with a nil error.
 	Run(ctx context.Context, ready func()) error
 }
 
-// Drainer is a Service that can leave gently.
+// Drainer is implemented by services that support graceful shutdown.
 type Drainer interface {
-	// Drain stops taking new work and finishes what is in hand, at the latest when ctx ends. It is
-	// called at most once, while Run is still going on, before Run's context is cancelled.
+	// Drain stops accepting work and waits for in-flight work until ctx is done. It is called at most
+	// once, before Run's context is canceled.
 	Drain(ctx context.Context) error
 }
 
-// Func makes a Service of a function.
+// Func adapts a function to the Service interface.
 type Func func(ctx context.Context, ready func()) error
 
 // Run calls f.
 func (f Func) Run(ctx context.Context, ready func()) error { return f(ctx, ready) }
 
-// Task is a Service that does one thing before the members added later start, and is ready when it
-// is done: a migration, for example.
+// Task returns a Service that runs a one-time startup step, such as a migration. Later members
+// start only after it succeeds.
 func Task(do func(ctx context.Context) error) Service {
 	return Func(func(ctx context.Context, ready func()) error {
 		if err := do(ctx); err != nil {
@@ -58,8 +54,8 @@ func Task(do func(ctx context.Context) error) Service {
 	})
 }
 
-// OnStop is a Service that is ready at once and calls fn when its turn to stop comes. Add it before
-// what uses the thing that fn closes. fn must return promptly; it is waited for.
+// OnStop returns a Service that calls fn at shutdown. Add it before the members that use the
+// resource that fn closes. fn must return promptly.
 func OnStop(fn func() error) Service {
 	return Func(func(ctx context.Context, ready func()) error {
 		ready()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d, and reports false as soon as ctx is done instead.
+// Sleep waits for d and returns true, or returns false as soon as ctx is done.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -11,16 +11,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
-func TestPause(t *testing.T) {
+func TestSleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
+		start := time.Now()
 		require.True(t, lifecycle.Sleep(t.Context(), time.Minute))
-		require.Equal(t, time.Minute, time.Since(began))
+		require.Equal(t, time.Minute, time.Since(start))
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		began = time.Now()
+		start = time.Now()
 		require.False(t, lifecycle.Sleep(ctx, time.Minute))
-		require.Equal(t, time.Second, time.Since(began))
+		require.Equal(t, time.Second, time.Since(start))
 	})
 }

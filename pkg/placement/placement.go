@@ -1,9 +1,7 @@
-// Package placement says where things live: a topic in a partition, a partition on nodes.
+// Package placement maps topics to partitions and partitions to nodes.
 //
-// It owns the two hash functions that every service must agree on. They are part of the cluster's
-// wire contract: a stream written with one partition function cannot be read with another, so they
-// never change for a cluster's life. The package has no state and does no I/O; all functions are
-// safe for concurrent use.
+// All services must agree on these hash functions, and stored streams depend on them, so they must
+// never change.
 package placement
 
 import (
@@ -17,9 +15,10 @@ import (
 // DefaultPartitions is the number of partitions of a new cluster.
 const DefaultPartitions = 64
 
-// Partition returns the partition of the topic (community, channel), in [0, partitions): xxhash64
-// of the community as 8 big-endian bytes followed by the channel, modulo partitions. channel is the
-// `h` value; empty is the community's global topic. partitions 0 is treated as 1.
+// Partition returns the partition of a topic, in [0, partitions). channel is the h tag value, or
+// empty for the community's global topic. A partition count of 0 is treated as 1.
+//
+// The result is xxhash64(community as 8 big-endian bytes ‖ channel) mod partitions.
 func Partition(community int64, channel string, partitions uint32) uint32 {
 	if partitions <= 1 {
 		return 0
@@ -33,10 +32,11 @@ func Partition(community int64, channel string, partitions uint32) uint32 {
 	return uint32(d.Sum64() % uint64(partitions))
 }
 
-// Rank returns nodes in the order in which they should be asked to serve the partition (rendezvous
-// hashing): when a node leaves, only its partitions move, each to its second choice. The order
-// depends on the set of names only, so callers with the same view agree; a caller with another view
-// is still right, only less cached. nodes is not changed.
+// Rank returns a copy of nodes in order of preference for the partition, using rendezvous hashing.
+// Removing a node moves only that node's partitions.
+//
+// The order depends only on the set of names. Any node can serve any partition, so callers that see
+// different sets lose only cache locality.
 func Rank(partition uint32, nodes []string) []string {
 	type scored struct {
 		name  string
@@ -56,7 +56,7 @@ func Rank(partition uint32, nodes []string) []string {
 	return ranked
 }
 
-// Owner returns Rank(partition, nodes)[0] without allocating, and false when there are no nodes.
+// Owner returns Rank(partition, nodes)[0] without allocating. It returns false if nodes is empty.
 func Owner(partition uint32, nodes []string) (string, bool) {
 	if len(nodes) == 0 {
 		return "", false

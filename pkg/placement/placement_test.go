@@ -12,7 +12,7 @@ import (
 )
 
 // The values are part of the cluster's wire contract: a change here breaks every stored stream.
-func TestPartitionIsFixed(t *testing.T) {
+func TestPartition_IsStable(t *testing.T) {
 	for _, c := range []struct {
 		community  int64
 		channel    string
@@ -30,11 +30,11 @@ func TestPartitionIsFixed(t *testing.T) {
 	}
 }
 
-func TestRankIsFixed(t *testing.T) {
+func TestRank_IsStable(t *testing.T) {
 	require.Equal(t, []string{"c:1", "a:1", "b:1"}, placement.Rank(7, []string{"a:1", "b:1", "c:1"}))
 }
 
-func TestPartitionSpreads(t *testing.T) {
+func TestPartition_IsUniform(t *testing.T) {
 	const topics = 64_000
 	var count [placement.DefaultPartitions]int
 	for i := range topics {
@@ -45,7 +45,7 @@ func TestPartitionSpreads(t *testing.T) {
 	}
 }
 
-func TestRankSpreads(t *testing.T) {
+func TestRank_IsUniform(t *testing.T) {
 	const partitions = 9_000
 	nodes := []string{"10.0.0.1:7402", "10.0.0.2:7402", "10.0.0.3:7402"}
 	count := map[string]int{}
@@ -57,15 +57,15 @@ func TestRankSpreads(t *testing.T) {
 	}
 }
 
-// Whatever the nodes: the order does not depend on how they are listed, the owner is the first, and
-// removing a node moves nothing but what was on it.
-func TestRankProperties(t *testing.T) {
+// The ranking must be independent of input order, agree with Owner, and keep its relative order
+// when a node is removed.
+func TestRank_Properties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z0-9.:]{1,20}`), 1, 12, rapid.ID).Draw(t, "nodes")
 		partition := rapid.Uint32().Draw(t, "partition")
-		given := slices.Clone(nodes)
+		original := slices.Clone(nodes)
 		ranked := placement.Rank(partition, nodes)
-		require.Equal(t, given, nodes, "the input is not changed")
+		require.Equal(t, original, nodes, "the input is not changed")
 		require.ElementsMatch(t, nodes, ranked)
 
 		slices.Reverse(nodes)
@@ -74,14 +74,14 @@ func TestRankProperties(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, ranked[0], owner)
 
-		gone := rapid.SampledFrom(nodes).Draw(t, "gone")
-		left := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == gone })
-		require.Equal(t, slices.DeleteFunc(slices.Clone(ranked), func(n string) bool { return n == gone }),
-			placement.Rank(partition, left))
+		removed := rapid.SampledFrom(nodes).Draw(t, "removed")
+		remaining := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == removed })
+		require.Equal(t, slices.DeleteFunc(slices.Clone(ranked), func(n string) bool { return n == removed }),
+			placement.Rank(partition, remaining))
 	})
 }
 
-func TestNoNodes(t *testing.T) {
+func TestRank_NoNodes(t *testing.T) {
 	_, ok := placement.Owner(1, nil)
 	require.False(t, ok)
 	require.Empty(t, placement.Rank(1, nil))

@@ -10,9 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// A database that does not wait for its disk is made to by every pool that writes; more caution is
-// left alone.
-func TestCommitsWaitForTheDisk(t *testing.T) {
+// Writable pools override synchronous_commit = off and preserve all other values.
+func TestNewPool_EnforcesSynchronousCommit(t *testing.T) {
 	t.Parallel()
 	admin := pgtest.New(t)
 	for configured, want := range map[string]string{

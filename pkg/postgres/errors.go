@@ -32,35 +32,35 @@ func code(err error) string {
 	return ""
 }
 
-// IsUniqueViolation reports whether a unique key was already taken.
+// IsUniqueViolation reports whether err is a unique constraint violation.
 func IsUniqueViolation(err error) bool { return code(err) == codeUniqueViolation }
 
-// IsForeignKeyViolation reports whether a referenced row is missing, or still referenced.
+// IsForeignKeyViolation reports whether err is a foreign key violation.
 func IsForeignKeyViolation(err error) bool { return code(err) == codeForeignKeyViolation }
 
-// IsCheckViolation reports whether a value was refused by a CHECK constraint.
+// IsCheckViolation reports whether err is a CHECK constraint violation.
 func IsCheckViolation(err error) bool { return code(err) == codeCheckViolation }
 
-// IsDenied reports whether the role may not do this, or the transaction is read-only.
+// IsDenied reports whether err is a privilege error or a write in a read-only transaction.
 func IsDenied(err error) bool {
 	c := code(err)
 	return c == codePrivilege || c == codeReadOnly
 }
 
-// IsRetryable reports whether the transaction was aborted only because of other transactions.
+// IsRetryable reports whether err is a serialization failure or a deadlock.
 func IsRetryable(err error) bool {
 	c := code(err)
 	return c == codeSerialization || c == codeDeadlock
 }
 
-// IsTimeout reports whether a statement, a lock or the context took too long.
+// IsTimeout reports whether err is a statement, lock or context timeout.
 func IsTimeout(err error) bool {
 	c := code(err)
 	return c == codeQueryCanceled || c == codeLockNotAvailable || errors.Is(err, context.DeadlineExceeded)
 }
 
-// IsUnavailable reports whether the server could not be reached, went away, or takes no more
-// connections: the caller may try again later, and must not assume that nothing happened.
+// IsUnavailable reports whether the server was unreachable, dropped the connection, or ran out of
+// resources. The caller may retry, but the operation may already have taken effect.
 func IsUnavailable(err error) bool {
 	if err == nil {
 		return false
@@ -72,11 +72,11 @@ func IsUnavailable(err error) bool {
 	var connect *pgconn.ConnectError
 	var network net.Error
 	return errors.As(err, &connect) || errors.As(err, &network) || pgconn.SafeToRetry(err) ||
-		// A server that died in the middle of an answer, and what comes of the connection after that.
+		// The connection broke during a response, or was used afterward.
 		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, pgconn.ErrConnClosed)
 }
 
-// ConstraintName returns the constraint that was violated, empty if none was.
+// ConstraintName returns the name of the violated constraint, or "" if there is none.
 func ConstraintName(err error) string {
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) {

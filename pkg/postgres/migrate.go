@@ -85,7 +85,7 @@ func withProvider(ctx context.Context, url string, use func(*goose.Provider) err
 	conn.RuntimeParams["application_name"] = "apiary-migrate"
 	conn.RuntimeParams["lock_timeout"] = migrationLockTimeout
 	db := stdlib.OpenDB(*conn)
-	defer db.Close() //nolint:errcheck // nothing depends on a clean goodbye
+	defer db.Close() //nolint:errcheck // close errors are irrelevant
 	// An unreachable server should be named as such, not as a failed lock.
 	if err := db.PingContext(ctx); err != nil {
 		return fmt.Errorf("reach postgres: %w", err)
@@ -148,7 +148,7 @@ func CheckSchema(ctx context.Context, q Querier) error {
 }
 
 // SystemIdentifier returns the number that initdb gave the server's data. It is the same on its
-// replicas, and tells transaction ids of two clusters apart.
+// replicas, and tells transaction IDs of two clusters apart.
 func SystemIdentifier(ctx context.Context, q Querier) (uint64, error) {
 	var id int64
 	if err := q.QueryRow(ctx, `SELECT system_identifier FROM pg_catalog.pg_control_system()`).Scan(&id); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 )
 
-// Config is one service's connection to Postgres.
+// Config configures a service's Postgres connection pool.
 type Config struct {
 	URL              config.Secret `help:"Postgres URL (postgres://user:password@host:5432/database). The user must be a member of the service roles." default:"postgres://localhost:5432/apiary" env:"APIARY_POSTGRES_URL,DATABASE_URL"`
 	Role             string        `help:"Role taken with SET ROLE on every connection; empty keeps the user's own rights."`
@@ -29,7 +29,7 @@ type Config struct {
 	AppName          string        `help:"application_name shown in pg_stat_activity." default:"apiary"`
 }
 
-// Validate reports what cannot work.
+// Validate reports invalid settings.
 func (c *Config) Validate() error {
 	return errors.Join(
 		CheckURL(c.URL),
@@ -41,28 +41,28 @@ func (c *Config) Validate() error {
 	)
 }
 
-// CheckURL says what keeps url from naming a database; nothing is connected to. Passwords are not
-// in the error.
+// CheckURL validates the syntax of a Postgres URL without connecting. The error never contains the
+// password.
 func CheckURL(url config.Secret) error {
 	if _, err := pgx.ParseConfig(url.Reveal()); err != nil {
-		return fmt.Errorf("url is not one of Postgres, such as postgres://user@host:5432/database: %w", err)
+		return fmt.Errorf("url must be a Postgres URL such as postgres://user@host:5432/database: %w", err)
 	}
 	return nil
 }
 
-// PoolOptions are what a pool may be given besides its Config.
+// PoolOptions holds the pool settings that are chosen by code rather than by the operator.
 type PoolOptions struct {
-	// ReadOnly makes every transaction read-only, whatever the role may do.
+	// ReadOnly makes transactions read-only regardless of the role's privileges.
 	ReadOnly bool
-	// TracerProvider makes a span per statement; nil makes none.
+	// TracerProvider, if set, records a span for each statement.
 	TracerProvider trace.TracerProvider
-	// MeterProvider counts the pool's connections and waits; nil counts nothing.
+	// MeterProvider, if set, exports connection and wait metrics.
 	MeterProvider metric.MeterProvider
 }
 
-// NewPool makes a pool. It does not wait for the server: statements fail until it can be reached.
-// Unless it is read-only a commit is answered only when it is on the server's disk, also where the
-// server or the database says otherwise (synchronous_commit = off). The caller closes the pool.
+// NewPool returns a pool without waiting for the server. Statements fail until it is reachable.
+// Writable pools override synchronous_commit = off so that commits are durable. The caller must
+// close the pool.
 func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure postgres: %w", err)
@@ -87,21 +87,21 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	if opts.ReadOnly {
 		params["default_transaction_read_only"] = "on"
 	} else {
-		pc.AfterConnect = waitForDisk(cfg.ConnectTimeout)
+		pc.AfterConnect = requireDurableCommits(cfg.ConnectTimeout)
 	}
-	// The tracer prepares attributes for every statement, also for a provider that drops them.
+	// Skip the tracer for a no-op provider, because it builds attributes for every statement.
 	if _, off := opts.TracerProvider.(noop.TracerProvider); opts.TracerProvider != nil && !off {
 		pc.ConnConfig.Tracer = otelpgx.NewTracer(otelpgx.WithTracerProvider(opts.TracerProvider),
 			otelpgx.WithDisableConnectionDetailsInAttributes())
 	}
 	pool, err := pgxpool.NewWithConfig(ctx, pc)
 	if err != nil {
-		return nil, fmt.Errorf("make postgres pool: %w", err)
+		return nil, fmt.Errorf("create postgres pool: %w", err)
 	}
 	if opts.MeterProvider != nil {
 		if err := otelpgx.RecordStats(pool, otelpgx.WithStatsMeterProvider(opts.MeterProvider)); err != nil {
 			pool.Close()
-			return nil, fmt.Errorf("count postgres pool: %w", err)
+			return nil, fmt.Errorf("register postgres pool metrics: %w", err)
 		}
 	}
 	return pool, nil

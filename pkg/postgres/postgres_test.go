@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestPoolSetsUpItsSessions(t *testing.T) {
+func TestNewPool_ConfiguresSessions(t *testing.T) {
 	t.Parallel()
 	cfg := pgtest.Config(t)
 	cfg.Role, cfg.AppName = "apiary_search", "search"
@@ -47,10 +47,10 @@ func TestPoolSetsUpItsSessions(t *testing.T) {
 	require.True(t, postgres.IsDenied(err), "%v", err)
 }
 
-func TestPoolDoesNotWaitForTheServer(t *testing.T) {
+func TestNewPool_ConnectsLazily(t *testing.T) {
 	t.Parallel()
 	cfg := pgtest.Config(t)
-	cfg.URL = config.NewSecret("postgres://somebody:secret@127.0.0.1:1/x")
+	cfg.URL = config.NewSecret("postgres://user:secret@127.0.0.1:1/x")
 	p, err := postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})
 	require.NoError(t, err)
 	defer p.Close()
@@ -58,19 +58,19 @@ func TestPoolDoesNotWaitForTheServer(t *testing.T) {
 	require.True(t, postgres.IsUnavailable(err), "%v", err)
 	require.NotContains(t, err.Error(), "secret")
 
-	cfg.URL = config.NewSecret("postgres://somebody:secret@:x/")
+	cfg.URL = config.NewSecret("postgres://user:secret@:x/")
 	_, err = postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})
 	require.Error(t, err)
 	require.NotContains(t, err.Error(), "secret")
 	cfg.MaxConns = 0
 	_, err = postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})
 	require.ErrorContains(t, err, "max-conns must be positive, not 0")
-	require.ErrorContains(t, err, "url is not one of Postgres, such as postgres://user@host:5432/database: ")
+	require.ErrorContains(t, err, "url must be a Postgres URL such as postgres://user@host:5432/database: ")
 	cfg.LockTimeout = -time.Second
 	require.ErrorContains(t, cfg.Validate(), "lock-timeout must not be negative, as -1s is")
 }
 
-func TestUnavailableWhenConnectionsBreak(t *testing.T) {
+func TestIsUnavailable_BrokenConnections(t *testing.T) {
 	t.Parallel()
 	conn, err := pgx.ParseConfig(pgtest.URL(t))
 	require.NoError(t, err)
@@ -106,19 +106,21 @@ func TestUnavailableWhenConnectionsBreak(t *testing.T) {
 	require.False(t, postgres.IsUnavailable(nil))
 }
 
-func TestPredicates(t *testing.T) {
+func TestErrorPredicates(t *testing.T) {
 	t.Parallel()
 	p := pgtest.New(t)
 	exec := func(sql string) error {
 		_, err := p.Exec(t.Context(), sql)
 		return err
 	}
-	require.NoError(t, exec(`INSERT INTO ingest.communities (name) VALUES ('x'); INSERT INTO ingest.community_hosts (host, community_id) VALUES ('a', 1)`))
-	err := exec(`INSERT INTO ingest.community_hosts (host, community_id) VALUES ('a', 1)`)
+	const insertHost = `INSERT INTO ingest.community_hosts (host, community_id) VALUES `
+	require.NoError(t, exec(`INSERT INTO ingest.communities (name) VALUES ('x')`))
+	require.NoError(t, exec(insertHost+`('a', 1)`))
+	err := exec(insertHost + `('a', 1)`)
 	require.True(t, postgres.IsUniqueViolation(err))
 	require.Equal(t, "community_hosts_pkey", postgres.ConstraintName(err))
-	require.True(t, postgres.IsForeignKeyViolation(exec(`INSERT INTO ingest.community_hosts (host, community_id) VALUES ('b', 99)`)))
-	require.True(t, postgres.IsCheckViolation(exec(`INSERT INTO ingest.community_hosts (host, community_id) VALUES ('UPPER', 1)`)))
+	require.True(t, postgres.IsForeignKeyViolation(exec(insertHost+`('b', 99)`)))
+	require.True(t, postgres.IsCheckViolation(exec(insertHost+`('UPPER', 1)`)))
 	require.Empty(t, postgres.ConstraintName(errors.New("x")))
 	require.False(t, postgres.IsRetryable(err))
 	require.True(t, postgres.IsTimeout(context.DeadlineExceeded))
@@ -149,7 +151,7 @@ func TestInTx(t *testing.T) {
 	require.Equal(t, 1, runs)
 	require.Equal(t, 1, count())
 
-	// Two transactions read what the other writes: one has to run again.
+	// Each transaction reads what the other writes, which forces a serialization failure.
 	runs = 0
 	serializable := pgx.TxOptions{IsoLevel: pgx.Serializable}
 	err = postgres.InTx(t.Context(), p, serializable, func(tx pgx.Tx) error {
@@ -195,13 +197,13 @@ func TestTagKey(t *testing.T) {
 		value string
 		raw   bool
 	}{
-		"empty":           {"", true},
-		"word":            {"apiary", true},
-		"nul":             {"\x00", true},
-		"longest":         {strings.Repeat("x", 200), true},
-		"too long":        {strings.Repeat("x", 201), false},
-		"looks digested":  {"\x01", false},
-		"another of that": {"\x01abc", false},
+		"empty":                     {"", true},
+		"word":                      {"apiary", true},
+		"nul":                       {"\x00", true},
+		"longest":                   {strings.Repeat("x", 200), true},
+		"too long":                  {strings.Repeat("x", 201), false},
+		"digest prefix":             {"\x01", false},
+		"starts with digest prefix": {"\x01abc", false},
 	} {
 		key := postgres.TagKey(c.value)
 		require.NotNil(t, key, name)
@@ -219,11 +221,11 @@ func TestTagKey(t *testing.T) {
 		})
 		a, b := value.Draw(t, "a"), value.Draw(t, "b")
 		if bytes.Equal(postgres.TagKey(a), postgres.TagKey(b)) != (a == b) {
-			t.Fatalf("keys of %q and %q", a, b)
+			t.Fatalf("keys of %q and %q must be equal exactly when the values are", a, b)
 		}
-		// What a digest is made of cannot be claimed as a raw value.
+		// A digest used as a tag value must not collide with the original value.
 		if key := postgres.TagKey(a); len(key) > 0 && key[0] == 1 && bytes.Equal(postgres.TagKey(string(key)), key) {
-			t.Fatalf("the key of %q is its own key", a)
+			t.Fatalf("the digest of %q maps to itself", a)
 		}
 	})
 }

@@ -2,22 +2,20 @@ package postgres
 
 import "crypto/sha256"
 
-// maxTagKey is the longest tag value that is stored as it is. A B-tree entry of event_tags must
-// stay far below the 2,704 bytes that Postgres allows, and values that people look up are ids, keys
-// and words.
+// maxTagKey is the maximum length of a tag value that is stored verbatim, in bytes. It fits typical
+// values such as IDs and stays well below the 2,704-byte limit for B-tree entries.
 const maxTagKey = 200
 
-// digested begins the key of a value that is stored as its digest.
-const digested = 0x01
+// digestPrefix marks a key that is a hash of the value.
+const digestPrefix = 0x01
 
-// TagKey returns what event_tags.value holds for a tag value: the value's own bytes when it is at
-// most 200 bytes long and does not begin with 0x01, otherwise 0x01 followed by its SHA-256 (33
-// bytes). Two values have the same key only if they are equal or SHA-256 collides, because no raw
-// key begins with 0x01. The result is never nil: an empty value is an empty key, not NULL.
+// TagKey returns the event_tags.value column for a tag value. Values of up to 200 bytes are stored
+// verbatim. Longer values, and values that start with 0x01, are stored as 0x01 followed by their
+// SHA-256, so the two forms cannot collide. The result is never nil, which would be SQL NULL.
 func TagKey(value string) []byte {
-	if len(value) <= maxTagKey && (value == "" || value[0] != digested) {
+	if len(value) <= maxTagKey && (value == "" || value[0] != digestPrefix) {
 		return append([]byte{}, value...)
 	}
 	sum := sha256.Sum256([]byte(value))
-	return append([]byte{digested}, sum[:]...)
+	return append([]byte{digestPrefix}, sum[:]...)
 }

@@ -3,44 +3,42 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
-// Beginner starts transactions; *pgxpool.Pool and *pgx.Conn do.
+// Beginner starts transactions. It is implemented by *pgxpool.Pool and *pgx.Conn.
 type Beginner interface {
 	BeginTx(ctx context.Context, opts pgx.TxOptions) (pgx.Tx, error)
 }
 
 const (
-	txAttempts  = 5
-	txFirstWait = 5 * time.Millisecond
+	maxTxAttempts    = 5
+	initialTxBackoff = 5 * time.Millisecond
 )
 
-// InTx runs fn in a transaction and commits it. When Postgres aborts the transaction for a
-// serialisation failure or a deadlock it runs again from the start, up to five times with growing,
-// jittered waits; so fn must be repeatable and do nothing but SQL. An error of fn rolls back and is
-// returned as it is.
+// InTx runs fn in a transaction and commits it. If fn fails, InTx rolls back and returns the error
+// unchanged. Serialization failures and deadlocks are retried with backoff, for up to five attempts
+// in total, so fn must have no side effects outside the transaction.
 //
-// When the connection breaks during the commit, the error says so and the outcome is unknown:
-// callers are idempotent or ask.
+// If the connection breaks during the commit, the outcome is unknown. Callers must then be
+// idempotent or check whether the commit took effect.
 func InTx(ctx context.Context, db Beginner, opts pgx.TxOptions, fn func(tx pgx.Tx) error) error {
-	wait := txFirstWait
+	delays := backoff.ExponentialBackOff{
+		InitialInterval: initialTxBackoff, MaxInterval: time.Second, Multiplier: 3, RandomizationFactor: 0.5,
+	}
 	for attempt := 1; ; attempt++ {
 		err := inTxOnce(ctx, db, opts, fn)
-		if err == nil || !IsRetryable(err) || attempt == txAttempts {
+		if err == nil || !IsRetryable(err) || attempt == maxTxAttempts {
 			return err
 		}
-		timer := time.NewTimer(wait/2 + rand.N(wait)) //nolint:gosec // jitter needs no secrecy
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if !lifecycle.Sleep(ctx, delays.NextBackOff()) {
 			return fmt.Errorf("retry transaction: %w", context.Cause(ctx))
 		}
-		wait *= 3
 	}
 }
 
@@ -49,12 +47,12 @@ func inTxOnce(ctx context.Context, db Beginner, opts pgx.TxOptions, fn func(tx p
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
 	}
-	// A rollback after a commit does nothing. ctx may have ended already, and the connection has to be
-	// clean before it goes back to the pool; pgx bounds this by closing the connection on failure.
+	// Roll back even if ctx is done, so that the connection can be reused. This is a no-op after a
+	// commit.
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		_ = tx.Rollback(ctx) // pgx has closed the connection if this fails
+		_ = tx.Rollback(ctx) // pgx closes the connection if this fails
 	}()
 	if err := fn(tx); err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
 
-// Target schemes besides plain host:port.
+// Target schemes other than plain host:port.
 const (
 	schemeMem  = "mem:///"
 	schemeUnix = "unix://"
@@ -28,11 +28,11 @@ const (
 // ErrTarget is wrapped by errors about a malformed target.
 var ErrTarget = errors.New("malformed target")
 
-// Dial returns a connection to one target: host:port, dns:///name:port (all addresses, round
-// robin), unix:///path or mem:///name. It does not connect before the first call, never blocks, and
-// connects again by itself. The caller closes it. Use Peers where it matters which replica answers.
+// Dial returns a connection to target, which is host:port, dns:///name:port (round-robin across all
+// addresses), unix:///path or mem:///name. It connects lazily and reconnects automatically. The
+// caller must close it. Use Peers to address individual replicas.
 func Dial(target string, deps Deps) (*grpc.ClientConn, error) {
-	return dial(target, deps.complete(), (&link{memory: deps.Memory}).dial)
+	return dial(target, deps.withDefaults(), (&link{memory: deps.Memory}).dial)
 }
 
 func dial(target string, deps Deps, dialer func(context.Context, string) (net.Conn, error)) (*grpc.ClientConn, error) {
@@ -40,7 +40,7 @@ func dial(target string, deps Deps, dialer func(context.Context, string) (net.Co
 		return nil, err
 	}
 	opts := []grpc.DialOption{
-		// The cluster's network is trusted or encrypted below (NetworkPolicy, mesh).
+		// The network is assumed to be secured by a NetworkPolicy or service mesh.
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(dialer),
 		grpc.WithNoProxy(),
@@ -72,7 +72,7 @@ func dial(target string, deps Deps, dialer func(context.Context, string) (net.Co
 	} else {
 		resolved = "passthrough:///" + target
 		if strings.HasPrefix(target, schemeMem) || strings.HasPrefix(target, schemeUnix) {
-			opts = append(opts, grpc.WithAuthority("localhost")) // a path is no authority
+			opts = append(opts, grpc.WithAuthority("localhost")) // a path is not a valid authority
 		}
 	}
 	conn, err := grpc.NewClient(resolved, opts...)
@@ -82,7 +82,7 @@ func dial(target string, deps Deps, dialer func(context.Context, string) (net.Co
 	return conn, nil
 }
 
-// checkTarget refuses what could never be dialled.
+// checkTarget validates the syntax of target.
 func checkTarget(target string) error {
 	if name, ok := strings.CutPrefix(target, schemeMem); ok {
 		return wellFormed(name != "", target)
@@ -101,7 +101,7 @@ func wellFormed(ok bool, target string) error {
 	return nil
 }
 
-// withDeadline gives a deadline to unary calls that have none.
+// withDeadline applies defaultCallTimeout to unary calls that have no deadline.
 func withDeadline(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 	opts ...grpc.CallOption,
@@ -114,13 +114,13 @@ func withDeadline(
 	return invoke(ctx, method, req, reply, cc, opts...)
 }
 
-// link dials for one client connection and remembers the newest transport, so that it can be cut
-// from outside: grpc has no way to give up a transport that is established but dead.
+// link is a dialer that tracks its latest connection so that it can be closed. grpc-go has no API
+// for dropping a transport that is established but unresponsive.
 type link struct {
 	memory *Memory
 
 	mu   sync.Mutex
-	conn net.Conn // guarded by mu; the newest one dialled
+	conn net.Conn // guarded by mu
 }
 
 func (l *link) dial(ctx context.Context, addr string) (net.Conn, error) {
@@ -148,13 +148,12 @@ func (l *link) open(ctx context.Context, addr string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", addr)
 }
 
-// cut closes the transport. Every call and stream on it fails with Unavailable, and the client
-// connection dials again.
-func (l *link) cut() {
+// disconnect closes the transport. Its calls and streams fail with Unavailable, and gRPC redials.
+func (l *link) disconnect() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != nil {
-		_ = l.conn.Close() // it is dead or about to be
+		_ = l.conn.Close()
 		l.conn = nil
 	}
 }

@@ -35,17 +35,16 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// serveChild is the main function of a server process: it prints its address and serves until it is
-// told to end.
+// serveChild runs in the child process. It prints the listen address and serves until SIGTERM.
 func serveChild(listen string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM) //nolint:forbidigo // as above
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM) //nolint:forbidigo // process entry point
 	defer stop()
 	s := NewServer(ServerConfig{Listen: listen}, ServerOptions{})
 	s.Register(registerEcho)
 	return s.Run(ctx, func() { _, _ = fmt.Fprintln(os.Stdout, s.Addr()) })
 }
 
-// process is a server in a process of its own, which can be killed and frozen.
+// process is a server in a child process, which tests can kill or freeze.
 type process struct {
 	addr string
 	cmd  *exec.Cmd
@@ -62,7 +61,7 @@ func startProcess(t *testing.T, listen string) *process {
 	p := &process{cmd: cmd, wait: sync.OnceValue(cmd.Wait)}
 	t.Cleanup(func() { p.kill(t) })
 	line, err := bufio.NewReader(out).ReadString('\n')
-	require.NoError(t, err, "the process says its address")
+	require.NoError(t, err, "read the child's address")
 	p.addr = strings.TrimSpace(line)
 	return p
 }
@@ -72,17 +71,17 @@ func (p *process) signal(t *testing.T, s syscall.Signal) {
 	require.NoError(t, p.cmd.Process.Signal(s))
 }
 
-// kill ends the process as kill -9 does, frozen or not.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill(t *testing.T) {
 	t.Helper()
 	_ = p.cmd.Process.Kill() // it may have ended
 	_ = p.wait()             // reports the signal
 }
 
-// instance is a server inside the test.
+// instance is a server in the test process.
 type instance struct {
 	*Server
-	stop func() // as abrupt as kill -9 for its clients
+	stop func() // closes connections without draining
 }
 
 func start(t *testing.T, cfg ServerConfig, opts ServerOptions) *instance {
@@ -99,11 +98,11 @@ func start(t *testing.T, cfg ServerConfig, opts ServerOptions) *instance {
 		cancel()
 		require.NoError(t, err, "server start")
 	}
-	ended := sync.OnceValue(func() error {
+	shutdown := sync.OnceValue(func() error {
 		cancel()
 		return <-result
 	})
-	i := &instance{Server: s, stop: func() { require.NoError(t, ended()) }}
+	i := &instance{Server: s, stop: func() { require.NoError(t, shutdown()) }}
 	t.Cleanup(i.stop)
 	return i
 }
@@ -128,8 +127,8 @@ func newPeers(t *testing.T, deps Deps, targets ...string) *Peers {
 	return p
 }
 
-// within waits until the names of the live peers are want and returns how long it took.
-func within(t *testing.T, p *Peers, limit time.Duration, changed <-chan struct{}, want ...string) time.Duration {
+// waitForPeers waits until the live peers are exactly want and returns the elapsed time.
+func waitForPeers(t *testing.T, p *Peers, limit time.Duration, changed <-chan struct{}, want ...string) time.Duration {
 	t.Helper()
 	begin := time.Now()
 	timeout := time.NewTimer(limit)
@@ -146,8 +145,7 @@ func within(t *testing.T, p *Peers, limit time.Duration, changed <-chan struct{}
 	}
 }
 
-// The echo service: a unary call that answers what it was asked, and a stream that does so until
-// the client ends it.
+// The echo service has a unary method and a bidirectional streaming method.
 const (
 	echoMethod   = "/apiary.test.Echo/Say"
 	streamMethod = "/apiary.test.Echo/Talk"
@@ -155,13 +153,13 @@ const (
 
 type echoer func(ctx context.Context, s string) (string, error)
 
-var talkDesc = grpc.StreamDesc{StreamName: "Talk", ServerStreams: true, ClientStreams: true, Handler: talk}
+var echoStreamDesc = grpc.StreamDesc{StreamName: "Talk", ServerStreams: true, ClientStreams: true, Handler: echoStream}
 
 func registerEcho(r grpc.ServiceRegistrar) {
 	registerEchoer(r, func(_ context.Context, s string) (string, error) { return s, nil })
 }
 
-func registerEchoer(r grpc.ServiceRegistrar, say echoer) {
+func registerEchoer(r grpc.ServiceRegistrar, echo echoer) {
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "apiary.test.Echo",
 		HandlerType: (*any)(nil),
@@ -173,15 +171,15 @@ func registerEchoer(r grpc.ServiceRegistrar, say echoer) {
 				}
 				return in(ctx, req, &grpc.UnaryServerInfo{Server: srv, FullMethod: echoMethod},
 					func(ctx context.Context, req any) (any, error) {
-						s, err := say(ctx, req.(*wrapperspb.StringValue).GetValue())
+						s, err := echo(ctx, req.(*wrapperspb.StringValue).GetValue())
 						return wrapperspb.String(s), err
 					})
 			}}},
-		Streams: []grpc.StreamDesc{talkDesc},
+		Streams: []grpc.StreamDesc{echoStreamDesc},
 	}, nil)
 }
 
-func talk(_ any, ss grpc.ServerStream) error {
+func echoStream(_ any, ss grpc.ServerStream) error {
 	for {
 		m := &wrapperspb.StringValue{}
 		if err := ss.RecvMsg(m); err != nil {
@@ -196,16 +194,16 @@ func talk(_ any, ss grpc.ServerStream) error {
 	}
 }
 
-func say(ctx context.Context, conn *grpc.ClientConn, s string) (string, error) {
+func echo(ctx context.Context, conn *grpc.ClientConn, s string) (string, error) {
 	resp := &wrapperspb.StringValue{}
 	err := conn.Invoke(ctx, echoMethod, wrapperspb.String(s), resp)
 	return resp.GetValue(), err
 }
 
-// open starts a stream and makes sure that it stands.
-func open(t *testing.T, conn *grpc.ClientConn) grpc.ClientStream {
+// openStream opens an echo stream and verifies that it works.
+func openStream(t *testing.T, conn *grpc.ClientConn) grpc.ClientStream {
 	t.Helper()
-	stream, err := conn.NewStream(t.Context(), &talkDesc, streamMethod)
+	stream, err := conn.NewStream(t.Context(), &echoStreamDesc, streamMethod)
 	require.NoError(t, err)
 	exchange(t, stream)
 	return stream

@@ -10,18 +10,18 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// memBuffer is the size of each direction of an in-process connection.
+// memBuffer is the buffer size per direction of an in-process connection, in bytes.
 const memBuffer = 256 << 10
 
 var (
 	// ErrNameTaken is returned by Listen for a name that has an open listener.
 	ErrNameTaken = errors.New("in-process name is taken")
-	// ErrNoListener is returned when nobody listens on an in-process name.
-	ErrNoListener = errors.New("nobody listens on the in-process name")
+	// ErrNoListener is returned by Dial for a name that has no listener.
+	ErrNoListener = errors.New("no in-process listener with that name")
 )
 
-// Memory is a registry of in-process listeners, reached as "mem:///name". It is safe for concurrent
-// use. Two registries know nothing of each other, so tests can run several clusters at once.
+// Memory is a registry of in-process listeners, addressed as "mem:///name". Registries are
+// independent, so one process can run multiple clusters. It is safe for concurrent use.
 type Memory struct {
 	mu        sync.Mutex
 	listeners map[string]*memListener // guarded by mu
@@ -30,7 +30,7 @@ type Memory struct {
 // NewMemory returns an empty registry.
 func NewMemory() *Memory { return &Memory{listeners: map[string]*memListener{}} }
 
-// Listen opens name. The listener's Close frees the name.
+// Listen registers a listener under name. Closing the listener releases the name.
 func (m *Memory) Listen(name string) (net.Listener, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -43,7 +43,7 @@ func (m *Memory) Listen(name string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to the listener of that name.
+// Dial connects to the named listener.
 func (m *Memory) Dial(ctx context.Context, name string) (net.Conn, error) {
 	m.mu.Lock()
 	l := m.listeners[name]

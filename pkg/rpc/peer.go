@@ -10,16 +10,18 @@ import (
 	"google.golang.org/grpc/connectivity"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
-// retryPause keeps a peer that answers health checks with errors from being asked in a tight loop.
-const retryPause = 50 * time.Millisecond
+// healthRetryDelay prevents a busy loop when health checks fail immediately.
+const healthRetryDelay = 50 * time.Millisecond
 
 // peer watches one replica. Its run goroutine owns the connection:
 //
 //	connecting ──▶ checking ──▶ watching ──▶ checking …
 //	     ▲             │            │
-//	     └─────────────┴────────────┘  transport lost, or cut because a check was not answered
+//	     └─────────────┴────────────┘  transport lost or health check failed
 //
 // live and retiring are guarded by Peers.mu.
 type peer struct {
@@ -29,11 +31,11 @@ type peer struct {
 	health healthpb.HealthClient
 	link   *link
 
-	ctx    context.Context // the connection's own root
+	ctx    context.Context // canceled when the peer is removed
 	cancel context.CancelFunc
 
 	live     bool
-	retiring *time.Timer // set while the name is gone from the target's addresses
+	retiring *time.Timer // set while the address is missing from DNS
 }
 
 func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
@@ -47,15 +49,16 @@ func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
 	return q, nil
 }
 
-// retire hides the peer and ends it after a grace. Called with Peers.mu held.
+// retire removes the peer from the live set and closes it after retireGrace. The caller must hold
+// Peers.mu.
 func (q *peer) retire() {
 	if q.retiring == nil {
 		q.retiring = time.AfterFunc(retireGrace, q.cancel)
 	}
 }
 
-// keep undoes retire. Called with Peers.mu held.
-func (q *peer) keep() {
+// reinstate undoes retire. The caller must hold Peers.mu.
+func (q *peer) reinstate() {
 	if q.retiring != nil && q.retiring.Stop() {
 		q.retiring = nil
 	}
@@ -66,21 +69,21 @@ func (q *peer) run() {
 	defer func() {
 		q.cancel()
 		q.owner.setLive(q, false, "stopped")
-		_ = q.conn.Close() // only an already closed connection gives an error
+		_ = q.conn.Close() // fails only if already closed
 		q.owner.remove(q)
 	}()
 	for q.connect() {
 		w := q.startWatch()
-		why := q.supervise(w)
+		reason := q.supervise(w)
 		w.stop()
-		q.owner.setLive(q, false, why)
-		if !q.pause(retryPause) {
+		q.owner.setLive(q, false, reason)
+		if !lifecycle.Sleep(q.ctx, healthRetryDelay) {
 			return
 		}
 	}
 }
 
-// connect waits until the connection is ready; false when the peer ends.
+// connect waits until the connection is ready. It returns false if the peer is stopped.
 func (q *peer) connect() bool {
 	for {
 		s := q.conn.GetState()
@@ -99,16 +102,16 @@ func (q *peer) connect() bool {
 	}
 }
 
-// supervise checks the replica again and again until it is lost, and says why it is. The watch
-// brings changes of a healthy replica and the loss of its transport at once; the checks find a
-// replica whose transport stands but that does not answer.
-func (q *peer) supervise(w *watch) (why string) {
+// supervise monitors the replica until it fails and returns the reason. The watch reports status
+// changes and lost connections immediately. Periodic checks detect a replica that is connected but
+// unresponsive.
+func (q *peer) supervise(w *watch) (reason string) {
 	updates := w.updates
 	for {
 		serving, err := q.check()
 		if err != nil {
 			if status.Code(err) == codes.DeadlineExceeded {
-				q.link.cut() // nothing may wait for a replica that is frozen or cut off
+				q.link.disconnect() // fail the calls that are waiting on the replica
 			}
 			return err.Error()
 		}
@@ -131,25 +134,24 @@ func (q *peer) supervise(w *watch) (why string) {
 				if w.err != nil && status.Code(w.err) != codes.Unimplemented {
 					return w.err.Error()
 				}
-				updates = nil // a server without Watch: the checks alone must do
+				updates = nil // Watch is unsupported, so rely on polling
 				break waiting
 			}
 		}
 	}
 }
 
-// check asks whether the replica serves. When the answer does not come in time it asks once more,
-// for a quarter of the time: perhaps it was this process that got no CPU, and then the answer is
-// there.
+// check reports whether the replica is serving. After a timeout it retries once with a quarter of
+// the timeout, in case the delay was a stall in this process.
 func (q *peer) check() (serving bool, err error) {
-	serving, err = q.ask(q.owner.cfg.PingTimeout)
+	serving, err = q.checkOnce(q.owner.cfg.PingTimeout)
 	if status.Code(err) == codes.DeadlineExceeded {
-		serving, err = q.ask(q.owner.cfg.PingTimeout / 4)
+		serving, err = q.checkOnce(q.owner.cfg.PingTimeout / 4)
 	}
 	return serving, err
 }
 
-func (q *peer) ask(timeout time.Duration) (serving bool, err error) {
+func (q *peer) checkOnce(timeout time.Duration) (serving bool, err error) {
 	ctx, cancel := context.WithTimeout(q.ctx, timeout)
 	defer cancel()
 	resp, err := q.health.Check(ctx, &healthpb.HealthCheckRequest{})
@@ -157,18 +159,6 @@ func (q *peer) ask(timeout time.Duration) (serving bool, err error) {
 		return false, fmt.Errorf("check health: %w", err)
 	}
 	return resp.GetStatus() == healthpb.HealthCheckResponse_SERVING, nil
-}
-
-// pause waits; false when the peer ends.
-func (q *peer) pause(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-q.ctx.Done():
-		return false
-	}
 }
 
 // watch is a health v1 Watch stream. Its goroutine sets err before it closes updates.

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// PeersConfig says where the replicas of one service are and how closely they are watched. Zero
-// durations take the defaults.
+// PeersConfig configures discovery and health checking for a service's replicas. Zero durations
+// select the defaults.
 type PeersConfig struct {
 	Targets         []string      `help:"Replicas: host:port, unix:///path or mem:///name, each one peer; dns:///name:port, every address one peer." placeholder:"TARGET"`
 	PingInterval    time.Duration `help:"Pause between health checks of a replica." default:"500ms" hidden:""`
@@ -29,46 +29,48 @@ const (
 	defaultPingTimeout     = time.Second
 	defaultResolveInterval = 2 * time.Second
 
-	// firstLook bounds how long Run of a set that is looked up waits for the first live replica before
-	// it is ready.
-	firstLook = 5 * time.Second
-	// resolveAgain is the pause after a look-up that failed: one lost packet must not cost a new
-	// process seconds.
-	resolveAgain = 250 * time.Millisecond
+	// discoveryTimeout is how long Run delays readiness while DNS targets have no live replica.
+	discoveryTimeout = 5 * time.Second
+	// resolveRetryDelay is the delay after a failed DNS lookup. It is short so that a lost packet does
+	// not slow down startup.
+	resolveRetryDelay = 250 * time.Millisecond
 
-	// maxPeers bounds the set, whatever a name server says.
+	// maxPeers limits the number of replicas, including those discovered through DNS.
 	maxPeers = 1024
-	// retireGrace is how long a replica that left its DNS name keeps its connection, so that what is
-	// in flight and a make-before-break move can end.
+	// retireGrace is how long a connection stays open after its address is removed from DNS, so that
+	// in-flight calls can finish and subscriptions can move.
 	retireGrace = 30 * time.Second
-	// maxSubscribers bounds Subscribe; parts of a process subscribe, not connections or requests.
+	// maxSubscribers limits the number of Subscribe calls that take effect.
 	maxSubscribers = 1024
 )
 
-// Peer is one replica. Name is stable across its restarts and the same in every process that uses
-// the same targets: the target as configured, or address:port for one found by DNS. Conn stays
-// usable when the replica dies: calls fail with Unavailable until it is back. It is closed only
-// when the replica is gone from its DNS name for good, or when Peers stops; callers never close it.
+// Peer is one replica. Name is the configured target, or address:port for a replica discovered
+// through DNS. It is stable across restarts and the same in all processes with the same targets.
+//
+// Conn survives a replica restart; calls fail with Unavailable in the meantime. Peers closes it
+// when the replica is removed from DNS or Run returns. Callers must not close it.
 type Peer struct {
 	Name string
 	Conn *grpc.ClientConn
 }
 
-// Peers is the changing set of live replicas of a service. A replica is live while its connection
-// stands, it answers health checks in time and it says SERVING. One that is killed leaves at once,
-// one that is frozen or cut off leaves after at most PingInterval + 5/4 PingTimeout (1.75 s), and
-// its transport is closed then, so that no call waits for it. One that drains leaves when it says
-// so, and its connection goes on working.
+// Peers tracks the live replicas of a service. A replica is live while it is connected and its
+// health checks return SERVING.
 //
-// All methods are safe for concurrent use. Run is called once, as a lifecycle.Service.
+//   - A crashed replica is removed immediately.
+//   - An unresponsive replica is removed within PingInterval + 5/4 PingTimeout (1.75 s by
+//     default), and its pending calls fail.
+//   - A draining replica is removed, but its connection keeps working.
+//
+// Peers is a lifecycle.Service and is safe for concurrent use. Run must be called only once.
 type Peers struct {
 	cfg     PeersConfig
 	deps    Deps
 	targets []target
 	http    *http.Transport
 	lookup  lookupFunc
-	// firstLook is the constant, except in tests.
-	firstLook time.Duration
+	// discoveryTimeout is overridden in tests.
+	discoveryTimeout time.Duration
 
 	next atomic.Uint64 // round robin
 	live atomic.Pointer[[]Peer]
@@ -78,7 +80,7 @@ type Peers struct {
 	subscribers []chan struct{}  // guarded by mu
 }
 
-// Validate reports targets that could never be dialled, or that there are none.
+// Validate checks the number and syntax of the targets.
 func (c *PeersConfig) Validate() error {
 	if n := len(c.Targets); n == 0 || n > maxPeers {
 		return fmt.Errorf("%w list: %d targets, want 1 to %d", ErrTarget, n, maxPeers)
@@ -91,7 +93,7 @@ func (c *PeersConfig) Validate() error {
 	return errors.Join(errs...)
 }
 
-// NewPeers checks the targets; nothing is dialled before Run.
+// NewPeers validates cfg and returns a Peers that starts connecting when Run is called.
 func NewPeers(cfg PeersConfig, deps Deps) (*Peers, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -105,7 +107,9 @@ func NewPeers(cfg PeersConfig, deps Deps) (*Peers, error) {
 	if cfg.ResolveInterval <= 0 {
 		cfg.ResolveInterval = defaultResolveInterval
 	}
-	p := &Peers{cfg: cfg, deps: deps.complete(), lookup: lookupDNS, firstLook: firstLook, peers: map[string]*peer{}}
+	p := &Peers{
+		cfg: cfg, deps: deps.withDefaults(), lookup: lookupDNS, discoveryTimeout: discoveryTimeout, peers: map[string]*peer{},
+	}
 	p.http = newHTTPTransport(deps.Memory)
 	p.live.Store(&[]Peer{})
 	for _, t := range cfg.Targets {
@@ -118,7 +122,7 @@ func NewPeers(cfg PeersConfig, deps Deps) (*Peers, error) {
 	return p, nil
 }
 
-// Live returns the live peers, sorted by name. The slice is shared: do not change it.
+// Live returns the live peers, sorted by name. The caller must not modify the slice.
 func (p *Peers) Live() []Peer { return *p.live.Load() }
 
 // Names returns the names of the live peers, sorted.
@@ -131,7 +135,7 @@ func (p *Peers) Names() []string {
 	return names
 }
 
-// Get returns the live peer of that name.
+// Get returns the named peer if it is live.
 func (p *Peers) Get(name string) (Peer, bool) {
 	live := p.Live()
 	i, ok := slices.BinarySearchFunc(live, name, func(q Peer, name string) int { return strings.Compare(q.Name, name) })
@@ -141,8 +145,8 @@ func (p *Peers) Get(name string) (Peer, bool) {
 	return live[i], true
 }
 
-// Pick returns the next live peer in turn whose name is not in exclude, and false when there is
-// none.
+// Pick returns the next live peer in round-robin order, skipping the names in exclude. It returns
+// false if there is none.
 func (p *Peers) Pick(exclude ...string) (Peer, bool) {
 	live := p.Live()
 	n := uint64(len(live))
@@ -158,9 +162,9 @@ func (p *Peers) Pick(exclude ...string) (Peer, bool) {
 	return Peer{}, false
 }
 
-// Subscribe returns a channel that gets a value after the live set changed. Changes that are not
-// received yet are merged into one. A subscription lasts as long as Peers, so subscribe once per
-// part of the process; beyond a thousand the returned channel never gets a value.
+// Subscribe returns a channel that is signaled when the live set changes. Pending signals are
+// coalesced. There is no way to unsubscribe, so call it once per component, not per request. After
+// 1,024 subscriptions, new channels are never signaled.
 func (p *Peers) Subscribe() <-chan struct{} {
 	ch := make(chan struct{}, 1)
 	p.mu.Lock()
@@ -171,9 +175,8 @@ func (p *Peers) Subscribe() <-chan struct{} {
 	return ch
 }
 
-// Await blocks until at least n peers are live, or returns ctx's error. It polls the snapshot and
-// is meant for start-up and tests; a service that must work without its peers does not wait for
-// them.
+// Await blocks until at least n peers are live or ctx is done. It polls, and is intended only for
+// startup and tests.
 func (p *Peers) Await(ctx context.Context, n int) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -187,17 +190,17 @@ func (p *Peers) Await(ctx context.Context, n int) error {
 	return nil
 }
 
-// Run keeps the set until ctx is done, then closes every connection. With static targets it is
-// ready at once: a peer that is down is no reason not to start. A set that is looked up is empty at
-// first, so it is ready when the first replica is live, so that a new process is not given work
-// that it cannot do yet, or after 5 s, since nobody may be there.
+// Run maintains the live set until ctx is done and then closes all connections.
+//
+// With only static targets, it calls ready immediately. With DNS targets, it first waits up to five
+// seconds for a live replica, so that a new process does not receive requests it cannot forward.
 func (p *Peers) Run(ctx context.Context, ready func()) error {
-	var running sync.WaitGroup
-	defer running.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer p.http.CloseIdleConnections()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if err := p.apply(ctx, &running, p.static()); err != nil {
+	if err := p.apply(ctx, &wg, p.static()); err != nil {
 		return err
 	}
 	if ready == nil {
@@ -208,10 +211,10 @@ func (p *Peers) Run(ctx context.Context, ready func()) error {
 		<-ctx.Done()
 		return nil
 	}
-	running.Go(func() {
-		first, cancel := context.WithTimeout(ctx, p.firstLook)
+	wg.Go(func() {
+		waitCtx, cancel := context.WithTimeout(ctx, p.discoveryTimeout)
 		defer cancel()
-		_ = p.Await(first, 1) // whether or not: see above
+		_ = p.Await(waitCtx, 1) // become ready even if no replica is found
 		ready()
 	})
 	for tick := time.NewTimer(0); ; {
@@ -223,28 +226,28 @@ func (p *Peers) Run(ctx context.Context, ready func()) error {
 		}
 		next := p.cfg.ResolveInterval
 		if names, err := p.resolve(ctx); err == nil {
-			if err := p.apply(ctx, &running, names); err != nil {
+			if err := p.apply(ctx, &wg, names); err != nil {
 				return err
 			}
 		} else if ctx.Err() == nil {
-			// The last known set stays: the name server is one more dependency that may be down.
-			p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "peer look-up failed", slog.Any("error", err))
-			next = min(next, resolveAgain)
+			// Keep the last known set during a DNS outage.
+			p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "peer DNS lookup failed", slog.Any("error", err))
+			next = min(next, resolveRetryDelay)
 		}
 		tick.Reset(next)
 	}
 }
 
-// apply makes the set of peers equal to names: new ones start, missing ones retire. Only the Run
+// apply starts a peer for each new name and retires the peers missing from names. Only the Run
 // goroutine calls it.
-func (p *Peers) apply(ctx context.Context, running *sync.WaitGroup, names []string) error {
+func (p *Peers) apply(ctx context.Context, wg *sync.WaitGroup, names []string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	wanted := make(map[string]bool, len(names))
 	for _, name := range names {
 		wanted[name] = true
 		if known := p.peers[name]; known != nil {
-			known.keep()
+			known.reinstate()
 			continue
 		}
 		if len(p.peers) >= maxPeers {
@@ -256,7 +259,7 @@ func (p *Peers) apply(ctx context.Context, running *sync.WaitGroup, names []stri
 			return err
 		}
 		p.peers[name] = q
-		running.Go(q.run)
+		wg.Go(q.run)
 	}
 	for name, q := range p.peers {
 		if !wanted[name] {
@@ -267,8 +270,8 @@ func (p *Peers) apply(ctx context.Context, running *sync.WaitGroup, names []stri
 	return nil
 }
 
-// setLive records what q's goroutine found out.
-func (p *Peers) setLive(q *peer, live bool, why string) {
+// setLive records q's health and logs any change.
+func (p *Peers) setLive(q *peer, live bool, reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if q.live == live {
@@ -277,14 +280,14 @@ func (p *Peers) setLive(q *peer, live bool, why string) {
 	q.live = live
 	p.publishLocked()
 	level := slog.LevelInfo
-	if !live && q.ctx.Err() == nil { // otherwise it is we who leave
+	if !live && q.ctx.Err() == nil { // do not warn during local shutdown
 		level = slog.LevelWarn
 	}
 	p.deps.Log.LogAttrs(q.ctx, level, "peer changed",
-		slog.String("peer", q.name), slog.Bool("live", live), slog.String("why", why))
+		slog.String("peer", q.name), slog.Bool("live", live), slog.String("reason", reason))
 }
 
-// remove forgets q; its goroutine has ended.
+// remove deletes q when its goroutine exits.
 func (p *Peers) remove(q *peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -294,7 +297,8 @@ func (p *Peers) remove(q *peer) {
 	p.publishLocked()
 }
 
-// publishLocked makes a new snapshot and tells the subscribers if it differs. Called with mu held.
+// publishLocked updates the snapshot and notifies subscribers if it changed. The caller must hold
+// mu.
 func (p *Peers) publishLocked() {
 	live := make([]Peer, 0, len(p.peers))
 	for _, q := range p.peers {
@@ -310,7 +314,7 @@ func (p *Peers) publishLocked() {
 	for _, ch := range p.subscribers {
 		select {
 		case ch <- struct{}{}:
-		default: // a change is already waiting there
+		default: // a signal is already pending
 		}
 	}
 }

@@ -18,13 +18,12 @@ import (
 )
 
 const (
-	// goneLimit and backLimit are what the design promises for a replica that dies and returns, with
-	// room for a machine that is busy with other tests. The usual times are logged.
-	goneLimit = 4 * time.Second
-	backLimit = 4 * time.Second
+	// Time limits for detecting a failed or recovered replica, with slack for a busy machine.
+	removalTimeout  = 4 * time.Second
+	recoveryTimeout = 4 * time.Second
 )
 
-func TestKilledPeerLeavesAndReturns(t *testing.T) {
+func TestPeers_CrashAndRecovery(t *testing.T) {
 	a, b := startProcess(t, "127.0.0.1:0"), startProcess(t, "127.0.0.1:0")
 	p := newPeers(t, Deps{}, a.addr, b.addr)
 	changed := p.Subscribe()
@@ -32,44 +31,44 @@ func TestKilledPeerLeavesAndReturns(t *testing.T) {
 	require.NoError(t, p.Await(t.Context(), 2))
 	peer, ok := p.Get(a.addr)
 	require.True(t, ok)
-	stream := open(t, peer.Conn)
+	stream := openStream(t, peer.Conn)
 
 	a.kill(t)
-	t.Logf("gone after %s", within(t, p, goneLimit, changed, b.addr))
+	t.Logf("removed after %s", waitForPeers(t, p, removalTimeout, changed, b.addr))
 	require.Equal(t, codes.Unavailable, status.Code(stream.RecvMsg(&wrapperspb.StringValue{})))
 	_, ok = p.Get(a.addr)
 	require.False(t, ok)
 
 	startProcess(t, a.addr)
 	names := p.cfg.Targets
-	t.Logf("back after %s", within(t, p, backLimit, changed, sorted(names)...))
-	got, err := say(t.Context(), peer.Conn, "again")
-	require.NoError(t, err, "the connection is the same one")
+	t.Logf("recovered after %s", waitForPeers(t, p, recoveryTimeout, changed, sorted(names)...))
+	got, err := echo(t.Context(), peer.Conn, "again")
+	require.NoError(t, err, "the original connection must be reusable")
 	require.Equal(t, "again", got)
 }
 
-func TestFrozenPeerLeavesAndReturns(t *testing.T) {
+func TestPeers_FreezeAndRecovery(t *testing.T) {
 	a := startProcess(t, "127.0.0.1:0")
 	p := newPeers(t, Deps{}, a.addr)
 	changed := p.Subscribe()
 	startPeers(t, p)
 	require.NoError(t, p.Await(t.Context(), 1))
-	stream := open(t, p.Live()[0].Conn)
+	stream := openStream(t, p.Live()[0].Conn)
 
 	a.signal(t, syscall.SIGSTOP)
-	t.Logf("gone after %s", within(t, p, goneLimit, changed))
+	t.Logf("removed after %s", waitForPeers(t, p, removalTimeout, changed))
 	err := stream.RecvMsg(&wrapperspb.StringValue{})
-	require.Equal(t, codes.Unavailable, status.Code(err), "nothing waits for a frozen replica")
+	require.Equal(t, codes.Unavailable, status.Code(err), "streams to a frozen replica must fail")
 	require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
 
-	// Long enough that attempts to connect again have met the frozen process.
+	// Wait long enough for reconnection attempts to reach the frozen process.
 	require.Never(t, func() bool { return len(p.Live()) > 0 }, 2*time.Second, 100*time.Millisecond)
 	a.signal(t, syscall.SIGCONT)
-	t.Logf("back after %s", within(t, p, backLimit, changed, a.addr))
-	open(t, p.Live()[0].Conn)
+	t.Logf("recovered after %s", waitForPeers(t, p, recoveryTimeout, changed, a.addr))
+	openStream(t, p.Live()[0].Conn)
 }
 
-func TestPeerThatIsNotThereYet(t *testing.T) {
+func TestPeers_ReplicaStartsLate(t *testing.T) {
 	mem := NewMemory()
 	p := newPeers(t, Deps{Memory: mem}, "mem:///late")
 	changed := p.Subscribe()
@@ -77,10 +76,10 @@ func TestPeerThatIsNotThereYet(t *testing.T) {
 	_, ok := p.Pick()
 	require.False(t, ok)
 	start(t, ServerConfig{}, ServerOptions{Deps: Deps{Memory: mem}, MemoryName: "late"})
-	within(t, p, backLimit, changed, "mem:///late")
+	waitForPeers(t, p, recoveryTimeout, changed, "mem:///late")
 }
 
-func TestDrainingPeerLeavesButItsStreamsGoOn(t *testing.T) {
+func TestPeers_DrainingReplicaKeepsStreams(t *testing.T) {
 	draining := make(chan struct{})
 	s := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{Draining: draining})
 	p := newPeers(t, Deps{}, tcpAddr(t, s.Server))
@@ -88,16 +87,16 @@ func TestDrainingPeerLeavesButItsStreamsGoOn(t *testing.T) {
 	startPeers(t, p)
 	require.NoError(t, p.Await(t.Context(), 1))
 	conn := p.Live()[0].Conn
-	stream := open(t, conn)
+	stream := openStream(t, conn)
 
 	close(draining)
-	within(t, p, goneLimit, changed)
+	waitForPeers(t, p, removalTimeout, changed)
 	exchange(t, stream)
-	_, err := say(t.Context(), conn, "x")
-	require.NoError(t, err, "only Drain refuses calls")
+	_, err := echo(t.Context(), conn, "x")
+	require.NoError(t, err, "calls must succeed until Drain")
 }
 
-func TestPick(t *testing.T) {
+func TestPeers_Pick(t *testing.T) {
 	mem := NewMemory()
 	deps := Deps{Memory: mem}
 	for _, name := range []string{"a", "b", "c"} {
@@ -124,27 +123,27 @@ func TestPick(t *testing.T) {
 	require.False(t, ok)
 }
 
-// fakeDNS answers with a set that the test changes.
-type fakeDNS struct{ answer atomic.Pointer[[]netip.Addr] }
+// fakeDNS returns the configured addresses, or errNoDNS if they are nil.
+type fakeDNS struct{ addrs atomic.Pointer[[]netip.Addr] }
 
 func (f *fakeDNS) set(addrs ...string) {
 	list := []netip.Addr{}
 	for _, a := range addrs {
 		list = append(list, netip.MustParseAddr(a))
 	}
-	f.answer.Store(&list)
+	f.addrs.Store(&list)
 }
 
 var errNoDNS = errors.New("name server is down")
 
 func (f *fakeDNS) lookup(context.Context, string) ([]netip.Addr, error) {
-	if list := f.answer.Load(); list != nil {
+	if list := f.addrs.Load(); list != nil {
 		return *list, nil
 	}
 	return nil, errNoDNS
 }
 
-func TestDNSPeers(t *testing.T) {
+func TestPeers_DNSDiscovery(t *testing.T) {
 	one := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{})
 	_, port := splitPort(t, one.Addr().String())
 	two := start(t, ServerConfig{Listen: "127.0.0.2:" + port}, ServerOptions{})
@@ -158,50 +157,49 @@ func TestDNSPeers(t *testing.T) {
 	p.lookup = dns.lookup
 	changed := p.Subscribe()
 	startPeers(t, p)
-	require.Empty(t, p.Live(), "a name server that is down is no reason to fail")
+	require.Empty(t, p.Live(), "no peers before the first successful lookup")
 
 	dns.set("127.0.0.1", "::ffff:127.0.0.2", "127.0.0.1")
-	within(t, p, backLimit, changed, a, b)
-	gone, ok := p.Get(b)
+	waitForPeers(t, p, recoveryTimeout, changed, a, b)
+	retired, ok := p.Get(b)
 	require.True(t, ok)
-	stream := open(t, gone.Conn)
+	stream := openStream(t, retired.Conn)
 
 	dns.set("127.0.0.1")
-	within(t, p, goneLimit, changed, a)
-	exchange(t, stream) // a retired peer ends what it has begun
+	waitForPeers(t, p, removalTimeout, changed, a)
+	exchange(t, stream) // existing streams survive retirement
 
-	dns.answer.Store(nil)
+	dns.addrs.Store(nil)
 	require.Never(t, func() bool { return len(p.Live()) != 1 }, 100*time.Millisecond, 10*time.Millisecond,
 		"the last known set stays while the name server is down")
 
 	dns.set("127.0.0.1", "127.0.0.2")
-	within(t, p, backLimit, changed, a, b)
-	again, ok := p.Get(b)
+	waitForPeers(t, p, recoveryTimeout, changed, a, b)
+	reinstated, ok := p.Get(b)
 	require.True(t, ok)
-	require.Same(t, gone.Conn, again.Conn, "a peer that comes back within the grace keeps its connection")
+	require.Same(t, retired.Conn, reinstated.Conn, "a peer that returns within the grace period keeps its connection")
 }
 
-// A process that has just started is not ready before it knows somebody to call, for a while: a
-// look-up that fails is tried again at once, not after the interval.
-func TestReadyWhenSomebodyIsThere(t *testing.T) {
+// The first lookup fails, and must be retried without waiting for ResolveInterval.
+func TestPeers_ReadinessWaitsForDiscovery(t *testing.T) {
 	s := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{})
 	address, port := splitPort(t, s.Addr().String())
 	for name, c := range map[string]struct {
-		comes     bool
-		firstLook time.Duration
+		resolves         bool
+		discoveryTimeout time.Duration
 	}{
-		"somebody comes": {comes: true, firstLook: time.Hour},
-		"nobody comes":   {firstLook: 10 * time.Millisecond},
+		"replica found":       {resolves: true, discoveryTimeout: time.Hour},
+		"discovery times out": {discoveryTimeout: 10 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, err := NewPeers(PeersConfig{Targets: []string{"dns:///search:" + port}, ResolveInterval: time.Hour}, Deps{})
 			require.NoError(t, err)
-			dns, asked := &fakeDNS{}, make(chan struct{}, 1)
-			p.firstLook = c.firstLook
+			dns, lookedUp := &fakeDNS{}, make(chan struct{}, 1)
+			p.discoveryTimeout = c.discoveryTimeout
 			p.lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
 				defer func() {
 					select {
-					case asked <- struct{}{}:
+					case lookedUp <- struct{}{}:
 					default:
 					}
 				}()
@@ -210,24 +208,24 @@ func TestReadyWhenSomebodyIsThere(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			ready, done := make(chan struct{}), make(chan error, 1)
 			go func() { done <- p.Run(ctx, func() { close(ready) }) }()
-			<-asked
-			if c.comes {
+			<-lookedUp
+			if c.resolves {
 				select {
 				case <-ready:
-					require.Fail(t, "ready with nobody to call")
+					require.Fail(t, "ready before any replica was live")
 				default:
 				}
 				dns.set(address)
 			}
 			<-ready
-			require.Equal(t, c.comes, len(p.Live()) == 1)
+			require.Equal(t, c.resolves, len(p.Live()) == 1)
 			cancel()
 			require.NoError(t, <-done)
 		})
 	}
 }
 
-func TestNewPeersRefusesBadTargets(t *testing.T) {
+func TestNewPeers_RejectsInvalidTargets(t *testing.T) {
 	for _, targets := range [][]string{
 		nil, {"mem:///"}, {"a"}, {":7401"}, {"a:"}, {"dns:///a"}, {"unix://rel"}, make([]string, maxPeers+1),
 	} {

@@ -37,7 +37,7 @@ func parseTarget(s string) (target, error) {
 	return target{name: s}, nil
 }
 
-// static returns the names of the targets that need no look-up.
+// static returns the targets that do not use DNS discovery.
 func (p *Peers) static() []string {
 	var names []string
 	for _, t := range p.targets {
@@ -52,16 +52,16 @@ func (p *Peers) dynamic() bool {
 	return slices.ContainsFunc(p.targets, func(t target) bool { return t.host != "" })
 }
 
-// resolve returns the names of all peers as of now. If any look-up fails, the whole answer is an
-// error, so that a broken name server never shrinks the set.
+// resolve returns the current names of all peers. It fails if any lookup fails, so that a DNS error
+// never shrinks the set.
 func (p *Peers) resolve(ctx context.Context) ([]string, error) {
 	names := p.static()
 	for _, t := range p.targets {
 		if t.host == "" {
 			continue
 		}
-		one, cancel := context.WithTimeout(ctx, p.cfg.ResolveInterval)
-		addrs, err := p.lookup(one, t.host)
+		lookupCtx, cancel := context.WithTimeout(ctx, p.cfg.ResolveInterval)
+		addrs, err := p.lookup(lookupCtx, t.host)
 		cancel()
 		if err != nil {
 			return nil, fmt.Errorf("look up %s: %w", t.host, err)

@@ -41,28 +41,28 @@ func dialFor(t *testing.T, target string, deps Deps) *grpc.ClientConn {
 	return conn
 }
 
-func TestNetworkAndMemoryAtOnce(t *testing.T) {
+func TestServer_ListensOnNetworkAndMemory(t *testing.T) {
 	mem := NewMemory()
 	deps := Deps{Memory: mem}
 	s := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{Deps: deps, MemoryName: "echo"})
 	for _, target := range []string{"mem:///echo", tcpAddr(t, s.Server), "dns:///" + tcpAddr(t, s.Server)} {
-		got, err := say(t.Context(), dialFor(t, target, deps), target)
+		got, err := echo(t.Context(), dialFor(t, target, deps), target)
 		require.NoError(t, err)
 		require.Equal(t, target, got)
 	}
 }
 
-func TestUnixSocket(t *testing.T) {
+func TestServer_UnixSocket(t *testing.T) {
 	target := "unix://" + filepath.Join(t.TempDir(), "s")
-	for range 2 { // the second one finds a socket file
+	for range 2 { // the path must be reusable
 		s := start(t, ServerConfig{Listen: target}, ServerOptions{})
-		_, err := say(t.Context(), dialFor(t, target, Deps{}), "x")
+		_, err := echo(t.Context(), dialFor(t, target, Deps{}), "x")
 		require.NoError(t, err)
 		s.stop()
 	}
 }
 
-func TestServerNeedsAListener(t *testing.T) {
+func TestServer_ListenErrors(t *testing.T) {
 	run := func(cfg ServerConfig, opts ServerOptions) error {
 		return NewServer(cfg, opts).Run(t.Context(), func() { t.Error("ready") })
 	}
@@ -77,7 +77,7 @@ func TestServerNeedsAListener(t *testing.T) {
 	}), ErrNameTaken)
 }
 
-func TestMemoryNameIsFreeAfterClose(t *testing.T) {
+func TestMemory_CloseReleasesName(t *testing.T) {
 	mem := NewMemory()
 	_, err := mem.Dial(t.Context(), "x")
 	require.ErrorIs(t, err, ErrNoListener)
@@ -86,13 +86,13 @@ func TestMemoryNameIsFreeAfterClose(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, l.Close())
 	}
-	_, err = say(t.Context(), dialFor(t, "mem:///x", Deps{Memory: mem}), "x")
+	_, err = echo(t.Context(), dialFor(t, "mem:///x", Deps{Memory: mem}), "x")
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	_, err = say(t.Context(), dialFor(t, "mem:///x", Deps{}), "x")
+	_, err = echo(t.Context(), dialFor(t, "mem:///x", Deps{}), "x")
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
 
-func TestErrorsKeepTheirReason(t *testing.T) {
+func TestServer_PreservesErrorReasons(t *testing.T) {
 	mem := NewMemory()
 	deps := Deps{Memory: mem}
 	s := NewServer(ServerConfig{}, ServerOptions{Deps: deps, MemoryName: "echo"})
@@ -113,39 +113,39 @@ func TestErrorsKeepTheirReason(t *testing.T) {
 	go func() { done <- s.Run(ctx, func() { close(ready) }) }()
 	<-ready
 	conn := dialFor(t, "mem:///echo", deps)
-	_, err := say(t.Context(), conn, "x")
+	_, err := echo(t.Context(), conn, "x")
 	require.Equal(t, "restricted: not a channel member", fault.Frame(err))
 	require.NotContains(t, err.Error(), "row 17")
-	_, err = say(t.Context(), conn, "panic")
+	_, err = echo(t.Context(), conn, "panic")
 	require.Regexp(t, `^error: internal \(ref [0-9a-f]{8}\)$`, fault.Frame(err))
-	_, err = say(t.Context(), conn, "deadline")
+	_, err = echo(t.Context(), conn, "deadline")
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err), "every call has a deadline")
 	cancel()
 	require.NoError(t, <-done)
 }
 
-func TestMessageLimit(t *testing.T) {
+func TestServer_MessageSizeLimit(t *testing.T) {
 	mem := NewMemory()
 	deps := Deps{Memory: mem}
 	start(t, ServerConfig{}, ServerOptions{Deps: deps, MemoryName: "echo"})
 	conn := dialFor(t, "mem:///echo", deps)
 	fits := strings.Repeat("x", MaxMessageBytes-16)
-	got, err := say(t.Context(), conn, fits)
+	got, err := echo(t.Context(), conn, fits)
 	require.NoError(t, err)
 	require.Len(t, got, len(fits))
-	_, err = say(t.Context(), conn, strings.Repeat("x", MaxMessageBytes))
+	_, err = echo(t.Context(), conn, strings.Repeat("x", MaxMessageBytes))
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
 }
 
-func TestDrainWaitsForOpenCalls(t *testing.T) {
+func TestDrain_WaitsForInFlightCalls(t *testing.T) {
 	s := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{})
 	conn := dialFor(t, tcpAddr(t, s.Server), Deps{})
-	stream := open(t, conn)
+	stream := openStream(t, conn)
 	drained := make(chan error, 1)
 	go func() { drained <- s.Drain(t.Context()) }()
 
 	require.Eventually(t, func() bool {
-		_, err := say(t.Context(), conn, "x")
+		_, err := echo(t.Context(), conn, "x")
 		return status.Code(err) == codes.Unavailable
 	}, 5*time.Second, time.Millisecond, "new calls are refused")
 	exchange(t, stream)
@@ -156,9 +156,9 @@ func TestDrainWaitsForOpenCalls(t *testing.T) {
 	s.stop()
 }
 
-func TestDrainIsBounded(t *testing.T) {
+func TestDrain_HonorsDeadline(t *testing.T) {
 	s := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{})
-	stream := open(t, dialFor(t, tcpAddr(t, s.Server), Deps{}))
+	stream := openStream(t, dialFor(t, tcpAddr(t, s.Server), Deps{}))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	require.ErrorIs(t, s.Drain(ctx), context.DeadlineExceeded)
@@ -166,7 +166,7 @@ func TestDrainIsBounded(t *testing.T) {
 	s.stop()
 }
 
-func TestStopRightAfterReady(t *testing.T) {
+func TestServer_StopImmediatelyAfterReady(t *testing.T) {
 	for range 200 {
 		mem := NewMemory()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -178,7 +178,7 @@ func TestStopRightAfterReady(t *testing.T) {
 	}
 }
 
-func TestDialRefusesBadTargets(t *testing.T) {
+func TestDial_RejectsInvalidTargets(t *testing.T) {
 	for _, target := range []string{"", "a", ":1", "mem:///", "unix://", "dns:///a", "http://a:1/x:"} {
 		_, err := Dial(target, Deps{})
 		require.ErrorIs(t, err, ErrTarget, target)

@@ -23,17 +23,17 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
 
-// ServerConfig is what an operator decides about a gRPC server.
+// ServerConfig holds the operator's settings for a gRPC server.
 type ServerConfig struct {
 	Listen string `help:"gRPC listen address: host:port (port 0 takes any) or unix:///path. Empty listens only inside the process." hostport:"empty,unix"`
 }
 
-// ServerOptions is what the program decides.
+// ServerOptions holds the server settings that are chosen by code.
 type ServerOptions struct {
 	Deps
-	// MemoryName makes the server listen in Deps.Memory too, as mem:///MemoryName. Empty: it does not.
+	// MemoryName, if set, makes the server also listen on mem:///MemoryName in Deps.Memory.
 	MemoryName string
-	// Draining, when closed, turns the gRPC health to NOT_SERVING while calls go on. May be nil.
+	// Draining is optional. Closing it sets the health status to NOT_SERVING without rejecting calls.
 	Draining <-chan struct{}
 }
 
@@ -50,9 +50,9 @@ type Server struct {
 	addr net.Addr // guarded by mu; nil until the network listener is open
 }
 
-// NewServer allocates a server; nothing is opened before Run.
+// NewServer returns a server that starts listening when Run is called.
 func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
-	opts.Deps = opts.complete()
+	opts.Deps = opts.withDefaults()
 	log := telemetry.Sampled(opts.Log, time.Second)
 	s := &Server{cfg: cfg, opts: opts, health: health.NewServer()}
 	s.grpc = grpc.NewServer(
@@ -79,24 +79,23 @@ func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 	return s
 }
 
-// notHealth keeps health checks out of traces and metrics: they are many and always the same.
+// notHealth excludes the frequent health checks from traces and metrics.
 func notHealth(info *stats.RPCTagInfo) bool {
 	return !strings.HasPrefix(info.FullMethodName, "/grpc.health.v1.")
 }
 
-// Register adds services: s.Register(func(r grpc.ServiceRegistrar) {
-// ingestv1.RegisterIngestServiceServer(r, h) }). Call it before Run.
+// Register calls add to register gRPC services. It must be called before Run.
 func (s *Server) Register(add func(grpc.ServiceRegistrar)) { add(s.grpc) }
 
-// Addr returns the address of the network listener, nil before Run opened it or when there is none.
+// Addr returns the network listen address, or nil if there is no network listener yet.
 func (s *Server) Addr() net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.addr
 }
 
-// Run listens, serves, and when ctx is done closes every connection at once; Drain is the gentle
-// way and comes before. Run may be called once.
+// Run serves until ctx is done and then closes all connections immediately. Call Drain first for a
+// graceful shutdown. Run must be called only once.
 func (s *Server) Run(ctx context.Context, ready func()) error {
 	listeners, err := s.listen(ctx)
 	if err != nil {
@@ -112,7 +111,7 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 			served <- err
 		}()
 	}
-	s.serving()
+	s.setServing()
 	ready()
 
 	draining := s.opts.Draining
@@ -128,20 +127,19 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 		case <-draining:
 			draining = nil
 			s.health.Shutdown()
-		case one := <-served: // nil after Drain
+		case serveErr := <-served: // nil after Drain
 			running--
-			err = errors.Join(err, one)
+			err = errors.Join(err, serveErr)
 		}
 	}
 	if err == nil && ctx.Err() == nil {
-		<-ctx.Done() // drained; wait for our turn
+		<-ctx.Done() // drained; wait to be stopped
 	}
 	return err
 }
 
-// Drain refuses new connections and calls and waits for those that are open, by ctx's deadline.
-// Handlers of long streams must end them on their own: they learn from the process's draining
-// channel.
+// Drain rejects new connections and calls, and waits for in-flight calls until ctx is done.
+// Handlers of long-lived streams must watch the process's draining channel and return.
 func (s *Server) Drain(ctx context.Context) error {
 	s.health.Shutdown()
 	stopped := make(chan struct{})
@@ -162,8 +160,8 @@ func (s *Server) Drain(ctx context.Context) error {
 	}
 }
 
-// serving reports SERVING for "" and every registered service.
-func (s *Server) serving() {
+// setServing reports SERVING for the server and for each registered service.
+func (s *Server) setServing() {
 	s.health.Resume()
 	s.health.SetServingStatus("", healthpb.HealthCheckResponse_SERVING)
 	for name := range s.grpc.GetServiceInfo() {
@@ -171,7 +169,7 @@ func (s *Server) serving() {
 	}
 }
 
-// listen opens everything or nothing.
+// listen opens all listeners. If one fails, it closes the others.
 func (s *Server) listen(ctx context.Context) (opened []net.Listener, err error) {
 	defer func() {
 		if err != nil {
@@ -214,8 +212,7 @@ func listenNetwork(ctx context.Context, addr string) (net.Listener, error) {
 	if !isUnix {
 		return lc.Listen(ctx, "tcp", addr)
 	}
-	// A socket file left by a killed process would be in the way; a live one is taken over on purpose
-	// by nobody, since each process is given its own path.
+	// Remove any socket left by a crash. Each process has its own path, so the socket is not in use.
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("remove old socket: %w", err)
 	}

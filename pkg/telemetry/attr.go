@@ -2,7 +2,7 @@ package telemetry
 
 import "github.com/apiary-relay/apiary/pkg/tenant"
 
-// Attribute keys of log lines and spans. One name per thing, in every service.
+// Attribute keys shared by all services for logs and spans.
 const (
 	KeyService   = "service"
 	KeyVersion   = "version"
@@ -18,7 +18,7 @@ const (
 	KeyEventID   = "event_id"
 	KeyConn      = "conn"
 	KeySub       = "sub"
-	KeyDuration  = "took"
+	KeyDuration  = "duration"
 )
 
 // ServiceBuckets are the histogram boundaries, in seconds, for calls between services.

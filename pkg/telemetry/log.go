@@ -10,8 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// NewLogger returns a logger that writes to w and adds service and version to every line, and the
-// trace, span and community of the context to those logged with one.
+// NewLogger returns a logger that writes to w. It adds the service and version to every record, and
+// the trace ID, span ID and community when the context has them.
 func NewLogger(cfg LogConfig, service, version string, w io.Writer) *slog.Logger {
 	var h slog.Handler = slog.NewJSONHandler(w, &slog.HandlerOptions{Level: cfg.Level, ReplaceAttr: durationsInSeconds})
 	if cfg.Format == "text" {
@@ -20,7 +20,7 @@ func NewLogger(cfg LogConfig, service, version string, w io.Writer) *slog.Logger
 	return slog.New(contextHandler{h}).With(slog.String(KeyService, service), slog.String(KeyVersion, version))
 }
 
-// durationsInSeconds makes durations in JSON what they are in metrics; slog writes nanoseconds.
+// durationsInSeconds logs durations in seconds to match metrics. slog's default is nanoseconds.
 func durationsInSeconds(_ []string, a slog.Attr) slog.Attr {
 	if a.Value.Kind() == slog.KindDuration {
 		a.Value = slog.Float64Value(a.Value.Duration().Seconds())
@@ -28,7 +28,7 @@ func durationsInSeconds(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// contextHandler adds what a context knows of a line. It has no state of its own.
+// contextHandler adds the context's trace and community attributes to each record.
 type contextHandler struct{ next slog.Handler }
 
 func (h contextHandler) Enabled(ctx context.Context, l slog.Level) bool {

@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// Sampled returns a logger that writes a repeated line (same level and message) at most once per
-// interval, with the number of lines left out since as the attribute "suppressed". Use it where one
-// cause makes thousands of lines. Messages are static, so the memory is bounded by the code; a
-// thousand of them is the limit, after which lines pass unsampled.
+// Sampled returns a logger that writes each combination of level and message at most once per
+// interval. The "suppressed" attribute counts the records dropped since the last one. It tracks up
+// to 1,000 combinations and does not sample any beyond that.
 func Sampled(log *slog.Logger, interval time.Duration) *slog.Logger {
-	return slog.New(&sampledHandler{next: log.Handler(), seen: &seenLines{interval: interval, lines: map[lineKey]*line{}}})
+	return slog.New(&sampledHandler{
+		next: log.Handler(), sampler: &sampler{interval: interval, lines: map[lineKey]*line{}},
+	})
 }
 
 const maxSampledLines = 1000
@@ -27,15 +28,15 @@ type line struct {
 	suppressed int64
 }
 
-// seenLines is shared by a sampled logger and everything derived from it by With.
-type seenLines struct {
+// sampler holds the state shared by a sampled logger and the loggers derived from it.
+type sampler struct {
 	interval time.Duration
 	mu       sync.Mutex
 	lines    map[lineKey]*line // guarded by mu, as are its values
 }
 
-// admit says whether a line is written now and how many were left out before it.
-func (s *seenLines) admit(key lineKey, now time.Time) (suppressed int64, ok bool) {
+// allow reports whether to write a record, and how many were suppressed before it.
+func (s *sampler) allow(key lineKey, now time.Time) (suppressed int64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.lines[key]
@@ -55,8 +56,8 @@ func (s *seenLines) admit(key lineKey, now time.Time) (suppressed int64, ok bool
 }
 
 type sampledHandler struct {
-	next slog.Handler
-	seen *seenLines
+	next    slog.Handler
+	sampler *sampler
 }
 
 func (h *sampledHandler) Enabled(ctx context.Context, l slog.Level) bool {
@@ -64,7 +65,7 @@ func (h *sampledHandler) Enabled(ctx context.Context, l slog.Level) bool {
 }
 
 func (h *sampledHandler) Handle(ctx context.Context, r slog.Record) error {
-	suppressed, ok := h.seen.admit(lineKey{r.Level, r.Message}, r.Time)
+	suppressed, ok := h.sampler.allow(lineKey{r.Level, r.Message}, r.Time)
 	if !ok {
 		return nil
 	}
@@ -75,9 +76,9 @@ func (h *sampledHandler) Handle(ctx context.Context, r slog.Record) error {
 }
 
 func (h *sampledHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &sampledHandler{next: h.next.WithAttrs(attrs), seen: h.seen}
+	return &sampledHandler{next: h.next.WithAttrs(attrs), sampler: h.sampler}
 }
 
 func (h *sampledHandler) WithGroup(name string) slog.Handler {
-	return &sampledHandler{next: h.next.WithGroup(name), seen: h.seen}
+	return &sampledHandler{next: h.next.WithGroup(name), sampler: h.sampler}
 }

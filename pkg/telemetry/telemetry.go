@@ -1,11 +1,7 @@
-// Package telemetry makes the log, the meters and the tracers of a process, and flushes them when
-// it ends.
+// Package telemetry sets up logging, Prometheus metrics and OpenTelemetry tracing for a process. It
+// also defines shared attribute keys and propagates trace context with events.
 //
-// It owns the attribute names shared by all services, the log handler that adds trace and community
-// to each line, the Prometheus registry behind /metrics, and the form in which a trace context
-// travels with an event. It never decides what is logged. A Telemetry is built once in main and is
-// safe for concurrent use; the only goroutines are those of the OpenTelemetry SDK, which Shutdown
-// ends.
+// Create one Telemetry at startup and call Shutdown before exiting.
 package telemetry
 
 import (
@@ -31,33 +27,33 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 )
 
-// Config of a process's telemetry.
+// Config configures logging and tracing.
 type Config struct {
 	Log   LogConfig   `embed:"" prefix:"log."`
 	Trace TraceConfig `embed:"" prefix:"trace."`
 }
 
-// LogConfig selects what is logged and how.
+// LogConfig sets the log level and format.
 type LogConfig struct {
 	Level  slog.Level `help:"Least severe level that is logged: debug, info, warn or error." default:"info"`
 	Format string     `help:"json for machines, text for people." default:"json" enum:"json,text"`
 }
 
-// TraceConfig says where spans go.
+// TraceConfig configures span sampling and export.
 type TraceConfig struct {
 	Endpoint string  `help:"OTLP/gRPC endpoint (http://host:4317; https for TLS). Empty switches tracing off." env:"APIARY_TRACE_ENDPOINT,OTEL_EXPORTER_OTLP_ENDPOINT"`
 	Ratio    float64 `help:"Share of new traces that are sampled, 0 to 1. A trace that arrives sampled stays sampled." default:"0.01"`
 }
 
-// Validate reports values that cannot work.
+// Validate reports invalid settings.
 func (c *TraceConfig) Validate() error {
 	if c.Ratio < 0 || c.Ratio > 1 {
-		return fmt.Errorf("ratio %g is not within 0 and 1", c.Ratio)
+		return fmt.Errorf("ratio %g must be between 0 and 1", c.Ratio)
 	}
 	return nil
 }
 
-// Telemetry is what a process hands to its parts.
+// Telemetry holds a process's logger and providers, which are safe for concurrent use.
 type Telemetry struct {
 	// Log writes to the writer given to New.
 	Log *slog.Logger
@@ -65,14 +61,13 @@ type Telemetry struct {
 	MeterProvider metric.MeterProvider
 	// TracerProvider exports to the configured endpoint, or drops everything.
 	TracerProvider trace.TracerProvider
-	// Registry holds the Go runtime's and the process's collectors besides our own instruments.
+	// Registry holds the application, Go runtime and process metrics.
 	Registry *prometheus.Registry
 
 	shutdown []func(context.Context) error // run in reverse
 }
 
-// New builds the telemetry of one process. It opens no connection: the span exporter dials when it
-// first has something to send.
+// New sets up telemetry for a process. The span exporter connects lazily.
 func New(ctx context.Context, cfg Config, service, version string, w io.Writer) (*Telemetry, error) {
 	t := &Telemetry{Log: NewLogger(cfg.Log, service, version, w), Registry: prometheus.NewRegistry()}
 	res := resource.NewSchemaless(attribute.String("service.name", service), attribute.String("service.version", version))
@@ -102,8 +97,8 @@ func (t *Telemetry) initMetrics(res *resource.Resource) error {
 	return nil
 }
 
-// cardinalityLimit bounds the attribute sets of one instrument; what is beyond goes to one overflow
-// series.
+// cardinalityLimit is the maximum number of attribute sets per instrument. Additional sets are
+// aggregated into one overflow series.
 const cardinalityLimit = 2000
 
 func (t *Telemetry) initTraces(ctx context.Context, cfg TraceConfig, res *resource.Resource) error {
@@ -125,10 +120,10 @@ func (t *Telemetry) initTraces(ctx context.Context, cfg TraceConfig, res *resour
 	return nil
 }
 
-// Meter returns the meter of a service; its name is not part of the metric names.
+// Meter returns the named meter. The name does not affect metric names.
 func (t *Telemetry) Meter(name string) metric.Meter { return t.MeterProvider.Meter(name) }
 
-// Tracer returns the tracer of a service.
+// Tracer returns the named tracer.
 func (t *Telemetry) Tracer(name string) trace.Tracer { return t.TracerProvider.Tracer(name) }
 
 // Handler serves the registry in the Prometheus formats.
@@ -138,8 +133,7 @@ func (t *Telemetry) Handler() http.Handler {
 	})
 }
 
-// Shutdown sends what is buffered and ends the SDK's goroutines, by ctx's deadline. It is the last
-// thing a process does.
+// Shutdown flushes buffered data and stops the SDK's goroutines, giving up when ctx is done.
 func (t *Telemetry) Shutdown(ctx context.Context) error {
 	var errs []error
 	for i := len(t.shutdown) - 1; i >= 0; i-- {
@@ -149,5 +143,5 @@ func (t *Telemetry) Shutdown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Propagator is the W3C trace context, the only format that Apiary speaks.
+// Propagator returns the W3C Trace Context propagator, the only supported format.
 func Propagator() propagation.TextMapPropagator { return propagation.TraceContext{} }

@@ -32,16 +32,16 @@ func sampledSpan(t *testing.T) (context.Context, trace.Span) {
 	return ctx, span
 }
 
-func TestTraceParentRoundTrip(t *testing.T) {
+func TestTraceParent_RoundTrip(t *testing.T) {
 	ctx, span := sampledSpan(t)
 	s := telemetry.TraceParent(ctx)
 	require.Regexp(t, `^00-[0-9a-f]{32}-[0-9a-f]{16}-01$`, s)
 
-	there := trace.SpanContextFromContext(telemetry.WithTraceParent(t.Context(), s))
-	require.Equal(t, span.SpanContext().TraceID(), there.TraceID())
-	require.Equal(t, span.SpanContext().SpanID(), there.SpanID())
-	require.True(t, there.IsSampled())
-	require.True(t, there.IsRemote())
+	remote := trace.SpanContextFromContext(telemetry.WithTraceParent(t.Context(), s))
+	require.Equal(t, span.SpanContext().TraceID(), remote.TraceID())
+	require.Equal(t, span.SpanContext().SpanID(), remote.SpanID())
+	require.True(t, remote.IsSampled())
+	require.True(t, remote.IsRemote())
 	require.Equal(t, s, telemetry.TraceParent(telemetry.WithTraceParent(t.Context(), s)))
 
 	link, ok := telemetry.Link(t.Context(), s)
@@ -49,46 +49,45 @@ func TestTraceParentRoundTrip(t *testing.T) {
 	require.Equal(t, span.SpanContext().TraceID(), link.SpanContext.TraceID())
 }
 
-func TestTraceParentOfNothing(t *testing.T) {
+func TestTraceParent_UnsampledOrMalformed(t *testing.T) {
 	require.Empty(t, telemetry.TraceParent(t.Context()))
 	p := sdktrace.NewTracerProvider(sdktrace.WithSampler(sdktrace.NeverSample()))
 	ctx, span := p.Tracer("x").Start(t.Context(), "x")
 	defer span.End()
-	require.Empty(t, telemetry.TraceParent(ctx), "what is not sampled costs nothing")
+	require.Empty(t, telemetry.TraceParent(ctx), "unsampled spans are not propagated")
 
-	own, ownSpan := sampledSpan(t)
+	localCtx, localSpan := sampledSpan(t)
 	for _, s := range []string{
 		"", "x", "00-00000000000000000000000000000000-0000000000000000-01", strings.Repeat("a", 10_000),
 	} {
 		require.False(t, trace.SpanContextFromContext(telemetry.WithTraceParent(t.Context(), s)).IsValid())
-		require.Equal(t, ownSpan.SpanContext(), trace.SpanContextFromContext(telemetry.WithTraceParent(own, s)))
-		_, ok := telemetry.Link(own, s)
+		require.Equal(t, localSpan.SpanContext(), trace.SpanContextFromContext(telemetry.WithTraceParent(localCtx, s)))
+		_, ok := telemetry.Link(localCtx, s)
 		require.False(t, ok, "%.20q", s)
 	}
 }
 
-func TestLogLinesSayWhere(t *testing.T) {
+func TestNewLogger_AddsContextAttributes(t *testing.T) {
 	var out strings.Builder
 	log := telemetry.NewLogger(telemetry.LogConfig{Level: slog.LevelInfo, Format: "json"}, "search", "v1", &out)
 	ctx, span := sampledSpan(t)
-	log.With(slog.String("part", "plan"),
-		slog.Duration("took", 1500*time.Millisecond)).WithGroup("g").LogAttrs(tenant.With(ctx, 7), slog.LevelInfo, "hello",
-		slog.Int("n", 1))
+	derived := log.With(slog.String("component", "plan"), slog.Duration("duration", 1500*time.Millisecond))
+	derived.WithGroup("g").LogAttrs(tenant.With(ctx, 7), slog.LevelInfo, "hello", slog.Int("n", 1))
 	log.LogAttrs(ctx, slog.LevelDebug, "not this")
 	var line map[string]any
 	require.NoError(t, json.Unmarshal([]byte(out.String()), &line))
 	require.Equal(t, "search", line["service"])
 	require.Equal(t, "v1", line["version"])
-	require.Equal(t, "plan", line["part"])
-	require.InDelta(t, 1.5, line["took"], 0)
+	require.Equal(t, "plan", line["component"])
+	require.InDelta(t, 1.5, line["duration"], 0)
 	require.Equal(t, map[string]any{
 		"n": 1., "community": 7., "trace_id": span.SpanContext().TraceID().String(),
 		"span_id": span.SpanContext().SpanID().String(),
 	}, line["g"])
 
 	out.Reset()
-	telemetry.NewLogger(telemetry.LogConfig{Format: "text"}, "search", "v1", &out).LogAttrs(t.Context(),
-		slog.LevelWarn, "hello")
+	log = telemetry.NewLogger(telemetry.LogConfig{Format: "text"}, "search", "v1", &out)
+	log.LogAttrs(t.Context(), slog.LevelWarn, "hello")
 	require.Contains(t, out.String(), "level=WARN msg=hello service=search version=v1\n")
 }
 
@@ -118,7 +117,7 @@ func TestSampled(t *testing.T) {
 	})
 }
 
-func TestSampledMemoryIsBounded(t *testing.T) {
+func TestSampled_LimitsTrackedMessages(t *testing.T) {
 	var out strings.Builder
 	log := telemetry.Sampled(slog.New(slog.NewTextHandler(&out, nil)), time.Hour)
 	for i := range 1_500 {
@@ -129,10 +128,10 @@ func TestSampledMemoryIsBounded(t *testing.T) {
 		log.LogAttrs(t.Context(), slog.Level(1_400), "x")
 		log.LogAttrs(t.Context(), slog.Level(10), "x")
 	}
-	require.Equal(t, 3, strings.Count(out.String(), "\n"), "lines beyond the limit pass")
+	require.Equal(t, 3, strings.Count(out.String(), "\n"), "untracked messages are not sampled")
 }
 
-func TestMetricsAreServed(t *testing.T) {
+func TestHandler_ServesMetrics(t *testing.T) {
 	var out strings.Builder
 	tel, err := telemetry.New(t.Context(), telemetry.Config{}, "search", "v1", &out)
 	require.NoError(t, err)
@@ -152,10 +151,10 @@ func TestMetricsAreServed(t *testing.T) {
 	require.Contains(t, w.Body.String(), "\ngo_goroutines ")
 	require.Contains(t, w.Body.String(), "service_name=\"search\"")
 	require.NoError(t, tel.Shutdown(t.Context()))
-	require.NoError(t, tel.Shutdown(t.Context()), "a second time does nothing")
+	require.NoError(t, tel.Shutdown(t.Context()), "Shutdown must be idempotent")
 }
 
-func TestTracing(t *testing.T) {
+func TestNew_Tracing(t *testing.T) {
 	off, err := telemetry.New(t.Context(), telemetry.Config{}, "search", "v1", &strings.Builder{})
 	require.NoError(t, err)
 	_, span := off.Tracer("x").Start(t.Context(), "x")
@@ -168,7 +167,7 @@ func TestTracing(t *testing.T) {
 	}, "search", "v1", &strings.Builder{})
 	require.NoError(t, err)
 	_, live := on.Tracer("x").Start(t.Context(), "x")
-	require.True(t, live.IsRecording(), "spans are made although nobody takes them")
+	require.True(t, live.IsRecording(), "spans are recorded even if the collector is unreachable")
 	require.NoError(t, on.Shutdown(t.Context()))
 	live.End()
 

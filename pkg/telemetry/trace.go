@@ -9,8 +9,8 @@ import (
 
 const traceParentKey = "traceparent"
 
-// TraceParent returns the W3C traceparent of the span in ctx, and the empty string when there is
-// none or it is not sampled: an event then costs no bytes for tracing on its way.
+// TraceParent returns the W3C traceparent of the span in ctx. It returns "" unless the span is
+// sampled, so that untraced events carry no overhead.
 func TraceParent(ctx context.Context) string {
 	if !trace.SpanContextFromContext(ctx).IsSampled() {
 		return ""
@@ -20,8 +20,8 @@ func TraceParent(ctx context.Context) string {
 	return carrier[traceParentKey]
 }
 
-// WithTraceParent returns a context whose parent span is the one that s names. A malformed or empty
-// s returns ctx unchanged.
+// WithTraceParent returns a context whose parent span is given by the traceparent s. If s is empty
+// or malformed, it returns ctx.
 func WithTraceParent(ctx context.Context, s string) context.Context {
 	if s == "" {
 		return ctx
@@ -29,14 +29,13 @@ func WithTraceParent(ctx context.Context, s string) context.Context {
 	return Propagator().Extract(ctx, propagation.MapCarrier{traceParentKey: s})
 }
 
-// Link returns a link to the span that the traceparent s names, for work that many such spans cause
-// together or that one span causes thousands of times (a delivery). It reports false when s names
-// none. Nothing of ctx goes into the link.
+// Link returns a link to the span given by the traceparent s, or false if s is invalid. Use links
+// for batched or fanned-out work, where a parent-child relationship does not fit.
 func Link(ctx context.Context, s string) (trace.Link, bool) {
 	if s == "" {
 		return trace.Link{}, false
 	}
-	// Without ctx's own span, a malformed s cannot be mistaken for it.
+	// Clear ctx's span, which would otherwise be returned for a malformed s.
 	sc := trace.SpanContextFromContext(WithTraceParent(trace.ContextWithSpanContext(ctx, trace.SpanContext{}), s))
 	return trace.Link{SpanContext: sc}, sc.IsValid()
 }

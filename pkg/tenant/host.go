@@ -8,34 +8,36 @@ import (
 	"strings"
 )
 
-// ErrHost is wrapped by every error of NormalizeHost and ValidateHost. A request whose host cannot
-// be normalised belongs to no community.
+// ErrHost is wrapped by every error that NormalizeHost and ValidateHost return.
 var ErrHost = errors.New("malformed host")
 
 const (
-	// maxHost bounds the input: a DNS name of 253 bytes, a port, brackets.
+	// maxHost allows for a 253-byte DNS name, a port and brackets.
 	maxHost  = 261
 	maxName  = 253
 	maxLabel = 63
 )
 
-// NormalizeHost returns the one form under which a host (an authority: name, optional port) is
-// registered and looked up: surrounding blanks trimmed, ASCII lower case, ports 80 and 443 removed,
-// one trailing dot removed, 127.0.0.1 and [::1] turned into localhost, IPv6 in its canonical form
-// in brackets. Other ports are kept. The result is a fixed point of NormalizeHost.
+// NormalizeHost returns the canonical form of a host with an optional port, as used to register and
+// look up communities. It is idempotent and does the following:
 //
-// Anything that is not an authority (a scheme, a path, user info, blanks inside, a bare IPv6
-// address) is an error that wraps ErrHost, and the caller fails closed.
+//   - trims surrounding whitespace and one trailing dot
+//   - lowercases ASCII letters
+//   - removes ports 80 and 443
+//   - maps 127.0.0.1 and [::1] to localhost, and canonicalizes other IPv6 addresses
+//
+// Any other syntax, such as a scheme, path, user info or unbracketed IPv6 address, yields an error
+// wrapping ErrHost. The caller must then reject the request.
 func NormalizeHost(host string) (string, error) {
 	host = strings.Trim(host, " \t\r\n")
 	if host == "" || len(host) > maxHost {
 		return "", fmt.Errorf("%w: length %d", ErrHost, len(host))
 	}
-	name, port, err := split(host)
+	name, port, err := splitHostPort(host)
 	if err != nil {
 		return "", err
 	}
-	if name, err = normalizeName(lower(name)); err != nil {
+	if name, err = normalizeName(lowerASCII(name)); err != nil {
 		return "", err
 	}
 	if port == 0 || port == 80 || port == 443 {
@@ -44,9 +46,8 @@ func NormalizeHost(host string) (string, error) {
 	return name + ":" + strconv.Itoa(port), nil
 }
 
-// ValidateHost accepts only a host that is already in normal form and whose labels could be
-// registered in DNS: [a-z0-9-], at most 63 bytes, no hyphen at an edge. It is the check for
-// creating a community; for reading, NormalizeHost is more lenient.
+// ValidateHost checks a host for a new community. It must already be normalized, and each label
+// must be valid in DNS: at most 63 characters from [a-z0-9-], with no leading or trailing hyphen.
 func ValidateHost(host string) error {
 	norm, err := NormalizeHost(host)
 	if err != nil {
@@ -67,8 +68,8 @@ func ValidateHost(host string) error {
 	return nil
 }
 
-// Candidates returns the registered names that a normalised host may stand for, best first: the
-// exact authority if it has a port, then the name without its port.
+// Candidates returns the names to look up for a normalized host, in order of preference: the host
+// itself and, if it has a port, the host without the port.
 func Candidates(host string) []string {
 	end := strings.LastIndexByte(host, ':')
 	if end < 0 || strings.HasSuffix(host, "]") {
@@ -77,8 +78,8 @@ func Candidates(host string) []string {
 	return []string{host, host[:end]}
 }
 
-// split cuts an authority into name and port; the port is 0 when there is none.
-func split(host string) (name string, port int, err error) {
+// splitHostPort splits host into a name and a port. The port is 0 if absent.
+func splitHostPort(host string) (name string, port int, err error) {
 	rest := ""
 	if host[0] == '[' {
 		end := strings.IndexByte(host, ']')
@@ -97,21 +98,21 @@ func split(host string) (name string, port int, err error) {
 	}
 	digits := rest[1:]
 	if rest[0] != ':' || digits == "" || len(digits) > 5 {
-		return "", 0, fmt.Errorf("%w: port", ErrHost)
+		return "", 0, fmt.Errorf("%w: invalid port", ErrHost)
 	}
 	for i := range len(digits) {
 		if digits[i] < '0' || digits[i] > '9' {
-			return "", 0, fmt.Errorf("%w: port", ErrHost)
+			return "", 0, fmt.Errorf("%w: invalid port", ErrHost)
 		}
 		port = port*10 + int(digits[i]-'0')
 	}
 	if port == 0 || port > 65535 {
-		return "", 0, fmt.Errorf("%w: port", ErrHost)
+		return "", 0, fmt.Errorf("%w: invalid port", ErrHost)
 	}
 	return name, port, nil
 }
 
-// normalizeName works on the lower-case name without port.
+// normalizeName normalizes a lowercase name that has no port.
 func normalizeName(name string) (string, error) {
 	if strings.HasPrefix(name, "[") {
 		addr, err := netip.ParseAddr(name[1 : len(name)-1])
@@ -147,8 +148,8 @@ func isNameByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-' || c == '_'
 }
 
-// lower changes ASCII letters only: a Kelvin sign must not become a k.
-func lower(s string) string {
+// lowerASCII lowercases only ASCII letters. strings.ToLower would map the Kelvin sign to "k".
+func lowerASCII(s string) string {
 	b := []byte(s)
 	for i, c := range b {
 		if 'A' <= c && c <= 'Z' {

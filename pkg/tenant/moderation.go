@@ -1,5 +1,5 @@
 package tenant
 
-// MaxModerationList is how many entries of one of its lists a community's moderators see at most,
-// from its newest end. So many entries of the log are kept however old they are.
+// MaxModerationList is the maximum number of entries returned from a moderation list, newest first.
+// The moderation log retains this many entries regardless of their age.
 const MaxModerationList = 500

@@ -1,9 +1,7 @@
 // Package tenant identifies communities.
 //
-// A community is a function of the Host header and of nothing else. This package owns the
-// normalisation of host names, the type of a community's surrogate key, and its place in a context
-// and in a log line. It must never look a community up: that is search's work. It has no state; all
-// functions are safe for concurrent use.
+// The Host header alone determines a request's community. This package normalizes hosts and carries
+// community IDs in contexts and logs. The search service maps hosts to IDs.
 package tenant
 
 import (
@@ -26,12 +24,12 @@ func Attr(id ID) slog.Attr { return slog.Int64(LogKey, int64(id)) }
 
 type ctxKey struct{}
 
-// With returns a context that carries id. The log handler of pkg/telemetry adds it to every line.
+// With returns a context that carries ID. The log handler of pkg/telemetry adds it to every line.
 func With(ctx context.Context, id ID) context.Context {
 	return context.WithValue(ctx, ctxKey{}, id)
 }
 
-// From returns the community that With put into ctx.
+// From returns the community stored in ctx by With.
 func From(ctx context.Context) (ID, bool) {
 	id, ok := ctx.Value(ctxKey{}).(ID)
 	return id, ok

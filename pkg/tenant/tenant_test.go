@@ -15,7 +15,7 @@ func TestNormalizeHost(t *testing.T) {
 	for _, c := range []struct{ name, in, want string }{
 		{"plain", "relay.example.com", "relay.example.com"},
 		{"case", "Relay.EXAMPLE.com", "relay.example.com"},
-		{"blanks around", " \trelay.example.com\r\n", "relay.example.com"},
+		{"surrounding whitespace", " \trelay.example.com\r\n", "relay.example.com"},
 		{"port 80", "relay.example.com:80", "relay.example.com"},
 		{"port 443", "relay.example.com:443", "relay.example.com"},
 		{"other port", "relay.example.com:3000", "relay.example.com:3000"},
@@ -43,7 +43,7 @@ func TestNormalizeHost(t *testing.T) {
 	}
 }
 
-func TestNormalizeHostFailsClosed(t *testing.T) {
+func TestNormalizeHost_RejectsMalformedInput(t *testing.T) {
 	for _, in := range []string{
 		"", " ", ".", "..", "a..b", ".a", "a..", ":80", "a:", "a:0", "a:65536", "a:123456", "a:8o", "a:-1", "a:80:80",
 		"wss://a", "a/b", "a?b", "a#b", "u@a", "a b", "a,b", "a%20b", "ä.example", "\u212aelvin", "a\x00b",
@@ -78,8 +78,7 @@ func TestCandidates(t *testing.T) {
 	require.Equal(t, []string{"[2001:db8::1]:3000", "[2001:db8::1]"}, tenant.Candidates("[2001:db8::1]:3000"))
 }
 
-// Whatever comes in, what goes out is a fixed point whose every candidate is one too.
-func TestNormalizeHostIsIdempotent(t *testing.T) {
+func TestNormalizeHost_IsIdempotent(t *testing.T) {
 	host := rapid.OneOf(
 		rapid.StringMatching(`[ ]?[A-Za-z0-9_-]{1,6}(\.[A-Za-z0-9_-]{1,6}){0,3}\.?(:[0-9]{1,5})?[ ]?`),
 		rapid.StringMatching(`\[[0-9A-Fa-f:]{2,20}\](:[0-9]{1,5})?`),

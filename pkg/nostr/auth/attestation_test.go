@@ -97,7 +97,8 @@ func TestParseAttestation_RejectsInvalidTags(t *testing.T) {
 func TestAttest_ReportsMalformedCondition(t *testing.T) {
 	t.Parallel()
 	_, err := auth.Attest(nostrtest.Key("alice"), nostrtest.PubKey("bot"), "kind=1&foo=1&bar")
-	require.EqualError(t, err, `malformed auth tag conditions: "foo=1" must be kind=NUMBER, created_at<UNIXTIME or created_at>UNIXTIME`)
+	require.EqualError(t, err, `malformed auth tag conditions: `+
+		`"foo=1" must be kind=NUMBER, created_at<UNIXTIME or created_at>UNIXTIME`)
 	_, err = auth.Attest(nostrtest.Key("alice"), nostrtest.PubKey("bot"), strings.Repeat("kind=1&", 200)+"kind=1")
 	require.EqualError(t, err, "malformed auth tag conditions: longer than 1024 bytes")
 }

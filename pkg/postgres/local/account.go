@@ -11,20 +11,20 @@ import (
 	"syscall"
 )
 
-// lastResort is the id of nobody on machines that have no list of users, such as minimal
-// containers.
-const lastResort = 65534
+// fallbackID is the conventional unprivileged UID and GID. It is used on systems without a user
+// database, such as minimal containers.
+const fallbackID = 65534
 
-// account is whom Postgres runs as.
+// account is the OS user that runs Postgres.
 type account struct {
 	name     string
 	uid, gid uint32
-	// drop is true when that is somebody else than this process, which is root then.
-	drop bool
+	// dropRoot is set if this process runs as root and must switch to the account.
+	dropRoot bool
 }
 
-// chooseAccount returns this process's own user, or for root an unprivileged one: the owner of the
-// data if there is some already, otherwise postgres, otherwise nobody.
+// chooseAccount returns the current user unless that is root. For root, it returns the owner of the
+// existing data, or else the first available unprivileged system user.
 func chooseAccount(pgdata string) (account, error) {
 	euid, egid := os.Geteuid(), os.Getegid()
 	owner, haveData, err := ownerOf(pgdata)
@@ -40,7 +40,7 @@ func chooseAccount(pgdata string) (account, error) {
 	}
 	if haveData {
 		if owner.uid == 0 {
-			return account{}, fmt.Errorf("%s belongs to root, as whom Postgres refuses to run: chown it to an ordinary user",
+			return account{}, fmt.Errorf("%s belongs to root, but Postgres cannot run as root; chown it to a regular user",
 				pgdata)
 		}
 		return owner, nil
@@ -58,9 +58,9 @@ func chooseAccount(pgdata string) (account, error) {
 		if err != nil || uid == 0 {
 			continue
 		}
-		return account{name: name, uid: uint32(uid), gid: uint32(gid), drop: true}, nil
+		return account{name: name, uid: uint32(uid), gid: uint32(gid), dropRoot: true}, nil
 	}
-	return account{name: userName(lastResort), uid: lastResort, gid: lastResort, drop: true}, nil
+	return account{name: userName(fallbackID), uid: fallbackID, gid: fallbackID, dropRoot: true}, nil
 }
 
 func ownerOf(path string) (owner account, exists bool, err error) {
@@ -69,13 +69,13 @@ func ownerOf(path string) (owner account, exists bool, err error) {
 		return account{}, false, nil
 	}
 	if err != nil {
-		return account{}, false, fmt.Errorf("look at data directory: %w", err)
+		return account{}, false, fmt.Errorf("stat data directory: %w", err)
 	}
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
-		return account{}, false, fmt.Errorf("look at data directory %s: no owner on this system", path)
+		return account{}, false, fmt.Errorf("stat data directory %s: file owner is unavailable on this system", path)
 	}
-	return account{name: userName(stat.Uid), uid: stat.Uid, gid: stat.Gid, drop: true}, true, nil
+	return account{name: userName(stat.Uid), uid: stat.Uid, gid: stat.Gid, dropRoot: true}, true, nil
 }
 
 func userName(uid uint32) string {
@@ -86,43 +86,43 @@ func userName(uid uint32) string {
 	return "user id " + id
 }
 
-// own gives a path to the account.
-func (a account) own(path string) error {
-	if !a.drop {
+// chown makes the account the owner of path.
+func (a account) chown(path string) error {
+	if !a.dropRoot {
 		return nil
 	}
 	if err := os.Chown(path, int(a.uid), int(a.gid)); err != nil {
-		return fmt.Errorf("give %s to %s: %w", path, a.name, err)
+		return fmt.Errorf("chown %s to %s: %w", path, a.name, err)
 	}
 	return nil
 }
 
-// credential makes a child run as the account, without root's groups.
+// credential returns the credentials for a child process, without root's supplementary groups.
 func (a account) credential() *syscall.Credential {
-	if !a.drop {
+	if !a.dropRoot {
 		return nil
 	}
 	return &syscall.Credential{Uid: a.uid, Gid: a.gid, Groups: []uint32{a.gid}}
 }
 
-// checkEnter returns an error that names the first directory on the way to path that the account
-// may not enter; Postgres would only say that a file cannot be opened.
-func (a account) checkEnter(path string) error {
-	if !a.drop {
+// checkTraversable returns an error if the account cannot enter path or one of its ancestors.
+// Postgres would report only that it cannot open a file.
+func (a account) checkTraversable(path string) error {
+	if !a.dropRoot {
 		return nil
 	}
 	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {
-		return fmt.Errorf("look at data directory: %w", err)
+		return fmt.Errorf("stat data directory: %w", err)
 	}
 	for dir := resolved; ; dir = filepath.Dir(dir) {
 		info, err := os.Stat(dir)
 		if err != nil {
-			return fmt.Errorf("look at data directory: %w", err)
+			return fmt.Errorf("stat data directory: %w", err)
 		}
-		if !a.mayEnter(info) {
-			return fmt.Errorf("%s, as whom Postgres is to run because it refuses root, may not enter %s: choose a "+
-				"data directory elsewhere, or run: chmod o+x %s", a.name, dir, dir)
+		if !a.canTraverse(info) {
+			return fmt.Errorf("postgres must run as %s instead of root, but that user may not enter %s; "+
+				"choose another data directory or run: chmod o+x %s", a.name, dir, dir)
 		}
 		if dir == filepath.Dir(dir) {
 			return nil
@@ -130,7 +130,7 @@ func (a account) checkEnter(path string) error {
 	}
 }
 
-func (a account) mayEnter(info fs.FileInfo) bool {
+func (a account) canTraverse(info fs.FileInfo) bool {
 	mode := info.Mode().Perm()
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	switch {

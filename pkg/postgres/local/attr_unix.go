@@ -4,8 +4,8 @@ package local
 
 import "syscall"
 
-// serverAttr puts the server in a process group of its own. These systems do not tell a child of
-// its parent's death: the next Start stops what was left behind.
+// serverAttr gives the server its own process group. Without Linux's parent-death signal, an
+// orphaned server runs until the next Start stops it.
 func serverAttr(c *syscall.Credential) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Credential: c, Setpgid: true}
 }

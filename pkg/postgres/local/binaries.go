@@ -12,19 +12,20 @@ import (
 	"strings"
 )
 
-// MinMajor is the oldest major version of Postgres that the schema works on.
+// MinMajor is the oldest supported major version of Postgres.
 const MinMajor = 15
 
-// ErrNoBinaries says that the machine has no usable Postgres, and how to get one.
-var ErrNoBinaries = errors.New(`no PostgreSQL 15 or newer was found: looked for postgres and initdb on the PATH, where pg_config points, and in the usual places
+// ErrNoBinaries is returned when no supported Postgres is installed. Its text explains how to
+// install one.
+var ErrNoBinaries = errors.New(`no PostgreSQL 15 or newer was found on the PATH, via pg_config, or in standard locations
 On Debian and Ubuntu, run: apt-get install postgresql
 On Fedora and RHEL, run: dnf install postgresql-server
 On Alpine, run: apk add postgresql
 On Arch, run: pacman -S postgresql
 On macOS, run: brew install postgresql@17`)
 
-// usualPlaces are where packages put the binaries outside the PATH.
-var usualPlaces = []string{
+// standardDirs are glob patterns for common installation directories outside the PATH.
+var standardDirs = []string{
 	"/usr/lib/postgresql/*/bin",                               // Debian, Ubuntu
 	"/usr/pgsql-*/bin",                                        // Fedora, RHEL (PGDG)
 	"/usr/libexec/postgresql*",                                // Alpine
@@ -43,40 +44,41 @@ type Binaries struct {
 	Major int
 }
 
-// Command returns the path of one of its programs, such as pg_dump.
+// Command returns the path of the named program, such as pg_dump.
 func (b Binaries) Command(name string) string { return filepath.Join(b.Dir, name) }
 
-// Find returns the installations that can be used, the preferred one first: what the PATH leads to,
-// then what pg_config names, then the usual places, newest first. It returns ErrNoBinaries if there
-// is none.
+// Find returns the supported installations in order of preference: the one on the PATH, the one
+// reported by pg_config, and then those in standard locations, newest first. It returns
+// ErrNoBinaries if there are none.
 func Find(ctx context.Context) ([]Binaries, error) {
 	var dirs []string
 	if path, err := exec.LookPath("postgres"); err == nil {
 		dirs = append(dirs, filepath.Dir(path))
 	}
 	if path, err := exec.LookPath("pg_config"); err == nil {
-		//nolint:gosec // found on the PATH by its name
+		//nolint:gosec // the program name is a constant
 		if out, err := exec.CommandContext(ctx, path, "--bindir").Output(); err == nil {
 			dirs = append(dirs, strings.TrimSpace(string(out)))
 		}
 	}
-	return find(ctx, dirs, usualPlaces)
+	return find(ctx, dirs, standardDirs)
 }
 
-// find looks in dirs in their order, then in what the patterns match, newest version first.
+// find returns the installations in dirs, in order, followed by those that match patterns, newest
+// first.
 func find(ctx context.Context, dirs, patterns []string) ([]Binaries, error) {
 	found := usable(ctx, dirs, nil)
-	var usual []string
+	var candidates []string
 	for _, pattern := range patterns {
 		matches, err := filepath.Glob(pattern)
 		if err != nil {
-			return nil, fmt.Errorf("look for postgres in %s: %w", pattern, err)
+			return nil, fmt.Errorf("search for postgres in %s: %w", pattern, err)
 		}
-		usual = append(usual, matches...)
+		candidates = append(candidates, matches...)
 	}
-	more := usable(ctx, usual, found)
-	slices.SortStableFunc(more, func(a, b Binaries) int { return b.Major - a.Major })
-	found = append(found, more...)
+	extra := usable(ctx, candidates, found)
+	slices.SortStableFunc(extra, func(a, b Binaries) int { return b.Major - a.Major })
+	found = append(found, extra...)
 	if len(found) == 0 {
 		return nil, ErrNoBinaries
 	}
@@ -87,7 +89,7 @@ func find(ctx context.Context, dirs, patterns []string) ([]Binaries, error) {
 func usable(ctx context.Context, dirs []string, known []Binaries) []Binaries {
 	var list []Binaries
 	for _, dir := range dirs {
-		// A link on the PATH leads to the directory that has the other programs too.
+		// Resolve symlinks to find the directory that also contains initdb.
 		path, err := filepath.EvalSymlinks(filepath.Join(dir, "postgres"))
 		if err != nil {
 			continue
@@ -107,7 +109,7 @@ func usable(ctx context.Context, dirs []string, known []Binaries) []Binaries {
 	return list
 }
 
-// majorVersion asks a postgres binary, 0 if it does not say.
+// majorVersion returns the major version of a postgres binary, or 0 if it cannot be determined.
 func majorVersion(ctx context.Context, path string) int {
 	out, err := exec.CommandContext(ctx, path, "--version").Output()
 	if err != nil {
@@ -144,7 +146,7 @@ func choose(installed []Binaries, dataMajor int, dataDir string) (Binaries, erro
 	for _, b := range installed {
 		have = append(have, strconv.Itoa(b.Major))
 	}
-	return Binaries{}, fmt.Errorf("%s holds data of PostgreSQL %d, and this machine has %s: install PostgreSQL "+
+	return Binaries{}, fmt.Errorf("%s was created by PostgreSQL %d, but this machine has %s: install PostgreSQL "+
 		"%d, or convert the data with pg_upgrade",
 		dataDir, dataMajor, strings.Join(have, ", "), dataMajor)
 }

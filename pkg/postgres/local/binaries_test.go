@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// install puts programs that only know their version into root/name, and returns the directory.
+// install creates fake binaries that print version, and returns their directory.
 func install(t *testing.T, root, name, version string) string {
 	t.Helper()
 	dir := filepath.Join(root, name)
@@ -20,7 +20,7 @@ func install(t *testing.T, root, name, version string) string {
 	return dir
 }
 
-func TestFindPrefersThePathThenTheNewest(t *testing.T) {
+func TestFind_PrefersPathThenNewest(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	first := install(t, root, "usual/15/bin", "15.18 (Debian 15.18-0+deb12u1)")
@@ -45,7 +45,7 @@ func TestFindPrefersThePathThenTheNewest(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, first, older.Dir)
 	_, err = choose(got, 16, "dir")
-	require.ErrorContains(t, err, "dir holds data of PostgreSQL 16, and this machine has 15, 17")
+	require.ErrorContains(t, err, "dir was created by PostgreSQL 16, but this machine has 15, 17")
 
 	_, err = find(t.Context(), []string{third}, []string{filepath.Join(root, "odd/bin")})
 	require.ErrorIs(t, err, ErrNoBinaries)

@@ -26,43 +26,42 @@ const (
 	defaultDatabase     = "apiary"
 	defaultMaxConns     = 100
 	defaultStartTimeout = 2 * time.Minute
-	// maxSocketPath is below what a socket's address holds on every system (104 bytes on macOS).
+	// maxSocketPath is a portable limit for Unix socket paths. macOS allows 104 bytes.
 	maxSocketPath = 99
 	socketPrefix  = "apiary-pg-"
 )
 
-// Config says where the cluster lives and how it is run.
+// Config configures a local cluster.
 type Config struct {
-	// DataDir holds everything; made if it is not there. Nothing else may live in it.
+	// DataDir is a directory dedicated to the cluster. It is created if necessary.
 	DataDir string
-	// Database is made if it is not there; "apiary" if empty.
+	// Database is created if necessary. The default is "apiary".
 	Database string
-	// MaxConns is Postgres's max_connections; 100 if 0.
+	// MaxConns sets max_connections. The default is 100.
 	MaxConns int
-	// Throwaway trades durability for speed: a crash of the machine loses the data.
+	// Throwaway trades durability for speed. An OS crash can then lose data.
 	Throwaway bool
-	// Restart starts Postgres again when it dies by itself, under the same URL. It is given up, and
-	// Done closed, when a start fails, or when Postgres dies again and again within moments of a
-	// start. One that somebody shut down cleanly stays down.
+	// Restart restarts Postgres at the same URL after a crash, but not after a clean shutdown. If a
+	// restart fails or Postgres keeps crashing, the cluster gives up and closes Done.
 	Restart bool
-	// StartTimeout bounds each start, recovery after a crash included; 2 minutes if 0.
+	// StartTimeout limits each start, including crash recovery. The default is 2 minutes.
 	StartTimeout time.Duration
-	// Log receives what Postgres says: Warn for FATAL and WARNING, Error for PANIC, Debug for the
-	// rest.
+	// Log receives the Postgres log. PANIC maps to Error, FATAL and WARNING to Warn, and everything
+	// else to Debug.
 	Log *slog.Logger
 }
 
 // Cluster is a running Postgres.
 type Cluster struct {
-	url       string
-	dir       *datadir.Dir
-	removeRun func() error
-	keeper    *keeper
+	url        string
+	dir        *datadir.Dir
+	cleanup    func() error
+	supervisor *supervisor
 }
 
-// Start makes the cluster if it is not there yet, and starts it. It returns when the database takes
-// connections. Errors say what to do: ErrNoBinaries when the machine has no Postgres, a
-// *datadir.HeldError when another process runs on the directory.
+// Start initializes the cluster if necessary, starts it, and waits until it accepts connections. It
+// returns ErrNoBinaries if Postgres is not installed, and a *datadir.LockedError if another process
+// is using the directory.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -76,9 +75,9 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if cfg.StartTimeout == 0 {
 		cfg.StartTimeout = defaultStartTimeout
 	}
-	starting, cancel := cfg.starting(ctx)
+	startCtx, cancel := cfg.withStartTimeout(ctx)
 	defer cancel()
-	installed, err := Find(starting)
+	installed, err := Find(startCtx)
 	if err != nil {
 		return nil, err
 	}
@@ -86,15 +85,14 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := start(starting, cfg, dir, installed)
+	c, err := start(startCtx, cfg, dir, installed)
 	if err != nil {
 		return nil, errors.Join(err, dir.Discard())
 	}
 	return c, nil
 }
 
-// starting bounds one start.
-func (c *Config) starting(ctx context.Context) (context.Context, context.CancelFunc) {
+func (c *Config) withStartTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, c.StartTimeout, fmt.Errorf("start postgres: not ready after %s", c.StartTimeout))
 }
 
@@ -112,47 +110,48 @@ func start(ctx context.Context, cfg Config, dir *datadir.Dir, installed []Binari
 	if err != nil {
 		return nil, err
 	}
-	if err := acct.checkEnter(dir.Path()); err != nil {
+	if err := acct.checkTraversable(dir.Path()); err != nil {
 		return nil, err
 	}
 	if dataMajor == 0 {
-		if err := initialise(ctx, cfg, bin, acct, dir); err != nil {
+		if err := initData(ctx, cfg, bin, acct, dir); err != nil {
 			return nil, err
 		}
 	} else if err := clearOrphan(ctx, pgdata, cfg.Log); err != nil {
 		return nil, err
 	}
-	run, removeRun, err := makeRun(dir, acct)
+	socketDir, cleanup, err := createSocketDir(dir, acct)
 	if err != nil {
 		return nil, err
 	}
-	server, err := launch(ctx, cfg, bin, acct, pgdata, run)
+	server, err := launch(ctx, cfg, bin, acct, pgdata, socketDir)
 	if err != nil {
-		return nil, errors.Join(err, removeRun())
+		return nil, errors.Join(err, cleanup())
 	}
-	if err := ensureDatabase(ctx, socketURL(run, "postgres"), cfg.Database); err != nil {
+	if err := ensureDatabase(ctx, socketURL(socketDir, "postgres"), cfg.Database); err != nil {
 		server.stop(ctx)
-		return nil, errors.Join(err, removeRun())
+		return nil, errors.Join(err, cleanup())
 	}
-	again := func(ctx context.Context) (*process, error) {
-		ctx, cancel := cfg.starting(ctx)
+	restart := func(ctx context.Context) (*process, error) {
+		ctx, cancel := cfg.withStartTimeout(ctx)
 		defer cancel()
 		if err := clearOrphan(ctx, pgdata, cfg.Log); err != nil {
 			return nil, err
 		}
-		return launch(ctx, cfg, bin, acct, pgdata, run)
+		return launch(ctx, cfg, bin, acct, pgdata, socketDir)
 	}
 	if !cfg.Restart {
-		again = nil
+		restart = nil
 	}
 	return &Cluster{
-		url: socketURL(run, cfg.Database), dir: dir, removeRun: removeRun, keeper: keep(ctx, server, again, cfg.Log),
+		url: socketURL(socketDir, cfg.Database), dir: dir, cleanup: cleanup,
+		supervisor: supervise(ctx, server, restart, cfg.Log),
 	}, nil
 }
 
-// readMajor returns the major version of the data, 0 if there is none yet.
+// readMajor returns the major version that created pgdata, or 0 if it is not initialized.
 func readMajor(pgdata string) (int, error) {
-	content, err := os.ReadFile(filepath.Join(pgdata, "PG_VERSION")) //nolint:gosec // in our own directory
+	content, err := os.ReadFile(filepath.Join(pgdata, "PG_VERSION")) //nolint:gosec // the path is trusted
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
@@ -166,24 +165,24 @@ func readMajor(pgdata string) (int, error) {
 	return major, nil
 }
 
-// initialise runs initdb beside the final place and moves the result there, so that a crash in
-// between leaves nothing that looks like data.
-func initialise(ctx context.Context, cfg Config, bin Binaries, acct account, dir *datadir.Dir) error {
-	fresh := dir.Path("data.new")
+// initData runs initdb in a staging directory and renames it on success, so that a crash cannot
+// leave a partially initialized cluster.
+func initData(ctx context.Context, cfg Config, bin Binaries, acct account, dir *datadir.Dir) error {
+	staging := dir.Path("data.new")
 	var output string
-	// Characters should fold to lower case as Unicode says, where the system has such a locale.
+	// Prefer a locale with Unicode case folding.
 	for _, ctype := range []string{"C.UTF-8", "en_US.UTF-8", "C"} {
-		if err := os.RemoveAll(fresh); err != nil { // what an interrupted initdb left
-			return fmt.Errorf("make postgres data: %w", err)
+		if err := os.RemoveAll(staging); err != nil { // left over from an interrupted initdb
+			return fmt.Errorf("initialize postgres data: %w", err)
 		}
-		if err := os.Mkdir(fresh, 0o700); err != nil {
-			return fmt.Errorf("make postgres data: %w", err)
+		if err := os.Mkdir(staging, 0o700); err != nil {
+			return fmt.Errorf("initialize postgres data: %w", err)
 		}
-		if err := acct.own(fresh); err != nil {
+		if err := acct.chown(staging); err != nil {
 			return err
 		}
 		args := []string{
-			"-D", fresh, "-U", superuser, "-E", "UTF8", "--locale=C", "--lc-ctype=" + ctype,
+			"-D", staging, "-U", superuser, "-E", "UTF8", "--locale=C", "--lc-ctype=" + ctype,
 			"--auth-local=trust", "--auth-host=reject", "--no-instructions",
 		}
 		if cfg.Throwaway {
@@ -191,68 +190,69 @@ func initialise(ctx context.Context, cfg Config, bin Binaries, acct account, dir
 		} else {
 			args = append(args, "--data-checksums")
 		}
-		cmd := exec.CommandContext(ctx, bin.Command("initdb"), args...) //nolint:gosec // the arguments are this package's own
-		cmd.Dir = fresh
+		cmd := exec.CommandContext(ctx, bin.Command("initdb"), args...) //nolint:gosec // trusted arguments
+		cmd.Dir = staging
 		cmd.Env = bin.environment()
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: acct.credential(), Setpgid: true}
 		out, err := cmd.CombinedOutput()
 		if err == nil {
-			if err := os.Rename(fresh, dir.Path("data")); err != nil {
-				return fmt.Errorf("make postgres data: %w", err)
+			if err := os.Rename(staging, dir.Path("data")); err != nil {
+				return fmt.Errorf("initialize postgres data: %w", err)
 			}
 			return nil
 		}
 		output = strings.TrimSpace(string(out))
 		if !strings.Contains(output, "invalid locale") {
-			return fmt.Errorf("make postgres data as %s: %w\n%s", acct.name, err, output)
+			return fmt.Errorf("initialize postgres data as %s: %w\n%s", acct.name, err, output)
 		}
 	}
-	return fmt.Errorf("make postgres data: %s", output)
+	return fmt.Errorf("initialize postgres data: %s", output)
 }
 
-// makeRun makes the directory of the socket; remove undoes it.
-func makeRun(dir *datadir.Dir, acct account) (path string, remove func() error, err error) {
-	run := dir.Path("run")
-	remove = func() error { return clearRun(run) }
-	if err := clearRun(run); err != nil {
+// createSocketDir creates the socket directory and returns a function that removes it.
+func createSocketDir(dir *datadir.Dir, acct account) (path string, remove func() error, err error) {
+	socketDir := dir.Path("run")
+	remove = func() error { return removeSocketDir(socketDir) }
+	if err := removeSocketDir(socketDir); err != nil {
 		return "", nil, err
 	}
-	if len(run)+len("/.s.PGSQL.")+len(port) <= maxSocketPath {
-		if err := os.Mkdir(run, 0o700); err != nil {
-			return "", nil, fmt.Errorf("make socket directory: %w", err)
+	if len(socketDir)+len("/.s.PGSQL.")+len(port) <= maxSocketPath {
+		if err := os.Mkdir(socketDir, 0o700); err != nil {
+			return "", nil, fmt.Errorf("create socket directory: %w", err)
 		}
-		return run, remove, acct.own(run)
+		return socketDir, remove, acct.chown(socketDir)
 	}
 	short, err := os.MkdirTemp("/tmp", socketPrefix)
 	if err != nil {
-		return "", nil, fmt.Errorf("make socket directory: %w", err)
+		return "", nil, fmt.Errorf("create socket directory: %w", err)
 	}
-	// The link is how the next start finds what a crash left under /tmp.
-	if err := os.Symlink(short, run); err != nil {
-		return "", nil, fmt.Errorf("make socket directory: %w", err)
+	// The symlink lets the next start clean up the temporary directory after a crash.
+	if err := os.Symlink(short, socketDir); err != nil {
+		return "", nil, fmt.Errorf("create socket directory: %w", err)
 	}
-	return short, remove, acct.own(short)
+	return short, remove, acct.chown(short)
 }
 
-// clearRun removes the socket directory, and what it links to.
-func clearRun(run string) error {
-	if target, err := os.Readlink(run); err == nil && strings.HasPrefix(target, filepath.Join("/tmp", socketPrefix)) {
+// removeSocketDir removes the socket directory, including its target if it is a symlink.
+func removeSocketDir(socketDir string) error {
+	if target, err := os.Readlink(socketDir); err == nil &&
+		strings.HasPrefix(target, filepath.Join("/tmp", socketPrefix)) {
 		if err := os.RemoveAll(target); err != nil {
 			return fmt.Errorf("remove socket directory: %w", err)
 		}
 	}
-	if err := os.RemoveAll(run); err != nil {
+	if err := os.RemoveAll(socketDir); err != nil {
 		return fmt.Errorf("remove socket directory: %w", err)
 	}
 	return nil
 }
 
-// launch starts the server and waits until it says that it is ready.
-func launch(ctx context.Context, cfg Config, bin Binaries, acct account, pgdata, run string) (*process, error) {
-	tick := time.NewTicker(pollEvery)
+// launch starts the server and waits until it is ready.
+func launch(ctx context.Context, cfg Config, bin Binaries, acct account, pgdata, socketDir string) (*process, error) {
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		server, err := startProcess(ctx, bin, acct, pgdata, arguments(cfg, pgdata, run), cfg.Log)
+		server, err := startProcess(ctx, bin, acct, pgdata, arguments(cfg, pgdata, socketDir), cfg.Log)
 		if err != nil {
 			return nil, fmt.Errorf("start postgres as %s: %w", acct.name, err)
 		}
@@ -266,27 +266,27 @@ func launch(ctx context.Context, cfg Config, bin Binaries, acct account, pgdata,
 				running = false
 			case <-ctx.Done():
 				server.stop(ctx)
-				return nil, fmt.Errorf("%w\n%s", context.Cause(ctx), server.said.tail())
+				return nil, fmt.Errorf("%w\n%s", context.Cause(ctx), server.stderr.tail())
 			}
 		}
-		// A server that was killed leaves its children; they notice within moments and let the memory go.
-		if !strings.Contains(server.said.tail(), "pre-existing shared memory block") {
-			return nil, fmt.Errorf("start postgres: %w\n%s", server.err, server.said.tail())
+		// The children of a killed server briefly keep its shared memory attached. Retry in that case.
+		if !strings.Contains(server.stderr.tail(), "pre-existing shared memory block") {
+			return nil, fmt.Errorf("start postgres: %w\n%s", server.err, server.stderr.tail())
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w\n%s", context.Cause(ctx), server.said.tail())
+			return nil, fmt.Errorf("%w\n%s", context.Cause(ctx), server.stderr.tail())
 		}
 	}
 }
 
-func arguments(cfg Config, pgdata, run string) []string {
+func arguments(cfg Config, pgdata, socketDir string) []string {
 	settings := []string{
-		"listen_addresses=", "port=" + port, "unix_socket_directories=" + run, "unix_socket_permissions=0700",
+		"listen_addresses=", "port=" + port, "unix_socket_directories=" + socketDir, "unix_socket_permissions=0700",
 		"max_connections=" + strconv.Itoa(cfg.MaxConns),
 		"log_destination=stderr", "logging_collector=off", "log_line_prefix=",
-		// Statements hold what people wrote: they stay out of the log.
+		// Statements can contain user content, so keep them out of the log.
 		"log_min_error_statement=panic",
 	}
 	if cfg.Throwaway {
@@ -303,57 +303,57 @@ func arguments(cfg Config, pgdata, run string) []string {
 func ensureDatabase(ctx context.Context, adminURL, name string) error {
 	conn, err := pgx.Connect(ctx, adminURL)
 	if err != nil {
-		return fmt.Errorf("connect to the private postgres: %w", err)
+		return fmt.Errorf("connect to local postgres: %w", err)
 	}
-	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing depends on a clean goodbye
+	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // close errors are irrelevant
 	var exists bool
 	if err := conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)`,
 		name).Scan(&exists); err != nil {
-		return fmt.Errorf("look for database %s: %w", name, err)
+		return fmt.Errorf("look up database %s: %w", name, err)
 	}
 	if exists {
 		return nil
 	}
 	if _, err := conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE template0"); err != nil {
-		return fmt.Errorf("make database %s: %w", name, err)
+		return fmt.Errorf("create database %s: %w", name, err)
 	}
 	return nil
 }
 
-func socketURL(run, database string) string {
+func socketURL(socketDir, database string) string {
 	u := url.URL{
 		Scheme: "postgres", User: url.User(superuser), Path: "/" + database,
-		// Postgres knows no "+" for a blank.
-		RawQuery: strings.ReplaceAll(url.Values{"host": {run}, "port": {port}}.Encode(), "+", "%20"),
+		// libpq does not decode "+" as a space.
+		RawQuery: strings.ReplaceAll(url.Values{"host": {socketDir}, "port": {port}}.Encode(), "+", "%20"),
 	}
 	return u.String()
 }
 
-// URL connects to the database as superuser. It works for this process's user and for root only.
+// URL returns a superuser connection URL. Only the current OS user and root can use it.
 func (c *Cluster) URL() string { return c.url }
 
-// Done is closed when Postgres has ended, whoever ended it, and will not be started again.
-func (c *Cluster) Done() <-chan struct{} { return c.keeper.done }
+// Done returns a channel that is closed once Postgres has exited and will not be restarted.
+func (c *Cluster) Done() <-chan struct{} { return c.supervisor.done }
 
-// Err says why Postgres ended by itself, with the last it said; nil while it runs.
+// Err returns the reason that Postgres exited, including its last log lines after a crash. It
+// returns nil until Done is closed.
 func (c *Cluster) Err() error {
 	select {
-	case <-c.keeper.done:
-		return c.keeper.err
+	case <-c.supervisor.done:
+		return c.supervisor.err
 	default:
 		return nil
 	}
 }
 
-// Kill kills the server with SIGKILL, as a crash would, and returns when it is gone. With
-// Config.Restart it is started again and recovers. It is for those who want to see what happens
-// then.
-func (c *Cluster) Kill() error { return c.keeper.kill() }
+// Kill simulates a crash by sending SIGKILL to the server, and waits for it to exit. The server
+// restarts if Config.Restart is set.
+func (c *Cluster) Kill() error { return c.supervisor.kill() }
 
-// Stop shuts Postgres down: fast, which ends its sessions, and when ctx ends first immediately,
-// which costs a recovery at the next start. It returns when Postgres has ended and lets the
-// directory go. It is to be called once.
+// Stop performs a fast shutdown, waits for Postgres to exit, and unlocks the directory. If ctx is
+// done first, it switches to an immediate shutdown, which requires recovery at the next start. Stop
+// must be called only once.
 func (c *Cluster) Stop(ctx context.Context) error {
-	c.keeper.stop(ctx)
-	return errors.Join(c.removeRun(), c.dir.Close())
+	c.supervisor.stop(ctx)
+	return errors.Join(c.cleanup(), c.dir.Close())
 }

@@ -23,15 +23,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/datadir"
 )
 
-// helperDir makes TestHelperProcess run a cluster, for tests that kill the process that does.
+// helperDir makes TestHelperProcess run a cluster, so that a test can kill the server's parent.
 var helperDir = flag.String("helper-dir", "", "run a cluster in this directory until killed")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// place makes a directory that Postgres's user can enter (that of t.TempDir is root's alone).
-func place(t *testing.T) string {
+// tempDir returns a directory that the Postgres user can enter.
+func tempDir(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "private-") //nolint:usetesting // see above
+	dir, err := os.MkdirTemp("", "private-") //nolint:usetesting // t.TempDir is accessible only to its owner
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	require.NoError(t, os.Chmod(dir, 0o711))
@@ -53,7 +53,7 @@ func stop(t *testing.T, c *Cluster) {
 	<-c.Done()
 }
 
-func exec1(t *testing.T, url, sql string) {
+func execSQL(t *testing.T, url, sql string) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), url)
 	require.NoError(t, err)
@@ -62,69 +62,69 @@ func exec1(t *testing.T, url, sql string) {
 	require.NoError(t, err)
 }
 
-func TestStartStopStart(t *testing.T) {
+func TestCluster_PersistsAcrossRestarts(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(place(t), "made", "for it")
-	c, err := Start(t.Context(), Config{DataDir: dir}) // as durable as the all-in-one has it
+	dir := filepath.Join(tempDir(t), "new", "with space")
+	c, err := Start(t.Context(), Config{DataDir: dir}) // durable, as in the all-in-one
 	require.NoError(t, err)
 	require.NoError(t, c.Err())
-	exec1(t, c.URL(), `CREATE TABLE kept (x int)`)
-	exec1(t, c.URL(), `DO $$ BEGIN
+	execSQL(t, c.URL(), `CREATE TABLE kept (x int)`)
+	execSQL(t, c.URL(), `DO $$ BEGIN
 		ASSERT current_database() = 'apiary'; ASSERT lower('ÄÖ') = 'äö'; ASSERT current_setting('listen_addresses') = '';
-		ASSERT current_setting('server_encoding') = 'UTF8'; ASSERT current_setting('fsync') = 'on'; ASSERT current_setting('data_checksums') = 'on';
+		ASSERT current_setting('server_encoding') = 'UTF8'; ASSERT current_setting('fsync') = 'on';
+		ASSERT current_setting('data_checksums') = 'on';
 	END $$`)
 
 	_, err = Start(t.Context(), Config{DataDir: dir})
-	var held *datadir.LockedError
-	require.ErrorAs(t, err, &held)
-	require.Equal(t, os.Getpid(), held.PID)
+	var locked *datadir.LockedError
+	require.ErrorAs(t, err, &locked)
+	require.Equal(t, os.Getpid(), locked.PID)
 	require.ErrorContains(t, err, "in use by process "+strconv.Itoa(os.Getpid()))
 
-	server := c.keeper.current().process
+	server := c.supervisor.current().process
 	pgid, err := syscall.Getpgid(server.Pid)
 	require.NoError(t, err)
-	require.Equal(t, server.Pid, pgid, "Ctrl-C must not reach it")
+	require.Equal(t, server.Pid, pgid, "the server needs its own process group to ignore Ctrl-C")
 	stop(t, c)
 	require.NoDirExists(t, filepath.Join(dir, "run"))
 	require.Error(t, server.Signal(syscall.Signal(0)))
 
-	again := startIn(t, dir)
-	exec1(t, again.URL(), `INSERT INTO kept VALUES (1)`)
-	stop(t, again)
+	restarted := startIn(t, dir)
+	execSQL(t, restarted.URL(), `INSERT INTO kept VALUES (1)`)
+	stop(t, restarted)
 }
 
-// TestAsOrdinaryUser repeats a few tests as nobody when they run as root.
-func TestAsOrdinaryUser(t *testing.T) {
+// When the suite runs as root, this test repeats the main cases as an unprivileged user.
+func TestCluster_UnprivilegedUser(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		return // all of them are run by an ordinary user
+		return // the other tests already run unprivileged
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)
 	binary, err := os.ReadFile(self)
 	require.NoError(t, err)
-	dir := place(t)
+	dir := tempDir(t)
 	copied := filepath.Join(dir, "test")
 	require.NoError(t, os.WriteFile(copied, binary, 0o755))
 	temp := filepath.Join(dir, "tmp")
 	require.NoError(t, os.Mkdir(temp, 0o700))
-	require.NoError(t, os.Chown(temp, lastResort, lastResort))
+	require.NoError(t, os.Chown(temp, fallbackID, fallbackID))
 	cmd := exec.CommandContext(t.Context(), copied, "-test.run",
-		"^(TestStartStopStart|TestOrphanIsStopped|TestServerKilled|TestLongPath)$", "-test.v")
+		"^Test(Cluster_(PersistsAcrossRestarts|ReportsCrash)|Start_(StopsOrphan|LongPath))$", "-test.v")
 	cmd.Dir = temp
 	cmd.Env = []string{"PATH=/usr/local/bin:/usr/bin:/bin", "TMPDIR=" + temp}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: lastResort, Gid: lastResort}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: fallbackID, Gid: fallbackID}}
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))
 	require.Equal(t, 4, strings.Count(string(out), "--- PASS"), string(out))
 }
 
-// TestOrphanIsStopped starts a server that nobody has told to stop when its parent dies.
-func TestOrphanIsStopped(t *testing.T) {
+func TestStart_StopsOrphan(t *testing.T) {
 	t.Parallel()
-	dir := place(t)
+	dir := tempDir(t)
 	c := startIn(t, dir)
-	exec1(t, c.URL(), `CREATE TABLE kept (x int)`)
+	execSQL(t, c.URL(), `CREATE TABLE kept (x int)`)
 	stop(t, c)
 
 	installed, err := Find(t.Context())
@@ -132,75 +132,75 @@ func TestOrphanIsStopped(t *testing.T) {
 	pgdata := filepath.Join(dir, "data")
 	acct, err := chooseAccount(pgdata)
 	require.NoError(t, err)
-	run := filepath.Join(dir, "run")
-	require.NoError(t, os.Mkdir(run, 0o700))
-	require.NoError(t, acct.own(run))
+	socketDir := filepath.Join(dir, "run")
+	require.NoError(t, os.Mkdir(socketDir, 0o700))
+	require.NoError(t, acct.chown(socketDir))
 	cmd := exec.CommandContext(t.Context(), installed[0].Command("postgres"),
-		arguments(Config{MaxConns: 10}, pgdata, run)...)
+		arguments(Config{MaxConns: 10}, pgdata, socketDir)...)
 	cmd.Dir = pgdata
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: acct.credential(), Setpgid: true}
 	cmd.Stderr = io.Discard
 	require.NoError(t, cmd.Start())
 	orphaned := make(chan error, 1)
 	go func() { orphaned <- cmd.Wait() }()
-	tick := time.NewTicker(pollEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for f, err := readPIDFile(pgdata); err != nil || f.state != "ready"; f, err = readPIDFile(pgdata) {
 		<-tick.C
 	}
 
-	again := startIn(t, dir)
+	restarted := startIn(t, dir)
 	require.NoError(t, <-orphaned, "a fast shutdown ends with code 0")
-	exec1(t, again.URL(), `INSERT INTO kept VALUES (1)`)
-	stop(t, again)
+	execSQL(t, restarted.URL(), `INSERT INTO kept VALUES (1)`)
+	stop(t, restarted)
 }
 
-func TestServerKilled(t *testing.T) {
+func TestCluster_ReportsCrash(t *testing.T) {
 	t.Parallel()
-	dir := place(t)
+	dir := tempDir(t)
 	c, err := Start(t.Context(), Config{DataDir: dir})
 	require.NoError(t, err)
-	exec1(t, c.URL(), `CREATE TABLE kept (x int)`)
-	require.NoError(t, c.keeper.current().process.Kill())
+	execSQL(t, c.URL(), `CREATE TABLE kept (x int)`)
+	require.NoError(t, c.supervisor.current().process.Kill())
 	<-c.Done()
-	require.ErrorContains(t, c.Err(), "private postgres ended: signal: killed")
+	require.ErrorContains(t, c.Err(), "local postgres exited: signal: killed")
 	stop(t, c)
 	require.FileExists(t, filepath.Join(dir, "data", "postmaster.pid"))
-	again := startIn(t, dir)
-	exec1(t, again.URL(), `INSERT INTO kept VALUES (1)`)
-	stop(t, again)
+	restarted := startIn(t, dir)
+	execSQL(t, restarted.URL(), `INSERT INTO kept VALUES (1)`)
+	stop(t, restarted)
 }
 
-// current is the server of the moment.
-func (k *keeper) current() *process {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.server
+// current returns the most recently started server.
+func (s *supervisor) current() *process {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.server
 }
 
-func TestServerThatDiesIsStartedAgain(t *testing.T) {
+func TestCluster_RestartsAfterCrash(t *testing.T) {
 	t.Parallel()
-	c, err := Start(t.Context(), Config{DataDir: place(t), Restart: true})
+	c, err := Start(t.Context(), Config{DataDir: tempDir(t), Restart: true})
 	require.NoError(t, err)
-	exec1(t, c.URL(), `CREATE TABLE kept (x int)`)
+	execSQL(t, c.URL(), `CREATE TABLE kept (x int)`)
 	for range 3 {
-		dead := c.keeper.current()
+		dead := c.supervisor.current()
 		require.NoError(t, c.Kill())
-		require.Eventually(t, func() bool { return c.keeper.current() != dead }, time.Minute, 5*time.Millisecond,
-			"it starts by itself")
-		exec1(t, c.URL(), `INSERT INTO kept VALUES (1)`) // under the same URL
+		require.Eventually(t, func() bool { return c.supervisor.current() != dead }, time.Minute, 5*time.Millisecond,
+			"server was not restarted")
+		execSQL(t, c.URL(), `INSERT INTO kept VALUES (1)`) // the URL is unchanged
 		require.NoError(t, c.Err())
 	}
 	stop(t, c)
 }
 
-func TestServerThatDiesAgainAndAgainIsGivenUp(t *testing.T) {
+func TestCluster_GivesUpOnCrashLoop(t *testing.T) {
 	t.Parallel()
-	c, err := Start(t.Context(), Config{DataDir: place(t), Restart: true, Throwaway: true})
+	c, err := Start(t.Context(), Config{DataDir: tempDir(t), Restart: true, Throwaway: true})
 	require.NoError(t, err)
 	killed := 0
 	for ended := false; !ended; {
-		server := c.keeper.current()
+		server := c.supervisor.current()
 		_ = server.process.Kill() // it may be dead already
 		killed++
 		for next := false; !next && !ended; {
@@ -208,46 +208,45 @@ func TestServerThatDiesAgainAndAgainIsGivenUp(t *testing.T) {
 			case <-c.Done():
 				ended = true
 			case <-time.After(5 * time.Millisecond):
-				next = c.keeper.current() != server
+				next = c.supervisor.current() != server
 			}
 		}
 	}
-	require.Equal(t, maxDeaths+1, killed)
+	require.Equal(t, maxCrashes+1, killed)
 	require.ErrorContains(t, c.Err(), "signal: killed")
 	stop(t, c)
 }
 
-// Stop finds a server that is just being started again.
-func TestStopDuringARestart(t *testing.T) {
+func TestCluster_StopDuringRestart(t *testing.T) {
 	t.Parallel()
-	dir := place(t)
-	for pause := range 4 {
+	dir := tempDir(t)
+	for delay := range 4 {
 		c, err := Start(t.Context(), Config{DataDir: dir, Restart: true, Throwaway: true})
 		require.NoError(t, err)
-		dead := c.keeper.current()
+		dead := c.supervisor.current()
 		require.NoError(t, dead.process.Kill())
 		<-dead.done
-		<-time.After(time.Duration(pause) * 30 * time.Millisecond)
+		<-time.After(time.Duration(delay) * 30 * time.Millisecond)
 		stop(t, c)
 		_, err = pgx.Connect(t.Context(), c.URL())
 		require.Error(t, err)
 	}
 }
 
-func TestServerStoppedBySomebodyElse(t *testing.T) {
+func TestCluster_NoRestartAfterExternalShutdown(t *testing.T) {
 	t.Parallel()
-	c, err := Start(t.Context(), Config{DataDir: place(t), Throwaway: true, Restart: true})
+	c, err := Start(t.Context(), Config{DataDir: tempDir(t), Throwaway: true, Restart: true})
 	require.NoError(t, err)
-	require.NoError(t, c.keeper.current().process.Signal(syscall.SIGTERM))
+	require.NoError(t, c.supervisor.current().process.Signal(syscall.SIGTERM))
 	<-c.Done()
-	require.ErrorContains(t, c.Err(), "shut down by somebody else")
+	require.ErrorContains(t, c.Err(), "shut down externally")
 	stop(t, c)
 }
 
-// TestStaleNumber has postmaster.pid name a process of the same user that is no server.
-func TestStaleNumber(t *testing.T) {
+// The PID file is malformed or names an unrelated process of the same user.
+func TestStart_IgnoresStalePIDFile(t *testing.T) {
 	t.Parallel()
-	dir := place(t)
+	dir := tempDir(t)
 	stop(t, startIn(t, dir))
 	for _, content := range []string{strconv.Itoa(os.Getpid()) + "\n" + dir, "", "x", "0\n"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "data", "postmaster.pid"), []byte(content), 0o600))
@@ -266,9 +265,9 @@ func TestHelperProcess(t *testing.T) {
 	<-c.Done()
 }
 
-func TestParentKilled(t *testing.T) {
+func TestStart_AfterParentKilled(t *testing.T) {
 	t.Parallel()
-	dir := place(t)
+	dir := tempDir(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	parent := exec.CommandContext(t.Context(), self, "-test.run", "^TestHelperProcess$", "-helper-dir", dir)
@@ -280,52 +279,52 @@ func TestParentKilled(t *testing.T) {
 		url, _ = strings.CutPrefix(lines.Text(), "URL ")
 	}
 	require.Contains(t, url, "postgres://")
-	exec1(t, url, `CREATE TABLE kept (x int)`)
+	execSQL(t, url, `CREATE TABLE kept (x int)`)
 
 	_, err = Start(t.Context(), Config{DataDir: dir, Throwaway: true})
-	var held *datadir.LockedError
-	require.ErrorAs(t, err, &held)
-	require.Equal(t, parent.Process.Pid, held.PID)
+	var locked *datadir.LockedError
+	require.ErrorAs(t, err, &locked)
+	require.Equal(t, parent.Process.Pid, locked.PID)
 
 	require.NoError(t, parent.Process.Kill())
 	require.Error(t, parent.Wait())
 	c := startIn(t, dir)
-	exec1(t, c.URL(), `INSERT INTO kept VALUES (1)`)
+	execSQL(t, c.URL(), `INSERT INTO kept VALUES (1)`)
 	stop(t, c)
 }
 
-func TestLongPath(t *testing.T) {
+func TestStart_LongPath(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(place(t), strings.Repeat("long", 25))
+	dir := filepath.Join(tempDir(t), strings.Repeat("long", 25))
 	c := startIn(t, dir)
-	run, err := os.Readlink(filepath.Join(dir, "run"))
+	socketDir, err := os.Readlink(filepath.Join(dir, "run"))
 	require.NoError(t, err)
-	require.Less(t, len(run)+len("/.s.PGSQL.5432"), 100)
-	exec1(t, c.URL(), `CREATE TABLE kept (x int)`)
+	require.Less(t, len(socketDir)+len("/.s.PGSQL.5432"), 100)
+	execSQL(t, c.URL(), `CREATE TABLE kept (x int)`)
 	stop(t, c)
-	require.NoDirExists(t, run)
+	require.NoDirExists(t, socketDir)
 
-	// After a crash the link is still there, and what it points to.
-	require.NoError(t, os.Mkdir(run, 0o700))
-	require.NoError(t, os.Symlink(run, filepath.Join(dir, "run")))
+	// Simulate a crash, which leaves both the symlink and its target.
+	require.NoError(t, os.Mkdir(socketDir, 0o700))
+	require.NoError(t, os.Symlink(socketDir, filepath.Join(dir, "run")))
 	c = startIn(t, dir)
-	require.NoDirExists(t, run)
+	require.NoDirExists(t, socketDir)
 	stop(t, c)
 }
 
-func TestInterruptedInitdbIsRepeated(t *testing.T) {
+func TestStart_RetriesInterruptedInitdb(t *testing.T) {
 	t.Parallel()
-	dir := place(t)
+	dir := tempDir(t)
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "data.new"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "data.new", "PG_VERSION"), []byte("15\n"), 0o600))
 	stop(t, startIn(t, dir))
 }
 
-func TestStartIsAborted(t *testing.T) {
+func TestStart_CleansUpWhenCanceled(t *testing.T) {
 	t.Parallel()
-	dir := place(t)
+	dir := tempDir(t)
 	stop(t, startIn(t, dir))
-	cause := errors.New("changed my mind")
+	cause := errors.New("canceled by the test")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(cause)
 	_, err := Start(ctx, Config{DataDir: dir, Throwaway: true})
@@ -335,43 +334,43 @@ func TestStartIsAborted(t *testing.T) {
 	stop(t, startIn(t, dir)) // nothing was left behind
 }
 
-func TestStartSaysWhatIsWrong(t *testing.T) {
+func TestStart_ActionableErrors(t *testing.T) {
 	t.Parallel()
-	t.Run("data of another version", func(t *testing.T) {
+	t.Run("version mismatch", func(t *testing.T) {
 		t.Parallel()
-		dir := place(t)
+		dir := tempDir(t)
 		require.NoError(t, os.Mkdir(filepath.Join(dir, "data"), 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "data", "PG_VERSION"), []byte("9\n"), 0o600))
 		_, err := Start(t.Context(), Config{DataDir: dir})
-		require.ErrorContains(t, err, "holds data of PostgreSQL 9, and this machine has")
+		require.ErrorContains(t, err, "was created by PostgreSQL 9, but this machine has")
 		require.ErrorContains(t, err, "pg_upgrade")
 	})
-	t.Run("damaged data", func(t *testing.T) {
+	t.Run("invalid configuration", func(t *testing.T) {
 		t.Parallel()
-		dir := place(t)
+		dir := tempDir(t)
 		c := startIn(t, dir)
 		stop(t, c)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "data", "postgresql.conf"), []byte("nonsense = 1\n"), 0o600))
 		_, err := Start(t.Context(), Config{DataDir: dir})
 		require.ErrorContains(t, err, `unrecognized configuration parameter "nonsense"`)
 	})
-	t.Run("directory of root alone", func(t *testing.T) {
+	t.Run("inaccessible parent directory", func(t *testing.T) {
 		t.Parallel()
 		if os.Geteuid() != 0 {
-			return // an ordinary user's Postgres runs as that user
+			return // Postgres only switches users under root
 		}
-		closed := filepath.Join(place(t), "closed")
+		closed := filepath.Join(tempDir(t), "closed")
 		require.NoError(t, os.Mkdir(closed, 0o700))
 		_, err := Start(t.Context(), Config{DataDir: filepath.Join(closed, "data")})
 		require.ErrorContains(t, err, "may not enter "+closed)
 		require.ErrorContains(t, err, "chmod o+x "+closed)
 	})
-	t.Run("data of root", func(t *testing.T) {
+	t.Run("data owned by root", func(t *testing.T) {
 		t.Parallel()
 		if os.Geteuid() != 0 {
 			return
 		}
-		dir := place(t)
+		dir := tempDir(t)
 		require.NoError(t, os.Mkdir(filepath.Join(dir, "data"), 0o700))
 		_, err := Start(t.Context(), Config{DataDir: dir})
 		require.ErrorContains(t, err, "belongs to root")

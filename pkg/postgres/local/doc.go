@@ -1,19 +1,17 @@
-// Package local runs a Postgres of the process's own, from the machine's binaries, inside one
-// directory and reachable only through a unix socket there. The all-in-one uses it when it is given
-// no database, and tools/pgtmp makes throw-away servers with it.
+// Package local runs Postgres as a child process, using the binaries installed on the machine. The
+// server keeps its state in one directory and listens only on a Unix socket. The all-in-one uses it
+// when no database is configured, and tools/pgtmp uses it for temporary servers.
 //
-// Layout of the directory:
+// The directory contains:
 //
-//	lock   held by the process for as long as the Cluster runs (pkg/datadir)
-//	data   Postgres's own (PGDATA)
-//	run    the socket; a link to a directory under /tmp when the path would be too long for one
+//	lock   locked while the Cluster runs (see package datadir)
+//	data   PGDATA
+//	run    the socket directory, or a symlink into /tmp if the path is too long
 //
-// Postgres refuses to run as root, so root starts it as user postgres, or nobody. It runs in a
-// process group of its own, because Ctrl-C is for the process that serves clients, which then stops
-// Postgres last. When the process dies without stopping it, Linux tells Postgres to shut down; on
-// other systems, and if that failed, the next Start finds it and stops it first. The package must
-// never delete data, and never run two servers on one directory.
+// Postgres cannot run as root, so a root process starts it as an unprivileged user. The server has
+// its own process group so that Ctrl-C reaches only the parent, which stops Postgres last. If the
+// parent dies, Linux signals the server to shut down. Failing that, the next Start stops it.
 //
-// One goroutine per Cluster waits for the server, and starts it again if it may; the methods of
-// Cluster may be called from any. The package works on Unix systems only.
+// The package never deletes data or runs two servers on one directory. It supports only Unix
+// systems. Cluster's methods are safe for concurrent use.
 package local

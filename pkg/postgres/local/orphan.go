@@ -16,22 +16,22 @@ import (
 )
 
 const (
-	// orphanWait is how long a server that was left behind may take to shut down fast, before it is
-	// told to do so immediately; for that it has as long as the start has.
-	orphanWait = 30 * time.Second
-	// immediateWait is how long an immediate shutdown may take.
-	immediateWait = 10 * time.Second
-	pollEvery     = 20 * time.Millisecond
+	// orphanStopTimeout is how long an orphaned server gets for a fast shutdown before it is told to
+	// shut down immediately.
+	orphanStopTimeout = 30 * time.Second
+	// immediateStopTimeout is how long an immediate shutdown may take.
+	immediateStopTimeout = 10 * time.Second
+	pollInterval         = 20 * time.Millisecond
 )
 
-// pidFile is what Postgres writes to postmaster.pid: its process id first, its state on line 8.
+// pidFile holds the first and eighth lines of postmaster.pid.
 type pidFile struct {
 	pid   int
 	state string
 }
 
 func readPIDFile(pgdata string) (pidFile, error) {
-	content, err := os.ReadFile(filepath.Join(pgdata, "postmaster.pid")) //nolint:gosec // in our own directory
+	content, err := os.ReadFile(filepath.Join(pgdata, "postmaster.pid")) //nolint:gosec // the path is trusted
 	if err != nil {
 		return pidFile{}, err
 	}
@@ -47,23 +47,20 @@ func readPIDFile(pgdata string) (pidFile, error) {
 	return f, nil
 }
 
-// clearOrphan makes sure that no server runs on pgdata. The caller holds the directory's lock, so a
-// server that runs there has lost its process to a crash, and a postmaster.pid without one is
-// stale. (Postgres itself would refuse to start when another process of the same user has got the
-// number meanwhile.)
+// clearOrphan stops any server running on pgdata and removes its PID file. The caller holds the
+// directory lock, so such a server must have lost its parent.
 func clearOrphan(ctx context.Context, pgdata string, log *slog.Logger) error {
 	f, err := readPIDFile(pgdata)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err == nil && isServer(ctx, f.pid, pgdata) {
-		log.LogAttrs(ctx, slog.LevelInfo, "stopping the postgres that an earlier run left behind", slog.Int("pid", f.pid))
+		log.LogAttrs(ctx, slog.LevelInfo, "stopping orphaned postgres", slog.Int("pid", f.pid))
 		if err := stopOrphan(ctx, f.pid, pgdata); err != nil {
 			return err
 		}
 	}
-	// A server that was killed leaves the file behind, and the next one would take it for alive for as
-	// long as nobody has reaped its process.
+	// Postgres refuses to start if the PID in a stale file belongs to a zombie or has been reused.
 	if err := os.Remove(filepath.Join(pgdata, "postmaster.pid")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove stale postmaster.pid: %w", err)
 	}
@@ -71,13 +68,13 @@ func clearOrphan(ctx context.Context, pgdata string, log *slog.Logger) error {
 }
 
 func stopOrphan(ctx context.Context, pid int, pgdata string) error {
-	impatient := time.NewTimer(orphanWait)
-	defer impatient.Stop()
-	tick := time.NewTicker(pollEvery)
+	escalate := time.NewTimer(orphanStopTimeout)
+	defer escalate.Stop()
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	signal := func(s syscall.Signal) error {
 		if err := syscall.Kill(pid, s); err != nil && !errors.Is(err, syscall.ESRCH) {
-			return fmt.Errorf("stop the postgres left behind, process %d: %w", pid, err)
+			return fmt.Errorf("stop orphaned postgres, process %d: %w", pid, err)
 		}
 		return nil
 	}
@@ -85,17 +82,17 @@ func stopOrphan(ctx context.Context, pid int, pgdata string) error {
 	for err == nil && isServer(ctx, pid, pgdata) {
 		select {
 		case <-tick.C:
-		case <-impatient.C:
+		case <-escalate.C:
 			err = signal(syscall.SIGQUIT)
 		case <-ctx.Done():
-			return fmt.Errorf("stop the postgres left behind: process %d has not ended yet: %w", pid, context.Cause(ctx))
+			return fmt.Errorf("stop orphaned postgres: process %d is still running: %w", pid, context.Cause(ctx))
 		}
 	}
 	return err
 }
 
-// isServer reports whether the process is a Postgres server that runs on pgdata: its working
-// directory is pgdata. Without /proc the command line has to do, which has it after -D.
+// isServer reports whether pid is a server running on pgdata. It checks the process's working
+// directory, or its -D argument on systems without /proc.
 func isServer(ctx context.Context, pid int, pgdata string) bool {
 	if err := syscall.Kill(pid, 0); err != nil && !errors.Is(err, syscall.EPERM) {
 		return false
@@ -103,12 +100,12 @@ func isServer(ctx context.Context, pid int, pgdata string) bool {
 	if _, err := os.Stat("/proc/self/cwd"); err == nil {
 		cwd, err := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid))
 		if err != nil {
-			return false // it has ended; one that is not ours to look at is not ours
+			return false // exited, or owned by another user
 		}
 		resolved, err := filepath.EvalSymlinks(pgdata)
 		return err == nil && cwd == resolved
 	}
-	//nolint:gosec // a number
+	//nolint:gosec // the only variable argument is an integer
 	out, err := exec.CommandContext(ctx, "ps", "-o", "command=", "-p", strconv.Itoa(pid)).Output()
 	return err == nil && strings.Contains(string(out), "postgres") && strings.Contains(string(out), "-D "+pgdata)
 }

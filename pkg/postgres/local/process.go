@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// tailLines is how much of what Postgres said is kept for the text of an error.
+	// tailLines is the number of recent log lines included in errors.
 	tailLines = 20
-	// maxLine bounds one line of Postgres's log.
+	// maxLine is the length in bytes at which log lines are truncated.
 	maxLine = 4 << 10
-	// drainWait is how long the log is read after the server has ended.
-	drainWait = 5 * time.Second
+	// logDrainTimeout is how long the log is read after the server has ended.
+	logDrainTimeout = 5 * time.Second
 )
 
-// environment is all that the programs get: nothing of PGPORT, PGDATA and the like may leak in.
+// environment returns a minimal environment, so that variables such as PGPORT are not inherited.
 func (b Binaries) environment() []string {
 	return []string{"PATH=" + b.Dir + ":/usr/local/bin:/usr/bin:/bin", "LC_ALL=C", "TZ=UTC"}
 }
@@ -31,28 +31,28 @@ func (b Binaries) environment() []string {
 type process struct {
 	process *os.Process
 	done    chan struct{}
-	// err is why it ended; read only after done.
-	err  error
-	said *logWriter
+	// err is the exit error. It is valid once done is closed.
+	err    error
+	stderr *logWriter
 }
 
-// startProcess starts the server and returns at once.
+// startProcess starts the server without waiting for it to become ready.
 func startProcess(
 	ctx context.Context, b Binaries, a account, dir string, args []string, log *slog.Logger,
 ) (*process, error) {
-	//nolint:gosec // The arguments are this package's own.
+	//nolint:gosec // trusted arguments
 	cmd := exec.Command(b.Command("postgres"), args...) //nolint:noctx // the server is stopped by signals, in Stop
 	cmd.Dir = dir
 	cmd.Env = b.environment()
 	cmd.SysProcAttr = serverAttr(a.credential())
-	cmd.WaitDelay = drainWait
-	said := &logWriter{log: log, ctx: context.WithoutCancel(ctx)}
-	cmd.Stderr = said
-	p := &process{done: make(chan struct{}), said: said}
+	cmd.WaitDelay = logDrainTimeout
+	stderr := &logWriter{log: log, ctx: context.WithoutCancel(ctx)}
+	cmd.Stderr = stderr
+	p := &process{done: make(chan struct{}), stderr: stderr}
 	started := make(chan error, 1)
 	go func() {
-		// Linux sends the signal of SysProcAttr.Pdeathsig when the *thread* that started the child ends,
-		// so that thread has to live as long as the server.
+		// Linux sends Pdeathsig when the parent thread exits, not the parent process, so this thread must
+		// outlive the server.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
@@ -61,7 +61,7 @@ func startProcess(
 			return
 		}
 		p.err = cmd.Wait()
-		said.flush()
+		stderr.flush()
 		close(p.done)
 	}()
 	if err := <-started; err != nil {
@@ -71,24 +71,24 @@ func startProcess(
 	return p, nil
 }
 
-// stop asks for a fast shutdown, and for an immediate one when ctx ends first; it returns when the
-// server has ended.
+// stop requests a fast shutdown and waits for the server to exit. If ctx is done first, it
+// escalates to an immediate shutdown and then to SIGKILL.
 func (p *process) stop(ctx context.Context) {
-	if p.signalled(ctx, syscall.SIGINT) {
+	if p.signalAndWait(ctx, syscall.SIGINT) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), immediateWait)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), immediateStopTimeout)
 	defer cancel()
-	if p.signalled(ctx, syscall.SIGQUIT) {
+	if p.signalAndWait(ctx, syscall.SIGQUIT) {
 		return
 	}
-	_ = p.process.Kill() // it may have ended just now
+	_ = p.process.Kill() // it may have exited already
 	<-p.done
 }
 
-// signalled sends s and reports whether the server ended before ctx did.
-func (p *process) signalled(ctx context.Context, s syscall.Signal) bool {
-	_ = p.process.Signal(s) // it may have ended already
+// signalAndWait sends s and reports whether the server exited before ctx was done.
+func (p *process) signalAndWait(ctx context.Context, s syscall.Signal) bool {
+	_ = p.process.Signal(s) // it may have exited already
 	select {
 	case <-p.done:
 		return true
@@ -97,27 +97,27 @@ func (p *process) signalled(ctx context.Context, s syscall.Signal) bool {
 	}
 }
 
-// logWriter passes Postgres's lines on to slog and keeps the last ones. Used by one copying
-// goroutine; tail may be called by any.
+// logWriter forwards the Postgres log to slog and retains the most recent lines. It is safe for
+// concurrent use.
 type logWriter struct {
 	log *slog.Logger
-	ctx context.Context // another process's lines have none of their own
+	ctx context.Context // passed to the logger
 
 	mu      sync.Mutex
 	partial []byte
 	last    []string
 }
 
-// Write never fails: Postgres must not block or die for its log.
+// Write never fails, so that logging cannot stall or stop Postgres.
 func (w *logWriter) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for rest := b; len(rest) > 0; {
-		line, after, whole := bytes.Cut(rest, []byte("\n"))
-		if room := maxLine - len(w.partial); room > 0 {
-			w.partial = append(w.partial, line[:min(len(line), room)]...)
+		line, after, complete := bytes.Cut(rest, []byte("\n"))
+		if capacity := maxLine - len(w.partial); capacity > 0 {
+			w.partial = append(w.partial, line[:min(len(line), capacity)]...)
 		}
-		if whole {
+		if complete {
 			w.emitLocked()
 		}
 		rest = after
@@ -149,7 +149,7 @@ func (w *logWriter) emitLocked() {
 		level = slog.LevelWarn
 	}
 	if strings.HasSuffix(line, "terminating connection due to administrator command") {
-		level = slog.LevelDebug // it is we who stop it
+		level = slog.LevelDebug // expected during shutdown
 	}
 	w.log.LogAttrs(w.ctx, level, "postgres", slog.String("text", line))
 }

@@ -1,8 +1,8 @@
-// Package bustest gives a test its own NATS server with JetStream, in process and, unless asked
-// for, without a port, and connections to it. Everything ends with the test.
+// Package bustest runs an in-process NATS JetStream server for a test. The server and its
+// connections are closed when the test ends.
 //
-// Methods that take a testing.TB fail that test, and are to be called from its goroutine; a
-// Server's other methods may be called from any.
+// Methods that take a testing.TB must be called from the test's goroutine. The others are safe for
+// concurrent use.
 package bustest
 
 import (
@@ -19,31 +19,31 @@ import (
 )
 
 const (
-	// stopTimeout is how long a server may take to write its streams out.
+	// stopTimeout is how long the server may take to flush its streams.
 	stopTimeout = 30 * time.Second
-	// ensureTimeout and ensureEvery bound the tries to make the streams.
-	ensureTimeout = 10 * time.Second
-	ensureEvery   = 50 * time.Millisecond
+	// ensureTimeout and ensureInterval control the retries in EnsureStreams.
+	ensureTimeout  = 10 * time.Second
+	ensureInterval = 50 * time.Millisecond
 )
 
-// Server is a NATS server that a test may stop and start again on the same data.
+// Server is a NATS server that a test can stop and restart.
 type Server struct {
 	dir string
-	// listen keeps the port over restarts; empty without Listening.
+	// listen preserves the port across restarts. It is empty without the Listening option.
 	listen     string
-	maxPayload int32 // 0: the server's default
+	maxPayload int32 // zero selects the server default
 
 	mu      sync.Mutex
 	current *embedded.Server // nil while stopped
 }
 
-// Option changes how a Server is made.
+// Option configures a Server.
 type Option func(*Server)
 
-// Listening makes the server listen on a loopback port, which stays the same over restarts.
+// Listening makes the server listen on a loopback port that is stable across restarts.
 func Listening() Option { return func(s *Server) { s.listen = "127.0.0.1:0" } }
 
-// MaxPayload bounds one message in bytes, as an operator's server may do.
+// MaxPayload sets the maximum message size, in bytes.
 func MaxPayload(bytes int32) Option { return func(s *Server) { s.maxPayload = bytes } }
 
 // New starts a server that has no streams yet.
@@ -64,8 +64,8 @@ func (s *Server) Connect(tb testing.TB) *bus.Bus {
 	return s.ConnectWith(tb, Config())
 }
 
-// ConnectWith is Connect with a configuration of the test's; its URL is used only when it is not
-// empty, for instance to go through a proxy.
+// ConnectWith is like Connect but uses cfg. It connects in-process unless cfg.URL is set, for
+// example to go through a proxy.
 func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 	tb.Helper()
 	opts := bus.Options{Name: tb.Name(), Log: slog.New(slog.DiscardHandler)}
@@ -80,13 +80,12 @@ func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 	return b
 }
 
-// Config is how Connect configures a connection: like a service's, but it notices and gives up
-// sooner.
+// Config returns the configuration that Connect uses. Its timeouts are shorter than in production.
 func Config() bus.Config {
 	return bus.Config{PingInterval: 500 * time.Millisecond, MaxInFlight: 256, AckTimeout: 2 * time.Second}
 }
 
-// InProcessConn implements nats.InProcessConnProvider over restarts.
+// InProcessConn implements nats.InProcessConnProvider for the currently running server.
 func (s *Server) InProcessConn() (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +95,7 @@ func (s *Server) InProcessConn() (net.Conn, error) {
 	return s.current.InProcessConn()
 }
 
-// URL is the server's address, with Listening only.
+// URL returns the server's address, or "" without the Listening option.
 func (s *Server) URL() string {
 	if s.listen == "" {
 		return ""
@@ -104,7 +103,7 @@ func (s *Server) URL() string {
 	return "nats://" + s.listen
 }
 
-// Stop stops the server; its data stays. Stopping a stopped server does nothing.
+// Stop stops the server and keeps its data. It is idempotent.
 func (s *Server) Stop(tb testing.TB) {
 	tb.Helper()
 	s.mu.Lock()
@@ -120,14 +119,14 @@ func (s *Server) Stop(tb testing.TB) {
 	s.current = nil
 }
 
-// Restart starts the server again on the same data and port; a server that runs is stopped first.
+// Restart stops the server if it is running and starts it with the same data and port.
 func (s *Server) Restart(tb testing.TB) {
 	tb.Helper()
 	s.Stop(tb)
 	s.start(tb, s.dir)
 }
 
-// RestartEmpty is Restart on no data, as after the loss of a disk.
+// RestartEmpty is like Restart but discards all data, simulating a lost disk.
 func (s *Server) RestartEmpty(tb testing.TB) {
 	tb.Helper()
 	s.Stop(tb)
@@ -151,7 +150,7 @@ func (s *Server) start(tb testing.TB, dir string) {
 	}
 }
 
-// NewBus starts a server, connects to it and makes the streams.
+// NewBus starts a server, connects to it and creates the streams.
 func NewBus(tb testing.TB) *bus.Bus {
 	tb.Helper()
 	b := New(tb).Connect(tb)
@@ -159,22 +158,22 @@ func NewBus(tb testing.TB) *bus.Bus {
 	return b
 }
 
-// EnsureStreams makes the streams, small ones. It tries for a while: a connection may not have
-// noticed a restart yet, and a server may still be clearing away a stream of the same name.
+// EnsureStreams creates the streams with small size limits. It retries because the client may still
+// be reconnecting, or the server may still be deleting a stream with the same name.
 func EnsureStreams(tb testing.TB, b *bus.Bus) {
 	tb.Helper()
 	deadline := time.After(ensureTimeout)
-	again := time.NewTicker(ensureEvery)
-	defer again.Stop()
+	retry := time.NewTicker(ensureInterval)
+	defer retry.Stop()
 	for {
 		err := b.EnsureStreams(tb.Context(), bus.StreamOptions{EventsMaxBytes: 64 << 20, EphemeralMaxBytes: 16 << 20})
 		if err == nil {
 			return
 		}
 		select {
-		case <-again.C:
+		case <-retry.C:
 		case <-deadline:
-			tb.Fatalf("make streams: %v", err)
+			tb.Fatalf("create streams: %v", err)
 		}
 	}
 }

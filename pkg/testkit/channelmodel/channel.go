@@ -7,31 +7,31 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Roles of a channel. A key without one is no member.
+// Channel roles. A non-member has the empty role.
 const (
 	owner  = "owner"
 	admin  = "admin"
 	member = "member"
 )
 
-// Channel is what the model knows of a channel. The zero value is one that does not exist.
+// Channel is the modeled state of a channel. The zero value is a channel that does not exist.
 type Channel struct {
-	// Exists is false before it is made and after it was deleted; all else is zero then.
+	// Exists is false before creation and after deletion.
 	Exists bool
-	// Private hides it from who is no member, Archived makes it read-only.
+	// Private hides the channel from non-members. Archived makes it read-only.
 	Private, Archived bool
-	// Name, About, Topic and Purpose describe it; all but the name may be empty.
+	// Name is required. About, Topic and Purpose are optional.
 	Name, About, Topic, Purpose string
-	// Roles holds the role of every member, by key in hexadecimal.
+	// Roles maps each member's hex public key to its role.
 	Roles map[string]string
 
-	codes map[string]string // who has made an invite code, by code
+	codes map[string]string // invite code to its creator
 }
 
-// Visible reports whether a key can tell that there is such a channel. Who can may also read it.
+// Visible reports whether key can see and read the channel.
 func (c *Channel) Visible(key string) bool { return c.Exists && (!c.Private || c.Roles[key] != "") }
 
-// Owners returns how many owners it has.
+// Owners returns the number of owners.
 func (c *Channel) Owners() int {
 	n := 0
 	for _, role := range c.Roles {
@@ -42,8 +42,8 @@ func (c *Channel) Owners() int {
 	return n
 }
 
-// State returns the tags of what the relay has signed of the channel h, by kind, each list sorted.
-// Tags about roles (kind 39003) are left out: they are the same for all channels.
+// State returns the expected tags of the relay-signed state events for channel h, by kind and in
+// sorted order. It omits the role tags of kind 39003, which are the same for all channels.
 func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
 	meta := nostr.Tags{{"d", h}, {"name", c.Name}, {"t", "stream"}}
 	for _, text := range []nostr.Tag{{"about", c.About}, {"topic", c.Topic}, {"purpose", c.Purpose}} {
@@ -72,15 +72,14 @@ func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
 	}
 }
 
-// Sorted returns the tags in an order of their own, for comparison with State; those about roles
-// are left out.
+// Sorted returns a sorted copy of tags without role tags, for comparison with State.
 func Sorted(tags nostr.Tags) nostr.Tags {
 	list := slices.DeleteFunc(slices.Clone(tags), func(t nostr.Tag) bool { return t[0] == "role" })
 	slices.SortFunc(list, slices.Compare[nostr.Tag])
 	return list
 }
 
-// clone returns a copy that shares nothing.
+// clone returns a deep copy.
 func (c *Channel) clone() Channel {
 	other := *c
 	other.Roles, other.codes = maps.Clone(c.Roles), maps.Clone(c.codes)
@@ -89,11 +88,11 @@ func (c *Channel) clone() Channel {
 
 func (c *Channel) manages(key string) bool { return c.Roles[key] == owner || c.Roles[key] == admin }
 
-// opens reports whether a code is good: as long as who has made it manages the channel.
-func (c *Channel) opens(code string) bool { return c.manages(c.codes[code]) }
+// validCode reports whether code was created by a current owner or admin.
+func (c *Channel) validCode(code string) bool { return c.manages(c.codes[code]) }
 
-// settle forgets the codes of who no longer manages the channel: to be an admin again does not make
-// them good again.
-func (c *Channel) settle() {
-	maps.DeleteFunc(c.codes, func(_, maker string) bool { return !c.manages(maker) })
+// revokeStaleCodes deletes the codes whose creator no longer manages the channel. They stay revoked
+// even if the creator is promoted again.
+func (c *Channel) revokeStaleCodes() {
+	maps.DeleteFunc(c.codes, func(_, creator string) bool { return !c.manages(creator) })
 }

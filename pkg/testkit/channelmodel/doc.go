@@ -1,5 +1,4 @@
-// Package channelmodel says what the commands of channels (NIP-29) do, in the simplest way: maps,
-// no database, no locks, one command after the other. Property tests of the real thing draw
-// commands from it and compare. It is written from the documentation, and imports nothing of the
-// services, so that it does not agree with them by construction.
+// Package channelmodel is a sequential, in-memory model of the NIP-29 channel commands. Property
+// tests generate commands from it and compare the relay's behavior with the model's. It is written
+// from the documentation and shares no code with the services.
 package channelmodel

@@ -8,19 +8,18 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Step is one command: what is sent, and what comes of it.
+// Step is a command and its expected outcome.
 type Step struct {
-	// Actor is the key that sends it.
+	// Actor is the sender's public key.
 	Actor string
-	// Kind and Tags are the command's; the tag of the channel is left to who sends it.
+	// Kind and Tags form the command. The caller adds the h tag.
 	Kind nostr.Kind
 	Tags nostr.Tags
-	// Allowed is whether the relay carries it out.
+	// Allowed reports whether the relay should accept the command.
 	Allowed bool
-	// After is the channel afterwards: as before if the command is not allowed.
+	// After is the resulting state. It is unchanged if the command is rejected.
 	After Channel
-	// Signed are the kinds of the channel's state that the relay signs anew because of it, in
-	// ascending order.
+	// Signed lists the state kinds that the relay should republish, in ascending order.
 	Signed []nostr.Kind
 }
 
@@ -32,8 +31,7 @@ var (
 	}
 )
 
-// Pick draws one of a list, each as likely as the others: rapid's own choice prefers the first ones
-// so much that the last ones hardly come.
+// Pick draws uniformly from list. rapid.SampledFrom is heavily biased toward the first elements.
 func Pick[T any](t *rapid.T, label string, list ...T) T {
 	const bits = 10
 	n := 0
@@ -46,10 +44,10 @@ func Pick[T any](t *rapid.T, label string, list ...T) T {
 	return list[n*len(list)>>bits]
 }
 
-// commands are what may be tried, as often as they are drawn.
+// commands lists the command generators with their relative weights.
 var commands = []struct {
-	often int
-	draw  func(c *Channel, t *rapid.T, actor, target string) Step
+	weight int
+	draw   func(c *Channel, t *rapid.T, actor, target string) Step
 }{
 	{1, func(c *Channel, t *rapid.T, actor, _ string) Step {
 		return c.Create(actor, Pick(t, "private", false, true))
@@ -76,16 +74,15 @@ var commands = []struct {
 
 func pickCode(t *rapid.T) string { return Pick(t, "code", "open sesame", "open barley") }
 
-// Draw draws what one of the keys may try with the channel, about another where that makes sense.
-// Often it is somebody who manages the channel, and about a member: otherwise most would come to
-// nothing.
+// Draw generates a command whose actor and target are among keys. It favors managers as actors and
+// members as targets, because most other commands would be rejected.
 func (c *Channel) Draw(t *rapid.T, keys []string) Step {
-	choose := func(label string, first func(key string) bool) string {
-		some := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !first(key) })
-		if len(some) == 0 || Pick(t, "any", false, false, true) {
-			some = keys
+	choose := func(label string, preferred func(key string) bool) string {
+		candidates := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !preferred(key) })
+		if len(candidates) == 0 || Pick(t, "any", false, false, true) {
+			candidates = keys
 		}
-		return Pick(t, label, some...)
+		return Pick(t, label, candidates...)
 	}
 	actor := choose("actor", c.manages)
 	target := choose("target", func(key string) bool { return c.Roles[key] != "" && key != actor })
@@ -93,31 +90,31 @@ func (c *Channel) Draw(t *rapid.T, keys []string) Step {
 	case !c.Exists && Pick(t, "create", true, false):
 		return commands[0].draw(c, t, actor, target)
 	case len(c.Roles) == 1 && Pick(t, "fill", true, false):
-		return commands[1].draw(c, t, actor, choose("newcomer", func(key string) bool { return c.Roles[key] == "" }))
+		return commands[1].draw(c, t, actor, choose("non-member", func(key string) bool { return c.Roles[key] == "" }))
 	}
 	var indexes []int
 	for i, command := range commands {
-		for range command.often {
+		for range command.weight {
 			indexes = append(indexes, i)
 		}
 	}
 	return commands[Pick(t, "command", indexes...)].draw(c, t, actor, target)
 }
 
-// step makes a step of which do is the effect.
+// step builds a Step, calling apply on the resulting state if the command is allowed.
 func (c *Channel) step(
-	actor string, kind nostr.Kind, tags nostr.Tags, allowed bool, signed []nostr.Kind, do func(*Channel),
+	actor string, kind nostr.Kind, tags nostr.Tags, allowed bool, signed []nostr.Kind, apply func(*Channel),
 ) Step {
 	s := Step{Actor: actor, Kind: kind, Tags: tags, Allowed: allowed, After: c.clone()}
 	if allowed {
 		s.Signed = signed
-		do(&s.After)
-		s.After.settle()
+		apply(&s.After)
+		s.After.revokeStaleCodes()
 	}
 	return s
 }
 
-// Create makes the channel (kind 9007); the actor owns it.
+// Create creates the channel with actor as its owner (kind 9007).
 func (c *Channel) Create(actor string, private bool) Step {
 	tags := nostr.Tags{{"name", "#Hall"}}
 	if private {
@@ -130,67 +127,67 @@ func (c *Channel) Create(actor string, private bool) Step {
 	})
 }
 
-// Put makes the target a member, or changes its role (kind 9000). Without a role it stays what it
-// is.
+// Put adds target or changes its role (kind 9000). An empty role keeps an existing member's role.
 func (c *Channel) Put(actor, target, role string) Step {
 	tags := nostr.Tags{{"p", target}}
 	if role != "" {
 		tags = append(tags, nostr.Tag{"role", role})
 	}
-	was, becomes := c.Roles[target], role
+	oldRole, newRole := c.Roles[target], role
 	switch {
-	case becomes == "" && was == "":
-		becomes = member
-	case becomes == "":
-		becomes = was
+	case newRole == "" && oldRole == "":
+		newRole = member
+	case newRole == "":
+		newRole = oldRole
 	}
 	signed := signsMembers
-	if was == becomes {
+	if oldRole == newRole {
 		signed = nil
 	}
-	allowed := c.Visible(actor) && !c.Archived && c.mayPut(actor, target, was, becomes)
-	return c.step(actor, nostr.KindPutUser, tags, allowed, signed, func(after *Channel) { after.Roles[target] = becomes })
+	allowed := c.Visible(actor) && !c.Archived && c.canSetRole(actor, target, oldRole, newRole)
+	return c.step(actor, nostr.KindPutUser, tags, allowed, signed, func(after *Channel) { after.Roles[target] = newRole })
 }
 
-// mayPut reports whether an actor who sees the channel may make the target what it becomes.
-func (c *Channel) mayPut(actor, target, was, becomes string) bool {
+// canSetRole reports whether actor may change target's role. It assumes that actor can see the
+// channel.
+func (c *Channel) canSetRole(actor, target, oldRole, newRole string) bool {
 	switch {
-	case was == becomes: // which tells the actor that it is
+	case oldRole == newRole: // accepting a no-op reveals the target's role
 		return !c.Private || c.manages(actor) || actor == target
 	case c.Roles[actor] == owner:
-		return was != owner || c.Owners() > 1
+		return oldRole != owner || c.Owners() > 1
 	case c.Roles[actor] == admin:
-		return was != owner && becomes != owner
+		return oldRole != owner && newRole != owner
 	}
-	return was == "" && !c.Private && becomes != owner && becomes != admin
+	return oldRole == "" && !c.Private && newRole != owner && newRole != admin
 }
 
-// Remove takes the target out (kind 9001).
+// Remove removes target from the channel (kind 9001).
 func (c *Channel) Remove(actor, target string) Step {
-	return c.without(nostr.KindRemoveUser, nostr.Tags{{"p", target}}, actor, target)
+	return c.removeMember(nostr.KindRemoveUser, nostr.Tags{{"p", target}}, actor, target)
 }
 
-// Leave takes the actor out (kind 9022).
+// Leave removes actor from the channel (kind 9022).
 func (c *Channel) Leave(actor string) Step {
-	return c.without(nostr.KindLeaveRequest, nil, actor, actor)
+	return c.removeMember(nostr.KindLeaveRequest, nil, actor, actor)
 }
 
-func (c *Channel) without(kind nostr.Kind, tags nostr.Tags, actor, target string) Step {
-	was := c.Roles[target]
-	allowed := c.Visible(actor) && !c.Archived && was != "" && (was != owner || c.Owners() > 1) &&
-		(actor == target || c.Roles[actor] == owner || (c.Roles[actor] == admin && was != owner))
+func (c *Channel) removeMember(kind nostr.Kind, tags nostr.Tags, actor, target string) Step {
+	oldRole := c.Roles[target]
+	allowed := c.Visible(actor) && !c.Archived && oldRole != "" && (oldRole != owner || c.Owners() > 1) &&
+		(actor == target || c.Roles[actor] == owner || (c.Roles[actor] == admin && oldRole != owner))
 	return c.step(actor, kind, tags, allowed, signsMembers, func(after *Channel) { delete(after.Roles, target) })
 }
 
-// Join makes the actor a member (kind 9021): of what is open, or with a code.
+// Join adds actor as a member (kind 9021). A private channel requires a valid code.
 func (c *Channel) Join(actor, code string) Step {
-	allowed := c.Exists && (!c.Private || c.opens(code)) && !c.Archived && c.Roles[actor] == ""
+	allowed := c.Exists && (!c.Private || c.validCode(code)) && !c.Archived && c.Roles[actor] == ""
 	return c.step(actor, nostr.KindJoinRequest, nostr.Tags{{"code", code}}, allowed, signsMembers, func(after *Channel) {
 		after.Roles[actor] = member
 	})
 }
 
-// Invite makes a code (kind 9009).
+// Invite creates an invite code (kind 9009).
 func (c *Channel) Invite(actor, code string) Step {
 	allowed := c.Exists && !c.Archived && c.manages(actor)
 	return c.step(actor, nostr.KindCreateInvite, nostr.Tags{{"code", code}}, allowed, nil, func(after *Channel) {
@@ -198,7 +195,7 @@ func (c *Channel) Invite(actor, code string) Step {
 	})
 }
 
-// Edit changes what the tag says (kind 9002): topic, purpose, about, visibility or archived.
+// Edit sets one metadata tag (kind 9002): topic, purpose, about, visibility or archived.
 func (c *Channel) Edit(actor, tag, value string) Step {
 	allowed := c.Exists && !c.Archived && c.manages(actor)
 	switch {
@@ -223,12 +220,12 @@ func (c *Channel) Edit(actor, tag, value string) Step {
 	})
 }
 
-// Post writes a message (kind 9).
+// Post sends a chat message (kind 9).
 func (c *Channel) Post(actor string) Step {
 	return c.step(actor, nostr.KindChat, nil, c.Visible(actor) && !c.Archived, nil, func(*Channel) {})
 }
 
-// Delete ends the channel (kind 9008).
+// Delete deletes the channel (kind 9008).
 func (c *Channel) Delete(actor string) Step {
 	allowed := c.Exists && !c.Archived && c.Roles[actor] == owner
 	return c.step(actor, nostr.KindDeleteGroup, nil, allowed, nil, func(after *Channel) { *after = Channel{} })

@@ -1,9 +1,6 @@
-// Package faultproxy gives a test, or a tool that breaks things, a TCP proxy whose connections it
-// can delay, cut, hold and heal.
-//
-// Two goroutines per direction and connection move the bytes; all of them end with the test, or
-// with Close. The methods of Proxy may be called by any goroutine and act on connections that exist
-// as well as on new ones.
+// Package faultproxy provides a TCP proxy that injects network faults: latency, connection resets
+// and partitions. Faults apply to both existing and new connections. Proxy is safe for concurrent
+// use.
 package faultproxy
 
 import (
@@ -17,9 +14,9 @@ import (
 
 const (
 	chunkSize = 32 << 10
-	// queued bounds the chunks that a delay holds back, per direction.
-	queued      = 256
-	dialTimeout = 5 * time.Second
+	// maxQueuedChunks limits the data buffered in each direction.
+	maxQueuedChunks = 256
+	dialTimeout     = 5 * time.Second
 )
 
 type mode int
@@ -35,18 +32,18 @@ type Proxy struct {
 	listener *net.TCPListener
 	network  string
 	target   string
-	ctx      context.Context // the root of all connections
-	cancel   func()          // ends ctx
-	running  sync.WaitGroup
+	ctx      context.Context // parent of all connection contexts
+	cancel   func()
+	wg       sync.WaitGroup
 
 	mu      sync.Mutex
 	mode    mode
 	delay   time.Duration
 	changed chan struct{}    // closed and replaced when mode changes
-	links   map[*link]func() // with what ends each
+	links   map[*link]func() // open connections and their cancel functions
 }
 
-// New starts a proxy that lives as long as the test; see Listen.
+// New calls Listen and closes the proxy when the test ends.
 func New(tb testing.TB, target string) *Proxy {
 	tb.Helper()
 	p, err := Listen(tb.Context(), target)
@@ -57,8 +54,8 @@ func New(tb testing.TB, target string) *Proxy {
 	return p
 }
 
-// Listen starts a proxy on a free loopback port; Close ends it, the end of ctx does not. target is
-// host:port, or the absolute path of a unix socket; nobody need listen there yet.
+// Listen starts a proxy on a free loopback port. It runs until Close, even if ctx is canceled.
+// target is a host:port or the absolute path of a Unix socket, and need not be listening yet.
 func Listen(ctx context.Context, target string) (*Proxy, error) {
 	p := &Proxy{network: "tcp", target: target, changed: make(chan struct{}), links: make(map[*link]func())}
 	if filepath.IsAbs(target) {
@@ -70,63 +67,61 @@ func Listen(ctx context.Context, target string) (*Proxy, error) {
 		return nil, err
 	}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	p.running.Go(p.accept)
+	p.wg.Go(p.accept)
 	return p, nil
 }
 
-// Close resets all connections, takes no new ones, and returns when nothing of the proxy runs any
-// more.
+// Close stops the proxy, resets all connections, and waits for its goroutines to exit.
 func (p *Proxy) Close() {
 	p.cancel()
-	p.listener.Close() //nolint:errcheck // it is only to stop accepting
+	p.listener.Close() //nolint:errcheck // close errors are irrelevant
 	p.Cut()
-	p.running.Wait()
+	p.wg.Wait()
 }
 
-// Addr is where to connect, host:port.
+// Addr returns the proxy's host:port.
 func (p *Proxy) Addr() string { return p.listener.Addr().String() }
 
-// Delay makes every chunk arrive d later, in each direction, without changing the bandwidth; 0 ends
-// it.
+// Delay adds latency d in each direction without limiting bandwidth. Zero removes the delay.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delay = d
 }
 
-// Cut resets all connections, and new ones as soon as they are made, until Heal.
+// Cut resets all existing connections, and all new ones until Heal is called.
 func (p *Proxy) Cut() {
-	p.set(cut)
+	p.setMode(cut)
 	p.Reset()
 }
 
-// Reset resets all connections once; new ones work.
+// Reset resets all existing connections. New connections are unaffected.
 func (p *Proxy) Reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, end := range p.links {
-		end()
+	for _, cancel := range p.links {
+		cancel()
 	}
 }
 
-// Blackhole moves no byte and closes nothing until Heal, as when packets are lost. Bytes sent
-// meanwhile arrive after it; a connection made meanwhile is accepted and hears nothing.
-func (p *Proxy) Blackhole() { p.set(blackholed) }
+// Blackhole stops forwarding without closing connections, simulating packet loss. New connections
+// are still accepted. Data sent in the meantime is delivered after Heal.
+func (p *Proxy) Blackhole() { p.setMode(blackholed) }
 
-// Heal ends Cut, Blackhole and Delay.
+// Heal undoes Cut, Blackhole and Delay.
 func (p *Proxy) Heal() {
 	p.Delay(0)
-	p.set(forwarding)
+	p.setMode(forwarding)
 }
 
-// Connections returns how many there are.
+// Connections returns the number of open connections.
 func (p *Proxy) Connections() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.links)
 }
 
-func (p *Proxy) set(m mode) {
+func (p *Proxy) setMode(m mode) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mode = m
@@ -134,14 +129,14 @@ func (p *Proxy) set(m mode) {
 	p.changed = make(chan struct{})
 }
 
-// due is when a chunk read now is to arrive.
+// due returns the delivery time for a chunk read now.
 func (p *Proxy) due() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return time.Now().Add(p.delay)
 }
 
-// awaitOpen returns when bytes may move, false when ctx has ended.
+// awaitOpen blocks while the proxy is blackholed. It returns false if ctx is done.
 func (p *Proxy) awaitOpen(ctx context.Context) bool {
 	for {
 		p.mu.Lock()
@@ -177,7 +172,7 @@ func (p *Proxy) accept() {
 			reset(conn)
 			continue
 		}
-		p.running.Go(func() {
+		p.wg.Go(func() {
 			l.run()
 			cancel()
 			p.mu.Lock()
@@ -187,10 +182,10 @@ func (p *Proxy) accept() {
 	}
 }
 
-// reset closes a connection so that the other side gets an error rather than an end.
+// reset closes conn with a TCP RST, so that the peer sees an error instead of EOF.
 func reset(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		tcp.SetLinger(0) //nolint:errcheck // it is closed already
+		tcp.SetLinger(0) //nolint:errcheck // fails only if already closed
 	}
 	conn.Close()
 }

@@ -18,17 +18,17 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// echo answers every connection with what it sends, until the test ends.
+// echo runs an echo server on listener until the test ends.
 func echo(t *testing.T, listener net.Listener) {
 	t.Helper()
-	var running sync.WaitGroup
-	running.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for {
 			conn, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			running.Go(func() {
+			wg.Go(func() {
 				defer conn.Close()
 				_, _ = io.Copy(conn, conn)
 			})
@@ -36,7 +36,7 @@ func echo(t *testing.T, listener net.Listener) {
 	})
 	t.Cleanup(func() {
 		listener.Close()
-		running.Wait()
+		wg.Wait()
 	})
 }
 
@@ -69,7 +69,7 @@ func requireEcho(t *testing.T, conn net.Conn, text string) {
 	require.Equal(t, text, string(got))
 }
 
-// requireRefused connects and finds the connection reset, during the dial or soon after.
+// requireRefused requires a new connection to be reset during or right after the dial.
 func requireRefused(t *testing.T, p *faultproxy.Proxy) {
 	t.Helper()
 	var d net.Dialer
@@ -81,7 +81,7 @@ func requireRefused(t *testing.T, p *faultproxy.Proxy) {
 	require.Error(t, err)
 }
 
-func TestForwardsAndPassesTheEndOn(t *testing.T) {
+func TestProxy_ForwardsDataAndEOF(t *testing.T) {
 	t.Parallel()
 	conn := dial(t, start(t))
 	requireEcho(t, conn, "hello")
@@ -91,9 +91,9 @@ func TestForwardsAndPassesTheEndOn(t *testing.T) {
 	require.Empty(t, rest)
 }
 
-func TestUnixTarget(t *testing.T) {
+func TestProxy_UnixTarget(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "proxy") //nolint:usetesting // the path of a socket has to be short
+	dir, err := os.MkdirTemp("", "proxy") //nolint:usetesting // t.TempDir is too long for a socket path
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	path := filepath.Join(dir, "s")
@@ -104,7 +104,7 @@ func TestUnixTarget(t *testing.T) {
 	requireEcho(t, dial(t, faultproxy.New(t, path)), "hello")
 }
 
-func TestDelayKeepsOrder(t *testing.T) {
+func TestProxy_Delay(t *testing.T) {
 	t.Parallel()
 	const delay = 50 * time.Millisecond
 	p := start(t)
@@ -118,7 +118,7 @@ func TestDelayKeepsOrder(t *testing.T) {
 	requireEcho(t, conn, "fast again")
 }
 
-func TestCutRefusesUntilHealed(t *testing.T) {
+func TestProxy_CutRefusesUntilHeal(t *testing.T) {
 	t.Parallel()
 	p := start(t)
 	conn := dial(t, p)
@@ -131,7 +131,7 @@ func TestCutRefusesUntilHealed(t *testing.T) {
 	requireEcho(t, dial(t, p), "back")
 }
 
-func TestBlackholeHoldsAndLosesNothing(t *testing.T) {
+func TestProxy_BlackholeBuffersUntilHeal(t *testing.T) {
 	t.Parallel()
 	p := start(t)
 	old := dial(t, p)
@@ -156,7 +156,7 @@ func TestBlackholeHoldsAndLosesNothing(t *testing.T) {
 	}
 }
 
-func TestNobodyListens(t *testing.T) {
+func TestProxy_UnreachableTarget(t *testing.T) {
 	t.Parallel()
 	requireRefused(t, faultproxy.New(t, filepath.Join(t.TempDir(), "nothing")))
 }

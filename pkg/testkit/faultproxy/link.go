@@ -11,14 +11,14 @@ import (
 // link is one connection through the proxy.
 type link struct {
 	proxy  *Proxy
-	ctx    context.Context // the connection's own root
+	ctx    context.Context // canceled to reset the connection
 	client *net.TCPConn
 }
 
-// halfCloser is what TCP and unix connections can do.
+// halfCloser is implemented by TCP and Unix connections.
 type halfCloser interface{ CloseWrite() error }
 
-// run moves bytes until both directions have ended or the link is reset.
+// run forwards data until both directions are closed or the link is reset.
 func (l *link) run() {
 	defer reset(l.client)
 	if !l.proxy.awaitOpen(l.ctx) {
@@ -30,16 +30,16 @@ func (l *link) run() {
 		return
 	}
 	defer reset(server)
-	// Closing is what wakes goroutines that read or write.
+	// Closing the connections unblocks pending reads and writes.
 	stop := context.AfterFunc(l.ctx, func() {
 		reset(l.client)
 		reset(server)
 	})
 	defer stop()
-	var both sync.WaitGroup
-	both.Go(func() { l.move(server, l.client) })
-	both.Go(func() { l.move(l.client, server) })
-	both.Wait()
+	var wg sync.WaitGroup
+	wg.Go(func() { l.forward(server, l.client) })
+	wg.Go(func() { l.forward(l.client, server) })
+	wg.Wait()
 }
 
 type chunk struct {
@@ -47,9 +47,10 @@ type chunk struct {
 	due  time.Time
 }
 
-// move copies one direction, through a queue so that a delay does not slow reading down.
-func (l *link) move(to, from net.Conn) {
-	queue := make(chan chunk, queued)
+// forward copies data in one direction. It queues chunks so that latency does not reduce
+// throughput.
+func (l *link) forward(to, from net.Conn) {
+	queue := make(chan chunk, maxQueuedChunks)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -73,7 +74,7 @@ func (l *link) move(to, from net.Conn) {
 	}
 }
 
-// write delivers chunks when they are due, then passes the end of the stream on.
+// write delivers chunks when they are due and then propagates EOF.
 func (l *link) write(to net.Conn, queue <-chan chunk) {
 	for c := range queue {
 		if wait := time.Until(c.due); wait > 0 {
@@ -94,7 +95,7 @@ func (l *link) write(to net.Conn, queue <-chan chunk) {
 	}
 	if l.proxy.awaitOpen(l.ctx) {
 		if half, ok := to.(halfCloser); ok {
-			half.CloseWrite() //nolint:errcheck // it is closed already
+			half.CloseWrite() //nolint:errcheck // fails only if already closed
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// The pools that generators draw from. They are small on purpose: with a handful of authors, kinds
-// and tag values, a filter of a few conditions matches a drawn event about as often as not.
+// The generators draw from these pools. They are small so that a generated filter matches a
+// generated event about half of the time.
 var (
 	authors = []string{"alice", "bob", "carol"}
 	kinds   = []nostr.Kind{0, 1, 3, 5, 7, 9, 1059, 10002, 20001, 30023}
@@ -21,11 +21,11 @@ var (
 	names = []string{"-", "expiration", "alt", "", "hh"}
 )
 
-// moments is the number of different created_at that are drawn, from Epoch on.
-const moments = 8
+// numTimestamps is the number of distinct created_at values, starting at Epoch.
+const numTimestamps = 8
 
-// Text generates strings with what is hard for encoders in them: quotes, backslashes, control
-// characters, U+2028, astral characters.
+// Text generates strings that stress encoders, with quotes, backslashes, control characters, U+2028
+// and non-BMP characters.
 func Text() *rapid.Generator[string] {
 	return rapid.OneOf(
 		rapid.SampledFrom(values),
@@ -34,8 +34,8 @@ func Text() *rapid.Generator[string] {
 	)
 }
 
-// Tags generates up to six tags: most can be asked for by a filter, some lack a value, some repeat
-// a name, some have further elements.
+// Tags generates up to six tags. Most have single-letter names, names may repeat, and each tag has
+// zero to three values.
 func Tags() *rapid.Generator[nostr.Tags] {
 	tag := rapid.Custom(func(t *rapid.T) nostr.Tag {
 		name := rapid.OneOf(rapid.SampledFrom(letters), rapid.SampledFrom(letters), rapid.SampledFrom(names)).Draw(t, "name")
@@ -47,8 +47,8 @@ func Tags() *rapid.Generator[nostr.Tags] {
 	})
 }
 
-// UnsignedEvent generates events with their right id and no signature: quick, for what does not
-// verify any.
+// UnsignedEvent generates events with a valid ID but no signature. It is much faster than
+// SignedEvent.
 func UnsignedEvent() *rapid.Generator[*nostr.Event] {
 	return rapid.Custom(func(t *rapid.T) *nostr.Event {
 		e, author := draw(t)
@@ -58,7 +58,7 @@ func UnsignedEvent() *rapid.Generator[*nostr.Event] {
 	})
 }
 
-// SignedEvent generates events that verify.
+// SignedEvent generates events with a valid ID and signature.
 func SignedEvent() *rapid.Generator[*nostr.Event] {
 	return rapid.Custom(func(t *rapid.T) *nostr.Event {
 		e, author := draw(t)
@@ -69,14 +69,14 @@ func SignedEvent() *rapid.Generator[*nostr.Event] {
 	})
 }
 
-// Events generates between least and most unsigned events with distinct ids.
-func Events(least, most int) *rapid.Generator[[]*nostr.Event] {
-	return rapid.SliceOfNDistinct(UnsignedEvent(), least, most, func(e *nostr.Event) nostr.ID { return e.ID })
+// Events generates between minLen and maxLen unsigned events with distinct IDs.
+func Events(minLen, maxLen int) *rapid.Generator[[]*nostr.Event] {
+	return rapid.SliceOfNDistinct(UnsignedEvent(), minLen, maxLen, func(e *nostr.Event) nostr.ID { return e.ID })
 }
 
 func draw(t *rapid.T) (e *nostr.Event, author string) {
 	e = &nostr.Event{
-		CreatedAt: moment(t),
+		CreatedAt: timestamp(t),
 		Kind:      rapid.SampledFrom(kinds).Draw(t, "kind"),
 		Tags:      Tags().Draw(t, "tags"),
 		Content:   Text().Draw(t, "content"),
@@ -84,14 +84,16 @@ func draw(t *rapid.T) (e *nostr.Event, author string) {
 	return e, rapid.SampledFrom(authors).Draw(t, "author")
 }
 
-func moment(t *rapid.T) int64 { return Epoch + rapid.Int64Range(0, moments-1).Draw(t, "moment") }
+func timestamp(t *rapid.T) int64 {
+	return Epoch + rapid.Int64Range(0, numTimestamps-1).Draw(t, "moment")
+}
 
-// Filter generates filters over the pools of the event generators. About one in twenty matches
-// nothing. Ids are drawn from events, which may be empty.
+// Filter generates filters from the same pools as the events. About one in twenty has
+// MatchesNothing set. IDs are drawn from events, which may be empty.
 func Filter(events ...*nostr.Event) *rapid.Generator[nostr.Filter] {
 	return rapid.Custom(func(t *rapid.T) nostr.Filter {
 		var f nostr.Filter
-		sometimes := func(what string) bool { return rapid.IntRange(0, 2).Draw(t, what) == 0 }
+		sometimes := func(label string) bool { return rapid.IntRange(0, 2).Draw(t, label) == 0 }
 		if sometimes("with kinds") {
 			f.Kinds = rapid.SliceOfN(rapid.SampledFrom(kinds), 1, 5).Draw(t, "kinds")
 		}
@@ -109,11 +111,11 @@ func Filter(events ...*nostr.Event) *rapid.Generator[nostr.Filter] {
 			f.Tags = conditions(t)
 		}
 		if sometimes("with since") {
-			at := moment(t)
+			at := timestamp(t)
 			f.Since = &at
 		}
 		if sometimes("with until") {
-			at := moment(t)
+			at := timestamp(t)
 			f.Until = &at
 		}
 		if sometimes("with limit") {

@@ -1,9 +1,5 @@
-// Package nostrtest makes Nostr material for tests: keys that are the same in every run, signed
-// events, and rapid generators whose events and filters are drawn from small pools, so that they
-// collide and filters match often. It must not be imported by production code.
-//
-// Keys are made once per process and are safe for concurrent use; everything else is a new value of
-// the caller.
+// Package nostrtest provides deterministic keys, signed events, and rapid generators for events and
+// filters. It is safe for concurrent use and must not be imported by production code.
 package nostrtest
 
 import (
@@ -17,34 +13,34 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Epoch is the created_at of the first event that Event makes, in Unix seconds.
+// Epoch is the default created_at of test events, in Unix seconds.
 const Epoch int64 = 1_700_000_000
 
 var keys struct {
-	mu   sync.Mutex
-	made map[string]*nostr.SecretKey
+	mu     sync.Mutex
+	byName map[string]*nostr.SecretKey
 }
 
-// Key returns the secret key of a name, the same for the same name in every run.
+// Key returns a secret key derived deterministically from name.
 func Key(name string) *nostr.SecretKey {
 	keys.mu.Lock()
 	defer keys.mu.Unlock()
-	if k, ok := keys.made[name]; ok {
+	if k, ok := keys.byName[name]; ok {
 		return k
 	}
 	seed := sha256.Sum256([]byte("apiary test key " + name))
 	k, err := nostr.ParseSecretKey(hex.EncodeToString(seed[:]))
 	if err != nil {
-		panic(fmt.Sprintf("no key for %q: %v", name, err)) // one name in 2^128
+		panic(fmt.Sprintf("no key for %q: %v", name, err)) // probability 2^-128
 	}
-	if keys.made == nil {
-		keys.made = make(map[string]*nostr.SecretKey)
+	if keys.byName == nil {
+		keys.byName = make(map[string]*nostr.SecretKey)
 	}
-	keys.made[name] = k
+	keys.byName[name] = k
 	return k
 }
 
-// PubKey returns the public key of a name.
+// PubKey returns the public key of Key(name).
 func PubKey(name string) nostr.PubKey { return Key(name).PubKey() }
 
 // Option changes an event before it is signed.
@@ -89,15 +85,14 @@ func Sign(tb testing.TB, author string, e *nostr.Event) {
 // Raw returns the event's JSON object.
 func Raw(e *nostr.Event) []byte { return e.AppendJSON(nil) }
 
-// Auth returns a NIP-42 answer of author to a challenge, for a relay URL, made at the Unix second
-// at; opts make it say more.
+// Auth returns author's NIP-42 response to challenge. at is its created_at, in Unix seconds.
 func Auth(tb testing.TB, author, challenge, relayURL string, at int64, opts ...Option) *nostr.Event {
 	tb.Helper()
 	all := []Option{Kind(nostr.KindAuth), CreatedAt(at), Tag("relay", relayURL), Tag("challenge", challenge)}
 	return Event(tb, author, append(all, opts...)...)
 }
 
-// Filler returns n distinct signed events of author, one second apart from Epoch on.
+// Filler returns n distinct events signed by author, one second apart starting at Epoch.
 func Filler(tb testing.TB, author string, n int, opts ...Option) []*nostr.Event {
 	tb.Helper()
 	events := make([]*nostr.Event, n)

@@ -1,9 +1,9 @@
-// Package pgtest gives each test a fresh, migrated database on the Postgres that
-// APIARY_TEST_POSTGRES names (`make test` starts a throw-away one with tools/pgtmp).
+// Package pgtest gives each test a fresh, migrated database on the server in APIARY_TEST_POSTGRES.
+// "make test" starts a temporary server with tools/pgtmp.
 //
-// A template database, named after the migrations' hash, is made once under an advisory lock,
-// because test packages are separate processes; each test's database is a copy of it and is dropped
-// with the test.
+// Each database is cloned from a template and dropped when the test ends. The template is named
+// after the hash of the migrations. It is built under an advisory lock because test packages run in
+// separate processes.
 package pgtest
 
 import (
@@ -25,17 +25,17 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 )
 
-// envURL names the server; its user must be a superuser.
+// envURL is the environment variable that holds a superuser URL for the server.
 const envURL = "APIARY_TEST_POSTGRES"
 
 const (
-	// adminTimeout bounds making and dropping a database; a clone takes a second on a busy machine.
+	// adminTimeout limits the time to create or drop a database.
 	adminTimeout = time.Minute
 	poolConns    = 8
 	lockTemplate = 0x617069617279 // "apiary"
 )
 
-// databases remembers each test's database, so that New and URL of one test mean the same one.
+// databases maps each test to its database URL, so that all calls in a test share one database.
 var databases sync.Map // testing.TB -> string
 
 // New returns a pool of superuser connections to the test's database.
@@ -44,20 +44,20 @@ func New(tb testing.TB) *pgxpool.Pool {
 	return NewAs(tb, "")
 }
 
-// NewAs returns a pool like New whose connections have taken a role, such as "apiary_search".
+// NewAs is like New, but the connections use the given role, such as "apiary_search".
 func NewAs(tb testing.TB, role string) *pgxpool.Pool {
 	tb.Helper()
 	cfg := Config(tb)
 	cfg.Role = role
 	pool, err := postgres.NewPool(tb.Context(), cfg, postgres.PoolOptions{})
 	if err != nil {
-		tb.Fatalf("make pool: %v", err)
+		tb.Fatalf("create pool: %v", err)
 	}
 	tb.Cleanup(pool.Close)
 	return pool
 }
 
-// Config returns the configuration of a service on the test's database, without a role.
+// Config returns a pool configuration for the test's database, with no role set.
 func Config(tb testing.TB) postgres.Config {
 	tb.Helper()
 	return postgres.Config{
@@ -67,14 +67,13 @@ func Config(tb testing.TB) postgres.Config {
 	}
 }
 
-// URL returns the URL of the test's database, which is made when New, URL or Config is first
-// called.
+// URL returns the URL of the test's database, creating the database on first use.
 func URL(tb testing.TB) string {
 	tb.Helper()
 	return database(tb, template)
 }
 
-// Empty returns the URL of a database of the test's own in which no migration has run.
+// Empty creates a separate database with no migrations applied and returns its URL.
 func Empty(tb testing.TB) string {
 	tb.Helper()
 	return create(tb, func(context.Context, *pgx.Conn, *url.URL) (string, error) { return "template0", nil })
@@ -82,16 +81,16 @@ func Empty(tb testing.TB) string {
 
 func database(tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (string, error)) string {
 	tb.Helper()
-	if have, ok := databases.Load(tb); ok {
-		return have.(string)
+	if cached, ok := databases.Load(tb); ok {
+		return cached.(string)
 	}
-	made := create(tb, source)
-	databases.Store(tb, made)
+	dbURL := create(tb, source)
+	databases.Store(tb, dbURL)
 	tb.Cleanup(func() { databases.Delete(tb) })
-	return made
+	return dbURL
 }
 
-// create makes a database from what source names and drops it with the test.
+// create clones the database named by source and drops the clone when the test ends.
 func create(tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (string, error)) string {
 	tb.Helper()
 	server := serverURL(tb)
@@ -111,7 +110,7 @@ func create(tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (st
 	return withDatabase(server, name)
 }
 
-// template returns the name of the database that has all migrations, making it if it is not there.
+// template returns the name of the migrated template database, building it if necessary.
 func template(ctx context.Context, conn *pgx.Conn, server *url.URL) (string, error) {
 	hash, err := migrations.Hash()
 	if err != nil {
@@ -129,12 +128,11 @@ func template(ctx context.Context, conn *pgx.Conn, server *url.URL) (string, err
 	if _, err := conn.Exec(ctx, `SELECT pg_advisory_lock($1)`, lockTemplate); err != nil {
 		return "", err
 	}
-	// The lock ends with the connection as well.
-	defer conn.Exec(ctx, `SELECT pg_advisory_unlock($1)`, lockTemplate) //nolint:errcheck // see above
+	defer conn.Exec(ctx, `SELECT pg_advisory_unlock($1)`, lockTemplate) //nolint:errcheck // released on disconnect anyway
 	if found, err := exists(); found || err != nil {
 		return name, err
 	}
-	// Whoever died while building left this one behind.
+	// Build under a temporary name, dropping any leftovers from a crashed process.
 	building := name + "_building"
 	if err := exec(ctx, conn, "DROP DATABASE IF EXISTS %s WITH (FORCE)", building); err != nil {
 		return "", err
@@ -148,23 +146,23 @@ func template(ctx context.Context, conn *pgx.Conn, server *url.URL) (string, err
 	return name, exec(ctx, conn, "ALTER DATABASE %s RENAME TO %s", building, name)
 }
 
-// admin runs fn on a connection to the server's own database. It has a context of its own, because
-// it is used in clean-up too, when the test's has ended.
+// admin runs fn on a connection to the server's default database. It ignores cancellation of the
+// test's context so that it also works during cleanup.
 func admin(tb testing.TB, server *url.URL, fn func(context.Context, *pgx.Conn) error) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(tb.Context()), adminTimeout)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, server.String())
 	if err != nil {
-		tb.Fatalf("connect to the Postgres that %s names: %v", envURL, err)
+		tb.Fatalf("connect to Postgres at $%s: %v", envURL, err)
 	}
-	defer conn.Close(ctx) //nolint:errcheck // nothing depends on a clean goodbye
+	defer conn.Close(ctx) //nolint:errcheck // close errors are irrelevant
 	if err := fn(ctx, conn); err != nil {
 		tb.Fatalf("prepare a test database: %v", err)
 	}
 }
 
-// exec runs a statement that names databases; names are quoted.
+// exec runs statement after substituting names as quoted identifiers.
 func exec(ctx context.Context, conn *pgx.Conn, statement string, names ...string) error {
 	quoted := make([]any, len(names))
 	for i, name := range names {

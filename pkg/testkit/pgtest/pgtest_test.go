@@ -10,7 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-func TestDatabasesAreMigratedAndApart(t *testing.T) {
+func TestNew_MigratedAndIsolated(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"one", "two", "three"} {
 		t.Run(name, func(t *testing.T) {
@@ -26,7 +26,7 @@ func TestDatabasesAreMigratedAndApart(t *testing.T) {
 	}
 }
 
-func TestOneDatabasePerTest(t *testing.T) {
+func TestURL_SharedWithinTest(t *testing.T) {
 	t.Parallel()
 	first, second := pgtest.URL(t), pgtest.URL(t)
 	require.Equal(t, first, second)
@@ -34,13 +34,13 @@ func TestOneDatabasePerTest(t *testing.T) {
 	_, err := writer.Exec(t.Context(), `INSERT INTO ingest.communities (name) VALUES ('seen')`)
 	require.NoError(t, err)
 	var name, role string
-	require.NoError(t, reader.QueryRow(t.Context(), `SELECT name, current_user FROM ingest.communities`).Scan(&name,
-		&role))
+	row := reader.QueryRow(t.Context(), `SELECT name, current_user FROM ingest.communities`)
+	require.NoError(t, row.Scan(&name, &role))
 	require.Equal(t, "seen", name)
 	require.Equal(t, "apiary_search", role)
 }
 
-func TestEmptyHasNoSchema(t *testing.T) {
+func TestEmpty_HasNoSchema(t *testing.T) {
 	t.Parallel()
 	cfg := pgtest.Config(t)
 	cfg.URL = config.NewSecret(pgtest.Empty(t))

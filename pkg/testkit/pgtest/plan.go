@@ -11,28 +11,26 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// Session is a connection or a transaction on one.
+// Session is a single connection or a transaction.
 type Session interface {
 	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// Scan is how a statement reads one table, in one place of its plan. A partition, and its index,
-// count as those of the whole table.
+// Scan is a table or index scan in a query plan. Partitions and their indexes are reported under
+// the name of their parent.
 type Scan struct {
-	// Node is the sort of scan, as EXPLAIN has it; Table and Index are what is read.
+	// Node is the EXPLAIN node type. Table and Index name the scanned relations.
 	Node, Table, Index string
-	// Unbounded is set when nothing bounds what is read: neither a condition of the index, nor a limit
-	// that ends the scan.
+	// Unbounded is set if the scan has neither an index condition nor a LIMIT that ends it early.
 	Unbounded bool
 }
 
-// String names the scan for people.
+// String returns the node type, table and index.
 func (s Scan) String() string { return strings.TrimSuffix(s.Node+" "+s.Table+" "+s.Index, " ") }
 
-// Scans returns how a statement reads tables when it is executed as one that was prepared, whatever
-// its parameters are, under the settings of the session. It fails the test if the statement cannot
-// be prepared.
+// Scans prepares statement, explains it with sample parameters under the session's settings, and
+// returns the scans in its plan. It fails the test on any error.
 func Scans(tb testing.TB, session Session, statement string) []Scan {
 	tb.Helper()
 	ctx := tb.Context()
@@ -44,9 +42,10 @@ func Scans(tb testing.TB, session Session, statement string) []Scan {
 	}
 	exec("PREPARE scanned AS " + statement)
 	var types []string
-	err := session.QueryRow(ctx, `SELECT parameter_types::text[] FROM pg_prepared_statements WHERE name = 'scanned'`).Scan(&types)
+	const typesQuery = `SELECT parameter_types::text[] FROM pg_prepared_statements WHERE name = 'scanned'`
+	err := session.QueryRow(ctx, typesQuery).Scan(&types)
 	if err != nil {
-		tb.Fatalf("types of parameters: %v", err)
+		tb.Fatalf("read parameter types: %v", err)
 	}
 	execute := "EXPLAIN (FORMAT JSON) EXECUTE scanned"
 	if len(types) > 0 {
@@ -66,11 +65,11 @@ func Scans(tb testing.TB, session Session, statement string) []Scan {
 		tb.Fatalf("read plan: %v", err)
 	}
 	var scans []Scan
-	out[0].Plan.collect(wholes(tb, session), false, &scans)
+	out[0].Plan.collect(partitionParents(tb, session), false, &scans)
 	return scans
 }
 
-// samples are values of the types that statements take.
+// samples holds a placeholder value for each parameter type.
 var samples = map[string]string{
 	"bigint": "1", "integer": "1", "smallint": "1", "double precision": "1", "numeric": "1", "xid8": "1",
 	"boolean": "true", "text": "a",
@@ -79,7 +78,7 @@ var samples = map[string]string{
 	"timestamp with time zone": "2026-01-01 00:00:00Z",
 }
 
-// sample is a value of a type as a literal of SQL.
+// sample returns a SQL literal of the named type.
 func sample(tb testing.TB, name string) string {
 	tb.Helper()
 	element, list := strings.CutSuffix(name, "[]")
@@ -93,20 +92,20 @@ func sample(tb testing.TB, name string) string {
 	return "'" + value + "'::" + name
 }
 
-// wholes returns for each partition, and each index of one, the name of what it is part of.
-func wholes(tb testing.TB, session Session) map[string]string {
+// partitionParents maps each partition and partition index to the name of its parent.
+func partitionParents(tb testing.TB, session Session) map[string]string {
 	tb.Helper()
 	var text []byte
 	err := session.QueryRow(tb.Context(), `SELECT coalesce(json_object_agg(c.relname, p.relname), '{}') FROM pg_inherits i
 		JOIN pg_class c ON c.oid = i.inhrelid JOIN pg_class p ON p.oid = i.inhparent`).Scan(&text)
-	of := map[string]string{}
+	parents := map[string]string{}
 	if err == nil {
-		err = json.Unmarshal(text, &of)
+		err = json.Unmarshal(text, &parents)
 	}
 	if err != nil {
 		tb.Fatalf("list partitions: %v", err)
 	}
-	return of
+	return parents
 }
 
 // scanNode is a node of EXPLAIN's output.
@@ -118,30 +117,31 @@ type scanNode struct {
 	Plans    []scanNode `json:"Plans"`
 }
 
-// gather are nodes that read all that is below them before they return anything.
-var gather = []string{"Sort", "Incremental Sort", "Aggregate", "WindowAgg", "Hash", "SetOp", "ModifyTable"}
+// blockingNodes consume all of their input before producing rows, so a LIMIT above them does not
+// bound the scans below.
+var blockingNodes = []string{"Sort", "Incremental Sort", "Aggregate", "WindowAgg", "Hash", "SetOp", "ModifyTable"}
 
-// collect appends the scans of a tree. limited is set below a limit.
-func (n *scanNode) collect(wholes map[string]string, limited bool, scans *[]Scan) {
-	whole := func(name string) string {
-		if of, ok := wholes[name]; ok {
-			return of
+// collect appends the scans in the subtree. limited is set if a LIMIT applies to n.
+func (n *scanNode) collect(parents map[string]string, limited bool, scans *[]Scan) {
+	parentName := func(name string) string {
+		if parent, ok := parents[name]; ok {
+			return parent
 		}
 		return name
 	}
 	switch {
 	case n.Type == "Limit":
 		limited = true
-	case slices.Contains(gather, n.Type):
+	case slices.Contains(blockingNodes, n.Type):
 		limited = false
-	case n.Type == "Bitmap Heap Scan": // the index below it says what is read
+	case n.Type == "Bitmap Heap Scan": // reported through its child index scan
 	case n.Relation != "" || n.Index != "":
-		node := strings.Replace(n.Type, "Index Only Scan", "Index Scan", 1) // that depends on vacuum
+		node := strings.Replace(n.Type, "Index Only Scan", "Index Scan", 1) // the choice depends on vacuum state
 		*scans = append(*scans, Scan{
-			Node: node, Table: whole(n.Relation), Index: whole(n.Index), Unbounded: n.Cond == "" && !limited,
+			Node: node, Table: parentName(n.Relation), Index: parentName(n.Index), Unbounded: n.Cond == "" && !limited,
 		})
 	}
 	for i := range n.Plans {
-		n.Plans[i].collect(wholes, limited, scans)
+		n.Plans[i].collect(parents, limited, scans)
 	}
 }
