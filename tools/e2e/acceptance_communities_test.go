@@ -38,7 +38,7 @@ func twoProfiles(t *testing.T, c *e2e.Cluster) {
 	x := newTwins(t, c, "profiles")
 	var profiles [2]*nostr.Event
 	for i := range profiles {
-		profiles[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindMetadata),
+		profiles[i] = x.alice[i].MustPublish(nostrtest.Kind(nostr.KindMetadata),
 			nostrtest.Content(`{"name":"Alice of `+x.hosts[i]+`"}`))
 	}
 	profile := by(who(t, "alice"))
@@ -61,7 +61,7 @@ func twoNames(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	x := newTwins(t, c, "local-part")
 	for i, client := range []*e2e.Client{x.alice[0], x.bob[1]} {
-		client.Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"sam@`+x.hosts[i]+`"}`))
+		client.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"sam@`+x.hosts[i]+`"}`))
 	}
 	for i, name := range []string{"alice", "bob"} {
 		key := nostrtest.PubKey(who(t, name)).String()
@@ -78,8 +78,8 @@ func oneChannelTwice(t *testing.T, c *e2e.Cluster) {
 	const h = "6d1c4bd3-6f0a-4d8f-9d43-1f1f6c1c8c55"
 	var messages [2]*nostr.Event
 	for i := range messages {
-		x.alice[i].Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", x.hosts[i]))
-		messages[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
+		x.alice[i].MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", x.hosts[i]))
+		messages[i] = x.alice[i].MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
 			nostrtest.Content("on "+x.hosts[i]))
 	}
 	for i, want := range messages {
@@ -97,21 +97,21 @@ func presenceOfTwo(t *testing.T, c *e2e.Cluster) {
 	var subs [2]*e2e.Sub
 	for i, status := range []string{"online", "away"} {
 		announce(x.alice[i], status)
-		x.alice[i].Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", "Hall"))
+		x.alice[i].MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", "Hall"))
 		subs[i] = x.bob[i].Subscribe(typing)
 	}
 	var last [2]*nostr.Event
 	for i, status := range []string{"online", "away"} {
 		require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(who(t, "alice")): status},
 			said(t, x.bob[i].Query(present(who(t, "alice")))))
-		last[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
+		last[i] = x.alice[i].MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
 			nostrtest.Content("on "+x.hosts[i]))
 	}
 	for i, s := range subs {
 		require.Equal(t, last[i], s.Next(), "and nothing of the other community before it")
-		again := x.alice[i].Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
+		again := x.alice[i].MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
 			nostrtest.Content("again on "+x.hosts[i]))
 		require.Equal(t, again, s.Next())
-		s.Silent()
+		s.RequireEmpty()
 	}
 }

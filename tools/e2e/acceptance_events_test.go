@@ -22,17 +22,17 @@ func connectAndAuthenticate(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Connect(t, url, who(t, "alice"))
 	require.Equal(t, e2e.Verdict{OK: true}, alice.Authenticate(url))
 	require.Empty(t, alice.Query(by(who(t, "alice"))))
-	alice.Leave()
+	alice.Shutdown()
 }
 
 func unauthenticated(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	stranger := e2e.Connect(t, c.Gateway(0), who(t, "alice"))
-	event := stranger.Event(nostrtest.Content("hello"))
+	event := stranger.Sign(nostrtest.Content("hello"))
 	verdict := stranger.Publish(event)
 	require.False(t, verdict.OK)
 	require.Regexp(t, "^auth-required: ", verdict.Message)
-	require.Regexp(t, "^auth-required: ", stranger.Refused(by(who(t, "alice"))))
+	require.Regexp(t, "^auth-required: ", stranger.RequireRejected(by(who(t, "alice"))))
 
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	require.Empty(t, alice.Query(nostr.Filter{IDs: []nostr.ID{event.ID}}), "it was stored all the same")
@@ -80,11 +80,11 @@ func closeStops(t *testing.T, c *e2e.Cluster) {
 	first := h.must(h.owner, nostr.KindChat, nostrtest.Content("first"))
 	require.Equal(t, first, closed.Next())
 	require.Equal(t, first, open.Next())
-	closed.Stop()
+	closed.Close()
 	require.Empty(t, bob.Query(by(who(t, "bob"))), "frames of a connection are taken in order")
 	require.Equal(t, h.must(h.owner, nostr.KindChat, nostrtest.Content("second")), open.Next())
 	require.Equal(t, h.must(h.owner, nostr.KindChat, nostrtest.Content("third")), open.Next())
-	closed.Silent()
+	closed.RequireEmpty()
 }
 
 func concurrentClients(t *testing.T, c *e2e.Cluster) {
@@ -95,7 +95,7 @@ func concurrentClients(t *testing.T, c *e2e.Cluster) {
 		subs = append(subs, e2e.Dial(t, c.Gateway(i), who(t, name)).Subscribe(by(who(t, "alice"))))
 	}
 	subs = append(subs, alice.Subscribe(by(who(t, "alice"))))
-	first, second := alice.Accept(nostrtest.Content("first")), alice.Accept(nostrtest.Content("second"))
+	first, second := alice.MustPublish(nostrtest.Content("first")), alice.MustPublish(nostrtest.Content("second"))
 	for _, s := range subs {
 		require.Empty(t, s.Stored)
 		require.Equal(t, first, s.Next())
@@ -123,7 +123,7 @@ func ephemeral(t *testing.T, c *e2e.Cluster) {
 	event := h.must(h.owner, nostr.KindPresence, nostrtest.Content("here"))
 	require.Equal(t, event, channel.Next())
 	require.Empty(t, bob.Query(presence))
-	event = h.owner.Accept(nostrtest.Kind(20_100), nostrtest.Content("passing by"))
+	event = h.owner.MustPublish(nostrtest.Kind(20_100), nostrtest.Content("passing by"))
 	require.Equal(t, event, global.Next())
 	require.Empty(t, bob.Query(nostr.Filter{IDs: []nostr.ID{event.ID}}))
 }
@@ -134,7 +134,7 @@ func authIsNoEvent(t *testing.T, c *e2e.Cluster) {
 	s := e2e.Dial(t, c.Gateway(1), who(t, "bob")).Subscribe(by(who(t, "alice")))
 	proof := nostrtest.Auth(t, who(t, "alice"), "challenge", c.Gateway(0), time.Now().Unix())
 	require.Equal(t, e2e.Verdict{Message: "invalid: AUTH events cannot be submitted"}, alice.Publish(proof))
-	require.Equal(t, alice.Accept(nostrtest.Content("marker")), s.Next())
+	require.Equal(t, alice.MustPublish(nostrtest.Content("marker")), s.Next())
 }
 
 func subscriptionLimit(t *testing.T, c *e2e.Cluster) {
@@ -150,18 +150,18 @@ func subscriptionLimit(t *testing.T, c *e2e.Cluster) {
 	for i := range subs {
 		subs[i] = alice.Subscribe(numbered(i))
 	}
-	require.Contains(t, alice.Refused(numbered(limit)), "too many")
+	require.Contains(t, alice.RequireRejected(numbered(limit)), "too many")
 	subs[0].Close()
 	subs[0] = alice.Subscribe(numbered(limit))
 	for i, s := range []*e2e.Sub{subs[limit-1], subs[0]} {
-		require.Equal(t, alice.Accept(nostrtest.Tag("t", strconv.Itoa(limit-1+i))), s.Next())
+		require.Equal(t, alice.MustPublish(nostrtest.Tag("t", strconv.Itoa(limit-1+i))), s.Next())
 	}
 }
 
 func pubkeyMismatch(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
-	foreign := bob.Event(nostrtest.Content("mine"))
+	foreign := bob.Sign(nostrtest.Content("mine"))
 	require.Equal(t, e2e.Verdict{Message: "invalid: event pubkey does not match authenticated identity"},
 		alice.Publish(foreign))
 	require.Empty(t, bob.Query(by(who(t, "bob"))))
@@ -197,11 +197,11 @@ func anyFilterWill(t *testing.T, c *e2e.Cluster) {
 func emptyKinds(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	alice.Accept(nostrtest.Content("hello"))
+	alice.MustPublish(nostrtest.Content("hello"))
 	nothing := alice.SubscribeRaw(`{"kinds":[],"authors":["` + nostrtest.PubKey(who(t, "alice")).String() + `"]}`)
 	all := alice.SubscribeRaw(`{"authors":["` + nostrtest.PubKey(who(t, "alice")).String() + `"]}`)
 	require.Empty(t, nothing.Stored)
 	require.Len(t, all.Stored, 1)
-	require.Equal(t, alice.Accept(nostrtest.Content("again")), all.Next())
-	nothing.Silent()
+	require.Equal(t, alice.MustPublish(nostrtest.Content("again")), all.Next())
+	nothing.RequireEmpty()
 }

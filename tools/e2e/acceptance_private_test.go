@@ -34,7 +34,7 @@ var (
 func notificationsNeedP(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	require.Equal(t, needsOwnP, alice.Refused(addressed(notifications)))
+	require.Equal(t, needsOwnP, alice.RequireRejected(addressed(notifications)))
 	alice.Subscribe(addressed(notifications, who(t, "alice")))
 }
 
@@ -58,7 +58,7 @@ func wildcardsShowNoNotifications(t *testing.T, c *e2e.Cluster) {
 			}
 		}
 	}
-	marker := h.owner.Accept(nostrtest.Content("marker"))
+	marker := h.owner.MustPublish(nostrtest.Content("marker"))
 	seen := notice(own, marker)
 	require.Len(t, seen, 1)
 	h.requireNotice(seen[0], nostr.KindMemberAdded, who(t, "agent"), "member_added")
@@ -77,14 +77,14 @@ func wildcardsShowNoNotifications(t *testing.T, c *e2e.Cluster) {
 func notificationsNeedOwnP(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	eve := e2e.Dial(t, c.Gateway(0), who(t, "eve"))
-	require.Equal(t, needsOwnP, eve.Refused(addressed(notifications, who(t, "victim"))))
+	require.Equal(t, needsOwnP, eve.RequireRejected(addressed(notifications, who(t, "victim"))))
 	eve.Subscribe(addressed(notifications, who(t, "eve")))
 }
 
 func notificationsNeedOnlyOwnP(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	eve := e2e.Dial(t, c.Gateway(0), who(t, "eve"))
-	require.Equal(t, needsOwnP, eve.Refused(addressed(notifications, who(t, "eve"), who(t, "victim"))))
+	require.Equal(t, needsOwnP, eve.RequireRejected(addressed(notifications, who(t, "eve"), who(t, "victim"))))
 	eve.Subscribe(addressed(notifications, who(t, "eve"), who(t, "eve")))
 }
 
@@ -94,8 +94,8 @@ func mixedFilters(t *testing.T, c *e2e.Cluster) {
 	gated := in(h.h)
 	gated.Kinds = []nostr.Kind{nostr.KindMemberAdded}
 	global := by(who(t, "owner"))
-	require.Equal(t, needsOwnP, h.owner.Refused(gated, global))
-	require.Equal(t, needsOwnP, h.owner.Refused(global, gated))
+	require.Equal(t, needsOwnP, h.owner.RequireRejected(gated, global))
+	require.Equal(t, needsOwnP, h.owner.RequireRejected(global, gated))
 	h.owner.Subscribe(global, h.chat())
 }
 
@@ -118,8 +118,8 @@ func giftWrapAccepted(t *testing.T, c *e2e.Cluster) {
 func giftWrapsNeedP(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	require.Equal(t, needsOwnP, alice.Refused(addressed(giftWraps)))
-	require.Equal(t, needsOwnP, alice.Refused(addressed(giftWraps, who(t, "bob"))))
+	require.Equal(t, needsOwnP, alice.RequireRejected(addressed(giftWraps)))
+	require.Equal(t, needsOwnP, alice.RequireRejected(addressed(giftWraps, who(t, "bob"))))
 }
 
 func giftWrapReceived(t *testing.T, c *e2e.Cluster) {
@@ -130,7 +130,7 @@ func giftWrapReceived(t *testing.T, c *e2e.Cluster) {
 	gift := wrap(t, who(t, "bob"), nostrtest.Content("sealed"))
 	require.True(t, alice.Publish(gift).OK)
 	require.Equal(t, gift, s.Next())
-	require.Equal(t, alice.Accept(nostrtest.Content("marker")), wide.Next(), "and nobody else gets it")
+	require.Equal(t, alice.MustPublish(nostrtest.Content("marker")), wide.Next(), "and nobody else gets it")
 }
 
 func giftWrapsAreNotSearched(t *testing.T, c *e2e.Cluster) {

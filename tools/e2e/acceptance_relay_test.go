@@ -39,7 +39,7 @@ func rostersAreTheRelays(t *testing.T, c *e2e.Cluster) {
 	name := who(t, "alice")
 	c.PutMember(t, host, name)
 	alice := e2e.DialHost(t, c.Gateway(0), host, name)
-	roster := alice.Event(nostrtest.Kind(nostr.KindRelayMembers), nostrtest.Tag("-"),
+	roster := alice.Sign(nostrtest.Kind(nostr.KindRelayMembers), nostrtest.Tag("-"),
 		nostrtest.Tag("member", nostrtest.PubKey(name).String(), "owner"))
 	require.Equal(t, e2e.Verdict{Message: "restricted: relay-only kind"}, alice.Publish(roster))
 	answer := post(t, c.Gateway(1), host, name, roster)
@@ -65,7 +65,7 @@ func mintAndClaim(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "joined", answer["status"])
 	require.Equal(t, "member", answer["role"])
 	require.Equal(t, host, answer["host"])
-	e2e.DialHost(t, c.Gateway(1), host, who(t, "bob")).Accept(nostrtest.Content("here I am"))
+	e2e.DialHost(t, c.Gateway(1), host, who(t, "bob")).MustPublish(nostrtest.Content("here I am"))
 	status, answer = claim(t, c.Gateway(0), host, who(t, "bob"), code)
 	require.Equal(t, http.StatusOK, status, answer)
 	require.Equal(t, "already_member", answer["status"])

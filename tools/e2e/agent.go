@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"testing"
 
@@ -12,8 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// Attestation is the tag by which one nostrtest key attests that another one is its agent's
-// (NIP-OA).
+// Attestation returns the NIP-OA tag with which owner attests to agent. Both are nostrtest key
+// names.
 func Attestation(tb testing.TB, owner, agent, conditions string) nostr.Tag {
 	tb.Helper()
 	tag, err := auth.Attest(nostrtest.Key(owner), nostrtest.PubKey(agent), conditions)
@@ -21,26 +20,13 @@ func Attestation(tb testing.TB, owner, agent, conditions string) nostr.Tag {
 	return tag
 }
 
-// DialAgent is DialHost for an agent that shows whose it is.
+// DialAgent is like DialHost but presents an attestation from owner.
 func DialAgent(tb testing.TB, url, host, name, owner string) *Client {
 	tb.Helper()
-	c := ConnectHost(tb, url, host, name)
-	verdict := c.AuthenticateWith("ws://"+host, nostrtest.Tag(Attestation(tb, owner, name, "")...))
-	require.True(tb, verdict.OK, "authenticate %s at %s: %s", name, host, verdict.Message)
-	return c
+	return DialHost(tb, url, host, name, nostrtest.Tag(Attestation(tb, owner, name, "")...))
 }
 
-// AuthenticateWith is Authenticate by an answer that says more.
-func (c *Client) AuthenticateWith(url string, more ...nostrtest.Option) Verdict {
-	c.tb.Helper()
-	ctx, cancel := context.WithTimeout(c.tb.Context(), patience)
-	defer cancel()
-	verdict, err := c.authenticate(ctx, url, more...)
-	require.NoError(c.tb, err)
-	return verdict
-}
-
-// AttestationHeader is an attestation as a header carries it.
+// AttestationHeader encodes an attestation as an HTTP header value.
 func AttestationHeader(tb testing.TB, tag nostr.Tag) string {
 	tb.Helper()
 	text, err := json.Marshal(tag)

@@ -50,11 +50,11 @@ func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 		},
 	} {
 		guest := e2e.ConnectHost(t, c.Gateway(0), host, bot)
-		require.True(t, guest.AuthenticateWith(url, opts...).OK, what)
-		require.Equal(t, notAMember, guest.Refused(by(alice)), what)
+		require.True(t, guest.Authenticate(url, opts...).OK, what)
+		require.Equal(t, notAMember, guest.RequireRejected(by(alice)), what)
 	}
 	stranger := e2e.ConnectHost(t, c.Gateway(0), host, bot)
-	verdict := stranger.AuthenticateWith(url, attestedBy(t, who(t, "mallory"), bot, ""))
+	verdict := stranger.Authenticate(url, attestedBy(t, who(t, "mallory"), bot, ""))
 	require.False(t, verdict.OK)
 	require.Equal(t, notAMember, verdict.Message)
 
@@ -64,9 +64,9 @@ func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 	var subs []*e2e.Sub
 	for _, agent := range agents {
 		subs = append(subs, agent.Subscribe(by(alice)))
-		agent.Accept(nostrtest.Content(strconv.Itoa(len(subs))))
+		agent.MustPublish(nostrtest.Content(strconv.Itoa(len(subs))))
 	}
-	event := owner.Accept(nostrtest.Content("hello agents"))
+	event := owner.MustPublish(nostrtest.Content("hello agents"))
 	for _, sub := range subs {
 		require.Equal(t, event, sub.Next())
 	}
@@ -76,7 +76,7 @@ func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 	for i, agent := range agents {
 		revoked(t, agent, subs[i], notAMember)
 	}
-	verdict = e2e.ConnectHost(t, c.Gateway(1), host, bot).AuthenticateWith(url, attestedBy(t, bob, bot, ""))
+	verdict = e2e.ConnectHost(t, c.Gateway(1), host, bot).Authenticate(url, attestedBy(t, bob, bot, ""))
 	require.False(t, verdict.OK)
 	require.Equal(t, notAMember, verdict.Message)
 
@@ -88,10 +88,10 @@ func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 	revoked(t, agent, sub, youAreBanned)
 	for _, name := range []string{bot, who(t, "newer")} {
 		again := e2e.ConnectHost(t, c.Gateway(0), host, name)
-		verdict := again.AuthenticateWith(url, attestedBy(t, bob, name, ""))
+		verdict := again.Authenticate(url, attestedBy(t, bob, name, ""))
 		require.False(t, verdict.OK)
 		require.Equal(t, youAreBanned, verdict.Message)
-		code, _ := again.Ended()
+		code, _ := again.WaitClosed()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
 	}
 }
@@ -104,11 +104,11 @@ func boundedAgents(t *testing.T, c *e2e.Cluster) {
 	host := c.CreateCommunity(t, "bounded.example", alice)
 	end := time.Now().Add(4 * time.Second).Truncate(time.Second)
 	agent := e2e.ConnectHost(t, c.Gateway(0), host, bot)
-	require.True(t, agent.AuthenticateWith("ws://"+host,
+	require.True(t, agent.Authenticate("ws://"+host,
 		attestedBy(t, alice, bot, "created_at<"+strconv.FormatInt(end.Unix(), 10))).OK)
 	sub := agent.Subscribe(by(alice))
 	owner := e2e.DialHost(t, c.Gateway(1), host, alice)
-	require.Equal(t, owner.Accept(nostrtest.Content("while it holds")), sub.Next())
+	require.Equal(t, owner.MustPublish(nostrtest.Content("while it holds")), sub.Next())
 
 	// Nothing has been told when it ends, and the agent listens on: what is written now is the test.
 	pace := time.NewTicker(10 * time.Millisecond)
@@ -116,7 +116,7 @@ func boundedAgents(t *testing.T, c *e2e.Cluster) {
 	var entitled []*nostr.Event
 	for n := 0; ; n++ {
 		written := time.Now()
-		event := owner.Accept(nostrtest.Content(strconv.Itoa(n)))
+		event := owner.MustPublish(nostrtest.Content(strconv.Itoa(n)))
 		if time.Now().Before(end) {
 			entitled = append(entitled, event)
 		}
@@ -134,7 +134,7 @@ func boundedAgents(t *testing.T, c *e2e.Cluster) {
 	}
 	require.Equal(t, wire.LabelClosed, frame.Label)
 	require.Equal(t, notAMember, frame.Message)
-	code, reason := agent.Ended()
+	code, reason := agent.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 	require.Equal(t, notAMember, reason)
 	require.WithinRange(t, time.Now(), end, end.Add(10*time.Second),
@@ -147,7 +147,7 @@ func agentsOverHTTP(t *testing.T, c *e2e.Cluster) {
 	alice := who(t, "alice")
 	host := c.CreateCommunity(t, "agents-http.example", alice)
 	body := `[{"authors":["` + nostrtest.PubKey(alice).String() + `"]}]`
-	query := func(gateway int, name string, header []string, more ...nostrtest.Option) int {
+	query := func(gateway int, name string, header []string, more ...nostr.Tag) int {
 		all := http.Header{"Authorization": {e2e.Token(t, host, name, "/query", body, more...)}}
 		for _, value := range header {
 			all.Add("X-Auth-Tag", value)
@@ -155,11 +155,11 @@ func agentsOverHTTP(t *testing.T, c *e2e.Cluster) {
 		status, _ := e2e.HTTP(t, http.MethodPost, c.Gateway(gateway), host, "/query", all, body)
 		return status
 	}
-	for i, show := range []func(name string) ([]string, []nostrtest.Option){
-		func(name string) ([]string, []nostrtest.Option) {
-			return nil, []nostrtest.Option{attestedBy(t, alice, name, "")}
+	for i, show := range []func(name string) ([]string, []nostr.Tag){
+		func(name string) ([]string, []nostr.Tag) {
+			return nil, []nostr.Tag{e2e.Attestation(t, alice, name, "")}
 		},
-		func(name string) ([]string, []nostrtest.Option) {
+		func(name string) ([]string, []nostr.Tag) {
 			return []string{e2e.AttestationHeader(t, e2e.Attestation(t, alice, name, ""))}, nil
 		},
 	} {
@@ -173,7 +173,7 @@ func agentsOverHTTP(t *testing.T, c *e2e.Cluster) {
 		require.Equal(t, http.StatusOK, query(1, name, nil), "and known from then on")
 	}
 	bot := e2e.DialHost(t, c.Gateway(0), host, who(t, "bot1"))
-	p := post(t, c.Gateway(1), host, who(t, "bot1"), bot.Event())
+	p := post(t, c.Gateway(1), host, who(t, "bot1"), bot.Sign())
 	require.Equal(t, http.StatusOK, p.Status, p.Error)
 }
 
@@ -195,17 +195,17 @@ func frames(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	bot, bob := who(t, "bot"), who(t, "bob")
 	agent := e2e.Connect(t, c.Gateway(0), bot)
-	require.True(t, agent.AuthenticateWith(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
+	require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
 	owner := e2e.Dial(t, c.Gateway(1), bob)
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
 	frame := func(by *e2e.Client, to, of, sort string) *nostr.Event {
-		return by.Event(nostrtest.Kind(nostr.KindAgentFrame), against(to),
+		return by.Sign(nostrtest.Kind(nostr.KindAgentFrame), against(to),
 			nostrtest.Tag("agent", nostrtest.PubKey(of).String()),
 			nostrtest.Tag("frame", sort), sealed(sort))
 	}
 	const gated = "restricted: p-gated events require #p matching your pubkey"
-	require.Equal(t, gated, mallory.Refused(toP(nostr.KindAgentFrame, bob)))
-	require.Equal(t, gated, mallory.Refused(nostr.Filter{Kinds: []nostr.Kind{nostr.KindAgentFrame}}))
+	require.Equal(t, gated, mallory.RequireRejected(toP(nostr.KindAgentFrame, bob)))
+	require.Equal(t, gated, mallory.RequireRejected(nostr.Filter{Kinds: []nostr.Kind{nostr.KindAgentFrame}}))
 	atOwner, atAgent := owner.Subscribe(toP(nostr.KindAgentFrame, bob)), agent.Subscribe(toP(nostr.KindAgentFrame, bot))
 	wide := mallory.Subscribe(by(bot, bob))
 
@@ -219,7 +219,7 @@ func frames(t *testing.T, c *e2e.Cluster) {
 		"of an agent's own": frame(agent, bot, bot, "control"),
 	} {
 		client := map[nostr.PubKey]*e2e.Client{
-			agent.Event().PubKey: agent, owner.Event().PubKey: owner, mallory.Event().PubKey: mallory,
+			agent.Sign().PubKey: agent, owner.Sign().PubKey: owner, mallory.Sign().PubKey: mallory,
 		}[event.PubKey]
 		verdict := client.Publish(event)
 		require.False(t, verdict.OK, what)
@@ -231,7 +231,7 @@ func frames(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, telemetry, atOwner.Next())
 	require.True(t, owner.Publish(control).OK)
 	require.Equal(t, control, atAgent.Next())
-	marker := owner.Accept(nostrtest.Content("marker"))
+	marker := owner.MustPublish(nostrtest.Content("marker"))
 	require.Equal(t, marker, wide.Next(), "nobody else gets any")
 	require.Empty(t, owner.Query(toP(nostr.KindAgentFrame, bob)), "none is kept")
 	require.Zero(t, owner.Count(toP(nostr.KindAgentFrame, bob)))
@@ -247,11 +247,11 @@ func metrics(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	bot, bob, eve := who(t, "bot"), who(t, "bob"), who(t, "eve")
 	agent := e2e.Connect(t, c.Gateway(0), bot)
-	require.True(t, agent.AuthenticateWith(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
+	require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
 	owner, mallory := e2e.Dial(t, c.Gateway(1), bob), e2e.Dial(t, c.Gateway(0), eve)
 	live, wide := owner.Subscribe(toP(nostr.KindTurnMetric, bob)), mallory.Subscribe(by(bot))
 	metric := func(to string) *nostr.Event {
-		return agent.Event(nostrtest.Kind(nostr.KindTurnMetric), against(to),
+		return agent.Sign(nostrtest.Kind(nostr.KindTurnMetric), against(to),
 			nostrtest.Tag("agent", nostrtest.PubKey(bot).String()), sealed("metric"))
 	}
 	verdict := agent.Publish(metric(eve))
@@ -294,7 +294,7 @@ func metrics(t *testing.T, c *e2e.Cluster) {
 			require.Equal(t, http.StatusForbidden, status, "also by its id")
 		}
 	}
-	marker := agent.Accept(nostrtest.Content("marker"))
+	marker := agent.MustPublish(nostrtest.Content("marker"))
 	require.Equal(t, marker, wide.Next(), "others get none live")
 }
 
@@ -310,30 +310,30 @@ func ownersAct(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	bot, bob, h := who(t, "bot"), who(t, "bob"), channelID(t)
 	agent := e2e.Connect(t, c.Gateway(0), bot)
-	require.True(t, agent.AuthenticateWith(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
+	require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
 	owner, carol := e2e.Dial(t, c.Gateway(1), bob), e2e.Dial(t, c.Gateway(1), who(t, "carol"))
-	carol.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", "hall"))
-	message := agent.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("42"))
+	carol.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", "hall"))
+	message := agent.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("42"))
 	edit := []nostrtest.Option{
 		nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(h), nostrtest.Tag("e", message.ID.String()),
 		nostrtest.Content("43"),
 	}
-	verdict := carol.Publish(carol.Event(edit...))
+	verdict := carol.Publish(carol.Sign(edit...))
 	require.Equal(t, "invalid: edit target not found or not editable by you", verdict.Message)
 	sub := carol.Subscribe(in(h))
-	edited := owner.Accept(edit...)
+	edited := owner.MustPublish(edit...)
 	require.Equal(t, edited, sub.Next())
 
-	request := carol.Accept(nostrtest.Kind(nostr.KindJobRequest), nostrtest.Channel(h), against(bot),
+	request := carol.MustPublish(nostrtest.Kind(nostr.KindJobRequest), nostrtest.Channel(h), against(bot),
 		nostrtest.Content("sum up"))
 	about := nostrtest.Tag("e", request.ID.String())
-	agent.Accept(nostrtest.Kind(nostr.KindJobAccepted), nostrtest.Channel(h), about)
-	verdict = carol.Publish(carol.Event(nostrtest.Kind(nostr.KindJobResult), nostrtest.Channel(h), about))
+	agent.MustPublish(nostrtest.Kind(nostr.KindJobAccepted), nostrtest.Channel(h), about)
+	verdict = carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindJobResult), nostrtest.Channel(h), about))
 	require.Equal(t, "invalid: job request not found, or not yours to answer", verdict.Message)
-	owner.Accept(nostrtest.Kind(nostr.KindJobCancel), nostrtest.Channel(h), about)
+	owner.MustPublish(nostrtest.Kind(nostr.KindJobCancel), nostrtest.Channel(h), about)
 
-	agent.Accept(nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"owner_only"}`))
-	verdict = carol.Publish(carol.Event(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(h), against(bot)))
+	agent.MustPublish(nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"owner_only"}`))
+	verdict = carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(h), against(bot)))
 	require.False(t, verdict.OK)
 	require.Contains(t, verdict.Message,
 		"policy:owner_only — only the agent owner ("+nostrtest.PubKey(bob).String()+") can add this agent")
@@ -348,7 +348,7 @@ func quotas(t *testing.T, c *e2e.Cluster) {
 	bot, bob := who(t, "bot"), who(t, "bob")
 	dial := func() *e2e.Client {
 		agent := e2e.Connect(t, c.Gateway(0), bot)
-		require.True(t, agent.AuthenticateWith(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
+		require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
 		return agent
 	}
 	agents := []*e2e.Client{dial(), dial()}
@@ -356,15 +356,15 @@ func quotas(t *testing.T, c *e2e.Cluster) {
 	verdict := e2e.Verdict{OK: true}
 	for i := 0; verdict.OK && i < 1000; i++ {
 		agent := agents[i%2]
-		verdict = agent.Publish(agent.Event(nostrtest.Content(strconv.Itoa(i))))
+		verdict = agent.Publish(agent.Sign(nostrtest.Content(strconv.Itoa(i))))
 		if verdict.OK {
 			sent++
 		}
 	}
 	require.Regexp(t, `^rate-limited: quota exceeded; retry in \d+s$`, verdict.Message)
 	require.GreaterOrEqual(t, sent, 120)
-	require.True(t, agents[0].Publish(agents[0].Event(nostrtest.Kind(nostr.KindTyping))).OK,
+	require.True(t, agents[0].Publish(agents[0].Sign(nostrtest.Kind(nostr.KindTyping))).OK,
 		"what is not kept is not counted")
 	owner := e2e.Dial(t, c.Gateway(0), bob)
-	owner.Accept(nostrtest.Content("people have no such quota"))
+	owner.MustPublish(nostrtest.Content("people have no such quota"))
 }

@@ -42,12 +42,12 @@ func bothDoors(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	name := who(t, "alice")
 	alice, bob := e2e.Dial(t, c.Gateway(0), name), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
-	bob.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("doors-private"), nostrtest.Tag("name", "hidden"),
+	bob.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel("doors-private"), nostrtest.Tag("name", "hidden"),
 		nostrtest.Tag("private"))
-	secret := bob.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-private"))
-	deleted := alice.Accept(nostrtest.Content("to be deleted"))
-	alice.Accept(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", deleted.ID.String()))
-	forged, changed := alice.Event(nostrtest.Content("signed")), alice.Event(nostrtest.Content("signed"))
+	secret := bob.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-private"))
+	deleted := alice.MustPublish(nostrtest.Content("to be deleted"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", deleted.ID.String()))
+	forged, changed := alice.Sign(nostrtest.Content("signed")), alice.Sign(nostrtest.Content("signed"))
 	forged.Sig[0] ^= 1
 	changed.Content = "not signed"
 
@@ -55,33 +55,33 @@ func bothDoors(t *testing.T, c *e2e.Cluster) {
 		event  *nostr.Event
 		status int
 	}{
-		"of somebody else": {bob.Event(), http.StatusBadRequest},
+		"of somebody else": {bob.Sign(), http.StatusBadRequest},
 		"forged":           {forged, http.StatusBadRequest},
 		"changed":          {changed, http.StatusBadRequest},
 		"old": {
-			alice.Event(nostrtest.CreatedAt(time.Now().Add(-time.Hour).Unix())), http.StatusBadRequest,
+			alice.Sign(nostrtest.CreatedAt(time.Now().Add(-time.Hour).Unix())), http.StatusBadRequest,
 		},
-		"expired":     {alice.Event(nostrtest.Tag("expiration", "1")), http.StatusBadRequest},
-		"a proof":     {alice.Event(nostrtest.Kind(nostr.KindAuth)), http.StatusBadRequest},
-		"the relay's": {alice.Event(nostrtest.Kind(nostr.KindThreadSummary)), http.StatusForbidden},
+		"expired":     {alice.Sign(nostrtest.Tag("expiration", "1")), http.StatusBadRequest},
+		"a proof":     {alice.Sign(nostrtest.Kind(nostr.KindAuth)), http.StatusBadRequest},
+		"the relay's": {alice.Sign(nostrtest.Kind(nostr.KindThreadSummary)), http.StatusForbidden},
 		"no such channel": {
-			alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-none")), http.StatusForbidden,
+			alice.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-none")), http.StatusForbidden,
 		},
 		"a hidden channel": {
-			alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-private")), http.StatusForbidden,
+			alice.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("doors-private")), http.StatusForbidden,
 		},
-		"no channel":       {alice.Event(nostrtest.Kind(nostr.KindChat)), http.StatusBadRequest},
+		"no channel":       {alice.Sign(nostrtest.Kind(nostr.KindChat)), http.StatusBadRequest},
 		"what was deleted": {deleted, http.StatusForbidden},
 		"a hidden target": {
-			alice.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Channel("doors-private"),
+			alice.Sign(nostrtest.Kind(nostr.KindReaction), nostrtest.Channel("doors-private"),
 				nostrtest.Tag("e", secret.ID.String())), http.StatusForbidden,
 		},
 		"a command for a stranger": {
-			alice.Event(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel("doors-private"),
-				nostrtest.Tag("p", alice.Event().PubKey.String())), 0,
+			alice.Sign(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel("doors-private"),
+				nostrtest.Tag("p", alice.Sign().PubKey.String())), 0,
 		},
 		"a command for owners": {
-			alice.Event(nostrtest.Kind(nostr.KindRelayAddMember), nostrtest.Tag("p", bob.Event().PubKey.String())), 0,
+			alice.Sign(nostrtest.Kind(nostr.KindRelayAddMember), nostrtest.Tag("p", bob.Sign().PubKey.String())), 0,
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -96,7 +96,7 @@ func bothDoors(t *testing.T, c *e2e.Cluster) {
 			require.GreaterOrEqual(t, answer.Status, http.StatusBadRequest)
 		})
 	}
-	wrap := alice.Event(nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Tag("p", bob.Event().PubKey.String()))
+	wrap := alice.Sign(nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Tag("p", bob.Sign().PubKey.String()))
 	answer := post(t, c.Gateway(0), "localhost", name, wrap)
 	require.Equal(t, posted{
 		Status: http.StatusBadRequest, Error: "invalid: kind 1059 is only accepted via WebSocket",
@@ -191,7 +191,7 @@ func pages(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), name)
 	now := time.Now().Unix()
 	for i := range 7 {
-		alice.Accept(nostrtest.CreatedAt(now-int64(i/5)), nostrtest.Content(strconv.Itoa(i)))
+		alice.MustPublish(nostrtest.CreatedAt(now-int64(i/5)), nostrtest.Content(strconv.Itoa(i)))
 	}
 	all := alice.Query(by(name))
 	require.Len(t, all, 7)
@@ -217,14 +217,14 @@ func names(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	host := c.CreateCommunity(t, "names.example", who(t, "alice"))
 	alice := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice"))
-	alice.Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Alice","nip05":"alice@names.example"}`))
+	alice.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Alice","nip05":"alice@names.example"}`))
 	ask := func(name string) string { return named(t, c.Gateway(1), host, name) }
 	key := nostrtest.PubKey(who(t, "alice")).String()
 	want := `{"names":{"alice":"` + key + `"},"relays":{"` + key + `":["ws://names.example"]}}`
 	require.Eventually(t, func() bool { return ask("alice") == want }, time.Minute, 20*time.Millisecond,
 		"profiles are indexed a moment later")
 	require.JSONEq(t, `{"names":{},"relays":{}}`, ask("bob"))
-	alice.Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Alice"}`),
+	alice.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Alice"}`),
 		nostrtest.CreatedAt(time.Now().Add(time.Minute).Unix()))
 	require.JSONEq(t, `{"names":{},"relays":{}}`, ask("alice"), "a profile that is no more has no name")
 }

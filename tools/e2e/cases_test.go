@@ -142,7 +142,7 @@ func ids(events []*nostr.Event) []string {
 func publish(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	event := alice.Accept(nostrtest.Content("hello"))
+	event := alice.MustPublish(nostrtest.Content("hello"))
 	again := alice.Publish(event)
 	require.True(t, again.OK)
 	require.Regexp(t, "^duplicate: ", again.Message)
@@ -156,11 +156,11 @@ func refusals(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 
-	forged := alice.Event(nostrtest.Content("signed"))
+	forged := alice.Sign(nostrtest.Content("signed"))
 	forged.Sig[0] ^= 1
 	require.Regexp(t, "^invalid: ", alice.Publish(forged).Message)
 
-	changed := alice.Event(nostrtest.Content("signed"))
+	changed := alice.Sign(nostrtest.Content("signed"))
 	changed.Content = "not signed"
 	require.Regexp(t, "^invalid: ", alice.Publish(changed).Message)
 
@@ -168,7 +168,7 @@ func refusals(t *testing.T, c *e2e.Cluster) {
 	require.Regexp(t, "^invalid: ", alice.Publish(old).Message)
 
 	require.Regexp(t, "^restricted: ",
-		alice.Publish(alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("no-such-channel"))).Message)
+		alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("no-such-channel"))).Message)
 	require.Empty(t, alice.Query(by(who(t, "alice"), who(t, "bob"))))
 }
 
@@ -178,13 +178,13 @@ func historyMeetsLive(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	var want []string
 	for i := range before {
-		want = append(want, alice.Accept(nostrtest.Content(strconv.Itoa(i))).ID.String())
+		want = append(want, alice.MustPublish(nostrtest.Content(strconv.Itoa(i))).ID.String())
 	}
 	published := make(chan []string)
 	go func() {
 		var list []string
 		for i := range after {
-			event := alice.Event(nostrtest.Content(strconv.Itoa(before + i)))
+			event := alice.Sign(nostrtest.Content(strconv.Itoa(before + i)))
 			if verdict, err := alice.TryPublish(event); err == nil && verdict.OK {
 				list = append(list, event.ID.String())
 			}
@@ -206,7 +206,7 @@ func historyMeetsLive(t *testing.T, c *e2e.Cluster) {
 		}
 		require.ElementsMatch(t, want, got)
 	}
-	last := alice.Accept(nostrtest.Content("last"))
+	last := alice.MustPublish(nostrtest.Content("last"))
 	for _, s := range subs {
 		require.Equal(t, last.ID, s.Next().ID, "a repeat")
 	}
@@ -218,7 +218,7 @@ func stored(t *testing.T, c *e2e.Cluster) {
 	now := time.Now().Unix()
 	var events []*nostr.Event
 	for i := range 6 {
-		events = append(events, alice.Accept(nostrtest.CreatedAt(now-10+int64(i)), nostrtest.Tag("t", fmt.Sprint("tag", i%2)),
+		events = append(events, alice.MustPublish(nostrtest.CreatedAt(now-10+int64(i)), nostrtest.Tag("t", fmt.Sprint("tag", i%2)),
 			nostrtest.Tag("t", who(t, "both"))))
 	}
 	newestFirst := func(indexes ...int) (list []string) {
@@ -253,7 +253,7 @@ func stored(t *testing.T, c *e2e.Cluster) {
 	none.Limit = &zero
 	s := bob.Subscribe(none)
 	require.Empty(t, s.Stored)
-	require.Equal(t, alice.Accept(nostrtest.Content("live")).ID, s.Next().ID)
+	require.Equal(t, alice.MustPublish(nostrtest.Content("live")).ID, s.Next().ID)
 	require.Empty(t, bob.Query(nostr.Filter{MatchesNothing: true}))
 }
 
@@ -262,7 +262,7 @@ func replaceable(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	now := time.Now().Unix()
 	profile := func(name string, at int64) *nostr.Event {
-		return alice.Event(nostrtest.Kind(nostr.KindMetadata), nostrtest.CreatedAt(at),
+		return alice.Sign(nostrtest.Kind(nostr.KindMetadata), nostrtest.CreatedAt(at),
 			nostrtest.Content(`{"name":"`+name+`"}`))
 	}
 	first, second, stale := profile("first", now-5), profile("second", now-3), profile("stale", now-4)
@@ -279,7 +279,7 @@ func addressable(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	now := time.Now().Unix()
 	article := func(d, content string, at int64) *nostr.Event {
-		return alice.Event(nostrtest.Kind(nostr.KindArticle), nostrtest.CreatedAt(at), nostrtest.Tag("d", d),
+		return alice.Sign(nostrtest.Kind(nostr.KindArticle), nostrtest.CreatedAt(at), nostrtest.Tag("d", d),
 			nostrtest.Content(content))
 	}
 	one, two, newer := article("one", "a", now-5), article("two", "b", now-4), article("one", "c", now-3)
@@ -293,9 +293,9 @@ func deletion(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
-	kept, gone := alice.Accept(nostrtest.Content("kept")), alice.Accept(nostrtest.Content("gone"))
-	mallory.Publish(mallory.Event(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", kept.ID.String())))
-	alice.Accept(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", gone.ID.String()))
+	kept, gone := alice.MustPublish(nostrtest.Content("kept")), alice.MustPublish(nostrtest.Content("gone"))
+	mallory.Publish(mallory.Sign(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", kept.ID.String())))
+	alice.MustPublish(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", gone.ID.String()))
 
 	texts := by(who(t, "alice"))
 	texts.Kinds = []nostr.Kind{nostr.KindText}
@@ -308,7 +308,7 @@ func count(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	for i := range 3 {
-		alice.Accept(nostrtest.Content(strconv.Itoa(i)))
+		alice.MustPublish(nostrtest.Content(strconv.Itoa(i)))
 	}
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	require.EqualValues(t, 3, bob.Count(by(who(t, "alice"))))
@@ -319,7 +319,7 @@ func topics(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	h := channelID(t)
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	chat := in(h)
 	chat.Kinds = []nostr.Kind{nostr.KindChat}
@@ -327,17 +327,17 @@ func topics(t *testing.T, c *e2e.Cluster) {
 	texts.Kinds = []nostr.Kind{nostr.KindText, nostr.KindChat}
 	channel, global := bob.Subscribe(chat), bob.Subscribe(texts)
 
-	said := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("in the channel"))
-	noted := alice.Accept(nostrtest.Content("global"))
+	said := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("in the channel"))
+	noted := alice.MustPublish(nostrtest.Content("global"))
 	require.Equal(t, said, channel.Next())
 	require.Equal(t, noted, global.Next())
 	// A second event on each topic shows that nothing else came before it.
-	said, noted = alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("again")),
-		alice.Accept(nostrtest.Content("again"))
+	said, noted = alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("again")),
+		alice.MustPublish(nostrtest.Content("again"))
 	require.Equal(t, said, channel.Next())
 	require.Equal(t, noted, global.Next())
 	require.Len(t, bob.Query(texts), 4, "a stored read without #h includes channel events")
-	require.Regexp(t, "^invalid: ", bob.Refused(in("not a channel id")))
+	require.Regexp(t, "^invalid: ", bob.RequireRejected(in("not a channel id")))
 }
 
 func privateChannel(t *testing.T, c *e2e.Cluster) {
@@ -345,27 +345,27 @@ func privateChannel(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
 	h := channelID(t)
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("private"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("private"))
 
 	member, outsider := alice.Subscribe(in(h)), mallory.Subscribe(in(h))
 	outsiderAll := mallory.Subscribe(by(who(t, "alice"), who(t, "mallory")))
-	secret := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("secret"))
+	secret := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("secret"))
 	require.Equal(t, secret, member.Next())
 
 	require.Empty(t, mallory.Query(in(h)))
 	require.Empty(t, mallory.Query(nostr.Filter{IDs: []nostr.ID{secret.ID}}))
 	require.Empty(t, mallory.Query(by(who(t, "alice"))))
 	require.Zero(t, mallory.Count(in(h)))
-	hidden := mallory.Publish(mallory.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h)))
-	missing := mallory.Publish(mallory.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("no-such-channel")))
+	hidden := mallory.Publish(mallory.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h)))
+	missing := mallory.Publish(mallory.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("no-such-channel")))
 	require.Equal(t, missing, hidden, "a hidden channel must look like one that does not exist")
 	require.False(t, hidden.OK)
 
 	// What mallory publishes now arrives after anything that could have leaked.
-	marker := mallory.Accept(nostrtest.Content("marker"))
+	marker := mallory.MustPublish(nostrtest.Content("marker"))
 	require.Equal(t, marker.ID, outsiderAll.Next().ID)
-	require.Equal(t, alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h)).ID, member.Next().ID)
-	outsider.Silent()
+	require.Equal(t, alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h)).ID, member.Next().ID)
+	outsider.RequireEmpty()
 }
 
 func communities(t *testing.T, c *e2e.Cluster) {
@@ -373,20 +373,20 @@ func communities(t *testing.T, c *e2e.Cluster) {
 	// The second community is closed; alice is its owner.
 	other := c.CreateCommunity(t, "other.example", who(t, "alice"))
 	alice := e2e.DialHost(t, c.Gateway(0), other, who(t, "alice"))
-	event := alice.Accept(nostrtest.Content("in the other community"))
+	event := alice.MustPublish(nostrtest.Content("in the other community"))
 	require.Len(t, alice.Query(by(who(t, "alice"))), 1)
 
 	here := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	s := here.Subscribe(by(who(t, "alice")))
 	require.Empty(t, s.Stored)
 	require.Empty(t, here.Query(nostr.Filter{IDs: []nostr.ID{event.ID}}))
-	alice.Accept(nostrtest.Content("again"))
-	require.Equal(t, here.Accept(nostrtest.Content("here")).ID, s.Next().ID)
+	alice.MustPublish(nostrtest.Content("again"))
+	require.Equal(t, here.MustPublish(nostrtest.Content("here")).ID, s.Next().ID)
 
 	mallory := e2e.ConnectHost(t, c.Gateway(1), other, who(t, "mallory"))
 	if mallory.Authenticate("ws://" + other).OK {
-		require.Regexp(t, "^restricted: ", mallory.Publish(mallory.Event()).Message)
-		require.Regexp(t, "^restricted: ", mallory.Refused(by(who(t, "alice"))))
+		require.Regexp(t, "^restricted: ", mallory.Publish(mallory.Sign()).Message)
+		require.Regexp(t, "^restricted: ", mallory.RequireRejected(by(who(t, "alice"))))
 	}
 }
 
@@ -398,22 +398,22 @@ func revocation(t *testing.T, c *e2e.Cluster) {
 	own := alice.Subscribe(by(who(t, "alice")))
 	bob := e2e.DialHost(t, c.Gateway(1), host, who(t, "bob"))
 	s := bob.Subscribe(by(who(t, "alice")))
-	before := alice.Accept(nostrtest.Content("before"))
+	before := alice.MustPublish(nostrtest.Content("before"))
 	require.Equal(t, before, s.Next())
 	require.Equal(t, before, own.Next())
 
 	c.RemoveMember(t, host, who(t, "bob"))
 	for i := range 5 {
-		require.Equal(t, alice.Accept(nostrtest.Content(fmt.Sprint("after ", i))), own.Next())
+		require.Equal(t, alice.MustPublish(nostrtest.Content(fmt.Sprint("after ", i))), own.Next())
 	}
 	// The relay refuses bob, or has closed his connection; what he reads is empty until it does.
-	if verdict, err := bob.TryPublish(bob.Event()); err == nil {
+	if verdict, err := bob.TryPublish(bob.Sign()); err == nil {
 		require.Regexp(t, "^restricted: ", verdict.Message)
 	}
 	if stored, err := bob.TryQuery(by(who(t, "alice"))); err == nil {
 		require.Empty(t, stored)
 	}
-	for frame := range s.Rest() {
+	for frame := range s.Drain() {
 		require.NotEqual(t, wire.LabelEvent, frame.Label, "an event after the removal")
 	}
 }

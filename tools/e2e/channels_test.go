@@ -41,12 +41,12 @@ func (h *hall) chat() nostr.Filter {
 
 func (h *hall) must(by *e2e.Client, kind nostr.Kind, opts ...nostrtest.Option) *nostr.Event {
 	h.Helper()
-	return by.Accept(append(opts, nostrtest.Kind(kind), nostrtest.Channel(h.h))...)
+	return by.MustPublish(append(opts, nostrtest.Kind(kind), nostrtest.Channel(h.h))...)
 }
 
 func (h *hall) refuse(message string, by *e2e.Client, kind nostr.Kind, opts ...nostrtest.Option) {
 	h.Helper()
-	verdict := by.Publish(by.Event(append(opts, nostrtest.Kind(kind), nostrtest.Channel(h.h))...))
+	verdict := by.Publish(by.Sign(append(opts, nostrtest.Kind(kind), nostrtest.Channel(h.h))...))
 	require.False(h, verdict.OK)
 	require.Contains(h, verdict.Message, message)
 }
@@ -61,7 +61,7 @@ func (h *hall) dial(name string) *e2e.Client {
 func (h *hall) agent(name, policy string) *e2e.Client {
 	h.Helper()
 	agent := h.dial(name)
-	agent.Accept(nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"`+policy+`"}`))
+	agent.MustPublish(nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"`+policy+`"}`))
 	return agent
 }
 
@@ -164,12 +164,12 @@ func standardClient(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "bees", topic)
 	message := h.must(bob, nostr.KindChat, nostrtest.Content("hello"))
 	require.Equal(t, message, here.Next())
-	like := bob.Accept(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content("+"))
-	bob.Accept(nostrtest.Kind(nostr.KindDeletion), to(like))
-	require.False(t, bob.Publish(bob.Event(nostrtest.Kind(nostr.KindChat))).OK, "a message without a channel")
+	like := bob.MustPublish(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content("+"))
+	bob.MustPublish(nostrtest.Kind(nostr.KindDeletion), to(like))
+	require.False(t, bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindChat))).OK, "a message without a channel")
 	h.must(bob, nostr.KindJoinRequest)
 	require.Regexp(t, "^duplicate: ",
-		bob.Publish(bob.Event(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(h.h),
+		bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(h.h),
 			nostrtest.Content("again"))).Message)
 	require.Equal(t, 2, h.state(bob, nostr.KindGroupMembers).Tags.Count("p"))
 	own := bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindPutUser, nostr.KindRemoveUser}, Tags: []nostr.TagCondition{
@@ -246,7 +246,7 @@ func privateOutsiderCannotInvite(t *testing.T, c *e2e.Cluster) {
 	// What is hidden and what is missing get the same bytes, whatever is asked.
 	for _, kind := range []nostr.Kind{9000, 9001, 9002, 9005, 9008, 9009, 9021, 9022} {
 		ask := func(channel string) e2e.Verdict {
-			return eve.Publish(eve.Event(nostrtest.Kind(kind), nostrtest.Channel(channel), pubkey(who(t, "eve")),
+			return eve.Publish(eve.Sign(nostrtest.Kind(kind), nostrtest.Channel(channel), pubkey(who(t, "eve")),
 				nostrtest.Tag("name", "x"), nostrtest.Tag("e", meaningless), nostrtest.Tag("code", "open sesame")))
 		}
 		hidden, missing := ask(h.h), ask("no-such-channel")
@@ -318,14 +318,14 @@ func invitesOpenChannels(t *testing.T, c *e2e.Cluster) {
 func channelsGetIDs(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	create := alice.Event(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Tag("name", "Hall"))
+	create := alice.Sign(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Tag("name", "Hall"))
 	verdict := alice.Publish(create)
 	require.True(t, verdict.OK)
 	var response struct {
 		Channel string `json:"channel_id"`
 	}
 	require.NoError(t, json.Unmarshal([]byte(strings.TrimPrefix(verdict.Message, "response:")), &response))
-	alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(response.Channel))
+	alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(response.Channel))
 	created := in(response.Channel)
 	created.Kinds = []nostr.Kind{nostr.KindCreateGroup}
 	require.Equal(t, []*nostr.Event{create}, alice.Query(created), "it is in its channel, without an h tag")

@@ -224,7 +224,7 @@ func (c *Cluster) withDirectory(tb testing.TB, do func(context.Context, ingestv1
 	conn, err := c.dialDirectory()
 	require.NoError(tb, err)
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(tb.Context(), patience)
+	ctx, cancel := context.WithTimeout(tb.Context(), waitTimeout)
 	defer cancel()
 	require.NoError(tb, do(ctx, ingestv1.NewDirectoryServiceClient(conn)))
 }

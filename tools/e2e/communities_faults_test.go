@@ -18,7 +18,7 @@ import (
 // stage asks how far the deletion of a community is, wherever somebody answers.
 func stage(t *testing.T, c *e2e.Cluster, request string) string {
 	t.Helper()
-	status, text := e2e.Operate(t, c.Gateway(0), http.MethodPost, "/operator/communities/delete", request)
+	status, text := e2e.OperatorRequest(t, c.Gateway(0), http.MethodPost, "/operator/communities/delete", request)
 	var answer struct{ Stage string }
 	if status != http.StatusOK || json.Unmarshal([]byte(text), &answer) != nil {
 		return text
@@ -37,7 +37,7 @@ func TestADeletionSurvivesItsReplicas(t *testing.T) {
 		alice := e2e.DialHost(t, c.Gateway(0), at, who(t, "alice"))
 		spared = nil
 		for n := range 300 { // rows for several steps
-			event := alice.Accept(nostrtest.Content(fmt.Sprint(at, " ", n)), nostrtest.Tag("t", "a"),
+			event := alice.MustPublish(nostrtest.Content(fmt.Sprint(at, " ", n)), nostrtest.Tag("t", "a"),
 				nostrtest.Tag("t", strconv.Itoa(n)))
 			spared = append(spared, event.ID.String())
 		}
@@ -62,24 +62,24 @@ func TestAnArchivalWithoutNATS(t *testing.T) {
 	c := e2e.New(t)
 	host := c.CreateCommunity(t, "quiet.example", who(t, "alice"))
 	alice := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice"))
-	event := alice.Accept(nostrtest.Content("before"))
+	event := alice.MustPublish(nostrtest.Content("before"))
 	c.NATS().Stop(t)
 	owner := fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, host, hexOf(t, "alice"))
 	answer := operate(t, c, 0, http.StatusServiceUnavailable, http.MethodPost, "/archive", owner)
 	require.Equal(t, []any{"pending", "archived", host, "unavailable"},
 		[]any{answer["propagation"], answer["status"], answer["host"], answer["code"]})
-	if verdict, err := alice.TryPublish(alice.Event(nostrtest.Content("after"))); err == nil {
+	if verdict, err := alice.TryPublish(alice.Sign(nostrtest.Content("after"))); err == nil {
 		require.False(t, verdict.OK)
 	}
 	if found, err := alice.TryQuery(nostr.Filter{IDs: []nostr.ID{event.ID}}); err == nil {
 		require.Empty(t, found)
 	}
 	c.NATS().Restart(t)
-	_, reason := alice.Ended()
+	_, reason := alice.WaitClosed()
 	require.Equal(t, "error: this community is not served any more", reason)
 	var again map[string]any
 	require.Eventually(t, func() bool { // ingest may come back to NATS later than the gateway
-		status, text := e2e.Operate(t, c.Gateway(0), http.MethodPost, "/operator/communities/archive", owner)
+		status, text := e2e.OperatorRequest(t, c.Gateway(0), http.MethodPost, "/operator/communities/archive", owner)
 		return status == http.StatusOK && json.Unmarshal([]byte(text), &again) == nil
 	}, time.Minute, 100*time.Millisecond)
 	require.Equal(t, answer["archived_at"], again["archived_at"])

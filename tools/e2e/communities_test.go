@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -19,7 +20,7 @@ import (
 // operate calls the operators' API, which must answer with a status, and returns the answer.
 func operate(t *testing.T, c *e2e.Cluster, gateway, status int, method, path, body string) map[string]any {
 	t.Helper()
-	got, text := e2e.Operate(t, c.Gateway(gateway), method, "/operator/communities"+path, body)
+	got, text := e2e.OperatorRequest(t, c.Gateway(gateway), method, "/operator/communities"+path, body)
 	require.Equal(t, status, got, text)
 	var answer map[string]any
 	require.NoError(t, json.Unmarshal([]byte(text), &answer), text)
@@ -65,13 +66,14 @@ func unmappedHost(t *testing.T, c *e2e.Cluster) {
 // handshake returns the status that an upgrade to WebSocket gets.
 func handshake(t *testing.T, url, host string) int {
 	t.Helper()
-	//nolint:bodyclose // the library says that it needs no closing
-	socket, response, err := websocket.Dial(t.Context(), url, &websocket.DialOptions{Host: host})
+	conn, err := client.Dial(t.Context(), client.Config{URL: "ws://" + host, Addr: strings.TrimPrefix(url, "ws://")})
 	if err == nil {
-		require.NoError(t, socket.CloseNow())
+		conn.Close()
+		return http.StatusSwitchingProtocols
 	}
-	require.NotNil(t, response, "%v", err)
-	return response.StatusCode
+	var status *client.StatusError
+	require.ErrorAs(t, err, &status)
+	return status.StatusCode
 }
 
 func suppliedCommunity(t *testing.T, c *e2e.Cluster) {
@@ -80,9 +82,9 @@ func suppliedCommunity(t *testing.T, c *e2e.Cluster) {
 	b := c.CreateCommunity(t, "override-b.example", who(t, "alice"))
 	channel := channelID(t)
 	inB := e2e.DialHost(t, c.Gateway(0), b, who(t, "alice"))
-	inB.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
+	inB.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
 	inA := e2e.DialHost(t, c.Gateway(1), a, who(t, "alice"))
-	event := inB.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+	event := inB.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
 		nostrtest.Tag("community", b), nostrtest.Tag("relay", "ws://"+b), nostrtest.Content("for b"))
 	refused := inA.Publish(event)
 	require.False(t, refused.OK)
@@ -155,17 +157,17 @@ func archiveInA(t *testing.T, c *e2e.Cluster) {
 	var events []*nostr.Event
 	for i, host := range hosts {
 		client := e2e.DialHost(t, c.Gateway(i), host, who(t, "alice"))
-		client.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
-		events = append(events, client.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+		client.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
+		events = append(events, client.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
 			nostrtest.Content(host)))
 		alice = append(alice, client)
 	}
 	say := func(i int) e2e.Verdict {
-		return alice[i].Publish(alice[i].Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+		return alice[i].Publish(alice[i].Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
 			nostrtest.Content("more")))
 	}
 	// A channel of one id in both: archived in one, it is as before in the other.
-	alice[0].Accept(nostrtest.Kind(nostr.KindEditMetadata), nostrtest.Channel(channel), nostrtest.Tag("archived", "true"))
+	alice[0].MustPublish(nostrtest.Kind(nostr.KindEditMetadata), nostrtest.Channel(channel), nostrtest.Tag("archived", "true"))
 	require.False(t, say(0).OK)
 	require.True(t, say(1).OK)
 
@@ -173,10 +175,10 @@ func archiveInA(t *testing.T, c *e2e.Cluster) {
 	live := alice[1].Subscribe(in(channel))
 	operate(t, c, 1, http.StatusOK, http.MethodPost, "/archive",
 		fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, hosts[0], hexOf(t, "alice")))
-	code, reason := alice[0].Ended()
+	code, reason := alice[0].WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 	require.Equal(t, "error: this community is not served any more", reason)
-	require.Equal(t, alice[1].Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+	require.Equal(t, alice[1].MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
 		nostrtest.Content("still here")), live.Next())
 	require.Contains(t, ids(alice[1].Query(in(channel))), events[1].ID.String())
 	require.Equal(t, http.StatusSwitchingProtocols, handshake(t, c.Gateway(0), hosts[1]))
@@ -223,14 +225,14 @@ func operators(t *testing.T, c *e2e.Cluster) {
 
 	// It is served under all of its hosts, and shows what it was given.
 	alice := e2e.DialHost(t, c.Gateway(0), "www.operated.example", who(t, "owner"))
-	event := alice.Accept(nostrtest.Content("hello"))
+	event := alice.MustPublish(nostrtest.Content("hello"))
 	require.Len(t, e2e.DialHost(t, c.Gateway(1), host, who(t, "owner")).Query(nostr.Filter{IDs: []nostr.ID{event.ID}}), 1)
 	_, doc := plain(t, c.Gateway(0), host, "/info")
 	require.Contains(t, doc, "By hand.")
 
 	// Others may not, and a request is done once, for this origin only.
 	url := c.Gateway(0)
-	status, answer := e2e.OperateAs(t, url, who(t, "owner"), http.MethodGet,
+	status, answer := e2e.OperatorRequestAs(t, url, who(t, "owner"), http.MethodGet,
 		"/operator/communities?owner_pubkey="+owner, "")
 	require.Equal(t, http.StatusForbidden, status)
 	require.JSONEq(t, `{"error":"actor not authorized: not a relay operator","code":"forbidden"}`, answer)
@@ -262,7 +264,7 @@ func operators(t *testing.T, c *e2e.Cluster) {
 	conflict := operate(t, c, 1, http.StatusConflict, http.MethodPost, "/transfer",
 		fmt.Sprintf(`{"community_id":%q,"new_owner_pubkey":%q,"expected_owner_pubkey":%q}`, id, hexOf(t, "third"), owner))
 	require.Equal(t, "owner_conflict", conflict["code"])
-	alice.Accept(nostrtest.Content("still a member"))
+	alice.MustPublish(nostrtest.Content("still a member"))
 	rotated := operate(t, c, 0, http.StatusOK, http.MethodPost, "",
 		fmt.Sprintf(`{"host":%q,"initial_owner_pubkey":%q}`, host, owner))
 	require.Equal(t, []any{"existed", owner}, []any{rotated["status"], rotated["owner_pubkey"]})
@@ -301,14 +303,14 @@ func archiving(t *testing.T, c *e2e.Cluster) {
 		clients = append(clients, e2e.DialHost(t, c.Gateway(i), host, who(t, "alice")),
 			e2e.ConnectHost(t, c.Gateway(i), host, who(t, "stranger")))
 	}
-	event := clients[0].Accept(nostrtest.Content("kept"))
+	event := clients[0].MustPublish(nostrtest.Content("kept"))
 	mallory := fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, host, hexOf(t, "mallory"))
 	require.Equal(t, "not_found", operate(t, c, 0, http.StatusNotFound, http.MethodPost, "/archive", mallory)["code"])
 	done := operate(t, c, 0, http.StatusOK, http.MethodPost, "/archive", owner)
 	require.Equal(t, []any{host, "archived"}, []any{done["host"], done["status"]})
 	require.NotNil(t, done["archived_at"])
 	for _, client := range clients {
-		code, _ := client.Ended()
+		code, _ := client.WaitClosed()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
 	}
 	require.Equal(t, done, operate(t, c, 1, http.StatusOK, http.MethodPost, "/archive", owner),
@@ -336,10 +338,10 @@ func deleting(t *testing.T, c *e2e.Cluster) {
 	var spared []string
 	for _, at := range []string{host, other} {
 		alice := e2e.DialHost(t, c.Gateway(0), at, who(t, "alice"))
-		alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
+		alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel))
 		spared = nil
 		for n := range 20 {
-			event := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
+			event := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
 				nostrtest.Content(fmt.Sprint(at, " ", n)))
 			spared = append(spared, event.ID.String())
 		}
@@ -374,5 +376,5 @@ func deleting(t *testing.T, c *e2e.Cluster) {
 		time.Minute, 100*time.Millisecond)
 	bob := e2e.DialHost(t, c.Gateway(1), host, who(t, "bob"))
 	require.Empty(t, bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}}), "nothing of the community before")
-	bob.Accept(nostrtest.Content("a new one"))
+	bob.MustPublish(nostrtest.Content("a new one"))
 }

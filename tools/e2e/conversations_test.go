@@ -30,7 +30,7 @@ func converse(t *testing.T, by *e2e.Client, kind nostr.Kind, with []string, opts
 	for _, name := range with {
 		opts = append(opts, pubkey(who(t, name)))
 	}
-	return readConversation(t, by.Publish(by.Event(append(opts, nostrtest.Kind(kind), unique())...)))
+	return readConversation(t, by.Publish(by.Sign(append(opts, nostrtest.Kind(kind), unique())...)))
 }
 
 func readConversation(t *testing.T, verdict e2e.Verdict) (o conversation) {
@@ -50,7 +50,7 @@ func openConversation(t *testing.T, by *e2e.Client, with ...string) conversation
 
 func hideConversation(t *testing.T, by *e2e.Client, h string) {
 	t.Helper()
-	verdict := by.Publish(by.Event(nostrtest.Kind(nostr.KindHideConversation), nostrtest.Channel(h), unique()))
+	verdict := by.Publish(by.Sign(nostrtest.Kind(nostr.KindHideConversation), nostrtest.Channel(h), unique()))
 	require.Equal(t, e2e.Verdict{OK: true, Message: "response:{}"}, verdict)
 }
 
@@ -91,7 +91,7 @@ func conversationsAreFound(t *testing.T, c *e2e.Cluster) {
 	require.True(t, dm.Created)
 	require.Equal(t, conversation{Channel: dm.Channel}, openConversation(t, bob, "alice"))
 	byHTTP := post(t, c.Gateway(1), "localhost", who(t, "alice"),
-		alice.Event(nostrtest.Kind(nostr.KindOpenConversation), pubkey(who(t, "bob")), unique()))
+		alice.Sign(nostrtest.Kind(nostr.KindOpenConversation), pubkey(who(t, "bob")), unique()))
 	require.True(t, byHTTP.Accepted)
 	require.Equal(t, `response:{"channel_id":"`+dm.Channel+`","created":false}`, byHTTP.Message)
 
@@ -115,7 +115,7 @@ func conversationsAreFound(t *testing.T, c *e2e.Cluster) {
 	said.Kinds = []nostr.Kind{nostr.KindSystemMessage, nostr.KindChat}
 	s := bob.Subscribe(said)
 	require.Contains(t, s.Stored[0].Content, `"type":"dm_created"`)
-	message := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(dm.Channel), nostrtest.Content("hello"))
+	message := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(dm.Channel), nostrtest.Content("hello"))
 	require.Equal(t, message, s.Next())
 
 	// Who else is wanted in it is in another one.
@@ -123,13 +123,13 @@ func conversationsAreFound(t *testing.T, c *e2e.Cluster) {
 	require.True(t, more.Created)
 	require.NotEqual(t, dm.Channel, more.Channel)
 	carol := e2e.Dial(t, c.Gateway(0), who(t, "carol"))
-	carol.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(more.Channel))
+	carol.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(more.Channel))
 	require.Empty(t, carol.Query(said))
 
 	// To others there is nothing, whatever they ask.
 	for _, kind := range []nostr.Kind{9, 9000, 9001, 9002, 9008, 9009, 9021, 9022, 41011, 41012} {
 		ask := func(channel string) e2e.Verdict {
-			return eve.Publish(eve.Event(nostrtest.Kind(kind), nostrtest.Channel(channel), pubkey(who(t, "carol")),
+			return eve.Publish(eve.Sign(nostrtest.Kind(kind), nostrtest.Channel(channel), pubkey(who(t, "carol")),
 				nostrtest.Tag("name", "x"), nostrtest.Tag("code", "open sesame")))
 		}
 		hidden, missing := ask(dm.Channel), ask("no-such-channel")
@@ -141,7 +141,7 @@ func conversationsAreFound(t *testing.T, c *e2e.Cluster) {
 	require.Empty(t, bob.Query(nostr.Filter{
 		Kinds: []nostr.Kind{nostr.KindOpenConversation}, Authors: by(who(t, "alice")).Authors,
 	}))
-	verdict := bob.Publish(bob.Event(nostrtest.Kind(nostr.KindLeaveRequest), nostrtest.Channel(dm.Channel)))
+	verdict := bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindLeaveRequest), nostrtest.Channel(dm.Channel)))
 	require.Equal(t, "invalid: the members of a dm do not change", verdict.Message)
 	// What is eve's own comes after anything that could have leaked.
 	own := openConversation(t, eve, "mallory")
@@ -161,7 +161,7 @@ func hideAndReopen(t *testing.T, c *e2e.Cluster) {
 	requireHidden(t, s.Next(), "alice", dm.Channel, other.Channel)
 
 	// What is said, and that the other one opens it, changes nothing.
-	bob.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(dm.Channel), nostrtest.Content("are you there?"))
+	bob.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(dm.Channel), nostrtest.Content("are you there?"))
 	require.Equal(t, conversation{Channel: dm.Channel}, openConversation(t, bob, "alice"))
 	require.Equal(t, conversation{Channel: other.Channel}, openConversation(t, alice, "carol"))
 	requireHidden(t, s.Next(), "alice", dm.Channel)
@@ -227,8 +227,8 @@ func twoSnapshots(t *testing.T, c *e2e.Cluster) {
 func snapshotRefusesOthers(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	_, bob := snapshot(t, c)
-	require.Regexp(t, "^restricted: ", bob.Refused(hiding(t, "alice")))
-	require.Regexp(t, "^restricted: ", bob.Refused(nostr.Filter{Kinds: []nostr.Kind{nostr.KindHiddenConversations}}))
+	require.Regexp(t, "^restricted: ", bob.RequireRejected(hiding(t, "alice")))
+	require.Regexp(t, "^restricted: ", bob.RequireRejected(nostr.Filter{Kinds: []nostr.Kind{nostr.KindHiddenConversations}}))
 	// Nor is it live for others, where the kind is not named.
 	relays := bob.Subscribe(nostr.Filter{Authors: by(e2e.RelayKey).Authors, Limit: new(0)})
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
@@ -259,7 +259,7 @@ func snapshotByKindAndID(t *testing.T, c *e2e.Cluster) {
 	status, answer := queryStatus(t, c, "/query", "bob", `[{"kinds":[30622],"ids":["`+ev.ID.String()+`"]}]`)
 	require.Equal(t, http.StatusForbidden, status, answer)
 	require.Regexp(t, "^restricted: ",
-		bob.Refused(nostr.Filter{Kinds: []nostr.Kind{nostr.KindHiddenConversations}, IDs: []nostr.ID{ev.ID}}))
+		bob.RequireRejected(nostr.Filter{Kinds: []nostr.Kind{nostr.KindHiddenConversations}, IDs: []nostr.ID{ev.ID}}))
 }
 
 func snapshotBySearch(t *testing.T, c *e2e.Cluster) {
@@ -291,7 +291,7 @@ func conversationsStayInTheirCommunity(t *testing.T, c *e2e.Cluster) {
 	listen, listenThere := bob.Subscribe(both), bobThere.Subscribe(both)
 	say := func(by *e2e.Client, h, content string) *nostr.Event {
 		t.Helper()
-		return by.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content))
+		return by.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content))
 	}
 	for i := range 3 {
 		require.Equal(t, say(alice, here.Channel, strconv.Itoa(i)), listen.Next())
@@ -299,7 +299,7 @@ func conversationsStayInTheirCommunity(t *testing.T, c *e2e.Cluster) {
 	}
 	require.Len(t, bob.Query(both), 3)
 	require.Len(t, bobThere.Query(both), 3)
-	require.False(t, alice.Publish(alice.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(there.Channel))).OK)
+	require.False(t, alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(there.Channel))).OK)
 	hideConversation(t, alice, here.Channel)
 	require.Len(t, alice.Query(hiding(t, "alice")), 1)
 	require.Empty(t, aliceThere.Query(hiding(t, "alice")))
@@ -311,7 +311,7 @@ func conversationsStayInTheirCommunity(t *testing.T, c *e2e.Cluster) {
 	if stored, err := bobThere.TryQuery(both); err == nil {
 		require.Empty(t, stored)
 	}
-	for frame := range listenThere.Rest() {
+	for frame := range listenThere.Drain() {
 		require.NotEqual(t, wire.LabelEvent, frame.Label, "an event after the removal")
 	}
 	require.Equal(t, say(alice, here.Channel, "on"), listen.Next())
@@ -335,7 +335,7 @@ func conversationsAreOpenedOnce(t *testing.T, c *e2e.Cluster) {
 	var all errgroup.Group
 	for i := range verdicts {
 		by := e2e.Dial(t, c.Gateway(i), who(t, names[i%len(names)]))
-		open := by.Event(append(slices.Clip(participants), unique())...)
+		open := by.Sign(append(slices.Clip(participants), unique())...)
 		all.Go(func() (err error) {
 			verdicts[i], err = by.TryPublish(open)
 			return err

@@ -23,8 +23,8 @@ func stream(t *testing.T, alice *e2e.Client, url func() string, n int) <-chan st
 	go func() {
 		defer close(accepted)
 		for i := range n {
-			event := alice.Event(nostrtest.Content(strconv.Itoa(i)))
-			next, err := alice.Persist(url, event)
+			event := alice.Sign(nostrtest.Content(strconv.Itoa(i)))
+			next, err := alice.PublishWithRetry(url, event)
 			if err != nil {
 				t.Errorf("event %d: %v", i, err)
 				return
@@ -67,12 +67,12 @@ func survive(t *testing.T, c *e2e.Cluster, url func() string, subscriber int, fa
 		got = append(got, s.Next().ID.String())
 	}
 	require.ElementsMatch(t, accepted, got, "what the subscriber got")
-	last := bob.Event(nostrtest.Kind(20_001)) // ephemeral: not even stored, only a mark on another author
+	last := bob.Sign(nostrtest.Kind(20_001)) // ephemeral: not even stored, only a mark on another author
 	mark := bob.Subscribe(by(who(t, "bob")))
-	_, err := bob.Persist(func() string { return c.Gateway(subscriber) }, last)
+	_, err := bob.PublishWithRetry(func() string { return c.Gateway(subscriber) }, last)
 	require.NoError(t, err)
 	require.Equal(t, last.ID, mark.Next().ID)
-	s.Silent()
+	s.RequireEmpty()
 
 	stored := bob.QueryUntil(func(events []*nostr.Event) bool { return len(events) >= len(accepted) }, by(who(t, "alice")))
 	require.ElementsMatch(t, accepted, ids(stored), "what is stored")
@@ -97,7 +97,7 @@ func surviveKill(t *testing.T, c *e2e.Cluster, victim string) {
 	survive(t, c, url, subscriber, func() { c.Kill(t, victim) }, func() {
 		if c.Replicas(victim) > 1 {
 			witness := e2e.Dial(t, c.Gateway(subscriber), who(t, "witness"))
-			_, err := witness.Persist(func() string { return c.Gateway(subscriber) }, witness.Event())
+			_, err := witness.PublishWithRetry(func() string { return c.Gateway(subscriber) }, witness.Sign())
 			require.NoError(t, err)
 		}
 		c.Restart(t, victim)
@@ -123,7 +123,7 @@ func TestNATSMayComeAndGo(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2))
 	survive(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
 		witness := e2e.Dial(t, c.Gateway(1), who(t, "witness"))
-		witness.Accept(nostrtest.Content("accepted while NATS is away"))
+		witness.MustPublish(nostrtest.Content("accepted while NATS is away"))
 		c.NATS().Restart(t)
 	})
 }
@@ -146,17 +146,17 @@ func TestWhatNoStreamHoldsComesFromPostgres(t *testing.T) {
 	await(`SELECT epoch > 0 FROM ingest.journal_state`)
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	s := e2e.Dial(t, c.Gateway(0), who(t, "bob")).Subscribe(by(who(t, "alice")))
-	require.Equal(t, alice.Accept(nostrtest.Content("before")).ID, s.Next().ID)
+	require.Equal(t, alice.MustPublish(nostrtest.Content("before")).ID, s.Next().ID)
 
 	c.Kill(t, "fanout-1")
-	lost := alice.Accept(nostrtest.Content("only in the stream that is lost"))
+	lost := alice.MustPublish(nostrtest.Content("only in the stream that is lost"))
 	await(`SELECT count(*) = 0 FROM ingest.outbox`)
 	c.NATS().RestartEmpty(t)
-	after := alice.Accept(nostrtest.Content("after"))
+	after := alice.MustPublish(nostrtest.Content("after"))
 	c.Restart(t, "fanout-1")
 	require.Equal(t, lost.ID, s.Next().ID)
 	require.Equal(t, after.ID, s.Next().ID)
-	s.Silent()
+	s.RequireEmpty()
 }
 
 func TestAllInOneComesBackWithEverything(t *testing.T) {
@@ -164,24 +164,24 @@ func TestAllInOneComesBackWithEverything(t *testing.T) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	var accepted []string
 	for i := range 20 {
-		accepted = append(accepted, alice.Accept(nostrtest.Content(strconv.Itoa(i))).ID.String())
+		accepted = append(accepted, alice.MustPublish(nostrtest.Content(strconv.Itoa(i))).ID.String())
 	}
 	c.Kill(t, "apiary")
-	<-alice.Gone()
+	<-alice.Done()
 	c.Restart(t, "apiary")
-	bob := e2e.DialAgain(t, c.Gateway(0), who(t, "bob"))
+	bob := e2e.DialWithRetry(t, c.Gateway(0), who(t, "bob"))
 	s := bob.Subscribe(by(who(t, "alice")))
 	require.ElementsMatch(t, accepted, ids(s.Stored))
 
-	alice = e2e.DialAgain(t, c.Gateway(0), who(t, "alice"))
-	require.Equal(t, alice.Accept(nostrtest.Content("after")).ID, s.Next().ID)
+	alice = e2e.DialWithRetry(t, c.Gateway(0), who(t, "alice"))
+	require.Equal(t, alice.MustPublish(nostrtest.Content("after")).ID, s.Next().ID)
 }
 
 func TestOneTraceFromGatewayToFanout(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Traced())
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	s := e2e.Dial(t, c.Gateway(1), who(t, "bob")).Subscribe(by(who(t, "alice")))
-	event := alice.Accept(nostrtest.Content("traced"))
+	event := alice.MustPublish(nostrtest.Content("traced"))
 	require.Equal(t, event.ID, s.Next().ID)
 	c.AwaitTrace(t, "gateway.event", "ingest.publish", "fanout.match")
 }

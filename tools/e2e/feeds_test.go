@@ -23,16 +23,16 @@ func feeds(t *testing.T, c *e2e.Cluster) {
 	for i, host := range []string{"feeds-a.example", "feeds-b.example"} {
 		c.CreateCommunity(t, host, who(t, "alice"))
 		alice := e2e.DialHost(t, c.Gateway(i), host, who(t, "alice"))
-		alice.Accept(nostrtest.Kind(nostr.KindRelayAddMember), toBob)
+		alice.MustPublish(nostrtest.Kind(nostr.KindRelayAddMember), toBob)
 		for _, channel := range []string{h, h + "-private"} {
 			opts := []nostrtest.Option{nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel)}
 			if channel != h {
 				opts = append(opts, nostrtest.Tag("private"))
 			}
-			alice.Accept(opts...)
+			alice.MustPublish(opts...)
 		}
 		say := func(channel string, kind nostr.Kind, ago int64, opts ...nostrtest.Option) *nostr.Event {
-			return alice.Accept(append(opts, nostrtest.Kind(kind), nostrtest.Channel(channel), nostrtest.CreatedAt(now-ago),
+			return alice.MustPublish(append(opts, nostrtest.Kind(kind), nostrtest.Channel(channel), nostrtest.CreatedAt(now-ago),
 				nostrtest.Content(host))...)
 		}
 		said[host] = []*nostr.Event{

@@ -51,11 +51,11 @@ func forum(t *testing.T, c *e2e.Cluster) {
 	h.refuse("invalid: vote target event not found", bob, nostr.KindForumVote,
 		nostrtest.Tag("e", strings.Repeat("ef", 32)))
 	for _, kind := range []nostr.Kind{45001, 45002, 45003, 40004, 40005, 40006, 40007} {
-		verdict := bob.Publish(bob.Event(nostrtest.Kind(kind), to(post)))
+		verdict := bob.Publish(bob.Sign(nostrtest.Kind(kind), to(post)))
 		require.Equal(t, "invalid: channel-scoped events must include an h tag", verdict.Message)
 		// Who is not in the channel is told the same as of one that does not exist.
-		hidden := mallory.Publish(mallory.Event(nostrtest.Kind(kind), nostrtest.Channel(h.h), to(post)))
-		missing := mallory.Publish(mallory.Event(nostrtest.Kind(kind), nostrtest.Channel(h.h+"-none"), to(post)))
+		hidden := mallory.Publish(mallory.Sign(nostrtest.Kind(kind), nostrtest.Channel(h.h), to(post)))
+		missing := mallory.Publish(mallory.Sign(nostrtest.Kind(kind), nostrtest.Channel(h.h+"-none"), to(post)))
 		require.Equal(t, e2e.Verdict{Message: "restricted: not a channel member"}, hidden)
 		require.Equal(t, missing, hidden)
 	}
@@ -77,7 +77,7 @@ func readPositions(t *testing.T, c *e2e.Cluster) {
 	slot := func(x string) string { return "read-state:" + strings.Repeat(x, 32) }
 	now := time.Now().Unix()
 	position := func(client *e2e.Client, slot string, at int64) *nostr.Event {
-		return client.Event(nostrtest.Kind(nostr.KindReadState), nostrtest.Tag("d", slot), nostrtest.Tag("t", "read-state"),
+		return client.Sign(nostrtest.Kind(nostr.KindReadState), nostrtest.Tag("d", slot), nostrtest.Tag("t", "read-state"),
 			nostrtest.Content("encrypted"), nostrtest.CreatedAt(at))
 	}
 	first, second, mine := position(phone, slot("a"), now), position(phone, slot("a"), now+1),
@@ -89,7 +89,7 @@ func readPositions(t *testing.T, c *e2e.Cluster) {
 	require.True(t, phone.Publish(position(phone, slot("a"), now-1)).OK, "a device that is late is not told off")
 	f.Tags = []nostr.TagCondition{{Name: 't', Values: []string{"read-state"}}}
 	require.Equal(t, []*nostr.Event{second, mine}, phone.Query(f), "of each device the newest")
-	live.Silent()
+	live.RequireEmpty()
 	verdict := phone.Publish(position(phone, "read-state:"+strings.Repeat("a", 1014), now))
 	require.Equal(t, "invalid: d tag too long (1025 bytes, max 1024)", verdict.Message)
 }

@@ -60,14 +60,14 @@ func gate(t *testing.T, c *e2e.Cluster) {
 		if name == "author" { // an agent of the party's, as some kinds want
 			attested = append(attested, attestedBy(t, who(t, "party"), who(t, name), ""))
 		}
-		require.True(t, client.AuthenticateWith("ws://"+g.host, attested...).OK)
+		require.True(t, client.Authenticate("ws://"+g.host, attested...).OK)
 		g.clients[name] = client
 	}
 	author, owner := g.clients["author"], g.clients["owner"]
-	owner.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(g.open))
-	owner.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(g.lobby))
-	author.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(g.private), nostrtest.Tag("private"))
-	author.Accept(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(g.private), pubkey(who(t, "party")))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(g.open))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(g.lobby))
+	author.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(g.private), nostrtest.Tag("private"))
+	author.MustPublish(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(g.private), pubkey(who(t, "party")))
 	live := g.listen()
 	g.fill()
 	g.heard(live)
@@ -87,17 +87,17 @@ func (g *gates) may(reader string, e *gated) bool {
 // they do.
 var madeKinds = map[nostr.Kind]func(g *gates) gated{
 	nostr.KindReminder: func(g *gates) gated {
-		return gated{Event: g.clients["author"].Accept(remindIn(3600, "gate", pubkey(who(g.T, "party")))...)}
+		return gated{Event: g.clients["author"].MustPublish(remindIn(3600, "gate", pubkey(who(g.T, "party")))...)}
 	},
 	nostr.KindJoinRequest: func(g *gates) gated {
-		return gated{g.clients["author"].Accept(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(g.lobby)), g.lobby}
+		return gated{g.clients["author"].MustPublish(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(g.lobby)), g.lobby}
 	},
 	nostr.KindMemberAdded: func(g *gates) gated {
-		g.clients["owner"].Accept(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(g.lobby), pubkey(who(g.T, "party")))
+		g.clients["owner"].MustPublish(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(g.lobby), pubkey(who(g.T, "party")))
 		return g.told(nostr.KindMemberAdded)
 	},
 	nostr.KindMemberRemoved: func(g *gates) gated {
-		g.clients["owner"].Accept(nostrtest.Kind(nostr.KindRemoveUser), nostrtest.Channel(g.lobby), pubkey(who(g.T, "party")))
+		g.clients["owner"].MustPublish(nostrtest.Kind(nostr.KindRemoveUser), nostrtest.Channel(g.lobby), pubkey(who(g.T, "party")))
 		return g.told(nostr.KindMemberRemoved)
 	},
 	nostr.KindOpenConversation: func(g *gates) gated {
@@ -123,7 +123,7 @@ var madeKinds = map[nostr.Kind]func(g *gates) gated{
 // command sends a command of conversations as the author.
 func (g *gates) command(k nostr.Kind, opts ...nostrtest.Option) (*nostr.Event, conversation) {
 	g.Helper()
-	ev := g.clients["author"].Event(append(opts, nostrtest.Kind(k), unique())...)
+	ev := g.clients["author"].Sign(append(opts, nostrtest.Kind(k), unique())...)
 	return ev, readConversation(g.T, g.clients["author"].Publish(ev))
 }
 
@@ -162,7 +162,7 @@ func (g *gates) send(k nostr.Kind, channel string, opts ...nostrtest.Option) *no
 	if root := g.roots[channel]; root != nil {
 		opts = append(opts, nostrtest.Tag("e", root.ID.String(), "", "reply"))
 	}
-	ev := g.clients["author"].Event(opts...)
+	ev := g.clients["author"].Sign(opts...)
 	require.Equal(g, e2e.Verdict{OK: true}, g.clients["author"].Publish(ev),
 		"kind %d: say in madeKinds how it comes about", k)
 	g.events = append(g.events, gated{ev, channel})
@@ -188,7 +188,7 @@ func (g *gates) fill() {
 	for _, k := range kinds {
 		switch {
 		case slices.Contains(notSent, k):
-			ev := g.clients["author"].Event(nostrtest.Kind(k), nostrtest.Tag("d", gateName))
+			ev := g.clients["author"].Sign(nostrtest.Kind(k), nostrtest.Tag("d", gateName))
 			require.False(g, g.clients["author"].Publish(ev).OK, "kind %d is taken: it has a gate", k)
 		case madeKinds[k] != nil:
 			g.events = append(g.events, madeKinds[k](g))
@@ -221,9 +221,9 @@ func (g *gates) listen() map[string]map[string]*e2e.Sub {
 // heard compares what came live.
 func (g *gates) heard(live map[string]map[string]*e2e.Sub) {
 	g.Helper()
-	markers := map[string]nostr.ID{"": g.clients["author"].Accept(unique()).ID}
+	markers := map[string]nostr.ID{"": g.clients["author"].MustPublish(unique()).ID}
 	for _, channel := range []string{g.open, g.lobby, g.private} {
-		markers[channel] = g.clients["author"].Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel), unique()).ID
+		markers[channel] = g.clients["author"].MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel), unique()).ID
 	}
 	for reader, subs := range live {
 		for channel, s := range subs {
@@ -238,7 +238,7 @@ func (g *gates) heard(live map[string]map[string]*e2e.Sub) {
 		}
 	}
 	for _, reader := range []string{"owner", "other"} {
-		live[reader][g.private].Silent()
+		live[reader][g.private].RequireEmpty()
 	}
 }
 
@@ -376,7 +376,7 @@ func (g *gates) stored() {
 	for _, k := range kind.List(func(r kind.Rules) bool { return r.Constraint != kind.Unconstrained }) {
 		f := nostr.Filter{Kinds: []nostr.Kind{k}}
 		why := kind.FilterRejection(&f, nil)
-		require.Equal(g, "restricted: "+why, g.clients["other"].Refused(f))
+		require.Equal(g, "restricted: "+why, g.clients["other"].RequireRejected(f))
 		for _, path := range []string{"/query", "/count"} {
 			status, answer := ask(g.T, g.c.Gateway(0), g.host, who(g.T, "other"), path, "["+string(f.AppendJSON(nil))+"]")
 			require.Equal(g, http.StatusForbidden, status)

@@ -1,91 +1,73 @@
 package e2e
 
 import (
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
-	"io"
 	"net/http"
-	"strconv"
-	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// tokens keeps two tokens for the same request in the same second apart.
-var tokens atomic.Int64
-
-// Token returns the Authorization header with which the nostrtest key of this name signs a POST of
-// body to a path of host (NIP-98), in an event that says more.
-func Token(tb testing.TB, host, name, path, body string, more ...nostrtest.Option) string {
+// HTTP sends a request for host to the gateway at url and returns the response status and body. It
+// adds no signature.
+func HTTP(tb testing.TB, method, url, host, path string, header http.Header, body string) (int, string) {
 	tb.Helper()
-	sum := sha256.Sum256([]byte(body))
-	return token(tb, host, name, http.MethodPost, path,
-		append(more, nostrtest.Tag("payload", hex.EncodeToString(sum[:])))...)
-}
-
-// Get makes a GET of a path of host, signed by the nostrtest key of this name, to the gateway at
-// url.
-func Get(tb testing.TB, url, host, name, path string) (status int, answer string) {
-	tb.Helper()
-	return HTTP(tb, http.MethodGet, url, host, path,
-		http.Header{"Authorization": {token(tb, host, name, http.MethodGet, path)}}, "")
-}
-
-// Operate makes a request to the operators' API of the gateway at url, signed by the operator.
-func Operate(tb testing.TB, url, method, path, body string) (status int, answer string) {
-	tb.Helper()
-	return OperateAs(tb, url, OperatorKey, method, path, body)
-}
-
-// OperateAs is Operate by the nostrtest key of another name.
-func OperateAs(tb testing.TB, url, name, method, path, body string) (status int, answer string) {
-	tb.Helper()
-	sum := sha256.Sum256([]byte(body))
-	head := http.Header{"Authorization": {
-		token(tb, OperatorHost, name, method, path, nostrtest.Tag("payload", hex.EncodeToString(sum[:]))),
-	}}
-	return HTTP(tb, method, url, OperatorHost, path, head, body)
-}
-
-func token(tb testing.TB, host, name, method, path string, more ...nostrtest.Option) string {
-	tb.Helper()
-	event := nostrtest.Event(tb, name, append(more,
-		nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.CreatedAt(time.Now().Unix()),
-		nostrtest.Tag("u", "http://"+host+path), nostrtest.Tag("method", method),
-		nostrtest.Tag("nonce", strconv.FormatInt(tokens.Add(1), 10)),
-	)...)
-	return "Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(event))
-}
-
-// HTTP makes a request to the gateway at url for the community of host.
-func HTTP(tb testing.TB, method, url, host, path string, header http.Header, body string) (status int, answer string) {
-	tb.Helper()
-	request, err := http.NewRequestWithContext(tb.Context(), method, strings.Replace(url, "ws://", "http://", 1)+path,
-		strings.NewReader(body))
+	c := client.NewHTTP(client.Config{URL: "http://" + host, Addr: address(url)})
+	defer c.Close()
+	resp, err := c.Do(waitContext(tb), method, path, header, []byte(body))
 	require.NoError(tb, err)
-	request.Host, request.Header = host, header
-	client := &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
-	response, err := client.Do(request)
-	require.NoError(tb, err)
-	defer response.Body.Close()
-	content, err := io.ReadAll(response.Body)
-	require.NoError(tb, err)
-	return response.StatusCode, string(content)
+	return resp.StatusCode, string(resp.Body)
 }
 
-// Manage calls the management API (NIP-86) of host as the nostrtest key of this name. params is a
-// JSON array.
-func Manage(tb testing.TB, url, host, name, method, params string) (status int, answer string) {
+// Token returns the NIP-98 Authorization header for a POST, signed with the named nostrtest key.
+// tags are added to the signed event.
+func Token(tb testing.TB, host, name, path, body string, tags ...nostr.Tag) string {
+	tb.Helper()
+	return signedHeader(tb, host, name, http.MethodPost, path, []byte(body), tags...).Get("Authorization")
+}
+
+func signedHeader(tb testing.TB, host, name, method, path string, body []byte, tags ...nostr.Tag) http.Header {
+	tb.Helper()
+	cfg := client.Config{Key: nostrtest.Key(name), AuthTags: tags}
+	token, err := cfg.Authorization(method, "http://"+host+path, body)
+	require.NoError(tb, err)
+	return http.Header{"Authorization": {token}}
+}
+
+// Get is like HTTP but sends a GET signed with the named nostrtest key.
+func Get(tb testing.TB, url, host, name, path string) (int, string) {
+	tb.Helper()
+	return HTTP(tb, http.MethodGet, url, host, path, signedHeader(tb, host, name, http.MethodGet, path, nil), "")
+}
+
+// Post is like HTTP but sends a POST signed with the named nostrtest key.
+func Post(tb testing.TB, url, host, name, path, body string) (int, string) {
+	tb.Helper()
+	header := signedHeader(tb, host, name, http.MethodPost, path, []byte(body))
+	return HTTP(tb, http.MethodPost, url, host, path, header, body)
+}
+
+// OperatorRequest calls the operator API with the operator's key.
+func OperatorRequest(tb testing.TB, url, method, path, body string) (int, string) {
+	tb.Helper()
+	return OperatorRequestAs(tb, url, OperatorKey, method, path, body)
+}
+
+// OperatorRequestAs calls the operator API with the named nostrtest key.
+func OperatorRequestAs(tb testing.TB, url, name, method, path, body string) (int, string) {
+	tb.Helper()
+	header := signedHeader(tb, OperatorHost, name, method, path, []byte(body))
+	return HTTP(tb, method, url, OperatorHost, path, header, body)
+}
+
+// Manage calls a NIP-86 management method with the named nostrtest key. params is a JSON array.
+func Manage(tb testing.TB, url, host, name, method, params string) (int, string) {
 	tb.Helper()
 	body := `{"method":"` + method + `","params":` + params + `}`
-	return HTTP(tb, http.MethodPost, url, host, "/", http.Header{
-		"Authorization": {Token(tb, host, name, "/", body)}, "Content-Type": {"application/nostr+json+rpc"},
-	}, body)
+	header := signedHeader(tb, host, name, http.MethodPost, "/", []byte(body))
+	header.Set("Content-Type", "application/nostr+json+rpc")
+	return HTTP(tb, http.MethodPost, url, host, "/", header, body)
 }

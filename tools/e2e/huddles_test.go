@@ -26,7 +26,7 @@ func huddles(t *testing.T, c *e2e.Cluster) {
 	own, outside, outsideAll := bob.Subscribe(life), eve.Subscribe(life), eve.Subscribe(by(who(t, "alice"), who(t, "eve")))
 	tell := func(by *e2e.Client, kind nostr.Kind) *nostr.Event {
 		t.Helper()
-		ev := by.Accept(nostrtest.Kind(kind), nostrtest.Channel(h), unique())
+		ev := by.MustPublish(nostrtest.Kind(kind), nostrtest.Channel(h), unique())
 		require.Equal(t, ev, own.Next())
 		return ev
 	}
@@ -38,18 +38,18 @@ func huddles(t *testing.T, c *e2e.Cluster) {
 	require.ElementsMatch(t, want, alice.Query(life))
 
 	for _, kind := range life.Kinds {
-		verdict := alice.Publish(alice.Event(nostrtest.Kind(kind)))
+		verdict := alice.Publish(alice.Sign(nostrtest.Kind(kind)))
 		require.Equal(t, e2e.Verdict{Message: "invalid: channel-scoped events must include an h tag"}, verdict,
 			"kind %d", kind)
-		hidden := eve.Publish(eve.Event(nostrtest.Kind(kind), nostrtest.Channel(h)))
-		require.Equal(t, eve.Publish(eve.Event(nostrtest.Kind(kind), nostrtest.Channel("no-such-channel"))), hidden,
+		hidden := eve.Publish(eve.Sign(nostrtest.Kind(kind), nostrtest.Channel(h)))
+		require.Equal(t, eve.Publish(eve.Sign(nostrtest.Kind(kind), nostrtest.Channel("no-such-channel"))), hidden,
 			"kind %d", kind)
 		require.False(t, hidden.OK, "kind %d", kind)
 	}
 	answer := post(t, c.Gateway(0), "localhost", who(t, "alice"), reaction)
 	require.Equal(t, http.StatusBadRequest, answer.Status)
 	require.Empty(t, eve.Query(by(who(t, "alice"))))
-	marker := eve.Accept(nostrtest.Content("marker"))
+	marker := eve.MustPublish(nostrtest.Content("marker"))
 	require.Equal(t, marker, outsideAll.Next())
-	outside.Silent()
+	outside.RequireEmpty()
 }

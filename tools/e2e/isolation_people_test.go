@@ -15,7 +15,7 @@ import (
 
 func crossModeration(t *testing.T, x *crossing) {
 	t.Helper()
-	report := x.bob[0].Accept(nostrtest.Kind(nostr.KindReport), against(x.name("alice")),
+	report := x.bob[0].MustPublish(nostrtest.Kind(nostr.KindReport), against(x.name("alice")),
 		nostrtest.Tag("e", x.same.ID.String(), "spam"))
 	reports := func(side int) int {
 		var answer struct{ Reports []any }
@@ -33,11 +33,11 @@ func crossModeration(t *testing.T, x *crossing) {
 			nostrtest.Tag("action", "dismiss"),
 		}
 	}
-	missing := x.alice[1].Publish(x.alice[1].Event(resolve(nostr.ID{1})...))
+	missing := x.alice[1].Publish(x.alice[1].Sign(resolve(nostr.ID{1})...))
 	require.False(t, missing.OK)
-	require.Equal(t, missing, x.alice[1].Publish(x.alice[1].Event(resolve(report.ID)...)))
+	require.Equal(t, missing, x.alice[1].Publish(x.alice[1].Sign(resolve(report.ID)...)))
 	require.Equal(t, 1, reports(0))
-	x.alice[0].Accept(resolve(report.ID)...)
+	x.alice[0].MustPublish(resolve(report.ID)...)
 	require.Zero(t, reports(0))
 	audit := func(side int) int {
 		var answer struct{ Actions []any }
@@ -76,11 +76,11 @@ func crossBans(t *testing.T, x *crossing) {
 		victim := x.join(tt.name)
 		heard := victim[1].Subscribe(by(x.name("alice")))
 		tt.ban(x.name(tt.name))
-		_, reason := victim[0].Ended()
+		_, reason := victim[0].WaitClosed()
 		require.Equal(t, youAreBanned, reason)
 		require.False(t, e2e.ConnectHost(t, x.c.Gateway(0), x.hosts[0], x.name(tt.name)).Authenticate("ws://"+x.hosts[0]).OK)
-		victim[1].Accept(x.chat("no harm done")...)
-		require.Equal(t, x.alice[1].Accept(nostrtest.Content("indeed, "+tt.name)), heard.Next())
+		victim[1].MustPublish(x.chat("no harm done")...)
+		require.Equal(t, x.alice[1].MustPublish(nostrtest.Content("indeed, "+tt.name)), heard.Next())
 	}
 	banned := func(side int) string {
 		status, answer := e2e.Manage(t, x.c.Gateway(1), x.hosts[side], x.name("alice"), "listbannedpubkeys", `[]`)
@@ -90,15 +90,15 @@ func crossBans(t *testing.T, x *crossing) {
 	require.Contains(t, banned(0), nostrtest.PubKey(x.name("frank")).String())
 	require.JSONEq(t, `{"result":[]}`, banned(1))
 	// To lift here what was decided there changes nothing there.
-	x.alice[1].Publish(x.alice[1].Event(nostrtest.Kind(nostr.KindUnban), against(x.name("erin"))))
+	x.alice[1].Publish(x.alice[1].Sign(nostrtest.Kind(nostr.KindUnban), against(x.name("erin"))))
 	require.Contains(t, banned(0), nostrtest.PubKey(x.name("erin")).String())
 
 	// Silence is of one side, too.
 	grace := x.join("grace")
 	order(t, x.alice[0], nostr.KindTimeout, against(x.name("grace")),
 		nostrtest.Tag("expiration", strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10)))
-	require.False(t, grace[0].Publish(grace[0].Event()).OK)
-	grace[1].Accept(nostrtest.Content("I speak"))
+	require.False(t, grace[0].Publish(grace[0].Sign()).OK)
+	grace[1].MustPublish(nostrtest.Content("I speak"))
 }
 
 func crossInvites(t *testing.T, x *crossing) {
@@ -110,18 +110,18 @@ func crossInvites(t *testing.T, x *crossing) {
 	ask := func(side int) e2e.Verdict {
 		heidi := e2e.ConnectHost(t, x.c.Gateway(1), x.hosts[side], x.name("heidi"))
 		require.True(t, heidi.Authenticate("ws://"+x.hosts[side]).OK)
-		return heidi.Publish(heidi.Event(nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", code)))
+		return heidi.Publish(heidi.Sign(nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", code)))
 	}
 	require.False(t, ask(1).OK)
 	require.True(t, ask(0).OK)
 	require.False(t, ask(1).OK, "a member there is no member here")
 
 	// Codes of channels.
-	x.alice[0].Accept(nostrtest.Kind(nostr.KindCreateInvite), nostrtest.Channel(x.h), nostrtest.Tag("code", "open sesame"))
+	x.alice[0].MustPublish(nostrtest.Kind(nostr.KindCreateInvite), nostrtest.Channel(x.h), nostrtest.Tag("code", "open sesame"))
 	x.c.PutMember(t, x.hosts[1], x.name("heidi"))
 	for side, want := range []bool{true, false} {
 		heidi := e2e.DialHost(t, x.c.Gateway(1), x.hosts[side], x.name("heidi"))
-		verdict := heidi.Publish(heidi.Event(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(x.h),
+		verdict := heidi.Publish(heidi.Sign(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(x.h),
 			nostrtest.Tag("code", "open sesame")))
 		require.Equal(t, want, verdict.OK, verdict.Message)
 		require.Equal(t, want, len(heidi.Query(x.messages())) > 0)
@@ -133,7 +133,7 @@ func crossNames(t *testing.T, x *crossing) {
 	// The same profile in both, which claims a name at one of them.
 	x.both(x.bob, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"bob@`+x.hosts[0]+`"}`))
 	// What comes later at the other is found, so that what came before would be.
-	x.alice[1].Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"alice@`+x.hosts[1]+`"}`))
+	x.alice[1].MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"alice@`+x.hosts[1]+`"}`))
 	const nobody = `{"names":{},"relays":{}}`
 	for side, name := range []string{"bob", "alice"} {
 		require.Eventually(t, func() bool { return named(t, x.c.Gateway(0), x.hosts[side], name) != nobody }, time.Minute,
@@ -156,17 +156,17 @@ func crossRosters(t *testing.T, x *crossing) {
 	require.NotContains(t, roster(1), member)
 	stranger := e2e.ConnectHost(t, x.c.Gateway(1), x.hosts[1], x.name("ivan"))
 	require.True(t, stranger.Authenticate("ws://"+x.hosts[1]).OK)
-	require.Equal(t, "restricted: not a relay member", stranger.Refused(by(x.name("alice"))))
-	require.Equal(t, "restricted: not a relay member", stranger.Publish(stranger.Event()).Message)
+	require.Equal(t, "restricted: not a relay member", stranger.RequireRejected(by(x.name("alice"))))
+	require.Equal(t, "restricted: not a relay member", stranger.Publish(stranger.Sign()).Message)
 	friend := e2e.DialHost(t, x.c.Gateway(1), x.hosts[0], x.name("ivan"))
 	require.Empty(t, friend.Query(x.messages()), "of the community, not of its channel")
-	friend.Accept(nostrtest.Content("hello"))
+	friend.MustPublish(nostrtest.Content("hello"))
 
 	// Bob is removed from one and stays in the other.
 	heard := x.bob[1].Subscribe(by(x.name("alice")))
 	order(t, x.alice[0], nostr.KindRelayRemoveMember, against(x.name("bob")))
-	_, reason := x.bob[0].Ended()
+	_, reason := x.bob[0].WaitClosed()
 	require.Equal(t, "restricted: not a relay member", reason)
-	require.Equal(t, x.alice[1].Accept(nostrtest.Content("bob?")), heard.Next())
-	x.bob[1].Accept(nostrtest.Content("here"))
+	require.Equal(t, x.alice[1].MustPublish(nostrtest.Content("bob?")), heard.Next())
+	x.bob[1].MustPublish(nostrtest.Content("here"))
 }

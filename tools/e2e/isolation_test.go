@@ -59,8 +59,8 @@ func crossDoors(t *testing.T, c *e2e.Cluster) {
 	x.same = x.both(x.alice, x.chat("marmalade for everybody")...)
 	now := time.Now().Unix()
 	for i := range x.hosts {
-		x.said[i] = x.alice[i].Accept(x.chat("only at " + x.hosts[i])...)
-		x.tale[i] = x.alice[i].Accept(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "tale"),
+		x.said[i] = x.alice[i].MustPublish(x.chat("only at " + x.hosts[i])...)
+		x.tale[i] = x.alice[i].MustPublish(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "tale"),
 			nostrtest.CreatedAt(now-int64(i)), nostrtest.Content(x.hosts[i]))
 	}
 	for _, door := range doors {
@@ -79,7 +79,7 @@ func (x *crossing) chat(content string, more ...nostrtest.Option) []nostrtest.Op
 // both has both communities accept one event.
 func (x *crossing) both(by [2]*e2e.Client, opts ...nostrtest.Option) *nostr.Event {
 	x.Helper()
-	event := by[0].Event(opts...)
+	event := by[0].Sign(opts...)
 	for _, client := range by {
 		require.Equal(x.T, e2e.Verdict{OK: true}, client.Publish(event))
 	}
@@ -91,7 +91,7 @@ func (x *crossing) join(name string) (clients [2]*e2e.Client) {
 	x.Helper()
 	for i, host := range x.hosts {
 		x.c.PutMember(x.T, host, x.name(name))
-		x.alice[i].Accept(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(x.h), pubkey(x.name(name)))
+		x.alice[i].MustPublish(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(x.h), pubkey(x.name(name)))
 		clients[i] = e2e.DialHost(x.T, x.c.Gateway(1), host, x.name(name))
 	}
 	return clients
@@ -155,8 +155,8 @@ func crossLive(t *testing.T, x *crossing) {
 	// Each round says something on one side, and something on both.
 	for round := range 4 {
 		side, text := round%2, "round "+strconv.Itoa(round)
-		typed := x.alice[side].Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(x.h), nostrtest.Content(text))
-		noted := x.alice[side].Accept(nostrtest.Content(text))
+		typed := x.alice[side].MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(x.h), nostrtest.Content(text))
+		noted := x.alice[side].MustPublish(nostrtest.Content(text))
 		require.Equal(t, typed, channels[side].Next())
 		require.Equal(t, noted, globals[side].Next())
 		message, note := x.both(x.alice, x.chat(text)...), x.both(x.alice, nostrtest.Content("both "+text))
@@ -164,8 +164,8 @@ func crossLive(t *testing.T, x *crossing) {
 			require.Equal(t, message, channels[i].Next(), "and nothing of the other side before it")
 			require.Equal(t, note, globals[i].Next(), "and nothing of the other side before it")
 		}
-		x.alice[0].Accept(nostrtest.Kind(nostr.KindDeletion), to(message))
-		x.alice[1].Accept(nostrtest.Kind(nostr.KindDeletion), to(message))
+		x.alice[0].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(message))
+		x.alice[1].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(message))
 	}
 }
 
@@ -188,14 +188,14 @@ func crossHTTP(t *testing.T, x *crossing) {
 			status, answer = post(path, e2e.Token(t, x.hosts[1-i], x.name("bob"), path, body))
 			require.Equal(t, http.StatusUnauthorized, status, answer)
 		}
-		note := x.bob[i].Event(nostrtest.Content("by HTTP at " + host))
+		note := x.bob[i].Sign(nostrtest.Content("by HTTP at " + host))
 		require.True(t, postTo(t, x, i, note).Accepted)
 		byID := nostr.Filter{IDs: []nostr.ID{note.ID}}
 		require.Equal(t, []*nostr.Event{note}, x.alice[i].Query(byID))
 		require.Empty(t, x.alice[1-i].Query(byID))
 	}
 	// What one community has is no duplicate in the other.
-	both := x.bob[0].Event(nostrtest.Content("at both hosts"))
+	both := x.bob[0].Sign(nostrtest.Content("at both hosts"))
 	for i := range x.hosts {
 		require.Equal(t, posted{Status: http.StatusOK, EventID: both.ID.String(), Accepted: true}, postTo(t, x, i, both))
 	}
@@ -239,7 +239,7 @@ func crossSearch(t *testing.T, x *crossing) {
 	words := [2]string{"bergamot", "clementine"}
 	var messages [2]*nostr.Event
 	for i, word := range words {
-		messages[i] = x.alice[i].Accept(x.chat(word + " marmalade")...)
+		messages[i] = x.alice[i].MustPublish(x.chat(word + " marmalade")...)
 	}
 	for i, bob := range x.bob {
 		found := func(word string) nostr.Filter { return nostr.Filter{Search: word} }
@@ -255,19 +255,19 @@ func crossSearch(t *testing.T, x *crossing) {
 	for _, bob := range x.bob {
 		bob.QueryUntil(func(events []*nostr.Event) bool { return len(events) == 1 }, kumquat)
 	}
-	x.alice[0].Accept(nostrtest.Kind(nostr.KindDeletion), to(shared))
+	x.alice[0].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(shared))
 	x.bob[0].QueryUntil(func(events []*nostr.Event) bool { return len(events) == 0 }, kumquat)
 	require.Equal(t, []*nostr.Event{shared}, x.bob[1].Query(kumquat))
-	x.alice[1].Accept(nostrtest.Kind(nostr.KindDeletion), to(shared))
+	x.alice[1].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(shared))
 	for i := range x.hosts {
-		x.alice[i].Accept(nostrtest.Kind(nostr.KindDeletion), to(messages[i]))
+		x.alice[i].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(messages[i]))
 	}
 }
 
 func crossReactions(t *testing.T, x *crossing) {
 	t.Helper()
 	like := func(target nostr.ID, more ...nostrtest.Option) *nostr.Event {
-		return x.bob[0].Event(append(more, nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(x.h),
+		return x.bob[0].Sign(append(more, nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(x.h),
 			nostrtest.Tag("e", target.String()), nostrtest.Content("+"))...)
 	}
 	missing := x.bob[1].Publish(like(nostr.ID{1}))
@@ -296,8 +296,8 @@ func crossReactions(t *testing.T, x *crossing) {
 		}
 	}
 	shared := x.both(x.bob, loved("1")...)
-	x.bob[0].Accept(nostrtest.Kind(nostr.KindDeletion), to(shared))
-	again := x.bob[0].Event(loved("2")...)
+	x.bob[0].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(shared))
+	again := x.bob[0].Sign(loved("2")...)
 	require.Equal(t, e2e.Verdict{OK: true}, x.bob[0].Publish(again))
 	require.Equal(t, e2e.Verdict{Message: "duplicate: reaction already exists"}, x.bob[1].Publish(again))
 }
@@ -308,7 +308,7 @@ func crossThreads(t *testing.T, x *crossing) {
 		return x.chat(text, nostrtest.Tag("e", parent.ID.String(), "", "reply"))
 	}
 	require.Equal(t, e2e.Verdict{Message: "invalid: reply parent not found"},
-		x.bob[1].Publish(x.bob[1].Event(reply(x.said[0], "astray")...)))
+		x.bob[1].Publish(x.bob[1].Sign(reply(x.said[0], "astray")...)))
 	summaries := in(x.h)
 	summaries.Kinds = []nostr.Kind{nostr.KindThreadSummary}
 	subs := [2]*e2e.Sub{x.alice[0].Subscribe(summaries), x.alice[1].Subscribe(summaries)}
@@ -328,17 +328,17 @@ func crossThreads(t *testing.T, x *crossing) {
 		}
 		require.ElementsMatch(t, people, content.People)
 	}
-	x.bob[0].Accept(reply(x.said[0], "of another thread")...)
+	x.bob[0].MustPublish(reply(x.said[0], "of another thread")...)
 	require.Contains(t, subs[0].Next().Tags, nostr.Tag{"e", x.said[0].ID.String()})
-	own := [2]*nostr.Event{x.alice[0].Accept(reply(x.same, "left")...), x.bob[1].Accept(reply(x.same, "right")...)}
+	own := [2]*nostr.Event{x.alice[0].MustPublish(reply(x.same, "left")...), x.bob[1].MustPublish(reply(x.same, "right")...)}
 	summary(0, 1, "alice")
 	summary(1, 1, "bob")
 	shared := x.both(x.bob, reply(x.same, "both")...)
 	summary(0, 2, "alice", "bob")
 	summary(1, 2, "bob")
-	x.bob[0].Accept(nostrtest.Kind(nostr.KindDeletion), to(shared))
+	x.bob[0].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(shared))
 	summary(0, 1, "alice")
-	last := x.alice[1].Accept(reply(x.same, "one more")...)
+	last := x.alice[1].MustPublish(reply(x.same, "one more")...)
 	summary(1, 3, "alice", "bob")
 	thread := func(side int, root *nostr.Event) []*nostr.Event {
 		return query(t, x.c.Gateway(1), x.hosts[side], x.name("alice"),
@@ -358,9 +358,9 @@ func crossDeletes(t *testing.T, x *crossing) {
 	all := nostr.Filter{IDs: []nostr.ID{own.ID, moderated.ID, article.ID, banned.ID}}
 	require.Len(t, x.alice[0].Query(all), 4)
 	bob := nostrtest.PubKey(x.name("bob")).String()
-	x.bob[0].Accept(nostrtest.Kind(nostr.KindDeletion), to(own))
-	x.bob[0].Accept(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("a", "30023:"+bob+":gone"))
-	x.alice[0].Accept(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(x.h), to(moderated))
+	x.bob[0].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(own))
+	x.bob[0].MustPublish(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("a", "30023:"+bob+":gone"))
+	x.alice[0].MustPublish(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(x.h), to(moderated))
 	status, answer := e2e.Manage(t, x.c.Gateway(0), x.hosts[0], x.name("alice"), "banevent", `["`+banned.ID.String()+`"]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	require.Empty(t, x.alice[0].Query(all))
@@ -372,12 +372,12 @@ func crossDeletes(t *testing.T, x *crossing) {
 		require.Regexp(t, "^duplicate: ", verdict.Message)
 	}
 	// What exists on one side only cannot be taken from the other, by nobody.
-	lone := x.bob[1].Accept(x.chat("alone")...)
-	x.bob[0].Accept(nostrtest.Kind(nostr.KindDeletion), to(lone))
-	missing := x.alice[0].Publish(x.alice[0].Event(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(x.h),
+	lone := x.bob[1].MustPublish(x.chat("alone")...)
+	x.bob[0].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(lone))
+	missing := x.alice[0].Publish(x.alice[0].Sign(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(x.h),
 		nostrtest.Tag("e", nostr.ID{1}.String())))
 	require.False(t, missing.OK)
-	require.Equal(t, missing, x.alice[0].Publish(x.alice[0].Event(nostrtest.Kind(nostr.KindDeleteEvent),
+	require.Equal(t, missing, x.alice[0].Publish(x.alice[0].Sign(nostrtest.Kind(nostr.KindDeleteEvent),
 		nostrtest.Channel(x.h), to(lone))))
 	require.Len(t, x.alice[1].Query(nostr.Filter{IDs: []nostr.ID{lone.ID}}), 1)
 }
@@ -388,9 +388,9 @@ func crossVanishing(t *testing.T, x *crossing) {
 	note := x.both(carol, nostrtest.Content("carol was here"))
 	byID := nostr.Filter{IDs: []nostr.ID{note.ID}}
 	// From everywhere, as she says it here; to the other community she says nothing.
-	carol[0].Accept(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
+	carol[0].MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 	// From the other one, as she says it here: that is for the other one to hear.
-	carol[1].Publish(carol[1].Event(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ws://"+x.hosts[0])))
+	carol[1].Publish(carol[1].Sign(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ws://"+x.hosts[0])))
 	require.Empty(t, x.alice[0].Query(byID))
 	require.Equal(t, []*nostr.Event{note}, x.alice[1].Query(byID))
 	require.False(t, carol[0].Publish(note).OK)
@@ -402,7 +402,7 @@ func crossChannels(t *testing.T, x *crossing) {
 	dave := x.join("dave")
 	subs := [2]*e2e.Sub{dave[0].Subscribe(x.messages()), dave[1].Subscribe(x.messages())}
 	command := func(kind nostr.Kind, more ...nostrtest.Option) {
-		x.alice[0].Accept(append(more, nostrtest.Kind(kind), nostrtest.Channel(x.h))...)
+		x.alice[0].MustPublish(append(more, nostrtest.Kind(kind), nostrtest.Channel(x.h))...)
 	}
 	command(nostr.KindPutUser, pubkey(x.name("bob")), nostrtest.Tag("role", "owner"))
 	command(nostr.KindEditMetadata, nostrtest.Tag("topic", "oranges"))
@@ -410,7 +410,7 @@ func crossChannels(t *testing.T, x *crossing) {
 	require.Equal(t, wire.LabelClosed, subs[0].NextFrame().Label)
 	require.Empty(t, dave[0].Query(x.messages()))
 	require.NotEmpty(t, dave[1].Query(x.messages()))
-	said := x.alice[1].Accept(x.chat("to dave")...)
+	said := x.alice[1].MustPublish(x.chat("to dave")...)
 	require.Equal(t, said, subs[1].Next())
 	state := func(by *e2e.Client, kind nostr.Kind) nostr.Tags {
 		found := by.Query(nostr.Filter{
@@ -432,14 +432,14 @@ func crossChannels(t *testing.T, x *crossing) {
 	edit := []nostrtest.Option{
 		nostrtest.Kind(nostr.KindEditMetadata), nostrtest.Channel(x.h), nostrtest.Tag("about", "bob's"),
 	}
-	require.True(t, x.bob[0].Publish(x.bob[0].Event(edit...)).OK)
-	require.False(t, x.bob[1].Publish(x.bob[1].Event(edit...)).OK)
-	x.alice[1].Accept(nostrtest.Kind(nostr.KindDeletion), to(said))
+	require.True(t, x.bob[0].Publish(x.bob[0].Sign(edit...)).OK)
+	require.False(t, x.bob[1].Publish(x.bob[1].Sign(edit...)).OK)
+	x.alice[1].MustPublish(nostrtest.Kind(nostr.KindDeletion), to(said))
 	// The end of one is not the end of the other.
 	ends, stays := x.alice[0].Subscribe(x.messages()), x.alice[1].Subscribe(x.messages())
 	command(nostr.KindDeleteGroup)
 	require.Equal(t, wire.LabelClosed, ends.NextFrame().Label)
 	require.Empty(t, x.alice[0].Query(x.messages()))
 	require.NotEmpty(t, x.alice[1].Query(x.messages()))
-	require.Equal(t, x.alice[1].Accept(x.chat("still here")...), stays.Next())
+	require.Equal(t, x.alice[1].MustPublish(x.chat("still here")...), stays.Next())
 }

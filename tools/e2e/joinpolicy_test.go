@@ -88,16 +88,16 @@ func joinPolicy(t *testing.T, c *e2e.Cluster) {
 	status, answer = with("bob", receipt)
 	require.Equal(t, http.StatusOK, status, answer)
 	require.Equal(t, "joined", answer["status"])
-	e2e.DialHost(t, c.Gateway(1), host, who(t, "bob")).Accept(nostrtest.Content("I am kind"))
+	e2e.DialHost(t, c.Gateway(1), host, who(t, "bob")).MustPublish(nostrtest.Content("I am kind"))
 
 	carol := e2e.ConnectHost(t, c.Gateway(1), host, who(t, "carol"))
 	require.True(t, carol.Authenticate("ws://"+host).OK)
 	join := func(tags ...nostrtest.Option) e2e.Verdict {
-		return carol.Publish(carol.Event(append(tags, nostrtest.Kind(nostr.KindRelayJoinRequest),
+		return carol.Publish(carol.Sign(append(tags, nostrtest.Kind(nostr.KindRelayJoinRequest),
 			nostrtest.Tag("claim", code))...))
 	}
 	require.Equal(t, e2e.Verdict{Message: "restricted: join_policy_required"}, join())
 	require.Equal(t, e2e.Verdict{OK: true, Message: "info: welcome to this relay"},
 		join(nostrtest.Tag("policy_receipt", receipt)))
-	carol.Accept(nostrtest.Content("so am I"))
+	carol.MustPublish(nostrtest.Content("so am I"))
 }

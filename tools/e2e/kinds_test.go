@@ -16,7 +16,7 @@ import (
 func notForEverybody(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Connect(t, c.Gateway(0), who(t, "alice"))
-	require.True(t, alice.AuthenticateWith(c.Gateway(0), attestedBy(t, who(t, "bob"), who(t, "alice"), "")).OK)
+	require.True(t, alice.Authenticate(c.Gateway(0), attestedBy(t, who(t, "bob"), who(t, "alice"), "")).OK)
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
 	wide := by(who(t, "alice"))
@@ -31,20 +31,20 @@ func notForEverybody(t *testing.T, c *e2e.Cluster) {
 		readers []*e2e.Client
 	}{
 		{
-			"a reminder", alice.Event(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "tea"), toBob),
+			"a reminder", alice.Sign(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "tea"), toBob),
 			[]*e2e.Client{alice},
 		},
-		{"a persona", alice.Event(nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", "draft")), []*e2e.Client{alice}},
+		{"a persona", alice.Sign(nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", "draft")), []*e2e.Client{alice}},
 		{
-			"a shared persona", alice.Event(nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", "cook"),
+			"a shared persona", alice.Sign(nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", "cook"),
 				nostrtest.Tag("shared", "true")), all,
 		},
 		{
-			"a memory", alice.Event(nostrtest.Kind(nostr.KindAgentMemory), nostrtest.Tag("d", strings.Repeat("0a", 32)), toBob,
+			"a memory", alice.Sign(nostrtest.Kind(nostr.KindAgentMemory), nostrtest.Tag("d", strings.Repeat("0a", 32)), toBob,
 				sealed("memory")), []*e2e.Client{alice, bob},
 		},
 		{
-			"a metric", alice.Event(nostrtest.Kind(nostr.KindTurnMetric), toBob,
+			"a metric", alice.Sign(nostrtest.Kind(nostr.KindTurnMetric), toBob,
 				nostrtest.Tag("agent", nostrtest.PubKey(who(t, "alice")).String()), sealed("metric")), []*e2e.Client{bob},
 		},
 	} {
@@ -69,14 +69,14 @@ func notForEverybody(t *testing.T, c *e2e.Cluster) {
 	require.Len(t, bob.Query(wide), 3)
 	require.Len(t, mallory.Query(wide), 1)
 	// What comes next is for everybody: nothing was before it for who may not read it.
-	marker := alice.Accept(nostrtest.Content("marker"))
+	marker := alice.MustPublish(nostrtest.Content("marker"))
 	for _, client := range all {
 		require.Equal(t, marker, live[client].Next())
 	}
 
 	metrics := nostr.Filter{Kinds: []nostr.Kind{nostr.KindTurnMetric}}
-	require.Equal(t, "restricted: p-gated events require #p matching your pubkey", mallory.Refused(metrics))
+	require.Equal(t, "restricted: p-gated events require #p matching your pubkey", mallory.RequireRejected(metrics))
 	metrics.Tags = []nostr.TagCondition{{Name: 'p', Values: []string{nostrtest.PubKey(who(t, "bob")).String()}}}
-	require.Equal(t, "restricted: p-gated events require #p matching your pubkey", mallory.Refused(metrics))
+	require.Equal(t, "restricted: p-gated events require #p matching your pubkey", mallory.RequireRejected(metrics))
 	require.Len(t, bob.Query(metrics), 1)
 }

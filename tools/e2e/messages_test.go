@@ -19,27 +19,27 @@ func followTargets(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	h := channelID(t)
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
-	message := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("hello"))
-	note := alice.Accept(nostrtest.Content("a note"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	message := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("hello"))
+	note := alice.MustPublish(nostrtest.Content("a note"))
 
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	follow := in(h)
 	follow.Kinds = []nostr.Kind{nostr.KindReaction, nostr.KindDeletion}
 	channel, global := bob.Subscribe(follow), bob.Subscribe(by(who(t, "alice")))
-	like := alice.Accept(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content("+"))
+	like := alice.MustPublish(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content("+"))
 	require.Equal(t, like, channel.Next(), "live, although it has no h tag")
 	require.Equal(t, e2e.Verdict{Message: "duplicate: reaction already exists"},
-		alice.Publish(alice.Event(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content(""))))
-	elsewhere := alice.Accept(nostrtest.Kind(nostr.KindReaction), to(note), nostrtest.Content("+"))
-	unknown := alice.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", strings.Repeat("ab", 32)),
+		alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content(""))))
+	elsewhere := alice.MustPublish(nostrtest.Kind(nostr.KindReaction), to(note), nostrtest.Content("+"))
+	unknown := alice.MustPublish(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", strings.Repeat("ab", 32)),
 		nostrtest.Content("+"))
-	taken := alice.Accept(nostrtest.Kind(nostr.KindDeletion), to(like))
+	taken := alice.MustPublish(nostrtest.Kind(nostr.KindDeletion), to(like))
 	require.Equal(t, taken, channel.Next())
 	// Nothing of the channel came on the global topic, and the other way round.
 	require.Equal(t, elsewhere, global.Next())
 	require.Equal(t, unknown, global.Next())
-	again := alice.Accept(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content("+"),
+	again := alice.MustPublish(nostrtest.Kind(nostr.KindReaction), to(message), nostrtest.Content("+"),
 		nostrtest.Tag("x", "again"))
 	require.Equal(t, again, channel.Next())
 	require.ElementsMatch(t, ids([]*nostr.Event{again, taken}), ids(bob.Query(follow)), "and stored")
@@ -51,26 +51,26 @@ func hiddenTargets(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	open, other, private := channelID(t)+"-o", channelID(t)+"-e", channelID(t)+"-p"
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(open))
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(other))
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(private), nostrtest.Tag("private"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(open))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(other))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(private), nostrtest.Tag("private"))
 	say := func(h, content string) *nostr.Event {
-		return alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content))
+		return alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content))
 	}
 	host := c.CreateCommunity(t, "targets.example", who(t, "alice"))
 	abroad := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice"))
 	present, deleted := say(open, "present"), say(open, "deleted")
-	alice.Accept(nostrtest.Kind(nostr.KindDeletion), to(deleted))
-	own := bob.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(open), nostrtest.Content("own"))
-	post := alice.Accept(nostrtest.Kind(nostr.KindForumPost), nostrtest.Channel(open), nostrtest.Content("post"))
-	secret := alice.Accept(nostrtest.Kind(nostr.KindDirectMessage), nostrtest.Channel(open), pubkey(who(t, "alice")))
+	alice.MustPublish(nostrtest.Kind(nostr.KindDeletion), to(deleted))
+	own := bob.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(open), nostrtest.Content("own"))
+	post := alice.MustPublish(nostrtest.Kind(nostr.KindForumPost), nostrtest.Channel(open), nostrtest.Content("post"))
+	secret := alice.MustPublish(nostrtest.Kind(nostr.KindDirectMessage), nostrtest.Channel(open), pubkey(who(t, "alice")))
 	absent := map[string]string{
 		"for somebody else":    secret.ID.String(),
 		"missing":              strings.Repeat("cd", 32),
 		"deleted":              deleted.ID.String(),
 		"hidden":               say(private, "hidden").ID.String(),
 		"in another channel":   say(other, "elsewhere").ID.String(),
-		"in another community": abroad.Accept(nostrtest.Content("abroad")).ID.String(),
+		"in another community": abroad.MustPublish(nostrtest.Content("abroad")).ID.String(),
 	}
 	for _, command := range []struct {
 		name    string
@@ -79,36 +79,36 @@ func hiddenTargets(t *testing.T, c *e2e.Cluster) {
 		refusal string
 	}{
 		{"a reaction", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(open), nostrtest.Content("+"),
+			return bob.Sign(nostrtest.Kind(nostr.KindReaction), nostrtest.Channel(open), nostrtest.Content("+"),
 				nostrtest.Tag("e", id))
 		}, present.ID.String(), "invalid: reaction target event not found"},
 		{"a reply", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(open), nostrtest.Content("well"),
+			return bob.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(open), nostrtest.Content("well"),
 				nostrtest.Tag("e", id, "", "reply"))
 		}, present.ID.String(), "invalid: reply parent not found"},
 		{"a reply in a thread", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindStreamMessageV2), nostrtest.Channel(open),
+			return bob.Sign(nostrtest.Kind(nostr.KindStreamMessageV2), nostrtest.Channel(open),
 				nostrtest.Tag("e", present.ID.String(), "", "root"), nostrtest.Tag("e", id, "", "reply"))
 		}, present.ID.String(), "invalid: reply parent not found"},
 		{"a pin", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindMessagePin), nostrtest.Channel(open), nostrtest.Tag("e", id))
+			return bob.Sign(nostrtest.Kind(nostr.KindMessagePin), nostrtest.Channel(open), nostrtest.Tag("e", id))
 		}, present.ID.String(), "invalid: target event not found"},
 		{"an edit", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(open), nostrtest.Content("better"),
+			return bob.Sign(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(open), nostrtest.Content("better"),
 				nostrtest.Tag("e", id))
 		}, own.ID.String(), "invalid: edit target not found or not editable by you"},
 		{"a vote", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindForumVote), nostrtest.Channel(open), nostrtest.Content("+"),
+			return bob.Sign(nostrtest.Kind(nostr.KindForumVote), nostrtest.Channel(open), nostrtest.Content("+"),
 				nostrtest.Tag("e", id))
 		}, post.ID.String(), "invalid: vote target event not found"},
 		{"a bookmark", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindMessageBookmark), nostrtest.Channel(open), nostrtest.Tag("e", id))
+			return bob.Sign(nostrtest.Kind(nostr.KindMessageBookmark), nostrtest.Channel(open), nostrtest.Tag("e", id))
 		}, present.ID.String(), "invalid: target event not found"},
 		{"a reminder", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindMessageReminder), nostrtest.Channel(open), nostrtest.Tag("e", id))
+			return bob.Sign(nostrtest.Kind(nostr.KindMessageReminder), nostrtest.Channel(open), nostrtest.Tag("e", id))
 		}, present.ID.String(), "invalid: target event not found"},
 		{"a deletion in the channel", func(id string) *nostr.Event {
-			return bob.Event(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(open), nostrtest.Tag("e", id))
+			return bob.Sign(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Channel(open), nostrtest.Tag("e", id))
 		}, own.ID.String(), "invalid: target event not found or not yours to delete"},
 	} {
 		require.Equal(t, e2e.Verdict{OK: true}, bob.Publish(command.about(command.present)), command.name)
@@ -124,9 +124,9 @@ func hiddenTargets(t *testing.T, c *e2e.Cluster) {
 	// A deletion asks for nothing that could be refused, and takes nothing that is not the author's.
 	for name, id := range absent {
 		require.Equal(t, e2e.Verdict{OK: true},
-			bob.Publish(bob.Event(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", id))), name)
+			bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", id))), name)
 	}
-	require.Equal(t, e2e.Verdict{OK: true}, bob.Publish(bob.Event(nostrtest.Kind(nostr.KindDeletion), to(present))))
+	require.Equal(t, e2e.Verdict{OK: true}, bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindDeletion), to(present))))
 	require.Len(t, bob.Query(nostr.Filter{IDs: []nostr.ID{present.ID}}), 1)
 	// Without a channel a reaction is no reference that the relay vouches for: it is taken, twice if
 	// need be.
@@ -135,7 +135,7 @@ func hiddenTargets(t *testing.T, c *e2e.Cluster) {
 			continue // which bob may read
 		}
 		for _, x := range []string{"1", "2"} {
-			verdict := bob.Publish(bob.Event(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), nostrtest.Tag("e", id),
+			verdict := bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), nostrtest.Tag("e", id),
 				nostrtest.Tag("x", x)))
 			require.Equal(t, e2e.Verdict{OK: true}, verdict, name)
 		}
@@ -146,8 +146,8 @@ func threads(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	h := channelID(t)
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
-	first := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("first"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	first := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("first"))
 	summaries := in(h)
 	summaries.Kinds = []nostr.Kind{nostr.KindThreadSummary}
 	s := alice.Subscribe(summaries)
@@ -166,7 +166,7 @@ func threads(t *testing.T, c *e2e.Cluster) {
 		return content
 	}
 	answer := func(parent *nostr.Event) *nostr.Event {
-		return bob.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("well"),
+		return bob.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("well"),
 			nostrtest.Tag("e", first.ID.String(), "", "root"), nostrtest.Tag("e", parent.ID.String(), "", "reply"))
 	}
 	direct := answer(first)
@@ -177,7 +177,7 @@ func threads(t *testing.T, c *e2e.Cluster) {
 	nested := answer(direct)
 	said = next()
 	require.Equal(t, []int{1, 2}, []int{said.Replies, said.Descendants})
-	bob.Accept(nostrtest.Kind(nostr.KindDeletion), to(nested), to(direct))
+	bob.MustPublish(nostrtest.Kind(nostr.KindDeletion), to(nested), to(direct))
 	said = next()
 	require.Equal(t, []int{0, 0}, []int{said.Replies, said.Descendants})
 	require.Nil(t, said.Last)

@@ -64,7 +64,7 @@ func (a *actor) listenAgain(h string) {
 // leave closes the subscriptions. Nothing may have come that was not expected.
 func (a *actor) leave() {
 	for _, s := range []*e2e.Sub{a.state, a.messages} {
-		s.Silent()
+		s.RequireEmpty()
 		s.Close()
 	}
 }
@@ -144,7 +144,7 @@ func TestChannelsAreAsTheModelSays(t *testing.T) {
 				opts = append(opts, nostrtest.Tag(tag...))
 			}
 			client := channelmodel.Pick(rt, "replica", a.by...)
-			event := client.Event(opts...)
+			event := client.Sign(opts...)
 			verdict := client.Publish(event)
 			require.Equal(rt, s.Allowed, verdict.OK, "kind %d by %s: %s", s.Kind, a.name, verdict.Message)
 			for _, each := range actors {
@@ -187,7 +187,7 @@ func TestTheLastOwnerStays(t *testing.T) {
 			opts = append(opts, nostrtest.Kind(nostr.KindPutUser), pubkey(name(i)), nostrtest.Tag("role", "guest"))
 		}
 		client := clients[i%owners][gateway]
-		event := client.Event(opts...)
+		event := client.Sign(opts...)
 		return func() bool {
 			verdict, err := client.TryPublish(event)
 			return err == nil && verdict.OK

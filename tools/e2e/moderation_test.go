@@ -26,7 +26,7 @@ func against(name string) nostrtest.Option {
 // order publishes a command that must be accepted.
 func order(t *testing.T, c *e2e.Client, kind nostr.Kind, opts ...nostrtest.Option) {
 	t.Helper()
-	verdict := c.Publish(c.Event(append(opts, nostrtest.Kind(kind))...))
+	verdict := c.Publish(c.Sign(append(opts, nostrtest.Kind(kind))...))
 	require.True(t, verdict.OK, verdict.Message)
 }
 
@@ -37,7 +37,7 @@ func revoked(t *testing.T, c *e2e.Client, s *e2e.Sub, why string) {
 	frame := s.NextFrame()
 	require.Equal(t, wire.LabelClosed, frame.Label)
 	require.Equal(t, why, frame.Message)
-	code, reason := c.Ended()
+	code, reason := c.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 	require.Equal(t, why, reason)
 }
@@ -76,24 +76,24 @@ func bans(t *testing.T, c *e2e.Cluster) {
 	verdict := again.Authenticate("ws://" + host)
 	require.False(t, verdict.OK)
 	require.Equal(t, youAreBanned, verdict.Message)
-	code, _ := again.Ended()
+	code, _ := again.WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 
 	// Membership does not lift a ban. The management API's allowpubkey means both.
-	verdict = alice.Publish(alice.Event(nostrtest.Kind(nostr.KindRelayAddMember), against(who(t, "bob"))))
+	verdict = alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindRelayAddMember), against(who(t, "bob"))))
 	require.Equal(t, "invalid: target is banned: lift the ban first", verdict.Message)
 	target := `["` + nostrtest.PubKey(who(t, "bob")).String() + `"]`
 	status, answer := e2e.Manage(t, c.Gateway(0), host, who(t, "alice"), "allowpubkey", target)
 	require.Equal(t, http.StatusOK, status, answer)
 	clients, subs = open()
 	require.Equal(t, "restricted: moderator access required",
-		carol.Publish(carol.Event(nostrtest.Kind(nostr.KindBan), against(who(t, "bob")))).Message)
+		carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindBan), against(who(t, "bob")))).Message)
 	status, answer = e2e.Manage(t, c.Gateway(1), host, who(t, "alice"), "banpubkey", target)
 	require.Equal(t, http.StatusOK, status, answer)
 	for i := range clients {
 		revoked(t, clients[i], subs[i], youAreBanned)
 	}
-	carol.Accept(nostrtest.Content("still here"))
+	carol.MustPublish(nostrtest.Content("still here"))
 }
 
 // removals are by command and by the operator.
@@ -137,7 +137,7 @@ func lostHosts(t *testing.T, c *e2e.Cluster) {
 	for i := range clients {
 		revoked(t, clients[i], subs[i], "error: this community is not served any more")
 	}
-	stays.Accept(nostrtest.Content("here"))
+	stays.MustPublish(nostrtest.Content("here"))
 }
 
 // timeouts let read, and report, and end by themselves.
@@ -150,27 +150,27 @@ func timeouts(t *testing.T, c *e2e.Cluster) {
 	s := bob.Subscribe(by(who(t, "alice")))
 	until := strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10)
 	order(t, alice, nostr.KindTimeout, against(who(t, "bob")), nostrtest.Tag("expiration", until))
-	refused := bob.Publish(bob.Event())
+	refused := bob.Publish(bob.Sign())
 	require.False(t, refused.OK)
 	require.Equal(t, "restricted: you are timed out until "+until, refused.Message)
-	typing := bob.Publish(bob.Event(nostrtest.Kind(nostr.KindPresence), nostrtest.Content("online")))
+	typing := bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindPresence), nostrtest.Content("online")))
 	require.Equal(t, refused.Message, typing.Message)
-	note := alice.Accept(nostrtest.Content("quiet, please"))
+	note := alice.MustPublish(nostrtest.Content("quiet, please"))
 	require.Equal(t, note, s.Next())
-	bob.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "alice")), nostrtest.Content("unfair"))
+	bob.MustPublish(nostrtest.Kind(nostr.KindReport), against(who(t, "alice")), nostrtest.Content("unfair"))
 
 	// The last decision stands: it is over in a moment.
 	soon := time.Now().Add(2 * time.Second)
 	order(t, alice, nostr.KindTimeout, against(who(t, "bob")),
 		nostrtest.Tag("expiration", strconv.FormatInt(soon.Unix(), 10)))
 	// nobody tells that it is over
-	require.Eventually(t, func() bool { return bob.Publish(bob.Event(nostrtest.Content(time.Now().String()))).OK },
+	require.Eventually(t, func() bool { return bob.Publish(bob.Sign(nostrtest.Content(time.Now().String()))).OK },
 		20*time.Second, 100*time.Millisecond)
 	order(t, alice, nostr.KindTimeout, against(who(t, "bob")), nostrtest.Tag("expiration", until),
 		nostrtest.Tag("reason", "again"))
-	require.False(t, bob.Publish(bob.Event()).OK)
+	require.False(t, bob.Publish(bob.Sign()).OK)
 	order(t, alice, nostr.KindUntimeout, against(who(t, "bob")))
-	bob.Accept(nostrtest.Content("better"))
+	bob.MustPublish(nostrtest.Content("better"))
 }
 
 // reports are listed over HTTP, decided by command, and what was decided is in the log.
@@ -183,10 +183,10 @@ func reports(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice"))
 	bob := e2e.DialHost(t, c.Gateway(1), host, who(t, "bob"))
 	carol := e2e.DialHost(t, c.Gateway(1), host, who(t, "carol"))
-	bad := bob.Accept(nostrtest.Content("bad"))
-	first := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "bob")),
+	bad := bob.MustPublish(nostrtest.Content("bad"))
+	first := carol.MustPublish(nostrtest.Kind(nostr.KindReport), against(who(t, "bob")),
 		nostrtest.Tag("e", bad.ID.String(), "spam"))
-	second := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "alice")), nostrtest.Content("bossy"),
+	second := carol.MustPublish(nostrtest.Kind(nostr.KindReport), against(who(t, "alice")), nostrtest.Content("bossy"),
 		nostrtest.Tag("h", "nowhere"))
 
 	var refused struct{ Error string }
@@ -226,7 +226,7 @@ func reports(t *testing.T, c *e2e.Cluster) {
 
 	// A decision is about what there was to report: who edits it later, or whoever reports it later,
 	// is not covered.
-	third := carol.Accept(nostrtest.Kind(nostr.KindReport), against(who(t, "bob")),
+	third := carol.MustPublish(nostrtest.Kind(nostr.KindReport), against(who(t, "bob")),
 		nostrtest.Tag("e", bad.ID.String(), "illegal"), nostrtest.CreatedAt(time.Now().Unix()+60))
 	require.Equal(t, map[string]string{third.ID.String(): "open "}, list("?status=open"))
 	order(t, alice, nostr.KindResolveReport, nostrtest.Tag("report", third.ID.String()),
@@ -267,12 +267,12 @@ func TestABanWhileNATSIsAway(t *testing.T) {
 	}
 	c.NATS().Stop(t)
 	order(t, alice, nostr.KindBan, against(who(t, "bob")))
-	require.Equal(t, youAreBanned, clients[0].Publish(clients[0].Event()).Message, "it holds all the same")
+	require.Equal(t, youAreBanned, clients[0].Publish(clients[0].Sign()).Message, "it holds all the same")
 	c.NATS().Restart(t)
 	for _, bob := range clients {
-		code, reason := bob.Ended()
+		code, reason := bob.WaitClosed()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
 		require.Equal(t, youAreBanned, reason)
 	}
-	alice.Accept(nostrtest.Content("still here"))
+	alice.MustPublish(nostrtest.Content("still here"))
 }

@@ -51,10 +51,10 @@ func invitation(t *testing.T, c *e2e.Cluster) {
 	// Whoever is no member may prove who it is, ask to join, and nothing else.
 	bob := e2e.ConnectHost(t, c.Gateway(1), host, who(t, "bob"))
 	require.True(t, bob.Authenticate("ws://"+host).OK)
-	require.Equal(t, "restricted: not a relay member", bob.Publish(bob.Event()).Message)
-	require.Equal(t, "restricted: not a relay member", bob.Refused(by(who(t, "alice"))))
+	require.Equal(t, "restricted: not a relay member", bob.Publish(bob.Sign()).Message)
+	require.Equal(t, "restricted: not a relay member", bob.RequireRejected(by(who(t, "alice"))))
 	join := func(claim string) e2e.Verdict {
-		return bob.Publish(bob.Event(nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("-"),
+		return bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("-"),
 			nostrtest.Tag("claim", claim)))
 	}
 	require.Equal(t, "restricted: that is an invalid invite code", join("garbage.code").Message)
@@ -72,9 +72,9 @@ func invitation(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, []*nostr.Event{list}, bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindRelayMembers}}))
 
 	s := bob.Subscribe(by(who(t, "alice")))
-	note := alice.Accept(nostrtest.Content("welcome"))
+	note := alice.MustPublish(nostrtest.Content("welcome"))
 	require.Equal(t, note, s.Next())
-	own := bob.Accept(nostrtest.Content("hello"))
+	own := bob.MustPublish(nostrtest.Content("hello"))
 	require.Equal(t, []*nostr.Event{own}, alice.Query(by(who(t, "bob"))))
 
 	// The code is used up, and bob may not invite others.
@@ -86,20 +86,20 @@ func invitation(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "only relay owners and admins can create invites", answer["error"])
 
 	// Once removed, bob is told, and gets nothing any more.
-	require.True(t, alice.Publish(alice.Event(nostrtest.Kind(nostr.KindRelayRemoveMember),
+	require.True(t, alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindRelayRemoveMember),
 		nostrtest.Tag("p", nostrtest.PubKey(who(t, "bob")).String()))).OK)
 	require.NotContains(t, roster.Next().Tags, member)
-	alice.Accept(nostrtest.Content("among us"))
+	alice.MustPublish(nostrtest.Content("among us"))
 	frame := s.NextFrame()
 	require.Equal(t, wire.LabelClosed, frame.Label)
 	require.Equal(t, "restricted: not a relay member", frame.Message)
-	if verdict, err := bob.TryPublish(bob.Event()); err == nil {
+	if verdict, err := bob.TryPublish(bob.Sign()); err == nil {
 		require.Regexp(t, "^restricted: ", verdict.Message)
 	}
 	if stored, err := bob.TryQuery(by(who(t, "alice"))); err == nil {
 		require.Empty(t, stored)
 	}
-	for frame := range s.Rest() {
+	for frame := range s.Drain() {
 		require.NotEqual(t, wire.LabelEvent, frame.Label, "an event after the removal")
 	}
 }
@@ -121,16 +121,16 @@ func inviteRequests(t *testing.T, c *e2e.Cluster) {
 	require.True(t, ok)
 	carol := e2e.ConnectHost(t, c.Gateway(1), host, who(t, "carol"))
 	require.True(t, carol.Authenticate("ws://"+host).OK)
-	require.True(t, carol.Publish(carol.Event(nostrtest.Kind(nostr.KindRelayJoinRequest),
+	require.True(t, carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindRelayJoinRequest),
 		nostrtest.Tag("claim", code))).OK)
-	carol.Accept(nostrtest.Content("here I am"))
+	carol.MustPublish(nostrtest.Content("here I am"))
 
 	// To leave ends it.
-	leave := carol.Event(nostrtest.Kind(nostr.KindRelayLeaveRequest), nostrtest.Tag("-"))
+	leave := carol.Sign(nostrtest.Kind(nostr.KindRelayLeaveRequest), nostrtest.Tag("-"))
 	verdict := carol.Publish(leave)
 	require.True(t, verdict.OK)
 	require.Equal(t, "info: you have left this relay", verdict.Message)
-	require.Regexp(t, "^restricted: ", carol.Publish(carol.Event(nostrtest.Content("one more"))).Message)
+	require.Regexp(t, "^restricted: ", carol.Publish(carol.Sign(nostrtest.Content("one more"))).Message)
 
 	// Nobody tries for ever.
 	require.Eventually(t, func() bool {

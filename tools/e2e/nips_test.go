@@ -20,13 +20,13 @@ func protectedEvents(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
-	event := alice.Event(nostrtest.Tag("-"), nostrtest.Content("for here only"))
+	event := alice.Sign(nostrtest.Tag("-"), nostrtest.Content("for here only"))
 	require.False(t, mallory.Publish(event).OK, "by somebody else")
 	require.True(t, alice.Publish(event).OK)
 	wrap := nostrtest.Event(t, who(t, "throw-away"), nostrtest.Kind(nostr.KindGiftWrap),
 		nostrtest.CreatedAt(time.Now().Unix()), nostrtest.Tag("-"))
 	require.False(t, mallory.Publish(wrap).OK, "a gift wrap by somebody else")
-	require.False(t, mallory.Publish(mallory.Event(nostrtest.Kind(6), nostrtest.Content(string(nostrtest.Raw(event))))).OK,
+	require.False(t, mallory.Publish(mallory.Sign(nostrtest.Kind(6), nostrtest.Content(string(nostrtest.Raw(event))))).OK,
 		"a repost of it")
 	require.Equal(t, []*nostr.Event{event}, mallory.Query(by(who(t, "alice"))))
 }
@@ -50,7 +50,7 @@ func management(t *testing.T, c *e2e.Cluster) {
 	}
 	alice := e2e.DialHost(t, url, host, who(t, "alice"))
 	bob := e2e.DialHost(t, other, host, who(t, "bob"))
-	bad, key := bob.Accept(nostrtest.Content("bad")), nostrtest.PubKey(who(t, "bob")).String()
+	bad, key := bob.MustPublish(nostrtest.Content("bad")), nostrtest.PubKey(who(t, "bob")).String()
 
 	status, answer := e2e.Manage(t, url, host, who(t, "bob"), "banpubkey", `["`+key+`"]`)
 	require.Equal(t, http.StatusForbidden, status, answer)
@@ -66,7 +66,7 @@ func management(t *testing.T, c *e2e.Cluster) {
 	// A key that was banned neither writes nor reads nor connects.
 	do("banpubkey", `["`+key+`","spam"]`)
 	require.JSONEq(t, `{"result":[{"pubkey":"`+key+`","reason":"spam"}]}`, list("listbannedpubkeys"))
-	if verdict, err := bob.TryPublish(bob.Event()); err == nil {
+	if verdict, err := bob.TryPublish(bob.Sign()); err == nil {
 		require.False(t, verdict.OK)
 	}
 	if stored, err := bob.TryQuery(by(who(t, "alice"))); err == nil {
@@ -75,12 +75,12 @@ func management(t *testing.T, c *e2e.Cluster) {
 	require.False(t, e2e.ConnectHost(t, other, host, who(t, "bob")).Authenticate("ws://"+host).OK)
 	do("allowpubkey", `["`+key+`"]`)
 	require.JSONEq(t, `{"result":[]}`, list("listbannedpubkeys"))
-	e2e.DialHost(t, other, host, who(t, "bob")).Accept(nostrtest.Content("better"))
+	e2e.DialHost(t, other, host, who(t, "bob")).MustPublish(nostrtest.Content("better"))
 
 	// Only some kinds.
 	do("allowkind", `[1]`)
 	require.JSONEq(t, `{"result":[1]}`, list("listallowedkinds"))
-	require.False(t, alice.Publish(alice.Event(nostrtest.Kind(nostr.KindReaction),
+	require.False(t, alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindReaction),
 		nostrtest.Tag("e", bad.ID.String()))).OK)
 	do("disallowkind", `[1]`)
 
@@ -97,17 +97,17 @@ func proofOfWork(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	host := c.CreateCommunity(t, "work.example", who(t, "alice"))
 	alice := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice"))
-	alice.Accept(nostrtest.Content("free"))
+	alice.MustPublish(nostrtest.Content("free"))
 	status, answer := e2e.Manage(t, c.Gateway(1), host, who(t, "alice"), "changerelayminpow", `[8]`)
 	require.Equal(t, http.StatusOK, status, answer)
 	var idle *nostr.Event
 	for i := 0; idle == nil || idle.ID[0] == 0; i++ {
-		idle = alice.Event(nostrtest.Tag("nonce", strconv.Itoa(i), "8"))
+		idle = alice.Sign(nostrtest.Tag("nonce", strconv.Itoa(i), "8"))
 	}
 	require.Regexp(t, "^pow: ", alice.Publish(idle).Message)
 	worked := idle
 	for i := 0; worked.ID[0] != 0; i++ {
-		worked = alice.Event(nostrtest.Tag("nonce", strconv.Itoa(i), "8"))
+		worked = alice.Sign(nostrtest.Tag("nonce", strconv.Itoa(i), "8"))
 	}
 	require.True(t, alice.Publish(worked).OK)
 }
@@ -117,12 +117,12 @@ func textSearch(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
 	h := channelID(t)
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
-	said := alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	said := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
 		nostrtest.Content("what makes honey hexagonal?"))
-	found := alice.Accept(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "comb"),
+	found := alice.MustPublish(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "comb"),
 		nostrtest.Content("the hexagonal comb is full of honey"))
-	alice.Accept(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "nothing"), nostrtest.Content("nothing to see"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "nothing"), nostrtest.Content("nothing to see"))
 	filter := by(who(t, "alice"))
 	filter.Search = "hexagonal honey"
 	// The index follows the stream.
@@ -132,10 +132,10 @@ func textSearch(t *testing.T, c *e2e.Cluster) {
 	// A search is of stored events: it stays open, and nothing comes.
 	s := bob.Subscribe(filter)
 	require.Equal(t, []*nostr.Event{said}, s.Stored)
-	alice.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("hexagonal honey again"))
-	s.Silent()
+	alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("hexagonal honey again"))
+	s.RequireEmpty()
 	filter.Search = strings.Repeat("x", 257)
-	require.Regexp(t, "^invalid: ", bob.Refused(filter))
+	require.Regexp(t, "^invalid: ", bob.RequireRejected(filter))
 }
 
 // mixedSearch asks for what a search finds and for other events in one request, through every door.
@@ -144,7 +144,7 @@ func mixedSearch(t *testing.T, c *e2e.Cluster) {
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	plain, search := nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}}, nostr.Filter{Search: "honey"}
 	const refusal = "mixed search and non-search filters not supported"
-	require.Equal(t, "invalid: "+refusal, alice.Refused(search, plain))
+	require.Equal(t, "invalid: "+refusal, alice.RequireRejected(search, plain))
 	body := "[" + string(search.AppendJSON(nil)) + "," + string(plain.AppendJSON(nil)) + "]"
 	for _, path := range []string{"/query", "/count"} {
 		status, answer := ask(t, c.Gateway(1), "localhost", who(t, "alice"), path, body)
@@ -166,30 +166,31 @@ func sketches(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
 	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
-	note := alice.Accept(nostrtest.Content("like me"))
+	note := alice.MustPublish(nostrtest.Content("like me"))
 	for _, client := range []*e2e.Client{alice, bob} {
-		client.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", note.ID.String()), nostrtest.Content("+"))
+		client.MustPublish(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", note.ID.String()), nostrtest.Content("+"))
 	}
 	filter := nostr.Filter{
 		Kinds: []nostr.Kind{nostr.KindReaction}, Tags: []nostr.TagCondition{{Name: 'e', Values: []string{note.ID.String()}}},
 	}
-	frame := bob.CountFrame(filter)
-	require.EqualValues(t, 2, frame.Count)
-	require.Len(t, frame.HLL, wire.Registers)
+	count, hll := bob.CountHLL(filter)
+	require.EqualValues(t, 2, count)
+	require.Len(t, hll, wire.Registers)
 	set := 0
-	for _, register := range frame.HLL {
+	for _, register := range hll {
 		if register > 0 {
 			set++
 		}
 	}
 	require.Contains(t, []int{1, 2}, set, "one for each author, unless they share it")
-	require.Nil(t, bob.CountFrame(by(who(t, "alice"))).HLL)
+	_, hll = bob.CountHLL(by(who(t, "alice")))
+	require.Nil(t, hll)
 }
 
 func signedRequests(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	event := alice.Accept(nostrtest.Content("over HTTP"))
+	event := alice.MustPublish(nostrtest.Content("over HTTP"))
 	author := by(who(t, "alice"))
 	body := "[" + string(author.AppendJSON(nil)) + "]"
 	post := func(url, path, token string) (int, string) {

@@ -64,7 +64,7 @@ func (n *node) start(tb testing.TB) {
 	case err := <-n.done:
 		n.done <- nil
 		require.FailNow(tb, "node ended", "%s: %v", n.name, err)
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		require.FailNow(tb, "node is not ready", n.name)
 	}
 	if p.address != nil {
@@ -83,7 +83,7 @@ func (n *node) kill(tb testing.TB) {
 	select {
 	case err := <-n.done:
 		require.NoError(tb, err, "%s ended", n.name)
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		require.FailNow(tb, "node does not stop", n.name)
 	}
 }

@@ -27,7 +27,7 @@ func present(names ...string) nostr.Filter {
 
 // announce publishes a status.
 func announce(c *e2e.Client, status string) *nostr.Event {
-	return c.Accept(nostrtest.Kind(nostr.KindPresence), nostrtest.Content(status))
+	return c.MustPublish(nostrtest.Kind(nostr.KindPresence), nostrtest.Content(status))
 }
 
 // said returns what an answer says of a user, whom it is about, or who has signed it.
@@ -137,8 +137,8 @@ func latestStatus(t *testing.T, c *e2e.Cluster) {
 
 	// In a channel, it is said to that channel only.
 	h := channelID(t)
-	second.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
-	second.Accept(nostrtest.Kind(nostr.KindPresence), nostrtest.Channel(h), nostrtest.Content("here"))
+	second.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	second.MustPublish(nostrtest.Kind(nostr.KindPresence), nostrtest.Channel(h), nostrtest.Content("here"))
 	require.Equal(t, "away", status())
 	f := in(h)
 	f.Kinds = []nostr.Kind{nostr.KindPresence}
@@ -164,7 +164,7 @@ func bulkPresence(t *testing.T, c *e2e.Cluster) {
 	snapshot, profile := present(names[1], names[2]), by(who(t, "watcher"))
 	snapshot.Kinds = []nostr.Kind{nostr.KindPresenceSnapshot}
 	profile.Kinds = []nostr.Kind{nostr.KindMetadata}
-	stored := watcher.Accept(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content("{}"))
+	stored := watcher.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content("{}"))
 	got := watcher.Query(snapshot, profile, present(names[2], names[4]))
 	require.Equal(t, stored, got[len(got)-1])
 	require.Len(t, said(t, got[:len(got)-1]), 3)
@@ -182,7 +182,7 @@ func bulkPresence(t *testing.T, c *e2e.Cluster) {
 	for i := range many.Authors {
 		many.Authors[i] = nostr.PubKey{byte(i), byte(i >> 8), 1}
 	}
-	require.Equal(t, "invalid: presence of more than 500 keys in one request", watcher.Refused(many))
+	require.Equal(t, "invalid: presence of more than 500 keys in one request", watcher.RequireRejected(many))
 
 	body := fmt.Sprintf(`[{"kinds":[40902],"authors":["%s","%s"]}]`, nostrtest.PubKey(names[0]),
 		nostrtest.PubKey(names[1]))
@@ -229,7 +229,7 @@ func presenceIsSealed(t *testing.T, c *e2e.Cluster) {
 	back.Close()
 	here.Close()
 	requireDeparture(t, subHere, alice)
-	for frame := range subThere.Rest() {
+	for frame := range subThere.Drain() {
 		require.Empty(t, frame.RawEvent, "after the removal")
 	}
 }
@@ -238,43 +238,43 @@ func typing(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice, mallory := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
 	h := channelID(t)
-	alice.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("private"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("private"))
 	f := in(h)
 	f.Kinds = []nostr.Kind{nostr.KindTyping}
 	member, outsider := alice.Subscribe(f), mallory.Subscribe(f)
 	global := mallory.Subscribe(by(who(t, "alice"), who(t, "mallory")))
-	event := alice.Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h))
+	event := alice.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h))
 	require.Equal(t, event, member.Next())
 	require.Empty(t, alice.Query(f), "never stored")
 
-	hidden := mallory.Publish(mallory.Event(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h)))
-	missing := mallory.Publish(mallory.Event(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel("no-such-channel")))
+	hidden := mallory.Publish(mallory.Sign(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h)))
+	missing := mallory.Publish(mallory.Sign(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel("no-such-channel")))
 	require.Equal(t, missing, hidden)
 	require.Regexp(t, "^restricted: ", hidden.Message)
 
-	marker := mallory.Accept(nostrtest.Content("marker"))
+	marker := mallory.MustPublish(nostrtest.Content("marker"))
 	require.Equal(t, marker, global.Next(), "and nothing from the channel before it")
-	require.Equal(t, alice.Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content("again")).ID,
+	require.Equal(t, alice.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content("again")).ID,
 		member.Next().ID)
-	outsider.Silent()
+	outsider.RequireEmpty()
 
 	// Somebody who was removed neither sees who types nor is seen.
 	host := c.CreateCommunity(t, "typing.example", who(t, "alice"))
 	c.PutMember(t, host, who(t, "bob"))
 	owner, bob := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice")), e2e.DialHost(t, c.Gateway(1), host, who(t, "bob"))
-	owner.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
 	own, seen := owner.Subscribe(f), bob.Subscribe(f)
-	require.Equal(t, bob.Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h)).ID, own.Next().ID)
+	require.Equal(t, bob.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h)).ID, own.Next().ID)
 	seen.Next()
 	c.RemoveMember(t, host, who(t, "bob"))
 	for i := range 3 {
-		typed := owner.Accept(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content(strconv.Itoa(i)))
+		typed := owner.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content(strconv.Itoa(i)))
 		require.Equal(t, typed.ID, own.Next().ID)
 	}
-	if verdict, err := bob.TryPublish(bob.Event(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h))); err == nil {
+	if verdict, err := bob.TryPublish(bob.Sign(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h))); err == nil {
 		require.Regexp(t, "^restricted: ", verdict.Message)
 	}
-	for frame := range seen.Rest() {
+	for frame := range seen.Drain() {
 		require.Empty(t, frame.RawEvent, "after the removal")
 	}
 }
@@ -299,7 +299,7 @@ func TestUsersOfAKilledGatewayLeave(t *testing.T) {
 	c.Kill(t, "gateway-3")
 	requireDeparture(t, s, carol)
 	require.Empty(t, watcher.Query(present(alice, carol)))
-	s.Silent()
+	s.RequireEmpty()
 }
 
 // What NATS has lost gateways report again; meanwhile an answer is an error, and never that nobody
@@ -314,7 +314,7 @@ func TestPresenceWithoutNATS(t *testing.T) {
 	c.NATS().Stop(t)
 	_, err := watcher.TryQuery(present(alice))
 	require.ErrorContains(t, err, "error: presence is not known at the moment, try again")
-	watcher.Accept(nostrtest.Content("messages go on"))
+	watcher.MustPublish(nostrtest.Content("messages go on"))
 
 	c.NATS().Restart(t)
 	online := func(events []*nostr.Event) bool { return len(events) == 1 && events[0].Content == "online" }

@@ -41,20 +41,20 @@ func reminders(t *testing.T, c *e2e.Cluster) {
 	}
 
 	toBob := pubkey(who(t, "bob"))
-	tea := alice.Accept(remindIn(6, "tea", toBob)...)
+	tea := alice.MustPublish(remindIn(6, "tea", toBob)...)
 	come(tea)
-	done := alice.Accept(remindIn(6, "done")...)
+	done := alice.MustPublish(remindIn(6, "done")...)
 	come(done)
-	snoozed := alice.Accept(remindIn(6, "snoozed")...)
+	snoozed := alice.MustPublish(remindIn(6, "snoozed")...)
 	come(snoozed)
-	deleted := alice.Accept(remindIn(6, "deleted")...)
+	deleted := alice.MustPublish(remindIn(6, "deleted")...)
 	come(deleted)
-	second := alice.Accept(remindIn(9, "second")...)
+	second := alice.MustPublish(remindIn(9, "second")...)
 	come(second)
 	later := nostrtest.CreatedAt(time.Now().Unix() + 2)
-	come(alice.Accept(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "done"), later))
-	come(alice.Accept(remindIn(3600, "snoozed", later)...))
-	deletion := alice.Accept(nostrtest.Kind(nostr.KindDeletion),
+	come(alice.MustPublish(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "done"), later))
+	come(alice.MustPublish(remindIn(3600, "snoozed", later)...))
+	deletion := alice.MustPublish(nostrtest.Kind(nostr.KindDeletion),
 		nostrtest.Tag("a", "30300:"+nostrtest.PubKey(who(t, "alice")).String()+":deleted"), later)
 	require.Equal(t, deletion, subs[2].Next())
 
@@ -64,12 +64,12 @@ func reminders(t *testing.T, c *e2e.Cluster) {
 	come(second)
 	require.Equal(t, second, late.Next())
 	for _, s := range append(subs, late) {
-		s.Silent()
+		s.RequireEmpty()
 	}
 
 	// Nobody else learns of it: not live, not by its id, not by a count, nor by what it names.
 	require.Equal(t, deletion, bobs.Next())
-	bobs.Silent()
+	bobs.RequireEmpty()
 	for name, f := range map[string]nostr.Filter{
 		"by id": {IDs: []nostr.ID{tea.ID}}, "by author": by(who(t, "alice")),
 		"by p": {Tags: []nostr.TagCondition{{Name: 'p', Values: []string{nostrtest.PubKey(who(t, "bob")).String()}}}},
@@ -86,8 +86,8 @@ func reminders(t *testing.T, c *e2e.Cluster) {
 	status, answer := ask(t, c.Gateway(0), "localhost", who(t, "bob"), "/query", `[{"kinds":[30300]}]`)
 	require.Equal(t, http.StatusForbidden, status)
 	require.Contains(t, answer, "author-only kinds require authors=[self]")
-	require.Equal(t, "restricted: author-only kinds require authors=[self]", bob.Refused(own))
-	verdict := alice.Publish(alice.Event(remindIn(1, "")...))
+	require.Equal(t, "restricted: author-only kinds require authors=[self]", bob.RequireRejected(own))
+	verdict := alice.Publish(alice.Sign(remindIn(1, "")...))
 	require.Equal(t, "invalid: empty d tag", verdict.Message)
 }
 
@@ -103,7 +103,7 @@ func TestRemindersOutliveWhoPassesThemOn(t *testing.T) {
 	awaited := map[nostr.ID]bool{}
 	for wave := range waves {
 		for i := range each {
-			event := alice.Accept(remindIn(8+wave, strconv.Itoa(wave)+"-"+strconv.Itoa(i))...)
+			event := alice.MustPublish(remindIn(8+wave, strconv.Itoa(wave)+"-"+strconv.Itoa(i))...)
 			require.Equal(t, event.ID, s.Next().ID)
 			awaited[event.ID] = true
 		}
@@ -127,10 +127,10 @@ func TestRemindersOutliveWhoPassesThemOn(t *testing.T) {
 	c.Restart(t, "ingest-1")
 	c.Restart(t, "ingest-2")
 	take(len(awaited))
-	last := alice.Event(remindIn(5, "last")...)
-	_, err := alice.Persist(func() string { return c.Gateway(0) }, last)
+	last := alice.Sign(remindIn(5, "last")...)
+	_, err := alice.PublishWithRetry(func() string { return c.Gateway(0) }, last)
 	require.NoError(t, err)
 	require.Equal(t, last.ID, s.Next().ID)
 	require.Equal(t, last.ID, s.Next().ID)
-	s.Silent()
+	s.RequireEmpty()
 }

@@ -49,7 +49,7 @@ func (c *Cluster) settings(address string) apiary.Config {
 	if address != "" {
 		cfg.Gateway.Listen = address
 	}
-	cfg.Gateway.AuthTimeout = patience
+	cfg.Gateway.AuthTimeout = waitTimeout
 	cfg.Ingest.RelayKey = config.NewSecret(nostrtest.Key(RelayKey).Hex())
 	cfg.Gateway.RelayPubkey = nostrtest.PubKey(RelayKey).String()
 	cfg.Gateway.OperatorHosts = []string{OperatorHost}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -10,7 +11,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 )
 
-// trace gives the cluster a tracer that samples everything and keeps it in memory.
+// trace installs a tracer that records every span in memory.
 func (c *Cluster) trace(tb testing.TB) {
 	tb.Helper()
 	c.spans = tracetest.NewInMemoryExporter()
@@ -19,13 +20,11 @@ func (c *Cluster) trace(tb testing.TB) {
 	tb.Cleanup(func() { require.NoError(tb, provider.Shutdown(context.WithoutCancel(tb.Context()))) })
 }
 
-// AwaitTrace waits for a trace that holds spans of all these names, and returns the names of all
-// its spans, sorted.
+// AwaitTrace waits for a trace that contains all the named spans and returns the sorted names of
+// its spans. Waiting is necessary because a span can end after the client sees its result.
 func (c *Cluster) AwaitTrace(tb testing.TB, spans ...string) []string {
 	tb.Helper()
-	ctx, cancel := context.WithTimeout(tb.Context(), patience)
-	defer cancel()
-	for {
+	names, err := poll(tb, func() ([]string, error) {
 		traces := map[string][]string{}
 		for _, span := range c.spans.GetSpans() {
 			id := span.SpanContext.TraceID().String()
@@ -34,10 +33,11 @@ func (c *Cluster) AwaitTrace(tb testing.TB, spans ...string) []string {
 		for _, names := range traces {
 			if !slices.ContainsFunc(spans, func(name string) bool { return !slices.Contains(names, name) }) {
 				slices.Sort(names)
-				return names
+				return names, nil
 			}
 		}
-		pause(ctx) // spans end after what they measure has been seen
-		require.NoError(tb, ctx.Err(), "no trace has %v; there are %v", spans, traces)
-	}
+		return nil, fmt.Errorf("no trace contains %v; recorded traces: %v", spans, traces)
+	})
+	require.NoError(tb, err)
+	return names
 }

@@ -27,14 +27,14 @@ type talk struct {
 func newTalk(t *testing.T, c *e2e.Cluster, opts ...nostrtest.Option) *talk {
 	t.Helper()
 	a := &talk{T: t, c: c, h: channelID(t), author: e2e.Dial(t, c.Gateway(0), who(t, "alice")), now: time.Now().Unix()}
-	a.author.Accept(append(opts, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(a.h))...)
+	a.author.MustPublish(append(opts, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(a.h))...)
 	return a
 }
 
 // say posts a message, so many seconds ago.
 func (a *talk) say(ago int64, opts ...nostrtest.Option) *nostr.Event {
 	a.Helper()
-	return a.author.Accept(append(opts, nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
+	return a.author.MustPublish(append(opts, nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
 		nostrtest.CreatedAt(a.now-ago))...)
 }
 
@@ -85,8 +85,8 @@ func windows(t *testing.T, c *e2e.Cluster) {
 			strconv.FormatInt(a.now-y.CreatedAt, 10)+y.ID.String())
 	})
 	reply := a.say(-1, answers(roots[0]))
-	like := a.author.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), to(roots[0]))
-	edit := a.author.Accept(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(a.h),
+	like := a.author.MustPublish(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), to(roots[0]))
+	edit := a.author.MustPublish(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(a.h),
 		nostrtest.Content("better"), to(roots[1]))
 
 	events, bounds := a.window(`"limit":2,"include_aux":true,"include_summaries":true`)
@@ -126,7 +126,7 @@ func badWindows(t *testing.T, c *e2e.Cluster) {
 	require.JSONEq(t, `{"error":"top_level: before_id must be a 64-hex event id"}`,
 		a.refused(`"top_level":true,"until":1,"before_id":"`+id[1:]+`"`))
 	for _, kind := range []nostr.Kind{nostr.KindThreadSummary, nostr.KindWindowBounds} {
-		overlay := a.author.Event(nostrtest.Kind(kind), nostrtest.Channel(a.h), nostrtest.Tag("d", a.h+":head"))
+		overlay := a.author.Sign(nostrtest.Kind(kind), nostrtest.Channel(a.h), nostrtest.Tag("d", a.h+":head"))
 		require.Equal(t, e2e.Verdict{Message: "restricted: relay-only kind"}, a.author.Publish(overlay))
 	}
 }
@@ -148,7 +148,7 @@ func threadReplies(t *testing.T, c *e2e.Cluster) {
 func unknownParent(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	a := newTalk(t, c)
-	orphan := a.author.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
+	orphan := a.author.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
 		nostrtest.Tag("e", strings.Repeat("ab", 32), "", "reply"))
 	require.Equal(t, e2e.Verdict{Message: "invalid: reply parent not found"}, a.author.Publish(orphan))
 	require.Empty(t, a.read("alice", `"kinds":[9]`))
@@ -158,7 +158,7 @@ func wrongRoot(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	a := newTalk(t, c)
 	root, other := a.say(2), a.say(1)
-	reply := a.author.Event(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
+	reply := a.author.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(a.h),
 		nostrtest.Tag("e", other.ID.String(), "", "root"), answers(root))
 	require.Equal(t, e2e.Verdict{Message: "invalid: root tag does not match thread ancestry"}, a.author.Publish(reply))
 }
@@ -187,8 +187,8 @@ func threadWindows(t *testing.T, c *e2e.Cluster) {
 		return strings.Compare(strconv.FormatInt(a.now-x.CreatedAt, 10)+x.ID.String(),
 			strconv.FormatInt(a.now-y.CreatedAt, 10)+y.ID.String())
 	})
-	like := a.author.Accept(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), to(replies[0]))
-	edit := a.author.Accept(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(a.h),
+	like := a.author.MustPublish(nostrtest.Kind(nostr.KindReaction), nostrtest.Content("+"), to(replies[0]))
+	edit := a.author.MustPublish(nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel(a.h),
 		nostrtest.Content("better"), to(root))
 	window := func(name, fields string) (events []*nostr.Event, bounds *nostr.Event) {
 		t.Helper()
@@ -227,15 +227,15 @@ func threadWindows(t *testing.T, c *e2e.Cluster) {
 	require.Empty(t, a.read("mallory", `"thread_window":true,"#e":["`+root.ID.String()+`"]`))
 	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
 	own := channelID(t) + "-m"
-	mallory.Accept(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(own))
-	gone := mallory.Accept(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(own))
-	mallory.Accept(nostrtest.Kind(nostr.KindDeletion), to(gone))
+	mallory.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(own))
+	gone := mallory.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(own))
+	mallory.MustPublish(nostrtest.Kind(nostr.KindDeletion), to(gone))
 	for _, id := range []string{root.ID.String(), gone.ID.String(), strings.Repeat("ab", 32)} {
 		found := query(t, c.Gateway(0), "localhost", who(t, "mallory"),
 			`[{"thread_window":true,"#h":["`+own+`"],"#e":["`+id+`"]}]`)
 		require.Len(t, found, 1)
 		require.JSONEq(t, `{"version":1,"direction":"older","has_more":false,"next_cursor":null}`, found[0].Content)
 	}
-	overlay := mallory.Event(nostrtest.Kind(nostr.KindThreadBounds), nostrtest.Channel(own))
+	overlay := mallory.Sign(nostrtest.Kind(nostr.KindThreadBounds), nostrtest.Channel(own))
 	require.Equal(t, e2e.Verdict{Message: "restricted: relay-only kind"}, mallory.Publish(overlay))
 }

@@ -33,9 +33,8 @@ type Config struct {
 
 	// Key signs authentication events. A client without a key is anonymous.
 	Key *nostr.SecretKey
-	// Attestation, if set, is the NIP-OA tag that identifies Key as another key's agent. It is added
-	// to every authentication event.
-	Attestation nostr.Tag
+	// AuthTags are added to every authentication event. An agent puts its NIP-OA attestation here.
+	AuthTags nostr.Tags
 
 	// OnNotice, if set, is called with each NOTICE that a Client receives. It must not block.
 	OnNotice func(message string)
@@ -66,10 +65,7 @@ func (c Config) signAuth(kind nostr.Kind, tags nostr.Tags) (*nostr.Event, error)
 	if c.Key == nil {
 		return nil, errors.New("sign authentication event: Config.Key is not set")
 	}
-	if c.Attestation != nil {
-		tags = append(tags, c.Attestation)
-	}
-	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Tags: tags}
+	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Tags: append(tags, c.AuthTags...)}
 	if err := event.Sign(c.Key); err != nil {
 		return nil, fmt.Errorf("sign authentication event: %w", err)
 	}
