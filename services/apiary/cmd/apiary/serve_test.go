@@ -173,7 +173,7 @@ func TestServe(t *testing.T) {
 	_, stderr, code = apiary(t, dir, "client", "ping", "--relay", "ws://nobody.example", "--connect",
 		strings.TrimPrefix(first.url, "ws://"), "--timeout", "5s")
 	require.Equal(t, 1, code, "a host without a community")
-	require.Contains(t, stderr, "no relay for this host")
+	require.Contains(t, stderr, "no community at")
 	closeCommunity(t, dir, first.url)
 	first.stop()
 	_, stderr, code = apiary(t, dir, "healthcheck", "--data", "data")
@@ -294,7 +294,7 @@ func joinByPolicy(t *testing.T, dir, url string) {
 func closeCommunity(t *testing.T, dir, url string) {
 	t.Helper()
 	_, notes, _ := apiary(t, dir, "client", "query", "--relay", url, "--key", "other.key")
-	require.Contains(t, notes, "made a new key: other.key")
+	require.Contains(t, notes, "generated key other.key")
 	member := publicKey(t, dir)
 	for _, args := range [][]string{
 		{"community", "member-add", "--data", "data", "localhost", member},

@@ -13,11 +13,10 @@ import (
 type attestCmd struct {
 	keyFlag    `embed:""`
 	Agent      string `arg:"" help:"Public key of the agent, in hex or as npub."`
-	Conditions string `help:"When it holds and of which kinds: kind=1, created_at<1893456000, created_at>1577836800; joined by &." env:"-" placeholder:"TEXT"`
+	Conditions string `help:"Restrictions on the attestation, joined by &: kind=N, created_at<UNIX_TIME or created_at>UNIX_TIME." env:"-" placeholder:"TEXT"`
 }
 
-// run prints the tag by which the key attests that another one is its agent's (NIP-OA), as JSON.
-// The agent shows it with --attestation.
+// run prints the NIP-OA tag as JSON, for the agent to pass to --attestation.
 func (c *attestCmd) run(_ context.Context, env env) error {
 	agent, err := nip19.ParsePubKey(c.Agent)
 	if err != nil {
@@ -31,22 +30,23 @@ func (c *attestCmd) run(_ context.Context, env env) error {
 	if err != nil {
 		return usageError{err.Error()}
 	}
-	text := json.NewEncoder(env.Out)
-	text.SetEscapeHTML(false) // conditions have < and &
-	return text.Encode(tag)
+	encoder := json.NewEncoder(env.Out)
+	encoder.SetEscapeHTML(false) // conditions contain < and &
+	return encoder.Encode(tag)
 }
 
-// parseAttestation reads what attest has printed, for the key that shows it; empty is none.
-func parseAttestation(text string, agent nostr.PubKey) (nostr.Tag, error) {
+// parseAttestation validates the value of --attestation for an agent's key and returns the tags to
+// authenticate with.
+func parseAttestation(text string, agent nostr.PubKey) (nostr.Tags, error) {
 	if text == "" {
 		return nil, nil
 	}
 	var tag nostr.Tag
 	if err := json.Unmarshal([]byte(text), &tag); err != nil {
-		return nil, usageError{"--attestation is not the JSON array that client attest prints"}
+		return nil, usageError{"--attestation must be the JSON array printed by client attest"}
 	}
 	if _, err := auth.ParseAttestation(tag, agent); err != nil {
 		return nil, usageError{fmt.Sprintf("--attestation: %v", err)}
 	}
-	return tag, nil
+	return nostr.Tags{tag}, nil
 }

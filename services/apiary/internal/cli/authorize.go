@@ -6,18 +6,17 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/apiary-relay/apiary/services/apiary/internal/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
 type authorizeCmd struct {
 	keyFlag `embed:""`
-	URL     string `arg:"" help:"URL of the request, with its query."`
-	Data    string `help:"Body of the request, byte by byte; - is a body of one dash." env:"-" placeholder:"TEXT"`
-	Method  string `help:"Method. Default: POST with a body, GET without." env:"-"`
+	URL     string `arg:"" help:"Request URL, including the query string."`
+	Data    string `help:"Exact request body. A single - is taken literally." env:"-" placeholder:"TEXT"`
+	Method  string `help:"HTTP method. Default: POST with a body, GET without." env:"-"`
 }
 
-// run prints the header with which curl makes a request that a relay takes: -H "$(apiary client
-// authorize URL)".
+// run prints a complete header line for use with curl -H.
 func (c *authorizeCmd) run(_ context.Context, env env) error {
 	if u, err := url.Parse(c.URL); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return usageError{fmt.Sprintf("%q is not an http:// or https:// URL", c.URL)}
@@ -37,7 +36,7 @@ func (c *authorizeCmd) run(_ context.Context, env env) error {
 	default:
 		method = http.MethodGet
 	}
-	header, err := client.Authorize(key, method, c.URL, body)
+	header, err := client.Config{Key: key}.Authorization(method, c.URL, body)
 	if err != nil {
 		return err
 	}

@@ -6,22 +6,22 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// channelCommands are about channels (NIP-29): who is in one, and that it is there.
+// channelCommands manage NIP-29 channels and their members.
 type channelCommands struct {
-	Create channelCreateCmd `cmd:"" help:"Make a channel and print its id, which is random unless given."`
-	Add    channelAddCmd    `cmd:"" help:"Add a member to a channel, or change its role."`
-	Remove channelRemoveCmd `cmd:"" help:"Remove a member from a channel; no later event reaches it."`
-	Join   channelJoinCmd   `cmd:"" help:"Join an open channel, or one whose code is known."`
+	Create channelCreateCmd `cmd:"" help:"Create a channel and print its ID."`
+	Add    channelAddCmd    `cmd:"" help:"Add a member to a channel, or change a member's role."`
+	Remove channelRemoveCmd `cmd:"" help:"Remove a member from a channel, effective immediately."`
+	Join   channelJoinCmd   `cmd:"" help:"Join an open channel, or a closed one with an invite code."`
 	Leave  channelLeaveCmd  `cmd:"" help:"Leave a channel."`
-	Delete channelDeleteCmd `cmd:"" help:"Delete a channel with all that is in it."`
+	Delete channelDeleteCmd `cmd:"" help:"Delete a channel and all its messages."`
 }
 
 type channelCreateCmd struct {
 	sendFlags `embed:""`
-	ID        string `arg:"" optional:"" help:"Id of the channel: letters, digits, - and _."`
-	Name      string `help:"Name shown to people." env:"-" required:""`
-	About     string `help:"What it is for." env:"-" placeholder:"TEXT"`
-	Private   bool   `help:"There for its members only; to others it does not exist." env:"-"`
+	ID        string `arg:"" optional:"" help:"Channel ID, made of letters, digits, - and _. Default: a random ID."`
+	Name      string `help:"Display name." env:"-" required:""`
+	About     string `help:"Description of the channel." env:"-" placeholder:"TEXT"`
+	Private   bool   `help:"Hide the channel from non-members." env:"-"`
 }
 
 func (c *channelCreateCmd) run(ctx context.Context, env env) error {
@@ -38,23 +38,23 @@ func (c *channelCreateCmd) run(ctx context.Context, env env) error {
 	return c.create(ctx, env, &nostr.Event{Kind: nostr.KindCreateGroup, Tags: tags})
 }
 
-// channelFlags are common to the commands about a channel that is there.
+// channelFlags are shared by the commands that act on an existing channel.
 type channelFlags struct {
 	sendFlags `embed:""`
-	Channel   string `arg:"" help:"Id of the channel."`
+	Channel   string `arg:"" help:"Channel ID."`
 }
 
-// inside sends a command about the channel.
-func (f *channelFlags) inside(
+// executeInChannel is like execute but adds the channel's h tag.
+func (f *channelFlags) executeInChannel(
 	ctx context.Context, env env, kind nostr.Kind, tags nostr.Tags, format string, args ...any,
 ) error {
-	return f.do(ctx, env, kind, append(nostr.Tags{{"h", f.Channel}}, tags...), format, args...)
+	return f.execute(ctx, env, kind, append(nostr.Tags{{"h", f.Channel}}, tags...), format, args...)
 }
 
 type channelAddCmd struct {
 	channelFlags `embed:""`
 	Pubkey       string `arg:"" help:"Public key, in hex or as npub."`
-	Role         string `help:"owner, admin, member, guest or bot." enum:"owner,admin,member,guest,bot" default:"member" env:"-"`
+	Role         string `help:"Channel role: owner, admin, member, guest or bot." enum:"owner,admin,member,guest,bot" default:"member" env:"-"`
 }
 
 func (c *channelAddCmd) run(ctx context.Context, env env) error {
@@ -62,8 +62,8 @@ func (c *channelAddCmd) run(ctx context.Context, env env) error {
 	if err != nil {
 		return err
 	}
-	return c.inside(ctx, env, nostr.KindPutUser, nostr.Tags{{"p", key.String()}, {"role", c.Role}}, "%s is now %s of %s",
-		c.Pubkey, c.Role, c.Channel)
+	tags := nostr.Tags{{"p", key.String()}, {"role", c.Role}}
+	return c.executeInChannel(ctx, env, nostr.KindPutUser, tags, "added %s to %s as %s", c.Pubkey, c.Channel, c.Role)
 }
 
 type channelRemoveCmd struct {
@@ -76,13 +76,13 @@ func (c *channelRemoveCmd) run(ctx context.Context, env env) error {
 	if err != nil {
 		return err
 	}
-	return c.inside(ctx, env, nostr.KindRemoveUser, nostr.Tags{{"p", key.String()}}, "%s is not a member of %s any more",
-		c.Pubkey, c.Channel)
+	tags := nostr.Tags{{"p", key.String()}}
+	return c.executeInChannel(ctx, env, nostr.KindRemoveUser, tags, "removed %s from %s", c.Pubkey, c.Channel)
 }
 
 type channelJoinCmd struct {
 	channelFlags `embed:""`
-	Code         string `help:"Code that opens the channel." env:"-"`
+	Code         string `help:"Invite code for the channel." env:"-"`
 }
 
 func (c *channelJoinCmd) run(ctx context.Context, env env) error {
@@ -90,7 +90,7 @@ func (c *channelJoinCmd) run(ctx context.Context, env env) error {
 	if c.Code != "" {
 		tags = nostr.Tags{{"code", c.Code}}
 	}
-	return c.inside(ctx, env, nostr.KindJoinRequest, tags, "joined %s", c.Channel)
+	return c.executeInChannel(ctx, env, nostr.KindJoinRequest, tags, "joined %s", c.Channel)
 }
 
 type channelLeaveCmd struct {
@@ -98,7 +98,7 @@ type channelLeaveCmd struct {
 }
 
 func (c *channelLeaveCmd) run(ctx context.Context, env env) error {
-	return c.inside(ctx, env, nostr.KindLeaveRequest, nil, "left %s", c.Channel)
+	return c.executeInChannel(ctx, env, nostr.KindLeaveRequest, nil, "left %s", c.Channel)
 }
 
 type channelDeleteCmd struct {
@@ -106,5 +106,5 @@ type channelDeleteCmd struct {
 }
 
 func (c *channelDeleteCmd) run(ctx context.Context, env env) error {
-	return c.inside(ctx, env, nostr.KindDeleteGroup, nil, "deleted %s", c.Channel)
+	return c.executeInChannel(ctx, env, nostr.KindDeleteGroup, nil, "deleted %s", c.Channel)
 }

@@ -31,32 +31,8 @@ type env struct {
 
 // Commands is the grammar of the program.
 type Commands struct {
-	Serve  serveCmd `cmd:"" help:"Run everything in one process."`
-	Client struct {
-		Listen    listenCmd       `cmd:"" help:"Print events as they come."`
-		Publish   publishCmd      `cmd:"" help:"Publish an event."`
-		Query     queryCmd        `cmd:"" help:"Print stored events, oldest first."`
-		Whoami    whoamiCmd       `cmd:"" help:"Print the public key, in hex and as npub."`
-		Ping      pingCmd         `cmd:"" help:"Publish an event and wait until it comes back live, on a second connection."`
-		Reply     replyCmd        `cmd:"" help:"Answer a message in its thread."`
-		React     reactCmd        `cmd:"" help:"React to an event."`
-		Edit      editCmd         `cmd:"" help:"Replace the text of a message of one's own in a channel."`
-		Delete    deleteCmd       `cmd:"" help:"Delete an event of one's own, or as an admin of its channel another's."`
-		Channel   channelCommands `cmd:"" help:"Make channels and change their members."`
-		DM        dmCommands      `cmd:"" name:"dm" help:"Open conversations (direct messages) with a few others."`
-		Invite    inviteCmd       `cmd:"" help:"Have an invite code for the community made, and print it."`
-		Join      joinCmd         `cmd:"" help:"Join the community with an invite code."`
-		Leave     leaveCmd        `cmd:"" help:"Leave the community."`
-		Ban       banCmd          `cmd:"" help:"Ban a key from the community."`
-		Unban     unbanCmd        `cmd:"" help:"Lift a ban."`
-		Timeout   timeoutCmd      `cmd:"" help:"Let a key read and not write for a time."`
-		Untimeout untimeoutCmd    `cmd:"" help:"Lift a timeout."`
-		Report    reportCmd       `cmd:"" help:"Report an event to the moderators."`
-		Resolve   resolveCmd      `cmd:"" help:"Decide what is done about a report."`
-		Sign      signCmd         `cmd:"" help:"Print an event, signed, instead of publishing it."`
-		Attest    attestCmd       `cmd:"" help:"Print what attests that a key is an agent of one's own (NIP-OA)."`
-		Authorize authorizeCmd    `cmd:"" help:"Print the header that authorizes an HTTP request, for curl (NIP-98)."`
-	} `cmd:"" help:"Talk to a relay."`
+	Serve     serveCmd       `cmd:"" help:"Run everything in one process."`
+	Client    clientCommands `cmd:"" help:"Talk to a relay."`
 	Community struct {
 		List         communityListCmd    `cmd:"" help:"List the communities."`
 		Create       communityCreateCmd  `cmd:"" help:"Create a community for a host."`

@@ -12,49 +12,78 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
-	"github.com/apiary-relay/apiary/services/apiary/internal/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 )
 
-// keyFlag says whose key is used.
-type keyFlag struct {
-	Key string `help:"File with the secret key; made with a new key when it is not there. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE"`
+// clientCommands are the subcommands of "apiary client".
+type clientCommands struct {
+	Listen    listenCmd       `cmd:"" help:"Print events as they arrive."`
+	Publish   publishCmd      `cmd:"" help:"Publish an event and print its ID."`
+	Query     queryCmd        `cmd:"" help:"Print stored messages or other events, oldest first."`
+	Whoami    whoamiCmd       `cmd:"" help:"Print your public key, in hex and as npub."`
+	Ping      pingCmd         `cmd:"" help:"Publish an event and measure its delivery to a second connection."`
+	Reply     replyCmd        `cmd:"" help:"Reply to a message in its thread."`
+	React     reactCmd        `cmd:"" help:"React to an event."`
+	Edit      editCmd         `cmd:"" help:"Edit one of your channel messages."`
+	Delete    deleteCmd       `cmd:"" help:"Delete one of your events, or any event in a channel you administer."`
+	Channel   channelCommands `cmd:"" help:"Manage channels and their members."`
+	DM        dmCommands      `cmd:"" name:"dm" help:"Manage direct message conversations."`
+	Invite    inviteCmd       `cmd:"" help:"Create an invite code for the community."`
+	Join      joinCmd         `cmd:"" help:"Join the community with an invite code."`
+	Leave     leaveCmd        `cmd:"" help:"Leave the community."`
+	Ban       banCmd          `cmd:"" help:"Ban a user from the community."`
+	Unban     unbanCmd        `cmd:"" help:"Lift a ban."`
+	Timeout   timeoutCmd      `cmd:"" help:"Temporarily prevent a user from posting."`
+	Untimeout untimeoutCmd    `cmd:"" help:"Lift a timeout."`
+	Report    reportCmd       `cmd:"" help:"Report an event to the moderators."`
+	Resolve   resolveCmd      `cmd:"" help:"Resolve a report."`
+	Sign      signCmd         `cmd:"" help:"Print a signed event without publishing it."`
+	Attest    attestCmd       `cmd:"" help:"Print an attestation that another key is your agent (NIP-OA)."`
+	Authorize authorizeCmd    `cmd:"" help:"Print a signed Authorization header for use with curl (NIP-98)."`
 }
 
-// load reads the key, or makes one.
+// keyFlag selects the signing key.
+type keyFlag struct {
+	Key string `help:"Secret key file. A new key is generated if the file does not exist. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE"`
+}
+
+// load reads the key file, creating it if necessary.
 func (f *keyFlag) load(env env) (*nostr.SecretKey, error) {
 	path := f.Key
 	if path == "" {
 		base, err := os.UserConfigDir()
 		if err != nil {
-			return nil, fmt.Errorf("find a place for the key (or give --key): %w", err)
+			return nil, fmt.Errorf("locate default key file: %w; use --key", err)
 		}
 		path = filepath.Join(base, "apiary", "client.key")
 	}
-	key, created, err := client.LoadKey(path)
+	key, created, err := clientcmd.LoadKey(path)
 	if err != nil {
 		return nil, err
 	}
 	if created {
-		fmt.Fprintf(env.Err, "made a new key: %s (public key %s)\n", path, key.PubKey())
+		fmt.Fprintf(env.Err, "generated key %s (public key %s)\n", path, key.PubKey())
 	}
 	return key, nil
 }
 
-// clientFlags are common to the commands that talk to a relay.
+// clientFlags are shared by the commands that connect to a relay.
 type clientFlags struct {
-	Relay   string `help:"Relay to talk to, by WebSocket; http:// or https:// talks to it by signed HTTP requests." default:"ws://localhost:3000"`
-	Connect string `help:"Address to connect to instead of the one of the relay's name, such as one that is not in DNS yet." placeholder:"HOST:PORT" hostport:"empty"`
+	Relay   string `help:"Relay URL. Use ws:// or wss:// for WebSocket, or http:// or https:// for signed HTTP requests." default:"ws://localhost:3000"`
+	Connect string `help:"Address to connect to instead of the host in --relay, for example before DNS is set up." placeholder:"HOST:PORT" hostport:"empty"`
 	keyFlag `embed:""`
 
-	Attestation string `help:"What client attest has printed for this key: it shows whose agent the key is." placeholder:"JSON"`
+	Attestation string `help:"Attestation that identifies this key as an agent, as printed by client attest." placeholder:"JSON"`
 }
 
 // config loads the key and checks the relay's URL.
 func (f *clientFlags) config(env env) (client.Config, error) {
 	relay, err := url.Parse(f.Relay)
 	if err != nil || relay.Host == "" || !slices.Contains([]string{"ws", "wss", "http", "https"}, relay.Scheme) {
-		return client.Config{}, usageError{fmt.Sprintf("--relay %q is not a ws://, wss://, http:// or https:// URL", f.Relay)}
+		message := fmt.Sprintf("--relay %q is not a ws://, wss://, http:// or https:// URL", f.Relay)
+		return client.Config{}, usageError{message}
 	}
 	key, err := f.load(env)
 	if err != nil {
@@ -64,7 +93,7 @@ func (f *clientFlags) config(env env) (client.Config, error) {
 	if err != nil {
 		return client.Config{}, err
 	}
-	return client.Config{URL: f.Relay, Connect: f.Connect, Key: key, Attestation: attestation}, nil
+	return client.Config{URL: f.Relay, Addr: f.Connect, Key: key, AuthTags: attestation}, nil
 }
 
 type whoamiCmd struct {
@@ -85,22 +114,26 @@ func (c *whoamiCmd) run(_ context.Context, env env) error {
 	return err
 }
 
-// filterFlags choose events, of which all that is given holds.
+// filterFlags select and format events. An event must satisfy every filter flag that is set.
 type filterFlags struct {
-	Channel string   `help:"Channel, that is, the h tag." env:"-" placeholder:"ID"`
-	Kind    []int    `help:"Event kinds." env:"-" placeholder:"N"`
-	Author  []string `help:"Public keys, in hex or as npub." env:"-" placeholder:"PUBKEY"`
-	ID      []string `name:"id" help:"Ids of events, in hex, as note or as nevent." env:"-" placeholder:"ID"`
-	Tag     []string `help:"Tags of one letter that events have, with one of the values given for it; also as npub, note, nevent or naddr." env:"-" placeholder:"NAME=VALUE" sep:"none"`
-	ShowIDs bool     `name:"show-ids" help:"Print the id of each event before it." env:"-"`
-	JSON    bool     `name:"json" help:"Print events as JSON, one on a line, as they came: a query's newest first." env:"-"`
+	Channel string   `help:"Match events in this channel." env:"-" placeholder:"ID"`
+	Kind    []int    `help:"Match any of these event kinds." env:"-" placeholder:"N"`
+	Author  []string `help:"Match any of these authors, in hex or as npub." env:"-" placeholder:"PUBKEY"`
+	ID      []string `name:"id" help:"Match any of these event IDs, in hex or as note or nevent." env:"-" placeholder:"ID"`
+	Tag     []string `help:"Match a single-letter tag. Repeat a name to match any of several values. A value may be an npub, note, nevent or naddr." env:"-" placeholder:"NAME=VALUE" sep:"none"`
+	ShowIDs bool     `name:"show-ids" help:"Print each event's ID." env:"-"`
+	JSON    bool     `name:"json" help:"Print one JSON event per line, in the order received (newest first for query)." env:"-"`
+}
+
+func (f *filterFlags) output(env env) clientcmd.Output {
+	return clientcmd.Output{Stdout: env.Out, Stderr: env.Err, JSON: f.JSON, ShowIDs: f.ShowIDs}
 }
 
 func (f *filterFlags) filter() (nostr.Filter, error) {
 	var filter nostr.Filter
 	for _, kind := range f.Kind {
 		if kind < 0 || kind > math.MaxUint16 {
-			return filter, usageError{fmt.Sprintf("--kind %d is not 0 to 65535", kind)}
+			return filter, usageError{fmt.Sprintf("--kind %d is out of range (0 to 65535)", kind)}
 		}
 		filter.Kinds = append(filter.Kinds, nostr.Kind(kind))
 	}
@@ -129,14 +162,14 @@ func (f *filterFlags) filter() (nostr.Filter, error) {
 	return filter, nil
 }
 
-// addCondition adds a tag to those that events must have, or a value to one that is there.
+// addCondition adds a --tag value to the filter. Values with the same tag name are alternatives.
 func addCondition(filter *nostr.Filter, text string) error {
 	tag, err := parseTag(text)
 	switch {
 	case err != nil:
 		return err
 	case len(tag) != 2 || !nostr.IsIndexed(tag[0]):
-		return usageError{fmt.Sprintf("--tag %q: a filter asks for tags of one letter, as NAME=VALUE", text)}
+		return usageError{fmt.Sprintf("--tag %q: expected NAME=VALUE with a single-letter name", text)}
 	}
 	for i := range filter.Tags {
 		if c := &filter.Tags[i]; c.Name == tag[0][0] {
@@ -151,7 +184,7 @@ func addCondition(filter *nostr.Filter, text string) error {
 type listenCmd struct {
 	clientFlags `embed:""`
 	filterFlags `embed:""`
-	History     int `help:"Stored events to print first." default:"0" env:"-"`
+	History     int `help:"Number of stored events to print first." default:"0" env:"-"`
 }
 
 func (c *listenCmd) run(ctx context.Context, env env) error {
@@ -163,41 +196,55 @@ func (c *listenCmd) run(ctx context.Context, env env) error {
 	case c.History < 0:
 		return usageError{"--history must not be negative"}
 	case strings.HasPrefix(c.Relay, "http"):
-		return usageError{"listening takes a WebSocket: give a --relay that begins with ws"}
+		return usageError{"listen requires a ws:// or wss:// URL in --relay"}
 	}
 	cfg, err := c.config(env)
 	if err != nil {
 		return err
 	}
-	return client.Listen(ctx, client.ListenConfig{
-		Config: cfg, Filter: filter, History: c.History, JSON: c.JSON, IDs: c.ShowIDs, Out: env.Out, Notes: env.Err,
-	})
+	return clientcmd.Listen(ctx, cfg, filter, c.History, c.output(env))
 }
 
 type queryCmd struct {
 	clientFlags `embed:""`
 	filterFlags `embed:""`
-	Search      string        `help:"Words that events hold (NIP-50)." env:"-" placeholder:"TEXT"`
-	Limit       int           `help:"Most events to print." default:"20" env:"-"`
-	Timeout     time.Duration `help:"How long to wait for the answer." default:"30s" env:"-"`
+	Search      string        `help:"Full-text search terms (NIP-50)." env:"-" placeholder:"TEXT"`
+	All         bool          `help:"Include every event kind. By default only messages are shown, unless --kind, --id or --search is set." env:"-"`
+	Limit       int           `help:"Maximum number of events to print." default:"20" env:"-"`
+	Timeout     time.Duration `help:"Maximum time to wait for the response." default:"30s" env:"-"`
+}
+
+// messageKinds are the kinds that query shows by default.
+var messageKinds = []nostr.Kind{
+	nostr.KindText, nostr.KindChat, nostr.KindArticle, nostr.KindStreamMessageV2, nostr.KindMessageEdit,
+	nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment,
+}
+
+func (c *queryCmd) queryFilter() (nostr.Filter, error) {
+	filter, err := c.filter()
+	if err != nil {
+		return filter, err
+	}
+	if c.Limit < 1 {
+		return filter, usageError{"--limit must be at least 1"}
+	}
+	filter.Limit, filter.Search = &c.Limit, c.Search
+	if !c.All && len(c.Kind) == 0 && len(c.ID) == 0 && c.Search == "" {
+		filter.Kinds = messageKinds
+	}
+	return filter, nil
 }
 
 func (c *queryCmd) run(ctx context.Context, env env) error {
-	filter, err := c.filter()
+	filter, err := c.queryFilter()
 	if err != nil {
 		return err
 	}
-	if c.Limit < 1 {
-		return usageError{"--limit must be at least 1"}
-	}
-	filter.Limit, filter.Search = &c.Limit, c.Search
 	cfg, err := c.config(env)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	return client.Query(ctx, client.QueryConfig{
-		Config: cfg, Filter: filter, JSON: c.JSON, IDs: c.ShowIDs, Out: env.Out, Notes: env.Err,
-	})
+	return clientcmd.Query(ctx, cfg, filter, c.output(env))
 }

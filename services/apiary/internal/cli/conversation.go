@@ -6,18 +6,17 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// dmCommands are about conversations (direct messages): channels that have the same members for
-// ever, of which there is one for each set of keys. What is said in one is published like in any
-// other channel.
+// dmCommands manage conversations (direct messages). A conversation is a channel with fixed
+// membership, and each set of participants has at most one.
 type dmCommands struct {
-	Open dmOpenCmd `cmd:"" help:"Open the conversation with these keys, and print its channel."`
-	Add  dmAddCmd  `cmd:"" help:"Open the conversation of all who are in another one and these keys, and print its channel."`
-	Hide dmHideCmd `cmd:"" help:"Hide a conversation from one's own list until it is opened again."`
+	Open dmOpenCmd `cmd:"" help:"Open a conversation with the given users and print its channel ID."`
+	Add  dmAddCmd  `cmd:"" help:"Open a conversation with an existing one's participants plus the given users, and print its channel ID."`
+	Hide dmHideCmd `cmd:"" help:"Hide a conversation from your list until it is reopened."`
 }
 
 type dmOpenCmd struct {
 	sendFlags `embed:""`
-	Pubkey    []string `arg:"" help:"Public keys of the others, in hex or as npub: at most 8."`
+	Pubkey    []string `arg:"" help:"Public keys of up to 8 other participants, in hex or as npub."`
 }
 
 func (c *dmOpenCmd) run(ctx context.Context, env env) error {
@@ -30,7 +29,7 @@ func (c *dmOpenCmd) run(ctx context.Context, env env) error {
 
 type dmAddCmd struct {
 	channelFlags `embed:""`
-	Pubkey       []string `arg:"" help:"Public keys of those to add, in hex or as npub."`
+	Pubkey       []string `arg:"" help:"Public keys of the users to add, in hex or as npub."`
 }
 
 func (c *dmAddCmd) run(ctx context.Context, env env) error {
@@ -48,10 +47,10 @@ type dmHideCmd struct {
 }
 
 func (c *dmHideCmd) run(ctx context.Context, env env) error {
-	return c.inside(ctx, env, nostr.KindHideConversation, nil, "%s is hidden", c.Channel)
+	return c.executeInChannel(ctx, env, nostr.KindHideConversation, nil, "hid conversation %s", c.Channel)
 }
 
-// keyTags are the p tags of keys.
+// keyTags returns one p tag per public key.
 func keyTags(keys []string) (nostr.Tags, error) {
 	var tags nostr.Tags
 	for _, text := range keys {

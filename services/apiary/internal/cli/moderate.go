@@ -6,48 +6,47 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/apiary/internal/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 )
 
-// The commands of who complains, and of those who moderate.
-
 type reportCmd struct {
-	aboutFlags `embed:""`
-	Text       string `arg:"" optional:"" help:"What is wrong with it; - reads it from standard input."`
-	Type       string `help:"nudity, malware, profanity, illegal, spam, impersonation or other." enum:"nudity,malware,profanity,illegal,spam,impersonation,other" default:"other" env:"-"`
+	targetFlags `embed:""`
+	Text        string `arg:"" optional:"" help:"Explanation for the moderators, or - to read standard input."`
+	Type        string `help:"Report type: nudity, malware, profanity, illegal, spam, impersonation or other." enum:"nudity,malware,profanity,illegal,spam,impersonation,other" default:"other" env:"-"`
 }
 
 func (c *reportCmd) run(ctx context.Context, env env) error {
-	text, err := text(c.Text, env.in)
+	text, err := readText(c.Text, env.in)
 	if err != nil {
 		return err
 	}
-	return c.about(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
-		return client.Report(event, c.Type, text), nil
+	return c.publishForTarget(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
+		return clientcmd.Report(event, c.Type, text), nil
 	})
 }
 
-// measureFlags are common to what moderators do to a key, and what they lift.
-type measureFlags struct {
+// sanctionFlags are shared by the commands that impose or lift a ban or timeout.
+type sanctionFlags struct {
 	sendFlags `embed:""`
 	Pubkey    string `arg:"" help:"Public key, in hex or as npub."`
-	Reason    string `help:"Why, for the other moderators." env:"-" placeholder:"TEXT"`
+	Reason    string `help:"Reason to record in the moderation log." env:"-" placeholder:"TEXT"`
 }
 
-// measure sends a command about the key that lasts for a time, 0 for ever, and says what is done
-// now.
-func (f *measureFlags) measure(ctx context.Context, env env, kind nostr.Kind, lasts span, done string) error {
+// sanction sends a moderation command and prints verb followed by the target's key.
+func (f *sanctionFlags) sanction(ctx context.Context, env env, kind nostr.Kind, ttl dayDuration, verb string) error {
 	key, err := parsePubKey(f.Pubkey)
 	if err != nil {
 		return err
 	}
-	return f.do(ctx, env, kind, append(nostr.Tags{{"p", key.String()}}, because(lasts, f.Reason)...), "%s "+done, f.Pubkey)
+	tags := append(nostr.Tags{{"p", key.String()}}, sanctionTags(ttl, f.Reason)...)
+	return f.execute(ctx, env, kind, tags, "%s %s", verb, f.Pubkey)
 }
 
-// because are the tags for how long a decision holds, 0 for ever, and why it was taken.
-func because(lasts span, reason string) (tags nostr.Tags) {
-	if lasts > 0 {
-		tags = append(tags, nostr.Tag{"expiration", strconv.FormatInt(time.Now().Add(time.Duration(lasts)).Unix(), 10)})
+// sanctionTags returns the expiration and reason tags. A zero ttl means no expiration.
+func sanctionTags(ttl dayDuration, reason string) (tags nostr.Tags) {
+	if ttl > 0 {
+		expires := time.Now().Add(time.Duration(ttl))
+		tags = append(tags, nostr.Tag{"expiration", strconv.FormatInt(expires.Unix(), 10)})
 	}
 	if reason != "" {
 		tags = append(tags, nostr.Tag{"reason", reason})
@@ -56,45 +55,45 @@ func because(lasts span, reason string) (tags nostr.Tags) {
 }
 
 type banCmd struct {
-	measureFlags `embed:""`
-	For          span `help:"How long, such as 12h or 7d; for ever if it is not given." env:"-" placeholder:"TIME"`
+	sanctionFlags `embed:""`
+	For           dayDuration `help:"Length of the ban, such as 12h or 7d. Default: permanent." env:"-" placeholder:"TIME"`
 }
 
 func (c *banCmd) run(ctx context.Context, env env) error {
-	return c.measure(ctx, env, nostr.KindBan, c.For, "is banned")
+	return c.sanction(ctx, env, nostr.KindBan, c.For, "banned")
 }
 
 type unbanCmd struct {
-	measureFlags `embed:""`
+	sanctionFlags `embed:""`
 }
 
 func (c *unbanCmd) run(ctx context.Context, env env) error {
-	return c.measure(ctx, env, nostr.KindUnban, 0, "is not banned any more")
+	return c.sanction(ctx, env, nostr.KindUnban, 0, "unbanned")
 }
 
 type timeoutCmd struct {
-	measureFlags `embed:""`
-	For          span `help:"How long, such as 10m or 7d, at most 365d." required:"" env:"-" placeholder:"TIME"`
+	sanctionFlags `embed:""`
+	For           dayDuration `help:"Length of the timeout, such as 10m or 7d, at most 365d." required:"" env:"-" placeholder:"TIME"`
 }
 
 func (c *timeoutCmd) run(ctx context.Context, env env) error {
-	return c.measure(ctx, env, nostr.KindTimeout, c.For, "reads and does not write")
+	return c.sanction(ctx, env, nostr.KindTimeout, c.For, "timed out")
 }
 
 type untimeoutCmd struct {
-	measureFlags `embed:""`
+	sanctionFlags `embed:""`
 }
 
 func (c *untimeoutCmd) run(ctx context.Context, env env) error {
-	return c.measure(ctx, env, nostr.KindUntimeout, 0, "may write again")
+	return c.sanction(ctx, env, nostr.KindUntimeout, 0, "lifted the timeout for")
 }
 
 type resolveCmd struct {
 	sendFlags `embed:""`
-	Report    string `arg:"" help:"Id of the report, in hex, as note or as nevent."`
-	Action    string `arg:"" help:"delete what was reported; kick, ban or timeout its author; dismiss the report; or escalate it, to leave it to somebody else." enum:"delete,kick,ban,timeout,dismiss,escalate"`
-	For       span   `help:"How long a ban or timeout lasts, such as 12h or 7d; a ban for ever if it is not given." env:"-" placeholder:"TIME"`
-	Reason    string `help:"Why, for the other moderators." env:"-" placeholder:"TEXT"`
+	Report    string      `arg:"" help:"Report ID, in hex or as note or nevent."`
+	Action    string      `arg:"" help:"Action to take: delete (the event); kick, ban or timeout (its author); dismiss or escalate (the report)." enum:"delete,kick,ban,timeout,dismiss,escalate"`
+	For       dayDuration `help:"Length of a ban or timeout, such as 12h or 7d. Bans are permanent by default." env:"-" placeholder:"TIME"`
+	Reason    string      `help:"Reason to record in the moderation log." env:"-" placeholder:"TEXT"`
 }
 
 func (c *resolveCmd) run(ctx context.Context, env env) error {
@@ -103,17 +102,18 @@ func (c *resolveCmd) run(ctx context.Context, env env) error {
 	case err != nil:
 		return err
 	case c.Action == "timeout" && c.For == 0:
-		return usageError{"a timeout needs --for, how long it lasts"}
+		return usageError{"the timeout action requires --for"}
 	case c.For > 0 && c.Action != "timeout" && c.Action != "ban":
-		return usageError{"--for is of a ban or a timeout"}
+		return usageError{"--for applies only to the ban and timeout actions"}
 	}
-	status, done := "resolved", "is resolved"
+	status, verb := "resolved", "resolved"
 	switch c.Action {
 	case "dismiss":
-		status, done = "dismissed", "is dismissed"
+		status, verb = "dismissed", "dismissed"
 	case "escalate":
-		done = "is escalated"
+		verb = "escalated"
 	}
 	tags := nostr.Tags{{"report", id.String()}, {"status", status}, {"action", c.Action}}
-	return c.do(ctx, env, nostr.KindResolveReport, append(tags, because(c.For, c.Reason)...), "%s "+done, c.Report)
+	tags = append(tags, sanctionTags(c.For, c.Reason)...)
+	return c.execute(ctx, env, nostr.KindResolveReport, tags, "%s report %s", verb, c.Report)
 }

@@ -10,52 +10,53 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/apiary/internal/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 )
 
-// maxText bounds what is read from standard input; the relay takes less.
-const maxText = 1 << 20
+// maxStdinBytes limits content read from standard input. The relay's own limit is lower.
+const maxStdinBytes = 1 << 20
 
-// sendFlags are common to the commands that publish an event.
+// sendFlags are shared by the commands that publish an event.
 type sendFlags struct {
 	clientFlags `embed:""`
-	Timeout     time.Duration `help:"How long to try." default:"30s" env:"-"`
+	Timeout     time.Duration `help:"Maximum time to wait, including retries." default:"30s" env:"-"`
 }
 
-// build makes the event that a command publishes. It may ask the relay for what the event is about.
-type build func(ctx context.Context, cfg client.Config) (*nostr.Event, error)
+// buildFunc returns the unsigned event to publish. It may query the relay.
+type buildFunc func(ctx context.Context, cfg client.Config) (*nostr.Event, error)
 
-// send publishes what build makes and returns it, signed, with the relay's remark.
-func (f *sendFlags) send(ctx context.Context, env env, build build) (event *nostr.Event, remark string, err error) {
+// send builds, signs and publishes an event. It returns the event and the relay's OK message.
+func (f *sendFlags) send(ctx context.Context, env env, build buildFunc) (*nostr.Event, string, error) {
 	cfg, err := f.config(env)
 	if err != nil {
 		return nil, "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
-	event, err = build(ctx, cfg)
+	event, err := build(ctx, cfg)
 	if err != nil {
 		return nil, "", err
 	}
-	remark, err = client.Publish(ctx, cfg, event, env.Err)
-	return event, remark, err
+	message, err := clientcmd.Publish(ctx, cfg, event, env.Err)
+	return event, message, err
 }
 
-// publish sends an event and prints its id, and the relay's remark beside.
-func (f *sendFlags) publish(ctx context.Context, env env, build build) error {
-	event, remark, err := f.send(ctx, env, build)
+// publish sends an event and prints its ID. Any OK message goes to standard error.
+func (f *sendFlags) publish(ctx context.Context, env env, build buildFunc) error {
+	event, message, err := f.send(ctx, env, build)
 	if err != nil {
 		return err
 	}
-	if remark != "" {
-		fmt.Fprintln(env.Err, client.Printable(remark))
+	if message != "" {
+		fmt.Fprintln(env.Err, clientcmd.Printable(message))
 	}
 	_, err = fmt.Fprintln(env.Out, event.ID)
 	return err
 }
 
-// do sends a command to the relay and says what is done now.
-func (f *sendFlags) do(
+// execute sends a command event and prints a confirmation.
+func (f *sendFlags) execute(
 	ctx context.Context, env env, kind nostr.Kind, tags nostr.Tags, format string, args ...any,
 ) error {
 	_, _, err := f.send(ctx, env, func(context.Context, client.Config) (*nostr.Event, error) {
@@ -68,14 +69,16 @@ func (f *sendFlags) do(
 	return err
 }
 
-// create publishes a command that makes a channel, and prints which: the one that the relay names,
-// or that the command did.
+// create sends a command that creates a channel and prints the channel ID. The ID comes from the
+// relay's response or, failing that, from the command.
 func (f *sendFlags) create(ctx context.Context, env env, event *nostr.Event) error {
-	_, remark, err := f.send(ctx, env, func(context.Context, client.Config) (*nostr.Event, error) { return event, nil })
+	_, message, err := f.send(ctx, env, func(context.Context, client.Config) (*nostr.Event, error) {
+		return event, nil
+	})
 	if err != nil {
 		return err
 	}
-	id, err := client.ChannelMade(remark)
+	id, err := clientcmd.CreatedChannel(message)
 	if err != nil {
 		named, ok := event.Channel()
 		if !ok {
@@ -83,34 +86,34 @@ func (f *sendFlags) create(ctx context.Context, env env, event *nostr.Event) err
 		}
 		id = named
 	}
-	_, err = fmt.Fprintln(env.Out, client.Printable(id))
+	_, err = fmt.Fprintln(env.Out, clientcmd.Printable(id))
 	return err
 }
 
-// text is what an argument says, or standard input.
-func text(argument string, stdin io.Reader) (string, error) {
+// readText returns argument, or the contents of stdin if argument is "-".
+func readText(argument string, stdin io.Reader) (string, error) {
 	if argument != "-" {
 		return argument, nil
 	}
-	text, err := io.ReadAll(io.LimitReader(stdin, maxText+1))
+	text, err := io.ReadAll(io.LimitReader(stdin, maxStdinBytes+1))
 	if err != nil {
 		return "", fmt.Errorf("read standard input: %w", err)
 	}
-	if len(text) > maxText {
-		return "", errors.New("read standard input: more than an event can hold")
+	if len(text) > maxStdinBytes {
+		return "", errors.New("read standard input: content exceeds 1 MiB")
 	}
 	return strings.TrimSuffix(string(text), "\n"), nil
 }
 
-// eventFlags make an event of any kind.
+// eventFlags describe an event of any kind.
 type eventFlags struct {
-	Channel string   `help:"Channel to publish in, that is, the h tag." env:"-" placeholder:"ID"`
+	Channel string   `help:"Channel to publish in." env:"-" placeholder:"ID"`
 	Kind    []int    `help:"Event kind. Default: 1, or 9 in a channel." env:"-" placeholder:"N" sep:"none"`
-	Tag     []string `help:"Further tags, as NAME=VALUE, where the value may be an npub, note, nevent or naddr; as NAME alone, such as - for a protected event (NIP-70); or as a JSON array." env:"-" placeholder:"NAME=VALUE" sep:"none"`
-	Text    string   `arg:"" help:"Content of the event; - reads it from standard input."`
+	Tag     []string `help:"Tag to add, as NAME=VALUE, a bare NAME or a JSON array. A value may be an npub, note, nevent or naddr. Repeatable." env:"-" placeholder:"NAME=VALUE" sep:"none"`
+	Text    string   `arg:"" help:"Event content, or - to read standard input."`
 }
 
-// event builds what is to be published.
+// event returns the unsigned event.
 func (f *eventFlags) event(stdin io.Reader) (*nostr.Event, error) {
 	event := &nostr.Event{Kind: nostr.KindText, Tags: nostr.Tags{}}
 	if f.Channel != "" {
@@ -119,21 +122,21 @@ func (f *eventFlags) event(stdin io.Reader) (*nostr.Event, error) {
 	}
 	switch {
 	case len(f.Kind) > 1:
-		return nil, usageError{"an event has one --kind"}
+		return nil, usageError{"--kind may be given only once"}
 	case len(f.Kind) == 1 && (f.Kind[0] < 0 || f.Kind[0] > math.MaxUint16):
-		return nil, usageError{fmt.Sprintf("--kind %d is not 0 to 65535", f.Kind[0])}
+		return nil, usageError{fmt.Sprintf("--kind %d is out of range (0 to 65535)", f.Kind[0])}
 	case len(f.Kind) == 1:
 		event.Kind = nostr.Kind(f.Kind[0])
 	}
-	for _, given := range f.Tag {
-		tag, err := parseTag(given)
+	for _, arg := range f.Tag {
+		tag, err := parseTag(arg)
 		if err != nil {
 			return nil, err
 		}
 		event.Tags = append(event.Tags, tag)
 	}
 	var err error
-	event.Content, err = text(f.Text, stdin)
+	event.Content, err = readText(f.Text, stdin)
 	return event, err
 }
 
@@ -173,22 +176,22 @@ func (c *signCmd) run(_ context.Context, env env) error {
 	return err
 }
 
-// aboutFlags are common to the commands about an event that is there.
-type aboutFlags struct {
+// targetFlags are shared by the commands that act on an existing event.
+type targetFlags struct {
 	sendFlags `embed:""`
-	ID        string `arg:"" help:"Id of the event, in hex, as note or as nevent."`
+	ID        string `arg:"" help:"Event ID, in hex or as note or nevent."`
 }
 
-// about publishes what build makes of the event.
-func (f *aboutFlags) about(
-	ctx context.Context, env env, build func(event *nostr.Event, by nostr.PubKey) (*nostr.Event, error),
+// publishForTarget fetches the target event and publishes the event that build derives from it.
+func (f *targetFlags) publishForTarget(
+	ctx context.Context, env env, build func(event *nostr.Event, signer nostr.PubKey) (*nostr.Event, error),
 ) error {
 	id, err := parseID(f.ID)
 	if err != nil {
 		return err
 	}
 	return f.publish(ctx, env, func(ctx context.Context, cfg client.Config) (*nostr.Event, error) {
-		event, err := client.Find(ctx, cfg, id)
+		event, err := clientcmd.Find(ctx, cfg, id)
 		if err != nil {
 			return nil, err
 		}
@@ -197,53 +200,53 @@ func (f *aboutFlags) about(
 }
 
 type replyCmd struct {
-	aboutFlags `embed:""`
-	Text       string `arg:"" help:"The answer; - reads it from standard input."`
+	targetFlags `embed:""`
+	Text        string `arg:"" help:"Reply text, or - to read standard input."`
 }
 
 func (c *replyCmd) run(ctx context.Context, env env) error {
-	text, err := text(c.Text, env.in)
+	text, err := readText(c.Text, env.in)
 	if err != nil {
 		return err
 	}
-	return c.about(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
-		return client.Reply(event, text), nil
+	return c.publishForTarget(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
+		return clientcmd.Reply(event, text), nil
 	})
 }
 
 type reactCmd struct {
-	aboutFlags `embed:""`
-	Reaction   string `arg:"" help:"An emoji, + or -." default:"+"`
+	targetFlags `embed:""`
+	Reaction    string `arg:"" help:"An emoji, + or -." default:"+"`
 }
 
 func (c *reactCmd) run(ctx context.Context, env env) error {
-	return c.about(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
-		return client.React(event, c.Reaction), nil
+	return c.publishForTarget(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
+		return clientcmd.React(event, c.Reaction), nil
 	})
 }
 
 type editCmd struct {
-	aboutFlags `embed:""`
-	Text       string `arg:"" help:"The new text; - reads it from standard input."`
+	targetFlags `embed:""`
+	Text        string `arg:"" help:"New text, or - to read standard input."`
 }
 
 func (c *editCmd) run(ctx context.Context, env env) error {
-	text, err := text(c.Text, env.in)
+	text, err := readText(c.Text, env.in)
 	if err != nil {
 		return err
 	}
-	return c.about(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
-		return client.Edit(event, text)
+	return c.publishForTarget(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
+		return clientcmd.Edit(event, text)
 	})
 }
 
 type deleteCmd struct {
-	aboutFlags `embed:""`
-	Reason     string `help:"Why." env:"-" placeholder:"TEXT"`
+	targetFlags `embed:""`
+	Reason      string `help:"Reason for the deletion." env:"-" placeholder:"TEXT"`
 }
 
 func (c *deleteCmd) run(ctx context.Context, env env) error {
-	return c.about(ctx, env, func(event *nostr.Event, by nostr.PubKey) (*nostr.Event, error) {
-		return client.Delete(event, by, c.Reason), nil
+	return c.publishForTarget(ctx, env, func(event *nostr.Event, signer nostr.PubKey) (*nostr.Event, error) {
+		return clientcmd.Delete(event, signer, c.Reason), nil
 	})
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 )
 
-// parseTag reads a tag as people give it: NAME=VALUE, NAME alone, or a JSON array of strings for a
-// tag with more values. A value that is a key, an event or an address may be written as NIP-19 has
-// it.
+// parseTag parses NAME=VALUE, a bare NAME or a JSON array of strings. It decodes a NIP-19 key,
+// event ID or address in the first value.
 func parseTag(text string) (nostr.Tag, error) {
 	var tag nostr.Tag
 	if strings.HasPrefix(text, "[") {
@@ -28,7 +27,7 @@ func parseTag(text string) (nostr.Tag, error) {
 		return nil, usageError{fmt.Sprintf("--tag %q has no name", text)}
 	}
 	if len(tag) > 1 {
-		value, err := plainValue(tag[0], tag[1])
+		value, err := decodeTagValue(tag[0], tag[1])
 		if err != nil {
 			return nil, usageError{fmt.Sprintf("--tag %q: %v", text, err)}
 		}
@@ -37,17 +36,17 @@ func parseTag(text string) (nostr.Tag, error) {
 	return tag, nil
 }
 
-// The tags whose values are keys, events and addresses (NIP-01, NIP-18, NIP-22).
+// Tags whose values are keys, event IDs or addresses (NIP-01, NIP-18, NIP-22).
 var (
 	pubkeyTags  = []string{"p", "P"}
 	eventTags   = []string{"e", "E", "q"}
 	addressTags = []string{"a", "A", "q"}
 )
 
-// plainValue returns a tag's value as it stands in events. NIP-19 is for people: in a tag it would
-// name nothing.
-func plainValue(name, value string) (string, error) {
-	if !slices.Contains(slices.Concat(pubkeyTags, eventTags, addressTags), name) || !looksNamed(value) {
+// decodeTagValue converts a NIP-19 value to the hex form that relays match on. Other values are
+// returned unchanged.
+func decodeTagValue(name, value string) (string, error) {
+	if !slices.Contains(slices.Concat(pubkeyTags, eventTags, addressTags), name) || !hasNIP19Prefix(value) {
 		return value, nil
 	}
 	ref, err := nip19.Decode(strings.TrimPrefix(value, "nostr:"))
@@ -66,30 +65,29 @@ func plainValue(name, value string) (string, error) {
 	case slices.Contains(eventTags, name):
 		return ref.ID.String(), nil
 	}
-	return "", fmt.Errorf("%s is not for a tag %s", ref.Type, name)
+	return "", fmt.Errorf("%s is not valid in a %q tag", ref.Type, name)
 }
 
-// looksNamed reports whether a value is one of NIP-19, if perhaps mistyped: no key, id or address
-// looks so.
-func looksNamed(value string) bool {
+// hasNIP19Prefix reports whether value is meant to be NIP-19, even if it is malformed.
+func hasNIP19Prefix(value string) bool {
 	prefix, _, found := strings.Cut(strings.TrimPrefix(value, "nostr:"), "1")
-	return found && slices.Contains([]string{"npub", "nprofile", "note", "nevent", "naddr", "nsec"},
-		strings.ToLower(prefix))
+	prefixes := []string{"npub", "nprofile", "note", "nevent", "naddr", "nsec"}
+	return found && slices.Contains(prefixes, strings.ToLower(prefix))
 }
 
-// parseID reads an event's id: 64 hexadecimal digits, note or nevent.
+// parseID parses an event ID given as 64 hex digits, note or nevent.
 func parseID(text string) (nostr.ID, error) {
 	if id, err := nostr.ParseID(strings.ToLower(text)); err == nil {
 		return id, nil
 	}
 	ref, err := nip19.Decode(strings.TrimPrefix(text, "nostr:"))
 	if err != nil || (ref.Type != nip19.Note && ref.Type != nip19.Event) {
-		return nostr.ID{}, usageError{fmt.Sprintf("%q is not an event's id: 64 hex digits, note or nevent", text)}
+		return nostr.ID{}, usageError{fmt.Sprintf("invalid event ID %q: expected 64 hex digits, note or nevent", text)}
 	}
 	return ref.ID, nil
 }
 
-// parsePubKey reads a public key: 64 hexadecimal digits, npub or nprofile.
+// parsePubKey parses a public key given as 64 hex digits, npub or nprofile.
 func parsePubKey(text string) (nostr.PubKey, error) {
 	key, err := nip19.ParsePubKey(text)
 	if err != nil {

@@ -17,8 +17,7 @@ func encode(t *testing.T, ref nip19.Ref) string {
 	return text
 }
 
-// In a tag or a filter stands what relays compare; people have NIP-19.
-func TestTagsAreWrittenAsPeopleHaveThem(t *testing.T) {
+func TestParseTag_AcceptedForms(t *testing.T) {
 	alice, id := nostrtest.PubKey("alice"), nostr.ID{1, 2, 3}
 	npub := encode(t, nip19.Ref{Type: nip19.PubKey, PubKey: alice})
 	profile := encode(t, nip19.Ref{Type: nip19.Profile, PubKey: alice, Relays: []string{"wss://team.example"}})
@@ -52,7 +51,7 @@ func TestTagsAreWrittenAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
-func TestConditionsOnOneTagAreAlternatives(t *testing.T) {
+func TestFilterFlags_MergesValuesOfSameTag(t *testing.T) {
 	alice := nostrtest.PubKey("alice")
 	flags := filterFlags{
 		Channel: "den", Tag: []string{"p=" + encode(t, nip19.Ref{Type: nip19.PubKey, PubKey: alice}), "t=bees", "p=x"},
@@ -67,7 +66,26 @@ func TestConditionsOnOneTagAreAlternatives(t *testing.T) {
 	}, filter.Tags)
 }
 
-func TestIDs(t *testing.T) {
+func TestQueryCmd_DefaultsToMessages(t *testing.T) {
+	for name, tt := range map[string]struct {
+		cmd  queryCmd
+		want []nostr.Kind
+	}{
+		"no flags":  {queryCmd{}, messageKinds},
+		"--channel": {queryCmd{filterFlags: filterFlags{Channel: "den"}}, messageKinds},
+		"--kind":    {queryCmd{filterFlags: filterFlags{Kind: []int{7}}}, []nostr.Kind{7}},
+		"--id":      {queryCmd{filterFlags: filterFlags{ID: []string{nostr.ID{1}.String()}}}, nil},
+		"--search":  {queryCmd{Search: "bees"}, nil},
+		"--all":     {queryCmd{All: true}, nil},
+	} {
+		tt.cmd.Limit = 1
+		filter, err := tt.cmd.queryFilter()
+		require.NoError(t, err, name)
+		require.Equal(t, tt.want, filter.Kinds, name)
+	}
+}
+
+func TestParseID_AcceptsHexAndNIP19(t *testing.T) {
 	id := nostr.ID{0xab}
 	for _, text := range []string{id.String(), "AB" + id.String()[2:], encode(t, nip19.Ref{Type: nip19.Event, ID: id})} {
 		got, err := parseID(text)

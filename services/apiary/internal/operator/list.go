@@ -15,7 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/apiary/internal/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 )
 
 // maxCounted is where search stops to count a community's members.
@@ -79,7 +79,7 @@ func (c community) row() string {
 		counted += "+"
 	}
 	return strings.Join([]string{
-		strings.Join(c.Hosts, ","), c.Access, c.State, counted, date(c.Created), client.Printable(c.Name),
+		strings.Join(c.Hosts, ","), c.Access, c.State, counted, date(c.Created), clientcmd.Printable(c.Name),
 	}, "\t")
 }
 

@@ -1,4 +1,4 @@
-package client
+package clientcmd
 
 import (
 	"strings"
@@ -8,14 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
-func TestPrintable(t *testing.T) {
+func TestPrintable_ReplacesControlCharacters(t *testing.T) {
 	require.Equal(t, "a b \uFFFD[31mc\uFFFDd", Printable("a\tb\n\x1b[31mc\u202ed"))
 }
 
-// Whoever sees an event knows what it is, also one that no person has written.
-func TestLinesSayWhatEventsAre(t *testing.T) {
+func TestOutput_TextFormat(t *testing.T) {
 	alice, id := strings.Repeat("3b", 32), strings.Repeat("4c", 32)
 	key, err := nostr.ParsePubKey(alice)
 	require.NoError(t, err)
@@ -23,7 +23,7 @@ func TestLinesSayWhatEventsAre(t *testing.T) {
 	for want, event := range map[string]nostr.Event{
 		"03:04:05  3b3b3b3b  hello\n           world": {Kind: 1, Content: "hello\nworld"},
 		"03:04:05  3b3b3b3b  #den  hello":             {Kind: 9, Tags: nostr.Tags{{"h", "den"}}, Content: "hello"},
-		"03:04:05  3b3b3b3b  #den  (answers 4c4c4c4c)  hello": {
+		"03:04:05  3b3b3b3b  #den  (reply to 4c4c4c4c)  hello": {
 			Kind: 9, Tags: nostr.Tags{{"h", "den"}, {"e", id, "", "reply"}}, Content: "hello",
 		},
 		"03:04:05  3b3b3b3b  [kind 7: reaction]  e=4c4c4c4c  +": {Kind: 7, Tags: nostr.Tags{{"e", id}}, Content: "+"},
@@ -41,12 +41,12 @@ func TestLinesSayWhatEventsAre(t *testing.T) {
 	} {
 		event.PubKey, event.CreatedAt = key, at.Unix()
 		var out strings.Builder
-		p := printer{out: &out, now: func() time.Time { return at }}
-		require.NoError(t, p.event(&event, nil))
+		o := Output{Stdout: &out}
+		require.NoError(t, o.print(client.Event{Event: &event}, at))
 		require.Equal(t, want+"\n", out.String())
 		out.Reset()
-		p.ids = true
-		require.NoError(t, p.event(&event, nil))
+		o.ShowIDs = true
+		require.NoError(t, o.print(client.Event{Event: &event}, at))
 		require.Equal(t, event.ID.String()+"  "+want+"\n", out.String())
 	}
 }

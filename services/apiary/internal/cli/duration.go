@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// span is a length of time as a flag has it: a time.Duration, which may begin with whole days, such
-// as 7d or 1d12h. It is more than nothing: the zero span is that of a flag which was not given.
-type span time.Duration
+// dayDuration is a positive duration flag that also accepts whole days, such as 7d or 1d12h. Zero
+// means that the flag was not set.
+type dayDuration time.Duration
 
-var errSpan = errors.New("must be a length of time, such as 30m, 12h, 7d or 1d12h")
+var errDuration = errors.New("must be a positive duration, such as 30m, 12h, 7d or 1d12h")
 
-// UnmarshalText reads what was given.
-func (s *span) UnmarshalText(text []byte) error {
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (s *dayDuration) UnmarshalText(text []byte) error {
 	days, rest, found := strings.Cut(string(text), "d")
 	if !found {
 		days, rest = "0", string(text)
@@ -23,18 +23,18 @@ func (s *span) UnmarshalText(text []byte) error {
 	const day = 24 * time.Hour
 	n, err := strconv.ParseUint(days, 10, 32)
 	if err != nil || n > uint64(math.MaxInt64/day) {
-		return errSpan
+		return errDuration
 	}
 	var part time.Duration
 	if rest != "" || !found {
 		if part, err = time.ParseDuration(rest); err != nil || part < 0 {
-			return errSpan
+			return errDuration
 		}
 	}
 	sum := time.Duration(n)*day + part
 	if sum <= 0 {
-		return errSpan
+		return errDuration
 	}
-	*s = span(sum)
+	*s = dayDuration(sum)
 	return nil
 }

@@ -1,4 +1,4 @@
-package client
+package clientcmd
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-func TestRepliesKnowTheirThread(t *testing.T) {
+func TestReply_TagsRootAndParent(t *testing.T) {
 	note := &nostr.Event{ID: nostr.ID{1}, PubKey: nostr.PubKey{7}, Kind: nostr.KindText}
 	root := &nostr.Event{ID: nostr.ID{1}, PubKey: nostr.PubKey{7}, Kind: nostr.KindChat, Tags: nostr.Tags{{"h", "den"}}}
 	first := Reply(root, "first")
@@ -33,7 +33,7 @@ func TestRepliesKnowTheirThread(t *testing.T) {
 				{"h", "den"}, {"e", one, "", "root"}, {"e", two, "", "reply"}, {"p", first.PubKey.String()},
 			},
 		},
-		// Who answered without naming the root has not said which it is.
+		// The root is unknown because the parent does not name it.
 		{bare, nostr.KindForumComment, nostr.Tags{{"h", "den"}, {"e", four, "", "reply"}, {"p", bare.PubKey.String()}}},
 	} {
 		reply := Reply(c.to, "text")
@@ -43,7 +43,7 @@ func TestRepliesKnowTheirThread(t *testing.T) {
 	}
 }
 
-func TestWhatIsDoneToMessages(t *testing.T) {
+func TestBuilders_ReferenceTarget(t *testing.T) {
 	message := &nostr.Event{ID: nostr.ID{1}, PubKey: nostr.PubKey{7}, Kind: nostr.KindChat, Tags: nostr.Tags{{"h", "den"}}}
 	note := &nostr.Event{ID: nostr.ID{2}, PubKey: nostr.PubKey{7}, Kind: nostr.KindText}
 	one, two, author := message.ID.String(), note.ID.String(), message.PubKey.String()
@@ -59,26 +59,26 @@ func TestWhatIsDoneToMessages(t *testing.T) {
 		Kind: nostr.KindMessageEdit, Tags: nostr.Tags{{"h", "den"}, {"e", one}}, Content: "better",
 	}, edit)
 	_, err = Edit(note, "better")
-	require.ErrorContains(t, err, "only what is in a channel")
+	require.ErrorContains(t, err, "only channel messages")
 
 	require.Equal(t, &nostr.Event{Kind: nostr.KindDeletion, Tags: nostr.Tags{{"h", "den"}, {"e", one}, {"k", "9"}}},
 		Delete(message, message.PubKey, ""))
 	require.Equal(t, &nostr.Event{
 		Kind: nostr.KindDeleteEvent, Tags: nostr.Tags{{"h", "den"}, {"e", one}}, Content: "spam",
 	}, Delete(message, nostr.PubKey{9}, "spam"))
-	require.Equal(t, nostr.KindDeletion, Delete(note, nostr.PubKey{9}, "").Kind, "the relay says that it is another's")
+	require.Equal(t, nostr.KindDeletion, Delete(note, nostr.PubKey{9}, "").Kind, "NIP-29 applies only in channels")
 
 	require.Equal(t, &nostr.Event{
 		Kind: nostr.KindReport, Tags: nostr.Tags{{"e", one, "spam"}, {"p", author}}, Content: "again",
 	}, Report(message, "spam", "again"))
 }
 
-func TestTheRelaySaysWhichChannelItMade(t *testing.T) {
-	channel, err := ChannelMade(`response:{"channel_id":"abc","created":true}`)
+func TestCreatedChannel_ParsesOKMessage(t *testing.T) {
+	channel, err := CreatedChannel(`response:{"channel_id":"abc","created":true}`)
 	require.NoError(t, err)
 	require.Equal(t, "abc", channel)
-	for _, remark := range []string{"", `{"channel_id":"abc"}`, "response:{}", "response:abc"} {
-		_, err = ChannelMade(remark)
-		require.Error(t, err, remark)
+	for _, message := range []string{"", `{"channel_id":"abc"}`, "response:{}", "response:abc"} {
+		_, err = CreatedChannel(message)
+		require.Error(t, err, message)
 	}
 }

@@ -1,4 +1,4 @@
-package client
+package clientcmd
 
 import (
 	"fmt"
@@ -7,15 +7,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// LoadKey reads the secret key in the file at path: 64 lower-case hexadecimal digits. When there is
-// no such file it makes a key and the file, which only the user may read, and created is true.
+// LoadKey reads a secret key, stored as 64 lowercase hex digits. If the file does not exist,
+// LoadKey generates a key and saves it, readable only by the current user.
 func LoadKey(path string) (key *nostr.SecretKey, created bool, err error) {
 	text, created, err := datadir.LoadOrCreate(path, func() ([]byte, error) {
-		fresh, err := nostr.GenerateSecretKey()
+		generated, err := nostr.GenerateSecretKey()
 		if err != nil {
 			return nil, err
 		}
-		return []byte(fresh.Hex()), nil
+		return []byte(generated.Hex()), nil
 	})
 	if err != nil {
 		return nil, false, err
