@@ -316,7 +316,7 @@ func (sim *simulation) unregister(reg *registration, notify bool) {
 	}
 }
 
-// pick returns a random active subscription, or nil if there is none.
+// pick returns a random active subscription, or nil if none is active.
 func (sim *simulation) pick() *simSubscription {
 	var live []*simSubscription
 	for _, s := range sim.subs {

@@ -151,14 +151,17 @@ func TestResolveCommunity(t *testing.T) {
 	plain, withPort := db.Community(t, "open"), db.Community(t, "closed")
 	db.Host(t, plain, "relay.example", "alias.example")
 	db.Host(t, withPort, "relay.example:8080")
-	db.Exec(t, `UPDATE ingest.communities SET name = 'Bees', description = 'Hive', icon = 'https://x/i', acl_version = 3 WHERE id = $1`, int64(plain))
+	db.Exec(t, `UPDATE ingest.communities SET name = 'Bees', description = 'Hive', icon = 'https://x/i', acl_version = 3
+		WHERE id = $1`, int64(plain))
 
 	db.Exec(t, `UPDATE ingest.communities SET min_pow = 12 WHERE id = $1`, int64(plain))
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
 	db.Promote(t, plain, "owner", alice, bob)
-	db.Exec(t, `UPDATE ingest.community_members SET added_at = now() - interval '1 day' WHERE community_id = $1 AND pubkey = $2`, int64(plain), bob[:])
+	db.Exec(t, `UPDATE ingest.community_members SET added_at = now() - interval '1 day'
+		WHERE community_id = $1 AND pubkey = $2`, int64(plain), bob[:])
 	for i, network := range []string{"10.0.0.0/8", "2001:db8::/32", "192.0.2.7"} {
-		db.Exec(t, `INSERT INTO ingest.blocked_networks (community_id, network, decided_by, decided_at) VALUES ($1, $2::text::cidr, $3, now() - $4 * interval '1 day')`,
+		db.Exec(t, `INSERT INTO ingest.blocked_networks (community_id, network, decided_by, decided_at)
+			VALUES ($1, $2::text::cidr, $3, now() - $4 * interval '1 day')`,
 			int64(plain), network, alice[:], i)
 	}
 
@@ -207,11 +210,13 @@ func TestCheckAccess_ReportsExpiry(t *testing.T) {
 	bannedOwner := nostrtest.PubKey("temporarily banned owner")
 	community := db.Community(t, "closed", owner, keys[0], keys[4], bannedOwner)
 	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES
-		($1, $2, $8, NULL), ($1, $3, $8, now() + interval '1 hour'), ($1, $4, $8, now() + interval '1 minute'), ($1, $5, $9, now() + interval '1 hour'),
+		($1, $2, $8, NULL), ($1, $3, $8, now() + interval '1 hour'), ($1, $4, $8, now() + interval '1 minute'),
+		($1, $5, $9, now() + interval '1 hour'),
 		($1, $6, $8, now() - interval '1 second'), ($1, $7, $8, '-infinity')`,
 		int64(community), keys[1][:], keys[2][:], keys[3][:], keys[5][:], keys[6][:], keys[7][:], owner[:], bannedOwner[:])
 	db.Exec(t, `INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, expires_at) VALUES
-		($1, $2, $2, now() + interval '1 minute'), ($1, $3, $3, now() + interval '1 minute'), ($1, $4, $4, now() - interval '1 minute')`,
+		($1, $2, $2, now() + interval '1 minute'), ($1, $3, $3, now() + interval '1 minute'),
+		($1, $4, $4, now() - interval '1 minute')`,
 		int64(community), keys[4][:], bannedOwner[:], keys[0][:])
 
 	before := time.Now()

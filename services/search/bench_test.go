@@ -55,11 +55,9 @@ func BenchmarkQuery(b *testing.B) {
 		{"id", []nostr.Filter{{IDs: []nostr.ID{root}}}},
 		{"articles by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{30023}, Authors: authors, Limit: limit(50)}}},
 		{"messages by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Authors: authors, Limit: limit(50)}}},
-		{
-			"all channels/500", []nostr.Filter{
-				{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: channels}}},
-			},
-		},
+		{"all channels/500", []nostr.Filter{
+			{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: channels}}},
+		}},
 		{"kinds/500", []nostr.Filter{{Kinds: []nostr.Kind{7, 9}}}},
 		{"three filters", []nostr.Filter{
 			{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limit(50)},

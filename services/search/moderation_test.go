@@ -29,11 +29,13 @@ func TestListModeration(t *testing.T) {
 	db.Exec(t, `INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES ($1, $2, 'spam', $3)`,
 		int64(community), id[:], alice[:])
 	db.Exec(t, `INSERT INTO ingest.allowed_kinds VALUES ($1, 9), ($1, 7)`, int64(community))
-	db.Exec(t, `INSERT INTO ingest.blocked_networks (community_id, network, reason, decided_by) VALUES ($1, '10.0.0.0/8', 'flood', $2)`, int64(community), alice[:])
+	db.Exec(t, `INSERT INTO ingest.blocked_networks (community_id, network, reason, decided_by)
+		VALUES ($1, '10.0.0.0/8', 'flood', $2)`, int64(community), alice[:])
 
 	target, decided, banned, hidden, reopened := nostr.ID{1}, nostr.ID{2}, nostr.ID{7}, nostr.ID{4}, nostr.ID{5}
 	report := func(author string, at int64, eventID nostr.ID, kind, content string,
-		more ...nostrtest.Option) *nostr.Event {
+		more ...nostrtest.Option,
+	) *nostr.Event {
 		return nostrtest.Event(t, author,
 			append(more, nostrtest.Kind(nostr.KindReport), nostrtest.CreatedAt(nostrtest.Epoch+at),
 				nostrtest.Tag("e", eventID.String(), kind), nostrtest.Tag("p", bob.String()), nostrtest.Content(content))...)
@@ -46,7 +48,8 @@ func TestListModeration(t *testing.T) {
 		report("bob", 6, hidden, "spam", "", nostrtest.Channel("secret")))
 	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by) VALUES ($1, $2, $3)`,
 		int64(community), decided[:], alice[:])
-	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at) VALUES ($1, $2, $3, to_timestamp($4))`,
+	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at)
+		VALUES ($1, $2, $3, to_timestamp($4))`,
 		int64(community), reopened[:], alice[:], nostrtest.Epoch+8)
 
 	list := func(actor nostr.PubKey, which searchv1.ModerationList) ([]*searchv1.ModerationEntry, error) {

@@ -106,7 +106,8 @@ func TestResolveName_IgnoresNonMembers(t *testing.T) {
 	c := serve(t, s)
 	bob := nostrtest.PubKey("bob")
 	community := db.Community(t, "open", bob)
-	db.Exec(t, `INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, expires_at) VALUES ($1, $2, $2, now() - interval '1 minute')`,
+	db.Exec(t, `INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, expires_at)
+		VALUES ($1, $2, $2, now() - interval '1 minute')`,
 		int64(community), bob[:])
 	const nonMembers = 600
 	var events []*nostr.Event

@@ -327,7 +327,8 @@ func TestQuery_TopLevel(t *testing.T) {
 		broadcast bool
 	}{{reply, 1, false}, {deep, 2, false}, {broadcast, 1, true}, {deepBroadcast, 2, true}} {
 		db.Exec(t, `INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
-			VALUES ($1, $2, $3, $3, $4, $5, $6, $7)`, int64(community), r.e.ID[:], root.ID[:], r.depth, r.broadcast, alice[:], r.e.CreatedAt)
+			VALUES ($1, $2, $3, $3, $4, $5, $6, $7)`,
+			int64(community), r.e.ID[:], root.ID[:], r.depth, r.broadcast, alice[:], r.e.CreatedAt)
 	}
 	query := func(channel string, limit int, paging *searchv1.Paging, mutate func(*nostr.Filter)) []string {
 		f := nostr.Filter{Limit: &limit, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{channel}}}}

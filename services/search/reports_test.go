@@ -21,12 +21,15 @@ func TestModerationService_Lists(t *testing.T) {
 	db.Promote(t, other, "owner", bob)
 	db.Ban(t, community, carol)
 	db.Exec(t, `
-INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, expires_at) VALUES ($1, $2, $3, now())`, int64(community), bob[:], alice[:])
+INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, expires_at) VALUES ($1, $2, $3, now())`,
+		int64(community), bob[:], alice[:])
 	db.Exec(t, `
 INSERT INTO ingest.timeouts (community_id, pubkey, decided_by, decided_at, expires_at)
-VALUES ($1, $2, $3, now() + interval '1 minute', now() + interval '1 hour'), ($1, $3, $3, now(), now())`, int64(community), bob[:], alice[:])
+VALUES ($1, $2, $3, now() + interval '1 minute', now() + interval '1 hour'), ($1, $3, $3, now(), now())`,
+		int64(community), bob[:], alice[:])
 	db.Exec(t, `
-INSERT INTO ingest.moderation_actions (community_id, action, actor, pubkey, reason) VALUES ($1, 'ban', $2, $3, 'one'), ($4, 'ban', $2, $3, 'other'), ($1, 'unban', $2, $3, 'two')`,
+INSERT INTO ingest.moderation_actions (community_id, action, actor, pubkey, reason)
+VALUES ($1, 'ban', $2, $3, 'one'), ($4, 'ban', $2, $3, 'other'), ($1, 'unban', $2, $3, 'two')`,
 		int64(community), alice[:], carol[:], int64(other))
 	report := func(eventID nostr.ID, at int64) *nostr.Event {
 		return nostrtest.Event(t, "dave", nostrtest.Kind(nostr.KindReport), nostrtest.Tag("e", eventID.String(), "spam"),
@@ -36,10 +39,12 @@ INSERT INTO ingest.moderation_actions (community_id, action, actor, pubkey, reas
 	reopened := report(nostr.ID{2}, 3) // made after the decision on its target
 	db.Insert(t, community, open, byTarget, reopened, escalated)
 	target := nostr.ID{2}
-	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at) VALUES ($1, $2, $3, to_timestamp($4))`,
+	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at)
+		VALUES ($1, $2, $3, to_timestamp($4))`,
 		int64(community), target[:], alice[:], byTarget.CreatedAt)
 	db.Exec(t, `
-INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES ($1, $2, 'escalated', 'escalate', $3)`,
+INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by)
+VALUES ($1, $2, 'escalated', 'escalate', $3)`,
 		int64(community), escalated.ID[:], alice[:])
 
 	statuses := func(limit uint32, status searchv1.ReportStatus) (list []searchv1.ReportStatus) {
@@ -151,12 +156,14 @@ func TestListReports_PerMemberQuota(t *testing.T) {
 	require.Len(t, events, 1)
 	require.Equal(t, serious.String(), events[0].GetValue())
 
-	// A resolved report stays visible while its author is banned.
+	// A reviewed report stays visible while its author is banned.
 	dismissed := all[len(all)-1]
 	db.Exec(t, `
-INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES ($1, $2, 'dismissed', 'dismiss', $3)`,
+INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by)
+VALUES ($1, $2, 'dismissed', 'dismiss', $3)`,
 		int64(community), dismissed.ID[:], alice[:])
-	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at) VALUES ($1, $2, $3, to_timestamp($4))`,
+	db.Exec(t, `INSERT INTO ingest.decided_reports (community_id, target_id, decided_by, decided_at)
+		VALUES ($1, $2, $3, to_timestamp($4))`,
 		int64(community), reportTarget(t, dismissed), alice[:], dismissed.CreatedAt)
 	again, events := lists()
 	require.Len(t, again, len(reports), "a dismissed report must not be listed as open")

@@ -33,7 +33,8 @@ func TestDescribeThreads(t *testing.T) {
 	missing := nostrtest.Event(t, "alice", nostrtest.Kind(9), nostrtest.CreatedAt(4), nostrtest.Channel("lobby"))
 	db.Insert(t, community, long, quiet, hidden)
 	for _, root := range []*nostr.Event{long, hidden, missing} {
-		db.Exec(t, `INSERT INTO ingest.reply_counts (community_id, id, replies, descendants, summary_at) VALUES ($1, $2, 3, 40, 50)`,
+		db.Exec(t, `INSERT INTO ingest.reply_counts (community_id, id, replies, descendants, summary_at)
+			VALUES ($1, $2, 3, 40, 50)`,
 			int64(community), root.ID[:])
 		for i := range 40 {
 			reply, author := nostr.ID{root.ID[0], byte(i)}, nostrtest.PubKey(fmt.Sprint("writer ", i/3))
@@ -55,7 +56,8 @@ func TestDescribeThreads(t *testing.T) {
 	require.Empty(t, gocmp.Diff([]*searchv1.Thread{want}, resp.GetThreads(), protocmp.Transform()))
 
 	// Expired replies are excluded from the summary even before they are purged.
-	db.Exec(t, `UPDATE ingest.replies SET expires_at = CASE WHEN created_at < 138 THEN 4000000000 ELSE 1 END WHERE root_id = $1 AND created_at > 129`, long.ID[:])
+	db.Exec(t, `UPDATE ingest.replies SET expires_at = CASE WHEN created_at < 138 THEN 4000000000 ELSE 1 END
+		WHERE root_id = $1 AND created_at > 129`, long.ID[:])
 	db.Exec(t, `UPDATE ingest.replies SET parent_id = id WHERE root_id = $1 AND created_at > 138`, long.ID[:])
 	resp, err = c.DescribeThreads(t.Context(), req)
 	require.NoError(t, err)
@@ -246,8 +248,10 @@ func TestQueryThread_SkipsFilteredReplies(t *testing.T) {
 		int64(community), vanished[:])
 	db.Exec(t, `
 INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw)
-SELECT $1, sha256(n::text::bytea), CASE n % 3 WHEN 1 THEN $2::bytea ELSE $3 END, CASE n % 3 WHEN 0 THEN 45003 WHEN 1 THEN 45001 ELSE 9 END, n,
-    (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = 'lobby'), '{}' FROM generate_series(2, 5000) AS n`, int64(community), vanished[:], alice[:])
+SELECT $1, sha256(n::text::bytea), CASE n % 3 WHEN 1 THEN $2::bytea ELSE $3 END,
+    CASE n % 3 WHEN 0 THEN 45003 WHEN 1 THEN 45001 ELSE 9 END, n,
+    (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = 'lobby'), '{}' FROM generate_series(2, 5000) AS n`,
+		int64(community), vanished[:], alice[:])
 	db.Exec(t, `
 INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
 SELECT e.community_id, e.id, $2, $2, CASE e.kind WHEN 9 THEN 7 ELSE 1 END, false, e.pubkey, e.created_at

@@ -121,37 +121,31 @@ func TestCheck_ValidatesResponse(t *testing.T) {
 		want error
 		at   Versions
 	}{
-		{
-			"newer state", &searchv1.CheckAccessResponse{
-				Allowed: []bool{true, false}, CommunityAclVersion: 2, ChannelAclVersion: 4,
-			}, nil, nil, Versions{Community: 2, Channel: 4},
-		},
+		{"newer state", &searchv1.CheckAccessResponse{
+			Allowed: []bool{true, false}, CommunityAclVersion: 2, ChannelAclVersion: 4,
+		}, nil, nil, Versions{Community: 2, Channel: 4}},
 		{
 			"no such channel", &searchv1.CheckAccessResponse{Allowed: []bool{false, false}, CommunityAclVersion: 2}, nil, nil,
 			Versions{Community: 2},
 		},
-		{
-			"allowed list too short", &searchv1.CheckAccessResponse{
-				Allowed: []bool{true}, CommunityAclVersion: 2, ChannelAclVersion: 3,
-			}, nil, ErrInvalidResponse, Versions{},
-		},
-		{
-			"moderator list too short", &searchv1.CheckAccessResponse{
-				Allowed: []bool{true, true}, Moderator: []bool{true},
-			}, nil, ErrInvalidResponse, Versions{},
-		},
-		{
-			"expires after requested time", &searchv1.CheckAccessResponse{
-				Allowed: []bool{true, true}, ValidUntil: []int64{0, 101}, ChannelAclVersion: 3,
-			}, nil, nil, Versions{Channel: 3},
-		},
+		{"allowed list too short", &searchv1.CheckAccessResponse{
+			Allowed: []bool{true}, CommunityAclVersion: 2, ChannelAclVersion: 3,
+		}, nil, ErrInvalidResponse, Versions{}},
+		{"moderator list too short", &searchv1.CheckAccessResponse{
+			Allowed: []bool{true, true}, Moderator: []bool{true},
+		}, nil, ErrInvalidResponse, Versions{}},
+		{"expires after requested time", &searchv1.CheckAccessResponse{
+			Allowed: []bool{true, true}, ValidUntil: []int64{0, 101}, ChannelAclVersion: 3,
+		}, nil, nil, Versions{Channel: 3}},
 		{
 			"already expired", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, ValidUntil: []int64{0, 100}}, nil,
-			ErrInvalidResponse, Versions{},
+			ErrInvalidResponse,
+			Versions{},
 		},
 		{
 			"expiry list too short", &searchv1.CheckAccessResponse{Allowed: []bool{true, true}, ValidUntil: []int64{0}}, nil,
-			ErrInvalidResponse, Versions{},
+			ErrInvalidResponse,
+			Versions{},
 		},
 		{"RPC error", nil, down, down, Versions{}},
 	}

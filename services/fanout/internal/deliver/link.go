@@ -114,7 +114,7 @@ func (l *Link) Register(id uint64, partition uint32) (h, replaced *Handle, err e
 	return h, replaced, nil
 }
 
-// Unregister removes and returns the handle with the given ID, or nil if there is none.
+// Unregister removes and returns the handle with the given ID, or nil if it is not registered.
 func (l *Link) Unregister(id uint64) *Handle {
 	l.mu.Lock()
 	defer l.mu.Unlock()

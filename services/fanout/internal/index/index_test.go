@@ -180,24 +180,26 @@ func TestPlan_PicksMostSelectiveCondition(t *testing.T) {
 	}{
 		{"ids first", nostr.Filter{IDs: []nostr.ID{id}, Kinds: []nostr.Kind{1, 2}}, dimID, 0, 1, false},
 		{
-			"#p before other tags", nostr.Filter{Tags: []nostr.TagCondition{tag('e', "x"), tag('p', "y", "z")}},
+			"#p before other tags",
+			nostr.Filter{Tags: []nostr.TagCondition{tag('e', "x"), tag('p', "y", "z")}},
 			dimTag, 'p', 2, false,
 		},
 		{
-			"tag with fewest values", nostr.Filter{Tags: []nostr.TagCondition{tag('e', "x", "y"), tag('t', "z")}},
+			"tag with fewest values",
+			nostr.Filter{Tags: []nostr.TagCondition{tag('e', "x", "y"), tag('t', "z")}},
 			dimTag, 't', 1, false,
 		},
+		{"tag before authors", nostr.Filter{
+			Authors: []nostr.PubKey{author}, Tags: []nostr.TagCondition{tag('e', "x")},
+		}, dimTag, 'e', 1, false},
 		{
-			"tag before authors", nostr.Filter{
-				Authors: []nostr.PubKey{author}, Tags: []nostr.TagCondition{tag('e', "x")},
-			}, dimTag, 'e', 1, false,
-		},
-		{
-			"#h is not indexed", nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c")}},
+			"#h is not indexed",
+			nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c")}},
 			dimKind, 0, 1, false,
 		},
 		{
-			"authors with their kinds", nostr.Filter{Authors: []nostr.PubKey{author}, Kinds: []nostr.Kind{1, 7}},
+			"authors with their kinds",
+			nostr.Filter{Authors: []nostr.PubKey{author}, Kinds: []nostr.Kind{1, 7}},
 			dimAuthor, 0, 2, true,
 		},
 		{"kinds", nostr.Filter{Kinds: []nostr.Kind{1, 7, 7}}, dimKind, 0, 2, true},

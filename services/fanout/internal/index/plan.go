@@ -64,7 +64,7 @@ func plan(f *nostr.Filter) ([]key, nostr.Filter) {
 	return keysOf(base, values, nil), residual
 }
 
-// selectiveTag returns the position of the best tag condition to index, or -1 if there is none. It
+// selectiveTag returns the position of the best tag condition to index, or -1 if none qualifies. It
 // prefers #p, then the condition with the fewest values, and never picks #h.
 func selectiveTag(tags []nostr.TagCondition) int {
 	best := -1

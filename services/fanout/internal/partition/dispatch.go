@@ -199,7 +199,7 @@ func (p *Partition) startSpan(ctx context.Context, h *commonv1.Header) trace.Spa
 }
 
 // indexOf returns a topic's live index, or the replay's own index if w is a replay. It returns nil
-// if there is none.
+// for a topic without subscriptions.
 func (p *Partition) indexOf(w *work, key topicKey) *index.Index[*subscription] {
 	if w.replay != nil {
 		return w.replay.topics[key]

@@ -26,7 +26,8 @@ const (
         cardinality(k.keys) > 0 OR (c.access = 'open' AND cardinality(@keys::bytea[]) = 0) AS admitted,
         EXISTS (SELECT FROM unnest(k.keys) AS q (key)
             WHERE EXISTS (SELECT FROM ingest.community_members m
-                WHERE m.community_id = c.id AND m.pubkey = q.key AND m.role IN ('owner', 'admin') OFFSET 0) OFFSET 0) AS is_moderator,
+                WHERE m.community_id = c.id AND m.pubkey = q.key
+                    AND m.role IN ('owner', 'admin') OFFSET 0) OFFSET 0) AS is_moderator,
         EXISTS (SELECT FROM ingest.vanished v WHERE v.community_id = c.id OFFSET 0) AS has_vanished
     FROM ingest.communities c
     CROSS JOIN LATERAL (
@@ -45,7 +46,8 @@ const (
 	// Index: channel_members_pkey.
 	ReadableChannel = `(ch.visibility = 'open' OR EXISTS (
         SELECT FROM ingest.channel_members m
-        WHERE m.community_id = @community AND m.channel_id = ch.id AND m.pubkey = ANY ((SELECT keys FROM reader)::bytea[]) OFFSET 0))`
+        WHERE m.community_id = @community AND m.channel_id = ch.id
+            AND m.pubkey = ANY ((SELECT keys FROM reader)::bytea[]) OFFSET 0))`
 
 	// ReadableEvent is true if event e has no channel or is in a readable one.
 	//
@@ -81,19 +83,22 @@ var InAudience = `(e.kind <> ALL (` + kindArray(kind.Parties, kind.Author, kind.
         OR (e.kind = ANY (` + kindArray(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
         OR (e.kind = ANY (` + kindArray(kind.Shared) + `) AND EXISTS (
             SELECT FROM ingest.event_tags s
-            WHERE s.community_id = @community AND s.name = '` + kind.MarkName + `' AND s.value = '` + kind.MarkPublic + `'
+            WHERE s.community_id = @community AND s.name = '` + kind.MarkName + `'
+                AND s.value = '` + kind.MarkPublic + `'
                 AND s.created_at = e.created_at AND s.id = e.id OFFSET 0))
         OR (e.kind = ANY (` + kindArray(kind.Parties, kind.Owner) + `) AND EXISTS (
             SELECT FROM unnest((SELECT keys FROM reader)::bytea[]) AS q (key)
             WHERE EXISTS (
                 SELECT FROM ingest.event_tags p
                 WHERE p.community_id = @community
-                    AND p.name = CASE WHEN e.kind = ANY (` + kindArray(kind.Owner) + `) THEN '` + kind.MarkName + `' ELSE 'p' END
+                    AND p.name = CASE WHEN e.kind = ANY (` + kindArray(kind.Owner) + `)
+                        THEN '` + kind.MarkName + `' ELSE 'p' END
                     AND p.value = convert_to(encode(q.key, 'hex'), 'UTF8')
                     AND p.created_at = e.created_at AND p.id = e.id OFFSET 0)
                 AND (e.kind <> 1059 OR NOT EXISTS (
                     SELECT FROM ingest.vanished v
-                    WHERE v.community_id = @community AND v.pubkey = q.key AND v.until >= e.created_at OFFSET 0)) OFFSET 0)))`
+                    WHERE v.community_id = @community AND v.pubkey = q.key
+                        AND v.until >= e.created_at OFFSET 0)) OFFSET 0)))`
 
 // kindArray returns a SQL array literal of the kinds that have one of the given reader rules.
 func kindArray(readers ...kind.Readers) string {

@@ -34,7 +34,7 @@ type Directory struct {
 	wait  time.Duration
 }
 
-// New returns a directory that waits up to wait for a replica to catch up.
+// New returns a Directory. wait is the maximum time allowed for a lagging database to catch up.
 func New(s Store, wait time.Duration) *Directory { return &Directory{store: s, wait: wait} }
 
 // errUnknownHost is returned for both unregistered and malformed hosts.

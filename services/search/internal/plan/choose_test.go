@@ -30,11 +30,9 @@ func TestRows_ChoosesShape(t *testing.T) {
 		want   string
 		filter nostr.Filter
 	}{
-		{
-			"ids+tag+channel/rows", nostr.Filter{
-				IDs: []nostr.ID{{1}}, Authors: keys(1), Kinds: []nostr.Kind{0}, Tags: tags(h, e),
-			},
-		},
+		{"ids+tag+channel/rows", nostr.Filter{
+			IDs: []nostr.ID{{1}}, Authors: keys(1), Kinds: []nostr.Kind{0}, Tags: tags(h, e),
+		}},
 		{"address/rows", nostr.Filter{Kinds: []nostr.Kind{0, 10002, 30023}, Authors: keys(3)}},
 		{"address+tag/rows", nostr.Filter{Kinds: []nostr.Kind{30023}, Authors: keys(3), Tags: tags(tag('d', "x"))}},
 		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0, 1}, Authors: keys(3)}},
@@ -57,11 +55,9 @@ func TestRows_ChoosesShape(t *testing.T) {
 		{"address+audience/rows", nostr.Filter{Kinds: []nostr.Kind{30175, 30300}, Authors: []nostr.PubKey{{1}}}},
 		{"time+audience/rows", nostr.Filter{}},
 		{"text+audience/rows", nostr.Filter{Search: "bees"}},
-		{
-			"text+tag+channel/rows", nostr.Filter{
-				IDs: []nostr.ID{{1}}, Kinds: []nostr.Kind{9}, Tags: tags(h, e), Search: "bees",
-			},
-		},
+		{"text+tag+channel/rows", nostr.Filter{
+			IDs: []nostr.ID{{1}}, Kinds: []nostr.Kind{9}, Tags: tags(h, e), Search: "bees",
+		}},
 	} {
 		t.Run(tt.want, func(t *testing.T) {
 			got, ok := Rows(&tt.filter, access.Reader{Community: 1}, 10, 1000)

@@ -369,7 +369,8 @@ func withinBytes(rows string) string {
 	return `
 SELECT created_at, id, raw FROM (
     SELECT created_at, id, raw,
-        sum(octet_length(raw)) OVER (ORDER BY created_at DESC, id ROWS UNBOUNDED PRECEDING) - octet_length(raw) AS before
+        sum(octet_length(raw)) OVER (ORDER BY created_at DESC, id ROWS UNBOUNDED PRECEDING)
+            - octet_length(raw) AS before
     FROM (` + rows + `
     ) AS r
 ) AS w
@@ -385,7 +386,8 @@ func ranked(rows, candidates string) string {
 	return `
 SELECT created_at, id, raw FROM (
     SELECT created_at, id, raw, rank,
-        sum(octet_length(raw)) OVER (ORDER BY rank DESC, created_at DESC, id ROWS UNBOUNDED PRECEDING) - octet_length(raw) AS before
+        sum(octet_length(raw)) OVER (ORDER BY rank DESC, created_at DESC, id ROWS UNBOUNDED PRECEDING)
+            - octet_length(raw) AS before
     FROM (
         SELECT x.created_at, x.id, x.raw, d.rank FROM (` + candidates + `
         ) AS x

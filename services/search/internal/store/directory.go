@@ -50,8 +50,10 @@ const communityByHost = `
 SELECT c.id, c.name, c.description, c.icon, c.access = 'closed', c.acl_version,
     ARRAY(SELECT a.host FROM ingest.community_hosts a WHERE a.community_id = c.id ORDER BY a.is_primary DESC, a.host),
     c.min_pow,
-    ARRAY(SELECT b.network::text FROM ingest.blocked_networks b WHERE b.community_id = c.id ORDER BY b.decided_at DESC, b.network LIMIT $2),
-    (SELECT m.pubkey FROM ingest.community_members m WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1),
+    ARRAY(SELECT b.network::text FROM ingest.blocked_networks b WHERE b.community_id = c.id
+        ORDER BY b.decided_at DESC, b.network LIMIT $2),
+    (SELECT m.pubkey FROM ingest.community_members m WHERE m.community_id = c.id AND m.role = 'owner'
+        ORDER BY m.added_at, m.pubkey LIMIT 1),
     c.uuid::text, c.archived_at IS NOT NULL, pg_catalog.pg_is_in_recovery()
 FROM (
     SELECT h.community_id FROM unnest($1::text[]) WITH ORDINALITY AS w (host, rank)
@@ -90,7 +92,8 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 // Index: communities_pkey, channels_h_key, community_members_pkey, channel_members_pkey,
 // banned_pubkeys_pkey, agents_pkey.
 const topicAccess = `
-SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bigint, c.id IS NOT NULL AND c.archived_at IS NULL, coalesce(c.access = 'open', false), coalesce(c.acl_version, 0),
+SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bigint,
+    c.id IS NOT NULL AND c.archived_at IS NULL, coalesce(c.access = 'open', false), coalesce(c.acl_version, 0),
     ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key)
         WHERE c.access <> 'open' AND EXISTS (SELECT FROM ingest.admitted m
             WHERE m.community_id = c.id AND m.pubkey = q.key OFFSET 0)),
@@ -109,7 +112,8 @@ SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bi
         FROM (
             SELECT a.pubkey, a.until FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])
             UNION ALL
-            SELECT b.pubkey, b.expires_at FROM ingest.banned_pubkeys b WHERE b.community_id = c.id AND b.pubkey = ANY ($3::bytea[])
+            SELECT b.pubkey, b.expires_at FROM ingest.banned_pubkeys b
+            WHERE b.community_id = c.id AND b.pubkey = ANY ($3::bytea[])
             UNION ALL
             SELECT a.pubkey, b.expires_at FROM ingest.agents a
             CROSS JOIN LATERAL (SELECT o.expires_at FROM ingest.banned_pubkeys o

@@ -45,7 +45,8 @@ type CommunitySummary struct {
 // Index: communities_pkey, community_hosts_community, community_members_pkey.
 const communities = `
 SELECT c.id, c.name, c.access = 'closed', c.created_at,
-    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host LIMIT $3),
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id
+        ORDER BY h.is_primary DESC, h.host LIMIT $3),
     (SELECT count(*) FROM (SELECT FROM ingest.community_members m WHERE m.community_id = c.id LIMIT $4) AS counted),
     c.archived_at, c.deleting_at IS NOT NULL, c.uuid::text
 FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`
@@ -80,7 +81,8 @@ type Member struct {
 //
 // Index: community_members_pkey.
 const members = `
-SELECT pubkey, role, added_at FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2 ORDER BY pubkey LIMIT $3`
+SELECT pubkey, role, added_at FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2
+ORDER BY pubkey LIMIT $3`
 
 // Members returns up to limit members with keys greater than after, ordered by key. Pass an empty,
 // non-nil after for the first page.

@@ -48,20 +48,24 @@ var lists = [...]string{
 SELECT encode(pubkey, 'hex'), reason FROM ingest.banned_pubkeys
 WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now()) ORDER BY decided_at DESC, pubkey LIMIT $2`,
 	Members: `
-SELECT encode(pubkey, 'hex'), '' FROM ingest.community_members WHERE community_id = $1 ORDER BY added_at DESC, pubkey LIMIT $2`,
+SELECT encode(pubkey, 'hex'), '' FROM ingest.community_members WHERE community_id = $1
+ORDER BY added_at DESC, pubkey LIMIT $2`,
 	BannedEvents: `
-SELECT encode(id, 'hex'), reason FROM ingest.banned_events WHERE community_id = $1 ORDER BY decided_at DESC, id LIMIT $2`,
+SELECT encode(id, 'hex'), reason FROM ingest.banned_events WHERE community_id = $1
+ORDER BY decided_at DESC, id LIMIT $2`,
 	AllowedKinds: `
 SELECT kind::text, '' FROM ingest.allowed_kinds WHERE community_id = $1 ORDER BY kind LIMIT $2`,
 	BlockedNetworks: `
-SELECT network::text, reason FROM ingest.blocked_networks WHERE community_id = $1 ORDER BY decided_at DESC, network LIMIT $2`,
+SELECT network::text, reason FROM ingest.blocked_networks WHERE community_id = $1
+ORDER BY decided_at DESC, network LIMIT $2`,
 }
 
 // isModerator checks that $2 is an owner or admin of active community $1 and is not banned.
 //
 // Index: community_members_pkey, banned_pubkeys_pkey, agents_pkey, communities_pkey.
 const isModerator = `
-SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 AND role IN ('owner', 'admin'))
+SELECT EXISTS (SELECT FROM ingest.community_members
+    WHERE community_id = $1 AND pubkey = $2 AND role IN ('owner', 'admin'))
     AND NOT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)
     AND EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND archived_at IS NULL)`
 

@@ -130,11 +130,9 @@ func statements(t *testing.T) []statement {
 		page Page
 	}{
 		{"thread", Page{Root: root, Depth: 100, Limit: planLimit}},
-		{
-			"thread_newest", Page{
-				Root: root, Depth: 100, Channel: "c1", Kinds: []nostr.Kind{9}, NewestFirst: true, Limit: planLimit,
-			},
-		},
+		{"thread_newest", Page{
+			Root: root, Depth: 100, Channel: "c1", Kinds: []nostr.Kind{9}, NewestFirst: true, Limit: planLimit,
+		}},
 		{"thread_shallow", Page{Root: root, Depth: 2, Limit: planLimit}},
 		{"thread_shallow_newest", Page{Root: root, Depth: 2, NewestFirst: true, Limit: planLimit}},
 	} {
@@ -187,10 +185,12 @@ func TestReplies_BoundsRowsScanned(t *testing.T) {
 	root := fixture.EventID(0)
 	db.Exec(t, `
 INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw)
-SELECT $1, sha256(n::text::bytea), $2, 9, n, (SELECT id FROM ingest.channels), '{}' FROM generate_series(1, 3000) AS n`, int64(community), root[:])
+SELECT $1, sha256(n::text::bytea), $2, 9, n, (SELECT id FROM ingest.channels), '{}'
+FROM generate_series(1, 3000) AS n`, int64(community), root[:])
 	db.Exec(t, `
 INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
-SELECT community_id, id, $1, $1, CASE WHEN created_at % 100 = 0 THEN 1 ELSE 3 END, false, pubkey, created_at FROM ingest.events`, root[:])
+SELECT community_id, id, $1, $1, CASE WHEN created_at % 100 = 0 THEN 1 ELSE 3 END, false, pubkey, created_at
+FROM ingest.events`, root[:])
 	r := access.Reader{Community: community, Now: fixture.End}
 	for _, page := range []Page{
 		{Depth: 2},

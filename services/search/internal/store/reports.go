@@ -51,7 +51,8 @@ const (
 	decisions = `
 SELECT coalesce(r.status, CASE
         WHEN EXISTS (SELECT FROM ingest.decided_reports d
-                WHERE d.community_id = $1 AND d.target_id = q.target AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
+                WHERE d.community_id = $1 AND d.target_id = q.target
+                    AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
             OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.target OFFSET 0)
         THEN 'resolved' ELSE 'open' END),
     coalesce(r.action, ''), r.decided_by, r.decided_at
@@ -60,7 +61,7 @@ LEFT JOIN ingest.report_decisions r ON r.community_id = $1 AND r.report_id = q.i
 ORDER BY q.n`
 
 	// reports selects recent reports, newest first. A member and their agents share one quota. Reports
-	// from banned users are included only if they were resolved, so that the outcome stays visible.
+	// from banned users are included only if they were reviewed, so that the outcome stays visible.
 	// The JSON is fetched only for the selected rows.
 	//
 	// Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total
@@ -73,7 +74,9 @@ WITH newest AS MATERIALIZED (
     WHERE e.community_id = $1 AND e.kind = 1984 AND e.channel_id IS NULL AND (e.expires_at IS NULL OR e.expires_at > $2)
     ORDER BY e.created_at DESC, e.id LIMIT $3
 ), reporter AS MATERIALIZED (
-    SELECT k.pubkey, coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = k.pubkey), k.pubkey) AS member,
+    SELECT k.pubkey,
+        coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = k.pubkey),
+            k.pubkey) AS member,
         EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = k.pubkey OFFSET 0) AS banned
     FROM (SELECT DISTINCT pubkey FROM newest) AS k
 ), shared AS (
@@ -90,7 +93,8 @@ WITH newest AS MATERIALIZED (
 )
 SELECT e.raw FROM chosen c
 CROSS JOIN LATERAL (
-    SELECT e.raw FROM ingest.events e WHERE e.community_id = $1 AND e.created_at = c.created_at AND e.id = c.id OFFSET 0) AS e
+    SELECT e.raw FROM ingest.events e
+    WHERE e.community_id = $1 AND e.created_at = c.created_at AND e.id = c.id OFFSET 0) AS e
 ORDER BY c.created_at DESC, c.id`
 
 	// Index: moderation_actions_pkey.

@@ -157,7 +157,8 @@ const (
 func scanAllDepths(afterCursor, order string) string {
 	return `
         SELECT k.created_at, k.id FROM ingest.replies k
-        WHERE ` + access.Admitted + ` AND ` + readableThread + ` AND k.community_id = @community AND k.root_id = $3 AND k.depth <= $6
+        WHERE ` + access.Admitted + ` AND ` + readableThread + ` AND k.community_id = @community AND k.root_id = $3
+            AND k.depth <= $6
             AND ` + afterCursor + `
         ORDER BY ` + order + ` LIMIT $10`
 }
@@ -184,7 +185,8 @@ func repliesOf(scan, order string) string {
 SELECT k.created_at, k.id, k.raw IS NOT NULL, CASE WHEN k.before < $11 THEN k.raw END
 FROM (
     SELECT k.created_at, k.id, e.raw,
-        coalesce(sum(octet_length(e.raw)) OVER (ORDER BY ` + order + ` ROWS UNBOUNDED PRECEDING) - octet_length(e.raw), 0) AS before
+        coalesce(sum(octet_length(e.raw)) OVER (ORDER BY ` + order + ` ROWS UNBOUNDED PRECEDING)
+            - octet_length(e.raw), 0) AS before
     FROM (` + scan + `
     ) AS k
     LEFT JOIN LATERAL (
