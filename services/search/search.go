@@ -67,7 +67,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("configure search: %w", err)
 	}
 	if deps.DB == nil {
-		return nil, errors.New("create search service: DB is required")
+		return nil, errors.New("create search service: a database pool is required")
 	}
 	if deps.Log == nil {
 		deps.Log = slog.New(slog.DiscardHandler)
