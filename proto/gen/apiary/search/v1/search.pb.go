@@ -897,8 +897,7 @@ type ResolveCommunityResponse struct {
 	MinPow uint32 `protobuf:"varint,8,opt,name=min_pow,json=minPow,proto3" json:"min_pow,omitempty"`
 	// blocked_networks are CIDR prefixes whose clients are refused, at most 1,024.
 	BlockedNetworks []string `protobuf:"bytes,9,rep,name=blocked_networks,json=blockedNetworks,proto3" json:"blocked_networks,omitempty"`
-	// owner is the key of an owner, 32 bytes, empty if there is none; shown as the NIP-11 contact
-	// key.
+	// owner is the 32-byte key of an owner, if any. It is the NIP-11 contact key.
 	Owner []byte `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"`
 	// uuid is the public identifier. Unlike the surrogate key, it reveals nothing about other
 	// communities.
