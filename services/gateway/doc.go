@@ -1,21 +1,14 @@
-// Package gateway is the service that clients talk to: WebSocket connections, their authentication
-// and their subscriptions, and the relay information document.
+// Package gateway implements the client-facing service: Nostr over WebSocket and the HTTP API. It
+// keeps state only in memory, calls ingest, fanout and search over gRPC, and uses the bus only to
+// receive revocations. It has no database access and leaves event validation to ingest.
 //
-// Invariants, each with its place:
+// This package wires together the internal packages, which maintain these invariants:
 //
-//   - The community comes from the host before anything else (internal/edge).
-//   - Every EVENT gets exactly one OK, and OK true only after ingest's accepting verdict
-//     (internal/session, internal/submit).
-//   - A live subscription gets every event once from its history snapshot on, across loss of
-//     fan-out
-//     nodes, or is closed as lagged (internal/live, internal/session).
-//   - OK, EOSE, CLOSED, AUTH and NOTICE are never dropped on a socket that stays open; event frames
-//     are
-//     dropped only together with their subscription (internal/conn).
-//   - Everything that waits is bounded by Config.
-//
-// The gateway keeps its state in memory only and speaks to ingest, fan-out and search by gRPC. It
-// must never import a database or the bus, judge the content of an event, or hold a lock while it
-// waits for a client. Goroutines are described in the internal packages; Service.Run starts and
-// waits for all of them.
+//   - The community is resolved from the host before a request is processed (edge).
+//   - A key needs access to the community, and losing it closes the session (authz, revalidate).
+//   - Every EVENT gets exactly one OK, which is true only if ingest accepted it (session, submit).
+//   - A subscription receives each event after its history snapshot exactly once, even if a fanout
+//     node fails. Otherwise it is closed as lagged (session, live).
+//   - OK, EOSE, CLOSED, AUTH and NOTICE are never dropped on an open connection (conn).
+//   - Every queue is bounded, and no lock is held while waiting for a client.
 package gateway

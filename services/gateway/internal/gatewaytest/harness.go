@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -56,6 +57,7 @@ type Harness struct {
 	Presence   *Presence
 
 	control revalidate.Bus // nil unless the Option from NewControl is used
+	meter   metric.Meter
 	Service *gateway.Service
 	Addr    string
 }
@@ -88,6 +90,11 @@ func WithConfig(f func(*gateway.Config)) Option {
 	return func(_ *Harness, c *gateway.Config) { f(c) }
 }
 
+// WithMeter sets the meter that the gateway records metrics with.
+func WithMeter(m metric.Meter) Option {
+	return func(h *Harness, _ *gateway.Config) { h.meter = m }
+}
+
 // New starts a gateway with, by default, one replica of each backend. Everything stops when the
 // test ends.
 func New(tb testing.TB, opts ...Option) *Harness {
@@ -110,7 +117,7 @@ func New(tb testing.TB, opts ...Option) *Harness {
 	for _, o := range opts {
 		o(h, &cfg)
 	}
-	deps := gateway.Deps{Control: h.control, Version: "test"}
+	deps := gateway.Deps{Control: h.control, Meter: h.meter, Version: "test"}
 	var targets []string
 	for i := range h.Ingests {
 		targets = append(targets, h.StartIngest(i))

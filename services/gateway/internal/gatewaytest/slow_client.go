@@ -14,6 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
+// SlowUser is the test user that SlowLogin authenticates as.
+const SlowUser = "slow"
+
 // SlowClient is a client whose socket is read only on demand.
 type SlowClient struct {
 	WS *websocket.Conn
@@ -33,7 +36,7 @@ func (h *Harness) SlowLogin(t *testing.T, req string) *SlowClient {
 	t.Cleanup(func() { ws.CloseNow() })
 	s := &SlowClient{WS: ws, t: t}
 	challenge := s.Next().Message
-	ev := nostrtest.Auth(t, "sloth", challenge, "ws://"+OpenHost, time.Now().Unix())
+	ev := nostrtest.Auth(t, SlowUser, challenge, "ws://"+OpenHost, time.Now().Unix())
 	s.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
 	require.True(t, s.Next().OK)
 	s.Send(req)

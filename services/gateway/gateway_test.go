@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func TestDrain(t *testing.T) {
+func TestDrain_ClosesGraduallyAndRejectsUpgrades(t *testing.T) {
 	const n = 20
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.DrainWindow = time.Second }))
 	clients := make([]*gatewaytest.Client, n)
@@ -31,7 +31,7 @@ func TestDrain(t *testing.T) {
 	for range 50 {
 		gw.Fanouts[0].Publish(uint64(1+len(gw.Fanouts[0].Unsubscribed)), e)
 	}
-	began := time.Now()
+	start := time.Now()
 	drained := make(chan error, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), gatewaytest.Timeout)
 	defer cancel()
@@ -42,10 +42,10 @@ func TestDrain(t *testing.T) {
 		code, reason := c.WaitClosed()
 		require.Equal(t, websocket.StatusServiceRestart, code)
 		require.Equal(t, "service restart", reason)
-		last = max(last, time.Since(began))
+		last = max(last, time.Since(start))
 	}
 	require.NoError(t, gatewaytest.Receive(t, drained))
-	require.Greater(t, last, 500*time.Millisecond, "connections leave in waves")
+	require.Greater(t, last, 500*time.Millisecond, "closes should be spread over the drain window")
 
 	_, resp, err := gw.TryDial(gatewaytest.OpenHost)
 	require.Error(t, err)
@@ -54,8 +54,7 @@ func TestDrain(t *testing.T) {
 	require.NotEmpty(t, resp.Header.Get("Retry-After"))
 }
 
-// What is queued goes out before the close.
-func TestDrainFlushes(t *testing.T) {
+func TestDrain_FlushesQueuedFrames(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.DrainWindow = 0 }))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
@@ -73,21 +72,20 @@ func TestDrainFlushes(t *testing.T) {
 	require.Equal(t, websocket.StatusServiceRestart, code)
 }
 
-// A drain leaves everybody time to get answers, and says why it closes also to those who have got
-// none.
-func TestDrainSettles(t *testing.T) {
+// Clients get status 1012 whether or not their verdicts arrive in time.
+func TestDrain_WaitsForVerdicts(t *testing.T) {
 	for name, tt := range map[string]struct {
-		verdict time.Duration // after the drain has begun; 0: none
+		verdict time.Duration // delay from the start of the drain; zero means never
 		ok      bool
 	}{"in time": {700 * time.Millisecond, true}, "never": {0, false}} {
 		t.Run(name, func(t *testing.T) {
 			gw := gatewaytest.New(t)
-			answer := make(chan struct{})
+			release := make(chan struct{})
 			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
 				if tt.verdict == 0 {
 					return nil
 				}
-				<-answer
+				<-release
 				return &ingestv1.Verdict{}
 			})
 			clients := make([]*gatewaytest.Client, 10)
@@ -95,11 +93,11 @@ func TestDrainSettles(t *testing.T) {
 				clients[i] = gw.Login(gatewaytest.OpenHost, "alice")
 				clients[i].Publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
 				clients[i].Send(`["REQ","s",{"limit":0}]`)
-				clients[i].ExpectEOSE("s") // so the event before it is in hand
+				clients[i].ExpectEOSE("s") // proves that the event is in flight
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // about what it has in the all-in-one
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // similar to the all-in-one's drain timeout
 			defer cancel()
-			time.AfterFunc(tt.verdict, func() { close(answer) })
+			time.AfterFunc(tt.verdict, func() { close(release) })
 			drained := make(chan error, 1)
 			go func() { drained <- gw.Service.Drain(ctx) }()
 			for _, c := range clients {
@@ -114,17 +112,16 @@ func TestDrainSettles(t *testing.T) {
 	}
 }
 
-// Who does not answer the close is cut off in time: nothing is left when the drain is over.
-func TestDrainCutsOff(t *testing.T) {
+func TestDrain_KillsUnresponsiveClients(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.DrainWindow = 0 }))
-	gw.SlowLogin(t, `["REQ","s",{"limit":0}]`)                     // and reads nothing any more
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // the closing handshake alone waits for five
+	gw.SlowLogin(t, `["REQ","s",{"limit":0}]`)                     // never reads the close frame
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // less than the 5 s handshake timeout
 	defer cancel()
 	require.NoError(t, gw.Service.Drain(ctx))
 	require.NoError(t, ctx.Err())
 }
 
-func TestStopWithoutDrain(t *testing.T) {
+func TestRun_ClosesConnectionsOnStop(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)

@@ -1,4 +1,4 @@
-package gateway_test
+package session_test
 
 import (
 	"strings"
@@ -17,7 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func TestNothingWorksBeforeAuthentication(t *testing.T) {
+func TestAuth_RequiredForAllRequests(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Dial(gatewaytest.OpenHost)
 	ev := nostrtest.Event(t, "alice")
@@ -41,7 +41,7 @@ func TestNothingWorksBeforeAuthentication(t *testing.T) {
 	require.True(t, c.Expect(wire.LabelOK).OK)
 }
 
-func TestFailedAuthenticationIsFinal(t *testing.T) {
+func TestAuth_FirstFailureIsFinal(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = 3 * time.Second }))
 	c := gw.Dial(gatewaytest.OpenHost)
 	bad := nostrtest.Auth(t, "alice", "another challenge", "ws://"+gatewaytest.OpenHost, time.Now().Unix())
@@ -63,9 +63,9 @@ func TestFailedAuthenticationIsFinal(t *testing.T) {
 	require.Equal(t, final, reason)
 }
 
-// Where one key is in, others may still fail and try again, but not for ever.
-func TestFailedAuthenticationLeavesOthersIn(t *testing.T) {
-	const most = 8
+// Once one key has authenticated, the connection tolerates a limited number of failures.
+func TestAuth_FailureKeepsExistingKeys(t *testing.T) {
+	const maxFailures = 8
 	gw := gatewaytest.New(t)
 	bad := func(c *gatewaytest.Client) string {
 		ev := nostrtest.Auth(t, "bob", "another challenge", "ws://"+gatewaytest.OpenHost, time.Now().Unix())
@@ -78,7 +78,7 @@ func TestFailedAuthenticationLeavesOthersIn(t *testing.T) {
 	require.Contains(t, bad(c), "auth-required: verification failed")
 	c.Auth("bob")
 	require.True(t, c.Expect(wire.LabelOK).OK)
-	for range most - 1 {
+	for range maxFailures - 1 {
 		require.Contains(t, bad(c), "auth-required: verification failed")
 	}
 	c.Auth("carol")
@@ -88,7 +88,7 @@ func TestFailedAuthenticationLeavesOthersIn(t *testing.T) {
 	require.Len(t, gw.Ingests[0].Received()[0].GetPrincipal().GetPubkeys(), 2)
 }
 
-func TestAuthenticationForAnotherRelayFails(t *testing.T) {
+func TestAuth_RejectsOtherRelayURL(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Dial(gatewaytest.OpenHost)
 	bad := nostrtest.Auth(t, "alice", c.Challenge, "ws://"+gatewaytest.ClosedHost, time.Now().Unix())
@@ -96,7 +96,7 @@ func TestAuthenticationForAnotherRelayFails(t *testing.T) {
 	require.False(t, c.Expect(wire.LabelOK).OK)
 }
 
-func TestAuthenticationHasALimitedTime(t *testing.T) {
+func TestAuth_TimesOut(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = 50 * time.Millisecond }))
 	code, reason := gw.Dial(gatewaytest.OpenHost).WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
@@ -104,46 +104,27 @@ func TestAuthenticationHasALimitedTime(t *testing.T) {
 
 	gw = gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = time.Second }))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
-	late := time.NewTimer(1200 * time.Millisecond)
-	defer late.Stop()
-	<-late.C
+	<-time.After(1200 * time.Millisecond) // outlast the timeout
 	c.Send(`["COUNT","n",{}]`)
 	c.Expect(wire.LabelCount)
 }
 
-// Who has answered in time does not pay for a search that is slow; who has not is told so.
-func TestTheTimeToAuthenticateIsTheClients(t *testing.T) {
+func TestAuth_SlowAccessCheckExtendsTimeout(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = 50 * time.Millisecond }))
-	answer := make(chan struct{})
-	gw.Search.WithLock(func() { gw.Search.BeforeCheck = func() { <-answer } })
+	release := make(chan struct{})
+	gw.Search.WithLock(func() { gw.Search.BeforeCheck = func() { <-release } })
 	c := gw.Dial(gatewaytest.OpenHost)
 	c.Auth("alice")
 	ev := nostrtest.Event(t, "alice")
 	c.Publish(ev)
-	late := time.NewTimer(time.Second)
-	defer late.Stop()
-	<-late.C
+	<-time.After(time.Second) // outlast the timeout
 	require.Empty(t, c.Frames)
-	close(answer)
+	close(release)
 	require.True(t, c.Expect(wire.LabelOK).OK)
 	require.Equal(t, ev.ID, c.Expect(wire.LabelOK).EventID)
 }
 
-func TestClosedCommunitiesAreForMembers(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.RevalidateInterval = 20 * time.Millisecond }))
-	member := nostrtest.PubKey("alice")
-	gw.Search.WithLock(func() { gw.Search.Allow = func(k []byte) bool { return string(k) == string(member[:]) } })
-
-	c := gw.Login(gatewaytest.ClosedHost, "alice")
-	gw.Search.WithLock(func() { gw.Search.Allow = nil }) // removed while connected
-	code, reason := c.WaitClosed()
-	require.Equal(t, websocket.StatusPolicyViolation, code)
-	require.Equal(t, "restricted: not a relay member", reason)
-}
-
-// Who is no member proves a key and asks to join (NIP-43); nothing else is possible before that was
-// granted.
-func TestGuestsMayJoinAndNothingElse(t *testing.T) {
+func TestAuth_NonMemberMayOnlyJoin(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	join := func(claim string) *nostr.Event {
@@ -159,25 +140,25 @@ func TestGuestsMayJoinAndNothingElse(t *testing.T) {
 	c := gw.Dial(gatewaytest.ClosedHost)
 	c.Auth("bob")
 	require.True(t, c.Expect(wire.LabelOK).OK)
-	const refusal = "restricted: not a relay member"
+	const rejection = "restricted: not a relay member"
 	c.Send(`["REQ","s",{}]`)
-	require.Equal(t, refusal, c.Expect(wire.LabelClosed).Message)
+	require.Equal(t, rejection, c.Expect(wire.LabelClosed).Message)
 	c.Send(`["COUNT","n",{}]`)
-	require.Equal(t, refusal, c.Expect(wire.LabelClosed).Message)
+	require.Equal(t, rejection, c.Expect(wire.LabelClosed).Message)
 	c.Publish(nostrtest.Event(t, "bob"))
-	require.Equal(t, refusal, c.Expect(wire.LabelOK).Message)
+	require.Equal(t, rejection, c.Expect(wire.LabelOK).Message)
 	require.Empty(t, gw.Ingests[0].Received())
 	c.Publish(join("bad"))
 	require.Equal(t, "restricted: that is an invalid invite code", c.Expect(wire.LabelOK).Message)
 	c.Send(`["REQ","s",{}]`)
-	require.Equal(t, refusal, c.Expect(wire.LabelClosed).Message)
+	require.Equal(t, rejection, c.Expect(wire.LabelClosed).Message)
 
 	c.Publish(join("good"))
 	require.Equal(t, "info: welcome to this relay", c.Expect(wire.LabelOK).Message)
 	c.Send(`["COUNT","n",{}]`)
 	c.Expect(wire.LabelCount)
 
-	// Codes are not to be guessed.
+	// Attempts are limited per key across connections, to prevent guessing codes.
 	for range 8 {
 		other := gw.Dial(gatewaytest.ClosedHost)
 		other.Auth("bob")
@@ -192,25 +173,7 @@ func TestGuestsMayJoinAndNothingElse(t *testing.T) {
 	require.Contains(t, last.Expect(wire.LabelOK).Message, "rate-limited: ")
 }
 
-// A community that is closed while strangers are connected loses them, but not those with one good
-// key.
-func TestACommunityThatBecomesClosed(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.RevalidateInterval = 20 * time.Millisecond }))
-	member := nostrtest.PubKey("alice")
-	everybody := func([]byte) bool { return true }
-	gw.Search.WithLock(func() { gw.Search.Allow = everybody })
-	stranger, both := gw.Login(gatewaytest.OpenHost, "bob"), gw.Login(gatewaytest.OpenHost, "bob", "alice")
-	gw.Search.WithLock(func() { gw.Search.Allow = func(k []byte) bool { return string(k) == string(member[:]) } })
-	code, _ := stranger.WaitClosed()
-	require.Equal(t, websocket.StatusPolicyViolation, code)
-	both.Send(`["COUNT","n",{}]`)
-	both.Expect(wire.LabelCount)
-
-	gw.Search.WithLock(func() { gw.Search.AccessErr = fault.New(fault.Overloaded, "") })
-	both.ExpectNoFrame() // unknown is not refused
-}
-
-func TestSearchDownIsNotTheClientsFailure(t *testing.T) {
+func TestAuth_MayRetryAfterSearchOutage(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() {
 		gw.Search.AccessErr = fault.New(fault.Overloaded, "")
@@ -226,7 +189,7 @@ func TestSearchDownIsNotTheClientsFailure(t *testing.T) {
 	require.True(t, c.Expect(wire.LabelOK).OK)
 }
 
-func TestSeveralKeysOnOneConnection(t *testing.T) {
+func TestAuth_MultipleKeys(t *testing.T) {
 	gw := gatewaytest.New(t)
 	seen := make(chan *ingestv1.Submission, 1)
 	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {

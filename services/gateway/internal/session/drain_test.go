@@ -1,4 +1,4 @@
-package gateway_test
+package session_test
 
 import (
 	"strconv"
@@ -17,13 +17,12 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// Whoever is disconnected, for whatever reason, hears first what became of the events that were on
-// their way, and gets what was asked for unless it may not have it any more.
-func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
+// Pending EVENTs get their OK before any close. Pending reads complete unless access was revoked.
+func TestSession_FinishesInFlightRequestsBeforeClosing(t *testing.T) {
 	const events = 3
 	for _, tt := range []struct {
 		name string
-		// and takes what is said at once
+		// end triggers the close and reads any immediate responses.
 		end   func(t *testing.T, gw *gatewaytest.Harness, revocations *gatewaytest.Control, c *gatewaytest.Client)
 		code  websocket.StatusCode
 		count wire.Label
@@ -32,7 +31,7 @@ func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 			t.Helper()
 			c.Send(strings.Repeat("x", 5000))
 			c.Expect(wire.LabelNotice)
-			c.Send(`["REQ","more",{}]`) // what follows is not taken up
+			c.Send(`["REQ","more",{}]`) // must be ignored
 		}, websocket.StatusMessageTooBig, wire.LabelCount},
 		{"drained", func(t *testing.T, gw *gatewaytest.Harness, _ *gatewaytest.Control, c *gatewaytest.Client) {
 			t.Helper()
@@ -56,11 +55,11 @@ func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 			gw := gatewaytest.New(t, option, gatewaytest.WithConfig(func(c *gateway.Config) {
 				c.MaxMessageSize, c.DrainWindow = 2000, 0
 			}))
-			answer := make(chan struct{})
-			came := make(chan struct{}, events+1)
+			release := make(chan struct{})
+			arrived := make(chan struct{}, events+1)
 			wait := func() {
-				came <- struct{}{}
-				<-answer
+				arrived <- struct{}{}
+				<-release
 			}
 			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
 				wait()
@@ -76,17 +75,17 @@ func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 			c.Send(`["REQ","s",{"limit":0}]`)
 			c.ExpectEOSE("s")
 			c.Send(`["COUNT","n",{"kinds":[1]}]`)
-			gatewaytest.Receive(t, came)
+			gatewaytest.Receive(t, arrived)
 			for i := range events {
 				c.Publish(nostrtest.Event(t, "alice", nostrtest.Content(strconv.Itoa(i))))
 			}
-			gatewaytest.Receive(t, came)
+			gatewaytest.Receive(t, arrived)
 			c.Send(`["REQ","last",{"limit":0}]`)
 			c.ExpectEOSE("last")
 
 			tt.end(t, gw, revocations, c)
 			c.ExpectNoFrame()
-			close(answer)
+			close(release)
 			labels := map[wire.Label]int{}
 			for range events + 1 {
 				f := c.Next()
@@ -100,8 +99,7 @@ func TestWhatIsInHandIsAnsweredBeforeAClose(t *testing.T) {
 	}
 }
 
-// A verdict that does not come keeps nobody for ever.
-func TestAConnectionIsClosedWithoutAVerdict(t *testing.T) {
+func TestSession_ClosesAfterDrainTimeout(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxMessageSize = 2000 }))
 	gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict { return nil })
 	c := gw.Login(gatewaytest.OpenHost, "alice")

@@ -1,16 +1,15 @@
-package gateway_test
+package submit_test
 
 import (
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -19,56 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func TestVerdictsBecomeOKs(t *testing.T) {
-	for _, tt := range []struct {
-		name   string
-		reason fault.Reason
-		msg    string
-		ok     bool
-		want   string
-	}{
-		{"accepted", fault.Accepted, "", true, ""},
-		{"with a message", fault.Accepted, "welcome", true, "welcome"},
-		{"duplicate", fault.Duplicate, "a newer version is stored", true, "duplicate: a newer version is stored"},
-		{"invalid", fault.Invalid, "bad signature", false, "invalid: bad signature"},
-		{"restricted", fault.Restricted, "not a channel member", false, "restricted: not a channel member"},
-		{"rate-limited", fault.RateLimited, "", false, "rate-limited: slow down"},
-		{"internal", fault.InternalFault, "internal (ref 1a2b3c4d)", false, "error: internal (ref 1a2b3c4d)"},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			gw := gatewaytest.New(t)
-			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
-				return &ingestv1.Verdict{Reason: tt.reason, Message: tt.msg}
-			})
-			c := gw.Login(gatewaytest.OpenHost, "alice")
-			ev := nostrtest.Event(t, "alice", nostrtest.Content("raw \"bytes\" é"))
-			c.Publish(ev)
-			f := c.Expect(wire.LabelOK)
-			require.Equal(t, ev.ID, f.EventID)
-			require.Equal(t, tt.ok, f.OK)
-			require.Equal(t, tt.want, f.Message)
-			got := gw.Ingests[0].Received()
-			require.Len(t, got, 1)
-			require.Equal(t, string(nostrtest.Raw(ev)), string(got[0].GetRaw()))
-			require.Equal(t, int64(gatewaytest.OpenCommunity), got[0].GetCommunity())
-			pk := nostrtest.PubKey("alice")
-			require.Equal(t, [][]byte{pk[:]}, got[0].GetPrincipal().GetPubkeys())
-		})
-	}
-}
-
-func TestRawBytesTravelAsTheyAre(t *testing.T) {
-	gw := gatewaytest.New(t)
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	raw := strings.Replace(string(nostrtest.Raw(nostrtest.Event(t, "alice"))), `"content":""`, `  "content" : ""`, 1)
-	c.Send(`[ "EVENT" , ` + raw + ` ]`)
-	require.True(t, c.Expect(wire.LabelOK).OK)
-	require.Equal(t, raw, string(gw.Ingests[0].Received()[0].GetRaw()))
-}
-
-// A stream that breaks while an event waits for its verdict costs a retry on another replica, not
-// an error.
-func TestASubmissionIsRetriedElsewhere(t *testing.T) {
+func TestPublish_RetriesOnAnotherReplica(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithIngests(2))
 	var first atomic.Bool
 	victim := make(chan *gatewaytest.Ingest, 2)
@@ -92,7 +42,7 @@ func TestASubmissionIsRetriedElsewhere(t *testing.T) {
 	c.ExpectNoFrame()
 }
 
-func TestASubmissionIsRetriedOnlyOnce(t *testing.T) {
+func TestPublish_RetriesOnlyOnce(t *testing.T) {
 	gw := gatewaytest.New(t)
 	in := gw.Ingests[0]
 	got := make(chan struct{}, 10)
@@ -104,7 +54,7 @@ func TestASubmissionIsRetriedOnlyOnce(t *testing.T) {
 	c.Publish(nostrtest.Event(t, "alice"))
 	gatewaytest.Receive(t, got)
 	in.BreakStreams()
-	gatewaytest.Receive(t, got) // the same replica, after the stream came back
+	gatewaytest.Receive(t, got) // retried on the same replica after it reconnects
 	in.BreakStreams()
 	f := c.Expect(wire.LabelOK)
 	require.False(t, f.OK)
@@ -113,7 +63,7 @@ func TestASubmissionIsRetriedOnlyOnce(t *testing.T) {
 	require.Len(t, in.Received(), 2)
 }
 
-func TestVerdictsHaveADeadline(t *testing.T) {
+func TestPublish_TimesOut(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SubmitTimeout = 200 * time.Millisecond }))
 	late := make(chan *ingestv1.Submission, 1)
 	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
@@ -129,7 +79,7 @@ func TestVerdictsHaveADeadline(t *testing.T) {
 	c.ExpectNoFrame()
 }
 
-func TestWithoutIngestEventsFail(t *testing.T) {
+func TestPublish_FailsWithoutIngest(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithIngests(0), gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.SubmitWait = 100 * time.Millisecond
 	}))
@@ -140,7 +90,7 @@ func TestWithoutIngestEventsFail(t *testing.T) {
 	require.Equal(t, "error: temporarily unavailable, try again", f.Message)
 }
 
-func TestAnIngestRestartIsWaitedFor(t *testing.T) {
+func TestPublish_WaitsForIngestRestart(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	gw.Stop("ingest-0")
@@ -150,14 +100,14 @@ func TestAnIngestRestartIsWaitedFor(t *testing.T) {
 	require.True(t, f.OK, f.Message)
 }
 
-func TestWhatAClientPipelinesStaysInOrder(t *testing.T) {
+func TestPublish_PreservesConnectionOrder(t *testing.T) {
 	const n = 500
 	gw := gatewaytest.New(t, gatewaytest.WithIngests(2))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	events := gatewaytest.UnsignedEvents(n, "a")
 	go func() {
 		for _, ev := range events {
-			_ = c.WS.Write(t.Context(), 1, wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
+			_ = c.WS.Write(t.Context(), websocket.MessageText, wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
 		}
 	}()
 	for range n {
@@ -167,12 +117,11 @@ func TestWhatAClientPipelinesStaysInOrder(t *testing.T) {
 	require.Len(t, got, n)
 	for i, s := range got {
 		require.Equal(t, string(nostrtest.Raw(events[i])), string(s.GetRaw()),
-			"one replica gets all of a connection, in order")
+			"a connection's events should reach one replica in order")
 	}
 }
 
-// Every EVENT gets exactly one OK, whatever happens to the streams meanwhile.
-func TestOneOKEach(t *testing.T) {
+func TestPublish_OneOKPerEventDespiteStreamFailures(t *testing.T) {
 	const clients, each = 8, 500
 	gw := gatewaytest.New(t, gatewaytest.WithIngests(3))
 	stop := make(chan struct{})
@@ -195,7 +144,7 @@ func TestOneOKEach(t *testing.T) {
 		events := gatewaytest.UnsignedEvents(each, strconv.Itoa(i))
 		wg.Go(func() {
 			for _, ev := range events {
-				_ = c.WS.Write(t.Context(), 1, wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
+				_ = c.WS.Write(t.Context(), websocket.MessageText, wire.AppendClientEvent(nil, nostrtest.Raw(ev)))
 			}
 		})
 		wg.Go(func() {
@@ -219,24 +168,4 @@ func TestOneOKEach(t *testing.T) {
 	wg.Wait()
 	close(stop)
 	chaos.Wait()
-}
-
-// A client that sends without reading its OKs is held back, and nobody else is.
-func TestAClientThatDoesNotReadIsHeldBack(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxPendingEvents = 4 }))
-	hold := nostrtest.PubKey("alice")
-	gw.Ingests[0].OnSubmit(func(s *ingestv1.Submission) *ingestv1.Verdict {
-		if string(s.GetPrincipal().GetPubkeys()[0]) == string(hold[:]) {
-			return nil
-		}
-		return &ingestv1.Verdict{}
-	})
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	for _, ev := range gatewaytest.UnsignedEvents(20, "a") {
-		c.Publish(ev)
-	}
-	other := gw.Login(gatewaytest.OpenHost, "bob")
-	other.Publish(nostrtest.Event(t, "bob"))
-	require.True(t, other.Expect(wire.LabelOK).OK)
-	require.Len(t, gw.Ingests[0].Received(), 4+1, "four of the first client may be in flight")
 }
