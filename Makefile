@@ -161,9 +161,9 @@ gen: $(TOOLS_STAMP) ## Regenerate what is generated: protobuf code and reference
 	@cd proto && rm -rf gen && buf generate
 	@$(MAKE) doc
 
-doc: build ## Regenerate services/docs/configuration.md and kinds.md, and the chart's README and schema
-	@bin/confdoc --bin bin -o services/docs/configuration.md
-	@go run ./tools/kinddoc -o services/docs/kinds.md
+doc: build ## Regenerate services/docs/reference and the README and schema of the chart
+	@bin/confdoc --bin bin -o services/docs/reference
+	@go run ./tools/kinddoc -o services/docs/reference/kinds.md
 	@go run ./tools/chartdoc
 
 fmt: $(TOOLS_STAMP) ## Format Go and protobuf

@@ -21,16 +21,16 @@ image:
   # -- Secrets to pull with: a list of names.
   pullSecrets: []
 
-# What several services have to know and must agree on; see "What must agree" in services/docs/configuration.md.
+# What several services have to know and must agree on; see "Constraints between settings" in services/docs/reference/configuration.md.
 cluster:
   # -- Partitions of the event streams. Fixed for a cluster's life: an upgrade with another number is refused by ingest.
   partitions: 64
   # -- Default and largest number of stored events for one filter.
-  limit: 500
+  maxLimit: 500
   # -- Largest content of an event in bytes.
-  maxContent: 262144
+  maxContentSize: 256KiB
   # -- How far an event's created_at may be from now.
-  maxSkew: 15m
+  maxClockSkew: 15m
 
 postgres:
   # -- Secret with the URL of your Postgres. Needed unless evaluation.enabled.
@@ -85,7 +85,7 @@ defaults:
       scaleDown:
         stabilizationWindowSeconds: 300
         policies: [{type: Pods, value: 1, periodSeconds: 60}]
-  # -- Settings of services/docs/configuration.md by their flags' names, for example log.level: debug.
+  # -- Settings of services/docs/reference/configuration.md by their flags' names, for example log.level: debug.
   config: {}
   pdb:
     # -- Makes a PodDisruptionBudget, if there may be more than one pod.

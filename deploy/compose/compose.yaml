@@ -60,7 +60,7 @@ services:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: gateway}}
     image: apiary/gateway:dev
-    command: ["--listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403"]
+    command: ["--gateway.listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403"]
     environment: {APIARY_NATS_URL: "nats://nats:4222"}
     ports: ["127.0.0.1:3000:3000"]
 

@@ -24,7 +24,7 @@ import (
 
 // Config configures the admin listener.
 type Config struct {
-	Listen string `help:"Admin listen address (health, metrics, profiles), host:port. Keep clients away from it. Empty switches it off." default:"127.0.0.1:9090" hostport:"empty"`
+	Listen string `help:"Address to listen on for health checks, metrics and profiling. Do not expose it to clients. Empty disables it." default:"127.0.0.1:9090" hostport:"empty"`
 }
 
 const (

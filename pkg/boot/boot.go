@@ -1,24 +1,17 @@
-// Package boot is what every main function shares: settings, log, metrics, traces, the admin
-// listener, signals, the order of start and stop, and exit codes.
+// Package boot assembles services and runs them as processes. It handles configuration, telemetry,
+// the admin server, signals and exit codes.
 //
-// It is the only place that handles signals and ends the process. A service's main is
+// Each service exports a Descriptor that lists its dependencies. NewInstance connects them as a
+// Host specifies, so the service runs unchanged in every topology. Main runs one service:
 //
-//	func main() {
-//		cfg := search.DefaultConfig()
-//		boot.Main("search", &cfg, func(e *boot.Env) (lifecycle.Service, error) {
-//			return search.New(cfg, search.Deps{Log: e.Log, …})
-//		})
-//	}
+//	func main() { boot.Main(fanout.Describe(&fanout.Config{}), nil) }
 //
-// and the all-in-one, which has commands, uses Command and Serve, of which Main is made.
+// The first SIGTERM, SIGINT or SIGHUP starts a graceful shutdown: readiness and gRPC health checks
+// start failing, the drain delay passes, components drain and then stop in reverse start order, and
+// telemetry is flushed. A second SIGTERM or SIGINT exits immediately. The exit code is 0 after a
+// clean shutdown, 1 after a failure and 2 for an invalid configuration.
 //
-// The first SIGTERM, SIGINT or SIGHUP (the terminal was closed; nohup is respected) starts an
-// orderly stop: readiness and gRPC health turn, a delay lets load balancers notice, services drain
-// in reverse order, their contexts end in reverse order (pools and bus connections were added first
-// and close last), and traces and metrics are flushed. A second signal ends the process at once.
-// Exit codes: 0 after a clean stop, 1 after a failure, 2 for a bad configuration.
-//
-// Everything here runs in the main goroutine, except the waiting for signals.
+// Unless GOMEMLIMIT is set, the Go memory limit is 90% of the cgroup limit, if there is one.
 package boot
 
 import (
@@ -29,120 +22,122 @@ import (
 	"log/slog"
 	"net"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"go.opentelemetry.io/otel"
-	"go.opentelemetry.io/otel/metric"
-	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/admin"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
 
-// Config is what every process can be told.
+// Config holds the settings that every process has.
 type Config struct {
-	telemetry.Config `embed:""`
-	Admin            admin.Config `embed:"" prefix:"admin."`
-	Drain            DrainConfig  `embed:"" prefix:"drain."`
-	// StartTimeout bounds the start of the service; what it waits for differs between programs.
-	StartTimeout time.Duration `help:"Longest time until everything is ready." default:"1m"`
-	// QuietFailure keeps the failure that ends Serve out of the log: a program that a person runs
-	// prints it as text instead. It is the program's to set, not the user's.
+	telemetry.Config `embed:"" group:"Observability"`
+	Admin            admin.Config  `embed:"" prefix:"admin." group:"Observability"`
+	Drain            DrainConfig   `embed:"" prefix:"drain." group:"Startup and shutdown"`
+	StartTimeout     time.Duration `help:"Maximum time for the process to become ready." default:"1m" group:"Startup and shutdown" advanced:""`
+	// QuietFailure makes Serve return a fatal error without logging it, so that an interactive program
+	// can print it as plain text.
 	QuietFailure bool `kong:"-"`
 }
 
-// Validate reports what cannot work.
-func (c *Config) Validate() error { return config.Positive("start-timeout", c.StartTimeout) }
+// Validate reports values that are out of range.
+func (c *Config) Validate() error { return config.CheckRanges(c) }
 
-// DrainConfig bounds how long an orderly stop takes. In a cluster, delay and timeout together stay
-// below the pod's termination grace period.
+// DrainConfig times a graceful shutdown. In Kubernetes, the sum of both durations must be less than
+// the pod's termination grace period.
 type DrainConfig struct {
-	Delay   time.Duration `help:"Wait after a stop was asked for, so that load balancers notice, before anything is refused." default:"0s"`
-	Timeout time.Duration `help:"Longest time for finishing what is in hand." default:"20s"`
+	Delay   time.Duration `help:"Time to keep serving after a shutdown signal, so that load balancers can remove this process." default:"0s" min:"0"`
+	Timeout time.Duration `help:"Maximum time to finish in-flight work during shutdown." default:"20s"`
 }
 
-// Validate reports what cannot work.
-func (c *DrainConfig) Validate() error {
-	return errors.Join(config.NotNegative("delay", c.Delay), config.Positive("timeout", c.Timeout))
+// DataConfig locates the data directory.
+type DataConfig struct {
+	Data     string `help:"Data directory. Defaults to /var/lib/apiary for root and ~/.local/share/apiary for other users." placeholder:"DIR"`
+	DataHome string `help:"Base directory for user data." env:"XDG_DATA_HOME" hidden:""`
 }
 
-// Env is what a service is built from.
-type Env struct {
-	Name   string
-	Log    *slog.Logger
-	Meter  metric.Meter
-	Tracer trace.Tracer
-	// Health takes background checks of dependencies and knows when the process drains.
-	Health *admin.Health
-	// Telemetry has the providers, for libraries that want those.
+// Dir returns the absolute path of the data directory, without creating it.
+func (c DataConfig) Dir() (string, error) {
+	if c.Data == "" {
+		return datadir.Default("apiary", c.DataHome)
+	}
+	return filepath.Abs(c.Data)
+}
+
+// Process holds the facilities that all services in a process share.
+type Process struct {
+	Name      string
+	Log       *slog.Logger
+	Health    *admin.Health
 	Telemetry *telemetry.Telemetry
-	// AdminAddr is where the admin listener is: nil when there is none, or before the service runs.
+	// AdminAddr returns the address of the admin server, or nil if it is disabled or not yet
+	// listening.
 	AdminAddr func() net.Addr
 }
 
-// RPC returns what RPC servers and clients need of the process, without an in-process transport.
-func (e *Env) RPC() rpc.Deps {
-	return rpc.Deps{Log: e.Log, MeterProvider: e.Telemetry.MeterProvider, TracerProvider: e.Telemetry.TracerProvider}
+// RPC returns the dependencies of gRPC servers and clients, without an in-memory transport.
+func (p *Process) RPC() rpc.Deps {
+	return rpc.Deps{Log: p.Log, MeterProvider: p.Telemetry.MeterProvider, TracerProvider: p.Telemetry.TracerProvider}
 }
 
-// Build makes the process's service. It allocates and validates; the service's Run opens. An error
-// means a bad configuration.
-type Build func(*Env) (lifecycle.Service, error)
+// Build constructs the service that a process runs. Serve treats an error as ErrConfig.
+type Build func(*Process) (lifecycle.Service, error)
 
-// ErrConfig is wrapped by errors that end the process with code 2.
-var ErrConfig = errors.New("bad configuration")
+// ErrConfig matches errors that cause exit code 2.
+var ErrConfig = errors.New("invalid configuration")
 
 const (
-	// flushTimeout bounds the last thing a process does.
 	flushTimeout = 5 * time.Second
-	// otelLogEvery limits complaints of the OpenTelemetry SDK, such as a collector that is away.
-	otelLogEvery = time.Minute
+	// otelLogInterval rate-limits OpenTelemetry errors, such as an unreachable collector.
+	otelLogInterval = time.Minute
 )
 
-// Serve builds the service and runs it until ctx is done or something fails. loaded is shown in
-// /statusz. Logs go to w.
+// Serve builds the service and runs it until ctx is done or a component fails. It logs to w and
+// shows the changed settings of loaded in /statusz.
 func Serve(ctx context.Context, name string, cfg Config, loaded *config.Loaded, w io.Writer, build Build) (err error) {
-	// Who reads our output may go first, as with "apiary serve | tee log" and Ctrl-C; that must not
-	// end the process in the middle of its stop.
+	// With "apiary serve | tee log", Ctrl-C closes the pipe first. That must not abort the shutdown.
 	signal.Ignore(syscall.SIGPIPE)
 	version := buildinfo.Read().Version
 	tel, err := telemetry.New(ctx, cfg.Config, name, version, w)
 	if err != nil {
-		return refused{err}
+		return configError{err}
 	}
 	defer func() {
 		flush, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout) // ctx is done
 		defer cancel()
 		err = errors.Join(err, tel.Shutdown(flush))
 	}()
-	sampled := telemetry.Sampled(tel.Log, otelLogEvery)
+	sampled := telemetry.Sampled(tel.Log, otelLogInterval)
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
-		sampled.LogAttrs(ctx, slog.LevelWarn, "telemetry", slog.Any("error", err))
+		sampled.LogAttrs(ctx, slog.LevelWarn, "telemetry error", slog.Any("error", err))
 	}))
 	if _, err := memlimit.Set(memlimit.WithLogger(slog.New(slog.DiscardHandler))); err != nil {
-		tel.Log.LogAttrs(ctx, slog.LevelWarn, "memory limit not set", slog.Any("error", err))
+		tel.Log.LogAttrs(ctx, slog.LevelWarn, "failed to set memory limit", slog.Any("error", err))
 	}
 
-	env, server, err := newEnv(name, cfg, tel, loaded)
+	proc, server, err := newProcess(name, cfg, tel, loaded)
 	if err != nil {
 		return err
 	}
-	service, err := build(env)
+	service, err := build(proc)
 	if err != nil {
-		return refused{err}
+		return configError{err}
 	}
 	for _, text := range loaded.Warnings() {
 		tel.Log.LogAttrs(ctx, slog.LevelWarn, "suspicious configuration", slog.String("setting", text))
 	}
 	tel.Log.LogAttrs(ctx, slog.LevelInfo, "starting", slog.String("build", buildinfo.Read().String()))
 	var first error
-	err = group(ctx, cfg, env, server, service, func(failure error) {
+	err = processGroup(ctx, cfg, proc, server, service, func(failure error) {
 		first = failure
 		if !cfg.QuietFailure {
 			tel.Log.LogAttrs(ctx, slog.LevelError, "stopping after a failure", slog.Any("error", failure))
@@ -156,69 +151,66 @@ func Serve(ctx context.Context, name string, cfg Config, loaded *config.Loaded, 
 		return err
 	case first != nil && first.Error() == err.Error():
 		tel.Log.LogAttrs(ctx, slog.LevelInfo, "stopped", slog.Bool("clean", false))
-	default: // more went wrong on the way out
+	default: // the shutdown added errors
 		tel.Log.LogAttrs(ctx, slog.LevelError, "stopped", slog.Bool("clean", false), slog.Any("error", err))
 	}
-	return logged{err}
+	return loggedError{err}
 }
 
-// refused is an error that means a bad configuration.
-type refused struct{ error }
+// configError marks an error as ErrConfig without changing its message.
+type configError struct{ error }
 
-func (e refused) Unwrap() error { return e.error }
+func (e configError) Unwrap() error { return e.error }
 
-// Is makes it an ErrConfig.
-func (refused) Is(target error) bool { return target == ErrConfig }
+// Is reports whether target is ErrConfig.
+func (configError) Is(target error) bool { return target == ErrConfig }
 
-// logged is an error that the log has already.
-type logged struct{ error }
+// loggedError marks an error that is already in the log and must not be printed again.
+type loggedError struct{ error }
 
-func (e logged) Unwrap() error { return e.error }
+func (e loggedError) Unwrap() error { return e.error }
 
-func newEnv(name string, cfg Config, tel *telemetry.Telemetry, loaded *config.Loaded) (*Env, *admin.Server, error) {
-	meter := tel.Meter(name)
-	health, err := admin.NewHealth(tel.Log, meter)
+func newProcess(
+	name string, cfg Config, tel *telemetry.Telemetry, loaded *config.Loaded,
+) (*Process, *admin.Server, error) {
+	health, err := admin.NewHealth(tel.Log, tel.Meter(name))
 	if err != nil {
-		return nil, nil, fmt.Errorf("build health: %w", err)
+		return nil, nil, fmt.Errorf("create health checker: %w", err)
 	}
 	server := admin.NewServer(cfg.Admin, admin.Deps{
-		Log: tel.Log, Health: health, Metrics: tel.Handler(), Status: func() any { return changed(loaded) },
+		Log: tel.Log, Health: health, Metrics: tel.Handler(), Status: func() any { return changedSettings(loaded) },
 	})
-	env := &Env{
-		Name: name, Log: tel.Log, Meter: meter, Tracer: tel.Tracer(name), Health: health, Telemetry: tel,
-		AdminAddr: server.Addr,
-	}
-	return env, server, nil
+	return &Process{Name: name, Log: tel.Log, Health: health, Telemetry: tel, AdminAddr: server.Addr}, server, nil
 }
 
-// group puts the service between the admin listener and the outside: the listener starts first and
-// stops last, so that probes are answered throughout.
-func group(
-	ctx context.Context, cfg Config, env *Env, server *admin.Server, service lifecycle.Service, onFailure func(error),
+// processGroup starts the admin server first and stops it last, so that probes always get a
+// response.
+func processGroup(
+	ctx context.Context, cfg Config, proc *Process, server *admin.Server, service lifecycle.Service, onFailure func(error),
 ) *lifecycle.Group {
 	g := lifecycle.NewGroup(lifecycle.Config{
 		StartTimeout: cfg.StartTimeout,
 		DrainDelay:   cfg.Drain.Delay,
 		DrainTimeout: cfg.Drain.Timeout,
-		Log:          env.Log,
+		Log:          proc.Log,
 		OnReady: func() {
-			env.Health.SetReady()
-			env.Log.LogAttrs(ctx, slog.LevelInfo, "ready")
+			proc.Health.SetReady()
+			proc.Log.LogAttrs(ctx, slog.LevelInfo, "ready")
 		},
 		OnDraining: func() {
-			env.Health.SetDraining()
-			env.Log.LogAttrs(ctx, slog.LevelInfo, "draining", slog.Duration("delay", cfg.Drain.Delay))
+			proc.Health.SetDraining()
+			proc.Log.LogAttrs(ctx, slog.LevelInfo, "draining", slog.Duration("delay", cfg.Drain.Delay))
 		},
 		OnFailure: onFailure,
 	})
 	g.Add("admin", server)
-	g.Add("checks", env.Health, "admin")
-	g.Add(env.Name, service, "admin")
+	g.Add("checks", proc.Health, "admin")
+	g.Add(proc.Name, service, "admin")
 	return g
 }
 
-// changed lists the settings that differ from their defaults, secrets redacted.
-func changed(loaded *config.Loaded) map[string]string {
+// changedSettings lists the settings that differ from their defaults, secrets redacted.
+func changedSettings(loaded *config.Loaded) map[string]string {
 	settings := map[string]string{}
 	for _, s := range loaded.Settings() {
 		if s.Changed {

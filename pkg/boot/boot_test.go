@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// buffer is a stream that several goroutines may use.
+// buffer is a bytes.Buffer that is safe for concurrent use.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -60,79 +60,78 @@ func (s *settings) Warnings() []string {
 	return nil
 }
 
-// start runs a program as Main does and returns its exit code and streams.
+// start runs a program like Main and returns its exit code and output.
 func start(t *testing.T, build Build, args ...string) (code int, out, logs string) {
 	t.Helper()
 	var stdout, stderr buffer
-	b, cfg := &base{}, &settings{}
+	flags := &serviceFlags{}
+	opts := config.Options{Sections: []config.Section{{Config: flags}}}
 	args = append([]string{"--admin.listen=127.0.0.1:0"}, args...)
-	code = run("hive", "A test.", []any{cfg, b}, args, Streams{&stdout, &stderr}, mainRun("hive", b, build))
+	code = run("hive", &settings{}, opts, args, Streams{&stdout, &stderr}, serviceCommand("hive", flags, build))
 	return code, stdout.String(), stderr.String()
 }
 
-func never(t *testing.T) Build {
+func mustNotBuild(t *testing.T) Build {
 	t.Helper()
-	return func(*Env) (lifecycle.Service, error) {
-		t.Error("built")
+	return func(*Process) (lifecycle.Service, error) {
+		t.Error("Build was called unexpectedly")
 		return nil, nil //nolint:nilnil // not reached
 	}
 }
 
-// signalled is a service that sends the process a signal once everything is ready, and notes what
-// it sees on its way out.
-type signalled struct {
-	env   *Env
-	notes []string
+// selfTerminating sends SIGTERM to the process once it is ready and records the shutdown steps.
+type selfTerminating struct {
+	proc  *Process
+	steps []string
 }
 
-func (s *signalled) Run(ctx context.Context, ready func()) error {
+func (s *selfTerminating) Run(ctx context.Context, ready func()) error {
 	ready()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for !s.env.Health.Ready() {
+	for !s.proc.Health.Ready() {
 		<-tick.C
 	}
 	if err := syscall.Kill(os.Getpid(), syscall.SIGTERM); err != nil {
 		return err
 	}
 	<-ctx.Done()
-	s.notes = append(s.notes, "stopped")
+	s.steps = append(s.steps, "stopped")
 	return nil
 }
 
-func (s *signalled) Drain(context.Context) error {
-	s.notes = append(s.notes, "drain while "+s.env.Health.State())
+func (s *selfTerminating) Drain(context.Context) error {
+	s.steps = append(s.steps, "drain while "+s.proc.Health.State())
 	return nil
 }
 
-func TestBadSettingsAreNamed(t *testing.T) {
-	for want, args := range map[string][]string{
-		`--admin.listen ($APIARY_ADMIN_LISTEN): "1:2:3" is not HOST:PORT: too many colons in address`: {"--admin.listen=1:2:3"},
-		"start-timeout must be positive, not -1s":                                                     {"--start-timeout=-1s"},
-		"drain: delay must not be negative, as -2m is":                                                {"--drain.delay=-2m"},
-		"drain: timeout must be positive, not 0s":                                                     {"--drain.timeout=0s"},
-		"trace: ratio 7 must be between 0 and 1":                                                        {"--trace.ratio=7"},
-		`--start-timeout: expected duration but got "x": `:                                            {"--start-timeout=x"},
+func TestRun_NamesInvalidSetting(t *testing.T) {
+	for arg, want := range map[string]string{
+		"--admin.listen=1:2:3": `--admin.listen ($APIARY_ADMIN_LISTEN): "1:2:3" is not HOST:PORT: too many colons`,
+		"--start-timeout=-1s":  "start-timeout must be positive, got -1s",
+		"--drain.delay=-2m":    "drain.delay must be at least 0, got -2m",
+		"--drain.timeout=0s":   "drain.timeout must be positive, got 0s",
+		"--trace.ratio=7":      "trace: ratio 7 must be between 0 and 1",
+		"--start-timeout=x":    `--start-timeout: expected duration but got "x": `,
 	} {
-		code, _, logs := start(t, never(t), args...)
+		code, _, logs := start(t, mustNotBuild(t), arg)
 		require.Equal(t, 2, code)
 		require.Contains(t, logs, "hive: "+want)
 		require.Equal(t, 1, strings.Count(logs, "hive: "), logs)
 	}
 }
 
-func TestOrderlyStop(t *testing.T) {
-	s := &signalled{}
-	code, out, logs := start(t, func(e *Env) (lifecycle.Service, error) {
-		s.env = e
-		require.NotNil(t, e.Meter)
-		require.NotNil(t, e.Tracer)
+func TestServe_GracefulShutdown(t *testing.T) {
+	s := &selfTerminating{}
+	code, out, logs := start(t, func(e *Process) (lifecycle.Service, error) {
+		s.proc = e
+		require.NotNil(t, e.RPC().TracerProvider)
 		require.NotNil(t, e.RPC().MeterProvider)
 		return s, nil
 	}, "--rooms=10")
 	require.Equal(t, 0, code, logs)
 	require.Empty(t, out)
-	require.Equal(t, []string{"drain while draining", "stopped"}, s.notes)
+	require.Equal(t, []string{"drain while draining", "stopped"}, s.steps)
 
 	var messages []string
 	for line := range bytes.Lines([]byte(logs)) {
@@ -146,12 +145,12 @@ func TestOrderlyStop(t *testing.T) {
 	}, messages)
 }
 
-func TestExitCodes(t *testing.T) {
-	broken := errors.New("disk is gone")
-	failing := func(*Env) (lifecycle.Service, error) {
-		return lifecycle.Task(func(context.Context) error { return broken }), nil
+func TestRun_ExitCodes(t *testing.T) {
+	errDisk := errors.New("disk is gone")
+	failing := func(*Process) (lifecycle.Service, error) {
+		return lifecycle.Task(func(context.Context) error { return errDisk }), nil
 	}
-	refusing := func(*Env) (lifecycle.Service, error) { return nil, broken }
+	failingBuild := func(*Process) (lifecycle.Service, error) { return nil, errDisk }
 	for _, c := range []struct {
 		name  string
 		build Build
@@ -160,47 +159,45 @@ func TestExitCodes(t *testing.T) {
 		text  string
 	}{
 		{"failure", failing, nil, exitFailure, "disk is gone"},
-		{"constructor refuses", refusing, nil, exitConfig, "disk is gone"},
-		{"unknown flag", never(t), []string{"--romms=1"}, exitConfig, "romms"},
-		{"invalid value", never(t), []string{"--rooms=-1"}, exitConfig, "rooms is negative"},
-		{"invalid process setting", never(t), []string{"--drain.timeout=0s"}, exitConfig, "drain: "},
-		{"bad endpoint", never(t), []string{"--trace.ratio=2"}, exitConfig, "trace: "},
-		{"nobody to ask", never(t), []string{"--healthcheck"}, exitFailure, "probe"},
+		{"constructor error", failingBuild, nil, exitConfig, "disk is gone"},
+		{"unknown flag", mustNotBuild(t), []string{"--romms=1"}, exitConfig, "romms"},
+		{"invalid value", mustNotBuild(t), []string{"--rooms=-1"}, exitConfig, "rooms is negative"},
+		{"invalid process setting", mustNotBuild(t), []string{"--drain.timeout=0s"}, exitConfig, "drain.timeout"},
+		{"invalid trace ratio", mustNotBuild(t), []string{"--trace.ratio=2"}, exitConfig, "trace: "},
+		{"health check without a server", mustNotBuild(t), []string{"--healthcheck"}, exitFailure, "probe"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			code, _, logs := start(t, c.build, c.args...)
 			require.Equal(t, c.code, code, logs)
-			require.Equal(t, 1, strings.Count(logs, c.text), "a failure is told once: %s", logs)
-			require.NotContains(t, logs, "bad configuration", "what is bad says more")
+			require.Equal(t, 1, strings.Count(logs, c.text), "the error must appear once: %s", logs)
+			require.NotContains(t, logs, ErrConfig.Error())
 		})
 	}
 }
 
-// A service's failure is for those who collect logs: everything it writes is JSON.
-func TestFailureIsLogged(t *testing.T) {
-	broken := errors.New("disk is gone")
-	var env *Env
-	code, _, logs := start(t, func(e *Env) (lifecycle.Service, error) {
-		env = e
+func TestServe_LogsFailureAsJSON(t *testing.T) {
+	errDisk := errors.New("disk is gone")
+	var proc *Process
+	code, _, logs := start(t, func(e *Process) (lifecycle.Service, error) {
+		proc = e
 		return lifecycle.Func(func(context.Context, func()) error {
-			require.NotZero(t, e.AdminAddr().(*net.TCPAddr).Port, "port 0 was asked for")
-			return broken
+			require.NotZero(t, e.AdminAddr().(*net.TCPAddr).Port, "AdminAddr must return the bound port")
+			return errDisk
 		}), nil
 	})
 	require.Equal(t, exitFailure, code)
-	require.NotNil(t, env)
+	require.NotNil(t, proc)
 	for line := range bytes.Lines([]byte(logs)) {
 		require.True(t, json.Valid(line), string(line))
 	}
 }
 
-// What a person runs says it in text, without the log's words.
-func TestQuietFailureIsPrinted(t *testing.T) {
+func TestServe_QuietFailurePrintsPlainText(t *testing.T) {
 	var stderr buffer
-	code := run("hive", "A test.", []any{&settings{}}, nil, Streams{&stderr, &stderr},
+	code := run("hive", &settings{}, config.Options{}, nil, Streams{&stderr, &stderr},
 		func(ctx context.Context, loaded *config.Loaded, std Streams) error {
 			cfg := config.MustDefault(Config{QuietFailure: true, Admin: admin.Config{Listen: "127.0.0.1:0"}})
-			return Serve(ctx, "hive", cfg, loaded, std.Err, func(*Env) (lifecycle.Service, error) {
+			return Serve(ctx, "hive", cfg, loaded, std.Err, func(*Process) (lifecycle.Service, error) {
 				return lifecycle.Task(func(context.Context) error { return errors.New("disk is gone") }), nil
 			})
 		})
@@ -214,43 +211,42 @@ func lastLine(text string) string {
 	return lines[len(lines)-1]
 }
 
-func TestAMistakeIsToldWithAWayOn(t *testing.T) {
-	code, _, logs := start(t, never(t), "--romms=1")
+func TestRun_UsageErrorSuggestsHelp(t *testing.T) {
+	code, _, logs := start(t, mustNotBuild(t), "--romms=1")
 	require.Equal(t, exitConfig, code)
-	require.Equal(t, "hive: unknown flag --romms, did you mean \"--rooms\"?\nRun \"hive --help\" to see what there is.\n",
+	require.Equal(t, "hive: unknown flag --romms, did you mean \"--rooms\"?\nRun \"hive --help\" for usage.\n",
 		logs)
 }
 
-func TestPrinting(t *testing.T) {
+func TestRun_InformationalFlags(t *testing.T) {
 	for _, c := range []struct{ flag, want string }{
 		{"--help", "--rooms"},
 		{"--version", "hive "},
 		{"--print-config", "rooms: 3 # default"},
 		{"--print-changed", "listen: 127.0.0.1:0 # flag --admin.listen"},
-		{"--print-doc", "| `--rooms` | `APIARY_ROOMS` | `3` | Rooms. |"},
+		{"--print-reference", `"APIARY_ROOMS"`},
 	} {
-		code, out, logs := start(t, never(t), c.flag)
+		code, out, logs := start(t, mustNotBuild(t), c.flag)
 		require.Equal(t, 0, code, logs)
 		require.Contains(t, out, c.want)
 	}
 }
 
-func TestSecondSignalEndsAtOnce(t *testing.T) {
+func TestWithSignals_SecondSignalForcesExit(t *testing.T) {
 	for _, first := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
-		atOnce := make(chan struct{})
-		ctx, stop := withSignals(t.Context(), func() { close(atOnce) })
+		forceExit := make(chan struct{})
+		ctx, stop := withSignals(t.Context(), func() { close(forceExit) })
 		require.NoError(t, syscall.Kill(os.Getpid(), first))
 		<-ctx.Done()
 		require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGTERM))
-		<-atOnce
+		<-forceExit
 		stop()
 	}
 }
 
-// A terminal that closes says so twice: that must not cut the stop short.
-func TestSecondHangupChangesNothing(t *testing.T) {
-	hangups := make(chan os.Signal, 2) // gets its copy after withSignals has got one
-	ctx, stop := withSignals(t.Context(), func() { t.Error("ended at once") })
+func TestWithSignals_IgnoresSecondHangup(t *testing.T) {
+	hangups := make(chan os.Signal, 2) // notified after withSignals
+	ctx, stop := withSignals(t.Context(), func() { t.Error("unexpected forced exit") })
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
 	for range 2 {
@@ -261,29 +257,27 @@ func TestSecondHangupChangesNothing(t *testing.T) {
 	stop()
 }
 
-// Under nohup a terminal that is closed ends nothing.
-func TestIgnoredHangupStaysIgnored(t *testing.T) {
+func TestWithSignals_RespectsNohup(t *testing.T) {
 	signal.Ignore(syscall.SIGHUP)
-	defer func() { // Reset would not make Ignored forget
+	defer func() { // signal.Reset does not clear the ignored state
 		hangups := make(chan os.Signal, 1)
 		signal.Notify(hangups, syscall.SIGHUP)
 		signal.Stop(hangups)
 	}()
-	ctx, stop := withSignals(t.Context(), func() { t.Error("no second signal was sent") })
+	ctx, stop := withSignals(t.Context(), func() { t.Error("unexpected forced exit") })
 	require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
 	require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGTERM))
 	<-ctx.Done()
 	stop()
 }
 
-// A reader of the log that is gone does not kill the process.
-func TestABrokenPipeIsSurvived(t *testing.T) {
-	start(t, func(*Env) (lifecycle.Service, error) { return nil, errors.New("no") })
+func TestServe_IgnoresSIGPIPE(t *testing.T) {
+	start(t, func(*Process) (lifecycle.Service, error) { return nil, errors.New("no") })
 	require.True(t, signal.Ignored(syscall.SIGPIPE))
 }
 
-func TestStopWithoutSignal(t *testing.T) {
-	ctx, stop := withSignals(t.Context(), func() { t.Error("no signal was sent") })
+func TestWithSignals_StopCancelsContext(t *testing.T) {
+	ctx, stop := withSignals(t.Context(), func() { t.Error("unexpected forced exit") })
 	stop()
 	require.Error(t, ctx.Err())
 }
@@ -291,5 +285,5 @@ func TestStopWithoutSignal(t *testing.T) {
 func TestChangedSettings(t *testing.T) {
 	loaded, err := config.Parse("hive", &settings{}, []string{"--rooms=4"}, config.Options{Environ: []string{}})
 	require.NoError(t, err)
-	require.Equal(t, map[string]string{"rooms": "4"}, changed(loaded))
+	require.Equal(t, map[string]string{"rooms": "4"}, changedSettings(loaded))
 }

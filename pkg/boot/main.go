@@ -13,6 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/admin"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/rpc"
 )
 
 // Exit codes.
@@ -25,62 +27,121 @@ const (
 // Streams are the standard streams of a command.
 type Streams struct{ Out, Err io.Writer }
 
-// Run is a command's work: it returns when ctx is done or the work is.
+// Run executes a command. It must return when ctx is done.
 type Run func(ctx context.Context, loaded *config.Loaded, std Streams) error
 
-// base is what Main adds to a service's settings.
-type base struct {
-	Config       `embed:""`
-	Version      bool `help:"Print the version and exit." env:"-"`
-	PrintConfig  bool `help:"Print the settings in effect and where they come from, and exit." env:"-"`
-	PrintChanged bool `help:"Print only the settings that differ from their defaults, and exit." env:"-"`
-	PrintDoc     bool `help:"Print the reference of the settings as a Markdown table, and exit." env:"-"`
-	Healthcheck  bool `help:"Ask the process that listens on admin.listen whether it is ready, and exit 0 if it is." env:"-"`
+// serviceFlags are the flags of every single-service program.
+type serviceFlags struct {
+	Config         `embed:""`
+	Version        bool `help:"Print the version and exit." env:"-"`
+	PrintConfig    bool `help:"Print the effective settings and their sources, and exit." env:"-"`
+	PrintChanged   bool `help:"Print the settings that differ from their defaults, and exit." env:"-"`
+	PrintReference bool `help:"Describe all settings in JSON, and exit." env:"-" advanced:""`
+	Healthcheck    bool `help:"Exit with status 0 if the process at --admin.listen is ready, and 1 otherwise." env:"-"`
 }
 
-// Main runs a service as a process and does not return. cfg is a pointer to the service's
-// configuration; build is called when it has been filled.
-func Main(name string, cfg any, build Build) {
-	b := &base{}
-	os.Exit(run(name, "Apiary "+name+" service.", []any{cfg, b}, os.Args[1:], standard(), mainRun(name, b, build)))
+// grpcPorts holds the default gRPC port of each internal service.
+var grpcPorts = map[string]int{
+	"ingest": 7401, "fanout": 7402, "search": 7403, "audit": 7404, "workflow": 7405, "media": 7406,
 }
 
-// Command runs a program with its own commands and does not return. cli is a pointer to a struct
-// with `cmd` fields and settings.
+// Main runs one service and exits. The flags of the program are derived from d. If the service uses
+// Postgres, db must point to a configuration struct; otherwise it is nil.
+func Main(d Descriptor, db Connector) {
+	var data DataConfig
+	host := Host{Postgres: db, Peers: map[string]*rpc.PeersConfig{}}
+	sections := []config.Section{
+		{Config: d.Config, Prefix: d.Name + ".", Group: strings.ToUpper(d.Name[:1]) + d.Name[1:]},
+		{Config: &host.Shared, Group: "Cluster-wide settings"},
+		{Config: &host.NATS, Prefix: "nats.", Group: "NATS"},
+	}
+	if db != nil {
+		sections = append(sections, config.Section{Config: db, Prefix: "postgres.", Group: "Postgres"})
+	}
+	if d.UsesDataDir {
+		sections = append(sections, config.Section{Config: &data})
+	}
+	const network = "Internal network"
+	if !d.Public {
+		host.GRPC.Listen = config.Loopback(grpcPorts[d.Name])
+		sections = append(sections, config.Section{Config: &host.GRPC, Prefix: "grpc.", Group: network})
+	}
+	for _, peer := range d.Peers {
+		host.Peers[peer] = &rpc.PeersConfig{Targets: []string{config.Loopback(grpcPorts[peer])}}
+		sections = append(sections, config.Section{Config: host.Peers[peer], Prefix: peer + ".", Group: network})
+	}
+	build := func(p *Process) (_ lifecycle.Service, err error) {
+		host.RPC, host.Health = p.RPC(), p.Health
+		if d.UsesDataDir {
+			if host.DataDir, err = data.Dir(); err != nil {
+				return nil, err
+			}
+		}
+		return standalone(context.Background(), d, host)
+	}
+	flags := &serviceFlags{}
+	opts := config.Options{Description: d.Summary, Sections: append(sections, config.Section{Config: flags})}
+	os.Exit(run(d.Name, &struct{}{}, opts, os.Args[1:], stdStreams(), serviceCommand(d.Name, flags, build)))
+}
+
+// standalone builds an instance that reports the health of its peers and closes its connections
+// when it stops.
+func standalone(ctx context.Context, d Descriptor, host Host) (lifecycle.Service, error) {
+	inst, err := NewInstance(ctx, d, host)
+	if err != nil {
+		return nil, err
+	}
+	for name, peers := range inst.env.Peers {
+		host.Health.AddCheck(name, func(context.Context) error {
+			if len(peers.Live()) == 0 {
+				return fmt.Errorf("no healthy replica; check --%s.targets", name)
+			}
+			return nil
+		})
+	}
+	group := lifecycle.NewGroup(lifecycle.Config{})
+	group.Add("connections", lifecycle.OnStop(func() error {
+		inst.Close()
+		return nil
+	}))
+	group.Add(d.Name, inst)
+	return group, nil
+}
+
+// Command runs a program with subcommands and exits. cli points to its kong grammar.
 func Command(name, description string, cli any, work Run) {
-	os.Exit(run(name, description, []any{cli}, os.Args[1:], standard(), work))
+	os.Exit(run(name, cli, config.Options{Description: description}, os.Args[1:], stdStreams(), work))
 }
 
-func standard() Streams { return Streams{Out: os.Stdout, Err: os.Stderr} }
+func stdStreams() Streams { return Streams{Out: os.Stdout, Err: os.Stderr} }
 
-func mainRun(name string, b *base, build Build) Run {
+func serviceCommand(name string, flags *serviceFlags, build Build) Run {
 	return func(ctx context.Context, loaded *config.Loaded, std Streams) error {
 		switch {
-		case b.Version:
+		case flags.Version:
 			_, err := fmt.Fprintln(std.Out, name, buildinfo.Read())
 			return err
-		case b.PrintConfig, b.PrintChanged:
-			return loaded.Print(std.Out, b.PrintChanged)
-		case b.PrintDoc:
-			return loaded.Doc(std.Out)
-		case b.Healthcheck:
-			return admin.Probe(ctx, b.Admin.Listen, "/readyz")
+		case flags.PrintConfig, flags.PrintChanged:
+			return loaded.Print(std.Out, flags.PrintChanged)
+		case flags.PrintReference:
+			return loaded.Reference(std.Out)
+		case flags.Healthcheck:
+			return admin.Probe(ctx, flags.Admin.Listen, "/readyz")
 		default:
-			return Serve(ctx, name, b.Config, loaded, std.Err, build)
+			return Serve(ctx, name, flags.Config, loaded, std.Err, build)
 		}
 	}
 }
 
-// run parses, works and returns the exit code.
-func run(name, description string, structs []any, args []string, std Streams, work Run) int {
-	loaded, err := config.Parse(name, structs[0], args, config.Options{
-		Description: description, Also: structs[1:], Stdout: std.Out,
-	})
+// run parses args, calls work and returns the exit code.
+func run(name string, cfg any, opts config.Options, args []string, std Streams, work Run) int {
+	opts.Stdout = std.Out
+	loaded, err := config.Parse(name, cfg, args, opts)
 	if errors.Is(err, config.ErrHelp) {
 		return exitClean
 	}
 	if err != nil {
-		return report(name, refused{err}, std)
+		return report(name, configError{err}, std)
 	}
 	ctx, stop := withSignals(context.Background(), func() { os.Exit(exitFailure) })
 	defer stop()
@@ -92,13 +153,13 @@ func report(name string, err error, std Streams) int {
 	if err == nil {
 		return exitClean
 	}
-	if !errors.As(err, new(logged)) {
-		// The program's name is there already. Nobody is left to tell if this fails.
+	if !errors.As(err, new(loggedError)) {
+		// Trim the prefix that lifecycle adds, which would repeat the program name.
 		_, _ = fmt.Fprintf(std.Err, "%s: %s\n", name, strings.TrimPrefix(err.Error(), "run "+name+": "))
 	}
 	var usage *config.UsageError
 	if errors.As(err, &usage) {
-		_, _ = fmt.Fprintf(std.Err, "Run \"%s --help\" to see what there is.\n", usage.Command)
+		_, _ = fmt.Fprintf(std.Err, "Run \"%s --help\" for usage.\n", usage.Command)
 	}
 	if errors.Is(err, ErrConfig) {
 		return exitConfig
@@ -106,15 +167,14 @@ func report(name string, err error, std Streams) int {
 	return exitFailure
 }
 
-// withSignals returns a context that ends with the first SIGTERM, SIGINT or SIGHUP. A second
-// SIGTERM or SIGINT calls atOnce; a second SIGHUP is none of impatience, since a terminal that
-// closes sends two: the shell's and the system's. stop ends the waiting and returns when it has
-// ended.
-func withSignals(ctx context.Context, atOnce func()) (_ context.Context, stop func()) {
+// withSignals returns a context that the first SIGTERM, SIGINT or SIGHUP cancels. A later SIGTERM
+// or SIGINT calls forceExit. A later SIGHUP does not, because closing a terminal sends two: one
+// from the shell and one from the kernel. stop removes the signal handlers.
+func withSignals(ctx context.Context, forceExit func()) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	if !signal.Ignored(syscall.SIGHUP) { // nohup has it ignored
+	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	quit, done := make(chan struct{}), make(chan struct{})
@@ -127,7 +187,7 @@ func withSignals(ctx context.Context, atOnce func()) (_ context.Context, stop fu
 				case first:
 					cancel()
 				case s != syscall.SIGHUP:
-					atOnce()
+					forceExit()
 					return
 				}
 			case <-quit:

@@ -21,24 +21,22 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 )
 
-// Config is one process's connection to NATS.
+// Config configures a NATS connection.
 type Config struct {
-	URL          config.Secret `help:"NATS URL, or several separated by commas (nats://user:password@host:4222, tls://...)." default:"nats://127.0.0.1:4222"`
-	Credentials  string        `help:"File with NATS credentials (JWT and key)." type:"path"`
-	CA           string        `help:"File with the certificates that the server's must be signed by." type:"path"`
-	PingInterval time.Duration `help:"How often the connection is checked; it is given up after three missed answers." default:"2s"`
-	MaxInFlight  int           `help:"Most published messages that wait for their acknowledgement." default:"256"`
-	AckTimeout   time.Duration `help:"How long an acknowledgement may take." default:"5s"`
+	URL          config.Secret `help:"Comma-separated NATS server URLs, such as nats://user:password@host:4222 or tls://host:4222." default:"nats://127.0.0.1:4222"`
+	Credentials  string        `help:"Path to a NATS credentials file (JWT and NKey seed)." type:"path" placeholder:"PATH"`
+	CA           string        `help:"Path to the CA certificates that verify the NATS server." type:"path" placeholder:"PATH"`
+	PingInterval time.Duration `help:"Interval between NATS pings. The client reconnects after three missed responses." default:"2s" advanced:""`
+
+	// MaxInFlight is the maximum number of unacknowledged publishes.
+	MaxInFlight int `default:"256" group:"internal"`
+	// AckTimeout is how long a publish waits for its acknowledgment.
+	AckTimeout time.Duration `default:"5s" group:"internal"`
 }
 
-// Validate reports what cannot work.
+// Validate reports all invalid settings.
 func (c *Config) Validate() error {
-	return errors.Join(
-		checkURLs(c.URL.Reveal()),
-		config.Positive("ping-interval", c.PingInterval),
-		config.Positive("max-in-flight", c.MaxInFlight),
-		config.Positive("ack-timeout", c.AckTimeout),
-	)
+	return errors.Join(checkURLs(c.URL.Reveal()), config.CheckRanges(c))
 }
 
 // checkURLs says what keeps a list of URLs from being NATS servers'; an empty list is for

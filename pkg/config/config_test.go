@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,10 +16,10 @@ import (
 )
 
 type store struct {
-	URL      config.Secret `help:"Where." env:"APIARY_STORE_URL,DATABASE_URL"`
-	Plain    string        `help:"Also secret." secret:""`
-	MaxConns int           `help:"Most connections." default:"10"`
-	Timeout  time.Duration `help:"Longest statement." default:"1m"`
+	URL      config.Secret `help:"Database URL." env:"APIARY_STORE_URL,DATABASE_URL"`
+	Plain    string        `secret:""`
+	MaxConns int           `default:"10"`
+	Timeout  time.Duration `default:"1m"`
 }
 
 func (s *store) Validate() error {
@@ -37,7 +38,7 @@ func (s *store) Warnings() []string {
 
 type app struct {
 	Listen string     `help:"Address."`
-	Peers  []string   `help:"Others | all."`
+	Peers  []string   `help:"Peers."`
 	Level  slog.Level `help:"Level." default:"info"`
 	Mode   string     `help:"Mode." enum:"a,b" default:"a"`
 	Fast   bool       `help:"Fast."`
@@ -55,7 +56,7 @@ func (a *app) Validate() error {
 	return nil
 }
 
-// files is a file system of name and content.
+// files returns a ReadFile function that serves the given name and content pairs.
 func files(pairs ...string) func(string) ([]byte, error) {
 	return func(name string) ([]byte, error) {
 		for i := 0; i < len(pairs); i += 2 {
@@ -75,7 +76,7 @@ func parse(t *testing.T, a *app, env []string, file string, args ...string) (*co
 	return config.Parse("app", a, args, opts)
 }
 
-func TestPrecedence(t *testing.T) {
+func TestParse_Precedence(t *testing.T) {
 	const file = "store: {max-conns: 3}"
 	env := []string{"APIARY_STORE_MAX_CONNS=4", "APIARY_CONFIG=app.yaml"}
 	for _, c := range []struct {
@@ -123,7 +124,7 @@ func setting(t *testing.T, l *config.Loaded, name string) config.Setting {
 	return config.Setting{}
 }
 
-func TestExplicitVariablesComeAfterTheDerivedOne(t *testing.T) {
+func TestParse_PrefersDerivedVariable(t *testing.T) {
 	var a app
 	_, err := parse(t, &a, []string{"DATABASE_URL=postgres://shared"}, "")
 	require.NoError(t, err)
@@ -141,7 +142,7 @@ func TestExplicitVariablesComeAfterTheDerivedOne(t *testing.T) {
 		setting(t, l, "other.store.url").Envs)
 }
 
-func TestAllTypesFromAFile(t *testing.T) {
+func TestParse_ReadsAllTypesFromFile(t *testing.T) {
 	const file = `
 listen: "0.0.0.0:1"
 peers: [ "a:1", "b,c:2" ]
@@ -164,7 +165,7 @@ other: {store: {max-conns: 7}}
 		Other: store{MaxConns: 7, Timeout: time.Minute},
 	}, a)
 
-	// What is printed can be read again and means the same.
+	// The printed configuration must round-trip.
 	var out strings.Builder
 	require.NoError(t, l.Print(&out, false))
 	a.Store.URL = config.NewSecret("redacted")
@@ -174,7 +175,7 @@ other: {store: {max-conns: 7}}
 	require.Equal(t, a, again)
 }
 
-func TestListsFromFlagAndEnvironment(t *testing.T) {
+func TestParse_Lists(t *testing.T) {
 	var a app
 	_, err := parse(t, &a, []string{"APIARY_PEERS=a:1,b:2"}, "")
 	require.NoError(t, err)
@@ -188,16 +189,16 @@ func TestListsFromFlagAndEnvironment(t *testing.T) {
 	require.Empty(t, a.Peers)
 }
 
-func TestFileMistakes(t *testing.T) {
+func TestParse_RejectsInvalidFile(t *testing.T) {
 	for _, c := range []struct{ file, want string }{
 		{"lisen: x", "line 1: unknown key lisen"},
 		{"store:\n  max-con: 1\n  url: x\nhelp: true\nconfig: x", "line 2: unknown key store.max-con"},
-		{"listen: a\nlisten: b", "line 2: key listen is there twice"},
-		{"listen: {a: 1}", "line 1: listen: want a plain value"},
-		{"listen: [a]", "want a plain value"},
-		{"peers: [[a]]", "want a list of plain values"},
+		{"listen: a\nlisten: b", "line 2: duplicate key listen"},
+		{"listen: {a: 1}", "line 1: listen: expected a scalar"},
+		{"listen: [a]", "expected a scalar"},
+		{"peers: [[a]]", "expected a list of scalars"},
 		{"store: 3", "unknown key store"},
-		{"- a", "want a mapping"},
+		{"- a", "expected a mapping"},
 		{"a: [", "app.yaml"},
 		{"store: {max-conns: many}", "max-conns"},
 		{"mode: c", "mode"},
@@ -214,13 +215,13 @@ func TestFileMistakes(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestEveryUnknownKeyIsNamed(t *testing.T) {
+func TestParse_ReportsAllUnknownKeys(t *testing.T) {
 	_, err := parse(t, &app{}, []string{"APIARY_CONFIG=app.yaml"}, "x: 1\nstore: {y: 2}")
 	require.ErrorContains(t, err, "unknown key x")
 	require.ErrorContains(t, err, "unknown key store.y")
 }
 
-func TestMountedSecrets(t *testing.T) {
+func TestParse_ReadsSecretFiles(t *testing.T) {
 	var a app
 	_, err := parse(t, &a, []string{"DATABASE_URL_FILE=/run/secret", "APIARY_STORE_PLAIN_FILE=/run/secret"}, "")
 	require.NoError(t, err)
@@ -234,13 +235,13 @@ func TestMountedSecrets(t *testing.T) {
 	require.NoError(t, err, "only secrets are read from files")
 }
 
-func TestNothingShowsASecret(t *testing.T) {
+func TestSecret_IsAlwaysRedacted(t *testing.T) {
 	var a app
 	l, err := parse(t, &a, []string{"DATABASE_URL=hunter2", "APIARY_STORE_PLAIN=hunter2"}, "")
 	require.NoError(t, err)
 	var out strings.Builder
 	require.NoError(t, l.Print(&out, false))
-	require.NoError(t, l.Doc(&out))
+	require.NoError(t, l.Reference(&out))
 	slog.New(slog.NewJSONHandler(&out, nil)).Info("x", slog.Any("url", a.Store.URL))
 	_, _ = fmt.Fprintf(&out, "%v %+v %#v %s", l.Settings(), a.Store.URL, a.Store.URL, a.Store.URL)
 	require.NotContains(t, out.String(), "hunter2")
@@ -254,7 +255,7 @@ func TestNothingShowsASecret(t *testing.T) {
 	require.Equal(t, "redacted", setting(t, l, "store.url").Default)
 }
 
-func TestValidateJoinsEverything(t *testing.T) {
+func TestParse_JoinsValidationErrors(t *testing.T) {
 	_, err := parse(t, &app{}, nil, "", "--listen=bad", "--store.max-conns=0", "--other.store.max-conns=-1")
 	require.EqualError(t, err, "listen is bad\nstore: max-conns is 0\nother.store: max-conns is -1")
 }
@@ -265,14 +266,14 @@ func TestWarnings(t *testing.T) {
 	require.Equal(t, []string{"other.store: max-conns is large"}, l.Warnings())
 }
 
-func TestCommandLineMistakes(t *testing.T) {
+func TestParse_RejectsInvalidArguments(t *testing.T) {
 	for _, args := range [][]string{{"--lisen=x"}, {"stray"}, {"--ratio=x"}, {"--listen"}} {
 		_, err := parse(t, &app{}, nil, "", args...)
 		require.Error(t, err, args)
 	}
 }
 
-func TestPrintDiff(t *testing.T) {
+func TestPrint_Diff(t *testing.T) {
 	a := app{Listen: "preset:1"}
 	l, err := parse(t, &a, []string{"APIARY_FAST=true", "APIARY_STORE_MAX_CONNS=10"}, "", "--other.store.timeout=1s")
 	require.NoError(t, err)
@@ -285,11 +286,10 @@ func TestPrintDiff(t *testing.T) {
 	require.NoError(t, err)
 	out.Reset()
 	require.NoError(t, l.Print(&out, true))
-	require.Equal(t, "# all settings have their defaults\n", out.String())
+	require.Equal(t, "# all settings have their default values\n", out.String())
 }
 
-// A secret that was set shows in the diff, although it looks like its default.
-func TestPrintDiffOfASecret(t *testing.T) {
+func TestPrint_DiffIncludesChangedSecret(t *testing.T) {
 	a := app{Store: store{URL: config.NewSecret("default")}}
 	l, err := parse(t, &a, []string{"APIARY_OTHER_STORE_URL=other"}, "")
 	require.NoError(t, err)
@@ -298,7 +298,7 @@ func TestPrintDiffOfASecret(t *testing.T) {
 	require.Equal(t, "other:\n  store:\n    url: redacted # env APIARY_OTHER_STORE_URL\n", out.String())
 }
 
-func TestActionsAreNoSettings(t *testing.T) {
+func TestParse_CommandLineOnlyFlags(t *testing.T) {
 	var a app
 	l, err := parse(t, &a, []string{"APIARY_ACTION=true"}, "", "--action")
 	require.NoError(t, err)
@@ -314,48 +314,49 @@ func TestActionsAreNoSettings(t *testing.T) {
 	require.ErrorContains(t, err, "unknown key action")
 }
 
-func TestDoc(t *testing.T) {
+func TestReference_ListsDocumentedSettings(t *testing.T) {
 	l, err := parse(t, &app{Listen: "preset:1"}, nil, "")
 	require.NoError(t, err)
 	var out strings.Builder
-	require.NoError(t, l.Doc(&out))
-	require.Contains(t, out.String(), "| `--store.url` | `APIARY_STORE_URL`, `DATABASE_URL` |  | Where. |\n")
-	require.Contains(t, out.String(), "| `--listen` | `APIARY_LISTEN` | `preset:1` | Address. |\n")
-	require.Contains(t, out.String(), `Others \| all.`)
-	require.Contains(t, out.String(), "| `--fast` | `APIARY_FAST` | `false` | Fast. |\n")
-	require.NotContains(t, out.String(), "--test")
+	require.NoError(t, l.Reference(&out))
+	var got []config.Setting
+	require.NoError(t, json.Unmarshal([]byte(out.String()), &got))
+	require.Subset(t, got, []config.Setting{
+		{Name: "store.url", Envs: []string{"APIARY_STORE_URL", "DATABASE_URL"}, Help: "Database URL."},
+		{Name: "listen", Envs: []string{"APIARY_LISTEN"}, Default: "preset:1", Help: "Address."},
+		{Name: "fast", Envs: []string{"APIARY_FAST"}, Default: "false", Help: "Fast."},
+	})
+	require.NotContains(t, out.String(), "APIARY_TEST")
 }
 
-func TestDocDoesNotDependOnTheConfiguration(t *testing.T) {
+func TestReference_IgnoresCurrentValues(t *testing.T) {
 	l, err := parse(t, &app{}, nil, "")
 	require.NoError(t, err)
 	var want, got strings.Builder
-	require.NoError(t, l.Doc(&want))
+	require.NoError(t, l.Reference(&want))
 	l, err = parse(t, &app{}, []string{"APIARY_LISTEN=env:1", "DATABASE_URL=hunter2"}, "", "--ratio=1",
 		"--other.store.timeout=2m")
 	require.NoError(t, err)
-	require.NoError(t, l.Doc(&got))
+	require.NoError(t, l.Reference(&got))
 	require.Equal(t, want.String(), got.String())
 }
 
-// A secret's default is shown in the reference when everybody can read it in the source.
-func TestDocOfSecrets(t *testing.T) {
+func TestReference_RedactsPresetSecrets(t *testing.T) {
 	type db struct {
-		URL config.Secret `help:"Where." default:"postgres://localhost"`
+		URL config.Secret `help:"Database URL." default:"postgres://localhost"`
 	}
 	for preset, want := range map[string]string{
-		"": "`postgres://localhost`", "postgres://localhost": "`postgres://localhost`", "hunter2": "`redacted`",
+		"": "postgres://localhost", "postgres://localhost": "postgres://localhost", "hunter2": "redacted",
 	} {
 		l, err := config.Parse("app", &db{URL: config.NewSecret(preset)}, nil, config.Options{Environ: []string{}})
 		require.NoError(t, err)
 		var out strings.Builder
-		require.NoError(t, l.Doc(&out))
-		require.Contains(t, out.String(), "| `--url` | `APIARY_URL` | "+want+" | Where. |\n")
+		require.NoError(t, l.Reference(&out))
+		require.Contains(t, out.String(), `"default": "`+want+`"`)
 	}
 }
 
-// The same duration, written in another way, is no change.
-func TestDurationsLookTheSame(t *testing.T) {
+func TestSettings_NormalizesDurations(t *testing.T) {
 	type timers struct {
 		Short time.Duration `help:"Short." default:"90s"`
 		Long  time.Duration `help:"Long." default:"60m"`
@@ -371,13 +372,32 @@ func TestDurationsLookTheSame(t *testing.T) {
 	}
 }
 
-func TestHelp(t *testing.T) {
+func TestHelp_ListsVariables(t *testing.T) {
 	var out strings.Builder
 	_, err := config.Parse("app", &app{}, []string{"--help"},
 		config.Options{Stdout: &out, Environ: []string{}, Description: "Does things."})
 	require.ErrorIs(t, err, config.ErrHelp)
 	require.Contains(t, out.String(), "Does things.")
-	require.Contains(t, out.String(), "[$APIARY_STORE_URL, $DATABASE_URL]")
+	require.Regexp(t, `\[\$APIARY_STORE_URL,\s+\$DATABASE_URL]`, out.String())
+}
+
+func TestHelp_GroupsFlagsAndHidesAdvanced(t *testing.T) {
+	type tuning struct {
+		Size    int `group:"Limits"`
+		Workers int `advanced:""`
+		Window  int `group:"internal"`
+	}
+	help := func(flag string) string {
+		var out strings.Builder
+		_, err := config.Parse("app", &tuning{}, []string{flag}, config.Options{Stdout: &out})
+		require.ErrorIs(t, err, config.ErrHelp)
+		return out.String()
+	}
+	require.Regexp(t, `Limits\s+--size`, help("--help"))
+	require.Contains(t, help("--help"), "--help-all")
+	require.NotContains(t, help("--help"), "--workers")
+	require.Contains(t, help("--help-all"), "--workers")
+	require.NotContains(t, help("--help-all"), "--window")
 }
 
 type commands struct {
@@ -386,21 +406,21 @@ type commands struct {
 	} `cmd:"" help:"Serve."`
 	Config struct {
 		Print struct {
-			Diff bool `help:"Only what differs."`
+			Diff bool `help:"Diff."`
 			App  app  `embed:""`
 		} `cmd:"" help:"Print."`
 	} `cmd:"" help:"About the configuration."`
 }
 
-func TestCommands(t *testing.T) {
+func TestParse_Commands(t *testing.T) {
 	var c commands
 	opts := config.Options{
 		Environ:  []string{"APIARY_LISTEN=env:1", "APIARY_CONFIG=app.yaml"},
 		ReadFile: files("app.yaml", "drain: 3s\nfast: true"),
 	}
-	opts.Also = []any{&struct {
+	opts.Sections = []config.Section{{Config: &struct {
 		Drain string `help:"Drain." default:"10s"`
-	}{}}
+	}{}}}
 	l, err := config.Parse("app", &c, []string{"config", "print", "--diff"}, opts)
 	require.NoError(t, err)
 	require.Equal(t, "config print", l.Command())
@@ -428,7 +448,7 @@ func TestMustDefault(t *testing.T) {
 	})
 }
 
-func TestEnvironmentOfTheProcess(t *testing.T) {
+func TestParse_DefaultsToProcessEnvironment(t *testing.T) {
 	t.Setenv("APIARY_LISTEN", "env:1")
 	var a app
 	_, err := config.Parse("app", &a, nil, config.Options{})
@@ -436,11 +456,11 @@ func TestEnvironmentOfTheProcess(t *testing.T) {
 	require.Equal(t, "env:1", a.Listen)
 }
 
-func TestPorts(t *testing.T) {
-	require.Equal(t, "127.0.0.1:7401", config.Loopback(config.PortIngest))
+func TestLoopback(t *testing.T) {
+	require.Equal(t, "127.0.0.1:9090", config.Loopback(config.PortAdmin))
 }
 
-func TestAMistakeNamesItsCommand(t *testing.T) {
+func TestUsageError_NamesCommand(t *testing.T) {
 	for args, command := range map[string]string{
 		"":                      "app",
 		"frobnicate":            "app",
@@ -467,8 +487,8 @@ func (r *Rooms) Validate() error {
 	return nil
 }
 
-func TestAComplaintIsHeardOnce(t *testing.T) {
-	type hotel struct { // has the Validate of Rooms
+func TestCheck_DeduplicatesErrors(t *testing.T) {
+	type hotel struct { // promotes Rooms.Validate
 		Rooms `embed:""`
 		Other Rooms `embed:"" prefix:"other."`
 	}

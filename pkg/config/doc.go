@@ -1,21 +1,23 @@
-// Package config turns flags, environment, a file and defaults into configuration structs.
+// Package config loads configuration structs from flags, environment variables and a file.
 //
-// It owns the names of settings and their precedence: flag, then environment, then file, then the
-// value that the program set before parsing, then the `default` tag. A field MaxConns in a struct
-// embedded with prefix "postgres." is the flag --postgres.max-conns, the variable
-// APIARY_POSTGRES_MAX_CONNS and the key max-conns under postgres in a YAML (or JSON) file. An `env`
-// tag adds further variables after the derived one; `env:"-"` makes a flag an argument of its
-// command, which neither the environment nor a file sets. An empty variable counts as not set. For
-// a setting that is secret (type Secret, or a `secret:""` tag) <NAME>_FILE may name a file that
-// holds the value.
+// In order of precedence, a value comes from a flag, the environment, the file, the value that the
+// struct held before parsing, or the `default` tag. A field MaxConns embedded with the prefix
+// "postgres." is the flag --postgres.max-conns, the variable APIARY_POSTGRES_MAX_CONNS and the key
+// max-conns under postgres in a YAML or JSON file. Empty variables are ignored. Unknown keys are
+// errors.
 //
-// A `hostport:""` tag makes a text an address, HOST:PORT; `hostport:"empty"` allows none as well,
-// `hostport:"unix"` also unix:///PATH, and both may stand together.
+// Fields take kong's struct tags, with these additions and changes:
 //
-// A key in the file that no setting claims is an error, not a no-op. Structs say what is impossible
-// in `Validate() error` and what is suspicious in `Warnings() []string`; both are called on nested
-// structs too. Positive, NotNegative and AtMost are for the former.
+//	env:"NAME"        also read NAME, with lower precedence than the derived variable
+//	env:"-"           command line only
+//	secret:""         redact the value and accept <VARIABLE>_FILE; implied by type Secret
+//	type:"size"       a byte count with an optional unit, such as 128MiB
+//	hostport:"..."    HOST:PORT; the options "empty" and "unix" also allow "" and unix:///PATH
+//	min:"0" max:"5"   inclusive bounds; see CheckRanges
+//	shorthand:"name"  also accept --name, without the prefix, on the command line
+//	advanced:""       listed only by --help-all
+//	group:"internal"  not a setting: the field gets its default, and only code can change it
 //
-// This is the only package that reads the environment. It has no state and starts nothing. Settings
-// of a community are data, never configuration.
+// A struct, at any depth, may implement Validate() error to reject a configuration and Warnings()
+// []string to report a questionable one.
 package config

@@ -12,8 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// hostPortTag marks a setting that is an address, HOST:PORT. Its value lists what else is allowed:
-// hostPortEmpty and hostPortUnix, separated by commas.
+// The hostport struct tag and its comma-separated options.
 const (
 	hostPortTag   = "hostport"
 	hostPortEmpty = "empty"
@@ -22,9 +21,8 @@ const (
 	unixScheme = "unix://"
 )
 
-// CheckHostPort says what keeps s from being HOST:PORT. HOST may be empty, for every network of the
-// machine when it is to be listened on; an IPv6 address stands in brackets; PORT is a number from 0
-// to 65535. Whether there is such a host is not asked.
+// CheckHostPort checks that s has the form HOST:PORT, without resolving the host. HOST may be
+// empty, and an IPv6 address must be in brackets. PORT is a number from 0 to 65535.
 func CheckHostPort(s string) error {
 	host, port, err := net.SplitHostPort(s)
 	if err != nil {
@@ -40,11 +38,10 @@ func CheckHostPort(s string) error {
 	if _, err := netip.ParseAddr(host); err == nil || isHostName(host) {
 		return nil
 	}
-	return fmt.Errorf("%q is not HOST:PORT: %q is neither a host's name nor an address", s, host)
+	return fmt.Errorf("%q is not HOST:PORT: %q is not a hostname or IP address", s, host)
 }
 
-// isHostName is lenient, since name servers decide; it finds URLs, slips of the keyboard and shell
-// residue.
+// isHostName checks only the character set, which is enough to catch URLs and quoting mistakes.
 func isHostName(host string) bool {
 	for i := range len(host) {
 		c := host[i]
@@ -55,8 +52,8 @@ func isHostName(host string) bool {
 	return true
 }
 
-// checkHostPorts looks at the settings that have hostPortTag. A default is right whatever it is: a
-// program may give a word of its own a meaning.
+// checkHostPorts validates settings with a hostport tag. Defaults are exempt so that a program can
+// use a keyword such as "auto".
 func (l *Loaded) checkHostPorts() error {
 	var errs []error
 	for _, f := range l.flags() {
@@ -65,7 +62,7 @@ func (l *Loaded) checkHostPorts() error {
 			continue
 		}
 		if err := checkAddress(value, strings.Split(f.Tag.Get(hostPortTag), ",")); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", l.naming(f), err))
+			errs = append(errs, fmt.Errorf("%s: %w", l.displayName(f), err))
 		}
 	}
 	return errors.Join(errs...)
@@ -87,16 +84,15 @@ func checkAddress(value string, allowed []string) error {
 	}
 	if err := CheckHostPort(value); err != nil {
 		if unix {
-			return fmt.Errorf("%w (want one such as 127.0.0.1:7400, or unix:///PATH)", err)
+			return fmt.Errorf("%w (for example 127.0.0.1:7400, or unix:///PATH)", err)
 		}
-		return fmt.Errorf("%w (want one such as 127.0.0.1:3000)", err)
+		return fmt.Errorf("%w (for example 127.0.0.1:3000)", err)
 	}
 	return nil
 }
 
-// naming is how a setting is called in a complaint: its flag, and where its value came from unless
-// that was the command line.
-func (l *Loaded) naming(f *kong.Flag) string {
+// displayName identifies f in an error message by its flag and by its source or variables.
+func (l *Loaded) displayName(f *kong.Flag) string {
 	name := "--" + f.Name
 	envs := l.resolver.envs[f]
 	switch source := l.resolver.sources[f]; {

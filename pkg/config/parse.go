@@ -6,40 +6,52 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
 )
 
-// ErrHelp is returned when --help was asked for and printed.
+// ErrHelp is returned by Parse after it has printed the help text.
 var ErrHelp = errors.New("help was printed")
 
-// UsageError is a mistake on the command line, or a value that a setting cannot have.
+// UsageError reports a malformed command line or a value that cannot be parsed.
 type UsageError struct {
-	// Command is what was called, as far as it was understood, such as "apiary client listen"; its
-	// --help says what would have been right.
+	// Command is the recognized part of the command, such as "apiary client listen".
 	Command string
 	cause   error
 }
 
-// Error says what is wrong.
+// Error returns the message of the cause.
 func (e *UsageError) Error() string { return e.cause.Error() }
 
 // Unwrap returns the cause.
 func (e *UsageError) Unwrap() error { return e.cause }
 
-// fileFlag is the name of the flag that names the file.
-const fileFlag = "config"
+const (
+	fileFlag      = "config"
+	internalGroup = "internal"
+)
 
-// Options of Parse. The zero value reads the process's environment and the real file system.
+// Section is a configuration struct that is parsed alongside the main one.
+type Section struct {
+	// Config points to the struct.
+	Config any
+	// Prefix is prepended to its flag names, for example "postgres.".
+	Prefix string
+	// Group is the help heading for fields without a group tag.
+	Group string
+}
+
+// Options configures Parse. The zero value uses the process environment and the file system.
 type Options struct {
 	// Description is the first line of the help text.
 	Description string
-	// Also are pointers to further structs whose settings stand beside those of cfg.
-	Also []any
-	// Environ is the environment as os.Environ gives it; nil takes that.
+	// Sections are additional structs to fill.
+	Sections []Section
+	// Environ holds KEY=value pairs. Nil means os.Environ().
 	Environ []string
-	// ReadFile reads the configuration file and mounted secrets; nil takes os.ReadFile.
+	// ReadFile reads the configuration file and secret files. Nil means os.ReadFile.
 	ReadFile func(name string) ([]byte, error)
 	// Stdout receives the help text; nil discards it.
 	Stdout io.Writer
@@ -47,24 +59,20 @@ type Options struct {
 
 // Loaded is the result of Parse.
 type Loaded struct {
-	kong     *kong.Kong
 	ctx      *kong.Context
 	resolver *resolver
-	structs  []any
+	sections []Section
 }
 
-// file is the setting that Parse adds to every program.
-type file struct {
-	Config string `help:"YAML or JSON file with settings." placeholder:"PATH"`
+// builtinFlags are added to every program.
+type builtinFlags struct {
+	HelpAll helpAllFlag `help:"Show help, including advanced flags." env:"-"`
+	Config  string      `help:"Path to a YAML or JSON configuration file." placeholder:"PATH"`
 }
 
-// Parse fills cfg, a pointer to a struct, and opts.Also from args (without the program's name), the
-// environment and the file. Values that the structs hold already are defaults that go before the
-// `default` tags. The error lists everything that Validate methods complain of; what the arguments
-// or a value make wrong is a *UsageError.
-//
-// A cfg with a method Same() [][]string says which settings of its commands are one and the same:
-// of each list of names, those that nobody set have the value of one that somebody did.
+// Parse fills the struct that cfg points to, and opts.Sections, and validates them. args excludes
+// the program name. It returns ErrHelp, a *UsageError, a file error, or all validation errors
+// joined.
 func Parse(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	l, err := load(name, cfg, args, opts)
 	if err != nil {
@@ -79,25 +87,16 @@ func Parse(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	return l, nil
 }
 
-// Unchecked is a command that runs although settings cannot work, such as one that prints them to
-// find out why.
+// Unchecked marks a command that runs even with an invalid configuration, such as "config print".
 type Unchecked interface{ Unchecked() }
 
-// unchecked reports whether the selected command is Unchecked.
 func (l *Loaded) unchecked() bool {
-	for _, p := range l.ctx.Path {
-		if p.Command != nil {
-			if _, ok := p.Command.Target.Addr().Interface().(Unchecked); ok {
-				return true
-			}
-		}
-	}
-	return false
+	_, ok := l.Selected().(Unchecked)
+	return ok
 }
 
-// MustDefault returns preset with every field that is zero set to its `default` tag: the
-// configuration of a program that was started without any. It panics when the struct's tags are
-// malformed, which is a mistake in the program.
+// MustDefault returns preset with each zero field set from its `default` tag. It ignores the
+// environment and panics if a tag is malformed.
 func MustDefault[C any](preset C) C {
 	if _, err := load("", &preset, nil, Options{Environ: []string{}}); err != nil {
 		panic(fmt.Sprintf("config: defaults of %T: %v", preset, err))
@@ -115,36 +114,37 @@ func load(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	if opts.Stdout == nil {
 		opts.Stdout = io.Discard
 	}
-	l := &Loaded{structs: append([]any{cfg}, opts.Also...)}
-	helped := false
+	l := &Loaded{sections: append([]Section{{Config: cfg}}, opts.Sections...)}
+	printedHelp := false
 	kopts := []kong.Option{
 		kong.Name(name), kong.Description(opts.Description),
 		kong.Writers(opts.Stdout, opts.Stdout),
-		kong.Exit(func(int) { helped = true }),
+		kong.Exit(func(int) { printedHelp = true }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true}),
-		kong.ValueFormatter(func(v *kong.Value) string { return l.help(v) }),
+		kong.Help(printHelp), kong.ValueFormatter(l.flagHelp), withSizes(),
 	}
-	for _, s := range l.structs {
-		kopts = append(kopts, kong.Embed(s))
+	for _, s := range l.sections {
+		kopts = append(kopts, kong.Embed(s.Config, fmt.Sprintf("prefix:%q group:%q", s.Prefix, s.Group)))
 	}
-	k, err := kong.New(&file{}, kopts...)
+	k, err := kong.New(&builtinFlags{}, kopts...)
 	if err != nil {
-		return nil, fmt.Errorf("read the structure of %T: %w", cfg, err)
+		return nil, fmt.Errorf("define flags for %T: %w", cfg, err)
 	}
-	l.kong = k
+	if err := removeInternal(k.Model.Node); err != nil {
+		return nil, err
+	}
 	if l.resolver, err = newResolver(k.Model, opts); err != nil {
 		return nil, err
 	}
-	if c, ok := cfg.(interface{ Same() [][]string }); ok {
-		l.resolver.same = c.Same()
-	}
 	presetDefaults(k.Model)
+	// kong's aliases tag cannot be used: it collides with the flag itself when there is no prefix.
+	eachFlag(k.Model.Node, func(f *kong.Flag) { f.Aliases = append(f.Aliases, f.Tag.GetAll("shorthand")...) })
 	if err := l.resolver.readFile(args); err != nil {
 		return nil, err
 	}
 	kong.Resolvers(l.resolver).Apply(k) //nolint:errcheck // cannot fail
 	l.ctx, err = k.Parse(args)
-	if helped {
+	if printedHelp {
 		return nil, ErrHelp
 	}
 	if err != nil {
@@ -160,33 +160,26 @@ func load(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	return l, nil
 }
 
-// explain adds to kong's error which command it is about, and which variable or file has the value
-// that it complains of. The structs of a command kong validates by itself, up to the first
-// complaint and without saying whose it is; that is replaced by all of them, or by none if the
-// command is Unchecked.
+// explain turns a kong parse error into a *UsageError. For a command, kong also calls Validate, but
+// stops at the first error and omits its prefix. explain replaces such an error with the result of
+// Check, or drops it if the command is Unchecked.
 func (l *Loaded) explain(name string, err error) error {
 	var parse *kong.ParseError
 	if !errors.As(err, &parse) || parse.Context == nil {
 		return err
 	}
 	l.ctx = parse.Context
-	if l.complains(err) {
+	if l.isValidationError(err) {
 		if l.unchecked() {
 			return nil
 		}
 		return l.Check()
 	}
-	command := []string{name}
-	for _, p := range parse.Context.Path {
-		if p.Command != nil {
-			command = append(command, p.Command.Name)
-		}
-	}
-	return &UsageError{Command: strings.Join(command, " "), cause: l.locate(err)}
+	return &UsageError{Command: strings.TrimSpace(name + " " + l.Command()), cause: l.withSource(err)}
 }
 
-// complains reports whether err is what a Validate method says.
-func (l *Loaded) complains(err error) (found bool) {
+// isValidationError reports whether err came from a Validate method.
+func (l *Loaded) isValidationError(err error) (found bool) {
 	l.walk(func(_ string, v any) {
 		if c, ok := v.(interface{ Validate() error }); ok {
 			own := c.Validate()
@@ -196,32 +189,30 @@ func (l *Loaded) complains(err error) (found bool) {
 	return found
 }
 
-// locate names the variable or file that a value comes from. kong's complaint begins with the
-// flag's name.
-func (l *Loaded) locate(err error) error {
-	flag, complaint, found := strings.Cut(err.Error(), ": ")
+// withSource adds the variable or file that supplied a bad value. It relies on kong's errors
+// starting with the flag name.
+func (l *Loaded) withSource(err error) error {
+	flag, detail, found := strings.Cut(err.Error(), ": ")
 	if !found {
 		return err
 	}
 	for f, source := range l.resolver.sources {
 		if "--"+f.Name == flag {
-			return &located{text: flag + " (from " + source.Name + "): " + complaint, cause: err}
+			return fmt.Errorf("%s (from %s): %s", flag, source.Name, detail)
 		}
 	}
 	return err
 }
 
-// located is an error with another text.
-type located struct {
-	text  string
-	cause error
+// Selected returns a pointer to the struct of the selected command, or nil if there is none.
+func (l *Loaded) Selected() any {
+	if node := l.ctx.Selected(); node != nil {
+		return node.Target.Addr().Interface()
+	}
+	return nil
 }
 
-func (e *located) Error() string { return e.text }
-func (e *located) Unwrap() error { return e.cause }
-
-// Command returns the selected command, like "config print", and the empty string when the program
-// has none.
+// Command returns the selected command, such as "config print", or "" if there is none.
 func (l *Loaded) Command() string {
 	var words []string
 	for _, p := range l.ctx.Path {
@@ -232,7 +223,7 @@ func (l *Loaded) Command() string {
 	return strings.Join(words, " ")
 }
 
-// Warnings returns what the structs find legal but suspicious.
+// Warnings collects the results of all Warnings methods.
 func (l *Loaded) Warnings() []string {
 	var all []string
 	l.walk(func(path string, v any) {
@@ -245,16 +236,19 @@ func (l *Loaded) Warnings() []string {
 	return all
 }
 
-// Check joins what is wrong with addresses and what every Validate method says; Parse has done so,
-// except for an Unchecked command. A struct without such a method has that of a struct it embeds,
-// whose complaint is then heard twice.
+// Check validates addresses and calls all Validate methods. Parse calls it unless the command is
+// Unchecked.
 func (l *Loaded) Check() error {
 	errs := []error{l.checkHostPorts()}
-	heard := map[string]bool{}
+	seen := map[string]bool{} // a promoted Validate method is called twice
 	l.walk(func(path string, v any) {
-		if c, ok := v.(interface{ Validate() error }); ok {
-			if err := c.Validate(); err != nil && !heard[path+err.Error()] {
-				heard[path+err.Error()] = true
+		c, ok := v.(interface{ Validate() error })
+		if !ok {
+			return
+		}
+		for _, err := range splitErrors(c.Validate()) {
+			if !seen[path+err.Error()] {
+				seen[path+err.Error()] = true
 				errs = append(errs, fmt.Errorf("%s%w", path, err))
 			}
 		}
@@ -262,8 +256,24 @@ func (l *Loaded) Check() error {
 	return errors.Join(errs...)
 }
 
-// walk calls fn with a pointer to every configuration struct, outer ones first, and the prefix of
-// its settings. Of structs that are commands it visits the selected ones only.
+// splitErrors undoes errors.Join, recursively.
+func splitErrors(err error) []error {
+	if err == nil {
+		return nil
+	}
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok || !strings.Contains(err.Error(), "\n") {
+		return []error{err}
+	}
+	var errs []error
+	for _, e := range joined.Unwrap() {
+		errs = append(errs, splitErrors(e)...)
+	}
+	return errs
+}
+
+// walk calls fn with the label and address of each configuration struct, outermost first. It skips
+// commands that were not selected.
 func (l *Loaded) walk(fn func(path string, v any)) {
 	selected := map[any]bool{}
 	for _, p := range l.ctx.Path {
@@ -287,12 +297,12 @@ func (l *Loaded) walk(fn func(path string, v any)) {
 			}
 		}
 	}
-	for _, s := range l.structs {
-		visit("", reflect.ValueOf(s).Elem())
+	for _, s := range l.sections {
+		visit(s.Prefix, reflect.ValueOf(s.Config).Elem())
 	}
 }
 
-// label makes "postgres: " of "postgres.".
+// label converts a flag prefix to a message prefix: "postgres." becomes "postgres: ".
 func label(prefix string) string {
 	if prefix == "" {
 		return ""
@@ -300,11 +310,27 @@ func label(prefix string) string {
 	return strings.TrimSuffix(prefix, ".") + ": "
 }
 
-// presetDefaults makes a value that stands in a struct before parsing the default of its flag.
+// removeInternal applies the defaults of internal fields and removes their flags.
+func removeInternal(n *kong.Node) error {
+	var errs []error
+	n.Flags = slices.DeleteFunc(n.Flags, func(f *kong.Flag) bool {
+		if f.Tag.Group != internalGroup {
+			return false
+		}
+		errs = append(errs, f.ApplyDefault())
+		return true
+	})
+	for _, child := range n.Children {
+		errs = append(errs, removeInternal(child))
+	}
+	return errors.Join(errs...)
+}
+
+// presetDefaults makes each nonzero field value the default of its flag.
 func presetDefaults(model *kong.Application) {
 	eachFlag(model.Node, func(f *kong.Flag) {
 		if f.Target.IsValid() && !f.Target.IsZero() {
-			f.Default, f.HasDefault = format(f.Target, true), true
+			f.Default, f.HasDefault = format(f, f.Target), true
 		}
 	})
 }

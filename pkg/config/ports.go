@@ -5,19 +5,11 @@ import (
 	"strconv"
 )
 
-// Default ports. They are declared here once, for the services' defaults, the chart and the local
-// cluster.
+// Default HTTP ports.
 const (
-	PortGateway  = 3000
-	PortIngest   = 7401
-	PortFanout   = 7402
-	PortSearch   = 7403
-	PortAudit    = 7404
-	PortWorkflow = 7405
-	PortMedia    = 7406
-	PortAdmin    = 9090
+	PortGateway = 3000
+	PortAdmin   = 9090
 )
 
-// Loopback returns the default listen address for a port: reachable from this machine only, until
-// an operator decides otherwise.
+// Loopback returns the address of port on 127.0.0.1.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"encoding"
+	"encoding/json"
 	"fmt"
 	"io"
 	"reflect"
@@ -13,33 +14,34 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Setting is one setting and its value. Secrets are redacted.
+// Setting describes one setting, with secrets redacted. Its JSON form does not depend on the
+// current configuration.
 type Setting struct {
-	// Name is the flag's name without dashes and the key in a file.
-	Name string
-	// Envs are its variables, the one that wins first.
-	Envs []string
-	// Help is one sentence or more.
-	Help string
-	// Default is the value without any configuration.
-	Default string
-	// Value is the value in effect.
-	Value string
-	// Source says where Value came from.
-	Source Source
-	// Hidden settings are for tests and emergencies and are not in the reference.
-	Hidden bool
-	// Changed: somebody set the value, and to something else than its default.
-	Changed bool
-	// reference is the default as Doc shows it.
-	reference string
+	// Name is the flag name without the leading dashes.
+	Name string `json:"name"`
+	// Envs lists the environment variables, highest precedence first.
+	Envs []string `json:"env"`
+	Help string   `json:"help"`
+	// Group is the heading in the help text, if any.
+	Group string `json:"group,omitempty"`
+	// Advanced settings are listed only by --help-all.
+	Advanced bool   `json:"advanced,omitempty"`
+	Default  string `json:"default,omitempty"`
+
+	// Hidden settings are omitted from the help text and the reference.
+	Hidden bool `json:"-"`
+	// Value is the effective value, and Source is its origin.
+	Value  string `json:"-"`
+	Source Source `json:"-"`
+	// Changed reports whether Value was set explicitly and differs from Default.
+	Changed bool `json:"-"`
 }
 
 // Settings returns the settings of the program and of the selected command, sorted by name.
 func (l *Loaded) Settings() []Setting {
 	var list []Setting
 	for _, f := range l.flags() {
-		if _, ok := l.resolver.envs[f]; ok { // else it is an action, not a setting
+		if _, ok := l.resolver.envs[f]; ok { // skip command-line-only flags
 			list = append(list, l.setting(f))
 		}
 	}
@@ -47,7 +49,7 @@ func (l *Loaded) Settings() []Setting {
 	return list
 }
 
-// flags returns those of the program and of the selected command.
+// flags returns the global flags and the flags of the selected command.
 func (l *Loaded) flags() []*kong.Flag {
 	var all []*kong.Flag
 	for _, p := range l.ctx.Path {
@@ -61,30 +63,29 @@ func (l *Loaded) flags() []*kong.Flag {
 func (l *Loaded) setting(f *kong.Flag) Setting {
 	s := Setting{
 		Name: f.Name, Envs: l.resolver.envs[f], Help: f.Help, Default: defaultOf(f), Hidden: f.Hidden,
-		Value: format(f.Target, true), Source: l.resolver.sources[f],
+		Group: f.Tag.Group, Advanced: f.Tag.Has(advancedTag),
+		Value: format(f, f.Target), Source: l.resolver.sources[f],
 	}
 	if s.Source.Kind == "" {
 		s.Source.Kind = FromDefault
 	}
 	s.Changed = s.Source.Kind != FromDefault && s.Value != s.Default
-	s.reference = s.Default
 	if isSecret(f) {
-		s.Value, s.Default = redact(s.Value), redact(s.Default)
-		if f.Default != f.Tag.Default { // else everybody can read it in the source
-			s.reference = s.Default
+		s.Value = redact(s.Value)
+		if f.Default != f.Tag.Default { // a default in a struct tag is public
+			s.Default = redact(s.Default)
 		}
 	}
 	return s
 }
 
-// defaultOf returns a flag's default as format writes it, so that the same value looks the same
-// wherever it comes from.
+// defaultOf returns the default of f in canonical form, so that it can be compared with a value.
 func defaultOf(f *kong.Flag) string {
 	if !f.HasDefault {
 		if f.Target.Kind() == reflect.Pointer {
 			return ""
 		}
-		return format(reflect.Zero(f.Target.Type()), true)
+		return format(f, reflect.Zero(f.Target.Type()))
 	}
 	if f.Target.Type() == reflect.TypeFor[time.Duration]() {
 		if d, err := time.ParseDuration(f.Default); err == nil {
@@ -101,8 +102,8 @@ func redact(s string) string {
 	return redacted
 }
 
-// Print writes the settings in effect as a file that Parse reads, each with its source; with diff
-// only those that do not have their default.
+// Print writes the effective settings as a configuration file, with each source in a comment. If
+// diff is true, it writes only changed settings.
 func (l *Loaded) Print(w io.Writer, diff bool) error {
 	root := &yaml.Node{Kind: yaml.MappingNode}
 	for _, s := range l.Settings() {
@@ -112,7 +113,7 @@ func (l *Loaded) Print(w io.Writer, diff bool) error {
 		put(root, strings.Split(s.Name, "."), s)
 	}
 	if len(root.Content) == 0 {
-		_, err := io.WriteString(w, "# all settings have their defaults\n")
+		_, err := io.WriteString(w, "# all settings have their default values\n")
 		return err
 	}
 	enc := yaml.NewEncoder(w)
@@ -123,7 +124,7 @@ func (l *Loaded) Print(w io.Writer, diff bool) error {
 	return enc.Close()
 }
 
-// put adds a value under the path of keys.
+// put inserts s into the mapping n, creating nested mappings along path.
 func put(n *yaml.Node, path []string, s Setting) {
 	if len(path) > 1 {
 		for i := 0; i+1 < len(n.Content); i += 2 {
@@ -146,47 +147,21 @@ func put(n *yaml.Node, path []string, s Setting) {
 	n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: path[0]}, value)
 }
 
-// Doc writes the reference of the settings as a Markdown table. It is the same whatever is
-// configured. The default of a secret is shown only if it stands in the program's source.
-func (l *Loaded) Doc(w io.Writer) error {
-	var b strings.Builder
-	b.WriteString("| flag | environment | default | meaning |\n| --- | --- | --- | --- |\n")
-	for _, s := range l.Settings() {
-		if s.Hidden {
-			continue
-		}
-		envs := make([]string, len(s.Envs))
-		for i, e := range s.Envs {
-			envs[i] = "`" + e + "`"
-		}
-		def := ""
-		if s.reference != "" {
-			def = "`" + s.reference + "`"
-		}
-		fmt.Fprintf(&b, "| `--%s` | %s | %s | %s |\n", s.Name, strings.Join(envs, ", "), cell(def), cell(s.Help))
-	}
-	_, err := io.WriteString(w, b.String())
-	return err
+// Reference writes the documented settings as a JSON array of Setting.
+func (l *Loaded) Reference(w io.Writer) error {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	return enc.Encode(slices.DeleteFunc(l.Settings(), func(s Setting) bool { return s.Hidden }))
 }
 
-func cell(s string) string { return strings.ReplaceAll(s, "|", `\|`) }
-
-// help is the text of a flag in --help: its meaning and its variables.
-func (l *Loaded) help(v *kong.Value) string {
-	if v.Flag == nil || l.resolver == nil || len(l.resolver.envs[v.Flag]) == 0 {
-		return v.Help
+// format returns a value of f in command-line syntax. It reveals secrets.
+func format(f *kong.Flag, v reflect.Value) string {
+	if f.Tag.Type == sizeType {
+		return formatSize(v.Int())
 	}
-	return v.Help + " [$" + strings.Join(l.resolver.envs[v.Flag], ", $") + "]"
-}
-
-// format renders a value as it would stand on the command line. Secrets are shown only with reveal.
-func format(v reflect.Value, reveal bool) string {
 	switch x := v.Interface().(type) {
 	case Secret:
-		if reveal {
-			return x.Reveal()
-		}
-		return x.String()
+		return x.Reveal()
 	case time.Duration:
 		return shortDuration(x)
 	case encoding.TextMarshaler:
@@ -201,14 +176,14 @@ func format(v reflect.Value, reveal bool) string {
 	if v.Kind() == reflect.Slice {
 		items := make([]string, v.Len())
 		for i := range items {
-			items[i] = format(v.Index(i), reveal)
+			items[i] = format(f, v.Index(i))
 		}
 		return kong.JoinEscaped(items, ',')
 	}
 	return fmt.Sprint(v.Interface())
 }
 
-// shortDuration is d without the zeros at its end: 15m, not 15m0s.
+// shortDuration formats d without trailing zero units: 15m instead of 15m0s.
 func shortDuration(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {

@@ -13,13 +13,13 @@ import (
 
 const (
 	envPrefix = "APIARY_"
-	// fileSuffix on a secret's variable names a file that holds its value.
+	// fileSuffix marks a variable that holds the path of a secret file.
 	fileSuffix = "_FILE"
-	// maxFile bounds the configuration file and mounted secrets.
-	maxFile = 1 << 20
+	// maxFileSize is the maximum size of a configuration or secret file, in bytes.
+	maxFileSize = 1 << 20
 )
 
-// Where a value came from.
+// Values of Source.Kind.
 const (
 	FromDefault = "default"
 	FromFile    = "file"
@@ -27,21 +27,18 @@ const (
 	FromFlag    = "flag"
 )
 
-// Source says where a value came from: one of the From constants and the name of the flag, variable
-// or file.
+// Source is the origin of a value. Name is the flag, variable or file that set it.
 type Source struct{ Kind, Name string }
 
-// resolver answers kong for flags that are not on the command line: from the environment, else from
-// the file. kong's own handling of both is not used, because there the file would win and unknown
-// keys would pass.
+// resolver looks up flags that are absent from the command line, first in the environment and then
+// in the file. It replaces kong's own lookup, which prefers the file and ignores unknown keys.
 type resolver struct {
 	environ  map[string]string
 	readRaw  func(string) ([]byte, error)
-	envs     map[*kong.Flag][]string // variables of a flag, the derived one first
-	flags    map[string]*kong.Flag   // by name; for a name used by several commands, one of them
+	envs     map[*kong.Flag][]string // derived variable first
+	flags    map[string]*kong.Flag   // by name; commands may share a name if the types match
 	file     map[string]string       // by flag name
 	fileName string
-	same     [][]string // names of flags that are one setting
 	sources  map[*kong.Flag]Source
 }
 
@@ -58,11 +55,11 @@ func newResolver(model *kong.Application, opts Options) (*resolver, error) {
 	}
 	var errs []error
 	eachFlag(model.Node, func(f *kong.Flag) {
-		argument := len(f.Envs) == 1 && f.Envs[0] == "-"
-		envs := append([]string{EnvName(f.Name)}, without(f.Envs, EnvName(f.Name))...)
-		f.Envs, f.Tag.Envs = nil, nil // or kong would read the process's environment itself
-		if argument {
-			return // neither the environment nor a file sets it
+		flagOnly := len(f.Envs) == 1 && f.Envs[0] == "-"
+		envs := slices.Compact(append([]string{EnvName(f.Name)}, f.Envs...))
+		f.Envs, f.Tag.Envs = nil, nil // keep kong from reading the environment
+		if flagOnly {
+			return
 		}
 		r.envs[f] = envs
 		if other := r.flags[f.Name]; other != nil && other.Target.Type() != f.Target.Type() {
@@ -73,39 +70,26 @@ func newResolver(model *kong.Application, opts Options) (*resolver, error) {
 	return r, errors.Join(errs...)
 }
 
-// EnvName returns the variable that is derived from a flag's name: postgres.max-conns gives
+// EnvName returns the environment variable for a flag: postgres.max-conns becomes
 // APIARY_POSTGRES_MAX_CONNS.
 func EnvName(flag string) string {
 	return envPrefix + strings.ToUpper(strings.NewReplacer("-", "_", ".", "_").Replace(flag))
-}
-
-func without(list []string, s string) []string {
-	var out []string
-	for _, v := range list {
-		if v != s {
-			out = append(out, v)
-		}
-	}
-	return out
 }
 
 // Validate implements kong.Resolver.
 func (*resolver) Validate(*kong.Application) error { return nil }
 
 // Resolve implements kong.Resolver.
-func (r *resolver) Resolve(ctx *kong.Context, _ *kong.Path, f *kong.Flag) (any, error) {
+func (r *resolver) Resolve(_ *kong.Context, _ *kong.Path, f *kong.Flag) (any, error) {
 	value, source, err := r.lookup(f)
-	if err == nil && value == nil {
-		value, source, err = r.twin(ctx, f)
-	}
 	if err != nil || value == nil {
-		return nil, err // nothing: kong's way to be told that the resolver does not know
+		return nil, err // kong treats a nil value as unset
 	}
 	r.sources[f] = source
 	return value, nil
 }
 
-// lookup returns what the environment or the file says of a flag; nil if neither says anything.
+// lookup returns the value of f from the environment or the file, or nil if it is unset.
 func (r *resolver) lookup(f *kong.Flag) (value any, from Source, err error) {
 	for _, name := range r.envs[f] {
 		value, set := r.environ[name]
@@ -131,28 +115,6 @@ func (r *resolver) lookup(f *kong.Flag) (value any, from Source, err error) {
 	return nil, from, nil
 }
 
-// twin returns the value that somebody gave to another flag of the same command which is one
-// setting with f; nil if nobody did.
-func (r *resolver) twin(ctx *kong.Context, f *kong.Flag) (value any, from Source, err error) {
-	at := slices.IndexFunc(r.same, func(names []string) bool { return slices.Contains(names, f.Name) })
-	if at < 0 {
-		return nil, from, nil
-	}
-	for _, p := range ctx.Path {
-		if p.Flag != nil && !p.Resolved && slices.Contains(r.same[at], p.Flag.Name) {
-			return format(reflect.ValueOf(ctx.FlagValue(p.Flag)), true), Source{FromFlag, "--" + p.Flag.Name}, nil
-		}
-	}
-	for _, other := range ctx.Flags() {
-		if other != f && slices.Contains(r.same[at], other.Name) {
-			if value, from, err = r.lookup(other); value != nil || err != nil {
-				return value, from, err
-			}
-		}
-	}
-	return nil, from, nil
-}
-
 func isSecret(f *kong.Flag) bool {
 	return f.Target.Type() == reflect.TypeFor[Secret]() || f.Tag.Has("secret")
 }
@@ -162,14 +124,14 @@ func (r *resolver) read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(b) > maxFile {
-		return nil, fmt.Errorf("read %s: larger than %d bytes", path, maxFile)
+	if len(b) > maxFileSize {
+		return nil, fmt.Errorf("read %s: larger than %d bytes", path, maxFileSize)
 	}
 	return b, nil
 }
 
-// readFile loads the file that --config or APIARY_CONFIG names. The flag is looked for before kong
-// parses, because kong asks for other flags' values in between.
+// readFile loads the file named by --config or APIARY_CONFIG. It scans args itself because kong
+// needs the contents while parsing.
 func (r *resolver) readFile(args []string) error {
 	r.fileName = r.environ[EnvName(fileFlag)]
 	for i, arg := range args {
@@ -202,10 +164,10 @@ func (r *resolver) readFile(args []string) error {
 	return nil
 }
 
-// flatten notes the values under a mapping and returns all complaints.
+// flatten records the values of a mapping under their flag names and returns all errors.
 func (r *resolver) flatten(prefix string, n *yaml.Node) (errs []error) {
 	if n.Kind != yaml.MappingNode {
-		return []error{fmt.Errorf("line %d: want a mapping", n.Line)}
+		return []error{fmt.Errorf("line %d: expected a mapping", n.Line)}
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
@@ -223,12 +185,12 @@ func (r *resolver) flatten(prefix string, n *yaml.Node) (errs []error) {
 			errs = append(errs, fmt.Errorf("line %d: unknown key %s", key.Line, name))
 			continue
 		case seen:
-			errs = append(errs, fmt.Errorf("line %d: key %s is there twice", key.Line, name))
+			errs = append(errs, fmt.Errorf("line %d: duplicate key %s", key.Line, name))
 			continue
 		case value.Tag == "!!null":
 			continue
 		}
-		text, err := scalar(flag, value)
+		text, err := flagSyntax(flag, value)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("line %d: %s: %w", value.Line, name, err))
 			continue
@@ -247,8 +209,8 @@ func (r *resolver) isPrefix(prefix string) bool {
 	return false
 }
 
-// scalar renders a YAML value as it would stand on the command line.
-func scalar(f *kong.Flag, n *yaml.Node) (string, error) {
+// flagSyntax converts a YAML value to command-line syntax.
+func flagSyntax(f *kong.Flag, n *yaml.Node) (string, error) {
 	switch {
 	case n.Kind == yaml.ScalarNode:
 		return n.Value, nil
@@ -256,12 +218,12 @@ func scalar(f *kong.Flag, n *yaml.Node) (string, error) {
 		items := make([]string, 0, len(n.Content))
 		for _, c := range n.Content {
 			if c.Kind != yaml.ScalarNode {
-				return "", errors.New("want a list of plain values")
+				return "", errors.New("expected a list of scalars")
 			}
 			items = append(items, c.Value)
 		}
 		return kong.JoinEscaped(items, f.Tag.Sep), nil
 	default:
-		return "", errors.New("want a plain value")
+		return "", errors.New("expected a scalar")
 	}
 }

@@ -4,14 +4,14 @@ import "log/slog"
 
 const redacted = "redacted"
 
-// Secret is a text that shows itself only to Reveal. Printing, logging and marshalling give
-// "redacted", or nothing when it is empty. The zero value is the empty secret.
+// Secret is a string that prints, logs and marshals as "redacted" unless it is empty. The zero
+// value is empty.
 type Secret struct{ value string }
 
 // NewSecret wraps s.
 func NewSecret(s string) Secret { return Secret{s} }
 
-// Reveal returns the text. Whoever calls it is responsible for where the text goes.
+// Reveal returns the plaintext.
 func (s Secret) Reveal() string { return s.value }
 
 // IsSet reports whether the secret is not empty.
@@ -25,16 +25,16 @@ func (s Secret) String() string {
 	return redacted
 }
 
-// GoString keeps %#v from showing the text.
+// GoString redacts the secret for the %#v verb.
 func (s Secret) GoString() string { return "config.Secret(" + s.String() + ")" }
 
-// LogValue keeps logs from showing the text.
+// LogValue redacts the secret in logs.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// MarshalText keeps encoders from showing the text.
+// MarshalText returns the redacted form.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText sets the text.
+// UnmarshalText stores b as the plaintext.
 func (s *Secret) UnmarshalText(b []byte) error {
 	s.value = string(b)
 	return nil

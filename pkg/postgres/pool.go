@@ -17,29 +17,23 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 )
 
-// Config configures a service's Postgres connection pool.
+// Config configures a connection pool.
 type Config struct {
-	URL              config.Secret `help:"Postgres URL (postgres://user:password@host:5432/database). The user must be a member of the service roles." default:"postgres://localhost:5432/apiary" env:"APIARY_POSTGRES_URL,DATABASE_URL"`
-	Role             string        `help:"Role taken with SET ROLE on every connection; empty keeps the user's own rights."`
-	MaxConns         int32         `help:"Most connections in the pool." default:"10"`
-	StatementTimeout time.Duration `help:"Longest time one statement may run; 0 is no limit." default:"10s"`
-	LockTimeout      time.Duration `help:"Longest time a statement waits for a lock; 0 is no limit." default:"3s"`
-	IdleTxTimeout    time.Duration `help:"Longest time a transaction may sit idle; 0 is no limit." default:"10s"`
-	ConnectTimeout   time.Duration `help:"Longest time to open a connection." default:"5s"`
-	AppName          string        `help:"application_name shown in pg_stat_activity." default:"apiary"`
+	URL              config.Secret `help:"Postgres URL, such as postgres://user:password@host:5432/apiary. The user must be a member of the service roles. If unset, the all-in-one runs its own server." env:"DATABASE_URL" placeholder:"URL"`
+	MaxConns         int32         `help:"Maximum number of connections per service." default:"10"`
+	StatementTimeout time.Duration `help:"Maximum duration of a SQL statement. 0 disables the timeout." default:"10s" min:"0" advanced:""`
+	LockTimeout      time.Duration `help:"Maximum time a statement waits for a lock. 0 disables the timeout." default:"3s" min:"0" advanced:""`
+	IdleTxTimeout    time.Duration `help:"Maximum idle time within a transaction. 0 disables the timeout." default:"10s" min:"0" advanced:""`
+	ConnectTimeout   time.Duration `help:"Maximum time to open a connection." default:"5s" advanced:""`
+
+	// Role is assumed by every connection. If empty, the login role is used.
+	Role string `group:"internal"`
+	// AppName is the application_name shown in pg_stat_activity.
+	AppName string `default:"apiary" group:"internal"`
 }
 
-// Validate reports invalid settings.
-func (c *Config) Validate() error {
-	return errors.Join(
-		CheckURL(c.URL),
-		config.Positive("max-conns", c.MaxConns),
-		config.NotNegative("statement-timeout", c.StatementTimeout),
-		config.NotNegative("lock-timeout", c.LockTimeout),
-		config.NotNegative("idle-tx-timeout", c.IdleTxTimeout),
-		config.Positive("connect-timeout", c.ConnectTimeout),
-	)
-}
+// Validate reports all invalid settings.
+func (c *Config) Validate() error { return errors.Join(CheckURL(c.URL), config.CheckRanges(c)) }
 
 // CheckURL validates the syntax of a Postgres URL without connecting. The error never contains the
 // password.

@@ -18,10 +18,10 @@ import (
 // PeersConfig configures discovery and health checking for a service's replicas. Zero durations
 // select the defaults.
 type PeersConfig struct {
-	Targets         []string      `help:"Replicas: host:port, unix:///path or mem:///name, each one peer; dns:///name:port, every address one peer." placeholder:"TARGET"`
-	PingInterval    time.Duration `help:"Pause between health checks of a replica." default:"500ms" hidden:""`
-	PingTimeout     time.Duration `help:"A replica that does not answer a health check for so long is dead." default:"1s" hidden:""`
-	ResolveInterval time.Duration `help:"Pause between look-ups of dns:/// targets." default:"2s" hidden:""`
+	Targets         []string      `help:"Replica addresses: HOST:PORT, unix:///PATH, or dns:///NAME:PORT to use every address of a DNS name." placeholder:"TARGET"`
+	PingInterval    time.Duration `help:"Interval between health checks of a replica." default:"500ms" hidden:""`
+	PingTimeout     time.Duration `help:"Time after which an unresponsive replica is considered down." default:"1s" hidden:""`
+	ResolveInterval time.Duration `help:"Interval between DNS lookups of dns:/// targets." default:"2s" hidden:""`
 }
 
 const (

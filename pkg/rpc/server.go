@@ -25,7 +25,7 @@ import (
 
 // ServerConfig holds the operator's settings for a gRPC server.
 type ServerConfig struct {
-	Listen string `help:"gRPC listen address: host:port (port 0 takes any) or unix:///path. Empty listens only inside the process." hostport:"empty,unix"`
+	Listen string `help:"Address to listen on for calls from other services: HOST:PORT or unix:///PATH." hostport:"empty,unix"`
 }
 
 // ServerOptions holds the server settings that are chosen by code.

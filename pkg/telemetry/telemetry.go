@@ -35,14 +35,14 @@ type Config struct {
 
 // LogConfig sets the log level and format.
 type LogConfig struct {
-	Level  slog.Level `help:"Least severe level that is logged: debug, info, warn or error." default:"info"`
-	Format string     `help:"json for machines, text for people." default:"json" enum:"json,text"`
+	Level  slog.Level `help:"Minimum log level: debug, info, warn or error." default:"info"`
+	Format string     `help:"Log format: json or text." default:"json" enum:"json,text"`
 }
 
 // TraceConfig configures span sampling and export.
 type TraceConfig struct {
-	Endpoint string  `help:"OTLP/gRPC endpoint (http://host:4317; https for TLS). Empty switches tracing off." env:"APIARY_TRACE_ENDPOINT,OTEL_EXPORTER_OTLP_ENDPOINT"`
-	Ratio    float64 `help:"Share of new traces that are sampled, 0 to 1. A trace that arrives sampled stays sampled." default:"0.01"`
+	Endpoint string  `help:"OTLP/gRPC endpoint for traces, such as http://host:4317 (https for TLS). Empty disables tracing." env:"APIARY_TRACE_ENDPOINT,OTEL_EXPORTER_OTLP_ENDPOINT"`
+	Ratio    float64 `help:"Fraction of new traces to sample, from 0 to 1. Incoming sampled traces are always kept." default:"0.01"`
 }
 
 // Validate reports invalid settings.

@@ -10,27 +10,27 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 
-// Clients believe what self has signed, so it must be the key that signs.
-func TestSelfIsTheRelaysKey(t *testing.T) {
-	secret, self := config.NewSecret(nostrtest.Key("relay").Hex()+"\n"), nostrtest.PubKey("relay").String()
+// Clients verify relay-signed events against the advertised key.
+func TestConfig_RelayPubkeyMustMatchKey(t *testing.T) {
+	secret, pubkey := config.NewSecret(nostrtest.Key("relay").Hex()+"\n"), nostrtest.PubKey("relay").String()
 	for _, c := range []struct {
 		name   string
 		secret config.Secret
-		self   string
+		pubkey string
 		ok     bool
 	}{
 		{"neither", config.Secret{}, "", true},
-		{"both", secret, self, true},
-		{"another's", secret, nostrtest.PubKey("other").String(), false},
-		{"only the secret part", secret, "", true},
-		{"only the public part", config.Secret{}, self, false},
+		{"both", secret, pubkey, true},
+		{"mismatch", secret, nostrtest.PubKey("other").String(), false},
+		{"secret key only", secret, "", true},
+		{"public key only", config.Secret{}, pubkey, false},
 	} {
 		cfg := apiary.DefaultConfig()
-		cfg.Ingest.RelayKey, cfg.Gateway.RelayPubkey = c.secret, c.self
+		cfg.Ingest.RelayKey, cfg.Gateway.RelayPubkey = c.secret, c.pubkey
 		err := cfg.Validate()
 		require.Equal(t, c.ok, err == nil, c.name)
-		if c.name == "another's" {
-			require.ErrorContains(t, err, self, "what it has to be")
+		if c.name == "mismatch" {
+			require.ErrorContains(t, err, pubkey, "the error must include the expected key")
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package fanout
 
 import (
-	"errors"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/config"
@@ -9,55 +8,42 @@ import (
 	"github.com/apiary-relay/apiary/services/fanout/internal/partition"
 )
 
-// Config is what an operator decides about fan-out. Values are bounds; none may be switched off,
-// except the drain grace.
+// Config holds the fanout.* settings. See package config for the struct tags.
 type Config struct {
-	Partitions         uint32        `help:"Number of partitions; fixed for the life of the cluster." default:"64"`
-	QueueItems         int           `help:"Deliveries that may wait for one gateway." default:"16384"`
-	QueueSize          int           `help:"Bytes of deliveries that may wait for one gateway." default:"67108864"`
-	MaxSubscriptions   int           `help:"Subscriptions that one gateway may have here." default:"1000000"`
-	IdleGrace          time.Duration `help:"How long a partition is consumed after its last subscription has left." default:"30s"`
-	WatermarkInterval  time.Duration `help:"How often gateways are told how far a partition has come." default:"1s"`
-	OpenTimeout        time.Duration `help:"How long a new subscription waits for the bus to be reachable." default:"10s"`
-	BusTimeout         time.Duration `help:"How long the bus may be silent before gateways are told, so that they go to nodes that hear it." default:"600ms"`
-	DedupEvents        int           `name:"recent-ids" help:"Event ids remembered per partition, to drop what is published twice." default:"8192"`
-	AccessTimeout      time.Duration `help:"Longest wait for one answer of search about access." default:"2s"`
-	AccessRetryTimeout time.Duration `help:"How long a partition is held while access cannot be decided; then the subscriptions in question are lost." default:"10s"`
-	MaxReplays         int           `help:"Replays that run at a time, for gateways that resume." default:"16"`
-	ReplayTimeout      time.Duration `help:"Longest time for one replay." default:"1m"`
-	ReplayItems        int           `help:"Live deliveries held for one gateway and partition during a replay." default:"16384"`
-	ReplayBufferSize   int           `help:"Bytes of live deliveries held for one gateway and partition during a replay." default:"16777216"`
-	DrainGrace         time.Duration `help:"How long gateways may take to move elsewhere before a node that stops ends their streams." default:"3s"`
+	config.Shared `group:"internal"`
+
+	MaxSubscriptions int `help:"Maximum number of subscriptions per gateway on this replica." default:"1000000"`
+	DedupEvents      int `help:"Number of recent event IDs cached per partition to drop duplicates." default:"8192" advanced:""`
+	MaxReplays       int `help:"Maximum number of concurrent replays for resuming gateways." default:"16" advanced:""`
+
+	AccessTimeout      time.Duration `help:"Maximum duration of one access check." default:"2s" advanced:"" group:"Timeouts"`
+	AccessRetryTimeout time.Duration `help:"Maximum time a partition pauses to retry a failed access check before it drops the affected subscriptions." default:"10s" advanced:"" group:"Timeouts"`
+	ReplayTimeout      time.Duration `help:"Maximum duration of one replay." default:"1m" advanced:"" group:"Timeouts"`
+
+	DrainGrace time.Duration `help:"Time gateways have to move their subscriptions to other replicas at shutdown." default:"3s" min:"0" advanced:"" group:"Startup and shutdown"`
+
+	QueueItems       int `help:"Maximum number of deliveries queued for one gateway." default:"16384" advanced:"" group:"Buffers"`
+	QueueSize        int `help:"Maximum size of the deliveries queued for one gateway." default:"64MiB" type:"size" group:"Buffers"`
+	ReplayBufferSize int `help:"Maximum size of the live deliveries buffered per gateway and partition during a replay." default:"16MiB" type:"size" advanced:"" group:"Buffers"`
+
+	// ReplayItems is the maximum number of deliveries in a replay buffer.
+	ReplayItems int `default:"16384" group:"internal"`
+	// IdleGrace is how long a partition is consumed after its last subscription ends.
+	IdleGrace time.Duration `default:"30s" group:"internal"`
+	// WatermarkInterval is the interval between position updates to gateways.
+	WatermarkInterval time.Duration `default:"1s" group:"internal"`
+	// OpenTimeout is how long a new subscription waits for NATS to become reachable.
+	OpenTimeout time.Duration `default:"10s" group:"internal"`
+	// BusTimeout is how long NATS may be unresponsive before gateways are notified, so that they can
+	// move to another replica.
+	BusTimeout time.Duration `default:"600ms" group:"internal"`
 }
 
-// DefaultConfig returns the defaults of the tags.
+// DefaultConfig returns the default settings.
 func DefaultConfig() Config { return config.MustDefault(Config{}) }
 
-// maxPartitions keeps a typing error from starting millions of goroutines.
-const maxPartitions = 4096
-
-// Validate reports everything that cannot work.
-func (c *Config) Validate() error {
-	return errors.Join(
-		config.Positive("partitions", c.Partitions),
-		config.Positive("queue-items", c.QueueItems),
-		config.Positive("queue-bytes", c.QueueSize),
-		config.Positive("max-handles", c.MaxSubscriptions),
-		config.Positive("idle-grace", c.IdleGrace),
-		config.Positive("watermark", c.WatermarkInterval),
-		config.Positive("open-timeout", c.OpenTimeout),
-		config.Positive("bus-silence", c.BusTimeout),
-		config.Positive("recent-ids", c.DedupEvents),
-		config.Positive("access-timeout", c.AccessTimeout),
-		config.Positive("access-hold", c.AccessRetryTimeout),
-		config.Positive("replays", c.MaxReplays),
-		config.Positive("replay-timeout", c.ReplayTimeout),
-		config.Positive("replay-items", c.ReplayItems),
-		config.Positive("replay-bytes", c.ReplayBufferSize),
-		config.AtMost("partitions", c.Partitions, maxPartitions),
-		config.NotNegative("drain-grace", c.DrainGrace),
-	)
-}
+// Validate reports all invalid settings.
+func (c *Config) Validate() error { return config.CheckRanges(c) }
 
 func (c *Config) link() deliver.Limits {
 	return deliver.Limits{Items: c.QueueItems, Bytes: c.QueueSize, Handles: c.MaxSubscriptions}

@@ -24,171 +24,110 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// Config is what an operator decides about the gateway. NIP-11 advertises these values.
+// Config holds the gateway.* settings. See package config for the struct tags.
 type Config struct {
-	Listen             string   `help:"Address for clients (HTTP and WebSocket)." default:"127.0.0.1:3000" hostport:""`
-	TrustForwardedHost bool     `help:"Take the community from the last X-Forwarded-Host; only behind a proxy that sets it."`
-	TrustedProxies     []string `help:"Addresses and networks of proxies whose X-Forwarded-For names the client. Without them the client is who opened the TCP connection." placeholder:"NETWORK"`
-	MaxConnections     int      `help:"Open WebSocket connections; 0 is no limit." default:"10000"`
-	Contact            string   `help:"Operator's public key in hexadecimal, shown in NIP-11 for communities without an owner."`
-	RelayPubkey        string   `help:"The relay's own public key in hexadecimal, shown in NIP-11."`
-	OperatorHosts      []string `help:"Hosts at which the operators' API is served, and nothing else; no community can have them. Needs operator-keys." placeholder:"HOST"`
-	OperatorKeys       []string `help:"Public keys, in hexadecimal or as npub, that may use the operators' API. Needs operator-hosts." placeholder:"PUBKEY"`
-	Partitions         uint32   `help:"Number of partitions; fixed for the life of the cluster." default:"64"`
+	config.Shared `group:"internal"`
 
-	MaxMessageSize    int           `help:"Bytes of one frame." default:"524288"`
-	MaxContentSize    int           `help:"Largest content of an event in bytes, as ingest enforces it; 0 is no limit." default:"262144"`
-	MaxSubscriptions  int           `help:"Open subscriptions of one connection; 0 is no limit." default:"1024"`
-	MaxFilterValues   int64         `name:"max-sub-values" help:"Values in the filters of all open subscriptions of one connection; a filter counts once for each channel it listens on, and each of these counts 16 besides. 0 is no limit." default:"100000"`
-	MaxSubscriptionID int           `name:"max-sub-id" help:"Bytes of a subscription id." default:"256"`
-	MaxFilters        int           `help:"Filters in one REQ or COUNT." default:"10"`
-	MaxChannels       int           `help:"Values of #h in one REQ or COUNT." default:"128"`
-	MaxLimit          int           `help:"Default and largest number of stored events that one filter returns, as search enforces it." default:"500"`
-	MaxClockSkew      time.Duration `help:"How far an event's created_at may be from now, as ingest enforces it; 0 is no limit." default:"15m"`
+	Listen              string        `help:"Address to listen on for WebSocket and HTTP clients. Short form: --listen." default:"127.0.0.1:3000" hostport:"" shorthand:"listen"`
+	TrustForwardedHost  bool          `help:"Select the community by the last X-Forwarded-Host value. Enable only behind a proxy that sets this header."`
+	TrustedProxies      []string      `help:"IP addresses or CIDR ranges of proxies whose X-Forwarded-For header is trusted." placeholder:"CIDR"`
+	Contact             string        `help:"Hex public key advertised as the NIP-11 contact of communities that have no owner." placeholder:"PUBKEY"`
+	RelayPubkey         string        `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY"`
+	OperatorHosts       []string      `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
+	OperatorKeys        []string      `help:"Public keys (hex or npub) allowed to use the operator API. Requires --gateway.operator-hosts." placeholder:"PUBKEY"`
+	MaxQueries          int64         `help:"Maximum number of concurrent stored-event queries. Additional queries wait." default:"16"`
+	MaxHTTPRequests     int           `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Additional requests are rejected." default:"32"`
+	HostCacheTTL        time.Duration `help:"Time to cache the community of a hostname, at most 5s." default:"5s" max:"5s" advanced:""`
+	RevalidateInterval  time.Duration `help:"Interval between access checks of open connections, which catch missed revocations. 0 disables them." default:"30s" min:"0" advanced:""`
+	SpreadSubscriptions int           `help:"Number of subscriptions to one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"5000" min:"0" advanced:""`
+	SpreadDeliveries    int           `help:"Deliveries per second on one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"50000" min:"0" advanced:""`
 
-	AuthTimeout        time.Duration `help:"Time to answer the challenge (NIP-42); 0 waits for ever." default:"5s"`
-	AuthWindow         time.Duration `help:"How far the created_at of an AUTH may be from now." default:"60s"`
-	RevalidateInterval time.Duration `help:"How often the keys of open connections are checked again; 0 never." default:"30s"`
+	MaxConnections int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
+	// The upper bound keeps an event well within rpc.MaxMessageBytes.
+	MaxMessageSize    int   `help:"Maximum size of an incoming WebSocket message." default:"512KiB" type:"size" max:"4MiB" group:"Client limits"`
+	MaxSubscriptions  int   `help:"Maximum number of open subscriptions per connection. 0 disables the limit." default:"1024" min:"0" group:"Client limits"`
+	MaxFilters        int   `help:"Maximum number of filters in a REQ or COUNT." default:"10" group:"Client limits"`
+	MaxChannels       int   `help:"Maximum number of #h values in a REQ or COUNT." default:"128" group:"Client limits"`
+	MaxFilterValues   int64 `help:"Maximum number of filter values in all subscriptions of a connection. A filter counts its values plus 16, once per channel. 0 disables the limit." default:"100000" min:"0" advanced:"" group:"Client limits"`
+	MaxSubscriptionID int   `help:"Maximum length of a subscription ID, in bytes." default:"256" advanced:"" group:"Client limits"`
+	MaxPendingEvents  int   `help:"Maximum number of events per connection that are waiting for an OK." default:"128" advanced:"" group:"Client limits"`
+	MaxQueriesPerConn int64 `help:"Maximum number of concurrent stored-event queries per connection." default:"4" advanced:"" group:"Client limits"`
 
-	PingInterval       time.Duration `help:"Time between pings; 0 sends none." default:"30s"`
-	MissedPongs        int           `help:"Unanswered pings after which a client counts as gone." default:"3"`
-	WriteTimeout       time.Duration `help:"How long a client may take no byte of what is written to it; twelve times as long for up to 1 MiB." default:"20s"`
-	SendQueueFrames    int           `help:"Event frames that may wait for one client." default:"1000"`
-	SendQueueSize      int           `help:"Bytes of event frames that may wait for one client." default:"8388608"`
-	TotalSendQueueSize int64         `help:"Bytes of event frames that may wait for all clients together; beyond, each may have a 32nd of queue-bytes. 0 is no limit." default:"1073741824"`
-	SlowStrikes        int           `help:"Seconds in a row for which a client's queue may stay full." default:"15"`
-	LiveBufferEvents   int           `help:"Live events held for one subscription while its history is sent." default:"1000"`
-	LiveBufferSize     int           `help:"Bytes of live events held for one subscription while its history is sent." default:"8388608"`
+	EventRate              int `help:"Maximum EVENT messages per second per connection. A large event counts once per 4 KiB. 0 disables the limit." default:"100" min:"0" group:"Rate limits"`
+	EventBurst             int `help:"Burst size for --gateway.event-rate, in events." default:"1000" group:"Rate limits"`
+	ReqRate                int `help:"Maximum REQ and COUNT messages per second per connection. 0 disables the limit." default:"50" min:"0" group:"Rate limits"`
+	ReqBurst               int `help:"Burst size for --gateway.req-rate, in messages." default:"1200" group:"Rate limits"`
+	ReadRate               int `help:"Maximum bytes read per second per connection. Each message or ping counts an extra 1 KiB. 0 disables the limit." default:"2MiB" type:"size" min:"0" group:"Rate limits"`
+	IPReadRate             int `help:"Maximum bytes read per second per client IP address, in addition to 32 KiB per connection. 0 disables the limit." default:"2MiB" type:"size" min:"0" group:"Rate limits"`
+	ViolationRate          int `help:"Malformed messages, invalid events and failed logins per second above which a client IP address is throttled. 0 disables the limit." default:"50" min:"0" advanced:"" group:"Rate limits"`
+	ViolationBurst         int `help:"Burst size for --gateway.violation-rate, in violations." default:"1000" advanced:"" group:"Rate limits"`
+	AgentEventsPerMinute   int `help:"Maximum non-ephemeral events per minute per agent (NIP-OA), on each gateway. 0 disables the limit." default:"120" min:"0" group:"Rate limits"`
+	OwnerEventsPerMinute   int `help:"Maximum non-ephemeral events per minute from all agents of one owner, on each gateway. 0 disables the limit." default:"1200" min:"0" group:"Rate limits"`
+	AgentRequestsPerMinute int `help:"Maximum signed HTTP requests per minute per agent, excluding events, on each gateway. 0 disables the limit." default:"600" min:"0" group:"Rate limits"`
 
-	MaxPendingEvents int           `help:"Events of one connection that may wait for their verdict." default:"128"`
-	TotalPendingSize int64         `help:"Bytes of all events that may wait for their verdict." default:"134217728"`
-	SubmitTimeout    time.Duration `help:"Longest wait for a verdict, retry included." default:"15s"`
-	SubmitWait       time.Duration `help:"Longest wait for an ingest replica to be reachable." default:"3s"`
+	AuthTimeout   time.Duration `help:"Time a client has to respond to the NIP-42 challenge. 0 disables the timeout." default:"5s" min:"0" group:"Timeouts"`
+	AuthWindow    time.Duration `help:"Maximum difference between an AUTH event's created_at and the current time." default:"1m" advanced:"" group:"Timeouts"`
+	PingInterval  time.Duration `help:"Interval between WebSocket pings. 0 disables pings." default:"30s" min:"0" group:"Timeouts"`
+	MissedPongs   int           `help:"Number of consecutive missed pongs after which a connection is closed." default:"3" advanced:"" group:"Timeouts"`
+	WriteTimeout  time.Duration `help:"Maximum time a write to a client may make no progress. A write of up to 1 MiB may take 12 times as long in total." default:"20s" advanced:"" group:"Timeouts"`
+	SlowStrikes   int           `help:"Seconds a client's send queue may stay full before the client is disconnected." default:"15" name:"slow-client-seconds" advanced:"" group:"Timeouts"`
+	SubmitTimeout time.Duration `help:"Maximum time to wait for ingest to accept or reject an event, including a retry." default:"15s" advanced:"" group:"Timeouts"`
+	AttachTimeout time.Duration `help:"Maximum time to register a new subscription with fanout." default:"5s" advanced:"" group:"Timeouts"`
+	ResumeTimeout time.Duration `help:"Maximum time a subscription may have no fanout replica before it is closed as lagged." default:"30s" advanced:"" group:"Timeouts"`
+	RPCTimeout    time.Duration `help:"Maximum time to wait for one response from another service." default:"10s" advanced:"" group:"Timeouts"`
+	QueryTimeout  time.Duration `help:"Maximum duration of a stored-event query, including the time the client takes to read the results." default:"2m" group:"Timeouts"`
 
-	Workers           int           `help:"REQs and COUNTs of one connection that run at a time; the others queue." default:"8"`
-	MaxQueries        int64         `help:"Stored queries that run at a time; the others queue." default:"16"`
-	MaxQueriesPerConn int64         `help:"Stored queries of one connection that run at a time." default:"4"`
-	HistoryBufferSize int64         `help:"Bytes of stored events that may wait for clients which are slower than the database, besides their queues; one connection may use an eighth." default:"134217728"`
-	AttachTimeout     time.Duration `help:"Longest wait of a REQ for fan-out." default:"5s"`
-	RPCTimeout        time.Duration `help:"Longest wait for one answer of search." default:"10s"`
-	QueryTimeout      time.Duration `help:"Longest time for one stored query, the client's reading included." default:"2m"`
-	ResumeTimeout     time.Duration `help:"How long a subscription may be without a fan-out node before it is closed as lagged." default:"30s"`
+	DrainWindow time.Duration `help:"Period over which client connections are closed at shutdown. Capped by --drain.timeout." default:"20s" min:"0" group:"Startup and shutdown"`
 
-	SpreadSubscriptions int `help:"Subscriptions here to one topic that one fan-out node serves; more are spread over several nodes. 0 is no limit." default:"5000"`
-	SpreadDeliveries    int `help:"Deliveries a second of one topic to clients here that come from one fan-out node; more are spread over several nodes. 0 is no limit." default:"50000"`
+	SendQueueFrames    int   `help:"Maximum number of events queued for one connection." default:"1000" advanced:"" group:"Buffers"`
+	SendQueueSize      int   `help:"Maximum size of the events queued for one connection." default:"8MiB" type:"size" group:"Buffers"`
+	TotalSendQueueSize int64 `help:"Combined size of all send queues above which each is limited to 1/32 of --gateway.send-queue-size. 0 disables the limit." default:"1GiB" type:"size" min:"0" group:"Buffers"`
+	LiveBufferEvents   int   `help:"Maximum number of live events buffered per subscription while its stored events are sent." default:"1000" advanced:"" group:"Buffers"`
+	LiveBufferSize     int   `help:"Maximum size of the live events buffered per subscription while its stored events are sent." default:"8MiB" type:"size" advanced:"" group:"Buffers"`
+	HistoryBufferSize  int64 `help:"Maximum combined size of query results buffered for slow clients. One connection may use 1/8 of it." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
+	TotalPendingSize   int64 `help:"Maximum combined size of the events that are waiting for ingest." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
 
-	EventRate      int `help:"EVENTs of one connection, a second, one of more than 4 KiB counting once for each 4 KiB; further ones are refused as rate-limited. 0 is no limit." default:"100"`
-	EventBurst     int `help:"EVENTs of one connection at once, after it was quiet." default:"1000"`
-	ReqRate        int `help:"REQs and COUNTs of one connection, a second; further ones are refused as rate-limited. 0 is no limit." default:"50"`
-	ReqBurst       int `help:"REQs and COUNTs of one connection at once, after it was quiet." default:"1200"`
-	ReadRate       int `help:"Bytes read from one connection, a second; each message and ping counts 1024 besides. What comes faster waits. 0 is no limit." default:"2097152"`
-	ReadBurst      int `help:"Bytes read from one connection at once, after it was quiet." default:"16777216"`
-	IPReadRate     int `help:"Bytes read from all connections of one address, a second, beyond the 32768 (262144 at once, but 32768 when it has just connected) that each may send in any case. What comes faster waits. 0 is no limit." default:"2097152"`
-	IPReadBurst    int `help:"The same at once, after the address was quiet." default:"2097152"`
-	ViolationRate  int `help:"Broken frames, invalid events and failed logins from one address, a second; who sends more of them is read more slowly. 0 is no limit." default:"50"`
-	ViolationBurst int `help:"Broken frames, invalid events and failed logins from one address at once, after it sent none." default:"1000"`
-
-	AgentEventsPerMinute   int `help:"Events that one agent (NIP-OA) may send in a minute, over all its connections to this gateway; those that are not kept do not count. Further ones are refused as rate-limited. 0 is no limit." default:"120"`
-	OwnerEventsPerMinute   int `help:"The same of all agents of one owner together. 0 is no limit." default:"1200"`
-	AgentRequestsPerMinute int `help:"Signed HTTP requests other than events that one agent may make in a minute; further ones are refused as rate-limited. 0 is no limit." default:"600"`
-
-	MaxHTTPRequests int `help:"Signed HTTP requests (NIP-98) in hand at a time; further ones are refused." default:"32"`
-
-	HostCacheTTL time.Duration `name:"host-ttl" help:"How long the community of a host is remembered." default:"5s"`
-	DrainWindow  time.Duration `help:"Time over which connections are closed when the gateway stops; cut short by the drain timeout." default:"20s"`
+	// Workers is the number of REQ and COUNT messages processed concurrently per connection.
+	Workers int `default:"8" group:"internal"`
+	// SubmitWait is how long an event waits for an ingest replica to become available.
+	SubmitWait time.Duration `default:"3s" group:"internal"`
+	// ReadBurst is the burst size for ReadRate.
+	ReadBurst int `default:"16MiB" type:"size" group:"internal"`
+	// IPReadBurst is the burst size for IPReadRate.
+	IPReadBurst int `default:"2MiB" type:"size" group:"internal"`
 }
 
-// DefaultConfig returns the defaults of the tags.
+// DefaultConfig returns the default settings.
 func DefaultConfig() Config { return config.MustDefault(Config{}) }
 
-// maxHostTTL bounds how long a closed or renamed community is still admitted under what it was.
-const maxHostTTL = 5 * time.Second
-
-// Validate reports everything that cannot work.
+// Validate reports all invalid settings.
 func (c *Config) Validate() error {
-	errs := []error{
-		config.Positive("partitions", c.Partitions),
-		config.Positive("max-frame", c.MaxMessageSize),
-		config.Positive("max-sub-id", c.MaxSubscriptionID),
-		config.Positive("max-filters", c.MaxFilters),
-		config.Positive("max-channels", c.MaxChannels),
-		config.Positive("limit", c.MaxLimit),
-		config.Positive("auth-window", c.AuthWindow),
-		config.Positive("missed-pongs", c.MissedPongs),
-		config.Positive("write-timeout", c.WriteTimeout),
-		config.Positive("queue-frames", c.SendQueueFrames),
-		config.Positive("queue-bytes", c.SendQueueSize),
-		config.Positive("slow-strikes", c.SlowStrikes),
-		config.Positive("held-events", c.LiveBufferEvents),
-		config.Positive("held-bytes", c.LiveBufferSize),
-		config.Positive("max-events", c.MaxPendingEvents),
-		config.Positive("in-flight-bytes", c.TotalPendingSize),
-		config.Positive("submit-timeout", c.SubmitTimeout),
-		config.Positive("submit-wait", c.SubmitWait),
-		config.Positive("workers", c.Workers),
-		config.Positive("max-queries", c.MaxQueries),
-		config.Positive("conn-queries", c.MaxQueriesPerConn),
-		config.Positive("history-bytes", c.HistoryBufferSize),
-		config.Positive("attach-timeout", c.AttachTimeout),
-		config.Positive("call-timeout", c.RPCTimeout),
-		config.Positive("query-timeout", c.QueryTimeout),
-		config.Positive("live-wait", c.ResumeTimeout),
-		config.Positive("event-burst", c.EventBurst),
-		config.Positive("req-burst", c.ReqBurst),
-		config.Positive("read-burst", c.ReadBurst),
-		config.Positive("address-read-burst", c.IPReadBurst),
-		config.Positive("offence-burst", c.ViolationBurst),
-		config.Positive("max-calls", c.MaxHTTPRequests),
-		config.Positive("host-ttl", c.HostCacheTTL),
-		config.NotNegative("spread-subscriptions", c.SpreadSubscriptions),
-		config.NotNegative("spread-deliveries", c.SpreadDeliveries),
-		config.NotNegative("event-rate", c.EventRate),
-		config.NotNegative("req-rate", c.ReqRate),
-		config.NotNegative("read-rate", c.ReadRate),
-		config.NotNegative("address-read-rate", c.IPReadRate),
-		config.NotNegative("offence-rate", c.ViolationRate),
-		config.NotNegative("agent-events-per-minute", c.AgentEventsPerMinute),
-		config.NotNegative("owner-events-per-minute", c.OwnerEventsPerMinute),
-		config.NotNegative("agent-calls-per-minute", c.AgentRequestsPerMinute),
-		config.NotNegative("max-connections", c.MaxConnections),
-		config.NotNegative("max-content", c.MaxContentSize),
-		config.NotNegative("max-subs", c.MaxSubscriptions),
-		config.NotNegative("max-sub-values", c.MaxFilterValues),
-		config.NotNegative("queued-bytes", c.TotalSendQueueSize),
-		config.NotNegative("created-at-window", c.MaxClockSkew),
-		config.NotNegative("auth-timeout", c.AuthTimeout),
-		config.NotNegative("revalidate", c.RevalidateInterval),
-		config.NotNegative("ping-interval", c.PingInterval),
-		config.NotNegative("drain-window", c.DrainWindow),
-		config.AtMost("host-ttl", c.HostCacheTTL, maxHostTTL),
-		config.AtMost("max-frame", c.MaxMessageSize, maxMessage),
-	}
+	errs := []error{config.CheckRanges(c)}
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	for _, p := range []struct{ name, key string }{{"contact", c.Contact}, {"self", c.RelayPubkey}} {
+	for _, p := range []struct{ name, key string }{{"contact", c.Contact}, {"relay-pubkey", c.RelayPubkey}} {
 		_, err := nostr.ParsePubKey(p.key)
-		check(p.key == "" || err == nil, "%s must be a public key in hexadecimal, not %q", p.name, p.key)
+		check(p.key == "" || err == nil, "%s must be a hex public key, got %q", p.name, p.key)
 	}
-	check((len(c.OperatorHosts) == 0) == (len(c.OperatorKeys) == 0), "operator-hosts and operator-keys go together")
+	check((len(c.OperatorHosts) == 0) == (len(c.OperatorKeys) == 0),
+		"operator-hosts and operator-keys must be set together")
 	for _, host := range c.OperatorHosts {
 		_, err := tenant.NormalizeHost(host)
-		check(err == nil, "operator-hosts must be hosts, not %q", host)
+		check(err == nil, "operator-hosts must be hostnames, got %q", host)
 	}
 	for _, key := range c.OperatorKeys {
 		_, err := nip19.ParsePubKey(key)
-		check(err == nil, "operator-keys must be public keys, not %q", key)
+		check(err == nil, "operator-keys must be public keys, got %q", key)
 	}
 	_, err := edge.ParseNetworks(c.TrustedProxies)
-	check(err == nil, "trusted-proxies must be addresses or networks: %w", err)
+	check(err == nil, "trusted-proxies must be IP addresses or CIDR ranges: %w", err)
 	return errors.Join(errs...)
 }
 
 const (
-	// maxMessage leaves room below the 8 MiB of a gRPC message.
-	maxMessage = 4 << 20
 	// batchEvents bounds one message to ingest, besides its bytes.
 	batchEvents = 256
 	// submitWindow is what ingest needs to be busy, and no more: in what waits here connections take

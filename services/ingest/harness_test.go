@@ -18,6 +18,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -94,14 +95,20 @@ func (h *harness) start(name string, opts ...option) *replica {
 	pool, err := postgres.NewPool(h.tb.Context(), o.db, postgres.PoolOptions{})
 	require.NoError(h.tb, err)
 	b := h.nats.Connect(h.tb)
+	draining := make(chan struct{})
 	service, err := ingest.New(o.cfg, ingest.Deps{
-		RPC: rpc.Deps{Memory: h.memory}, MemoryName: name, Log: o.log,
+		Draining: draining, Log: o.log,
 		Meter: metricnoop.NewMeterProvider().Meter(""), Tracer: o.tracer, DB: pool, Bus: b, Now: o.now,
 	})
 	require.NoError(h.tb, err)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(h.tb.Context()))
+	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: name})
+	server.Register(service.Register)
+	group := lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }})
+	group.Add("ingest", service)
+	group.Add("grpc", server)
 	ready, result := make(chan struct{}), make(chan error, 1)
-	go func() { result <- service.Run(ctx, func() { close(ready) }) }()
+	go func() { result <- group.Run(ctx, func() { close(ready) }) }()
 	select {
 	case <-ready:
 	case err := <-result:
@@ -124,7 +131,7 @@ func (h *harness) start(name string, opts ...option) *replica {
 			if drain {
 				within, cancelDrain := context.WithTimeout(context.WithoutCancel(h.tb.Context()), patience)
 				defer cancelDrain()
-				stopErr = service.Drain(within)
+				stopErr = group.Drain(within)
 			}
 			cancel()
 			if err := <-result; stopErr == nil {

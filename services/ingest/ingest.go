@@ -20,7 +20,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
@@ -55,10 +54,6 @@ const Role = "apiary_ingest"
 
 // Deps is what ingest consumes.
 type Deps struct {
-	// RPC is the log, the meters and the in-process transport of the gRPC server.
-	RPC rpc.Deps
-	// MemoryName makes the server reachable in the process as mem:///MemoryName; empty: it is not.
-	MemoryName string
 	// Log takes faults and rare changes of state.
 	Log *slog.Logger
 	// Meter makes the instruments.
@@ -69,8 +64,7 @@ type Deps struct {
 	DB *pgxpool.Pool
 	// Bus is where committed events go. The caller closes it after Run has returned.
 	Bus *bus.Bus
-	// Draining, when closed, tells callers through gRPC's health that this replica will leave; it is
-	// what the process knows before Drain is called. May be nil.
+	// Draining is closed to reject new submissions and end the Publish streams. May be nil.
 	Draining <-chan struct{}
 	// Now is the clock that created_at and expiration of what is submitted are compared with; nil is
 	// the system's. What is due is decided by the database's.
@@ -97,11 +91,11 @@ type Service struct {
 	outbox     *outbox.Store
 	events     *outbox.Stream
 	publisher  *outbox.Publisher
-	server     *rpc.Server
+	register   func(grpc.ServiceRegistrar)
 	group      *lifecycle.Group
 
 	inFlight *semaphore.Weighted // bytes of submissions without a verdict
-	draining chan struct{}       // closed when draining begins
+	draining <-chan struct{}     // closed when draining begins
 	left     chan struct{}       // has an element when a request to vanish left something
 	doomed   chan struct{}       // has an element when the deletion of a community was asked for
 	name     string              // of this process, among replicas that drain communities
@@ -131,7 +125,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		metrics: x, now: deps.Now,
 		bus:      deps.Bus,
 		inFlight: semaphore.NewWeighted(cfg.TotalPendingSize),
-		draining: make(chan struct{}),
+		draining: deps.Draining,
 		left:     make(chan struct{}, 1),
 		doomed:   make(chan struct{}, 1),
 		name:     rand.Text(),
@@ -159,12 +153,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.faults,
 	})
 	s.buildQueues(deps)
-	if deps.Draining == nil {
-		deps.Draining = s.draining
-	}
-	s.server = rpc.NewServer(cfg.GRPC,
-		rpc.ServerOptions{Deps: deps.RPC, MemoryName: deps.MemoryName, Draining: deps.Draining})
-	s.server.Register(func(r grpc.ServiceRegistrar) {
+	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterDirectoryServiceServer(r, directory.New(directory.Deps{
 			Store: s.store, Announce: s.announce, Drain: s.drainLater, MaxOwned: cfg.CommunitiesPerOwner,
@@ -174,7 +163,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterInviteServiceServer(r, invites.New(s.store, joins))
 		ingestv1.RegisterAgentServiceServer(r, agents.New(s.store, cfg.AgentsPerOwner))
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
-	})
+	}
 	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,
 		s.events, s.faults)
 	if err := x.watch(deps.Meter, s.publisher, sweeper); err != nil {
@@ -187,13 +176,14 @@ func New(cfg Config, deps Deps) (*Service, error) {
 func (s *Service) buildQueues(deps Deps) {
 	s.outbox = outbox.NewStore(deps.DB)
 	s.events = outbox.NewStream(deps.Bus, s.outbox)
-	s.publisher = outbox.NewPublisher(s.events, s.outbox, s.faults, func(ctx context.Context, took time.Duration, ok bool) {
-		if ok {
-			s.metrics.publish.Record(ctx, took.Seconds())
-		} else {
-			s.metrics.left.Add(ctx, 1)
-		}
-	})
+	s.publisher = outbox.NewPublisher(s.events, s.outbox, s.faults,
+		func(ctx context.Context, took time.Duration, ok bool) {
+			if ok {
+				s.metrics.publish.Record(ctx, took.Seconds())
+			} else {
+				s.metrics.left.Add(ctx, 1)
+			}
+		})
 	limits := func() commit.Limits {
 		return commit.Limits{
 			Events: s.cfg.BatchEvents, Bytes: min(s.cfg.BatchSize, s.messageBytes()), Erasures: maxErasures, Topics: maxTopics,
@@ -217,8 +207,7 @@ func (s *Service) buildQueues(deps Deps) {
 // streams end, then what they were waiting for.
 func (s *Service) assemble(deps Deps, sweeper *outbox.Sweeper) {
 	s.group = lifecycle.NewGroup(lifecycle.Config{
-		Log:        s.log,
-		OnDraining: sync.OnceFunc(func() { close(s.draining) }),
+		Log: s.log,
 		// Streams end when their batches have, one way or the other.
 		StopTimeout: s.cfg.CommitTimeout + stopMargin,
 	})
@@ -244,7 +233,6 @@ func (s *Service) assemble(deps Deps, sweeper *outbox.Sweeper) {
 	s.group.Add("ephemerals", s.ephemerals, "presence")
 	s.group.Add("verifier", s.verifier)
 	s.group.Add("open-streams", lifecycle.OnStop(s.waitStreams), "commits", "ephemerals", "verifier")
-	s.group.Add("server", s.server, "open-streams")
 }
 
 // messageHeadroom is what a message on the bus holds besides envelopes: its id and framing.
@@ -287,8 +275,8 @@ func (s *Service) Run(ctx context.Context, ready func()) error { return s.group.
 // ctx's deadline.
 func (s *Service) Drain(ctx context.Context) error { return s.group.Drain(ctx) }
 
-// Server returns the gRPC server, for its address.
-func (s *Service) Server() *rpc.Server { return s.server }
+// Register adds the service to a gRPC server, which must drain and stop before the service does.
+func (s *Service) Register(r grpc.ServiceRegistrar) { s.register(r) }
 
 func (s *Service) isDraining() bool {
 	select {

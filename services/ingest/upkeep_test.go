@@ -56,11 +56,11 @@ func TestStreamsComeBack(t *testing.T) {
 func TestConfig(t *testing.T) {
 	cfg := ingest.DefaultConfig()
 	require.NoError(t, cfg.Validate())
-	bad := ingest.Config{MaxContentSize: -1, BatchSize: 5, MaxEventSize: 10, ExpiryInterval: -1}
+	bad := ingest.Config{BatchSize: 5, MaxEventSize: 10, ExpiryInterval: -1}
 	err := bad.Validate()
 	require.ErrorContains(t, err, "partitions must be positive")
-	require.ErrorContains(t, err, "batch-bytes must be at least max-event (10), not 5")
-	require.ErrorContains(t, err, "expiry-interval must not be negative")
+	require.ErrorContains(t, err, "batch-size must be at least max-event-size (10), got 5")
+	require.ErrorContains(t, err, "expiry-interval must be at least 0")
 	_, err = ingest.New(bad, ingest.Deps{})
 	require.ErrorContains(t, err, "configure ingest: ")
 	_, err = ingest.New(cfg, ingest.Deps{})
@@ -68,7 +68,7 @@ func TestConfig(t *testing.T) {
 	cfg.JoinTerms = "Be kind."
 	require.NoError(t, cfg.Validate(), "the all-in-one makes its key later")
 	_, err = ingest.New(cfg, ingest.Deps{})
-	require.ErrorContains(t, err, "configure ingest: join-terms, join-privacy and join-age-attestation need relay-key")
+	require.ErrorContains(t, err, "configure ingest: join-terms, join-privacy and join-age-attestation require relay-key")
 }
 
 // What is due, and what has expired, the database's clock says: a replica with a wrong clock

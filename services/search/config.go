@@ -1,39 +1,26 @@
 package search
 
 import (
-	"errors"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/config"
 )
 
-// Config is what an operator decides about search. Values are bounds; none may be switched off.
+// Config holds the search.* settings. See package config for the struct tags.
 type Config struct {
-	MaxLimit          int           `help:"Default and largest number of stored events that one filter returns." default:"500"`
-	MaxResponseSize   int64         `help:"Most bytes of events in the answer to one query, shared evenly by its filters." default:"16777216"`
-	MaxCount          int           `help:"Largest result of COUNT; what counts more is refused." default:"100000"`
-	MaxRequests       int64         `help:"Queries and counts in hand, as many questions about access, and as many about hosts; more are refused at once. With answer-bytes this bounds memory." default:"64"`
-	AcquireTimeout    time.Duration `help:"Longest wait for a database connection." default:"2s"`
-	QueryTimeout      time.Duration `help:"Longest time for all statements of one request; the statement timeout of the pool should be shorter." default:"15s"`
-	ReplicaLagTimeout time.Duration `help:"Longest wait for a replica to catch up before an access question is refused." default:"1s"`
+	config.Shared `group:"internal"`
+
+	MaxRequests     int64 `help:"Maximum number of concurrent requests of each class: queries, access checks and host lookups. Additional requests are rejected." default:"64"`
+	MaxResponseSize int64 `help:"Maximum size of the events returned by one query, divided evenly among its filters." default:"16MiB" type:"size"`
+	MaxCount        int   `help:"Maximum result of a COUNT. Requests that match more events are rejected." default:"100000"`
+
+	QueryTimeout      time.Duration `help:"Maximum database time per request. Should exceed --postgres.statement-timeout." default:"15s" group:"Timeouts"`
+	AcquireTimeout    time.Duration `help:"Maximum time to wait for a database connection." default:"2s" advanced:"" group:"Timeouts"`
+	ReplicaLagTimeout time.Duration `help:"Maximum time an access check waits for a Postgres replica to catch up." default:"1s" advanced:"" group:"Timeouts"`
 }
 
-// DefaultConfig returns the configuration of a service that was told nothing.
+// DefaultConfig returns the default settings.
 func DefaultConfig() Config { return config.MustDefault(Config{}) }
 
-// maxLimit keeps one filter's rows within what one answer can sensibly hold.
-const maxLimit = 10_000
-
-// Validate reports everything that cannot work.
-func (c *Config) Validate() error {
-	return errors.Join(
-		config.Positive("limit", c.MaxLimit),
-		config.Positive("answer-bytes", c.MaxResponseSize),
-		config.Positive("count-limit", c.MaxCount),
-		config.Positive("max-requests", c.MaxRequests),
-		config.Positive("acquire-timeout", c.AcquireTimeout),
-		config.Positive("query-timeout", c.QueryTimeout),
-		config.Positive("access-wait", c.ReplicaLagTimeout),
-		config.AtMost("limit", c.MaxLimit, maxLimit),
-	)
-}
+// Validate reports all invalid settings.
+func (c *Config) Validate() error { return config.CheckRanges(c) }

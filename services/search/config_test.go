@@ -8,18 +8,19 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-func TestConfig(t *testing.T) {
+func TestConfig_Validate(t *testing.T) {
 	cfg := DefaultConfig()
 	require.NoError(t, cfg.Validate())
 	require.Equal(t, 500, cfg.MaxLimit)
 
-	bad := Config{MaxLimit: maxLimit + 1}
+	var bad Config
+	bad.MaxLimit = 10_001
 	err := bad.Validate()
-	require.ErrorContains(t, err, "limit must be at most 10000, not 10001")
+	require.ErrorContains(t, err, "limit must be at most 10000, got 10001")
 	for _, name := range []string{
-		"answer-bytes", "count-limit", "max-requests", "acquire-timeout", "query-timeout", "access-wait",
+		"max-response-size", "max-count", "max-requests", "acquire-timeout", "query-timeout", "replica-lag-timeout",
 	} {
-		require.ErrorContains(t, err, name+" must be positive, not 0")
+		require.ErrorContains(t, err, name+" must be positive, got 0")
 	}
 	_, err = New(bad, Deps{DB: pgtest.New(t)})
 	require.Error(t, err)

@@ -31,7 +31,7 @@ func visible(s store.Snapshot, xid uint64) bool {
 func TestSnapshot_MatchesResults(t *testing.T) {
 	const writers, rounds, readers = 4, 30, 2
 	cfg := DefaultConfig()
-	cfg.MaxLimit = maxLimit
+	cfg.MaxLimit = 10_000
 	s, db := newService(t, cfg)
 	community := db.Community(t, "open")
 	pool := pgtest.New(t)

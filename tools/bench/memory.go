@@ -117,7 +117,7 @@ var splitParts = []string{"gateway", "fanout"}
 func (m *memory) measureSplit(ctx context.Context) (all []footprint, err error) {
 	fmt.Fprintf(os.Stderr, "bench: opening %d connections to a split cluster\n", m.conns)
 	cluster, err := startSplit(ctx, local.Config{
-		Bin: m.bin, NATSServer: m.natsServer, Fanouts: 1, Environment: []string{"APIARY_MAX_CONNECTIONS=0"},
+		Bin: m.bin, NATSServer: m.natsServer, Environment: []string{"APIARY_GATEWAY_MAX_CONNECTIONS=0"},
 	})
 	if err != nil {
 		return nil, err

@@ -89,10 +89,12 @@ func (f *fanout) measureNodes(ctx context.Context, table io.Writer) (all []share
 func (f *fanout) measureCluster(ctx context.Context, n int) (got shared, err error) {
 	// Each topic stays on its node: to move one costs a replay, which is not to be measured.
 	cluster, err := startSplit(ctx,
-		local.Config{Bin: f.nodes.bin, NATSServer: f.nodes.natsServer, Fanouts: n, Environment: []string{
-			"APIARY_EVENT_RATE=0", "APIARY_REQ_RATE=0", "APIARY_READ_RATE=0", "APIARY_ADDRESS_READ_RATE=0",
-			"APIARY_SPREAD_DELIVERIES=0", "APIARY_SPREAD_SUBSCRIPTIONS=0",
-		}})
+		local.Config{Bin: f.nodes.bin, NATSServer: f.nodes.natsServer, Replicas: map[string]int{"fanout": n},
+			Environment: []string{
+				"APIARY_GATEWAY_EVENT_RATE=0", "APIARY_GATEWAY_REQ_RATE=0", "APIARY_GATEWAY_READ_RATE=0",
+				"APIARY_GATEWAY_IP_READ_RATE=0",
+				"APIARY_GATEWAY_SPREAD_DELIVERIES=0", "APIARY_GATEWAY_SPREAD_SUBSCRIPTIONS=0",
+			}})
 	if err != nil {
 		return got, err
 	}

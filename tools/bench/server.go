@@ -39,7 +39,7 @@ func freeAddress(ctx context.Context) (string, error) {
 
 // unlimited are the flags that switch off what holds one client back: a measurement is a flood.
 var unlimited = []string{
-	"--gateway.event-rate=0", "--gateway.req-rate=0", "--gateway.read-rate=0", "--gateway.address-read-rate=0",
+	"--gateway.event-rate=0", "--gateway.req-rate=0", "--gateway.read-rate=0", "--gateway.ip-read-rate=0",
 }
 
 // startServer starts the all-in-one on fresh data, with further flags, and returns when it answers.

@@ -29,7 +29,6 @@ func startSplit(ctx context.Context, cfg local.Config) (*split, error) {
 		return nil, errors.Join(err, os.Remove(dir))
 	}
 	cfg.Data = filepath.Join(dir, "data")
-	cfg.Gateways, cfg.Ingests, cfg.Searches = 1, 1, 1
 	cfg.Log, cfg.PostgresLog = slog.New(slog.NewTextHandler(os.Stderr, nil)), slog.New(slog.DiscardHandler)
 	cluster, err := local.Start(ctx, cfg)
 	if err != nil {

@@ -53,7 +53,9 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	opts.note.InfoContext(ctx, "starting the cluster")
 	cluster, err := local.Start(ctx, local.Config{
 		Bin: opts.bin, NATSServer: opts.natsServer, Data: data, DatabaseURL: opts.databaseURL,
-		Gateways: opts.gateways, Ingests: opts.ingests, Fanouts: opts.fanouts, Searches: opts.searches,
+		Replicas: map[string]int{
+			"gateway": opts.gateways, "ingest": opts.ingests, "fanout": opts.fanouts, "search": opts.searches,
+		},
 		SpareFanouts: opts.spares, Restart: true, Via: links.Via, Log: opts.note,
 		PostgresLog: slog.New(slog.DiscardHandler), // every connection that waits for it says so, many times
 	})

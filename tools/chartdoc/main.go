@@ -1,12 +1,10 @@
-// Command chartdoc writes what the chart says of its values: charts/apiary/README.md, and
-// charts/apiary/values.schema.json, by which helm refuses values that the chart does not know:
+// Command chartdoc generates the Helm chart's README.md and values.schema.json:
 //
-//	chartdoc [-chart charts/apiary] [-configuration services/docs/configuration.md] [-o DIR]
+//	chartdoc [-chart DIR] [-settings FILE] [-o DIR]
 //
-// Both come from values.yaml, where a comment that begins with "--" describes the key beneath it.
-// The settings that a component's config may have come from configuration.md, so that a misspelt
-// one is refused before anything is installed. The words around the table are in the chart's
-// README.md.tmpl.
+// It reads values.yaml, in which a comment that starts with "--" documents the next key, and
+// README.md.tmpl. The keys allowed under each component's config come from the settings.json that
+// confdoc writes, so Helm rejects a misspelled setting before installing anything.
 package main
 
 import (
@@ -18,7 +16,6 @@ import (
 	"path/filepath"
 )
 
-// The exit codes, as of all our programs.
 const (
 	exitFailure = 1
 	exitUsage   = 2
@@ -26,13 +23,13 @@ const (
 
 func main() { os.Exit(run(os.Args[1:], os.Stderr)) }
 
-// run is the program; it returns the exit code.
+// run returns the exit code.
 func run(args []string, stderr io.Writer) int {
 	flags := flag.NewFlagSet("chartdoc", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	chart := flags.String("chart", "charts/apiary", "directory of the chart")
-	configuration := flags.String("configuration", "services/docs/configuration.md", "the reference of settings")
-	out := flags.String("o", "", "directory to write to (default: the chart's)")
+	settingsPath := flags.String("settings", "services/docs/reference/settings.json", "settings file from confdoc")
+	out := flags.String("o", "", "output directory (default: the chart directory)")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return 0
@@ -42,15 +39,15 @@ func run(args []string, stderr io.Writer) int {
 	if *out == "" {
 		out = chart
 	}
-	if err := write(*chart, *configuration, *out); err != nil {
+	if err := write(*chart, *settingsPath, *out); err != nil {
 		fmt.Fprintln(stderr, "chartdoc:", err)
 		return exitFailure
 	}
 	return 0
 }
 
-func write(chart, configuration, out string) error {
-	known, err := readSettings(configuration)
+func write(chart, settingsPath, out string) error {
+	known, err := readSettings(settingsPath)
 	if err != nil {
 		return err
 	}
@@ -62,11 +59,11 @@ func write(chart, configuration, out string) error {
 	if err != nil {
 		return err
 	}
-	words, err := os.ReadFile(filepath.Join(filepath.Clean(chart), "README.md.tmpl"))
+	tmpl, err := os.ReadFile(filepath.Join(filepath.Clean(chart), "README.md.tmpl"))
 	if err != nil {
 		return err
 	}
-	page, err := readme(string(words), values)
+	page, err := readme(string(tmpl), values)
 	if err != nil {
 		return err
 	}

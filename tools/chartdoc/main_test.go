@@ -12,15 +12,14 @@ import (
 )
 
 const (
-	chart         = "../../charts/apiary"
-	configuration = "../../services/docs/configuration.md"
+	chart        = "../../charts/apiary"
+	settingsPath = "../../services/docs/reference/settings.json"
 )
 
-// What is in the repository is what values.yaml and configuration.md say.
-func TestChartDocIsFresh(t *testing.T) {
+func TestGeneratedFiles_AreUpToDate(t *testing.T) {
 	out := t.TempDir()
 	var stderr bytes.Buffer
-	require.Zero(t, run([]string{"-chart", chart, "-configuration", configuration, "-o", out}, &stderr), stderr.String())
+	require.Zero(t, run([]string{"-chart", chart, "-settings", settingsPath, "-o", out}, &stderr), stderr.String())
 	for _, name := range []string{"README.md", "values.schema.json"} {
 		got, err := os.ReadFile(filepath.Join(out, name))
 		require.NoError(t, err)
@@ -30,7 +29,7 @@ func TestChartDocIsFresh(t *testing.T) {
 	}
 }
 
-// rendered is what is looked at of a rendered object.
+// rendered holds the fields of a Kubernetes object that can set environment variables.
 type rendered struct {
 	Kind     string
 	Metadata struct{ Labels map[string]string }
@@ -44,9 +43,8 @@ type rendered struct {
 	}
 }
 
-// Every variable that the chart gives to a component is one that the component knows.
-func TestVariablesAreKnown(t *testing.T) {
-	known, err := readSettings(configuration)
+func TestChart_SetsOnlyKnownVariables(t *testing.T) {
+	known, err := readSettings(settingsPath)
 	require.NoError(t, err)
 	renders, err := filepath.Glob(filepath.Join(chart, "testdata", "*.golden.yaml"))
 	require.NoError(t, err)
@@ -74,50 +72,46 @@ func TestVariablesAreKnown(t *testing.T) {
 				}
 			}
 			variables := map[string]bool{}
-			for _, of := range known.of(component) {
-				for _, name := range of {
+			for _, envs := range known.of(component) {
+				for _, name := range envs {
 					variables[name] = true
 				}
 			}
 			for _, name := range names {
 				if strings.HasPrefix(name, "APIARY_") {
-					require.True(t, variables[name], "%s: %s does not know %s", filepath.Base(path), component, name)
+					require.True(t, variables[name], "%s: %s has no setting for %s", filepath.Base(path), component, name)
 					seen[component]++
 				}
 			}
 		}
 	}
-	require.Len(t, seen, len(components), "every component is given some")
+	require.Len(t, seen, len(components), "every component must get environment variables")
 }
 
-func TestConfigIsOpenToWhatTheChartDoesNotSet(t *testing.T) {
-	known, err := readSettings(configuration)
+func TestSettings_ExcludesChartManaged(t *testing.T) {
+	known, err := readSettings(settingsPath)
 	require.NoError(t, err)
-	require.Contains(t, known.open("gateway"), "max-subs")
-	require.NotContains(t, known.open("gateway"), "partitions")
-	require.NotContains(t, known.open("ingest"), "relay-key")
+	require.Contains(t, known.configurable("gateway"), "gateway.max-subscriptions")
+	require.NotContains(t, known.configurable("gateway"), "partitions")
+	require.NotContains(t, known.configurable("ingest"), "ingest.relay-key")
 	require.Contains(t, known.common(), "log.level")
-	require.NotContains(t, known.common(), "max-subs")
-	for _, flag := range owned {
-		var known []string
-		settings, err := readSettings(configuration)
-		require.NoError(t, err)
-		for _, c := range components {
-			for f := range settings.of(c) {
-				known = append(known, f)
-			}
+	require.NotContains(t, known.common(), "gateway.max-subscriptions")
+	var flags []string
+	for _, c := range components {
+		for flag := range known.of(c) {
+			flags = append(flags, flag)
 		}
-		require.Contains(t, known, flag, "what the chart owns exists")
 	}
+	require.Subset(t, flags, chartManaged)
 }
 
-func TestMistakes(t *testing.T) {
+func TestRun_Errors(t *testing.T) {
 	dir := t.TempDir()
 	var stderr bytes.Buffer
 	require.Equal(t, exitUsage, run([]string{"-x"}, &stderr))
-	require.Equal(t, exitFailure, run([]string{"-chart", dir, "-configuration", configuration}, &stderr))
+	require.Equal(t, exitFailure, run([]string{"-chart", dir, "-settings", settingsPath}, &stderr))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "values.yaml"), []byte("a: 1\n"), 0o600))
 	stderr.Reset()
-	require.Equal(t, exitFailure, run([]string{"-chart", dir, "-configuration", configuration}, &stderr))
+	require.Equal(t, exitFailure, run([]string{"-chart", dir, "-settings", settingsPath}, &stderr))
 	require.Contains(t, stderr.String(), "a has no description")
 }

@@ -26,24 +26,24 @@ func orNull(o object) object { return object{"oneOf": []object{o, {"type": "null
 func listOf(item object) object { return typed("array", object{"items": item}) }
 
 var (
-	name      = typed("string", object{"minLength": 1})
-	free      = object{"type": "object"}
-	rules     = listOf(free)
-	texts     = typed("object", object{"additionalProperties": object{"type": "string"}})
-	count     = typed("integer", object{"minimum": 1})
-	port      = typed("integer", object{"minimum": 1, "maximum": 65535})
-	seconds   = typed("integer", object{"minimum": 0, "maximum": 3600})
-	percent   = orNull(typed("integer", object{"minimum": 1, "maximum": 100}))
-	host      = typed("string", object{"pattern": `^[a-z0-9]([a-z0-9.-]*[a-z0-9])?(:[0-9]+)?$`})
-	routed    = typed("string", object{"pattern": `^(\*\.)?[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`})
-	secret    = typed("string", object{"pattern": `^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$`, "maxLength": 253})
-	owner     = typed("string", object{"pattern": "^([0-9a-f]{64}|npub1[02-9ac-hj-np-z]{58})$"})
-	label     = typed("string", object{"pattern": `^([a-z]([a-z0-9-]*[a-z0-9])?)?$`})
-	spread    = object{"enum": []string{"ScheduleAnyway", "DoNotSchedule"}}
-	duration  = typed("string", object{"pattern": `^0$|^([0-9.]+(ns|us|ms|s|m|h))+$`})
-	probe     = typed("object", object{"additionalProperties": false, "properties": probeFields})
-	resources = typed("object", object{
-		"additionalProperties": false, "properties": object{"requests": free, "limits": free, "claims": rules},
+	name       = typed("string", object{"minLength": 1})
+	anyObject  = object{"type": "object"}
+	objectList = listOf(anyObject)
+	stringMap  = typed("object", object{"additionalProperties": object{"type": "string"}})
+	count      = typed("integer", object{"minimum": 1})
+	port       = typed("integer", object{"minimum": 1, "maximum": 65535})
+	seconds    = typed("integer", object{"minimum": 0, "maximum": 3600})
+	percent    = orNull(typed("integer", object{"minimum": 1, "maximum": 100}))
+	host       = typed("string", object{"pattern": `^[a-z0-9]([a-z0-9.-]*[a-z0-9])?(:[0-9]+)?$`})
+	routeHost  = typed("string", object{"pattern": `^(\*\.)?[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`})
+	secret     = typed("string", object{"pattern": `^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$`, "maxLength": 253})
+	owner      = typed("string", object{"pattern": "^([0-9a-f]{64}|npub1[02-9ac-hj-np-z]{58})$"})
+	label      = typed("string", object{"pattern": `^([a-z]([a-z0-9-]*[a-z0-9])?)?$`})
+	spread     = object{"enum": []string{"ScheduleAnyway", "DoNotSchedule"}}
+	duration   = typed("string", object{"pattern": `^0$|^([0-9.]+(ns|us|ms|s|m|h))+$`})
+	probe      = typed("object", object{"additionalProperties": false, "properties": probeFields})
+	resources  = typed("object", object{
+		"additionalProperties": false, "properties": object{"requests": anyObject, "limits": anyObject, "claims": objectList},
 	})
 
 	probeFields = object{
@@ -58,107 +58,110 @@ var (
 	}, "then": object{"required": []string{"owner"}}})
 )
 
-// special are the keys whose default does not tell what they may be; paths within a component's
-// block have none of its name.
-var special = map[string]object{
-	"commonLabels": texts, "commonAnnotations": texts,
+// overrides holds the schemas that cannot be inferred from a default value. The prefix "*." matches
+// the defaults block and every component.
+var overrides = map[string]object{
+	"commonLabels": stringMap, "commonAnnotations": stringMap,
 	"image.tags": typed("object", object{"additionalProperties": false, "properties": object{
 		"gateway": name, "ingest": name, "fanout": name, "search": name, "apiary": name,
 	}}),
 	"image.pullPolicy": {"enum": []string{"Always", "IfNotPresent", "Never"}}, "image.pullSecrets": listOf(name),
-	"cluster.partitions": count, "cluster.limit": count, "cluster.maxContent": typed("integer", object{"minimum": 0}),
-	"cluster.maxSkew":         duration,
+	"cluster.partitions": count, "cluster.maxLimit": count, "cluster.maxClockSkew": duration,
+	"cluster.maxContentSize":  {"type": []string{"integer", "string"}, "minimum": 0, "pattern": "^[0-9]+([KM]i?B)?$"},
 	"postgres.existingSecret": secret, "postgres.migration.existingSecret": secret, "nats.existingSecret": secret,
 	"relayKey.existingSecret": secret,
 	"nats.streamReplicas":     {"enum": []int{1, 3, 5}},
 	"communities":             listOf(community),
-	"ingress.annotations":     texts, "ingress.hosts": listOf(routed), "ingress.tls": rules,
-	"httpRoute.annotations": texts, "httpRoute.parentRefs": rules, "httpRoute.hostnames": listOf(routed),
-	"networkPolicy.clientsFrom": rules, "networkPolicy.metricsFrom": rules, "networkPolicy.operatorsFrom": rules,
-	"networkPolicy.postgresTo": rules, "networkPolicy.natsTo": rules, "networkPolicy.extraEgress": rules,
+	"ingress.annotations":     stringMap, "ingress.hosts": listOf(routeHost), "ingress.tls": objectList,
+	"httpRoute.annotations": stringMap, "httpRoute.parentRefs": objectList, "httpRoute.hostnames": listOf(routeHost),
+	"networkPolicy.clientsFrom": objectList, "networkPolicy.metricsFrom": objectList,
+	"networkPolicy.operatorsFrom": objectList,
+	"networkPolicy.postgresTo":    objectList, "networkPolicy.natsTo": objectList, "networkPolicy.extraEgress": objectList,
 	"networkPolicy.postgresPort": port, "networkPolicy.natsPort": port,
-	"serviceMonitor.labels": texts, "migrations.activeDeadlineSeconds": count,
+	"serviceMonitor.labels": stringMap, "migrations.activeDeadlineSeconds": count,
 	"migrations.resources": resources, "evaluation.postgres.resources": resources, "evaluation.nats.resources": resources,
 	"test.host": host,
 
 	"*.replicas": count, "*.autoscaling.minReplicas": count, "*.autoscaling.maxReplicas": count,
-	"*.autoscaling.targetCPU": percent, "*.autoscaling.targetMemory": percent, "*.autoscaling.metrics": rules,
-	"*.autoscaling.behavior": free,
+	"*.autoscaling.targetCPU": percent, "*.autoscaling.targetMemory": percent, "*.autoscaling.metrics": objectList,
+	"*.autoscaling.behavior": anyObject,
 	"*.resources":            resources, "*.pdb.maxUnavailable": {
 		"oneOf": []object{count, typed("string", object{"pattern": "^[1-9][0-9]*%$"})},
 	},
 	"*.drain.preStopSeconds": seconds, "*.drain.timeoutSeconds": typed("integer", object{"minimum": 1, "maximum": 3600}),
 	"*.probes.startup": probe, "*.probes.liveness": probe, "*.probes.readiness": probe,
 	"*.topologySpread.zone": spread, "*.topologySpread.node": spread,
-	"*.podLabels": texts, "*.podAnnotations": texts, "*.serviceAccount.annotations": texts,
-	"*.extraEnv": rules, "*.extraVolumes": rules, "*.extraVolumeMounts": rules, "*.nodeSelector": texts,
-	"*.tolerations": rules, "*.affinity": free,
+	"*.podLabels": stringMap, "*.podAnnotations": stringMap, "*.serviceAccount.annotations": stringMap,
+	"*.extraEnv": objectList, "*.extraVolumes": objectList, "*.extraVolumeMounts": objectList, "*.nodeSelector": stringMap,
+	"*.tolerations": objectList, "*.affinity": anyObject,
 	"gateway.service.type": {"enum": []string{"ClusterIP", "NodePort", "LoadBalancer"}}, "gateway.service.port": port,
 	"gateway.service.externalTrafficPolicy": {"enum": []any{nil, "Cluster", "Local"}},
-	"gateway.service.annotations":           texts,
+	"gateway.service.annotations":           stringMap,
 
-	"jobs.podLabels": texts, "jobs.podAnnotations": texts, "jobs.extraEnv": rules, "jobs.extraVolumes": rules,
-	"jobs.extraVolumeMounts": rules,
-	"jobs.nodeSelector":      texts, "jobs.tolerations": rules, "jobs.affinity": free,
-	"migrations.annotations": texts, "networkPolicy.migrationTo": rules, "networkPolicy.migrationPort": orNull(port),
-	"networkPolicy.dnsPort":   port,
-	"evaluation.nodeSelector": texts, "evaluation.tolerations": rules, "evaluation.postgres.runAsUser": count,
+	"jobs.podLabels": stringMap, "jobs.podAnnotations": stringMap, "jobs.extraEnv": objectList,
+	"jobs.extraVolumes":      objectList,
+	"jobs.extraVolumeMounts": objectList,
+	"jobs.nodeSelector":      stringMap, "jobs.tolerations": objectList, "jobs.affinity": anyObject,
+	"migrations.annotations": stringMap, "networkPolicy.migrationTo": objectList,
+	"networkPolicy.migrationPort": orNull(port),
+	"networkPolicy.dnsPort":       port,
+	"evaluation.nodeSelector":     stringMap, "evaluation.tolerations": objectList, "evaluation.postgres.runAsUser": count,
 	"nameOverride": label, "fullnameOverride": label,
 }
 
-// schemaOf returns values.schema.json. No object takes a key that values.yaml does not have, but
-// those that are free in form.
-func schemaOf(top *value, known settings) ([]byte, error) {
-	var shape *value
-	for _, v := range top.inner {
+// schemaOf returns values.schema.json. It rejects keys that are not in values.yaml, except in
+// free-form objects.
+func schemaOf(root *value, known settings) ([]byte, error) {
+	var defaults *value
+	for _, v := range root.children {
 		if v.path == "defaults" {
-			shape = v
+			defaults = v
 		}
 	}
-	if shape == nil {
+	if defaults == nil {
 		return nil, errors.New("values.yaml has no defaults")
 	}
-	properties := object{"global": free}
-	var needed []string
-	for _, v := range top.inner {
+	properties := object{"global": anyObject}
+	var required []string
+	for _, v := range root.children {
 		s, err := schema(v, true)
 		if err != nil {
 			return nil, err
 		}
 		flags := known.common()
 		if isComponent(v.path) {
-			flags = known.open(v.path)
+			flags = known.configurable(v.path)
 		}
-		if isComponent(v.path) || v == shape {
-			block, err := schema(shape, v == shape)
+		if isComponent(v.path) || v == defaults {
+			block, err := schema(defaults, v == defaults)
 			if err != nil {
 				return nil, err
 			}
-			takes := block["properties"].(object)
-			takes["config"] = config(flags)
-			for _, own := range []string{"resources", "service"} { // no default holds for all of them
-				if its, ok := s["properties"].(object)[own].(object); ok {
-					takes[own] = its
-					if its["required"] != nil {
-						block["required"] = []string{own}
+			blockProperties := block["properties"].(object)
+			blockProperties["config"] = config(flags)
+			for _, key := range []string{"resources", "service"} { // absent from the defaults block
+				if keySchema, ok := s["properties"].(object)[key].(object); ok {
+					blockProperties[key] = keySchema
+					if keySchema["required"] != nil {
+						block["required"] = []string{key}
 					}
 				}
 			}
 			s = block
 		}
 		properties[v.path] = s
-		if needs(v, s) {
-			needed = append(needed, v.path)
+		if isRequired(v, s) {
+			required = append(required, v.path)
 		}
 	}
 	text, err := json.MarshalIndent(object{
-		"$schema": "http://json-schema.org/draft-07/schema#", "title": "Values of the chart apiary",
-		"type": "object", "additionalProperties": false, "properties": properties, "required": needed,
+		"$schema": "http://json-schema.org/draft-07/schema#", "title": "Apiary chart values",
+		"type": "object", "additionalProperties": false, "properties": properties, "required": required,
 	}, "", " ")
 	return append(text, '\n'), err
 }
 
-// config is a component's settings.
+// config returns the schema of a config block that allows the given flags.
 func config(flags []string) object {
 	one := object{"type": []string{"string", "number", "boolean", "array"}, "items": object{"type": "string"}}
 	properties := object{}
@@ -168,36 +171,36 @@ func config(flags []string) object {
 	return typed("object", object{"additionalProperties": false, "properties": properties})
 }
 
-// schema returns what a key may hold: what special says, or the type of its default. whole says
-// that no key in it that the templates need may be missing, which a null in somebody's values makes
-// it.
-func schema(v *value, whole bool) (object, error) {
+// schema returns the schema of v, from overrides or from the type of its default. With markRequired
+// it also lists the keys that the templates depend on, because a null in a user's values deletes a
+// key.
+func schema(v *value, markRequired bool) (object, error) {
 	block, rest, _ := strings.Cut(v.path, ".")
 	if block == "defaults" || isComponent(block) {
-		if s, ok := special["*."+rest]; ok {
+		if s, ok := overrides["*."+rest]; ok {
 			return s, nil
 		}
 	}
-	if s, ok := special[v.path]; ok {
+	if s, ok := overrides[v.path]; ok {
 		return s, nil
 	}
-	if len(v.inner) > 0 {
+	if len(v.children) > 0 {
 		properties := object{}
-		var needed []string
-		for _, inner := range v.inner {
-			s, err := schema(inner, whole)
+		var required []string
+		for _, child := range v.children {
+			s, err := schema(child, markRequired)
 			if err != nil {
 				return nil, err
 			}
-			name := inner.path[strings.LastIndexByte(inner.path, '.')+1:]
+			name := child.path[strings.LastIndexByte(child.path, '.')+1:]
 			properties[name] = s
-			if whole && needs(inner, s) {
-				needed = append(needed, name)
+			if markRequired && isRequired(child, s) {
+				required = append(required, name)
 			}
 		}
 		o := typed("object", object{"additionalProperties": false, "properties": properties})
-		if needed != nil {
-			o["required"] = needed
+		if required != nil {
+			o["required"] = required
 		}
 		return o, nil
 	}
@@ -213,15 +216,15 @@ func schema(v *value, whole bool) (object, error) {
 	case int:
 		return typed("integer", object{"minimum": 0}), nil
 	case map[string]any:
-		return free, nil
+		return anyObject, nil
 	}
-	return nil, fmt.Errorf("%s: its default %v does not tell what it may be; say it in special", v.path, d)
+	return nil, fmt.Errorf("%s: cannot infer a schema from the default %v; add an entry to overrides", v.path, d)
 }
 
-// needs says that the templates cannot do without a key: one that holds others, or whose default is
-// something and not a collection, and which is not null for nothing.
-func needs(v *value, s object) bool {
-	if len(v.inner) > 0 {
+// isRequired reports whether the templates depend on a key: it has children, or it has a nonzero
+// scalar default and is not nullable.
+func isRequired(v *value, s object) bool {
+	if len(v.children) > 0 {
 		return true
 	}
 	if of, ok := s["oneOf"].([]object); ok && slices.ContainsFunc(of, func(o object) bool { return o["type"] == "null" }) {

@@ -1,88 +1,70 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 )
 
-// components are those that the chart runs.
+// components are the services that the chart deploys.
 var components = []string{"gateway", "ingest", "fanout", "search"}
 
-// everyService is the section of configuration.md with what all services have.
-const everyService = "Every service"
+// chartManaged lists the settings that the chart derives from other values. Users cannot set them
+// under config.
+var chartManaged = []string{
+	"config", "admin.listen", "drain.delay", "drain.timeout", "gateway.listen", "grpc.listen",
+	"ingest.targets", "fanout.targets", "search.targets", "postgres.url", "nats.url", "nats.credentials", "nats.ca",
+	"gateway.relay-pubkey", "ingest.relay-key", "ingest.stream-replicas",
+	"partitions", "max-limit", "max-content-size", "max-clock-skew",
+}
 
-// settings are the flags of each section of configuration.md, without the leading dashes, and the
-// variables of each.
-type settings map[string]map[string][]string
+// settings is the content of settings.json.
+type settings []struct {
+	Name     string   `json:"name"`
+	Envs     []string `json:"env"`
+	Programs []string `json:"programs"`
+}
 
-// row is a setting in configuration.md: its flag and its variables.
-var row = regexp.MustCompile("^\\| `--([a-z0-9.-]+)` \\| ([^|]+) \\|")
-
-// readSettings reads configuration.md.
 func readSettings(path string) (settings, error) {
 	text, err := os.ReadFile(filepath.Clean(path))
 	if err != nil {
 		return nil, err
 	}
-	s, section := settings{}, ""
-	for line := range strings.Lines(string(text)) {
-		if name, ok := strings.CutPrefix(line, "## "); ok {
-			section = strings.TrimSpace(name)
-			s[section] = map[string][]string{}
-		}
-		if m := row.FindStringSubmatch(line); m != nil && section != "" {
-			for name := range strings.SplitSeq(m[2], ",") {
-				s[section][m[1]] = append(s[section][m[1]], strings.Trim(strings.TrimSpace(name), "`"))
-			}
-		}
+	var s settings
+	if err := json.Unmarshal(text, &s); err != nil {
+		return nil, fmt.Errorf("parse %s: %w", path, err)
 	}
-	for _, name := range append([]string{everyService}, components...) {
-		if len(s[name]) == 0 {
-			return nil, fmt.Errorf("%s has no settings of %s", path, name)
+	for _, component := range components {
+		if len(s.of(component)) == 0 {
+			return nil, fmt.Errorf("%s has no settings for %s; run make doc", path, component)
 		}
 	}
 	return s, nil
 }
 
-// of returns all settings of a component.
+// of returns the environment variables of a component, by flag name.
 func (s settings) of(component string) map[string][]string {
-	all := map[string][]string{}
-	for _, section := range []string{everyService, component} {
-		for flag, variables := range s[section] {
-			all[flag] = variables
+	envs := map[string][]string{}
+	for _, setting := range s {
+		if slices.Contains(setting.Programs, component) {
+			envs[setting.Name] = setting.Envs
 		}
 	}
-	return all
+	return envs
 }
 
-// owned are the settings that the chart makes from other values, or that must not differ between
-// pods.
-var owned = []string{
-	"config", "admin.listen", "drain.delay", "drain.timeout", "listen", "grpc.listen",
-	"ingest.targets", "fanout.targets", "search.targets", "postgres.url", "nats.url", "nats.credentials", "nats.ca",
-	"self", "relay-key",
-	"partitions", "limit", "max-content", "created-at-window", "max-skew", "stream-replicas",
+// configurable returns the sorted flag names that are allowed under a component's config.
+func (s settings) configurable(component string) []string {
+	flags := slices.Sorted(maps.Keys(s.of(component)))
+	return slices.DeleteFunc(flags, func(flag string) bool { return slices.Contains(chartManaged, flag) })
 }
 
-// open returns the flags that config of a component may have, sorted.
-func (s settings) open(component string) []string {
-	var flags []string
-	for flag := range s.of(component) {
-		if !slices.Contains(owned, flag) {
-			flags = append(flags, flag)
-		}
-	}
-	slices.Sort(flags)
-	return flags
-}
-
-// common returns the flags that config of every component may have, sorted.
+// common returns the flag names that are configurable in every component.
 func (s settings) common() []string {
-	return slices.DeleteFunc(s.open(components[0]), func(flag string) bool {
-		return slices.ContainsFunc(components, func(c string) bool { return !slices.Contains(s.open(c), flag) })
+	return slices.DeleteFunc(s.configurable(components[0]), func(flag string) bool {
+		return slices.ContainsFunc(components, func(c string) bool { return s.of(c)[flag] == nil })
 	})
 }

@@ -14,7 +14,9 @@ import (
 func runCluster(ctx context.Context, opts options, stdout io.Writer, log *slog.Logger) (err error) {
 	c, err := local.Start(ctx, local.Config{
 		Bin: opts.bin, NATSServer: opts.natsServer, Data: opts.data,
-		Gateways: opts.gateways, Ingests: opts.ingests, Fanouts: opts.fanouts, Searches: opts.searches,
+		Replicas: map[string]int{
+			"gateway": opts.gateways, "ingest": opts.ingests, "fanout": opts.fanouts, "search": opts.searches,
+		},
 		Port: opts.port, DatabaseURL: opts.databaseURL, Restart: !opts.noRestart, Log: log,
 	})
 	switch {

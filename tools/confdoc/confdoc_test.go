@@ -4,44 +4,64 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/tools/internal/programs"
 )
 
-// The page in the repository is what the programs say, and what is configured here makes no
-// difference.
-func TestReferenceIsFresh(t *testing.T) {
-	bin := programs.Bin(t)
-	t.Setenv("APIARY_LISTEN", "elsewhere:1")
+func TestReference_IsUpToDate(t *testing.T) {
+	bin, out := programs.Bin(t), t.TempDir()
+	// The environment must not affect the output.
+	t.Setenv("APIARY_GATEWAY_LISTEN", "elsewhere:1")
 	t.Setenv("APIARY_PARTITIONS", "many")
 	t.Setenv("DATABASE_URL", "postgres://me:hunter2@db/apiary")
-	out := filepath.Join(t.TempDir(), "configuration.md")
-	var stdout, stderr bytes.Buffer
-	require.Zero(t, run(t.Context(), []string{"--bin", bin, "-o", out}, &stdout, &stderr), stderr.String())
-	got, err := os.ReadFile(out)
-	require.NoError(t, err)
-	want, err := os.ReadFile("../../services/docs/configuration.md")
-	require.NoError(t, err)
-	require.Equal(t, string(want), string(got), "run make doc")
-	require.Empty(t, stdout.String())
-}
-
-func TestWhatIsCommonIsPrintedOnce(t *testing.T) {
-	head := []string{"| flag |", "| --- |"}
-	tables := map[string]table{
-		"a": {head, []string{"| x |", "| a |", "| port 1 |"}},
-		"b": {head, []string{"| x |", "| port 2 |"}},
+	var stderr bytes.Buffer
+	require.Zero(t, run(t.Context(), []string{"--bin", bin, "-o", out}, &stderr), stderr.String())
+	for _, name := range []string{"configuration.md", "settings.json"} {
+		got, err := os.ReadFile(filepath.Join(out, name))
+		require.NoError(t, err)
+		want, err := os.ReadFile("../../services/docs/reference/" + name)
+		require.NoError(t, err)
+		require.Equal(t, string(want), string(got), "run make doc")
 	}
-	common := extract(tables)
-	require.Equal(t, "| flag |\n| --- |\n| x |", common.String())
-	require.Equal(t, []string{"| a |", "| port 1 |"}, tables["a"].rows)
-	require.Equal(t, []string{"| port 2 |"}, tables["b"].rows)
 }
 
-func TestMistakes(t *testing.T) {
+func TestSettings_SameVariablesInBothTopologies(t *testing.T) {
+	all, err := describePrograms(t.Context(), programs.Bin(t))
+	require.NoError(t, err)
+	variables := func(list []program, exclude string) map[string][]string {
+		envs, excluded := map[string][]string{}, regexp.MustCompile(exclude)
+		for _, p := range list {
+			for _, s := range p.settings {
+				if !excluded.MatchString(s.Name) {
+					envs[s.Name] = s.Envs
+				}
+			}
+		}
+		return envs
+	}
+	// Only the cluster has network connections, and only the all-in-one embeds a NATS server.
+	cluster := variables(all[:len(all)-1], `^(grpc\.listen|\w+\.targets|nats\.(url|ca|credentials|ping-interval))$`)
+	allInOne := variables(all[len(all)-1:], `^nats\.max-(store|memory)$`)
+	require.Equal(t, cluster, allInOne)
+	require.Equal(t, []string{"APIARY_INGEST_RELAY_KEY"}, cluster["ingest.relay-key"])
+}
+
+func TestMerge_ListsEachSettingOnce(t *testing.T) {
+	port := config.Setting{Name: "port", Default: "1"}
+	entries := merge([]program{
+		{"a", []config.Setting{port}},
+		{"b", []config.Setting{{Name: "port", Default: "2"}}},
+		{"c", []config.Setting{port}},
+	})
+	require.Equal(t, []*entry{{port, []string{"a", "b", "c"}, map[string]string{"b": "2"}}}, entries)
+}
+
+func TestRun_Errors(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		code int
@@ -51,9 +71,8 @@ func TestMistakes(t *testing.T) {
 		{[]string{"--bins", "x"}, exitUsage, "bins"},
 		{[]string{"--bin", t.TempDir()}, exitFailure, "make build"},
 	} {
-		var stdout, stderr bytes.Buffer
-		require.Equal(t, c.code, run(t.Context(), c.args, &stdout, &stderr))
+		var stderr bytes.Buffer
+		require.Equal(t, c.code, run(t.Context(), c.args, &stderr))
 		require.Contains(t, stderr.String(), c.text)
-		require.Empty(t, stdout.String())
 	}
 }

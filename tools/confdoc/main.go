@@ -1,11 +1,8 @@
-// Command confdoc writes the reference of every setting, services/docs/configuration.md, from what
-// the programs say of themselves:
+// Command confdoc generates the configuration reference from the built programs:
 //
-//	confdoc --bin bin -o services/docs/configuration.md
+//	confdoc [-bin DIR] [-o DIR]
 //
-// It runs each program's own printing of its reference, in an empty environment, so that the page
-// is the same on every machine. What all services have in common is printed once. The words around
-// the tables are in configuration.md.tmpl.
+// It writes configuration.md for readers and settings.json for tools such as chartdoc.
 package main
 
 import (
@@ -15,30 +12,22 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 )
 
-// The exit codes, as of all our programs.
 const (
 	exitFailure = 1
 	exitUsage   = 2
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	stop()
-	os.Exit(code)
-}
+func main() { os.Exit(run(context.Background(), os.Args[1:], os.Stderr)) }
 
-// run is the program; it returns the exit code.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+// run returns the exit code.
+func run(ctx context.Context, args []string, stderr io.Writer) int {
 	flags := flag.NewFlagSet("confdoc", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	bin := flags.String("bin", "bin", "directory of the programs")
-	out := flags.String("o", "", "file to write; standard output if empty")
+	bin := flags.String("bin", "bin", "directory of the binaries")
+	out := flags.String("o", "services/docs/reference", "output directory")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return 0
@@ -49,22 +38,26 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "confdoc: unexpected argument %q\n", flags.Arg(0))
 		return exitUsage
 	}
-	if err := write(ctx, *bin, *out, stdout); err != nil {
+	if err := write(ctx, *bin, *out); err != nil {
 		fmt.Fprintln(stderr, "confdoc:", err)
 		return exitFailure
 	}
 	return 0
 }
 
-// write makes the page; a file is only touched when everything went well.
-func write(ctx context.Context, bin, out string, stdout io.Writer) error {
-	text, err := page(ctx, bin)
+func write(ctx context.Context, bin, out string) error {
+	programs, err := describePrograms(ctx, bin)
 	if err != nil {
 		return err
 	}
-	if out == "" {
-		_, err = stdout.Write(text)
+	files, err := render(merge(programs), len(programs))
+	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Clean(out), text, 0o644) //nolint:gosec // a page of the documentation
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(out, name), content, 0o644); err != nil { //nolint:gosec // public docs
+			return err
+		}
+	}
+	return nil
 }

@@ -104,7 +104,7 @@ func readFile(t *testing.T, name string) string {
 // Limits that have a setting are the programs' defaults, as the reference has them.
 func TestLimitsAreTheDefaults(t *testing.T) {
 	t.Parallel()
-	defaults := settings(page(t, "configuration.md"))
+	defaults := settings(page(t, "reference/configuration.md"))
 	value := regexp.MustCompile("([0-9][0-9,]*)( bytes| KiB| MiB| events|ms|s|m|h|)? ?\\(`([a-z.-]+)`\\)")
 	named := regexp.MustCompile("\\(`([a-z.-]+)`\\)")
 	for _, section := range strings.Split(page(t, "limits.md"), "\n## ")[1:] {

@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/apiary"
 )
 
 // Cluster is a running Apiary with an open community for localhost.
@@ -31,105 +34,102 @@ type Cluster struct {
 	tracers  trace.TracerProvider
 	spans    *tracetest.InMemoryExporter
 
-	joinTerms string
-	nodes     []*node // in order of start; fixed after the start
+	dataDir string
+	config  apiary.Config
+	nodes   []*node // in start order
 	// dialDirectory connects to ingest.
 	dialDirectory func() (*grpc.ClientConn, error)
 }
 
-// options say what is built.
 type options struct {
-	gateways, ingests, fanouts, searches int
-	traced, paired                       bool
-	joinTerms                            string
+	config         apiary.Config
+	replicas       map[string]int // by service; 1 if absent
+	traced, paired bool
 }
 
-// Option changes what New builds.
+// Option configures a cluster.
 type Option func(*options)
 
+// Replicas sets the number of replicas of a service.
+func Replicas(service string, n int) Option { return func(o *options) { o.replicas[service] = n } }
+
 // Gateways sets the number of gateways.
-func Gateways(n int) Option { return func(o *options) { o.gateways = n } }
+func Gateways(n int) Option { return Replicas("gateway", n) }
 
 // Ingests sets the number of ingest replicas.
-func Ingests(n int) Option { return func(o *options) { o.ingests = n } }
+func Ingests(n int) Option { return Replicas("ingest", n) }
 
-// Fanouts sets the number of fan-out nodes.
-func Fanouts(n int) Option { return func(o *options) { o.fanouts = n } }
+// Fanouts sets the number of fanout replicas.
+func Fanouts(n int) Option { return Replicas("fanout", n) }
 
 // Searches sets the number of search replicas.
-func Searches(n int) Option { return func(o *options) { o.searches = n } }
+func Searches(n int) Option { return Replicas("search", n) }
 
-// Paired gives each gateway one ingest replica, in turn: what comes through the first is done by
-// the first.
+// Paired connects gateway N only to ingest replica N, so that a test can choose the replica that
+// handles a request.
 func Paired() Option { return func(o *options) { o.paired = true } }
 
-// Traced samples every event's trace; see Traces.
+// Traced samples every trace; see Cluster.Traces.
 func Traced() Option { return func(o *options) { o.traced = true } }
 
-// JoinTerms has whoever joins with an invite accept terms first, and confirm their age.
-func JoinTerms(markdown string) Option { return func(o *options) { o.joinTerms = markdown } }
+// Configure changes the settings of all nodes.
+func Configure(change func(*apiary.Config)) Option { return func(o *options) { change(&o.config) } }
 
-// New starts a split cluster, of one node of each service unless options say otherwise. Nodes are
-// called gateway-1, gateway-2, ingest-1 and so on.
+// JoinTerms requires users to accept terms and confirm their age to claim an invite.
+func JoinTerms(markdown string) Option {
+	return Configure(func(cfg *apiary.Config) { cfg.Ingest.JoinTerms, cfg.Ingest.JoinAgeAttestation = markdown, true })
+}
+
+// New starts a cluster with one node per service by default. Nodes are named gateway-1, gateway-2,
+// ingest-1 and so on. They stop when the test ends.
 func New(tb testing.TB, opts ...Option) *Cluster {
 	tb.Helper()
-	o := options{gateways: 1, ingests: 1, fanouts: 1, searches: 1}
-	for _, opt := range opts {
-		opt(&o)
-	}
-	c := empty(tb, o)
-	searches, ingests, fanouts := names("search", o.searches), names("ingest", o.ingests), names("fanout", o.fanouts)
-	for _, name := range searches {
-		c.add(name, c.search(name))
-	}
-	for _, name := range ingests {
-		c.add(name, c.ingest(name))
-	}
-	for _, name := range fanouts {
-		c.add(name, c.fanout(name, searches))
+	c, o := newCluster(tb, opts)
+	nodes := map[string][]string{}
+	for index, d := range apiary.Services(&c.config) {
+		nodes[d.Name] = nodeNames(d.Name, cmp.Or(o.replicas[d.Name], 1))
+		for i, name := range nodes[d.Name] {
+			peers := maps.Clone(nodes)
+			if ingests := nodes["ingest"]; o.paired && d.Public {
+				peers["ingest"] = []string{ingests[i%len(ingests)]}
+			}
+			c.add(name, c.replica(index, name, peers))
+		}
 	}
 	c.dialDirectory = func() (*grpc.ClientConn, error) {
-		return rpc.Dial("mem:///"+ingests[0], rpc.Deps{Memory: c.memory})
-	}
-	for i, name := range names("gateway", o.gateways) {
-		of := ingests
-		if o.paired {
-			of = ingests[i%len(ingests):][:1]
-		}
-		c.add(name, c.gateway(of, fanouts, searches))
+		return rpc.Dial("mem:///ingest-1", rpc.Deps{Memory: c.memory})
 	}
 	c.start(tb)
 	return c
 }
 
-// AllInOne starts the all-in-one as the only node, called apiary. Of the options it takes
-// JoinTerms.
+// AllInOne starts the all-in-one as a single node named apiary. It ignores replica counts.
 func AllInOne(tb testing.TB, opts ...Option) *Cluster {
 	tb.Helper()
-	var o options
+	c, _ := newCluster(tb, opts)
+	c.add("apiary", c.allInOne)
+	c.start(tb)
+	return c
+}
+
+// newCluster returns a cluster that has a database and a NATS server but no nodes.
+func newCluster(tb testing.TB, opts []Option) (*Cluster, options) {
+	tb.Helper()
+	o := options{config: testConfig(), replicas: map[string]int{}}
 	for _, opt := range opts {
 		opt(&o)
 	}
-	c := empty(tb, options{joinTerms: o.joinTerms})
-	c.add("apiary", c.allInOne())
-	c.start(tb)
-	return c
-}
-
-// empty makes what every cluster needs before its nodes.
-func empty(tb testing.TB, o options) *Cluster {
-	tb.Helper()
 	c := &Cluster{
-		nats: bustest.New(tb), database: pgtest.URL(tb), memory: rpc.NewMemory(),
-		logs: tb.Output(), tracers: tracenoop.NewTracerProvider(), joinTerms: o.joinTerms,
+		nats: bustest.New(tb), database: pgtest.URL(tb), memory: rpc.NewMemory(), dataDir: tb.TempDir(),
+		logs: tb.Output(), tracers: tracenoop.NewTracerProvider(), config: o.config,
 	}
 	if o.traced {
 		c.trace(tb)
 	}
-	return c
+	return c, o
 }
 
-func names(service string, n int) []string {
+func nodeNames(service string, n int) []string {
 	list := make([]string, n)
 	for i := range list {
 		list[i] = fmt.Sprintf("%s-%d", service, i+1)
@@ -141,7 +141,7 @@ func (c *Cluster) add(name string, build builder) {
 	c.nodes = append(c.nodes, &node{name: name, build: build})
 }
 
-// start starts every node and makes the community.
+// start starts all nodes and creates the localhost community.
 func (c *Cluster) start(tb testing.TB) {
 	tb.Helper()
 	tb.Cleanup(func() {
@@ -157,8 +157,7 @@ func (c *Cluster) start(tb testing.TB) {
 	})
 }
 
-// CreateCommunity makes a closed community, owned by the nostrtest key of this name, and returns
-// its host.
+// CreateCommunity creates a closed community and returns host. owner names a nostrtest key.
 func (c *Cluster) CreateCommunity(tb testing.TB, host, owner string) string {
 	tb.Helper()
 	key := nostrtest.PubKey(owner)
@@ -176,7 +175,7 @@ func (c *Cluster) createCommunity(tb testing.TB, request *ingestv1.CreateCommuni
 	})
 }
 
-// RemoveMember takes the nostrtest key of this name out of the community of a host.
+// RemoveMember removes the named nostrtest key from the community at host.
 func (c *Cluster) RemoveMember(tb testing.TB, host, name string) {
 	tb.Helper()
 	key := nostrtest.PubKey(name)
@@ -186,7 +185,7 @@ func (c *Cluster) RemoveMember(tb testing.TB, host, name string) {
 	})
 }
 
-// PutMember makes the nostrtest key of this name a member of the community of a host.
+// PutMember adds the named nostrtest key to the community at host.
 func (c *Cluster) PutMember(tb testing.TB, host, name string) {
 	tb.Helper()
 	key := nostrtest.PubKey(name)
@@ -196,7 +195,7 @@ func (c *Cluster) PutMember(tb testing.TB, host, name string) {
 	})
 }
 
-// PutHost gives the community of a host another one.
+// PutHost adds an alias to the community at host.
 func (c *Cluster) PutHost(tb testing.TB, host, alias string) {
 	tb.Helper()
 	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
@@ -205,7 +204,7 @@ func (c *Cluster) PutHost(tb testing.TB, host, alias string) {
 	})
 }
 
-// RemoveHost takes one of its hosts from the community of another.
+// RemoveHost removes an alias from the community at host.
 func (c *Cluster) RemoveHost(tb testing.TB, host, alias string) {
 	tb.Helper()
 	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
@@ -218,7 +217,7 @@ func hostRef(host string) *ingestv1.CommunityRef {
 	return &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
 }
 
-// withDirectory calls do with a client of some ingest replica.
+// withDirectory calls do with a client of the first ingest replica.
 func (c *Cluster) withDirectory(tb testing.TB, do func(context.Context, ingestv1.DirectoryServiceClient) error) {
 	tb.Helper()
 	conn, err := c.dialDirectory()
@@ -229,8 +228,8 @@ func (c *Cluster) withDirectory(tb testing.TB, do func(context.Context, ingestv1
 	require.NoError(tb, do(ctx, ingestv1.NewDirectoryServiceClient(conn)))
 }
 
-// Gateway returns the URL of a gateway, counted from 0 and around, so that a case that wants two
-// gateways also runs where there is one.
+// Gateway returns the URL of gateway i modulo the number of gateways, so that a test written for
+// two gateways also runs with one.
 func (c *Cluster) Gateway(i int) string {
 	var urls []string
 	for _, n := range c.nodes {
@@ -250,7 +249,7 @@ func (c *Cluster) Nodes() []string {
 	return list
 }
 
-// Replicas returns how many nodes run the service of this node.
+// Replicas returns the number of nodes that run the same service as the named node.
 func (c *Cluster) Replicas(name string) int {
 	service, _, _ := strings.Cut(name, "-")
 	count := 0
@@ -262,30 +261,29 @@ func (c *Cluster) Replicas(name string) int {
 	return count
 }
 
-// Kill stops a node at once: nothing is drained, its connections break.
+// Kill stops a node without draining, which breaks its connections.
 func (c *Cluster) Kill(tb testing.TB, name string) {
 	tb.Helper()
 	c.find(tb, name).kill(tb)
 }
 
-// Restart starts a node that was killed. It has nothing of before but its configuration and
-// addresses.
+// Restart starts a killed node with the same configuration and addresses.
 func (c *Cluster) Restart(tb testing.TB, name string) {
 	tb.Helper()
 	c.find(tb, name).start(tb)
 }
 
-// NATS is the server that all nodes use, to be stopped and started again.
+// NATS returns the NATS server, which a test can stop and restart.
 func (c *Cluster) NATS() *bustest.Server { return c.nats }
 
 func (c *Cluster) find(tb testing.TB, name string) *node {
 	tb.Helper()
 	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })
-	require.GreaterOrEqual(tb, i, 0, "no node is called %s", name)
+	require.GreaterOrEqual(tb, i, 0, "no node named %s", name)
 	return c.nodes[i]
 }
 
-// log is a node's logger; what it says is shown when the test fails.
+// log returns a logger that writes a node's warnings to the test output.
 func (c *Cluster) log(name string) *slog.Logger {
 	handler := slog.NewTextHandler(c.logs, &slog.HandlerOptions{Level: slog.LevelWarn})
 	return slog.New(handler).With(slog.String("node", name))

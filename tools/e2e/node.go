@@ -14,34 +14,31 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
-// builder makes the parts of a node anew. address is where its clients found it before, empty the
-// first time.
-type builder func(ctx context.Context, address string) (parts, error)
+// builder constructs a fresh process for a node. address is the client address to reuse after a
+// restart, or "" on the first start.
+type builder func(ctx context.Context, address string) (process, error)
 
-// parts are what a node consists of.
-type parts struct {
-	// services run at the same time.
+// process is one run of a node, from start to kill.
+type process struct {
 	services []lifecycle.Service
-	// close closes what they share, after they have stopped, last first.
-	close []func()
-	// address returns where clients connect; nil for nodes that have none.
-	address func() net.Addr
+	close    func()          // called after all services have stopped
+	address  func() net.Addr // nil if the node does not serve clients
 }
 
-// node is one process in the real world. Only the test's goroutine touches it.
+// node simulates a restartable OS process. It is used only by the test goroutine.
 type node struct {
 	name    string
 	build   builder
-	address string // of its clients, kept over restarts
+	address string // client address, preserved across restarts
 
-	stop context.CancelFunc // nil while it does not run
+	stop context.CancelFunc // nil while stopped
 	done chan error
 }
 
-// start builds the node and returns when all parts are ready.
+// start builds the node and waits until it is ready.
 func (n *node) start(tb testing.TB) {
 	tb.Helper()
-	require.Nil(tb, n.stop, "%s runs", n.name)
+	require.Nil(tb, n.stop, "%s is already running", n.name)
 	// Nodes outlive a subtest that restarts them.
 	ctx, stop := context.WithCancel(context.WithoutCancel(tb.Context()))
 	p, err := n.build(ctx, n.address)
@@ -63,7 +60,7 @@ func (n *node) start(tb testing.TB) {
 	case <-started:
 	case err := <-n.done:
 		n.done <- nil
-		require.FailNow(tb, "node ended", "%s: %v", n.name, err)
+		require.FailNow(tb, "node exited during startup", "%s: %v", n.name, err)
 	case <-time.After(waitTimeout):
 		require.FailNow(tb, "node is not ready", n.name)
 	}
@@ -72,7 +69,7 @@ func (n *node) start(tb testing.TB) {
 	}
 }
 
-// kill stops all parts at once.
+// kill stops all of the node's services concurrently, without draining.
 func (n *node) kill(tb testing.TB) {
 	tb.Helper()
 	if n.stop == nil {
@@ -82,14 +79,14 @@ func (n *node) kill(tb testing.TB) {
 	n.stop = nil
 	select {
 	case err := <-n.done:
-		require.NoError(tb, err, "%s ended", n.name)
+		require.NoError(tb, err, "%s failed", n.name)
 	case <-time.After(waitTimeout):
-		require.FailNow(tb, "node does not stop", n.name)
+		require.FailNow(tb, "timed out waiting for node to stop", n.name)
 	}
 }
 
-// run runs the parts until ctx ends or one of them fails.
-func run(ctx context.Context, p parts, ready func()) error {
+// run runs the services of p until ctx is done or one of them fails.
+func run(ctx context.Context, p process, ready func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	errs := make([]error, len(p.services))
@@ -104,13 +101,11 @@ func run(ctx context.Context, p parts, ready func()) error {
 			case err != nil && !errors.Is(err, context.Canceled):
 				errs[i] = err
 			case ctx.Err() == nil:
-				errs[i] = fmt.Errorf("part %d: %w", i, lifecycle.ErrReturned)
+				errs[i] = fmt.Errorf("component %d: %w", i, lifecycle.ErrReturned)
 			}
 		})
 	}
 	running.Wait()
-	for i := len(p.close) - 1; i >= 0; i-- {
-		p.close[i]()
-	}
+	p.close()
 	return errors.Join(errs...)
 }

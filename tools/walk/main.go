@@ -130,7 +130,8 @@ func environment(environ []string, programs, dir, address string) []string {
 		}
 	}
 	return append(env, "PATH="+programs+string(filepath.ListSeparator)+path, "HOME="+dir,
-		"APIARY_DATA="+filepath.Join(dir, "data"), "APIARY_LISTEN="+strings.Replace(address, "localhost", "127.0.0.1", 1),
+		"APIARY_DATA="+filepath.Join(dir, "data"),
+		"APIARY_GATEWAY_LISTEN="+strings.Replace(address, "localhost", "127.0.0.1", 1),
 		"APIARY_ADMIN_LISTEN=127.0.0.1:0")
 }
 

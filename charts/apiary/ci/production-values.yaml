@@ -14,7 +14,7 @@ defaults:
   config: {log.level: warn}
   autoscaling: {enabled: true, minReplicas: 3, targetMemory: 80}
 gateway:
-  config: {max-connections: 50000, trusted-proxies: [10.0.0.0/8, 192.168.0.0/16]}
+  config: {gateway.max-connections: 50000, gateway.trusted-proxies: [10.0.0.0/8, 192.168.0.0/16]}
   service: {type: LoadBalancer, port: 443, externalTrafficPolicy: Local, annotations: {lb.example/kind: tcp}}
   autoscaling: {maxReplicas: 40}
 fanout:

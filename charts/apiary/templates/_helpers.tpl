@@ -83,30 +83,23 @@ facts, all (components) and settings. */ -}}
 {{- $c := .root.Values.cluster -}}
 {{- $env := dict "APIARY_ADMIN_LISTEN" (printf "0.0.0.0:%s" (include "apiary.adminPort" .)) "APIARY_DRAIN_TIMEOUT" (printf "%ds" (int .settings.drain.timeoutSeconds)) -}}
 {{- $listen := printf "0.0.0.0:%d" (int .facts.port) -}}
-{{- if eq .facts.protocol "grpc" }}{{ $_ := set $env "APIARY_GRPC_LISTEN" $listen }}{{ else }}{{ $_ := set $env "APIARY_LISTEN" $listen }}{{ end -}}
+{{- if eq .facts.protocol "grpc" }}{{ $_ := set $env "APIARY_GRPC_LISTEN" $listen }}{{ else }}{{ $_ := set $env "APIARY_GATEWAY_LISTEN" $listen }}{{ end -}}
 {{- range .facts.calls -}}
 {{- $_ := set $env (include "apiary.env" (printf "%s.targets" .)) (include "apiary.target" (dict "root" $.root "name" . "port" (index $.all . "port"))) -}}
 {{- end -}}
-{{- $agreed := dict "partitions" $c.partitions "limit" $c.limit "max-content" $c.maxContent "created-at-window" $c.maxSkew "max-skew" $c.maxSkew "stream-replicas" .root.Values.nats.streamReplicas -}}
-{{- range index (include "apiary.agreed" . | fromYaml) .name -}}
-{{- $_ := set $env (include "apiary.env" .) (include "apiary.text" (index $agreed .)) -}}
+{{- $shared := dict "partitions" $c.partitions "max-limit" $c.maxLimit "max-content-size" $c.maxContentSize "max-clock-skew" $c.maxClockSkew -}}
+{{- if eq .name "ingest" }}{{ $_ := set $shared "ingest.stream-replicas" .root.Values.nats.streamReplicas }}{{ end -}}
+{{- range $flag, $value := $shared -}}
+{{- $_ := set $env (include "apiary.env" $flag) (include "apiary.text" $value) -}}
 {{- end -}}
 {{- if and (eq .name "ingest") .root.Values.evaluation.enabled -}}
 {{- /* What fits into the evaluation's NATS. */ -}}
-{{- $_ := merge $env (dict "APIARY_EVENTS_MAX_BYTES" "2147483648" "APIARY_EPHEMERAL_MAX_BYTES" "67108864" "APIARY_PRESENCE_MAX_BYTES" "16777216") -}}
+{{- $_ := merge $env (dict "APIARY_INGEST_EVENT_STREAM_SIZE" "2GiB" "APIARY_INGEST_EPHEMERAL_STREAM_SIZE" "64MiB" "APIARY_INGEST_PRESENCE_BUCKET_SIZE" "16MiB") -}}
 {{- end -}}
 {{- range $flag, $value := .settings.config -}}
 {{- $_ := set $env (include "apiary.env" $flag) (include "apiary.text" $value) -}}
 {{- end -}}
 {{- toYaml $env -}}
-{{- end -}}
-
-{{- /* Which settings the chart sets to the same in several components. */ -}}
-{{- define "apiary.agreed" -}}
-gateway: [partitions, limit, max-content, created-at-window]
-ingest: [partitions, max-content, max-skew, stream-replicas]
-fanout: [partitions]
-search: [limit]
 {{- end -}}
 
 {{- /* A value as a text: numbers without an exponent, lists with commas. */ -}}
@@ -133,10 +126,10 @@ search: [limit]
 {{- end }}
 {{- with $v.relayKey.existingSecret }}
 {{- if eq $.name "gateway" }}
-- name: APIARY_SELF
+- name: APIARY_GATEWAY_RELAY_PUBKEY
   valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.relayKey.publicKey | quote }}}}
 {{- else if eq $.name "ingest" }}
-- name: APIARY_RELAY_KEY
+- name: APIARY_INGEST_RELAY_KEY
   valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.relayKey.secretKey | quote }}}}
 {{- end }}
 {{- end }}

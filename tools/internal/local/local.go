@@ -19,74 +19,72 @@ import (
 )
 
 const (
-	// readyTimeout bounds the start of one process. It is long because a machine may be busy
-	// compiling.
+	// readyTimeout is generous because the machine may be busy compiling.
 	readyTimeout = time.Minute
-	// The times to stop, together less than ten seconds.
-	gatewayStop  = 4 * time.Second
-	innerStop    = 3500 * time.Millisecond
-	natsStop     = time.Second
-	postgresStop = time.Second
+	// The stop timeouts add up to less than ten seconds.
+	gatewayStopTimeout  = 4 * time.Second
+	serviceStopTimeout  = 3500 * time.Millisecond
+	natsStopTimeout     = time.Second
+	postgresStopTimeout = time.Second
 	// postgresConns lets the pools of every replica connect.
 	postgresConns = 500
 )
 
-// Config says what to run.
+// Config describes the cluster to run.
 type Config struct {
-	// Bin holds the services' programs, NATSServer is nats-server's.
+	// Bin is the directory of the service binaries. NATSServer is the path of nats-server.
 	Bin, NATSServer string
 	// Data is the directory for data, logs and cluster.json. One cluster runs in it at a time.
 	Data string
-	// Gateways, Ingests, Fanouts and Searches are how many of each, 1 to 64; SpareFanouts are not
-	// started.
-	Gateways, Ingests, Fanouts, Searches, SpareFanouts int
-	// Port is where clients are to connect; nobody listens there until the caller does.
+	// Replicas and SpareFanouts size the cluster; see topology.Config.
+	Replicas     map[string]int
+	SpareFanouts int
+	// Port is the port of the load balancer, which the caller runs.
 	Port int
 	// DatabaseURL is the Postgres to use; when it is empty, a private one runs in Data.
 	DatabaseURL string
-	// Environment is that of every process besides the caller's own.
+	// Environment is added to the environment of every process.
 	Environment []string
-	// Restart starts what died again.
+	// Restart enables automatic restarts of processes that exit.
 	Restart bool
 	// Via, when set, is topology.Config.Via.
 	Via func(from, to, address string) (string, error)
-	// Log receives a line for each death and each return; required. PostgresLog is for what the
-	// private Postgres says, if that is to be elsewhere.
+	// Log is required and records exits and restarts. PostgresLog defaults to Log.
 	Log, PostgresLog *slog.Logger
 }
 
-// Cluster is a running one.
+// Cluster is a running cluster.
 type Cluster struct {
-	// Plan says which processes there are and where; not to be changed.
+	// Plan lists the processes. It is read-only.
 	Plan *topology.Plan
 
 	cfg        Config
 	dir        *datadir.Dir
-	postgres   *local.Cluster // nil when it is somebody else's
+	postgres   *local.Cluster // nil with an external database
 	supervisor *supervise.Supervisor
 }
 
-// Start starts everything and returns when it is ready: NATS and the schema, then the inner
-// services all at once, then the community that clients on this machine use, then the gateways.
-// What was started before an error is stopped.
+// Start starts NATS, migrates the database, starts the internal services, creates the localhost
+// community and starts the gateways. It returns when all are ready. On error it stops the processes
+// that it started.
 func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	c := &Cluster{cfg: cfg}
 	if c.dir, err = datadir.Open(cfg.Data); err != nil {
-		return nil, fmt.Errorf("%w: choose another directory (make cluster DATA=dir, bin/cluster --data dir)", err)
+		return nil, fmt.Errorf("%w; choose another directory (make cluster DATA=dir, bin/cluster --data dir)", err)
 	}
 	if err := c.prepare(ctx); err != nil {
 		return nil, errors.Join(err, c.Close(ctx))
 	}
-	c.supervisor = supervise.Open(supervise.Config{Restart: cfg.Restart, Log: cfg.Log, Changed: c.record})
+	c.supervisor = supervise.Open(supervise.Config{Restart: cfg.Restart, Log: cfg.Log, Changed: c.writeState})
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(err, c.Close(ctx))
 	}
 	return c, nil
 }
 
-// prepare does what comes before the first process: fresh logs, a database, the plan.
+// prepare resets the logs, starts Postgres if necessary and builds the plan.
 func (c *Cluster) prepare(ctx context.Context) error {
-	if err := c.freshLogs(); err != nil {
+	if err := c.resetLogs(); err != nil {
 		return err
 	}
 	database := c.cfg.DatabaseURL
@@ -104,19 +102,19 @@ func (c *Cluster) prepare(ctx context.Context) error {
 	}
 	plan, err := topology.New(ctx, topology.Config{
 		Bin: c.cfg.Bin, NATSServer: c.cfg.NATSServer, Data: c.dir.Path(),
-		Gateways: c.cfg.Gateways, Ingests: c.cfg.Ingests, Fanouts: c.cfg.Fanouts, Searches: c.cfg.Searches,
-		SpareFanouts: c.cfg.SpareFanouts, Port: c.cfg.Port, DatabaseURL: database, PrivateDatabase: c.postgres != nil,
+		Replicas: c.cfg.Replicas, SpareFanouts: c.cfg.SpareFanouts,
+		Port: c.cfg.Port, DatabaseURL: database, PrivateDatabase: c.postgres != nil,
 		Environment: append(os.Environ(), c.cfg.Environment...), Via: c.cfg.Via,
 	})
 	c.Plan = plan
 	return err
 }
 
-// freshLogs makes the directory of the logs and empties those of the run before.
-func (c *Cluster) freshLogs() error {
+// resetLogs creates the log directory and removes the logs of the previous run.
+func (c *Cluster) resetLogs() error {
 	logs := c.dir.Path("logs")
 	if err := os.MkdirAll(logs, 0o700); err != nil {
-		return fmt.Errorf("make log directory: %w", err)
+		return fmt.Errorf("create log directory: %w", err)
 	}
 	old, err := filepath.Glob(filepath.Join(logs, "*.log"))
 	if err != nil {
@@ -158,8 +156,8 @@ func (c *Cluster) startAll(ctx context.Context, processes []topology.Process) er
 	return errors.Join(errs...)
 }
 
-// Lost is closed when the private Postgres has ended by itself and cannot be started again; nil
-// without one.
+// Lost returns a channel that is closed if the local Postgres exits and cannot be restarted. It is
+// nil with an external database.
 func (c *Cluster) Lost() <-chan struct{} {
 	if c.postgres == nil {
 		return nil
@@ -167,31 +165,33 @@ func (c *Cluster) Lost() <-chan struct{} {
 	return c.postgres.Done()
 }
 
-// StopGateways stops the gateways, which tell their clients. Close does it too; who has to outlive
-// them, such as a balancer, asks for it first.
-func (c *Cluster) StopGateways(ctx context.Context) { c.stopAll(ctx, gatewayStop, c.Plan.Gateways) }
+// StopGateways drains and stops the gateways. Call it before stopping the load balancer, so that
+// clients receive their close frames.
+func (c *Cluster) StopGateways(ctx context.Context) {
+	c.stopAll(ctx, gatewayStopTimeout, c.Plan.Gateways)
+}
 
-// Close stops everything, within ten seconds even if ctx has ended: gateways, so that clients are
-// told, then what they call, then NATS, then Postgres. It is to be called once.
+// Close stops the gateways, the other services, NATS and Postgres, in that order. It takes at most
+// ten seconds and ignores the cancellation of ctx. Call it once.
 func (c *Cluster) Close(ctx context.Context) error {
 	if c.supervisor != nil {
 		c.StopGateways(ctx)
-		c.stopAll(ctx, innerStop, slices.Concat(c.Plan.Inner, c.Plan.Spares))
-		c.stopAll(ctx, natsStop, []topology.Process{c.Plan.NATS})
-		c.supervisor.Close() //nolint:contextcheck // nothing runs any more
+		c.stopAll(ctx, serviceStopTimeout, slices.Concat(c.Plan.Inner, c.Plan.Spares))
+		c.stopAll(ctx, natsStopTimeout, []topology.Process{c.Plan.NATS})
+		c.supervisor.Close() //nolint:contextcheck // all processes have stopped
 	}
 	var err error
 	if c.postgres != nil {
-		within, cancel := context.WithTimeout(context.WithoutCancel(ctx), postgresStop)
+		stopCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), postgresStopTimeout)
 		defer cancel()
-		err = c.postgres.Stop(within)
+		err = c.postgres.Stop(stopCtx)
 	}
 	return errors.Join(err, c.dir.Close())
 }
 
-// stopAll stops processes at once and kills those that take longer than patience.
-func (c *Cluster) stopAll(ctx context.Context, patience time.Duration, processes []topology.Process) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+// stopAll stops processes concurrently and kills any that exceed timeout.
+func (c *Cluster) stopAll(ctx context.Context, timeout time.Duration, processes []topology.Process) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	names := make([]string, len(processes))
 	for i, process := range processes {
@@ -200,10 +200,10 @@ func (c *Cluster) stopAll(ctx context.Context, patience time.Duration, processes
 	c.supervisor.Stop(ctx, names...)
 }
 
-// State is what runs where, now.
+// State returns the current state of all processes.
 func (c *Cluster) State() topology.State { return c.Plan.State(c.supervisor.Statuses()) }
 
-// Announce tells people and tools what runs where.
+// Announce prints the startup banner.
 func (c *Cluster) Announce(w io.Writer) error {
 	state := c.State()
 	if err := state.Table(w); err != nil {
@@ -217,13 +217,13 @@ func (c *Cluster) Announce(w io.Writer) error {
 	if err := state.Hints(w, filepath.Join(c.cfg.Bin, "apiary")); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(w, "\nkill -9 any PID and see clients go on; Ctrl-C stops everything.")
+	_, err = fmt.Fprintln(w, "\nTo test failover, kill -9 any PID above. Press Ctrl-C to stop the cluster.")
 	return err
 }
 
-// record writes cluster.json; the supervisor calls it after every change.
-func (c *Cluster) record() {
+// writeState writes cluster.json; the supervisor calls it after every change.
+func (c *Cluster) writeState() {
 	if err := c.State().Write(c.dir.Path("cluster.json")); err != nil {
-		c.cfg.Log.Error("cluster state not written", slog.String("error", err.Error()))
+		c.cfg.Log.Error("failed to write cluster state", slog.String("error", err.Error()))
 	}
 }

@@ -1,5 +1,5 @@
-// Package programs gives tests the programs that they run as processes: those that `make build`
-// puts into bin/, brought up to date, so that nothing is built twice.
+// Package programs builds the binaries that tests run as processes. It shares bin/ with "make
+// build" to avoid linking them twice.
 package programs
 
 import (
@@ -9,10 +9,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-// names are the programs of a cluster, and the all-in-one.
-var names = []string{"gateway", "ingest", "fanout", "search", "audit", "workflow", "media", "apiary"}
+	"github.com/apiary-relay/apiary/services/apiary"
+)
 
 // Root returns the directory of the repository.
 func Root(tb testing.TB) string {
@@ -29,24 +28,27 @@ func Root(tb testing.TB) string {
 	}
 }
 
-// Bin brings the programs of all services in bin/ up to date and returns its path. Nobody may write
-// there: tests of several packages run them at once. The go command replaces a program whole, and
-// only if it has changed.
+// Bin updates the binaries of all services and the all-in-one, and returns their directory. Tests
+// must not write to it, because several packages use it concurrently.
 func Bin(tb testing.TB) string {
 	tb.Helper()
 	bin := filepath.Join(Root(tb), "bin")
+	names := []string{"apiary"}
+	for _, d := range apiary.Services(&apiary.Config{}) {
+		names = append(names, d.Name)
+	}
 	Build(tb, bin, names, "-trimpath") // as make build does
 	return bin
 }
 
-// Build builds programs of services into a directory, with flags of go build.
+// Build builds the named services into dir, passing flags to go build.
 func Build(tb testing.TB, dir string, programs []string, flags ...string) {
 	tb.Helper()
 	args := append([]string{"build", "-o", dir + string(filepath.Separator)}, flags...)
 	for _, name := range programs {
 		args = append(args, "./services/"+name+"/cmd/"+name)
 	}
-	cmd := exec.CommandContext(tb.Context(), "go", args...) //nolint:gosec // names and flags of tests
+	cmd := exec.CommandContext(tb.Context(), "go", args...) //nolint:gosec // arguments come from tests
 	cmd.Dir = Root(tb)
 	output, err := cmd.CombinedOutput()
 	require.NoError(tb, err, string(output))
@@ -61,6 +63,6 @@ func NATSServer(tb testing.TB) string {
 		return path
 	}
 	path, err := exec.LookPath("nats-server")
-	require.NoError(tb, err, "make nats-server builds it")
+	require.NoError(tb, err, "run make nats-server")
 	return path
 }

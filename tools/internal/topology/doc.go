@@ -1,7 +1,6 @@
-// Package topology says which processes make a cluster on one machine: their names, programs,
-// arguments, addresses and log files, and how the result is written down for people and for tools.
+// Package topology plans a cluster on one machine: the command line, addresses and log file of each
+// process. It does not start them.
 //
-// Every address is a loopback one, fixed for the life of the cluster, so that a process that is
-// started again is found by the others where it was. The package starts nothing. It has no
-// goroutines.
+// All addresses are on loopback and stay fixed, so a restarted process is reachable at its old
+// address.
 package topology

@@ -12,11 +12,11 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
-// nats plans the NATS server: the real one, with JetStream on disk.
+// nats plans a nats-server process and writes its configuration file.
 func (p *planner) nats(ctx context.Context, plan *Plan) error {
 	path, err := exec.LookPath(p.cfg.NATSServer)
 	if err != nil {
-		return fmt.Errorf("find nats-server (make tools builds it): %w", err)
+		return fmt.Errorf("find nats-server (run make nats-server): %w", err)
 	}
 	if path, err = filepath.Abs(path); err != nil {
 		return err
@@ -30,9 +30,9 @@ func (p *planner) nats(ctx context.Context, plan *Plan) error {
 		return err
 	}
 	plan.NATSData = filepath.Join(p.cfg.Data, "nats")
-	// A message holds all envelopes of one commit and partition, which may be more than NATS's 1 MiB.
-	// Without limits NATS takes three quarters of the free disk and memory for its own, and refuses
-	// the streams, whose limits are reserved, where that is too little.
+	// A message holds a whole batch, which can exceed the default max_payload of 1 MiB. The store
+	// limits are explicit because their defaults depend on free disk and memory, and can be smaller
+	// than the streams reserve.
 	config := "listen: " + strconv.Quote(address) + "\n" +
 		"http: " + strconv.Quote(monitor) + "\n" +
 		"max_payload: 8MB\n" +

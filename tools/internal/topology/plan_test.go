@@ -14,8 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
-// programs makes files that look like the services' programs.
-func programs(t *testing.T) string {
+// fakeBinaries returns a directory with a dummy executable for each program.
+func fakeBinaries(t *testing.T) string {
 	t.Helper()
 	bin := t.TempDir()
 	for _, name := range []string{
@@ -28,23 +28,24 @@ func programs(t *testing.T) string {
 
 func plan(t *testing.T) *topology.Plan {
 	t.Helper()
-	bin := programs(t)
+	bin := fakeBinaries(t)
 	p, err := topology.New(t.Context(), topology.Config{
 		Bin: bin, NATSServer: filepath.Join(bin, "nats-server"), Data: t.TempDir(),
-		Gateways: 2, Ingests: 3, Fanouts: 2, Searches: 2, Port: 3000, DatabaseURL: "postgres://u:secret@db/x",
+		Replicas: map[string]int{"gateway": 2, "ingest": 3, "fanout": 2, "search": 2},
+		Port:     3000, DatabaseURL: "postgres://u:secret@db/x",
 	})
 	require.NoError(t, err)
 	return p
 }
 
-func named(t *testing.T, p *topology.Plan, name string) topology.Process {
+func findProcess(t *testing.T, p *topology.Plan, name string) topology.Process {
 	t.Helper()
 	i := slices.IndexFunc(p.All(), func(process topology.Process) bool { return process.Spec.Name == name })
 	require.GreaterOrEqual(t, i, 0, name)
 	return p.All()[i]
 }
 
-func TestEveryoneKnowsWhereTheOthersAre(t *testing.T) {
+func TestNew_ConnectsPeers(t *testing.T) {
 	p := plan(t)
 	require.Len(t, p.All(), 1+3+2+2+3+2)
 	require.Equal(t, "ws://localhost:3000", p.URL)
@@ -53,51 +54,52 @@ func TestEveryoneKnowsWhereTheOthersAre(t *testing.T) {
 	for _, process := range p.All() {
 		for _, address := range []string{process.Address, process.Admin} {
 			require.True(t, strings.HasPrefix(address, "127.0.0.1:"), address)
-			require.False(t, seen[address], "%s is given out twice", address)
+			require.False(t, seen[address], "%s is assigned twice", address)
 			seen[address] = true
 		}
 	}
-	ingests := named(t, p, "ingest-1").Address + "," + named(t, p, "ingest-2").Address + "," +
-		named(t, p, "ingest-3").Address
-	searches := named(t, p, "search-1").Address + "," + named(t, p, "search-2").Address
-	require.Contains(t, named(t, p, "gateway-2").Spec.Args, "--ingest.targets="+ingests)
-	require.Contains(t, named(t, p, "gateway-2").Spec.Args, "--search.targets="+searches)
-	require.Contains(t, named(t, p, "fanout-1").Spec.Args, "--search.targets="+searches)
-	require.Contains(t, named(t, p, "ingest-2").Spec.Args, "--nats.url="+p.NATSURL)
-	require.Contains(t, strings.Join(named(t, p, "gateway-1").Spec.Args, " "), "--self=")
-	require.Contains(t, strings.Join(named(t, p, "ingest-1").Spec.Env, " "), "APIARY_RELAY_KEY_FILE=",
-		"the key itself is in a file")
-	require.Equal(t, []string{named(t, p, "gateway-1").Address, named(t, p, "gateway-2").Address}, p.Backends)
+	ingests := findProcess(t, p, "ingest-1").Address + "," + findProcess(t, p, "ingest-2").Address + "," +
+		findProcess(t, p, "ingest-3").Address
+	searches := findProcess(t, p, "search-1").Address + "," + findProcess(t, p, "search-2").Address
+	require.Contains(t, findProcess(t, p, "gateway-2").Spec.Args, "--ingest.targets="+ingests)
+	require.Contains(t, findProcess(t, p, "gateway-2").Spec.Args, "--search.targets="+searches)
+	require.Contains(t, findProcess(t, p, "fanout-1").Spec.Args, "--search.targets="+searches)
+	require.Contains(t, findProcess(t, p, "ingest-2").Spec.Args, "--nats.url="+p.NATSURL)
+	require.Contains(t, strings.Join(findProcess(t, p, "gateway-1").Spec.Args, " "), "--gateway.relay-pubkey=")
+	require.Contains(t, strings.Join(findProcess(t, p, "ingest-1").Spec.Env, " "), "APIARY_INGEST_RELAY_KEY_FILE=")
+	require.Contains(t, findProcess(t, p, "gateway-1").Spec.Args, "--media.targets="+findProcess(t, p, "media-1").Address)
+	require.Contains(t, findProcess(t, p, "media-1").Spec.Args, "--data="+filepath.Dir(p.NATSData))
+	require.Equal(t, []string{findProcess(t, p, "gateway-1").Address, findProcess(t, p, "gateway-2").Address}, p.Backends)
 }
 
-func TestConnectionsMayTakeAnotherWay(t *testing.T) {
-	bin := programs(t)
-	ways := map[string]string{}
+func TestNew_RoutesThroughVia(t *testing.T) {
+	bin := fakeBinaries(t)
+	routes := map[string]string{}
 	p, err := topology.New(t.Context(), topology.Config{
 		Bin: bin, NATSServer: filepath.Join(bin, "nats-server"), Data: t.TempDir(),
-		Gateways: 1, Ingests: 1, Fanouts: 2, SpareFanouts: 1, Searches: 1, Port: 3000,
+		Replicas: map[string]int{"fanout": 2}, SpareFanouts: 1, Port: 3000,
 		Via: func(from, to, address string) (string, error) {
-			ways[from+" "+to] = address
+			routes[from+" "+to] = address
 			return from + "-to-" + to, nil
 		},
 	})
 	require.NoError(t, err)
 	require.Len(t, p.Spares, 1)
-	require.Equal(t, "fanout-3", named(t, p, "fanout-3").Spec.Name)
-	require.Contains(t, named(t, p, "gateway-1").Spec.Args,
+	require.Equal(t, "fanout-3", findProcess(t, p, "fanout-3").Spec.Name)
+	require.Contains(t, findProcess(t, p, "gateway-1").Spec.Args,
 		"--fanout.targets=gateway-1-to-fanout-1,gateway-1-to-fanout-2,gateway-1-to-fanout-3")
-	require.Contains(t, named(t, p, "fanout-2").Spec.Args, "--nats.url=nats://fanout-2-to-nats")
-	require.Contains(t, named(t, p, "fanout-2").Spec.Args, "--search.targets=fanout-2-to-search-1")
-	require.Equal(t, named(t, p, "ingest-1").Address, ways["gateway-1 ingest-1"])
-	require.Equal(t, p.NATS.Address, ways["ingest-1 nats"])
+	require.Contains(t, findProcess(t, p, "fanout-2").Spec.Args, "--nats.url=nats://fanout-2-to-nats")
+	require.Contains(t, findProcess(t, p, "fanout-2").Spec.Args, "--search.targets=fanout-2-to-search-1")
+	require.Equal(t, findProcess(t, p, "ingest-1").Address, routes["gateway-1 ingest-1"])
+	require.Equal(t, p.NATS.Address, routes["ingest-1 nats"])
 }
 
-func TestPasswordsAreNotInArgumentsOrState(t *testing.T) {
+func TestNew_KeepsPasswordOutOfArgsAndState(t *testing.T) {
 	p := plan(t)
 	for _, process := range p.All() {
 		require.NotContains(t, strings.Join(process.Spec.Args, " "), "secret")
 	}
-	require.Contains(t, named(t, p, "search-1").Spec.Env, "APIARY_POSTGRES_URL=postgres://u:secret@db/x")
+	require.Contains(t, findProcess(t, p, "search-1").Spec.Env, "APIARY_POSTGRES_URL=postgres://u:secret@db/x")
 	path := filepath.Join(t.TempDir(), "cluster.json")
 	require.NoError(t, p.State(nil).Write(path))
 	content, err := os.ReadFile(path)
@@ -105,7 +107,7 @@ func TestPasswordsAreNotInArgumentsOrState(t *testing.T) {
 	require.NotContains(t, string(content), "secret")
 }
 
-func TestStateAndTable(t *testing.T) {
+func TestState_JSONAndTable(t *testing.T) {
 	p := plan(t)
 	state := p.State([]supervise.Status{
 		{Name: "gateway-1", PID: 7, State: supervise.Running, Restarts: 2},
@@ -113,8 +115,8 @@ func TestStateAndTable(t *testing.T) {
 	})
 	require.Equal(t, os.Getpid(), state.Supervisor)
 	require.Len(t, state.Processes, 2)
-	require.Equal(t, "nats", state.Processes[0].Name, "in the order of the plan")
-	require.Equal(t, named(t, p, "gateway-1").Admin, state.Processes[1].Admin)
+	require.Equal(t, "nats", state.Processes[0].Name, "processes must be in start order")
+	require.Equal(t, findProcess(t, p, "gateway-1").Admin, state.Processes[1].Admin)
 
 	encoded, err := json.Marshal(state)
 	require.NoError(t, err)
@@ -124,7 +126,7 @@ func TestStateAndTable(t *testing.T) {
 	require.Regexp(t, `(?m)^gateway-1 +7 +127\.0\.0\.1:\d+ +127\.0\.0\.1:\d+$`, table.String())
 }
 
-func TestHintsNameTheServices(t *testing.T) {
+func TestState_Hints(t *testing.T) {
 	state := topology.State{URL: "ws://localhost:3000", Processes: []topology.ProcessState{
 		{Service: "nats", Address: "127.0.0.1:1"},
 		{Service: "ingest", Address: "127.0.0.1:2"},
@@ -133,7 +135,7 @@ func TestHintsNameTheServices(t *testing.T) {
 	}}
 	var out strings.Builder
 	require.NoError(t, state.Hints(&out, "bin/apiary"))
-	require.Equal(t, `Try, in two terminals:
+	require.Equal(t, `Try it in two other terminals:
     bin/apiary client listen --relay ws://localhost:3000
     bin/apiary client publish --relay ws://localhost:3000 "hello, hive"
     bin/apiary community list --search 127.0.0.1:3
@@ -141,24 +143,24 @@ func TestHintsNameTheServices(t *testing.T) {
 `, out.String())
 }
 
-func TestMistakes(t *testing.T) {
-	bin := programs(t)
+func TestNew_RejectsInvalidConfig(t *testing.T) {
+	bin := fakeBinaries(t)
 	cfg := topology.Config{
-		Bin: bin, NATSServer: filepath.Join(bin, "nats-server"), Data: t.TempDir(), Gateways: 1, Ingests: 1, Fanouts: 1,
+		Bin: bin, NATSServer: filepath.Join(bin, "nats-server"), Data: t.TempDir(), Replicas: map[string]int{"search": 0},
 	}
 	_, err := topology.New(t.Context(), cfg)
-	require.ErrorContains(t, err, "1 to 64 of each service, not 0")
+	require.ErrorContains(t, err, "search needs 1 to 64 replicas, got 0")
 
-	cfg.Searches, cfg.SpareFanouts = 1, -1
+	cfg.Replicas, cfg.SpareFanouts = nil, -1
 	_, err = topology.New(t.Context(), cfg)
-	require.ErrorContains(t, err, "up to 64 spare fan-out nodes, not -1")
+	require.ErrorContains(t, err, "must be 0 to 64, got -1")
 
 	cfg.SpareFanouts = 0
 	require.NoError(t, os.Remove(filepath.Join(bin, "fanout")))
 	_, err = topology.New(t.Context(), cfg)
-	require.ErrorContains(t, err, "find the program of fanout (make build makes it)")
+	require.ErrorContains(t, err, "find fanout binary (run make build)")
 
 	cfg.NATSServer = filepath.Join(bin, "no-such-server")
 	_, err = topology.New(t.Context(), cfg)
-	require.ErrorContains(t, err, "find nats-server (make tools builds it)")
+	require.ErrorContains(t, err, "find nats-server (run make nats-server)")
 }

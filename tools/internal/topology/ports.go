@@ -9,16 +9,15 @@ import (
 	"strconv"
 )
 
-// The ports that are handed out lie below the range from which systems take the ports of outgoing
-// connections: otherwise one of those could sit on the port of a process that is about to be
-// restarted.
+// This range is below the ephemeral ports, so an outgoing connection cannot take the port of a
+// restarting process.
 const (
 	firstPort = 15_000
 	lastPort  = 32_000
 )
 
-// ports hands out free loopback ports, each once. A port is free when it can be listened on;
-// between that and its use somebody else may take it, which the process that wanted it reports.
+// ports allocates distinct free loopback ports. It does not reserve them: if another program binds
+// one first, the planned process fails to start.
 type ports struct {
 	taken map[int]bool
 }
@@ -27,7 +26,7 @@ type ports struct {
 func (p *ports) address(ctx context.Context) (string, error) {
 	const tries = 1000
 	for range tries {
-		port := firstPort + rand.IntN(lastPort-firstPort) //nolint:gosec // nothing is guarded by it
+		port := firstPort + rand.IntN(lastPort-firstPort) //nolint:gosec // not security-sensitive
 		if p.taken[port] {
 			continue
 		}

@@ -11,38 +11,37 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
-// State is what cluster.json holds: enough for a test or a chaos tool to reach and to kill every
-// process.
+// State is the content of cluster.json, which tools use to find and signal processes.
 type State struct {
 	// URL is where clients connect, through the balancer.
 	URL string `json:"url"`
 	// Supervisor is the process id of the cluster program.
 	Supervisor int `json:"supervisor"`
-	// DatabaseURL is set when the cluster runs a Postgres of its own. A URL that the user gave may
-	// hold a password and is not written down.
+	// DatabaseURL is set only for the cluster's own Postgres, because a user's URL may contain a
+	// password.
 	DatabaseURL string `json:"database_url,omitempty"`
 	// NATSURL is where the services find NATS.
 	NATSURL string `json:"nats_url"`
-	// Processes are the children, in the order of the plan.
+	// Processes is in start order.
 	Processes []ProcessState `json:"processes"`
 }
 
-// ProcessState is one child.
+// ProcessState describes one child process.
 type ProcessState struct {
 	Name    string `json:"name"`
 	Service string `json:"service"`
-	// PID is 0 while the process does not run.
+	// PID is 0 if the process is not running.
 	PID      int             `json:"pid"`
 	State    supervise.State `json:"state"`
 	Restarts int             `json:"restarts"`
-	// Address is what the process serves: the client port of a gateway, gRPC of the others.
+	// Address is the client address of a gateway or NATS, and the gRPC address otherwise.
 	Address string `json:"address,omitempty"`
 	// Admin serves /healthz, /readyz, /metrics and /debug/pprof.
 	Admin string `json:"admin,omitempty"`
 	Log   string `json:"log"`
 }
 
-// State combines the plan with what the supervisor knows.
+// State combines the plan with the supervisor's process statuses.
 func (p *Plan) State(statuses []supervise.Status) State {
 	state := State{URL: p.URL, Supervisor: p.supervisor, NATSURL: p.NATSURL, DatabaseURL: p.privateDatabaseURL}
 	for _, process := range p.All() {
@@ -59,7 +58,7 @@ func (p *Plan) State(statuses []supervise.Status) State {
 	return state
 }
 
-// Write replaces the file at path; readers see the old state or the new one, whole.
+// Write atomically replaces the file at path.
 func (s State) Write(path string) error {
 	content, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
@@ -68,7 +67,7 @@ func (s State) Write(path string) error {
 	return datadir.Replace(path, append(content, '\n'))
 }
 
-// Table writes the processes for people.
+// Table prints the processes as a table.
 func (s State) Table(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(table, "PROCESS\tPID\tADDRESS\tADMIN")
@@ -78,10 +77,11 @@ func (s State) Table(w io.Writer) error {
 	return table.Flush()
 }
 
-// Hints writes what to try with apiary, the program of that path.
+// Hints prints example commands. apiary is the path of the program.
 func (s State) Hints(w io.Writer, apiary string) error {
-	_, err := fmt.Fprintf(w, "Try, in two terminals:\n    %[1]s client listen --relay %[2]s\n    %[1]s client "+
-		"publish --relay %[2]s \"hello, hive\"\n", apiary, s.URL)
+	_, err := fmt.Fprintf(w, "Try it in two other terminals:\n"+
+		"    %[1]s client listen --relay %[2]s\n"+
+		"    %[1]s client publish --relay %[2]s \"hello, hive\"\n", apiary, s.URL)
 	if err != nil {
 		return err
 	}

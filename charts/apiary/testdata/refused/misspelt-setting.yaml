@@ -1,2 +1,2 @@
-# wants: additional properties 'max-sub' not allowed
-gateway: {config: {max-sub: 3}}
+# wants: additional properties 'gateway.max-sub' not allowed
+gateway: {config: {gateway.max-sub: 3}}

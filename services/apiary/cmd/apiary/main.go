@@ -1,5 +1,4 @@
-// Command apiary is the all-in-one relay, a small client for any relay, and the operator's
-// commands.
+// Command apiary provides the all-in-one relay, a Nostr client and the operator commands.
 package main
 
 import (
@@ -11,6 +10,5 @@ import (
 
 func main() {
 	commands := cli.New(os.Args[0], os.Stdin)
-	boot.Command("apiary", "A Nostr relay for team workspaces: runs it, talks to it, looks after it.",
-		commands, commands.Run)
+	boot.Command("apiary", "A Nostr relay for team workspaces.", commands, commands.Run)
 }

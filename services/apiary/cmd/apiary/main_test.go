@@ -6,7 +6,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// The test binary is also the program: scripts and tests run it under the name apiary.
+// TestMain lets scripts and tests run the test binary as "apiary".
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"apiary": main})
 }

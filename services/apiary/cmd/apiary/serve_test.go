@@ -22,14 +22,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// startPatience bounds the start of a process: Postgres makes its files first, on a machine that
-// may be busy with other tests.
-const startPatience = 3 * time.Minute
+// startTimeout allows for initdb on a busy machine.
+const startTimeout = 3 * time.Minute
 
-// home is a directory that an unprivileged Postgres may enter, with the program in it.
+// home returns a home directory that contains the program and that the postgres user can traverse.
 func home(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "apiary-serve-") //nolint:usetesting // only the owner may enter what t.TempDir makes
+	dir, err := os.MkdirTemp("", "apiary-serve-") //nolint:usetesting // t.TempDir has mode 0700
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	require.NoError(t, os.Chmod(dir, 0o711))
@@ -39,7 +38,7 @@ func home(t *testing.T) string {
 	return dir
 }
 
-// command prepares apiary with its own home, no settings in its environment and no database.
+// command prepares an apiary command that inherits no settings from the environment.
 func command(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, filepath.Join(dir, "apiary"), args...)
 	cmd.Dir = dir
@@ -53,7 +52,7 @@ func command(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// apiary runs a command to its end and returns what it printed and its exit code.
+// apiary runs a command and returns its output and exit code.
 func apiary(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, err bytes.Buffer
@@ -68,18 +67,17 @@ func apiary(t *testing.T, dir string, args ...string) (stdout, stderr string, co
 
 // server is a running apiary serve.
 type server struct {
-	t       *testing.T
-	cmd     *exec.Cmd
-	welcome string // what it printed until it was ready
-	url     string
-	stderr  bytes.Buffer
-	output  sync.WaitGroup
+	t      *testing.T
+	cmd    *exec.Cmd
+	banner string // output up to the ready line
+	url    string
+	stderr bytes.Buffer
+	output sync.WaitGroup
 }
 
 var readyLine = regexp.MustCompile(`^ready +(ws://localhost:\d+)$`)
 
-// serve starts apiary serve and waits until it says that it is ready. settings are further
-// arguments.
+// serve starts "apiary serve" with additional flags and waits until it is ready.
 func serve(t *testing.T, dir string, settings ...string) *server {
 	t.Helper()
 	args := append([]string{"serve", "--listen", "127.0.0.1:0", "--admin.listen", "127.0.0.1:0", "--data", "data"},
@@ -99,7 +97,7 @@ func serve(t *testing.T, dir string, settings ...string) *server {
 	s.output.Go(func() {
 		lines := bufio.NewScanner(stdout)
 		for lines.Scan() && s.url == "" {
-			s.welcome += lines.Text() + "\n"
+			s.banner += lines.Text() + "\n"
 			if match := readyLine.FindStringSubmatch(lines.Text()); match != nil {
 				s.url = match[1]
 			}
@@ -109,18 +107,18 @@ func serve(t *testing.T, dir string, settings ...string) *server {
 	})
 	select {
 	case <-ready:
-	case <-time.After(startPatience):
-		require.FailNow(t, "serve is not ready", s.welcome)
+	case <-time.After(startTimeout):
+		require.FailNow(t, "serve is not ready", s.banner)
 	}
 	if s.url == "" {
 		s.output.Wait()
 		err := s.cmd.Wait()
-		require.FailNow(t, "serve ended", "%v\n%s%s", err, s.welcome, s.stderr.String())
+		require.FailNow(t, "serve exited", "%v\n%s%s", err, s.banner, s.stderr.String())
 	}
 	return s
 }
 
-// stop does what Ctrl-C does, and requires a clean end in time.
+// stop sends SIGINT and requires a clean exit within ten seconds.
 func (s *server) stop() {
 	s.t.Helper()
 	began := time.Now()
@@ -128,10 +126,10 @@ func (s *server) stop() {
 	s.output.Wait()
 	require.NoError(s.t, s.cmd.Wait(), s.stderr.String())
 	require.Less(s.t, time.Since(began), 10*time.Second)
-	require.Empty(s.t, s.stderr.String(), "nothing needed attention")
+	require.Empty(s.t, s.stderr.String(), "unexpected warnings")
 }
 
-// kill ends the process as a crash would.
+// kill sends SIGKILL.
 func (s *server) kill() {
 	s.t.Helper()
 	require.NoError(s.t, s.cmd.Process.Kill())
@@ -139,13 +137,13 @@ func (s *server) kill() {
 	require.Error(s.t, s.cmd.Wait())
 }
 
-func TestServe(t *testing.T) {
+func TestServe_EndToEnd(t *testing.T) {
 	dir := home(t)
 	first := serve(t, dir)
-	require.Contains(t, first.welcome, "made the relay key")
-	require.Contains(t, first.welcome, "made the operator key")
-	require.Contains(t, first.welcome, "community set localhost --access closed")
-	require.Regexp(t, `admin on http://127\.0\.0\.1:[1-9]\d*\n`, first.welcome, "the real port")
+	require.Contains(t, first.banner, "Generated relay key")
+	require.Contains(t, first.banner, "Generated operator key")
+	require.Contains(t, first.banner, "community set localhost --access closed")
+	require.Regexp(t, `admin   http://127\.0\.0\.1:[1-9]\d*\n`, first.banner)
 	for _, name := range []string{"relay.key", "operator.key"} {
 		info, err := os.Stat(filepath.Join(dir, "data", name))
 		require.NoError(t, err)
@@ -160,17 +158,17 @@ func TestServe(t *testing.T) {
 
 	_, stderr, code = apiary(t, dir, "serve", "--data", "other", "--listen", strings.TrimPrefix(first.url, "ws://"))
 	require.Equal(t, 1, code)
-	require.Contains(t, stderr, "another program listens on localhost:")
-	require.NoDirExists(t, filepath.Join(dir, "other"), "a start that is refused leaves nothing behind")
+	require.Regexp(t, `address localhost:\d+ is already in use`, stderr)
+	require.NoDirExists(t, filepath.Join(dir, "other"), "a failed start must clean up")
 
 	id, stderr, code := apiary(t, dir, "client", "publish", "--relay", first.url, "hello, hive")
 	require.Zero(t, code, stderr)
 	require.Regexp(t, "^[0-9a-f]{64}\n$", id)
-	stored(t, dir, first.url)
+	requireStored(t, dir, first.url)
 	pong, stderr, code := apiary(t, dir, "client", "ping", "--relay", first.url)
 	require.Zero(t, code, stderr)
 	require.Regexp(t, `^sent and received: OK after \S+, delivered after \S+\n$`, pong)
-	_, stderr, code = apiary(t, dir, "client", "ping", "--relay", "ws://nobody.example", "--connect",
+	_, stderr, code = apiary(t, dir, "client", "ping", "--relay", "ws://unknown.example", "--connect",
 		strings.TrimPrefix(first.url, "ws://"), "--timeout", "5s")
 	require.Equal(t, 1, code, "a host without a community")
 	require.Contains(t, stderr, "no community at")
@@ -178,47 +176,47 @@ func TestServe(t *testing.T) {
 	first.stop()
 	_, stderr, code = apiary(t, dir, "healthcheck", "--data", "data")
 	require.Equal(t, 1, code)
-	require.Contains(t, stderr, "no apiary serve runs")
+	require.Contains(t, stderr, "no server is running")
 
 	second := serve(t, dir, "--ingest.join-terms", "Be kind.", "--ingest.join-age-attestation",
 		"--gateway.operator-hosts", "operator.example", "--gateway.operator-keys", publicKey(t, dir))
-	require.NotContains(t, second.welcome, "made the", "keys and community are there already")
+	require.NotRegexp(t, "Generated|Created", second.banner, "the keys and community must be reused")
 	requireTerms(t, second.url, "Be kind.")
-	operate(t, dir, second.url)
+	createViaOperatorAPI(t, dir, second.url)
 	joinByPolicy(t, dir, second.url)
-	stored(t, dir, second.url)
+	requireStored(t, dir, second.url)
 	second.stop()
 
 	third := serve(t, dir)
-	stored(t, dir, third.url)
+	requireStored(t, dir, third.url)
 	third.kill()
 
 	fourth := serve(t, dir)
-	stored(t, dir, fourth.url)
+	requireStored(t, dir, fourth.url)
 	fourth.stop()
 }
 
-func TestTwoOnOneDatabase(t *testing.T) {
+func TestServe_RejectsSecondInstanceOnDatabase(t *testing.T) {
 	dir, database := home(t), "--postgres.url="+pgtest.URL(t)
 	first := serve(t, dir, database)
 	_, stderr, code := apiary(t, dir, "serve", "--data", "other", "--listen", "127.0.0.1:0", database)
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, "another apiary serve (process "+strconv.Itoa(first.cmd.Process.Pid)+" on ")
-	require.Contains(t, stderr, "uses this database")
+	require.Contains(t, stderr, "is using this database")
 	require.NoDirExists(t, filepath.Join(dir, "other"))
 	first.kill()
-	serve(t, dir, database, "--log.level=error").stop() // a throw-away Postgres deserves the warning that it is one
+	serve(t, dir, database, "--log.level=error").stop() // hide the warning about fsync=off on the test server
 }
 
-// stored requires that the first event can be read.
-func stored(t *testing.T, dir, url string) {
+// requireStored checks that the first published event can be queried.
+func requireStored(t *testing.T, dir, url string) {
 	t.Helper()
 	stdout, stderr, code := apiary(t, dir, "client", "query", "--relay", url)
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "hello, hive")
 }
 
-// requireTerms requires that whoever joins is asked to accept these.
+// requireTerms checks that the join policy contains terms.
 func requireTerms(t *testing.T, url, terms string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
@@ -232,9 +230,8 @@ func requireTerms(t *testing.T, url, terms string) {
 	require.Contains(t, string(body), terms)
 }
 
-// operate makes the community team.example by the operators' API, with the header that the client
-// makes for curl.
-func operate(t *testing.T, dir, url string) {
+// createViaOperatorAPI creates team.example with a header from "apiary client authorize".
+func createViaOperatorAPI(t *testing.T, dir, url string) {
 	t.Helper()
 	body := `{"host":"team.example","initial_owner_pubkey":"` + publicKey(t, dir) + `"}`
 	header, stderr, code := apiary(t, dir, "client", "authorize", "http://operator.example/operator/communities",
@@ -250,16 +247,15 @@ func operate(t *testing.T, dir, url string) {
 	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
 	require.NoError(t, err)
 	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
+	result, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	require.Equal(t, http.StatusOK, response.StatusCode, string(answer))
-	require.Contains(t, string(answer), `"host":"team.example","status":"created"`)
+	require.Equal(t, http.StatusOK, response.StatusCode, string(result))
+	require.Contains(t, string(result), `"host":"team.example","status":"created"`)
 }
 
 var acceptLine = regexp.MustCompile(`(?m)^Who has read that and accepts it adds: (--accept-policy [0-9a-f]+ --confirm-age)$`)
 
-// joinByPolicy has keys join team.example, which first say nothing to the policy, then something
-// else, and then what they were told to.
+// joinByPolicy checks that joining team.example requires accepting the current policy version.
 func joinByPolicy(t *testing.T, dir, url string) {
 	t.Helper()
 	for _, scheme := range []string{"ws", "http"} {
@@ -276,21 +272,21 @@ func joinByPolicy(t *testing.T, dir, url string) {
 		require.Equal(t, 1, code)
 		require.Contains(t, stderr, "apiary: the relay has a policy that whoever joins accepts first\n    terms   "+
 			" http://team.example/terms\n    age ")
-		told := acceptLine.FindStringSubmatch(stderr)
-		require.NotNil(t, told, stderr)
+		hint := acceptLine.FindStringSubmatch(stderr)
+		require.NotNil(t, hint, stderr)
 		_, stderr, code = join("bob", "--accept-policy", "0000", "--confirm-age")
 		require.Equal(t, 1, code)
 		require.Contains(t, stderr, "another one now than the one that was accepted")
-		stdout, stderr, code := join("bob", strings.Fields(told[1])...)
+		stdout, stderr, code := join("bob", strings.Fields(hint[1])...)
 		require.Zero(t, code, stderr)
 		require.Equal(t, "joined "+scheme+"://team.example\n", stdout)
-		_, stderr, code = join("carol", strings.Fields(told[1])...)
+		_, stderr, code = join("carol", strings.Fields(hint[1])...)
 		require.Equal(t, 1, code)
-		require.Contains(t, stderr, "restricted: ", "one use was asked for")
+		require.Contains(t, stderr, "restricted: ", "the invite is single-use")
 	}
 }
 
-// closeCommunity closes the community to members, of whom the client's own key is one.
+// closeCommunity adds the default client key as a member, closes localhost and checks the effect.
 func closeCommunity(t *testing.T, dir, url string) {
 	t.Helper()
 	_, notes, _ := apiary(t, dir, "client", "query", "--relay", url, "--key", "other.key")
@@ -313,11 +309,11 @@ func closeCommunity(t *testing.T, dir, url string) {
 	_, stderr, code = apiary(t, dir, "client", "publish", "--relay", url, "--key", "other.key", "let me in")
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, "restricted")
-	_, stderr, code = apiary(t, dir, "client", "publish", "--relay", url, "a member's")
+	_, stderr, code = apiary(t, dir, "client", "publish", "--relay", url, "from a member")
 	require.Zero(t, code, stderr)
 }
 
-// publicKey returns the client's own.
+// publicKey returns the default client key in hex.
 func publicKey(t *testing.T, dir string) string {
 	t.Helper()
 	stdout, stderr, code := apiary(t, dir, "client", "whoami")

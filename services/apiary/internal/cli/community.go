@@ -5,23 +5,18 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
-// localFlags say which all-in-one is asked.
-type localFlags struct {
-	Data     string `help:"Data directory of the apiary serve to talk to. Default: that of apiary serve." placeholder:"DIR"`
-	DataHome string `help:"Where the user's data are." env:"XDG_DATA_HOME" hidden:""`
-}
-
-// with calls do with the address of a service: remote, which a flag named service gives, or that of
-// the all-in-one.
-func (f *localFlags) with(service, remote string, do func(target string) error) error {
+// withTarget calls do with the gRPC target of a service: remote if it is set, and otherwise the
+// control socket of the all-in-one that runs in the data directory.
+func withTarget(local boot.DataConfig, service, remote string, do func(target string) error) error {
 	if remote != "" {
 		return do(remote)
 	}
-	data, err := serve.DataDir(f.Data, f.DataHome)
+	data, err := local.Dir()
 	if err != nil {
 		return err
 	}
@@ -32,40 +27,40 @@ func (f *localFlags) with(service, remote string, do func(target string) error) 
 	err = do("unix://" + socket)
 	var unreachable *operator.UnreachableError
 	if errors.As(err, &unreachable) {
-		err = fmt.Errorf("%s: no apiary serve on %s (%s): --data chooses another directory, --%s talks to a cluster",
+		err = fmt.Errorf("%s: no server is running in %s (%s); use --data for another directory or --%s for a cluster",
 			unreachable.What, data, unreachable.Reason, service)
 	}
 	return err
 }
 
-// directoryFlags say which ingest is asked.
+// directoryFlags are shared by the commands that call ingest.
 type directoryFlags struct {
-	localFlags `embed:""`
-	Ingest     string `help:"Talk to this ingest of a cluster instead." env:"-" placeholder:"HOST:PORT"`
-	Search     string `hidden:"" env:"-"` // what lists take: whoever gives it is told what is wanted
+	boot.DataConfig `embed:""`
+	Ingest          string `help:"Address of an ingest replica, to manage a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	Search          string `hidden:"" env:"-"` // accepted only to suggest --ingest
 }
 
 // with calls do with a connection to ingest.
 func (f *directoryFlags) with(env env, do func(*operator.Directory) error) error {
 	if f.Search != "" {
-		return usageError{"--search is for lists: what changes something takes --ingest, the address of an ingest replica"}
+		return usageError{"this command calls ingest; use --ingest instead of --search"}
 	}
-	return f.localFlags.with(serve.Ingest, f.Ingest, func(target string) error {
+	return withTarget(f.DataConfig, serve.Ingest, f.Ingest, func(target string) error {
 		directory, err := operator.Dial(target, env.Out)
-		if err != nil { // what --data leads to can be dialled
+		if err != nil { // a control socket is always a valid target
 			return usageError{fmt.Sprintf("--ingest: %v", err)}
 		}
 		return errors.Join(do(directory), directory.Close())
 	})
 }
 
-// listFlags say which search is asked, and how its answer is printed.
+// listFlags are shared by the commands that call search.
 type listFlags struct {
-	localFlags `embed:""`
-	Search     string `help:"Talk to this search of a cluster instead." env:"-" placeholder:"HOST:PORT"`
-	Limit      int    `help:"Most lines to print." default:"1000" env:"-"`
-	JSON       bool   `help:"Print one JSON object on a line." name:"json" env:"-"`
-	Ingest     string `hidden:"" env:"-"` // what changes take, likewise
+	boot.DataConfig `embed:""`
+	Search          string `help:"Address of a search replica, to query a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	Limit           int    `help:"Maximum number of rows to print." default:"1000" env:"-"`
+	JSON            bool   `help:"Print one JSON object per line." name:"json" env:"-"`
+	Ingest          string `hidden:"" env:"-"` // accepted only to suggest --search
 }
 
 // with calls do with a connection to search.
@@ -74,9 +69,9 @@ func (f *listFlags) with(env env, do func(*operator.Reader) error) error {
 	case f.Limit < 1:
 		return usageError{"--limit must be at least 1"}
 	case f.Ingest != "":
-		return usageError{"--ingest is for what changes something: lists take --search, the address of a search replica"}
+		return usageError{"this command calls search; use --search instead of --ingest"}
 	}
-	return f.localFlags.with(serve.Search, f.Search, func(target string) error {
+	return withTarget(f.DataConfig, serve.Search, f.Search, func(target string) error {
 		reader, err := operator.DialReader(target, operator.List{Out: env.Out, Notes: env.Err, Limit: f.Limit, JSON: f.JSON})
 		if err != nil {
 			return usageError{fmt.Sprintf("--search: %v", err)}
@@ -95,7 +90,7 @@ func (c *communityListCmd) run(ctx context.Context, env env) error {
 
 type communityMembersCmd struct {
 	listFlags `embed:""`
-	Host      string `arg:"" help:"A host of the community."`
+	Host      string `arg:"" help:"Hostname of the community."`
 }
 
 func (c *communityMembersCmd) run(ctx context.Context, env env) error {
@@ -104,18 +99,18 @@ func (c *communityMembersCmd) run(ctx context.Context, env env) error {
 
 type communityCreateCmd struct {
 	directoryFlags `embed:""`
-	Host           string   `arg:"" help:"Host name that clients connect to, with its port only if the community is for that port."`
-	Aliases        []string `arg:"" optional:"" help:"Further host names of the community."`
+	Host           string   `arg:"" help:"Hostname that clients connect to. Include a port to match only that port."`
+	Aliases        []string `arg:"" optional:"" help:"Additional hostnames."`
 	Name           string   `help:"Name shown to clients." env:"-"`
 	Description    string   `help:"Description shown to clients." env:"-"`
-	Access         string   `help:"open: any authenticated key may read and write; closed: members only." enum:"open,closed" default:"closed" env:"-"`
-	IfMissing      bool     `help:"Do nothing if the host has a community, whatever it is, or had one that was deleted." env:"-"`
-	Owner          string   `help:"Public key of the first member, its owner; needed when closed." env:"-" placeholder:"PUBKEY"`
+	Access         string   `help:"Access policy: open (any authenticated key) or closed (members only)." enum:"open,closed" default:"closed" env:"-"`
+	IfMissing      bool     `help:"Succeed without changes if the hostname belongs to an existing or deleted community." env:"-"`
+	Owner          string   `help:"Public key of the owner. Required for a closed community." env:"-" placeholder:"PUBKEY"`
 }
 
 func (c *communityCreateCmd) run(ctx context.Context, env env) error {
 	if c.Access == "closed" && c.Owner == "" {
-		return usageError{"a closed community needs an --owner, or nobody could use it"}
+		return usageError{"a closed community requires --owner"}
 	}
 	return c.with(env, func(d *operator.Directory) error {
 		return d.CreateCommunity(ctx, operator.Create{
@@ -127,12 +122,12 @@ func (c *communityCreateCmd) run(ctx context.Context, env env) error {
 
 type communitySetCmd struct {
 	directoryFlags `embed:""`
-	Host           string  `arg:"" help:"A host of the community."`
-	Access         string  `help:"open or closed." enum:",open,closed" default:"" env:"-"`
+	Host           string  `arg:"" help:"Hostname of the community."`
+	Access         string  `help:"Access policy: open (any authenticated key) or closed (members only)." enum:",open,closed" default:"" env:"-"`
 	Name           *string `help:"Name shown to clients." env:"-"`
 	Description    *string `help:"Description shown to clients." env:"-"`
-	UnknownKinds   string  `help:"What happens to events of kinds that the relay does not know: allow, as on any Nostr relay, or registry-only, to refuse them." enum:",allow,registry-only" default:"" env:"-"`
-	Agents         string  `help:"What a closed community does with agents of its members (NIP-OA): admit them as long as their owner is a member, or refuse those that are no members themselves." enum:",admit,refuse" default:"" env:"-"`
+	UnknownKinds   string  `help:"Policy for unknown event kinds: allow, or registry-only to reject them." enum:",allow,registry-only" default:"" env:"-"`
+	Agents         string  `help:"Policy for agents (NIP-OA) in a closed community: admit (agents of members have access) or refuse (agents must be members)." enum:",admit,refuse" default:"" env:"-"`
 }
 
 func (c *communitySetCmd) run(ctx context.Context, env env) error {
@@ -146,9 +141,9 @@ func (c *communitySetCmd) run(ctx context.Context, env env) error {
 
 type memberAddCmd struct {
 	directoryFlags `embed:""`
-	Host           string `arg:"" help:"A host of the community."`
-	Pubkey         string `arg:"" help:"Public key, in hex or as npub."`
-	Role           string `help:"owner, admin or member." enum:"owner,admin,member" default:"member" env:"-"`
+	Host           string `arg:"" help:"Hostname of the community."`
+	Pubkey         string `arg:"" help:"Public key (hex or npub)."`
+	Role           string `help:"Role: owner, admin or member." enum:"owner,admin,member" default:"member" env:"-"`
 }
 
 func (c *memberAddCmd) run(ctx context.Context, env env) error {
@@ -159,8 +154,8 @@ func (c *memberAddCmd) run(ctx context.Context, env env) error {
 
 type memberRemoveCmd struct {
 	directoryFlags `embed:""`
-	Host           string `arg:"" help:"A host of the community."`
-	Pubkey         string `arg:"" help:"Public key, in hex or as npub."`
+	Host           string `arg:"" help:"Hostname of the community."`
+	Pubkey         string `arg:"" help:"Public key (hex or npub)."`
 }
 
 func (c *memberRemoveCmd) run(ctx context.Context, env env) error {

@@ -8,9 +8,9 @@ import (
 
 type aliasCmd struct {
 	directoryFlags `embed:""`
-	Host           string `arg:"" help:"A host of the community."`
-	Alias          string `arg:"" help:"The host that it is to have as well."`
-	Remove         bool   `help:"Take the host from it instead." env:"-"`
+	Host           string `arg:"" help:"Hostname of the community."`
+	Alias          string `arg:"" help:"Hostname to add or remove."`
+	Remove         bool   `help:"Remove the alias instead of adding it." env:"-"`
 }
 
 func (c *aliasCmd) run(ctx context.Context, env env) error {
@@ -24,9 +24,9 @@ func (c *aliasCmd) run(ctx context.Context, env env) error {
 
 type transferCmd struct {
 	directoryFlags `embed:""`
-	Host           string `arg:"" help:"A host of the community."`
-	Pubkey         string `arg:"" help:"Public key of the new owner, in hex or as npub."`
-	From           string `help:"Public key of the owner before; by default whoever has owned the community longest, or nobody." env:"-" placeholder:"PUBKEY"`
+	Host           string `arg:"" help:"Hostname of the community."`
+	Pubkey         string `arg:"" help:"Public key of the new owner (hex or npub)."`
+	From           string `help:"Public key of the current owner. Defaults to the longest-serving owner, if any." env:"-" placeholder:"PUBKEY"`
 }
 
 func (c *transferCmd) run(ctx context.Context, env env) error {
@@ -35,7 +35,7 @@ func (c *transferCmd) run(ctx context.Context, env env) error {
 
 type archiveCmd struct {
 	directoryFlags `embed:""`
-	Host           string `arg:"" help:"A host of the community."`
+	Host           string `arg:"" help:"Hostname of the community."`
 }
 
 func (c *archiveCmd) run(ctx context.Context, env env) error {
@@ -44,7 +44,7 @@ func (c *archiveCmd) run(ctx context.Context, env env) error {
 
 type unarchiveCmd struct {
 	directoryFlags `embed:""`
-	Host           string `arg:"" help:"A host of the community."`
+	Host           string `arg:"" help:"Hostname of the community."`
 }
 
 func (c *unarchiveCmd) run(ctx context.Context, env env) error {
@@ -53,9 +53,9 @@ func (c *unarchiveCmd) run(ctx context.Context, env env) error {
 
 type communityDeleteCmd struct {
 	directoryFlags `embed:""`
-	Host           string `arg:"" help:"A host of the community, which must be archived."`
-	Owner          string `help:"Public key of its owner: nothing else protects against a wrong host. One that nobody owns is given an owner by transfer." required:"" env:"-" placeholder:"PUBKEY"`
-	Request        string `help:"Name of this deletion, 1 to 128 bytes; the same command with the same name says how far it is. By default the host." env:"-" placeholder:"ID"`
+	Host           string `arg:"" help:"Hostname of the community, which must be archived."`
+	Owner          string `help:"Public key of the owner, as confirmation. If there is no owner, assign one with the transfer command first." required:"" env:"-" placeholder:"PUBKEY"`
+	Request        string `help:"Idempotency key, 1 to 128 bytes. Repeat the command with the same key to see its progress. Defaults to the hostname." env:"-" placeholder:"ID"`
 }
 
 func (c *communityDeleteCmd) run(ctx context.Context, env env) error {
@@ -68,7 +68,7 @@ func (c *communityDeleteCmd) run(ctx context.Context, env env) error {
 
 type releaseCmd struct {
 	directoryFlags `embed:""`
-	Host           string `arg:"" help:"The host."`
+	Host           string `arg:"" help:"Hostname to release."`
 }
 
 func (c *releaseCmd) run(ctx context.Context, env env) error {

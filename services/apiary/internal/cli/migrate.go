@@ -9,12 +9,12 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 )
 
-// databaseFlags say which database is migrated.
+// databaseFlags are shared by the migrate commands.
 type databaseFlags struct {
-	URL config.Secret `name:"postgres.url" help:"Postgres to work on. The user must own the schema, and may have to create roles." env:"DATABASE_URL" required:""`
+	URL config.Secret `name:"postgres.url" help:"Postgres URL. The user must own the schemas, and needs CREATEROLE if the service roles do not exist yet." env:"DATABASE_URL" required:""`
 }
 
-// Validate refuses what is no database.
+// Validate reports a malformed URL.
 func (f *databaseFlags) Validate() error {
 	if err := postgres.CheckURL(f.URL); err != nil {
 		return fmt.Errorf("postgres: %w", err)

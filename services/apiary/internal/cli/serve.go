@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/admin"
+	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
@@ -18,10 +19,10 @@ func (c *serveCmd) run(ctx context.Context, env env) error {
 
 type configPrintCmd struct {
 	Settings serve.Config `embed:""`
-	Diff     bool         `help:"Print only what differs from the defaults." env:"-"`
+	Diff     bool         `help:"Print only the settings that differ from their defaults." env:"-"`
 }
 
-// Unchecked lets settings be printed that cannot work: who looks for the reason wants to see them.
+// Unchecked lets the command print an invalid configuration, which helps to debug it.
 func (*configPrintCmd) Unchecked() {}
 
 func (c *configPrintCmd) run(_ context.Context, env env) error {
@@ -29,7 +30,7 @@ func (c *configPrintCmd) run(_ context.Context, env env) error {
 		return err
 	}
 	if err := env.loaded.Check(); err != nil {
-		return usageError{"with these settings it does not start: " + err.Error()}
+		return usageError{"invalid configuration: " + err.Error()}
 	}
 	return nil
 }
@@ -38,34 +39,33 @@ type configCheckCmd struct {
 	Settings serve.Config `embed:""`
 }
 
-// run has little to do: settings that cannot work were refused before.
+// run only prints warnings, because parsing has already validated the settings.
 func (c *configCheckCmd) run(_ context.Context, env env) error {
 	for _, warning := range env.loaded.Warnings() {
 		fmt.Fprintf(env.Err, "warning: %s\n", warning)
 	}
-	_, err := fmt.Fprintln(env.Out, "the settings are valid")
+	_, err := fmt.Fprintln(env.Out, "configuration is valid")
 	return err
 }
 
-type configDocCmd struct {
+type configReferenceCmd struct {
 	Settings serve.Config `embed:""`
 }
 
-func (c *configDocCmd) run(_ context.Context, env env) error {
-	return env.loaded.Doc(env.Out)
+func (c *configReferenceCmd) run(_ context.Context, env env) error {
+	return env.loaded.Reference(env.Out)
 }
 
 type healthcheckCmd struct {
-	Data     string `help:"Data directory of the apiary serve to ask. Default: that of apiary serve." placeholder:"DIR"`
-	DataHome string `help:"Where the user's data are." env:"XDG_DATA_HOME" hidden:""`
-	Address  string `help:"Ask the admin listener at this address instead." env:"-" placeholder:"HOST:PORT" hostport:"empty"`
-	Live     bool   `help:"Ask whether it lives, not whether it is ready." env:"-"`
+	boot.DataConfig `embed:""`
+	Address         string `help:"Address of the admin server. By default it is read from the data directory." env:"-" placeholder:"HOST:PORT" hostport:"empty"`
+	Live            bool   `help:"Check liveness instead of readiness." env:"-"`
 }
 
 func (c *healthcheckCmd) run(ctx context.Context, _ env) error {
 	address := c.Address
 	if address == "" {
-		data, err := serve.DataDir(c.Data, c.DataHome)
+		data, err := c.Dir()
 		if err != nil {
 			return err
 		}

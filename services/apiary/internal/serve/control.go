@@ -11,18 +11,18 @@ import (
 	"syscall"
 )
 
-// maxSocketPath is below what a socket's address holds on every system (104 bytes on macOS).
+// maxSocketPath fits in sockaddr_un on every platform (104 bytes on macOS).
 const maxSocketPath = 99
 
-// The services of the all-in-one that the operator's commands talk to.
+// Services that have a control socket.
 const (
 	Ingest = "ingest"
 	Search = "search"
 )
 
-// ControlSocket returns the path of the socket that the operator's commands use for a service
-// (Ingest or Search) of the all-in-one on this data directory. A path that is too long for a socket
-// is replaced by one under /tmp that both sides derive from it.
+// ControlSocket returns the path of the Unix socket on which operator commands reach a service of
+// the all-in-one. If the data directory's path is too long for a socket, the result is a path under
+// /tmp derived from it.
 func ControlSocket(data, service string) (string, error) {
 	data, err := filepath.Abs(data)
 	if err != nil {
@@ -36,38 +36,35 @@ func ControlSocket(data, service string) (string, error) {
 	return filepath.Join("/tmp", "apiary-control-"+hex.EncodeToString(sum[:8]), service+".sock"), nil
 }
 
-// makeControlDir makes the socket's directory, which only this user may enter: that, and not the
-// mode of the socket, keeps others away from the moment it is there. Under /tmp anybody may have
-// made the directory first, so one that is not ours is refused. made is false when it was there
-// already.
-func makeControlDir(socket string) (made bool, err error) {
+// createControlDir creates the socket's directory with mode 0700, which protects the socket from
+// the moment it exists. An existing directory must have that mode and belong to this user, because
+// any user can create it under /tmp.
+func createControlDir(socket string) (created bool, err error) {
 	dir := filepath.Dir(socket)
 	if err = os.Mkdir(dir, 0o700); err == nil {
 		return true, nil
 	}
 	if !errors.Is(err, fs.ErrExist) {
-		return false, fmt.Errorf("make control directory: %w", err)
+		return false, fmt.Errorf("create control directory: %w", err)
 	}
 	info, err := os.Lstat(dir)
 	if err != nil {
-		return false, fmt.Errorf("make control directory: %w", err)
+		return false, fmt.Errorf("create control directory: %w", err)
 	}
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	switch {
 	case !ok || !info.IsDir():
-		return false, fmt.Errorf("make control directory: %s is there and is no directory", dir)
+		return false, fmt.Errorf("create control directory: %s exists and is not a directory", dir)
 	case int(stat.Uid) != os.Geteuid():
-		return false, fmt.Errorf("make control directory: %s belongs to another user (id %d): run as that one, or "+
-			"choose another data directory", dir, stat.Uid)
+		return false, fmt.Errorf(
+			"control directory %s belongs to another user (uid %d); run as that user or change --data", dir, stat.Uid)
 	case info.Mode().Perm() != 0o700:
-		return false, fmt.Errorf("make control directory: others may enter %s (mode %04o): chmod 700 it", dir,
-			info.Mode().Perm())
+		return false, fmt.Errorf("control directory %s has mode %04o; run chmod 700 on it", dir, info.Mode().Perm())
 	}
 	return false, nil
 }
 
-// removeControlDir removes the socket's directory when it is not in the data directory, where it
-// may stay.
+// removeControlDir removes the socket's directory if it is outside the data directory.
 func removeControlDir(data, socket string) error {
 	dir := filepath.Dir(socket)
 	if filepath.Dir(dir) == data {

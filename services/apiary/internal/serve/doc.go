@@ -1,20 +1,17 @@
-// Package serve runs the all-in-one as a process on one machine: it holds the data directory, makes
-// what is missing in it, brings up Postgres and NATS, runs the services, and tells the person at
-// the terminal what to do next.
+// Package serve implements "apiary serve". It locks the data directory, starts Postgres, NATS and
+// the services in that order, and stops them in reverse within ten seconds.
 //
-// Layout of the data directory:
+// The data directory contains:
 //
-//	lock           held for as long as the process lives (pkg/datadir)
-//	postgres/      the private cluster, when no database was given (pkg/postgres/local)
-//	nats/          JetStream's files
-//	control/       the unix sockets of the operator's commands, for this user only
-//	relay.key      the key with which the relay signs; secret
-//	operator.key   the key of the operator, owner of the first community; secret
-//	admin.addr     where the admin listener is, for apiary healthcheck
+//	lock           locked while the process runs
+//	postgres/      the local Postgres cluster, unless postgres.url is set
+//	nats/          JetStream storage
+//	control/       Unix sockets for the operator commands
+//	relay.key      the relay's secret key, unless ingest.relay-key is set
+//	operator.key   the secret key of the first community's owner
+//	admin.addr     the address of the admin server, for "apiary healthcheck"
+//	<service>/     files of a service that sets boot.Descriptor.UsesDataDir
 //
-// It starts in this order and stops in the reverse one, all within ten seconds of being asked to.
-// It must never print a secret, and never delete data. A start that is refused before the database
-// is this process's, because of its settings or because something is in use, removes what it has
-// made and nothing else. The goroutine that calls Run owns everything here; the services have their
-// own.
+// If startup fails before the database lock is acquired, the keys and directories created by that
+// attempt are removed. Existing data is never deleted.
 package serve

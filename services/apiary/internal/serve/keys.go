@@ -7,14 +7,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// identity is one of the keys in the data directory.
+// identity is a key stored in the data directory.
 type identity struct {
 	path    string
 	key     *nostr.SecretKey
 	created bool
 }
 
-// loadIdentity reads a key of the data directory, and makes it the first time.
+// loadIdentity reads name.key, generating it if it does not exist.
 func loadIdentity(dir *datadir.Dir, name string) (identity, error) {
 	path := dir.Path(name + ".key")
 	text, created, err := datadir.LoadOrCreate(path, func() ([]byte, error) {

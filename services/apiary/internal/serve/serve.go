@@ -21,62 +21,59 @@ import (
 // adminFile holds the address of the admin listener while the process runs.
 const adminFile = "admin.addr"
 
-// Run runs the all-in-one until ctx is done. program is how the user called us; what a person
-// should read goes to out, logs to logs.
+// Run runs the all-in-one until ctx is done. It writes the startup banner to out, using program in
+// the suggested commands.
 func Run(ctx context.Context, cfg Config, loaded *config.Loaded, program string, out, logs io.Writer) (err error) {
-	path, err := DataDir(cfg.Data, cfg.DataHome)
+	path, err := cfg.Dir()
 	if err != nil {
 		return err
 	}
 	dir, err := datadir.Open(path)
 	if err != nil {
-		return explainData(err)
+		return explainDataDirError(err)
 	}
 	var p *process
-	defer func() { err = errors.Join(err, leave(dir, p)) }()
-	if cfg.Listen != "" {
-		cfg.Services.Gateway.Listen = cfg.Listen
-	}
+	defer func() { err = errors.Join(err, closeDataDir(dir, p)) }()
 	if err := checkListen(ctx, cfg.Services.Gateway.Listen); err != nil {
 		return err
 	}
-	if cfg.Process.Admin.Listen, err = adminAddress(ctx, cfg.Process.Admin.Listen); err != nil {
+	if cfg.Process.Admin.Listen, err = resolveAdminAddress(ctx, cfg.Process.Admin.Listen); err != nil {
 		return err
 	}
 	cfg.Process.QuietFailure = true
-	return boot.Serve(ctx, "apiary", cfg.Process, loaded, logs, func(env *boot.Env) (_ lifecycle.Service, err error) {
+	return boot.Serve(ctx, "apiary", cfg.Process, loaded, logs, func(env *boot.Process) (_ lifecycle.Service, err error) {
 		p, err = newProcess(cfg, dir, env, program, out)
 		return p, err
 	})
 }
 
-// leave lets the directory go, with what a start has made in it that was refused. p is nil if it
-// was refused early.
-func leave(dir *datadir.Dir, p *process) error {
+// closeDataDir unlocks the directory. After a failed start it also removes the files that were just
+// created. p may be nil.
+func closeDataDir(dir *datadir.Dir, p *process) error {
 	switch {
 	case p == nil:
 		return dir.Discard()
-	case p.begun:
+	case p.locked:
 		return dir.Close()
 	}
 	return errors.Join(p.discard(), dir.Discard())
 }
 
-// explainData says what to do when the directory cannot be had.
-func explainData(err error) error {
-	var held *datadir.LockedError
-	if errors.As(err, &held) {
-		return fmt.Errorf("%w: stop that one, or choose another directory (make up DATA=dir, apiary serve --data dir)", held)
+// explainDataDirError adds a remedy to an error from datadir.Open.
+func explainDataDirError(err error) error {
+	var locked *datadir.LockedError
+	if errors.As(err, &locked) {
+		return fmt.Errorf("%w; stop it or choose another directory (make up DATA=dir, apiary serve --data dir)", locked)
 	}
-	return fmt.Errorf("%w: choose another directory (make up DATA=dir, apiary serve --data dir)", err)
+	return fmt.Errorf("%w; choose another directory (make up DATA=dir, apiary serve --data dir)", err)
 }
 
-// checkListen finds out before anything is started whether clients can be listened for.
+// checkListen fails early if the client address is unavailable.
 func checkListen(ctx context.Context, address string) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("another program listens on %s: stop it, or choose another port (make up PORT=3001, "+
+		return fmt.Errorf("address %s is already in use; choose another port (make up PORT=3001, "+
 			"apiary serve --listen 127.0.0.1:3001)", address)
 	case err != nil:
 		return fmt.Errorf("listen for clients: %w", err)
@@ -84,26 +81,23 @@ func checkListen(ctx context.Context, address string) error {
 	return listener.Close()
 }
 
-// usualAdmin is where the admin listener is unless something else has that port.
-var usualAdmin = config.Loopback(config.PortAdmin)
-
-// adminAddress resolves autoAdmin. Somebody may take the address before it is used; then the start
-// fails and says so.
-func adminAddress(ctx context.Context, listen string) (string, error) {
+// resolveAdminAddress replaces autoAdmin with a free address. If another process binds that address
+// first, startup fails.
+func resolveAdminAddress(ctx context.Context, listen string) (string, error) {
 	if listen != autoAdmin {
 		return listen, nil
 	}
-	for _, candidate := range []string{usualAdmin, config.Loopback(0)} {
+	for _, candidate := range []string{config.Loopback(config.PortAdmin), config.Loopback(0)} {
 		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", candidate)
 		if err != nil {
 			continue
 		}
 		return listener.Addr().String(), listener.Close()
 	}
-	return "", errors.New("find an address for the admin listener: none is free, choose one with --admin.listen")
+	return "", errors.New("no free port for the admin server; set --admin.listen")
 }
 
-// writeAdminAddress records where the admin listener is; remove undoes it.
+// writeAdminAddress writes adminFile and returns a function that removes it.
 func writeAdminAddress(dir *datadir.Dir, addr net.Addr) (remove func() error, err error) {
 	text := ""
 	if addr != nil {
@@ -113,24 +107,22 @@ func writeAdminAddress(dir *datadir.Dir, addr net.Addr) (remove func() error, er
 	return func() error { return os.Remove(path) }, datadir.Replace(path, []byte(text+"\n"))
 }
 
-// AdminAddress returns the address of the admin listener of the all-in-one that runs on the
-// directory.
+// AdminAddress returns the admin address of the server that runs in the data directory.
 func AdminAddress(data string) (string, error) {
 	content, err := os.ReadFile(data + "/" + adminFile) //nolint:gosec // the operator's directory
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("no apiary serve runs on %s", data)
+		return "", fmt.Errorf("no server is running in %s", data)
 	}
 	if err != nil {
-		return "", fmt.Errorf("read the admin listener's address: %w", err)
+		return "", fmt.Errorf("read admin address: %w", err)
 	}
 	address := strings.TrimSpace(string(content))
 	if address == "" {
-		return "", fmt.Errorf("the apiary serve on %s has no admin listener (admin.listen is empty)", data)
+		return "", fmt.Errorf("the server in %s has no admin listener (--admin.listen is empty)", data)
 	}
 	return address, nil
 }
 
-// logPart returns a logger for what is not one of the services.
-func logPart(env *boot.Env, part string) *slog.Logger {
-	return env.Log.With(slog.String("part", part))
+func componentLog(env *boot.Process, component string) *slog.Logger {
+	return env.Log.With(slog.String("component", component))
 }

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func TestControlSocketIsAPathThatASocketCanHave(t *testing.T) {
+func TestControlSocket_FitsSocketAddress(t *testing.T) {
 	short, err := ControlSocket("/var/lib/apiary", Ingest)
 	require.NoError(t, err)
 	require.Equal(t, "/var/lib/apiary/control/ingest.sock", short)
@@ -29,7 +29,7 @@ func TestControlSocketIsAPathThatASocketCanHave(t *testing.T) {
 	require.Less(t, len(long), 100)
 	again, err := ControlSocket(deep, Ingest)
 	require.NoError(t, err)
-	require.Equal(t, long, again, "the operator's commands find it")
+	require.Equal(t, long, again, "the path must be deterministic")
 	search, err := ControlSocket(deep, Search)
 	require.NoError(t, err)
 	require.NotEqual(t, long, search)
@@ -39,58 +39,57 @@ func TestControlSocketIsAPathThatASocketCanHave(t *testing.T) {
 	require.NotEqual(t, long, other)
 }
 
-func TestControlDirIsOursAlone(t *testing.T) {
+func TestCreateControlDir_RequiresPrivateDirectory(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "control", "ingest.sock")
-	made, err := makeControlDir(socket)
+	created, err := createControlDir(socket)
 	require.NoError(t, err)
-	require.True(t, made)
+	require.True(t, created)
 	info, err := os.Stat(filepath.Dir(socket))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())
-	made, err = makeControlDir(socket)
-	require.NoError(t, err, "it may be there already")
-	require.False(t, made)
+	created, err = createControlDir(socket)
+	require.NoError(t, err, "an existing directory is accepted")
+	require.False(t, created)
 
 	require.NoError(t, os.Chmod(filepath.Dir(socket), 0o755))
-	_, err = makeControlDir(socket)
-	require.ErrorContains(t, err, "(mode 0755): chmod 700 it")
+	_, err = createControlDir(socket)
+	require.ErrorContains(t, err, "has mode 0755; run chmod 700")
 
 	link := filepath.Join(t.TempDir(), "control")
 	require.NoError(t, os.Symlink(t.TempDir(), link))
-	_, err = makeControlDir(filepath.Join(link, "ingest.sock"))
-	require.ErrorContains(t, err, "is no directory")
+	_, err = createControlDir(filepath.Join(link, "ingest.sock"))
+	require.ErrorContains(t, err, "is not a directory")
 }
 
-func TestOnlyAControlDirElsewhereIsRemoved(t *testing.T) {
+func TestRemoveControlDir_OnlyOutsideDataDir(t *testing.T) {
 	data := t.TempDir()
 	inside := filepath.Join(data, "control", "ingest.sock")
-	_, err := makeControlDir(inside)
+	_, err := createControlDir(inside)
 	require.NoError(t, err)
 	require.NoError(t, removeControlDir(data, inside))
 	require.DirExists(t, filepath.Dir(inside))
 
 	elsewhere := filepath.Join(t.TempDir(), "apiary-control-0", "ingest.sock")
-	_, err = makeControlDir(elsewhere)
+	_, err = createControlDir(elsewhere)
 	require.NoError(t, err)
 	require.NoError(t, removeControlDir(data, elsewhere))
 	require.NoDirExists(t, filepath.Dir(elsewhere))
-	require.NoError(t, removeControlDir(data, elsewhere), "it may be gone")
+	require.NoError(t, removeControlDir(data, elsewhere), "a missing directory is not an error")
 }
 
-// What a start has made before it was refused is nobody's, and goes; what was there before stays.
-func TestARefusedStartLeavesWhatItFound(t *testing.T) {
+func TestCloseDataDir_RemovesOnlyNewFiles(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "data")
-	refuse := func() {
+	failStart := func() {
 		t.Helper()
 		dir, err := datadir.Open(path)
 		require.NoError(t, err)
 		p, err := newProcess(config.MustDefault(DefaultConfig()), dir, nil, "apiary", nil)
 		require.NoError(t, err)
 		require.FileExists(t, dir.Path("relay.key"))
-		require.DirExists(t, filepath.Dir(p.control))
-		require.NoError(t, leave(dir, p))
+		require.DirExists(t, filepath.Dir(p.sockets[Ingest]))
+		require.NoError(t, closeDataDir(dir, p))
 	}
-	refuse()
+	failStart()
 	require.NoDirExists(t, filepath.Dir(path))
 
 	dir, err := datadir.Open(path)
@@ -98,17 +97,17 @@ func TestARefusedStartLeavesWhatItFound(t *testing.T) {
 	kept, err := loadIdentity(dir, "relay")
 	require.NoError(t, err)
 	require.NoError(t, dir.Close())
-	refuse()
+	failStart()
 	require.FileExists(t, kept.path)
 	require.NoFileExists(t, filepath.Join(path, "operator.key"))
 
-	// What one makes that then fails goes too.
+	// newProcess also cleans up after its own failure.
 	require.NoError(t, os.WriteFile(kept.path, []byte("not a key"), 0o600))
 	dir, err = datadir.Open(path)
 	require.NoError(t, err)
 	p, err := newProcess(config.MustDefault(DefaultConfig()), dir, nil, "apiary", nil)
 	require.ErrorContains(t, err, "relay.key")
-	require.NoError(t, leave(dir, p))
+	require.NoError(t, closeDataDir(dir, p))
 	require.NoFileExists(t, filepath.Join(path, "operator.key"))
 
 	require.NoError(t, os.Remove(kept.path))
@@ -116,47 +115,48 @@ func TestARefusedStartLeavesWhatItFound(t *testing.T) {
 	require.NoError(t, err)
 	p, err = newProcess(config.MustDefault(DefaultConfig()), dir, nil, "apiary", nil)
 	require.NoError(t, err)
-	p.begun = true
-	require.NoError(t, leave(dir, p))
-	require.FileExists(t, filepath.Join(path, "operator.key"), "it may have signed something")
+	p.locked = true
+	require.NoError(t, closeDataDir(dir, p))
+	require.FileExists(t, filepath.Join(path, "operator.key"), "keys must be kept once they may have been used")
 }
 
-func TestIdentityIsMadeOnce(t *testing.T) {
+func TestLoadIdentity_GeneratesKeyOnce(t *testing.T) {
 	dir, err := datadir.Open(t.TempDir())
 	require.NoError(t, err)
 	defer dir.Close()
-	made, err := loadIdentity(dir, "relay")
+	created, err := loadIdentity(dir, "relay")
 	require.NoError(t, err)
-	require.True(t, made.created)
+	require.True(t, created.created)
 	read, err := loadIdentity(dir, "relay")
 	require.NoError(t, err)
 	require.False(t, read.created)
-	require.Equal(t, made.key.PubKey(), read.key.PubKey())
+	require.Equal(t, created.key.PubKey(), read.key.PubKey())
 
 	require.NoError(t, os.WriteFile(dir.Path("operator.key"), []byte("not a key"), 0o600))
 	_, err = loadIdentity(dir, "operator")
 	require.ErrorContains(t, err, "operator.key")
 }
 
-func TestAdminAddress(t *testing.T) {
-	address, err := adminAddress(t.Context(), "10.0.0.1:1")
+func TestResolveAdminAddress(t *testing.T) {
+	address, err := resolveAdminAddress(t.Context(), "10.0.0.1:1")
 	require.NoError(t, err)
-	require.Equal(t, "10.0.0.1:1", address, "what was asked for is taken")
+	require.Equal(t, "10.0.0.1:1", address, "an explicit address is used as is")
 
-	// With the usual address taken, another is found.
-	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", usualAdmin)
-	if err == nil { // otherwise somebody else has taken it already
+	// With the default address in use, another one is chosen.
+	defaultAdmin := config.Loopback(config.PortAdmin)
+	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", defaultAdmin)
+	if err == nil { // otherwise it is already in use
 		defer listener.Close()
 	}
-	address, err = adminAddress(t.Context(), autoAdmin)
+	address, err = resolveAdminAddress(t.Context(), autoAdmin)
 	require.NoError(t, err)
-	require.NotEqual(t, usualAdmin, address)
+	require.NotEqual(t, defaultAdmin, address)
 
 	_, err = AdminAddress(t.TempDir())
-	require.ErrorContains(t, err, "no apiary serve runs on")
+	require.ErrorContains(t, err, "no server is running in")
 }
 
-func TestAdminAddressIsFoundWhileItIsThere(t *testing.T) {
+func TestAdminAddress_ReadsFile(t *testing.T) {
 	dir, err := datadir.Open(t.TempDir())
 	require.NoError(t, err)
 	defer dir.Close()
@@ -172,10 +172,10 @@ func TestAdminAddressIsFoundWhileItIsThere(t *testing.T) {
 	require.ErrorContains(t, err, "has no admin listener")
 	require.NoError(t, remove())
 	_, err = AdminAddress(dir.Path())
-	require.ErrorContains(t, err, "no apiary serve runs on")
+	require.ErrorContains(t, err, "no server is running in")
 }
 
-func TestText(t *testing.T) {
+func TestBanner(t *testing.T) {
 	dir, err := datadir.Open(t.TempDir())
 	require.NoError(t, err)
 	defer dir.Close()
@@ -188,20 +188,20 @@ func TestText(t *testing.T) {
 	}
 
 	admin := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9090}
-	first := p.text(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 3000}, admin, true)
-	require.Contains(t, first, "data in "+dir.Path()+", admin on http://127.0.0.1:9090\n")
+	first := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 3000}, admin, true)
+	require.Contains(t, first, "data    "+dir.Path()+"\nadmin   http://127.0.0.1:9090\n")
 	require.Contains(t, first, "ready   ws://localhost:3000\n")
 	require.Contains(t, first, "    bin/apiary client listen\n")
 	require.Contains(t, first, relay.key.PubKey().String())
-	require.NotContains(t, first, relay.key.Hex(), "a secret")
-	require.NotContains(t, first, operator.key.Hex(), "a secret")
+	require.NotContains(t, first, relay.key.Hex(), "secret key leaked")
+	require.NotContains(t, first, operator.key.Hex(), "secret key leaked")
 
 	p.relay.created, p.operator.created = false, false
 	p.cfg.Data = "my data"
-	later := p.text(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4000}, nil, false)
-	require.NotContains(t, later, "admin on")
+	later := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4000}, nil, false)
+	require.NotContains(t, later, "admin  ")
 	require.Contains(t, later, `bin/apiary client publish --relay ws://localhost:4000 "hello, hive"`)
-	require.NotContains(t, later, "made the")
+	require.NotRegexp(t, "Generated|Created", later)
 }
 
 func TestQuote(t *testing.T) {

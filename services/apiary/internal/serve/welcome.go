@@ -5,31 +5,31 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 
-// localHost is the community that exists without asking. Clients that connect to 127.0.0.1 ask for
-// it too.
+// localHost is the hostname of the default community. Requests for 127.0.0.1 also resolve to it.
 const localHost = "localhost"
 
-// welcome creates the community and tells the person at the terminal what to do next.
+// welcome creates the default community and prints the startup banner.
 func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	created, err := createCommunity(ctx, services, p.operator)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprint(p.out, p.text(services.Addr(), p.env.AdminAddr(), created))
+	_, err = fmt.Fprint(p.out, p.banner(services.Addr(), p.env.AdminAddr(), created))
 	return err
 }
 
-// createCommunity makes the open community for localhost, owned by the operator, unless there is
-// one, or was one that the operator has deleted.
+// createCommunity creates an open community for localhost, unless one exists or was deleted.
 func createCommunity(ctx context.Context, services *apiary.Service, operator identity) (created bool, err error) {
-	conn, err := services.Dial()
+	conn, err := services.Dial(Ingest)
 	if err != nil {
 		return false, err
 	}
@@ -46,13 +46,12 @@ func createCommunity(ctx context.Context, services *apiary.Service, operator ide
 	return response.GetCreated(), errors.Join(err, conn.Close())
 }
 
-// text is what is printed when everything is up.
-func (p *process) text(addr, admin net.Addr, created bool) string {
+func (p *process) banner(addr, admin net.Addr, created bool) string {
 	var b strings.Builder
 	url, relayFlag := "ws://"+localHost, ""
 	if _, port, err := net.SplitHostPort(addr.String()); err == nil {
 		url += ":" + port
-		if port != defaultPort {
+		if port != strconv.Itoa(config.PortGateway) {
 			relayFlag = " --relay " + url
 		}
 	}
@@ -65,34 +64,30 @@ func (p *process) text(addr, admin net.Addr, created bool) string {
 		identity
 	}{{"relay", p.relay}, {"operator", p.operator}} {
 		if id.created {
-			fmt.Fprintf(&b, "made the %s key %s (secret in %s)\n", id.name, id.key.PubKey(), id.path)
+			fmt.Fprintf(&b, "Generated %s key %s (secret key in %s)\n", id.name, id.key.PubKey(), id.path)
 		}
 	}
 	if created {
-		fmt.Fprintf(&b, "made the community %q, open to any key; to close it to its members (%s client whoami "+
-			"prints your PUBKEY):\n", localHost, p.program)
+		fmt.Fprintf(&b, "Created community %q, open to any key. To restrict it to members:\n", localHost)
+		fmt.Fprintf(&b, "    %s client whoami    # prints your PUBKEY\n", p.program)
 		fmt.Fprintf(&b, "    %s community member-add %s PUBKEY%s\n", p.program, localHost, dataFlag)
 		fmt.Fprintf(&b, "    %s community set %s --access closed%s\n", p.program, localHost, dataFlag)
 	}
-	fmt.Fprintf(&b, "data in %s", p.dir.Path())
+	fmt.Fprintf(&b, "\ndata    %s\n", p.dir.Path())
 	if admin != nil {
-		fmt.Fprintf(&b, ", admin on http://%s", admin)
+		fmt.Fprintf(&b, "admin   http://%s\n", admin)
 	}
-	fmt.Fprint(&b, "\n\n")
 	fmt.Fprintf(&b, "ready   %s\n\n", url)
-	fmt.Fprintf(&b, "Try, in two terminals:\n")
+	fmt.Fprintf(&b, "Try it in two other terminals:\n")
 	fmt.Fprintf(&b, "    %s client listen%s\n", p.program, relayFlag)
 	fmt.Fprintf(&b, "    %s client publish%s \"hello, hive\"\n", p.program, relayFlag)
-	fmt.Fprintf(&b, "and then, what is stored:\n")
+	fmt.Fprintf(&b, "Then list the stored events:\n")
 	fmt.Fprintf(&b, "    %s client query%s\n", p.program, relayFlag)
-	fmt.Fprintf(&b, "\nCtrl-C stops it.\n")
+	fmt.Fprintf(&b, "\nPress Ctrl-C to stop.\n")
 	return b.String()
 }
 
-// defaultPort is the one that the client's commands use by themselves.
-const defaultPort = "3000"
-
-// quote makes a path one word of a shell command.
+// quote escapes path for a POSIX shell if necessary.
 func quote(path string) string {
 	if strings.ContainsAny(path, " \t\n'\"\\$&;|<>()*?[]#~`!{}") {
 		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"

@@ -1,0 +1,43 @@
+// Package database provides Postgres pools to the services that package boot assembles. It is a
+// separate package so that the gateway and fanout do not link the driver.
+package database
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+)
+
+// Connector implements boot.Connector. It is also the configuration struct for the postgres.*
+// settings.
+type Connector postgres.Config
+
+// Validate reports invalid settings. An empty URL is allowed until Open is called.
+func (c *Connector) Validate() error { return (*postgres.Config)(c).Validate() }
+
+// Open creates a pool without waiting for the server. Its application_name is the role name.
+func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (boot.Pool, error) {
+	if !c.URL.IsSet() {
+		return nil, errors.New("no database configured; set --postgres.url or DATABASE_URL")
+	}
+	cfg := postgres.Config(*c)
+	cfg.Role, cfg.AppName = db.Role, db.Role
+	pool, err := postgres.NewPool(ctx, cfg, postgres.PoolOptions{
+		ReadOnly: db.ReadOnly, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return pool, nil
+}
+
+// Pool returns the service's pool, or nil if its descriptor has no Database.
+func Pool(env *boot.Env) *pgxpool.Pool {
+	pool, _ := env.DB.(*pgxpool.Pool)
+	return pool
+}

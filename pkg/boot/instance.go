@@ -1,0 +1,173 @@
+package boot
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"path/filepath"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/apiary-relay/apiary/pkg/admin"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+)
+
+// Host specifies where an instance listens and where it finds its dependencies.
+type Host struct {
+	// RPC must have a logger and both telemetry providers.
+	RPC rpc.Deps
+	// Health, if set, receives the Postgres and NATS checks and controls the gRPC health status.
+	Health *admin.Health
+	Shared config.Shared
+	// DataDir is the parent of Env.DataDir.
+	DataDir string
+
+	// Postgres is required if the service has a Database.
+	Postgres Connector
+	NATS     bus.Config
+	// EmbeddedNATS, if set, is used instead of NATS.URL.
+	EmbeddedNATS nats.InProcessConnProvider
+
+	GRPC rpc.ServerConfig
+	// MemoryName, if set, also serves the instance at mem:///MemoryName in RPC.Memory.
+	MemoryName string
+	// Peers must have an entry for each service in Descriptor.Peers.
+	Peers map[string]*rpc.PeersConfig
+	// MinPeers is the number of healthy replicas of each peer to wait for at startup.
+	MinPeers map[string]int
+}
+
+// Instance is one replica of a service, with its connections and gRPC server. It starts the peer
+// connections, the service and the server in that order, and drains and stops them in reverse.
+type Instance struct {
+	// Service is the result of Descriptor.New.
+	Service lifecycle.Service
+
+	env        Env
+	group      *lifecycle.Group
+	components []lifecycle.Service
+}
+
+// NewInstance builds the service that d describes. It succeeds even if Postgres, NATS or the peers
+// are unreachable. The caller must call Close.
+func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
+	draining := make(chan struct{})
+	inst := &Instance{
+		env: Env{
+			Log:      h.RPC.Log,
+			Meter:    h.RPC.MeterProvider.Meter(d.Name),
+			Tracer:   h.RPC.TracerProvider.Tracer(d.Name),
+			Shared:   h.Shared,
+			Peers:    map[string]*rpc.Peers{},
+			Draining: draining,
+		},
+		group: lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }}),
+	}
+	if d.UsesDataDir {
+		inst.env.DataDir = filepath.Join(h.DataDir, d.Name)
+	}
+	err := inst.connect(ctx, d, h)
+	if err == nil {
+		inst.Service, err = d.New(&inst.env)
+	}
+	if err != nil {
+		inst.Close()
+		return nil, err
+	}
+	inst.add(d.Name, inst.Service)
+	if !d.Public {
+		inst.add("grpc", inst.newServer(h)) //nolint:contextcheck // the server gets its context in Run
+	}
+	if h.Health != nil {
+		inst.addChecks(h.Health)
+	}
+	return inst, nil
+}
+
+func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error) {
+	if d.Database.Role != "" {
+		if i.env.DB, err = h.Postgres.Open(ctx, d.Database, h.RPC); err != nil {
+			return err
+		}
+	}
+	// All connections of a process use one meter, so that they do not export duplicate series.
+	i.env.Bus, err = bus.Connect(ctx, h.NATS, bus.Options{
+		Name: d.Name, InProcess: h.EmbeddedNATS, Log: h.RPC.Log, Meter: h.RPC.MeterProvider.Meter("bus"),
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range d.Peers {
+		peers, err := rpc.NewPeers(*h.Peers[name], h.RPC)
+		if err != nil {
+			return fmt.Errorf("configure %s replicas: %w", name, err)
+		}
+		i.env.Peers[name] = peers
+		i.add(name+" client", peers)
+	}
+	i.add("peer discovery", lifecycle.Task(func(ctx context.Context) error {
+		for name, peers := range i.env.Peers {
+			if err := peers.Await(ctx, h.MinPeers[name]); err != nil {
+				return fmt.Errorf("connect to %s: %w", name, err)
+			}
+		}
+		return nil
+	}))
+	return nil
+}
+
+func (i *Instance) newServer(h Host) *rpc.Server {
+	opts := rpc.ServerOptions{Deps: h.RPC, MemoryName: h.MemoryName}
+	// In-memory callers have no other replica to move to, so the server stays healthy until it drains.
+	if h.Health != nil && h.MemoryName == "" {
+		opts.Draining = h.Health.Draining()
+	}
+	server := rpc.NewServer(h.GRPC, opts)
+	if service, ok := i.Service.(GRPCService); ok {
+		server.Register(service.Register)
+	}
+	if handler, ok := i.Service.(http.Handler); ok {
+		server.HandleHTTP(handler)
+	}
+	return server
+}
+
+func (i *Instance) addChecks(health *admin.Health) {
+	if i.env.DB != nil {
+		health.AddCheck("postgres", i.env.DB.Ping)
+	}
+	health.AddCheck("nats", func(context.Context) error {
+		if !i.env.Bus.Connected() {
+			return bus.ErrDisconnected
+		}
+		return nil
+	})
+}
+
+func (i *Instance) add(name string, component lifecycle.Service) {
+	i.group.Add(name, component)
+	i.components = append(i.components, component)
+}
+
+// Run implements lifecycle.Service.
+func (i *Instance) Run(ctx context.Context, ready func()) error { return i.group.Run(ctx, ready) }
+
+// Drain implements lifecycle.Drainer.
+func (i *Instance) Drain(ctx context.Context) error { return i.group.Drain(ctx) }
+
+// Components returns the components in start order. A test can run them directly, instead of
+// calling Run, to simulate a crash by stopping them without draining.
+func (i *Instance) Components() []lifecycle.Service { return i.components }
+
+// Close closes the NATS connection and the Postgres pool. The instance must not be running.
+func (i *Instance) Close() {
+	if i.env.Bus != nil {
+		i.env.Bus.Close()
+	}
+	if i.env.DB != nil {
+		i.env.DB.Close()
+	}
+}

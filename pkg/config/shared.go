@@ -1,0 +1,16 @@
+package config
+
+import "time"
+
+// Shared holds the settings that must have the same value in every process of a cluster. Each
+// process parses them once. A service embeds Shared in its Config with the tag group:"internal",
+// and its descriptor copies the parsed values in.
+type Shared struct {
+	MaxContentSize int           `help:"Maximum size of an event's content. 0 disables the limit." default:"256KiB" type:"size" min:"0"`
+	MaxClockSkew   time.Duration `help:"Maximum difference between an event's created_at and the current time. 0 disables the check." default:"15m" min:"0"`
+	MaxLimit       int           `help:"Default and maximum number of stored events returned per filter." default:"500" max:"10000"`
+	Partitions     uint32        `help:"Number of event stream partitions. Cannot be changed after the first start." default:"64" max:"4096" advanced:""`
+}
+
+// Validate reports values that are out of range.
+func (s *Shared) Validate() error { return CheckRanges(s) }

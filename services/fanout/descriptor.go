@@ -1,0 +1,23 @@
+package fanout
+
+import (
+	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+)
+
+// Describe returns the descriptor of the service. cfg is read when the service is constructed.
+func Describe(cfg *Config) boot.Descriptor {
+	return boot.Descriptor{
+		Name:    "fanout",
+		Summary: "Matches committed events against live subscriptions.",
+		Config:  cfg,
+		Peers:   []string{"search"},
+		New: func(env *boot.Env) (lifecycle.Service, error) {
+			cfg.Shared = env.Shared
+			return New(*cfg, Deps{
+				Bus: env.Bus, Search: NewSearch(env.Peers["search"]), Draining: env.Draining,
+				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
+			})
+		},
+	}
+}

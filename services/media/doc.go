@@ -1,7 +1,0 @@
-// Package media is the place of blobs (Blossom), their metadata and access to them.
-//
-// What it does today: it connects to Postgres with its own role, apiary_media, which can use the
-// schema media and no other, checks in the background that the database lets it in as that role,
-// exposes health and metrics on the admin listener, and answers gRPC health checks. It holds no
-// feature: there is no other RPC, no table and no consumer, and nothing depends on it.
-package media
