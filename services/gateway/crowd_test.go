@@ -5,13 +5,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -20,37 +19,23 @@ import (
 )
 
 // member is one of a crowd. It keeps nothing of what it reads.
-type member struct{ ws *websocket.Conn }
+type member struct{ ws *client.Conn }
 
 // join connects a member whose receive buffer has so many bytes, with so many subscriptions to
 // everything.
 func join(ctx context.Context, gw *gatewaytest.Harness, buffer, subs int) (*member, error) {
-	ws, resp, err := websocket.Dial(ctx, "ws://"+gw.Addr,
-		&websocket.DialOptions{Host: gatewaytest.OpenHost, HTTPClient: gatewaytest.SmallBufferClient(buffer)})
+	ws, err := gw.LoginWithBuffer(ctx, "alice", buffer)
 	if err != nil {
 		return nil, err
 	}
-	if resp.Body != nil {
-		resp.Body.Close()
-	}
-	ws.SetReadLimit(-1)
-	gw.TB.Cleanup(func() { ws.CloseNow() })
 	m := &member{ws: ws}
-	hello, err := m.read(ctx)
-	if err != nil {
-		return nil, err
-	}
-	auth := nostrtest.Auth(gw.TB, "alice", hello.Message, "ws://"+gatewaytest.OpenHost, time.Now().Unix())
-	if err := ws.Write(ctx, websocket.MessageText, wire.AppendClientAuth(nil, nostrtest.Raw(auth))); err != nil {
-		return nil, err
-	}
 	for i := range subs {
-		if err := ws.Write(ctx, websocket.MessageText, []byte(`["REQ","`+strconv.Itoa(i)+`",{"limit":0}]`)); err != nil {
+		if err := ws.Write(ctx, []byte(`["REQ","`+strconv.Itoa(i)+`",{"limit":0}]`)); err != nil {
 			return nil, err
 		}
 	}
 	for eoses := 0; eoses < subs; {
-		f, err := m.read(ctx)
+		f, err := m.ws.Read(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -61,20 +46,12 @@ func join(ctx context.Context, gw *gatewaytest.Harness, buffer, subs int) (*memb
 	return m, nil
 }
 
-func (m *member) read(ctx context.Context) (wire.RelayFrame, error) {
-	_, b, err := m.ws.Read(ctx)
-	if err != nil {
-		return wire.RelayFrame{}, err
-	}
-	return wire.DecodeRelay(b)
-}
-
 // follow reads until it has what is to come, in order, and nothing else. Whenever there is one more
 // it says so.
 func (m *member) follow(ctx context.Context, tb testing.TB, want []nostr.ID, arrived chan<- struct{}) {
 	tb.Helper()
 	for n, id := range want {
-		f, err := m.read(ctx)
+		f, err := m.ws.Read(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
 				tb.Errorf("a client that reads has lost its connection before event %d: %v", n, err)
@@ -96,7 +73,7 @@ func (m *member) catchUp(ctx context.Context, tb testing.TB, subs int, want []no
 	tb.Helper()
 	got := make(map[string]int)
 	for closed := 0; closed < subs; {
-		f, err := m.read(ctx)
+		f, err := m.ws.Read(ctx)
 		switch {
 		case err != nil:
 			tb.Errorf("a client that reads again after %d events: %v", events, err)

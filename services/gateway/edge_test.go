@@ -197,9 +197,7 @@ func TestBlockedNetworks(t *testing.T) {
 		require.Equal(t, http.StatusForbidden, status)
 		require.Equal(t, want, body)
 	}
-	_, resp, err := gw.TryDial(gatewaytest.OpenHost)
-	require.Error(t, err)
-	defer resp.Body.Close()
+	resp := gw.DialRejected(gatewaytest.OpenHost)
 	require.Equal(t, http.StatusForbidden, resp.StatusCode)
 	status, _, _ = gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", http.Header{"X-Forwarded-For": {"198.51.100.1"}})
 	require.Equal(t, http.StatusForbidden, status, "nobody believes that")
@@ -255,20 +253,14 @@ func TestConnectionLimit(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxConnections = 2 }))
 	first := gw.Dial(gatewaytest.OpenHost)
 	gw.Dial(gatewaytest.OpenHost)
-	_, resp, err := gw.TryDial(gatewaytest.OpenHost)
-	require.Error(t, err)
-	defer resp.Body.Close()
+	resp := gw.DialRejected(gatewaytest.OpenHost)
 	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
 	require.NotEmpty(t, resp.Header.Get("Retry-After"))
 
 	first.WS.CloseNow()
 	require.Eventually(t, func() bool {
-		c, resp, err := gw.TryDial(gatewaytest.OpenHost)
-		if err != nil {
-			resp.Body.Close()
-			return false
-		}
-		return c != nil
+		_, err := gw.TryDial(gatewaytest.OpenHost)
+		return err == nil
 	}, gatewaytest.Timeout, 10*time.Millisecond, "a place must be given back")
 }
 

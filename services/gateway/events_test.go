@@ -153,7 +153,7 @@ func TestStrangersOverHTTP(t *testing.T) {
 	}
 	status, v = post(join)
 	require.Equal(t, http.StatusTooManyRequests, status)
-	require.Equal(t, "rate-limited: too many attempts with invites, try again in a minute", v.Error)
+	require.Equal(t, "rate-limited: too many invite attempts, try again in a minute", v.Error)
 	require.Len(t, gw.Ingests[0].Received(), 10)
 }
 

@@ -37,15 +37,15 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// software is what NIP-11 calls the project's homepage.
+// software is the project URL advertised in NIP-11.
 const software = "https://github.com/apiary-relay/apiary"
 
-// Deps is what the gateway is given.
+// Deps holds the gateway's dependencies.
 type Deps struct {
 	// Ingest, Fanout and Search are the replicas of the services that the gateway calls.
 	Ingest, Fanout, Search *rpc.Peers
-	// Control says whose access was taken. Without it sessions end when they are checked again
-	// (Config.Revalidate).
+	// Control delivers revocations. If it is nil, sessions that lose access stay open until the next
+	// periodic check (Config.RevalidateInterval).
 	Control revalidate.Bus
 	// Version is shown in NIP-11.
 	Version string
@@ -55,9 +55,9 @@ type Deps struct {
 	Tracer trace.Tracer
 }
 
-func (d Deps) complete() (Deps, error) {
+func (d Deps) withDefaults() (Deps, error) {
 	if d.Ingest == nil || d.Fanout == nil || d.Search == nil {
-		return d, errors.New("the gateway needs ingest, fan-out and search")
+		return d, errors.New("create gateway: ingest, fanout and search peers are required")
 	}
 	if d.Log == nil {
 		d.Log = slog.New(slog.DiscardHandler)
@@ -71,9 +71,8 @@ func (d Deps) complete() (Deps, error) {
 	return d, nil
 }
 
-// Service is a gateway.
-//
-//	[new] ──Run──▶ [serving] ──Drain──▶ [draining: no upgrades, connections leave in waves] ──ctx──▶ [stopped]
+// Service is a gateway instance. To stop it gracefully, call Drain and then cancel the context
+// passed to Run.
 type Service struct {
 	cfg      Config
 	log      *slog.Logger
@@ -95,27 +94,27 @@ type Service struct {
 	addr net.Addr
 }
 
-// New makes the service. It opens nothing.
+// New validates cfg and returns a gateway. It does not listen until Run is called.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure gateway: %w", err)
 	}
-	deps, err := deps.complete()
+	deps, err := deps.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	m, err := metrics.New(deps.Meter)
 	if err != nil {
-		return nil, fmt.Errorf("make metrics: %w", err)
+		return nil, fmt.Errorf("create gateway metrics: %w", err)
 	}
 	log := telemetry.Sampled(deps.Log, time.Second)
-	id, online := rand.Text(), ingestv1.NewPresenceServiceClient(deps.Ingest)
+	id, presenceClient := rand.Text(), ingestv1.NewPresenceServiceClient(deps.Ingest)
 	s := &Service{
 		cfg: cfg, log: deps.Log, metrics: m,
 		search: searchv1.NewSearchServiceClient(deps.Search),
 		conns:  hub.NewConns(cfg.MaxConnections),
 		submit: submit.New(cfg.submit(id), deps.Ingest, log, m),
-		roster: presence.New(cfg.presence(id), online, log),
+		roster: presence.New(cfg.presence(id), presenceClient, log),
 		live:   live.New(cfg.live(), deps.Fanout, log, m),
 
 		revocations: authz.NewRevocationLog(),
@@ -130,7 +129,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Search: s.search, Agents: ingestv1.NewAgentServiceClient(deps.Ingest), Revocations: s.revocations,
 	})
 	queries := query.New(cfg.query(), query.Deps{
-		Metrics: m, Search: s.search, Presence: online, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
+		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
 	})
 	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
@@ -164,25 +163,26 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	return s, nil
 }
 
-// Addr returns the address for clients once Run has opened it, else nil.
+// Addr returns the listen address, or nil if Run has not opened it yet.
 func (s *Service) Addr() net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.addr
 }
 
-// Bounds of the HTTP server.
+// HTTP server limits. The timeouts do not apply to upgraded connections.
 const (
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 30 * time.Second
 	idleTimeout    = 30 * time.Second
 	maxHeaderBytes = 32 << 10
-	// farewell is how long connections may take to leave when Run is stopped.
-	farewell = 2 * time.Second
 )
 
-// Run listens and serves until ctx ends. It does not wait for other services: while they are away,
-// clients get errors that tell them to try again.
+// shutdownGrace is how long remaining connections get to close after Run's context is canceled.
+const shutdownGrace = 2 * time.Second
+
+// Run serves clients until ctx is done. It calls ready once it is listening, without waiting for
+// backends. While a backend is unavailable, clients get retryable errors.
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	tcp, err := new(net.ListenConfig).Listen(ctx, "tcp", s.cfg.Listen)
 	if err != nil {
@@ -204,22 +204,22 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	at := s.edge
 	at.Conn.Poller = poller
 
-	// What connections use outlives them: it stops only after the last one has left.
-	inner, stopInner := context.WithCancel(context.WithoutCancel(ctx))
-	var below sync.WaitGroup
-	below.Go(func() { s.submit.Run(inner) })
-	below.Go(func() { s.live.Run(inner) })
-	below.Go(func() { s.roster.Run(inner) })
-	below.Go(func() { s.revalidator.Run(inner) })
+	// Background components must keep running until the last connection has closed.
+	backgroundCtx, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
+	var background sync.WaitGroup
+	background.Go(func() { s.submit.Run(backgroundCtx) })
+	background.Go(func() { s.live.Run(backgroundCtx) })
+	background.Go(func() { s.roster.Run(backgroundCtx) })
+	background.Go(func() { s.revalidator.Run(backgroundCtx) })
 
 	sampled := telemetry.Sampled(s.log, time.Second)
-	handler := edge.NewHandler(inner, at, sampled, s.metrics,
+	handler := edge.NewHandler(backgroundCtx, at, sampled, s.metrics,
 		s.directory, s.conns, s.sessions, s.bridge, s.revocations)
 	server := &http.Server{
 		Handler:        fault.Handler(sampled, handler),
 		ConnContext:    edge.ConnContext,
-		ReadTimeout:    readTimeout,  // of a request; an upgraded connection has its own ways
-		WriteTimeout:   writeTimeout, // of plain answers; an upgraded connection has its own
+		ReadTimeout:    readTimeout,
+		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
 		ErrorLog:       slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
@@ -232,15 +232,15 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	select {
 	case err = <-served: // the listener failed
 	case <-ctx.Done():
-		_ = server.Close() // the listener's error, when it was closed before
+		_ = server.Close() // fails only if the listener is already closed
 		if err = <-served; errors.Is(err, http.ErrServerClosed) {
 			err = nil
 		}
 	}
-	s.partWith()
+	s.closeRemaining()
 	handler.Wait()
-	stopInner()
-	below.Wait()
+	stopBackground()
+	background.Wait()
 	_ = poller.Close() // nobody waits there any more
 	if err != nil {
 		return fmt.Errorf("serve clients: %w", err)
@@ -248,8 +248,8 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// partWith closes what connections are left, without waves: Drain was the time for those.
-func (s *Service) partWith() {
+// closeRemaining closes all remaining connections and kills those that outlast shutdownGrace.
+func (s *Service) closeRemaining() {
 	s.roster.Withhold()
 	s.conns.Refuse()
 	for _, m := range s.conns.Members() {
@@ -257,39 +257,35 @@ func (s *Service) partWith() {
 	}
 	select {
 	case <-s.conns.Empty():
-	case <-time.After(farewell):
+	case <-time.After(shutdownGrace):
 		for _, m := range s.conns.Members() {
 			m.Kill()
 		}
 	}
 }
 
-// The parts of a drain that are left for the last connections to be flushed, and for those to end
-// that have to be cut off; and how much of it they may have besides to settle.
-const (
-	drainReserve = 5
-	cutReserve   = 10
-	settleParts  = 2 // fifths
-)
-
-// Drain refuses upgrades and closes the connections with 1012 in jittered waves over the drain
-// window, or over what ctx leaves of it. It returns when the last one has left, or when ctx ends;
-// who has not left shortly before that is cut off.
+// Drain rejects new WebSocket connections and closes existing ones with status 1012. It spreads the
+// closes over Config.DrainWindow to avoid a reconnect storm, and returns when all have closed or
+// ctx is done.
+//
+// If ctx has a deadline, the window shrinks to fit. In-flight requests must finish within 80% of
+// the available time, and connections still open at 90% are killed.
 func (s *Service) Drain(ctx context.Context) error {
 	window := s.cfg.DrainWindow
-	flush, by := ctx, time.Time{}
+	flushCtx, requestDeadline := ctx, time.Time{}
 	if deadline, ok := ctx.Deadline(); ok {
-		left := time.Until(deadline)
-		by = deadline.Add(-left / drainReserve)
-		window = min(window, left-left/drainReserve-min(session.DrainTimeout, settleParts*left/drainReserve))
+		available := time.Until(deadline)
+		requestDeadline = deadline.Add(-available / 5)
+		// End the window early enough for the last connections to finish their requests.
+		window = min(window, available*4/5-min(session.DrainTimeout, available*2/5))
 		var cancel context.CancelFunc
-		flush, cancel = context.WithDeadline(ctx, deadline.Add(-left/cutReserve))
+		flushCtx, cancel = context.WithDeadline(ctx, deadline.Add(-available/10))
 		defer cancel()
 	}
 	s.roster.Withhold()
 	s.log.LogAttrs(ctx, slog.LevelInfo, "draining",
 		slog.Int("connections", s.conns.Len()), slog.Duration("window", window))
-	s.conns.Drain(flush, max(window, 0), by)
+	s.conns.Drain(flushCtx, max(window, 0), requestDeadline)
 	for _, m := range s.conns.Members() {
 		m.Kill()
 	}

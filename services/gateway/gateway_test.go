@@ -47,9 +47,7 @@ func TestDrain_ClosesGraduallyAndRejectsUpgrades(t *testing.T) {
 	require.NoError(t, gatewaytest.Receive(t, drained))
 	require.Greater(t, last, 500*time.Millisecond, "closes should be spread over the drain window")
 
-	_, resp, err := gw.TryDial(gatewaytest.OpenHost)
-	require.Error(t, err)
-	defer resp.Body.Close()
+	resp := gw.DialRejected(gatewaytest.OpenHost)
 	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
 	require.NotEmpty(t, resp.Header.Get("Retry-After"))
 }

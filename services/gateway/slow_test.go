@@ -127,11 +127,8 @@ func TestAStuckClientIsDropped(t *testing.T) {
 	env := gatewaytest.Envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 200_000)))
 	gw.Flood(env, func(sent int) bool { return sent == 40 })
 	require.Eventually(t, func() bool {
-		c, resp, err := gw.TryDial(gatewaytest.OpenHost)
-		if err != nil && resp != nil {
-			resp.Body.Close()
-		}
-		return err == nil && c != nil
+		_, err := gw.TryDial(gatewaytest.OpenHost)
+		return err == nil
 	}, gatewaytest.Timeout, 20*time.Millisecond, "its place must become free")
 }
 
@@ -221,7 +218,9 @@ func bigHistory(gw *gatewaytest.Harness, n int) {
 // what they asked for waits for them.
 func TestSlowReadersOfHistoryHoldNobodyUp(t *testing.T) {
 	const events = 100
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxQueries, c.SendQueueSize = 1, 512<<10 }))
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+		c.MaxQueries, c.SendQueueSize = 1, 512<<10
+	}))
 	bigHistory(gw, events)
 	var slow []*gatewaytest.SlowClient
 	for range 2 {
@@ -266,7 +265,7 @@ func TestWhatWaitsForSlowReadersOfHistoryIsBounded(t *testing.T) {
 		f = s.Next()
 	}
 	require.Equal(t, wire.LabelClosed, f.Label)
-	require.Equal(t, "error: too slow for so many stored events", f.Message)
+	require.Equal(t, "error: client is reading stored events too slowly", f.Message)
 	// Nothing is left behind of it.
 	for range 3 {
 		s.Send(`["REQ","little",{"kinds":[1]}]`)

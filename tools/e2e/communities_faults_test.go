@@ -76,7 +76,7 @@ func TestAnArchivalWithoutNATS(t *testing.T) {
 	}
 	c.NATS().Restart(t)
 	_, reason := alice.WaitClosed()
-	require.Equal(t, "error: this community is not served any more", reason)
+	require.Equal(t, "error: this community is no longer available", reason)
 	var again map[string]any
 	require.Eventually(t, func() bool { // ingest may come back to NATS later than the gateway
 		status, text := e2e.OperatorRequest(t, c.Gateway(0), http.MethodPost, "/operator/communities/archive", owner)

@@ -177,7 +177,7 @@ func archiveInA(t *testing.T, c *e2e.Cluster) {
 		fmt.Sprintf(`{"host":%q,"owner_pubkey":%q}`, hosts[0], hexOf(t, "alice")))
 	code, reason := alice[0].WaitClosed()
 	require.Equal(t, websocket.StatusPolicyViolation, code)
-	require.Equal(t, "error: this community is not served any more", reason)
+	require.Equal(t, "error: this community is no longer available", reason)
 	require.Equal(t, alice[1].MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(channel),
 		nostrtest.Content("still here")), live.Next())
 	require.Contains(t, ids(alice[1].Query(in(channel))), events[1].ID.String())

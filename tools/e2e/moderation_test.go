@@ -135,7 +135,7 @@ func lostHosts(t *testing.T, c *e2e.Cluster) {
 	stays := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice"))
 	c.RemoveHost(t, host, alias)
 	for i := range clients {
-		revoked(t, clients[i], subs[i], "error: this community is not served any more")
+		revoked(t, clients[i], subs[i], "error: this community is no longer available")
 	}
 	stays.MustPublish(nostrtest.Content("here"))
 }

@@ -169,7 +169,7 @@ func (a *Authorizer) registerAgent(
 	ctx context.Context, c Community, client *ratelimit.Client, attestation *auth.Attestation,
 ) (uint64, error) {
 	if !client.AllowAttestation(time.Now()) {
-		return 0, fault.New(fault.RateLimited, "too many agents are new here, try again in a minute")
+		return 0, fault.New(fault.RateLimited, "too many new agents from this IP address, try again in a minute")
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()

@@ -94,7 +94,7 @@ func TestAuthorize_LimitsNewAgentsPerIP(t *testing.T) {
 			break
 		}
 	}
-	require.Equal(t, "rate-limited: too many agents are new here, try again in a minute", f.Message)
+	require.Equal(t, "rate-limited: too many new agents from this IP address, try again in a minute", f.Message)
 	f = loginAgent(gw, gatewaytest.OpenHost, "bot", "bob", "")
 	require.True(t, f.OK)
 }

@@ -3,8 +3,6 @@ package gatewaytest
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"testing"
 	"time"
 
@@ -12,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
@@ -29,10 +28,7 @@ type Client struct {
 // Dial connects to host and reads the NIP-42 challenge.
 func (h *Harness) Dial(host string) *Client {
 	h.TB.Helper()
-	c, resp, err := h.TryDial(host)
-	if resp != nil && resp.Body != nil {
-		defer resp.Body.Close()
-	}
+	c, err := h.TryDial(host)
 	require.NoError(h.TB, err)
 	f := c.Next()
 	require.Equal(h.TB, wire.LabelAuth, f.Label)
@@ -41,40 +37,43 @@ func (h *Harness) Dial(host string) *Client {
 	return c
 }
 
-// TryDial connects to host and returns any handshake error. It does not read the challenge.
-func (h *Harness) TryDial(host string) (*Client, *http.Response, error) {
+// TryDial connects to host without reading the challenge. A rejected upgrade yields a
+// *client.StatusError.
+func (h *Harness) TryDial(host string) (*Client, error) {
 	ctx, cancel := context.WithTimeout(h.TB.Context(), Timeout)
 	defer cancel()
-	ws, resp, err := websocket.Dial(ctx, "ws://"+h.Addr, &websocket.DialOptions{Host: host})
+	conn, err := client.Dial(ctx, client.Config{URL: "ws://" + host, Addr: h.Addr})
 	if err != nil {
-		return nil, resp, err
+		return nil, err
 	}
-	ws.SetReadLimit(-1)
-	c := &Client{tb: h.TB, WS: ws, Host: host, Frames: make(chan wire.RelayFrame, 1<<16)}
+	c := &Client{tb: h.TB, WS: conn.WebSocket(), Host: host, Frames: make(chan wire.RelayFrame, 1<<16)}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		defer close(c.Frames)
 		for {
-			_, b, err := ws.Read(context.WithoutCancel(h.TB.Context()))
+			f, err := conn.Read(context.WithoutCancel(h.TB.Context()))
 			if err != nil {
 				c.err = err
 				return
 			}
-			f, err := wire.DecodeRelay(b)
-			if err != nil {
-				c.err = fmt.Errorf("decode %q: %w", b, err)
-				return
-			}
-			f.RawEvent = append([]byte(nil), f.RawEvent...)
 			c.Frames <- f
 		}
 	}()
 	h.TB.Cleanup(func() {
-		ws.CloseNow()
+		conn.Close()
 		<-done
 	})
-	return c, resp, nil
+	return c, nil
+}
+
+// DialRejected checks that the gateway rejects an upgrade for host, and returns the response.
+func (h *Harness) DialRejected(host string) client.Response {
+	h.TB.Helper()
+	_, err := h.TryDial(host)
+	var rejected *client.StatusError
+	require.ErrorAs(h.TB, err, &rejected)
+	return rejected.Response
 }
 
 // Login connects and authenticates as each of the named test users.

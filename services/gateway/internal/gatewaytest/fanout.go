@@ -68,8 +68,8 @@ func (f *Fanout) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest, 
 func (f *Fanout) drop(l *Link) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for i, one := range f.links {
-		if one == l {
+	for i, other := range f.links {
+		if other == l {
 			f.links = append(f.links[:i:i], f.links[i+1:]...)
 			return
 		}

@@ -20,7 +20,6 @@ type Ingest struct {
 	mu       sync.Mutex
 	hook     func(*ingestv1.Submission) *ingestv1.Verdict
 	received []*ingestv1.Submission
-	largest  int
 	cancels  []context.CancelCauseFunc
 }
 
@@ -50,7 +49,6 @@ func (s *Ingest) serve(stream grpc.BidiStreamingServer[ingestv1.PublishRequest, 
 		s.mu.Lock()
 		hook := s.hook
 		s.received = append(s.received, req.GetSubmissions()...)
-		s.largest = max(s.largest, len(req.GetSubmissions()))
 		s.mu.Unlock()
 		for _, sub := range req.GetSubmissions() {
 			v := &ingestv1.Verdict{}
@@ -81,8 +79,8 @@ func (s *Ingest) OnSubmit(hook func(*ingestv1.Submission) *ingestv1.Verdict) {
 func (s *Ingest) BreakStreams() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, b := range s.cancels {
-		b(fault.New(fault.Overloaded, "broken by the test"))
+	for _, cancel := range s.cancels {
+		cancel(fault.New(fault.Overloaded, "broken by the test"))
 	}
 	s.cancels = nil
 }
@@ -102,12 +100,12 @@ type Presence struct {
 }
 
 // ReportSessions implements ingestv1.PresenceServiceServer.
-func (r *Presence) ReportSessions(
+func (p *Presence) ReportSessions(
 	_ context.Context, req *ingestv1.ReportSessionsRequest,
 ) (*ingestv1.ReportSessionsResponse, error) {
-	for _, one := range req.GetSessions() {
+	for _, session := range req.GetSessions() {
 		select {
-		case r.Sessions <- one:
+		case p.Sessions <- session:
 		default:
 		}
 	}

@@ -73,12 +73,12 @@ func (s *Search) ResolveCommunity(
 // Query implements searchv1.SearchServiceServer.
 func (s *Search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse]) error {
 	s.mu.Lock()
-	hook, cut := s.OnQuery, s.Truncated
+	hook, truncated := s.OnQuery, s.Truncated
 	s.queries = append(s.queries, req)
 	s.mu.Unlock()
 	if hook != nil {
 		return hook(req, func(resp *searchv1.QueryResponse) error {
-			resp.Truncated = cut
+			resp.Truncated = truncated
 			return stream.Send(resp)
 		})
 	}
@@ -241,10 +241,10 @@ type ModerationLists struct {
 }
 
 // ListReports implements searchv1.ModerationServiceServer.
-func (q *ModerationLists) ListReports(
+func (l *ModerationLists) ListReports(
 	_ context.Context, req *searchv1.ListReportsRequest,
 ) (*searchv1.ListReportsResponse, error) {
-	q.ReportRequests <- req
+	l.ReportRequests <- req
 	return &searchv1.ListReportsResponse{Reports: []*searchv1.ReportEntry{
 		{Event: []byte(`{"id":"1"}`), Status: searchv1.ReportStatus_REPORT_STATUS_OPEN},
 		{

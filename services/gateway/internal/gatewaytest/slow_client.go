@@ -3,13 +3,11 @@ package gatewaytest
 import (
 	"context"
 	"net"
-	"net/http"
 	"testing"
-	"time"
 
-	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
@@ -19,26 +17,16 @@ const SlowUser = "slow"
 
 // SlowClient is a client whose socket is read only on demand.
 type SlowClient struct {
-	WS *websocket.Conn
-	t  *testing.T
+	conn *client.Conn
+	t    *testing.T
 }
 
 // SlowLogin authenticates a client with a small receive buffer, sends req and reads its EOSE.
 func (h *Harness) SlowLogin(t *testing.T, req string) *SlowClient {
 	t.Helper()
-	ws, resp, err := websocket.Dial(t.Context(), "ws://"+h.Addr,
-		&websocket.DialOptions{Host: OpenHost, HTTPClient: SmallBufferClient(256 << 10)})
+	conn, err := h.LoginWithBuffer(t.Context(), SlowUser, 256<<10)
 	require.NoError(t, err)
-	if resp.Body != nil {
-		defer resp.Body.Close()
-	}
-	ws.SetReadLimit(-1)
-	t.Cleanup(func() { ws.CloseNow() })
-	s := &SlowClient{WS: ws, t: t}
-	challenge := s.Next().Message
-	ev := nostrtest.Auth(t, SlowUser, challenge, "ws://"+OpenHost, time.Now().Unix())
-	s.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
-	require.True(t, s.Next().OK)
+	s := &SlowClient{conn: conn, t: t}
 	s.Send(req)
 	require.Equal(t, wire.LabelEOSE, s.Next().Label)
 	return s
@@ -47,18 +35,14 @@ func (h *Harness) SlowLogin(t *testing.T, req string) *SlowClient {
 // Send sends a text message.
 func (s *SlowClient) Send(text string) {
 	s.t.Helper()
-	require.NoError(s.t, s.WS.Write(s.t.Context(), websocket.MessageText, []byte(text)))
+	require.NoError(s.t, s.conn.Write(s.t.Context(), []byte(text)))
 }
 
 // Read returns the next frame or the read error.
 func (s *SlowClient) Read() (wire.RelayFrame, error) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), Timeout)
 	defer cancel()
-	_, b, err := s.WS.Read(ctx)
-	if err != nil {
-		return wire.RelayFrame{}, err
-	}
-	return wire.DecodeRelay(b)
+	return s.conn.Read(ctx)
 }
 
 // Next returns the next frame and fails the test on error.
@@ -69,11 +53,14 @@ func (s *SlowClient) Next() wire.RelayFrame {
 	return f
 }
 
-// SmallBufferClient returns an HTTP client whose sockets have a receive buffer of size bytes, so
-// that the gateway soon notices when they are not read.
-func SmallBufferClient(size int) *http.Client {
-	return &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true,
+// LoginWithBuffer authenticates the named test user to the open community on a socket with a
+// receive buffer of size bytes. A small buffer lets the gateway notice quickly that the client is
+// not reading. The connection closes when the test ends.
+func (h *Harness) LoginWithBuffer(ctx context.Context, name string, size int) (*client.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	conn, err := client.Dial(ctx, client.Config{
+		URL: "ws://" + OpenHost, Addr: h.Addr, Key: nostrtest.Key(name),
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(ctx, network, addr)
 			if err != nil {
@@ -81,5 +68,10 @@ func SmallBufferClient(size int) *http.Client {
 			}
 			return c, c.(*net.TCPConn).SetReadBuffer(size)
 		},
-	}}
+	})
+	if err != nil {
+		return nil, err
+	}
+	h.TB.Cleanup(conn.Close)
+	return conn, conn.Authenticate(ctx)
 }

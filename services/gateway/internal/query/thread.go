@@ -169,7 +169,8 @@ func (e *Executor) ThreadWindow(ctx context.Context, c Caller, host string, w Th
 		Content: `{"version":1,"direction":"older",` + paginationFields(rows, more) + "}",
 		Tags: []*ingestv1.OverlayTag{
 			{Values: []string{"d", w.binding(host, nostr.PubKey(c.Principal.GetPubkeys()[0]), channels[0])}},
-			{Values: []string{"h", channels[0]}}, {Values: []string{"e", w.Root.String()}},
+			{Values: []string{"h", channels[0]}},
+			{Values: []string{"e", w.Root.String()}},
 		},
 	}})
 }

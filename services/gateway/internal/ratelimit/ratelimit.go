@@ -61,7 +61,7 @@ const (
 )
 
 // ErrInviteAttempts is returned when a key or IP address exceeds its limit on invite operations.
-var ErrInviteAttempts = fault.New(fault.RateLimited, "too many attempts with invites, try again in a minute")
+var ErrInviteAttempts = fault.New(fault.RateLimited, "too many invite attempts, try again in a minute")
 
 // QuotaExceeded returns the client-facing error for a denied request. It rounds wait up to seconds
 // so that the client does not retry too early.

@@ -61,7 +61,7 @@ func TestHostRemoval_ClosesItsConnections(t *testing.T) {
 			for _, c := range []*gatewaytest.Client{member, anonymous} {
 				code, reason := c.WaitClosed()
 				require.Equal(t, websocket.StatusPolicyViolation, code)
-				require.Equal(t, "error: this community is not served any more", reason)
+				require.Equal(t, "error: this community is no longer available", reason)
 			}
 			unaffected.ExpectOpen()
 			control.Flush(gatewaytest.OpenCommunity)
@@ -86,7 +86,7 @@ func TestHostRemoval_IgnoresLaggingReplica(t *testing.T) {
 	})
 	control.Revoke(t, gatewaytest.OpenCommunity, communityChanged)
 	_, reason := member.WaitClosed()
-	require.Equal(t, "error: this community is not served any more", reason)
+	require.Equal(t, "error: this community is no longer available", reason)
 	unaffected.ExpectOpen()
 	status, _, _ := gw.Request(http.MethodGet, aliasHost, "/", nil)
 	require.Equal(t, http.StatusNotFound, status)
@@ -135,7 +135,7 @@ func TestHostRemoval_DuringConnect(t *testing.T) {
 				require.Equal(t, http.StatusNotFound, status, "the stale response must be discarded")
 			} else {
 				_, reason := gw.Dial(aliasHost).WaitClosed()
-				require.Equal(t, "error: this community is not served any more", reason)
+				require.Equal(t, "error: this community is no longer available", reason)
 			}
 			status, _, _ := gw.Request(http.MethodGet, aliasHost, "/", nil)
 			require.Equal(t, http.StatusNotFound, status, "the stale response must not be cached")

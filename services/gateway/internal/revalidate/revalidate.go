@@ -172,7 +172,7 @@ func (r *Revalidator) checkHosts(
 
 // errCommunityUnavailable means that the community was archived or no longer has the session's
 // host.
-var errCommunityUnavailable = fault.New(fault.NotFound, "this community is not served any more")
+var errCommunityUnavailable = fault.New(fault.NotFound, "this community is no longer available")
 
 var errNetworkBlocked = fault.New(fault.Blocked, "your network is blocked by this community")
 

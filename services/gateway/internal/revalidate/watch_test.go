@@ -89,11 +89,11 @@ func TestRevocation_DisconnectsArchivedCommunity(t *testing.T) {
 	control.Flush(gatewaytest.ClosedCommunity)
 	otherCommunity.ExpectOpen()
 	control.Revoke(t, gatewaytest.OpenCommunity, message)
-	require.Equal(t, "error: this community is not served any more", member.Expect(wire.LabelClosed).Message)
+	require.Equal(t, "error: this community is no longer available", member.Expect(wire.LabelClosed).Message)
 	for _, c := range []*gatewaytest.Client{member, anonymous} {
 		code, reason := c.WaitClosed()
 		require.Equal(t, websocket.StatusPolicyViolation, code)
-		require.Equal(t, "error: this community is not served any more", reason)
+		require.Equal(t, "error: this community is no longer available", reason)
 	}
 	gw.Search.WithLock(func() {
 		require.EqualValues(t, 7, gw.Search.MinACLVersion, "the check must require the revocation's ACL version")

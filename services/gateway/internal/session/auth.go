@@ -27,7 +27,7 @@ import (
 // Messages for requests on a connection without a principal.
 const (
 	notAuthenticated = "not authenticated"
-	alreadyFailed    = "authentication already failed; connect anew to try again"
+	alreadyFailed    = "authentication already failed; reconnect to try again"
 )
 
 // maxFailures limits failed AUTH attempts on a connection that already has an authenticated key. On
@@ -80,7 +80,7 @@ func (s *Session) onAuthTimeout() {
 		s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, fault.FrameText(fault.Restricted, alreadyFailed),
 			metrics.OutcomeAuth)
 	default:
-		s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, "auth-required: no answer to the challenge",
+		s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, "auth-required: authentication timed out",
 			metrics.OutcomeAuth)
 	}
 }
@@ -102,7 +102,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		reply(fault.Restricted, alreadyFailed)
 		return
 	case s.auth.failures.Load() >= maxFailures:
-		reply(fault.Restricted, "too many attempts have failed on this connection")
+		reply(fault.Restricted, "too many failed attempts on this connection")
 		return
 	}
 	ev, err := s.decodeEvent(f)

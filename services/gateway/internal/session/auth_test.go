@@ -52,7 +52,7 @@ func TestAuth_FirstFailureIsFinal(t *testing.T) {
 	c.Auth("alice")
 	f = c.Expect(wire.LabelOK)
 	require.False(t, f.OK)
-	const final = "restricted: authentication already failed; connect anew to try again"
+	const final = "restricted: authentication already failed; reconnect to try again"
 	require.Equal(t, final, f.Message)
 	c.Publish(nostrtest.Event(t, "alice"))
 	require.Equal(t, final, c.Expect(wire.LabelOK).Message)
@@ -82,7 +82,7 @@ func TestAuth_FailureKeepsExistingKeys(t *testing.T) {
 		require.Contains(t, bad(c), "auth-required: verification failed")
 	}
 	c.Auth("carol")
-	require.Equal(t, "restricted: too many attempts have failed on this connection", c.Expect(wire.LabelOK).Message)
+	require.Equal(t, "restricted: too many failed attempts on this connection", c.Expect(wire.LabelOK).Message)
 	c.Publish(nostrtest.Event(t, "bob"))
 	require.True(t, c.Expect(wire.LabelOK).OK)
 	require.Len(t, gw.Ingests[0].Received()[0].GetPrincipal().GetPubkeys(), 2)

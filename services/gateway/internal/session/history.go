@@ -87,7 +87,7 @@ func (h *historySender) add(ctx context.Context, raw []byte) error {
 func (h *historySender) waitForClient(ctx context.Context) error {
 	start := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, h.stallBudget,
-		fault.New(fault.Overloaded, "too slow for so many stored events"))
+		fault.New(fault.Overloaded, "client is reading stored events too slowly"))
 	defer cancel()
 	err := h.s.conn.HistoryRoom(ctx)
 	h.stallBudget -= time.Since(start)

@@ -67,7 +67,7 @@ func (s *Session) register(sub *subscription) error {
 		old.end()
 	}
 	if maxCost := s.srv.cfg.MaxSubValues; maxCost > 0 && s.subsCost.Load()+sub.cost > maxCost {
-		return fault.New(fault.Overloaded, "too many values in the filters of all subscriptions")
+		return fault.New(fault.Overloaded, "too many filter values across all subscriptions")
 	}
 	s.subsCost.Add(sub.cost)
 	s.subs[sub.id] = sub
@@ -195,7 +195,7 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 	}
 	s.mu.Unlock()
 	if full {
-		s.sendClosed(f.SubID, fault.FrameText(fault.RateLimited, "too many counts at a time"))
+		s.sendClosed(f.SubID, fault.FrameText(fault.RateLimited, "too many concurrent COUNT requests"))
 		return
 	}
 	id := f.SubID

@@ -263,10 +263,12 @@ func (s *Session) TooBig(prefix []byte) (scan func(chunk []byte) (done bool)) {
 		return nil // draining
 	}
 	defer s.inFlight.done()
-	_, err := s.decodeFrame(prefix)
-	if s.ctx.Err() != nil {
+	release, err := s.srv.acquireDecodeSlot(s.ctx, len(prefix))
+	if err != nil {
 		return nil
 	}
+	defer release()
+	_, err = wire.Decode(prefix, s.srv.cfg.Wire)
 	var de *wire.DecodeError
 	if !errors.As(err, &de) || de.HaveID || (de.Label != wire.LabelEvent && de.Label != wire.LabelAuth) {
 		s.rejectOversized(err)
