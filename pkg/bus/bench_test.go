@@ -11,8 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
 
-// BenchmarkBus is one message from its publisher through the server to an ordered consumer, of a
-// stream whose other partitions are as busy.
+// BenchmarkBus publishes evenly to four partitions and consumes one of them.
 func BenchmarkBus(b *testing.B) {
 	conn := bustest.NewBus(b)
 	const partitions = 4

@@ -11,9 +11,11 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
-// A bucket is a stream like others, with names by which NATS's own tools know it.
+// Naming conventions of NATS key-value buckets, which are ordinary streams.
 const (
 	bucketStreamPrefix  = "KV_"
 	bucketSubjectPrefix = "$KV."
@@ -22,23 +24,20 @@ const (
 	operationPurge      = "PURGE"
 )
 
-// BucketOptions are the properties of a key-value bucket.
+// BucketOptions configures a key-value bucket.
 type BucketOptions struct {
-	// Name is the bucket's name.
-	Name string
-	// Description says what it is for.
+	Name        string
 	Description string
-	// TTL is how long an entry, or the mark of a deleted one, is kept after it was written.
+	// TTL is the lifetime of an entry or delete marker.
 	TTL time.Duration
-	// MaxBytes bounds the bucket in memory; what does not fit is refused.
+	// MaxBytes limits the bucket's memory. Writes fail when it is full.
 	MaxBytes int64
-	// Replicas is the number of copies.
+	// Replicas is the replication factor.
 	Replicas int
 }
 
-// EnsureBucket makes a bucket that keeps the last value of each key in memory, or brings its
-// properties up to date. It is idempotent and may be called by several processes at once. Errors
-// are those of EnsureStreams.
+// EnsureBucket creates or updates an in-memory bucket without history. It is idempotent, and
+// several processes may call it concurrently.
 func (b *Bus) EnsureBucket(ctx context.Context, opts BucketOptions) error {
 	_, err := b.js.CreateOrUpdateKeyValue(ctx, jetstream.KeyValueConfig{
 		Bucket: opts.Name, Description: opts.Description, TTL: opts.TTL, MaxBytes: opts.MaxBytes, Replicas: opts.Replicas,
@@ -50,82 +49,77 @@ func (b *Bus) EnsureBucket(ctx context.Context, opts BucketOptions) error {
 	return nil
 }
 
-// PutKey writes the value of a key and returns at once; the Future's Ack has the revision as its
-// Sequence. Errors are those of PublishAsync; a bucket that is full refuses.
+// PutKey writes a key asynchronously, like PublishAsync. Ack.Sequence is the new revision.
 func (b *Bus) PutKey(ctx context.Context, bucket, key string, value []byte) (*Future, error) {
 	return b.publish(ctx, &nats.Msg{Subject: bucketSubject(bucket, key), Data: value, Header: nats.Header{}})
 }
 
-// PutKeyAfter is PutKey if the key's last entry, or the mark that it was deleted, has a revision;
-// 0: if there is neither. Otherwise the Future fails with ErrRevision, and nothing is written.
-func (b *Bus) PutKeyAfter(ctx context.Context, bucket, key string, value []byte, revision uint64) (*Future, error) {
+// UpdateKey is like PutKey, but the Future fails with ErrRevision unless the key's latest entry or
+// delete marker has the given revision. Revision 0 requires that neither exists.
+func (b *Bus) UpdateKey(ctx context.Context, bucket, key string, value []byte, revision uint64) (*Future, error) {
 	return b.publish(ctx, &nats.Msg{Subject: bucketSubject(bucket, key), Data: value, Header: nats.Header{
 		jetstream.ExpectedLastSubjSeqHeader: []string{strconv.FormatUint(revision, 10)},
 	}})
 }
 
-// DeleteKey is PutKey for the mark that a key is deleted.
+// DeleteKey writes a delete marker asynchronously.
 func (b *Bus) DeleteKey(ctx context.Context, bucket, key string) (*Future, error) {
 	return b.publish(ctx, &nats.Msg{
 		Subject: bucketSubject(bucket, key), Header: nats.Header{headerOperation: []string{operationDelete}},
 	})
 }
 
-// BucketState is what the bucket holds, as of some moment not before since. Those who ask at the
-// same time share the answer.
+// BucketState returns a bucket state that was requested no earlier than since. Concurrent callers
+// share one request.
 func (b *Bus) BucketState(ctx context.Context, bucket string, since time.Time) (State, error) {
 	return b.stateSince(ctx, bucketStreamPrefix+bucket, since)
 }
 
-// Entry is what was written to a key last.
+// Entry is the latest value of a key. The receiver owns Value.
 type Entry struct {
-	// Key is the key, Value what was written. Value belongs to the receiver.
 	Key   string
 	Value []byte
-	// Deleted is set when the key was deleted; the value is empty then.
+	// Deleted is true for a delete marker, which has no value.
 	Deleted bool
-	// Revision is the place of the entry among all that was written to the bucket.
+	// Revision orders all writes to the bucket.
 	Revision uint64
 }
 
-// Follower is told what a bucket holds. Its functions run in the goroutine of Follow.
-type Follower struct {
-	// Begin is called before the last entry of every key comes, the first time and whenever something
-	// may have been missed since. Epoch identifies the bucket's incarnation: revisions of different
-	// ones cannot be compared. Entries that have expired meanwhile do not come, and nothing tells of
-	// an expiry.
+// Watcher holds the callbacks of Watch.
+type Watcher struct {
+	// Begin is called before the latest entry of every key is sent: initially, and again whenever
+	// updates may have been missed. Revisions of different epochs are not comparable.
 	Begin func(epoch uint64)
-	// Each is called for each entry, in the order of revisions, without those that were replaced
-	// before they were sent.
+	// Each is called for each entry in revision order. Entries overwritten before delivery are
+	// skipped, and expirations are not reported.
 	Each func(Entry)
 }
 
-// Follow keeps a Follower up to date with a bucket, over lost connections and buckets that are not
-// there yet. It blocks until ctx ends and returns its cause.
-func (b *Bus) Follow(ctx context.Context, bucket string, f Follower) error {
-	wait := retryFirst
+// Watch streams a bucket's entries to f. It survives disconnects and waits for a missing bucket. It
+// blocks until ctx is done and returns its cause.
+func (b *Bus) Watch(ctx context.Context, bucket string, f Watcher) error {
+	retry := newBackoff()
 	for {
 		if err := b.awaitConnection(ctx); err != nil {
 			return err
 		}
-		began := time.Now()
-		err := b.follow(ctx, bucket, f)
+		start := time.Now()
+		err := b.watchOnce(ctx, bucket, f)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		b.log.LogAttrs(ctx, slog.LevelDebug, "bucket is followed anew", slog.String("bucket", bucket), slog.Any("error", err))
-		if time.Since(began) > retryMost {
-			wait = retryFirst
+		b.log.LogAttrs(ctx, slog.LevelDebug, "restarting bucket watch", slog.String("bucket", bucket), slog.Any("error", err))
+		if time.Since(start) > maxBackoff {
+			retry.Reset()
 		}
-		if err := pause(ctx, wait); err != nil {
-			return err
+		if !lifecycle.Sleep(ctx, retry.NextBackOff()) {
+			return context.Cause(ctx)
 		}
-		wait = min(wait*2, retryMost)
 	}
 }
 
-// follow follows until something is wrong with the consumer.
-func (b *Bus) follow(ctx context.Context, bucket string, f Follower) error {
+// watchOnce reads from one server-side consumer until an error occurs.
+func (b *Bus) watchOnce(ctx context.Context, bucket string, f Watcher) error {
 	ctx, release := b.untilChanged(ctx)
 	defer release()
 	stream := bucketStreamPrefix + bucket
@@ -134,7 +128,7 @@ func (b *Bus) follow(ctx context.Context, bucket string, f Follower) error {
 		return err
 	}
 	consumer, err := b.js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{
-		Name: "follow-" + nats.NewInbox()[len(nats.InboxPrefix):], FilterSubject: bucketSubject(bucket, ">"),
+		Name: "watch-" + nats.NewInbox()[len(nats.InboxPrefix):], FilterSubject: bucketSubject(bucket, ">"),
 		DeliverPolicy: jetstream.DeliverLastPerSubjectPolicy, AckPolicy: jetstream.AckNonePolicy,
 		MaxDeliver: 1, MemoryStorage: true, Replicas: 1, InactiveThreshold: inactiveThreshold,
 	})
@@ -142,15 +136,15 @@ func (b *Bus) follow(ctx context.Context, bucket string, f Follower) error {
 		return translate(err)
 	}
 	name := consumer.CachedInfo().Name
-	defer b.forgetConsumer(ctx, stream, name)
+	defer b.deleteConsumer(ctx, stream, name)
 	after, err := b.StreamState(ctx, stream)
 	if err != nil {
 		return err
 	}
 	if before.Epoch != after.Epoch {
-		return errAgain
+		return errRestart
 	}
-	p, err := b.newPuller(stream, name, checkEvery)
+	p, err := b.newPuller(stream, name, heartbeatInterval)
 	if err != nil {
 		return err
 	}
@@ -163,7 +157,7 @@ func (b *Bus) follow(ctx context.Context, bucket string, f Follower) error {
 		}
 		if msg == nil {
 			if beat.sent != received {
-				return errAgain // one was lost on the way
+				return errRestart // a message was lost in transit
 			}
 			continue
 		}
@@ -172,7 +166,7 @@ func (b *Bus) follow(ctx context.Context, bucket string, f Follower) error {
 			return fmt.Errorf("read entry's revision: %w", err)
 		}
 		if received++; meta.Sequence.Consumer != received {
-			return errAgain
+			return errRestart
 		}
 		op := msg.Header.Get(headerOperation)
 		f.Each(Entry{
@@ -182,16 +176,17 @@ func (b *Bus) follow(ctx context.Context, bucket string, f Follower) error {
 	}
 }
 
-// forgetConsumer deletes a consumer. If that fails the server does it by itself a little later.
-func (b *Bus) forgetConsumer(ctx context.Context, stream, consumer string) {
+// deleteConsumer is best effort: the server also deletes inactive consumers.
+func (b *Bus) deleteConsumer(ctx context.Context, stream, consumer string) {
 	if !b.Connected() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 	defer cancel()
 	err := b.js.DeleteConsumer(ctx, stream, consumer)
 	if err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound) {
-		b.log.LogAttrs(ctx, slog.LevelDebug, "consumer not deleted", slog.String("stream", stream), slog.Any("error", err))
+		b.log.LogAttrs(ctx, slog.LevelDebug, "failed to delete consumer", slog.String("stream", stream),
+			slog.Any("error", err))
 	}
 }
 

@@ -17,7 +17,7 @@ const bucket = "things"
 
 func ensureBucket(t *testing.T, b *bus.Bus, ttl time.Duration) {
 	t.Helper()
-	connected(t, b)
+	awaitConnected(t, b)
 	require.NoError(t, b.EnsureBucket(t.Context(),
 		bus.BucketOptions{Name: bucket, TTL: ttl, MaxBytes: 1 << 20, Replicas: 1}))
 }
@@ -38,14 +38,14 @@ func put(t *testing.T, b *bus.Bus, key string, value []byte) uint64 {
 	return ack.Sequence
 }
 
-// followBucket follows the bucket until the test ends.
-func followBucket(t *testing.T, b *bus.Bus) (begun <-chan uint64, entries <-chan bus.Entry) {
+// watchBucket watches the bucket until the test ends.
+func watchBucket(t *testing.T, b *bus.Bus) (begun <-chan uint64, entries <-chan bus.Entry) {
 	t.Helper()
 	epochs, all := make(chan uint64, 100), make(chan bus.Entry, 1000)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() {
-		done <- b.Follow(ctx, bucket, bus.Follower{
+		done <- b.Watch(ctx, bucket, bus.Watcher{
 			Begin: func(epoch uint64) { epochs <- epoch },
 			Each:  func(e bus.Entry) { all <- e },
 		})
@@ -57,102 +57,92 @@ func followBucket(t *testing.T, b *bus.Bus) (begun <-chan uint64, entries <-chan
 	return epochs, all
 }
 
-func next[T any](t *testing.T, from <-chan T) (v T) {
-	t.Helper()
-	select {
-	case v = <-from:
-	case <-time.After(soon):
-		require.FailNow(t, "nothing came")
-	}
-	return v
-}
-
-func TestAKeyIsWrittenByWhoKnowsItsLastEntry(t *testing.T) {
+func TestUpdateKey_RequiresLatestRevision(t *testing.T) {
 	t.Parallel()
 	b := bustest.New(t).Connect(t)
 	ensureBucket(t, b, time.Minute)
-	after := func(revision uint64) (uint64, error) {
-		f, err := b.PutKeyAfter(t.Context(), bucket, "a", []byte("x"), revision)
+	update := func(revision uint64) (uint64, error) {
+		f, err := b.UpdateKey(t.Context(), bucket, "a", []byte("x"), revision)
 		require.NoError(t, err)
 		ack, err := f.Wait(t.Context())
 		return ack.Sequence, err
 	}
-	refused := func(revision uint64) {
+	requireConflict := func(revision uint64) {
 		t.Helper()
-		_, err := after(revision)
+		_, err := update(revision)
 		require.ErrorIs(t, err, bus.ErrRevision)
 	}
 	other := put(t, b, "b", []byte("1"))
-	refused(other)
-	first, err := after(0)
+	requireConflict(other)
+	first, err := update(0)
 	require.NoError(t, err)
-	refused(0)
-	second, err := after(first)
+	requireConflict(0)
+	second, err := update(first)
 	require.NoError(t, err)
-	refused(first)
-	refused(second + 1)
+	requireConflict(first)
+	requireConflict(second + 1)
 	mark := put(t, b, "a", nil)
-	refused(second)
-	refused(0)
-	_, err = after(mark)
+	requireConflict(second)
+	requireConflict(0)
+	_, err = update(mark)
 	require.NoError(t, err)
 }
 
-func TestFollowTellsTheLastEntriesAndEveryChange(t *testing.T) {
+func TestWatch_SendsLatestEntriesThenUpdates(t *testing.T) {
 	t.Parallel()
 	b := bustest.New(t).Connect(t)
-	begun, entries := followBucket(t, b) // before there is a bucket
+	begun, entries := watchBucket(t, b) // before there is a bucket
 	ensureBucket(t, b, time.Hour)
-	require.NotZero(t, next(t, begun))
+	require.NotZero(t, await(t, begun))
 	var last uint64
 	for _, key := range []string{"a.b", "c", "a.b"} {
 		last = put(t, b, key, []byte(key))
-		require.Equal(t, bus.Entry{Key: key, Value: []byte(key), Revision: last}, next(t, entries))
+		require.Equal(t, bus.Entry{Key: key, Value: []byte(key), Revision: last}, await(t, entries))
 	}
 	last = put(t, b, "c", nil)
-	require.Equal(t, bus.Entry{Key: "c", Value: []byte{}, Deleted: true, Revision: last}, next(t, entries))
+	require.Equal(t, bus.Entry{Key: "c", Value: []byte{}, Deleted: true, Revision: last}, await(t, entries))
 
-	_, again := followBucket(t, b)
-	require.Equal(t, bus.Entry{Key: "a.b", Value: []byte("a.b"), Revision: last - 1}, next(t, again))
-	require.True(t, next(t, again).Deleted)
+	_, again := watchBucket(t, b)
+	require.Equal(t, bus.Entry{Key: "a.b", Value: []byte("a.b"), Revision: last - 1}, await(t, again))
+	require.True(t, await(t, again).Deleted)
 	state, err := b.BucketState(t.Context(), bucket, time.Now())
 	require.NoError(t, err)
 	require.Equal(t, last, state.LastSeq)
 }
 
-func TestFollowBeginsAnewWithABucketThatWasLost(t *testing.T) {
+func TestWatch_RestartsAfterBucketLoss(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t)
 	b := s.Connect(t)
 	ensureBucket(t, b, time.Hour)
-	begun, entries := followBucket(t, b)
-	first := next(t, begun)
+	begun, entries := watchBucket(t, b)
+	first := await(t, begun)
 	for range 5 {
 		put(t, b, "a", []byte("old"))
-		require.Equal(t, "old", string(next(t, entries).Value))
+		require.Equal(t, "old", string(await(t, entries).Value))
 	}
 	s.Stop(t)
-	disconnected(t, b)
+	awaitDisconnected(t, b)
 	_, err := b.PutKey(t.Context(), bucket, "a", nil)
 	require.ErrorIs(t, err, bus.ErrDisconnected)
 	s.Restart(t)
 	ensureBucket(t, b, time.Hour)
 	put(t, b, "a", []byte("new"))
-	require.NotEqual(t, first, next(t, begun))
-	require.Equal(t, bus.Entry{Key: "a", Value: []byte("new"), Revision: 1}, next(t, entries))
+	require.NotEqual(t, first, await(t, begun))
+	require.Equal(t, bus.Entry{Key: "a", Value: []byte("new"), Revision: 1}, await(t, entries))
 }
 
-func TestBucketsForgetAndAreBounded(t *testing.T) {
+func TestBucket_EnforcesTTLAndSize(t *testing.T) {
 	t.Parallel()
 	b := bustest.New(t).Connect(t)
 	ensureBucket(t, b, time.Second)
 	put(t, b, "a", []byte("1"))
-	require.Eventually(t, func() bool { // the server's clock decides, and nothing tells
+	require.Eventually(t, func() bool { // the server does not report expirations
 		state, err := b.BucketState(t.Context(), bucket, time.Now())
 		return err == nil && state.Messages == 0
-	}, soon, 50*time.Millisecond)
+	}, waitTimeout, 50*time.Millisecond)
 
-	ensureBucket(t, b, time.Hour) // which changes it
+	ensureBucket(t, b, time.Hour) // updates the TTL
 	var err error
 	for i := 0; err == nil && i < 100; i++ {
 		var f *bus.Future
@@ -160,6 +150,6 @@ func TestBucketsForgetAndAreBounded(t *testing.T) {
 		require.NoError(t, err)
 		_, err = f.Wait(t.Context())
 	}
-	require.Error(t, err, "a bucket that is full refuses")
+	require.Error(t, err, "a full bucket must reject writes")
 	require.False(t, errors.Is(err, bus.ErrDisconnected) || errors.Is(err, bus.ErrUnacknowledged), "%v", err)
 }

@@ -39,8 +39,8 @@ func (c *Config) Validate() error {
 	return errors.Join(checkURLs(c.URL.Reveal()), config.CheckRanges(c))
 }
 
-// checkURLs says what keeps a list of URLs from being NATS servers'; an empty list is for
-// connections within the process. A URL may hold a password and is not in the error.
+// checkURLs validates a comma-separated list of NATS URLs. The list is empty for in-process
+// connections. Errors omit the URL because it may contain a password.
 func checkURLs(list string) error {
 	if list == "" {
 		return nil
@@ -62,80 +62,78 @@ func checkURLs(list string) error {
 			err = errors.New("no host")
 		}
 		if err != nil {
-			return fmt.Errorf("url %d of url is not one of NATS, such as nats://host:4222: %w", i+1, err)
+			return fmt.Errorf("url: entry %d is not a NATS URL such as nats://host:4222: %w", i+1, err)
 		}
 	}
 	return nil
 }
 
-// Options are what a Bus is given besides its Config.
+// Options holds the dependencies of a Bus.
 type Options struct {
 	// Name is shown in the server's list of connections.
 	Name string
-	// InProcess, when set, is where connections come from instead of Config.URL (bus/embedded).
+	// InProcess, if set, is used instead of Config.URL. See package embedded.
 	InProcess nats.InProcessConnProvider
 	// Log is required.
 	Log *slog.Logger
-	// Meter counts; nil counts nothing.
+	// Meter is optional.
 	Meter metric.Meter
 }
 
-// Connection behaviour that nobody needs to change.
 const (
 	dialTimeout   = 2 * time.Second
 	writeTimeout  = 5 * time.Second
 	reconnectWait = 100 * time.Millisecond
-	// reconnectJitter spreads the clients of a server that comes back.
+	// reconnectJitter spreads out reconnects after a server restart.
 	reconnectJitter  = 250 * time.Millisecond
 	pingsOutstanding = 3
 	apiTimeout       = 5 * time.Second
 )
 
-// Bus is a connection to NATS that is made anew for as long as it takes whenever it is lost.
+// Bus is a NATS connection that reconnects indefinitely. It is safe for concurrent use.
 type Bus struct {
 	conn    *nats.Conn
 	js      jetstream.JetStream
 	log     *slog.Logger
 	metrics *metrics
 	slots   *semaphore.Weighted
-	// inFlight waits for the goroutines of PublishAsync; closed ends them, and no more are started.
-	// gone is closed when the driver has called its last handler.
-	inFlight sync.WaitGroup
-	closing  sync.RWMutex // held while closed is closed, shared while a message is handed to the driver
-	closed   chan struct{}
-	close    sync.Once
-	gone     chan struct{}
-	// generation is raised with every connection that was made.
+
+	inFlight     sync.WaitGroup // goroutines awaiting acknowledgments
+	closing      sync.RWMutex   // read-locked while sending; write-locked while closing
+	closed       chan struct{}  // closed when Close begins
+	closeOnce    sync.Once
+	clientClosed chan struct{} // closed after the NATS client's last callback
+	// generation is incremented on every successful connect.
 	generation atomic.Uint64
 
 	mu      sync.Mutex
-	changed chan struct{}          // closed and replaced at every change of the connection
+	changed chan struct{}          // closed and replaced on every connect or disconnect
 	states  map[string]*stateCache // by stream
 }
 
-// Connect makes a Bus. It does not wait for the server: while that cannot be reached, publishing
-// fails with ErrDisconnected and consumers wait. Only a configuration that cannot work is an error.
+// Connect returns a Bus without waiting for the server, so it fails only on invalid configuration.
+// Until the server is reachable, publishing returns ErrDisconnected and consumers wait.
 func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 	if err := cfg.Validate(); err != nil {
-		return nil, fmt.Errorf("configure bus: %w", err)
+		return nil, fmt.Errorf("configure NATS: %w", err)
 	}
 	if opts.InProcess == nil && !cfg.URL.IsSet() {
-		return nil, errors.New("connect to bus: no url")
+		return nil, errors.New("connect to NATS: no URL; set --nats.url")
 	}
 	if opts.Meter == nil {
 		opts.Meter = noop.Meter{}
 	}
 	b := &Bus{
 		log: opts.Log, slots: semaphore.NewWeighted(int64(cfg.MaxInFlight)), closed: make(chan struct{}),
-		gone:    make(chan struct{}),
-		changed: make(chan struct{}), states: make(map[string]*stateCache),
+		clientClosed: make(chan struct{}),
+		changed:      make(chan struct{}), states: make(map[string]*stateCache),
 	}
 	var err error
 	if b.metrics, err = newMetrics(opts.Meter); err != nil {
-		return nil, fmt.Errorf("make bus metrics: %w", err)
+		return nil, fmt.Errorf("create bus metrics: %w", err)
 	}
 	if b.conn, err = nats.Connect(cfg.URL.Reveal(), b.natsOptions(ctx, cfg, opts)...); err != nil {
-		return nil, fmt.Errorf("connect to bus: %w", err)
+		return nil, fmt.Errorf("connect to NATS: %w", err)
 	}
 	b.js, err = jetstream.New(b.conn, jetstream.WithDefaultTimeout(apiTimeout),
 		jetstream.WithPublishAsyncTimeout(cfg.AckTimeout))
@@ -157,27 +155,27 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 		nats.IgnoreAuthErrorAbort(), // credentials may be rotated while we wait
 		nats.ReconnectWait(reconnectWait),
 		nats.ReconnectJitter(reconnectJitter, reconnectJitter),
-		nats.ReconnectBufSize(-1), // fail at once: the outbox keeps what was not published
+		nats.ReconnectBufSize(-1), // fail immediately; the outbox retries
 		nats.PingInterval(cfg.PingInterval),
 		nats.MaxPingsOutstanding(pingsOutstanding),
-		nats.ConnectHandler(func(c *nats.Conn) { b.connected(ctx, c) }),
-		nats.ReconnectHandler(func(c *nats.Conn) { b.connected(ctx, c) }),
+		nats.ConnectHandler(func(c *nats.Conn) { b.onConnect(ctx, c) }),
+		nats.ReconnectHandler(func(c *nats.Conn) { b.onConnect(ctx, c) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
-			if err != nil { // nil is our own Close
-				b.log.LogAttrs(ctx, slog.LevelWarn, "lost the bus", slog.Any("error", err))
+			if err != nil { // err is nil after Close
+				b.log.LogAttrs(ctx, slog.LevelWarn, "disconnected from NATS", slog.Any("error", err))
 			}
-			b.announce()
+			b.signalChange()
 		}),
 		nats.ClosedHandler(func(*nats.Conn) {
-			b.announce()
-			close(b.gone) // the driver closes once
+			b.signalChange()
+			close(b.clientClosed) // this handler runs only once
 		}),
 		nats.ErrorHandler(func(_ *nats.Conn, sub *nats.Subscription, err error) {
 			attrs := []slog.Attr{slog.Any("error", err)}
 			if sub != nil {
 				attrs = append(attrs, slog.String("subject", sub.Subject))
 			}
-			b.log.LogAttrs(ctx, slog.LevelWarn, "bus reports an error", attrs...)
+			b.log.LogAttrs(ctx, slog.LevelWarn, "NATS client error", attrs...)
 		}),
 	}
 	if cfg.Credentials != "" {
@@ -192,65 +190,62 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 	return list
 }
 
-// connected runs in the driver's goroutine, perhaps before Connect has returned.
-func (b *Bus) connected(ctx context.Context, conn *nats.Conn) {
+// onConnect runs on the NATS client's goroutine, possibly before Connect returns.
+func (b *Bus) onConnect(ctx context.Context, conn *nats.Conn) {
 	b.generation.Add(1)
 	b.metrics.connects.Add(ctx, 1)
-	b.log.LogAttrs(ctx, slog.LevelInfo, "connected to bus", slog.String("server", conn.ConnectedServerName()))
-	b.announce()
+	b.log.LogAttrs(ctx, slog.LevelInfo, "connected to NATS", slog.String("server", conn.ConnectedServerName()))
+	b.signalChange()
 }
 
-// announce wakes everybody who waits for a change of the connection.
-func (b *Bus) announce() {
+func (b *Bus) signalChange() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	close(b.changed)
 	b.changed = make(chan struct{})
 }
 
-// Changed returns a channel that is closed at the next change of the connection: lost, or made
-// again.
+// Changed returns a channel that is closed on the next connect or disconnect.
 func (b *Bus) Changed() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.changed
 }
 
-// Connected reports whether the server can be reached, as far as is known.
+// Connected reports whether the client is currently connected.
 func (b *Bus) Connected() bool { return b.conn.IsConnected() }
 
-// Ping returns nil when the server has answered over the connection of the moment, ErrDisconnected
-// when there is none, or an error when ctx ends first; ctx must end.
+// Ping makes a round trip to the server. It returns ErrDisconnected if there is no connection. ctx
+// must have a deadline.
 func (b *Bus) Ping(ctx context.Context) error {
 	if !b.Connected() {
 		return ErrDisconnected
 	}
 	if err := b.conn.FlushWithContext(ctx); err != nil {
-		return fmt.Errorf("ping bus: %w", err)
+		return fmt.Errorf("ping NATS: %w", err)
 	}
 	return nil
 }
 
-// awaitConnection returns when the server can be reached, or with the cause when ctx or the Bus
-// ends.
+// awaitConnection blocks until the client is connected, the Bus is closed or ctx is done.
 func (b *Bus) awaitConnection(ctx context.Context) error {
 	for {
-		changed := b.Changed() // before the question, so that no change is missed
+		changed := b.Changed() // get this first so that no change is missed
 		if b.Connected() {
 			return nil
 		}
 		select {
 		case <-changed:
 		case <-b.closed:
-			return fmt.Errorf("wait for bus: %w", nats.ErrConnectionClosed)
+			return fmt.Errorf("wait for NATS connection: %w", nats.ErrConnectionClosed)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// untilChanged returns a context that ends with errAgain at the next change of the connection.
-// release has to be called.
+// untilChanged returns a context that is canceled with errRestart on the next connect or
+// disconnect. The caller must call release.
 func (b *Bus) untilChanged(ctx context.Context) (_ context.Context, release func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	changed := b.Changed()
@@ -259,7 +254,7 @@ func (b *Bus) untilChanged(ctx context.Context) (_ context.Context, release func
 		defer close(watched)
 		select {
 		case <-changed:
-			cancel(errAgain)
+			cancel(errRestart)
 		case <-ctx.Done():
 		}
 	}()
@@ -269,22 +264,21 @@ func (b *Bus) untilChanged(ctx context.Context) (_ context.Context, release func
 	}
 }
 
-// MaxPayload is the largest message in bytes, headers included, that the server takes; 0 until the
-// first connection was made.
+// MaxPayload returns the server's maximum message size in bytes, including headers. It is 0 before
+// the first connection.
 func (b *Bus) MaxPayload() int64 { return b.conn.MaxPayload() }
 
-// Close ends the connection. Publishes that wait for their acknowledgement fail, consumers return.
-// When it returns nothing of the Bus runs any more but the consumers, which their callers wait for.
+// Close closes the connection and waits for the Bus's goroutines. Unacknowledged publishes fail.
+// Consumers return, but Close does not wait for them.
 func (b *Bus) Close() {
-	b.close.Do(func() {
+	b.closeOnce.Do(func() {
 		b.closing.Lock()
 		defer b.closing.Unlock()
 		close(b.closed)
 	})
-	// From here on nothing is handed to the driver, whose publisher, if it began only now, would never
-	// hear of the end of the connection and wait for it forever. (Its own clean-up has the same fault,
-	// and is not called.)
+	// No publish may start from here on: the client's async publisher leaks a goroutine if it starts
+	// after the connection closes. CleanupPublisher has the same race, so it is not called.
 	b.conn.Close()
 	b.inFlight.Wait()
-	<-b.gone
+	<-b.clientClosed
 }

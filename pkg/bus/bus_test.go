@@ -23,12 +23,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// soon bounds what should happen at once, on a machine that is busy with other things.
-const soon = 30 * time.Second
+// waitTimeout is generous so that tests pass on a busy machine.
+const waitTimeout = 30 * time.Second
 
-func connected(t *testing.T, b *bus.Bus) {
+func awaitConnected(t *testing.T, b *bus.Bus) {
 	t.Helper()
-	deadline := time.After(soon)
+	deadline := time.After(waitTimeout)
 	for {
 		changed := b.Changed()
 		if b.Connected() {
@@ -42,9 +42,9 @@ func connected(t *testing.T, b *bus.Bus) {
 	}
 }
 
-func disconnected(t *testing.T, b *bus.Bus) {
+func awaitDisconnected(t *testing.T, b *bus.Bus) {
 	t.Helper()
-	deadline := time.After(soon)
+	deadline := time.After(waitTimeout)
 	for {
 		changed := b.Changed()
 		if !b.Connected() {
@@ -58,8 +58,8 @@ func disconnected(t *testing.T, b *bus.Bus) {
 	}
 }
 
-// publish stores n messages "from".."from+n-1" and returns their sequences. Like the outbox, it
-// tries again when the connection turns out to be lost.
+// publish stores n messages numbered consecutively, starting at from, and returns their sequences.
+// It retries after a disconnect.
 func publish(t *testing.T, b *bus.Bus, subject string, from, n int) []uint64 {
 	t.Helper()
 	var sequences []uint64
@@ -81,7 +81,7 @@ func publish(t *testing.T, b *bus.Bus, subject string, from, n int) []uint64 {
 	return sequences
 }
 
-func TestConnectDoesNotWait(t *testing.T) {
+func TestConnect_DoesNotWaitForServer(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t, bustest.Listening())
 	s.Stop(t)
@@ -93,12 +93,12 @@ func TestConnectDoesNotWait(t *testing.T) {
 	require.ErrorIs(t, err, bus.ErrDisconnected)
 	require.ErrorIs(t, b.EnsureStreams(t.Context(), bus.StreamOptions{}), bus.ErrDisconnected)
 	s.Restart(t)
-	connected(t, b)
+	awaitConnected(t, b)
 	bustest.EnsureStreams(t, b)
 	publish(t, b, subject.Events(1), 0, 1)
 }
 
-func TestURLsAreChecked(t *testing.T) {
+func TestConfig_ValidatesURLs(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
 		"nats://127.0.0.1:4222":            "",
@@ -107,8 +107,8 @@ func TestURLsAreChecked(t *testing.T) {
 		"http://host:4222":                 `scheme "http" is not nats, tls, ws or wss`,
 		"nats://me:secret@host:x":          `invalid port ":x" after host`,
 		"nats://me:secret@:4222":           "no host",
-		"nats://a:4222,nats://me:secret@,": "url 2 of url is not one of NATS, such as nats://host:4222: no host",
-		"nats://a:4222,nats://b:4222,\x7f": "url 3 of url",
+		"nats://a:4222,nats://me:secret@,": "entry 2 is not a NATS URL such as nats://host:4222: no host",
+		"nats://a:4222,nats://b:4222,\x7f": "entry 3",
 	} {
 		cfg := bustest.Config()
 		cfg.URL = config.NewSecret(url)
@@ -123,10 +123,10 @@ func TestURLsAreChecked(t *testing.T) {
 	cfg := bustest.Config()
 	cfg.URL = config.Secret{}
 	_, err := bus.Connect(t.Context(), cfg, bus.Options{Log: slog.New(slog.DiscardHandler)})
-	require.ErrorContains(t, err, "no url")
+	require.ErrorContains(t, err, "no URL")
 }
 
-func TestConnectRefusesBadConfiguration(t *testing.T) {
+func TestConnect_RejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	good := bustest.Config()
 	for name, change := range map[string]func(*bus.Config){
@@ -142,7 +142,7 @@ func TestConnectRefusesBadConfiguration(t *testing.T) {
 	}
 }
 
-func TestPublish(t *testing.T) {
+func TestPublish_DeduplicatesAndReportsErrors(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
 	first, err := b.Publish(t.Context(), subject.Events(1), "id-1", []byte("x"))
@@ -155,7 +155,7 @@ func TestPublish(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, bus.Ack{Stream: subject.StreamEphemeral, Sequence: 1}, other)
 
-	_, err = b.Publish(t.Context(), "nobody.takes.this", "", nil)
+	_, err = b.Publish(t.Context(), "no.such.subject", "", nil)
 	require.ErrorIs(t, err, bus.ErrNoStream)
 	_, err = b.Publish(t.Context(), subject.Events(1), "", make([]byte, b.MaxPayload()+1))
 	require.ErrorIs(t, err, bus.ErrTooLarge)
@@ -163,7 +163,7 @@ func TestPublish(t *testing.T) {
 	require.ErrorIs(t, err, bus.ErrNoStream)
 }
 
-func TestPublishAsyncKeepsOrder(t *testing.T) {
+func TestPublishAsync_PreservesOrder(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
 	var futures []*bus.Future
@@ -185,34 +185,34 @@ func TestPublishAsyncKeepsOrder(t *testing.T) {
 	require.NotZero(t, state.Epoch)
 }
 
-func TestPublishFailsAtOnceWithoutServer(t *testing.T) {
+func TestPublish_FailsImmediatelyWhenDisconnected(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t)
 	b := s.Connect(t)
 	bustest.EnsureStreams(t, b)
 	s.Stop(t)
-	disconnected(t, b)
-	began := time.Now()
+	awaitDisconnected(t, b)
+	start := time.Now()
 	_, err := b.Publish(t.Context(), subject.Events(1), "id", []byte("x"))
 	require.ErrorIs(t, err, bus.ErrDisconnected)
 	require.ErrorIs(t, b.Notify(t.Context(), subject.Control(1), nil), bus.ErrDisconnected)
-	require.Less(t, time.Since(began), time.Second)
+	require.Less(t, time.Since(start), time.Second)
 	s.Restart(t)
-	connected(t, b)
+	awaitConnected(t, b)
 	ack, err := b.Publish(t.Context(), subject.Events(1), "id", []byte("x"))
 	require.NoError(t, err)
-	require.False(t, ack.Duplicate, "a publish that failed at once must not have been kept somewhere")
+	require.False(t, ack.Duplicate, "the failed publish must not have been buffered")
 }
 
-func TestPublishInFlightIsBounded(t *testing.T) {
+func TestPublishAsync_LimitsInFlightMessages(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t, bustest.Listening())
 	proxy := faultproxy.New(t, strings.TrimPrefix(s.URL(), "nats://"))
 	cfg := bustest.Config()
 	cfg.URL = config.NewSecret("nats://" + proxy.Addr())
-	cfg.MaxInFlight, cfg.AckTimeout, cfg.PingInterval = 2, soon, soon
+	cfg.MaxInFlight, cfg.AckTimeout, cfg.PingInterval = 2, waitTimeout, waitTimeout
 	b := s.ConnectWith(t, cfg)
-	connected(t, b)
+	awaitConnected(t, b)
 	bustest.EnsureStreams(t, b)
 	proxy.Blackhole()
 	var waiting []*bus.Future
@@ -235,15 +235,15 @@ func TestPublishInFlightIsBounded(t *testing.T) {
 	}
 }
 
-func TestPublishUnacknowledged(t *testing.T) {
+func TestPublish_TimesOutWithoutAck(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t, bustest.Listening())
 	proxy := faultproxy.New(t, strings.TrimPrefix(s.URL(), "nats://"))
 	cfg := bustest.Config()
 	cfg.URL = config.NewSecret("nats://" + proxy.Addr())
-	cfg.AckTimeout, cfg.PingInterval = 50*time.Millisecond, soon
+	cfg.AckTimeout, cfg.PingInterval = 50*time.Millisecond, waitTimeout
 	b := s.ConnectWith(t, cfg)
-	connected(t, b)
+	awaitConnected(t, b)
 	bustest.EnsureStreams(t, b)
 	proxy.Blackhole()
 	_, err := b.Publish(t.Context(), subject.Events(1), "", []byte("x"))
@@ -255,16 +255,16 @@ func TestPublishUnacknowledged(t *testing.T) {
 	require.Error(t, err)
 }
 
-// A server that is there and does not answer, as one does whose cluster has not chosen a leader
-// yet, is asked again soon: the caller is told so long before its own deadline.
-func TestEnsureStreamsDoesNotWaitForALeader(t *testing.T) {
+// A cluster without a leader does not respond. The call must fail well before the caller's deadline
+// so that it can be retried.
+func TestEnsureStreams_DoesNotWaitForLeader(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t, bustest.Listening())
 	proxy := faultproxy.New(t, strings.TrimPrefix(server.URL(), "nats://"))
 	cfg := bustest.Config()
 	cfg.URL, cfg.PingInterval = config.NewSecret("nats://"+proxy.Addr()), time.Hour
 	b := server.ConnectWith(t, cfg)
-	connected(t, b)
+	awaitConnected(t, b)
 	proxy.Blackhole()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
@@ -274,7 +274,7 @@ func TestEnsureStreamsDoesNotWaitForALeader(t *testing.T) {
 	require.NoError(t, b.EnsureStreams(ctx, bus.StreamOptions{}))
 }
 
-func TestEnsureStreams(t *testing.T) {
+func TestEnsureStreams_CreatesAndUpdates(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t)
 	b := s.Connect(t)
@@ -295,7 +295,7 @@ func TestEnsureStreams(t *testing.T) {
 	require.ErrorIs(t, b.EnsureStreams(t.Context(), bus.StreamOptions{Partitions: 32}), bus.ErrPartitions)
 }
 
-func TestTraceTravels(t *testing.T) {
+func TestPublish_PropagatesTraceContext(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
 	parent := trace.NewSpanContext(trace.SpanContextConfig{
@@ -316,25 +316,25 @@ func TestTraceTravels(t *testing.T) {
 	require.True(t, got.IsRemote())
 }
 
-func TestListen(t *testing.T) {
+func TestListen_ResyncsAfterReconnect(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t)
 	b, other := s.Connect(t), s.Connect(t)
 	ctx, cancel := context.WithCancelCause(t.Context())
-	heard, resynced, done := make(chan string, 10), make(chan bool, 10), make(chan error, 1)
+	received, resynced, done := make(chan string, 10), make(chan bool, 10), make(chan error, 1)
 	go func() {
 		done <- b.Listen(ctx, subject.AllControl,
-			func(_ context.Context, m bus.Msg) { heard <- m.Subject + " " + string(m.Data) },
+			func(_ context.Context, m bus.Msg) { received <- m.Subject + " " + string(m.Data) },
 			func(context.Context) { resynced <- true })
 	}()
 	<-resynced
 	require.NoError(t, other.Notify(t.Context(), subject.Control(7), []byte("out")))
-	require.Equal(t, "apiary.v1.control.7 out", <-heard)
+	require.Equal(t, "apiary.v1.control.7 out", <-received)
 	s.Restart(t)
 	<-resynced
-	connected(t, other)
+	awaitConnected(t, other)
 	require.NoError(t, other.Notify(t.Context(), subject.Control(8), []byte("again")))
-	require.Equal(t, "apiary.v1.control.8 again", <-heard)
+	require.Equal(t, "apiary.v1.control.8 again", <-received)
 	over := errors.New("over")
 	cancel(over)
 	require.ErrorIs(t, <-done, over)

@@ -12,18 +12,17 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
 
-// A Bus that is closed while others publish leaves no goroutine behind, whether its server is there
-// or goes away just then, and neither does the server. Whoever publishes is told that the bus is
-// away. It is not parallel: it looks at all goroutines.
-func TestCloseLeavesNothingRunning(t *testing.T) {
+// Close races with publishers and, in some rounds, with a server shutdown. The test is not parallel
+// because it inspects all goroutines.
+func TestClose_LeaksNoGoroutines(t *testing.T) {
 	const publishers = 4
 	others := goleak.IgnoreCurrent()
 	s := bustest.New(t)
 	for round := range 20 {
 		b := s.Connect(t)
-		connected(t, b)
+		awaitConnected(t, b)
 		bustest.EnsureStreams(t, b)
-		if round%2 == 0 { // so that closing meets the first publish of a connection too
+		if round%2 == 0 { // in odd rounds, Close races with the connection's first publish
 			publish(t, b, subject.Events(1), 0, 1)
 		}
 		var work sync.WaitGroup

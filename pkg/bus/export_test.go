@@ -1,9 +1,15 @@
 package bus
 
-import "github.com/nats-io/nats.go/jetstream"
+import (
+	"time"
 
-// JetStream gives tests the driver, to purge and delete streams behind the package's back.
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// JetStream exposes the NATS client so that tests can purge and delete streams.
 func (b *Bus) JetStream() jetstream.JetStream { return b.js }
 
-// WithCheckEvery makes the checks of a consumer more frequent than tests would want to wait for.
-var WithCheckEvery = withCheckEvery
+// WithHeartbeat shortens a consumer's heartbeat and gap check intervals.
+func WithHeartbeat(d time.Duration) OrderedOption {
+	return func(o *ordered) { o.heartbeatInterval, o.gapCheckInterval = d, d/2 }
+}

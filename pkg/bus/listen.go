@@ -8,14 +8,12 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// listenBuffer bounds the messages that wait for a slow handler; more are dropped, and resync is
-// called.
+// listenBuffer is the number of messages queued for a slow handler. Overflow triggers a resync.
 const listenBuffer = 1024
 
-// Listen calls handle for each message that is published to subject, which may be a pattern, with
-// Notify. These are in no stream, so some may be missed: resync is called when the subscription has
-// begun, and again whenever messages may have been lost since. Both run in this goroutine. Listen
-// blocks until ctx ends and returns its cause.
+// Listen calls handle for each Notify message on subject, which may contain wildcards. Delivery is
+// best effort, so resync is called once the subscription is active and again whenever messages may
+// have been lost. Listen blocks until ctx is done and returns its cause.
 func (b *Bus) Listen(
 	ctx context.Context, subject string, handle func(context.Context, Msg), resync func(context.Context),
 ) error {
@@ -24,16 +22,16 @@ func (b *Bus) Listen(
 	if err != nil {
 		return fmt.Errorf("listen to %s: %w", subject, translate(err))
 	}
-	defer sub.Unsubscribe() //nolint:errcheck // the connection is closed
+	defer sub.Unsubscribe() //nolint:errcheck // fails only if the connection is closed
 	var generation uint64
 	var dropped int
 	for {
 		changed := b.Changed()
 		var retry <-chan time.Time
 		if g := b.generation.Load(); g != generation && b.Connected() {
-			// The subscription has to be at the server before the listener reads the state that it keeps.
+			// The server must have the subscription before resync reloads the caller's state.
 			if err := b.flush(ctx); err != nil {
-				retry = time.After(retryMost)
+				retry = time.After(maxBackoff)
 			} else {
 				generation = g
 				resync(ctx)

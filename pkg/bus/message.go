@@ -6,105 +6,98 @@ import (
 	"time"
 )
 
-// Errors that callers branch on.
 var (
-	// ErrDisconnected says that the server is away just now; try again later.
-	ErrDisconnected = errors.New("bus is disconnected")
-	// ErrUnacknowledged says that no acknowledgement came in time: the message may be stored or not.
-	ErrUnacknowledged = errors.New("bus did not acknowledge in time")
-	// ErrTooLarge says that a payload is larger than the server takes (MaxPayload).
-	ErrTooLarge = errors.New("message is too large for the bus")
-	// ErrRevision says that something else was written to a key than its writer knows of.
-	ErrRevision = errors.New("the key was written meanwhile")
-	// ErrNoStream says that no stream takes this subject, or that the stream is missing.
+	// ErrDisconnected means that there is no connection. The operation can be retried.
+	ErrDisconnected = errors.New("not connected to NATS")
+	// ErrUnacknowledged means that the request timed out. The message may have been stored.
+	ErrUnacknowledged = errors.New("timed out waiting for NATS")
+	// ErrTooLarge means that a message exceeds MaxPayload.
+	ErrTooLarge = errors.New("message exceeds the NATS max_payload")
+	// ErrRevision means that a key does not have the expected revision.
+	ErrRevision = errors.New("key was modified concurrently")
+	// ErrNoStream means that the stream does not exist or no stream matches the subject.
 	ErrNoStream = errors.New("no such stream")
 	// ErrStop, returned by a handler, ends consumption without an error.
 	ErrStop = errors.New("stop consuming")
 )
 
-// Msg is one message taken from the bus. Data belongs to the receiver.
+// Msg is a received message. The receiver owns Data.
 type Msg struct {
-	// Subject is where it was published.
 	Subject string
-	// Data is the payload.
-	Data []byte
+	Data    []byte
 	// Epoch and Sequence are its position in the stream; both are 0 outside JetStream.
 	Epoch    uint64
 	Sequence uint64
 	// Published is when the stream stored it.
 	Published time.Time
-	// Pending is how many later messages of this subject were already waiting.
+	// Pending is the number of later messages already stored for this subject.
 	Pending uint64
 }
 
-// Ack says that a stream has stored a message.
+// Ack confirms that a stream stored a message.
 type Ack struct {
-	// Stream and Sequence say where.
 	Stream   string
 	Sequence uint64
-	// Duplicate is true when a message with this id was stored before (within the stream's window).
+	// Duplicate is true if the message ID was already seen within the deduplication window.
 	Duplicate bool
 }
 
-// State is what a stream holds.
+// State describes a stream's contents.
 type State struct {
-	// Epoch identifies the stream's incarnation: its creation time in Unix nanoseconds.
+	// Epoch is the stream's creation time in Unix nanoseconds. It changes if the stream is recreated.
 	Epoch uint64
 	// FirstSeq is the sequence of the oldest message; LastSeq + 1 when the stream is empty.
 	FirstSeq uint64
-	// LastSeq is the last sequence ever given; 0 when there was none.
+	// LastSeq is the highest sequence assigned, or 0 if there is none.
 	LastSeq uint64
-	// Messages and Bytes are what it holds now.
+	// Messages and Bytes are the current size.
 	Messages uint64
 	Bytes    uint64
-	// Restored says that it holds messages from before this incarnation: a cluster makes one anew for
-	// a backup.
+	// Restored is true if the stream has messages older than its epoch, which happens when a NATS
+	// cluster restores a backup.
 	Restored bool
 }
 
-// Gap says that messages may have been lost to a consumer: those of its subject with sequences From
-// to To, inclusive, that it has not handled. A stream counts all its subjects together, so there
-// may have been none of this subject among them. None of them comes any more.
+// Gap is a range of sequences that the stream may have discarded before a consumer received them.
+// All subjects share one sequence, so the range may hold no message for the consumer's subject. No
+// further messages from the range are delivered.
 type Gap struct {
-	// Stream and Subject are what was consumed.
 	Stream  string
 	Subject string
-	// Epoch is the stream's incarnation.
-	Epoch uint64
-	// From and To are the first and last sequence in question.
+	Epoch   uint64
+	// From and To are inclusive.
 	From uint64
 	To   uint64
 }
 
-// Recreated says that the stream is not the one consumed before: its sequences start again. What
-// the old one held after Last is lost to the consumer, which goes on from the beginning of the new
-// one.
+// Recreated reports that a stream was replaced and its sequences restarted. The old stream's
+// messages after Last are lost.
 type Recreated struct {
-	// Stream and Subject are what was consumed.
 	Stream  string
 	Subject string
-	// OldEpoch and NewEpoch are the incarnations; they are equal when a server lost the end of its
-	// data.
+	// OldEpoch equals NewEpoch if the server lost only the tail of the stream.
 	OldEpoch uint64
 	NewEpoch uint64
-	// Last is the last sequence handled in the old one, Next the first to come from the new one.
+	// Last is the last sequence handled in the old stream. Next is the first in the new stream.
 	Last uint64
 	Next uint64
 }
 
-// GapError is returned where a gap has no other way to be told.
+// GapError is returned for a gap if there is no OnGap callback.
 type GapError struct{ Gap Gap }
 
-// Error says what is missing.
+// Error implements error.
 func (e *GapError) Error() string {
-	return fmt.Sprintf("stream %s no longer holds sequences %d to %d wanted for %s", e.Gap.Stream, e.Gap.From,
+	return fmt.Sprintf("stream %s discarded sequences %d to %d before they were consumed from %s",
+		e.Gap.Stream, e.Gap.From,
 		e.Gap.To, e.Gap.Subject)
 }
 
-// RecreatedError is returned where a new incarnation has no other way to be told.
+// RecreatedError is returned for a recreated stream by Replay, and by ConsumeOrdered if there is no
+// OnRecreated callback.
 type RecreatedError struct{ Recreated Recreated }
 
-// Error says that positions have lost their meaning.
+// Error implements error.
 func (e *RecreatedError) Error() string {
-	return fmt.Sprintf("stream %s was made anew while %s was consumed", e.Recreated.Stream, e.Recreated.Subject)
+	return fmt.Sprintf("stream %s was recreated while consuming %s", e.Recreated.Stream, e.Recreated.Subject)
 }

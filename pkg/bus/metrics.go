@@ -7,7 +7,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// metrics are the instruments of one Bus.
 type metrics struct {
 	connects  metric.Int64Counter
 	published metric.Int64Counter
@@ -32,12 +31,13 @@ func streamAttr(stream string) metric.MeasurementOption {
 func newMetrics(meter metric.Meter) (*metrics, error) {
 	var m metrics
 	var errs [4]error
-	m.connects, errs[0] = meter.Int64Counter("apiary_bus_connects", metric.WithDescription("Connections made to NATS."))
-	m.published, errs[1] = meter.Int64Counter("apiary_bus_published",
+	m.connects, errs[0] = meter.Int64Counter("apiary_bus_connects",
+		metric.WithDescription("Connections established to NATS."))
+	m.published, errs[1] = meter.Int64Counter("apiary_bus_published_messages",
 		metric.WithDescription("Messages published to a stream, by outcome."))
-	m.consumed, errs[2] = meter.Int64Counter("apiary_bus_consumed",
-		metric.WithDescription("Messages handed to a handler, by stream."))
+	m.consumed, errs[2] = meter.Int64Counter("apiary_bus_consumed_messages",
+		metric.WithDescription("Messages consumed, by stream."))
 	m.gaps, errs[3] = meter.Int64Counter("apiary_bus_gaps",
-		metric.WithDescription("Times that a stream no longer held what a consumer wanted, by stream."))
+		metric.WithDescription("Gaps and recreated streams detected by consumers, by stream."))
 	return &m, errors.Join(errs[:]...)
 }

@@ -5,82 +5,75 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
 const (
-	// checkEvery is how often a consumer hears, when it hears nothing else, that it still is one, and
-	// how far it has come; replayBeat is the same for replays, which end with it.
-	checkEvery = 2 * time.Second
-	replayBeat = 20 * time.Millisecond
-	// settleTries and settleWait are how long a server may take to catch up with what it had sent.
-	settleTries = 10
-	settleWait  = 100 * time.Millisecond
-	// proveEvery is how often a consumer makes sure that it has not been overtaken.
-	proveEvery = time.Second
-	// inactiveThreshold is when the server forgets a consumer whose client has vanished.
+	// heartbeatInterval is how often the server reports an idle consumer's position. Replays use a
+	// shorter interval because they may need a heartbeat to finish.
+	heartbeatInterval = 2 * time.Second
+	replayHeartbeat   = 20 * time.Millisecond
+	// catchUpAttempts and catchUpDelay limit the wait for a new stream leader to catch up.
+	catchUpAttempts = 10
+	catchUpDelay    = 100 * time.Millisecond
+	// gapCheckInterval is how often a consumer checks whether unread messages were discarded.
+	gapCheckInterval = time.Second
+	// inactiveThreshold is how long the server keeps an abandoned consumer.
 	inactiveThreshold = 2 * time.Minute
-	// retryFirst and retryMost bound the wait before a consumer is made anew.
-	retryFirst  = 20 * time.Millisecond
-	retryMost   = 2 * time.Second
-	deleteLimit = time.Second
+
+	initialBackoff = 20 * time.Millisecond
+	maxBackoff     = 2 * time.Second
+	deleteTimeout  = time.Second
 )
 
-// errAgain ends a session for a reason that the next one finds out about and deals with.
-var errAgain = errors.New("consumer has to be made anew")
+// errRestart ends a session. The next session detects and reports any gap or epoch change.
+var errRestart = errors.New("consumer must be restarted")
 
-// handlerError carries a handler's error past the retries.
-type handlerError struct{ error }
+// fatalError marks an error that must not be retried.
+type fatalError struct{ error }
 
-func (e handlerError) Unwrap() error { return e.error }
+func (e fatalError) Unwrap() error { return e.error }
 
-// OrderedOption changes how ConsumeOrdered and Replay work.
+// OrderedOption configures ConsumeOrdered and Replay.
 type OrderedOption func(*ordered)
 
-// WithEpoch says which incarnation of the stream the start sequence belongs to. Without it,
-// whichever there is at the start.
+// WithEpoch sets the epoch of the start sequence. The default is the stream's current epoch.
 func WithEpoch(epoch uint64) OrderedOption { return func(o *ordered) { o.epoch = epoch } }
 
-// OnGap is called, in order with the messages, when messages of the subject may have been lost.
-// After nil consumption goes on behind the gap; an error ends it. Without OnGap a gap ends it with
-// a *GapError.
+// OnGap sets the callback for possibly lost messages. It is called in order with the messages. If
+// it returns nil, consumption continues after the gap. Without it, a gap returns a *GapError.
 func OnGap(fn func(ctx context.Context, g Gap) error) OrderedOption {
 	return func(o *ordered) { o.onGap = fn }
 }
 
-// OnRecreated is called, in order with the messages, when the stream turns out to be another
-// incarnation. After nil consumption goes on with the new one's first message; an error ends it.
-// Without OnRecreated it ends with a *RecreatedError.
+// OnRecreated sets the callback for a recreated stream. It is called in order with the messages. If
+// it returns nil, consumption continues at the start of the new stream. Without it, a recreated
+// stream returns a *RecreatedError.
 func OnRecreated(fn func(ctx context.Context, r Recreated) error) OrderedOption {
 	return func(o *ordered) { o.onRecreated = fn }
 }
 
-// OnProgress is called every few seconds when no message comes, with a sequence up to which every
-// message of the subject has certainly been handled or told to be lost, also when there were none.
-// It keeps the position of a quiet subject from falling out of the stream.
+// OnProgress sets a callback that runs every few seconds while the subject is idle. Every message
+// up to sequence has been handled or reported as lost. Callers use it to keep an idle subject's
+// position within the stream's retention.
 func OnProgress(fn func(ctx context.Context, epoch, sequence uint64) error) OrderedOption {
 	return func(o *ordered) { o.onProgress = fn }
 }
 
-// withCheckEvery is for tests, which do not want to wait.
-func withCheckEvery(d time.Duration) OrderedOption {
-	return func(o *ordered) { o.checkEvery, o.proveEvery = d, d/2 }
-}
-
-// ConsumeOrdered calls handle for each message of the subject with startSeq or a later sequence, in
-// order, each once, from this goroutine. It goes on over lost connections, restarts of the server
-// and streams that are not there yet, and blocks until ctx ends (its cause is returned), handle
-// returns ErrStop (nil) or another error (returned), or something happened that has no callback
-// (see OnGap, OnRecreated).
+// ConsumeOrdered calls handle once for each message on subject, in order, starting at startSeq. It
+// survives disconnects and server restarts, and waits for a missing stream. It returns nil if
+// handle returns ErrStop. Otherwise it returns a callback's error, the cause of ctx, a *GapError or
+// a *RecreatedError.
 //
-// A handler may take as long as it likes: what it has not asked for stays in the stream. A loss is
-// always told, but it may be told up to two seconds late, when later messages have been handled
-// already: only what OnProgress has named is certain.
+// A slow handler applies backpressure. Gaps are always reported, but up to two seconds late and
+// possibly after later messages. Only the positions passed to OnProgress are known to be gap-free.
 func (b *Bus) ConsumeOrdered(
 	ctx context.Context, stream, subject string, startSeq uint64, handle func(context.Context, Msg) error,
 	opts ...OrderedOption,
@@ -88,9 +81,9 @@ func (b *Bus) ConsumeOrdered(
 	return b.newOrdered(stream, subject, startSeq, handle, opts).run(ctx)
 }
 
-// Replay is ConsumeOrdered for the sequences from to to, inclusive, and returns nil when they have
-// been handled. to must not be beyond the stream's LastSeq. A new incarnation always ends it, with
-// a *RecreatedError, because to has lost its meaning.
+// Replay is like ConsumeOrdered but returns nil after handling the sequences in [from, to]. The
+// range must not extend past the stream's LastSeq. A recreated stream always returns a
+// *RecreatedError.
 func (b *Bus) Replay(
 	ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, Msg) error,
 	opts ...OrderedOption,
@@ -103,8 +96,7 @@ func (b *Bus) Replay(
 	return o.run(ctx)
 }
 
-// ordered is one ordered consumption. Its consumers on the server come and go; what it has handled
-// stays. Only the goroutine of run touches it.
+// ordered holds a consumer's position across sessions. It is owned by the goroutine that calls run.
 type ordered struct {
 	bus         *Bus
 	stream      string
@@ -113,24 +105,24 @@ type ordered struct {
 	onGap       func(context.Context, Gap) error
 	onRecreated func(context.Context, Recreated) error
 	onProgress  func(context.Context, uint64, uint64) error
-	// The same, with the caller's context: callbacks outlast a lost connection.
-	deliver       func(trace headerCarrier, m Msg) error
-	tellGap       func(Gap) error
-	tellRecreated func(Recreated) error
-	tellProgress  func(epoch, sequence uint64) error
+	// The callbacks bound to the caller's context, so that a disconnect does not cancel them.
+	deliver         func(trace headerCarrier, m Msg) error
+	reportGap       func(Gap) error
+	reportRecreated func(Recreated) error
+	reportProgress  func(epoch, sequence uint64) error
 
-	checkEvery time.Duration
-	proveEvery time.Duration
-	attr       metric.MeasurementOption
-	// until ends a replay; 0 never.
+	heartbeatInterval time.Duration
+	gapCheckInterval  time.Duration
+	attr              metric.MeasurementOption
+	// until is the last sequence of a replay, or 0 for live consumption.
 	until uint64
-	// epoch is the incarnation that next belongs to; 0 until it is known.
+	// epoch is the epoch of next, or 0 if unknown.
 	epoch uint64
-	// next is the least sequence that may still come.
+	// next is the lowest sequence that can still be delivered.
 	next uint64
-	// sound: everything up to it has been handled, or told to be lost. What lies between it and next
-	// has been handled unless the stream dropped it too early, which is still to be found out.
-	sound uint64
+	// verified is the sequence up to which every message was handled or reported as lost. The
+	// sequences between verified and next have not been checked for gaps yet.
+	verified uint64
 }
 
 func (b *Bus) newOrdered(
@@ -138,16 +130,15 @@ func (b *Bus) newOrdered(
 ) *ordered {
 	o := &ordered{
 		bus: b, stream: stream, subject: subject, handle: handle, next: max(startSeq, 1),
-		checkEvery: checkEvery, proveEvery: proveEvery, attr: streamAttr(stream),
+		heartbeatInterval: heartbeatInterval, gapCheckInterval: gapCheckInterval, attr: streamAttr(stream),
 	}
-	o.sound = o.next - 1
+	o.verified = o.next - 1
 	for _, opt := range opts {
 		opt(o)
 	}
 	return o
 }
 
-// bind makes what calls the callbacks.
 func (o *ordered) bind(ctx context.Context) {
 	o.deliver = func(trace headerCarrier, m Msg) error {
 		if trace.Get("traceparent") == "" {
@@ -155,70 +146,61 @@ func (o *ordered) bind(ctx context.Context) {
 		}
 		return o.handle(propagator.Extract(ctx, trace), m)
 	}
-	o.tellGap = func(g Gap) error { return o.onGap(ctx, g) }
-	o.tellRecreated = func(r Recreated) error { return o.onRecreated(ctx, r) }
-	o.tellProgress = func(epoch, sequence uint64) error { return o.onProgress(ctx, epoch, sequence) }
+	o.reportGap = func(g Gap) error { return o.onGap(ctx, g) }
+	o.reportRecreated = func(r Recreated) error { return o.onRecreated(ctx, r) }
+	o.reportProgress = func(epoch, sequence uint64) error { return o.onProgress(ctx, epoch, sequence) }
 }
 
-// run makes one session after the other.
+// run restarts sessions with backoff until one ends the consumption.
 func (o *ordered) run(ctx context.Context) error {
 	o.bind(ctx)
-	wait := retryFirst
+	retry := newBackoff()
 	for {
 		if err := o.bus.awaitConnection(ctx); err != nil {
 			return err
 		}
-		began := o.next
+		start := o.next
 		err := o.session(ctx)
-		var final handlerError
+		var fatal fatalError
 		switch {
 		case errors.Is(err, ErrStop):
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case errors.As(err, &final):
-			return final.error
+		case errors.As(err, &fatal):
+			return fatal.error
 		}
-		o.bus.log.LogAttrs(ctx, slog.LevelDebug, "consumer is made anew", slog.String("stream", o.stream),
+		o.bus.log.LogAttrs(ctx, slog.LevelDebug, "restarting consumer", slog.String("stream", o.stream),
 			slog.String("subject", o.subject), slog.Any("error", err))
-		if o.next > began {
-			wait = retryFirst
+		if o.next > start {
+			retry.Reset()
 		}
-		if err := pause(ctx, wait); err != nil {
-			return err
+		if !lifecycle.Sleep(ctx, retry.NextBackOff()) {
+			return context.Cause(ctx)
 		}
-		wait = min(wait*2, retryMost)
 	}
 }
 
-// pause waits for about d.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d/2 + rand.N(d)) //nolint:gosec // jitter needs no secrecy
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+func newBackoff() *backoff.ExponentialBackOff {
+	b := backoff.NewExponentialBackOff()
+	b.InitialInterval, b.MaxInterval, b.Multiplier = initialBackoff, maxBackoff, 2
+	return b
 }
 
-// session makes a consumer and takes its messages until something is wrong with it. ErrStop ends
-// the consumption, a handlerError too; anything else is tried again.
+// session creates a server-side consumer and reads from it until an error occurs.
 func (o *ordered) session(ctx context.Context) error {
-	// A connection made during the session may have cost messages on the way, and the server may have
-	// forgotten the consumer.
+	// A reconnect ends the session: in-flight messages or the consumer itself may have been lost.
 	generation := o.bus.generation.Load()
 	ctx, release := o.bus.untilChanged(ctx)
 	defer release()
-	before, err := o.settled(ctx)
+	before, err := o.caughtUpState(ctx)
 	if err != nil {
 		return err
 	}
-	if err := o.place(ctx, before); err != nil {
+	if err := o.syncPosition(ctx, before); err != nil {
 		return err
 	}
-	if o.until != 0 && o.next > o.until { // a gap up to the end
+	if o.until != 0 && o.next > o.until { // a gap covered the rest of the replay
 		return ErrStop
 	}
 	consumer, err := o.bus.js.CreateConsumer(ctx, o.stream, jetstream.ConsumerConfig{
@@ -229,39 +211,39 @@ func (o *ordered) session(ctx context.Context) error {
 	if err != nil {
 		return translate(err)
 	}
-	defer o.bus.forgetConsumer(ctx, o.stream, consumer.CachedInfo().Name)
-	// Only now is it certain that nothing wanted was dropped before the consumer was there.
+	defer o.bus.deleteConsumer(ctx, o.stream, consumer.CachedInfo().Name)
+	// The stream may have discarded messages before the consumer was created.
 	after, err := o.bus.StreamState(ctx, o.stream)
 	if err != nil {
 		return err
 	}
-	if after.Epoch != o.epoch || after.FirstSeq > o.sound+1 || o.bus.generation.Load() != generation {
-		return errAgain
+	if after.Epoch != o.epoch || after.FirstSeq > o.verified+1 || o.bus.generation.Load() != generation {
+		return errRestart
 	}
-	s := &session{ordered: o, consumer: consumer.CachedInfo().Name, candidate: o.next - 1, reached: time.Now()}
+	s := &session{ordered: o, consumer: consumer.CachedInfo().Name, candidate: o.next - 1, candidateAt: time.Now()}
 	return s.consume(ctx)
 }
 
-// settled is the stream's state. In a cluster the server that leads the stream since a moment ago
-// may not yet have got to what its predecessor had sent; that must not look like a loss of data.
-func (o *ordered) settled(ctx context.Context) (State, error) {
+// caughtUpState returns the stream's state. If the stream appears to be behind the consumer, it
+// waits briefly: a newly elected leader that is still catching up must not look like data loss.
+func (o *ordered) caughtUpState(ctx context.Context) (State, error) {
 	for try := 1; ; try++ {
 		state, err := o.bus.StreamState(ctx, o.stream)
 		if err != nil {
 			return State{}, err
 		}
 		behind := (o.epoch == 0 || o.epoch == state.Epoch) && max(o.next-1, o.until) > state.LastSeq
-		if !behind || try == settleTries {
+		if !behind || try == catchUpAttempts {
 			return state, nil
 		}
-		if err := pause(ctx, settleWait); err != nil {
-			return State{}, err
+		if !lifecycle.Sleep(ctx, catchUpDelay) {
+			return State{}, context.Cause(ctx)
 		}
 	}
 }
 
-// place compares where consumption stands with what the stream holds, and tells what does not fit.
-func (o *ordered) place(ctx context.Context, state State) error {
+// syncPosition compares the position with the stream's state and reports any epoch change or gap.
+func (o *ordered) syncPosition(ctx context.Context, state State) error {
 	if o.epoch == 0 {
 		o.epoch = state.Epoch
 	}
@@ -270,45 +252,47 @@ func (o *ordered) place(ctx context.Context, state State) error {
 			Stream: o.stream, Subject: o.subject, OldEpoch: o.epoch, NewEpoch: state.Epoch, Last: o.next - 1,
 			Next: state.FirstSeq,
 		}
-		if r.OldEpoch == r.NewEpoch { // the server lost the end: what is left has been handled
+		if r.OldEpoch == r.NewEpoch { // only the tail was lost; the rest was already handled
 			r.Next = state.LastSeq + 1
 		}
-		o.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream was made anew", slog.String("stream", o.stream),
+		o.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream was recreated", slog.String("stream", o.stream),
 			slog.String("subject", o.subject))
 		o.bus.metrics.gaps.Add(ctx, 1, o.attr)
 		if o.onRecreated == nil || o.until != 0 {
-			return handlerError{&RecreatedError{Recreated: r}}
+			return fatalError{&RecreatedError{Recreated: r}}
 		}
-		if err := o.tellRecreated(r); err != nil {
-			return handlerError{err}
+		if err := o.reportRecreated(r); err != nil {
+			return fatalError{err}
 		}
-		o.epoch, o.next, o.sound = r.NewEpoch, r.Next, r.Next-1
+		o.epoch, o.next, o.verified = r.NewEpoch, r.Next, r.Next-1
 	}
 	if o.until > state.LastSeq {
-		return handlerError{fmt.Errorf("replay %s to %d: stream %s ends at %d", o.subject, o.until, o.stream, state.LastSeq)}
+		return fatalError{fmt.Errorf("replay %s to %d: stream %s ends at %d", o.subject, o.until, o.stream, state.LastSeq)}
 	}
-	if state.FirstSeq > o.sound+1 {
-		g := Gap{Stream: o.stream, Subject: o.subject, Epoch: o.epoch, From: o.sound + 1, To: max(state.FirstSeq, o.next) - 1}
-		o.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream no longer holds what a consumer wants",
+	if state.FirstSeq > o.verified+1 {
+		g := Gap{
+			Stream: o.stream, Subject: o.subject, Epoch: o.epoch, From: o.verified + 1, To: max(state.FirstSeq, o.next) - 1,
+		}
+		o.bus.log.LogAttrs(ctx, slog.LevelWarn, "stream discarded unread messages",
 			slog.String("stream", o.stream),
 			slog.String("subject", o.subject), slog.Uint64("from", g.From), slog.Uint64("to", g.To))
 		o.bus.metrics.gaps.Add(ctx, 1, o.attr)
 		if o.onGap == nil {
-			return handlerError{&GapError{Gap: g}}
+			return fatalError{&GapError{Gap: g}}
 		}
-		if err := o.tellGap(g); err != nil {
-			return handlerError{err}
+		if err := o.reportGap(g); err != nil {
+			return fatalError{err}
 		}
 		o.next = g.To + 1
 	}
-	o.sound = o.next - 1 // all of it was there, or has been told
+	o.verified = o.next - 1
 	return nil
 }
 
-// ended tells the error of a handler apart from those of the bus.
-func ended(err error) error {
+// wrapHandlerError marks a callback's error as fatal.
+func wrapHandlerError(err error) error {
 	if err == nil || errors.Is(err, ErrStop) {
 		return err
 	}
-	return handlerError{fmt.Errorf("handle message: %w", err)}
+	return fatalError{fmt.Errorf("handle message: %w", err)}
 }

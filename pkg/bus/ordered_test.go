@@ -19,8 +19,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 )
 
-// follower consumes one subject in a goroutine and tells the test what it is told.
-type follower struct {
+// testConsumer consumes a subject in the background and forwards each callback to a channel.
+type testConsumer struct {
 	messages  chan bus.Msg
 	gaps      chan bus.Gap
 	recreated chan bus.Recreated
@@ -31,18 +31,19 @@ type follower struct {
 
 var errTestOver = errors.New("test is over")
 
-// follow begins at startSeq. hold, when not nil, is received from before each message is taken.
-func follow(
-	t *testing.T, b *bus.Bus, stream, subject string, startSeq uint64, hold <-chan struct{}, opts ...bus.OrderedOption,
-) *follower {
+// startConsumer consumes from startSeq. If proceed is not nil, each message waits for a value from
+// it.
+func startConsumer(
+	t *testing.T, b *bus.Bus, stream, subject string, startSeq uint64, proceed <-chan struct{}, opts ...bus.OrderedOption,
+) *testConsumer {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
-	f := &follower{
+	f := &testConsumer{
 		messages: make(chan bus.Msg, 100_000), gaps: make(chan bus.Gap, 100), recreated: make(chan bus.Recreated, 100),
 		progress: make(chan uint64, 100_000), done: make(chan error, 1), stop: cancel,
 	}
 	opts = append([]bus.OrderedOption{
-		bus.WithCheckEvery(50 * time.Millisecond),
+		bus.WithHeartbeat(50 * time.Millisecond),
 		bus.OnGap(func(_ context.Context, g bus.Gap) error { f.gaps <- g; return nil }),
 		bus.OnRecreated(func(_ context.Context, r bus.Recreated) error { f.recreated <- r; return nil }),
 		bus.OnProgress(func(_ context.Context, _, seq uint64) error { f.progress <- seq; return nil }),
@@ -51,14 +52,14 @@ func follow(
 	go func() {
 		defer close(ended)
 		f.done <- b.ConsumeOrdered(ctx, stream, subject, startSeq, func(ctx context.Context, m bus.Msg) error {
-			if hold != nil {
+			if proceed != nil {
 				select {
-				case <-hold:
+				case <-proceed:
 				case <-ctx.Done():
 				}
 			}
 			f.messages <- m
-			return ctx.Err() // as a handler does that waits for something
+			return ctx.Err() // like a handler that blocks on ctx
 		}, opts...)
 	}()
 	t.Cleanup(func() {
@@ -68,14 +69,14 @@ func follow(
 	return f
 }
 
-func (f *follower) next(t *testing.T) bus.Msg {
+func (f *testConsumer) next(t *testing.T) bus.Msg {
 	t.Helper()
 	select {
 	case m := <-f.messages:
 		return m
 	case err := <-f.done:
 		require.FailNow(t, "consumption ended", "%v", err)
-	case <-time.After(soon):
+	case <-time.After(waitTimeout):
 		require.FailNow(t, "no message")
 	}
 	return bus.Msg{}
@@ -86,21 +87,21 @@ func await[T any](t *testing.T, c <-chan T) T {
 	var v T
 	select {
 	case v = <-c:
-	case <-time.After(soon):
-		require.FailNow(t, "nothing happened")
+	case <-time.After(waitTimeout):
+		require.FailNow(t, "timed out waiting on channel")
 	}
 	return v
 }
 
-// requireNumbers takes the messages from..from+n-1, in order and without a repeat.
-func (f *follower) requireNumbers(t *testing.T, from, n int) {
+// requireNumbers expects n consecutively numbered messages, starting at from.
+func (f *testConsumer) requireNumbers(t *testing.T, from, n int) {
 	t.Helper()
 	for i := from; i < from+n; i++ {
 		require.Equal(t, strconv.Itoa(i), string(f.next(t).Data))
 	}
 }
 
-func TestOrderedOverRestarts(t *testing.T) {
+func TestConsumeOrdered_SurvivesServerRestarts(t *testing.T) {
 	t.Parallel()
 	for name, listening := range map[string]bool{"in process": false, "over TCP": true} {
 		t.Run(name, func(t *testing.T) {
@@ -115,16 +116,16 @@ func TestOrderedOverRestarts(t *testing.T) {
 				cfg.URL = config.NewSecret(s.URL())
 			}
 			b := s.ConnectWith(t, cfg)
-			connected(t, b)
+			awaitConnected(t, b)
 			bustest.EnsureStreams(t, b)
-			f := follow(t, b, subject.StreamEvents, subject.Events(5), 1, nil)
+			f := startConsumer(t, b, subject.StreamEvents, subject.Events(5), 1, nil)
 			sent := 0
 			for range 4 {
 				publish(t, b, subject.Events(5), sent, 40)
 				publish(t, b, subject.Events(6), sent, 40)
-				f.requireNumbers(t, sent, 20) // the others are on their way when the server goes
+				f.requireNumbers(t, sent, 20) // the rest are in flight during the restart
 				s.Restart(t)
-				connected(t, b)
+				awaitConnected(t, b)
 				f.requireNumbers(t, sent+20, 20)
 				sent += 40
 			}
@@ -143,55 +144,55 @@ func TestOrderedOverRestarts(t *testing.T) {
 	}
 }
 
-func TestOrderedOverLostConnections(t *testing.T) {
+func TestConsumeOrdered_SurvivesDisconnects(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t, bustest.Listening())
 	proxy := faultproxy.New(t, strings.TrimPrefix(s.URL(), "nats://"))
 	cfg := bustest.Config()
 	cfg.URL = config.NewSecret("nats://" + proxy.Addr())
 	cfg.PingInterval = 100 * time.Millisecond
-	far, near := s.ConnectWith(t, cfg), s.Connect(t)
-	bustest.EnsureStreams(t, near)
-	f := follow(t, far, subject.StreamEvents, subject.Events(5), 1, nil)
-	publish(t, near, subject.Events(5), 0, 10)
+	proxied, direct := s.ConnectWith(t, cfg), s.Connect(t)
+	bustest.EnsureStreams(t, direct)
+	f := startConsumer(t, proxied, subject.StreamEvents, subject.Events(5), 1, nil)
+	publish(t, direct, subject.Events(5), 0, 10)
 	f.requireNumbers(t, 0, 10)
 	for i, fault := range []func(){proxy.Cut, proxy.Reset, proxy.Blackhole} {
 		fault()
-		publish(t, near, subject.Events(5), 10+10*i, 5)
+		publish(t, direct, subject.Events(5), 10+10*i, 5)
 		if i != 1 {
-			disconnected(t, far)
+			awaitDisconnected(t, proxied)
 		}
-		publish(t, near, subject.Events(5), 15+10*i, 5)
+		publish(t, direct, subject.Events(5), 15+10*i, 5)
 		proxy.Heal()
 		f.requireNumbers(t, 10+10*i, 10)
 	}
 	require.Empty(t, f.gaps)
 }
 
-func TestOrderedWaitsForStream(t *testing.T) {
+func TestConsumeOrdered_WaitsForStream(t *testing.T) {
 	t.Parallel()
 	b := bustest.New(t).Connect(t)
-	f := follow(t, b, subject.StreamEvents, subject.Events(1), 1, nil)
+	f := startConsumer(t, b, subject.StreamEvents, subject.Events(1), 1, nil)
 	bustest.EnsureStreams(t, b)
 	publish(t, b, subject.Events(1), 0, 3)
 	f.requireNumbers(t, 0, 3)
 }
 
-func TestOrderedStartsWhereAsked(t *testing.T) {
+func TestConsumeOrdered_StartsAtSequence(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
 	sequences := publish(t, b, subject.Events(1), 0, 10)
-	f := follow(t, b, subject.StreamEvents, subject.Events(1), sequences[6], nil)
+	f := startConsumer(t, b, subject.StreamEvents, subject.Events(1), sequences[6], nil)
 	f.requireNumbers(t, 6, 4)
-	live := follow(t, b, subject.StreamEvents, subject.Events(1), sequences[9]+1, nil)
+	live := startConsumer(t, b, subject.StreamEvents, subject.Events(1), sequences[9]+1, nil)
 	publish(t, b, subject.Events(1), 10, 1)
 	f.requireNumbers(t, 10, 1)
 	live.requireNumbers(t, 10, 1)
 }
 
-// requireAccounted waits until everything up to last is certain, and makes sure that each message
-// of mine was handled, once and in order, or told to be lost. It returns the gaps.
-func (f *follower) requireAccounted(t *testing.T, last uint64, mine func(uint64) bool) []bus.Gap {
+// requireAccounted waits for progress to reach last. It checks that each matching sequence was
+// either handled once, in order, or reported in a gap, and returns the gaps.
+func (f *testConsumer) requireAccounted(t *testing.T, last uint64, matching func(uint64) bool) []bus.Gap {
 	t.Helper()
 	for await(t, f.progress) < last {
 	}
@@ -214,23 +215,23 @@ func (f *follower) requireAccounted(t *testing.T, last uint64, mine func(uint64)
 		}
 	}
 	for seq := uint64(1); seq <= last; seq++ {
-		require.True(t, known[seq] || !mine(seq), "message %d was skipped", seq)
+		require.True(t, known[seq] || !matching(seq), "message %d was skipped", seq)
 	}
 	return gaps
 }
 
-func TestOrderedTellsPurge(t *testing.T) {
+func TestConsumeOrdered_ReportsPurgeAsGap(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
-	hold := make(chan struct{})
-	f := follow(t, b, subject.StreamEvents, subject.Events(1), 1, hold)
+	proceed := make(chan struct{})
+	f := startConsumer(t, b, subject.StreamEvents, subject.Events(1), 1, proceed)
 	publish(t, b, subject.Events(1), 0, 1000) // more than a consumer buffers
-	hold <- struct{}{}
+	proceed <- struct{}{}
 	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
 	require.NoError(t, stream.Purge(t.Context()))
 	publish(t, b, subject.Events(1), 1000, 3)
-	close(hold)
+	close(proceed)
 	gaps := f.requireAccounted(t, 1003, func(uint64) bool { return true })
 	require.Len(t, gaps, 1)
 	require.Equal(t, subject.StreamEvents, gaps[0].Stream)
@@ -238,11 +239,10 @@ func TestOrderedTellsPurge(t *testing.T) {
 	require.GreaterOrEqual(t, gaps[0].To, uint64(1000))
 }
 
-// TestOrderedTellsPurgeOfTheNewest purges what has just been published to a consumer that keeps up.
-func TestOrderedTellsPurgeOfTheNewest(t *testing.T) {
+func TestConsumeOrdered_ReportsPurgeWhileCaughtUp(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
-	f := follow(t, b, subject.StreamEvents, subject.Events(1), 1, nil)
+	f := startConsumer(t, b, subject.StreamEvents, subject.Events(1), 1, nil)
 	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
 	for i := range 20 {
@@ -254,8 +254,7 @@ func TestOrderedTellsPurgeOfTheNewest(t *testing.T) {
 	f.requireAccounted(t, 40, func(uint64) bool { return true })
 }
 
-// TestOrderedTellsOverrun lets a stream's limits overtake a consumer again and again.
-func TestOrderedTellsOverrun(t *testing.T) {
+func TestConsumeOrdered_ReportsMessagesDiscardedByStreamLimit(t *testing.T) {
 	t.Parallel()
 	const run = 50 // messages of one subject come in runs of 50
 	b := bustest.New(t).Connect(t)
@@ -263,8 +262,8 @@ func TestOrderedTellsOverrun(t *testing.T) {
 		Name: "SMALL", Subjects: []string{"small.*"}, Storage: jetstream.MemoryStorage, MaxMsgs: 4 * run,
 	})
 	require.NoError(t, err)
-	hold := make(chan struct{}, 1000)
-	f := follow(t, b, "SMALL", "small.mine", 1, hold)
+	proceed := make(chan struct{}, 1000)
+	f := startConsumer(t, b, "SMALL", "small.mine", 1, proceed)
 	sent := 0
 	for range 4 {
 		for range 10 { // the stream keeps a fifth of this
@@ -273,16 +272,16 @@ func TestOrderedTellsOverrun(t *testing.T) {
 			sent += run
 		}
 		for range 20 {
-			hold <- struct{}{}
+			proceed <- struct{}{}
 		}
 	}
-	close(hold)
+	close(proceed)
 	publish(t, b, "small.mine", sent, 1)
 	gaps := f.requireAccounted(t, uint64(2*sent+1), func(seq uint64) bool { return (seq-1)/run%2 == 0 })
 	require.NotEmpty(t, gaps)
 }
 
-func TestOrderedWithoutCallbacksFails(t *testing.T) {
+func TestConsumeOrdered_ReturnsErrorsWithoutCallbacks(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
 	publish(t, b, subject.Events(1), 0, 5)
@@ -307,7 +306,7 @@ func TestOrderedWithoutCallbacksFails(t *testing.T) {
 	require.Equal(t, uint64(6), recreated.Recreated.Next)
 }
 
-func TestOrderedTellsRecreation(t *testing.T) {
+func TestConsumeOrdered_ReportsRecreatedStream(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*testing.T, *bustest.Server, *bus.Bus){
 		"stream deleted": func(t *testing.T, _ *bustest.Server, b *bus.Bus) {
@@ -317,7 +316,7 @@ func TestOrderedTellsRecreation(t *testing.T) {
 		"disk lost": func(t *testing.T, s *bustest.Server, b *bus.Bus) {
 			t.Helper()
 			s.RestartEmpty(t)
-			connected(t, b)
+			awaitConnected(t, b)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -327,7 +326,7 @@ func TestOrderedTellsRecreation(t *testing.T) {
 			bustest.EnsureStreams(t, b)
 			old, err := b.StreamState(t.Context(), subject.StreamEvents)
 			require.NoError(t, err)
-			f := follow(t, b, subject.StreamEvents, subject.Events(1), 1, nil)
+			f := startConsumer(t, b, subject.StreamEvents, subject.Events(1), 1, nil)
 			publish(t, b, subject.Events(1), 0, 10)
 			f.requireNumbers(t, 0, 10)
 			lose(t, s, b)
@@ -344,33 +343,33 @@ func TestOrderedTellsRecreation(t *testing.T) {
 	}
 }
 
-func TestOrderedMemoryStreamIsRecreatedByRestart(t *testing.T) {
+func TestConsumeOrdered_ReportsMemoryStreamLostOnRestart(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t)
 	b := s.Connect(t)
 	bustest.EnsureStreams(t, b)
-	f := follow(t, b, subject.StreamEphemeral, subject.Ephemeral(1), 1, nil)
+	f := startConsumer(t, b, subject.StreamEphemeral, subject.Ephemeral(1), 1, nil)
 	publish(t, b, subject.Ephemeral(1), 0, 10)
 	f.requireNumbers(t, 0, 10)
 	s.Restart(t)
-	connected(t, b)
+	awaitConnected(t, b)
 	bustest.EnsureStreams(t, b)
 	publish(t, b, subject.Ephemeral(1), 10, 2)
 	f.requireNumbers(t, 10, 2)
 	require.Len(t, f.recreated, 1)
 }
 
-func TestOrderedProgressOfQuietSubject(t *testing.T) {
+func TestConsumeOrdered_ReportsProgressOnIdleSubject(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
-	f := follow(t, b, subject.StreamEvents, subject.Events(1), 1, nil)
+	f := startConsumer(t, b, subject.StreamEvents, subject.Events(1), 1, nil)
 	publish(t, b, subject.Events(1), 0, 1)
 	f.requireNumbers(t, 0, 1)
 	sequences := publish(t, b, subject.Events(2), 0, 50)
 	last := sequences[len(sequences)-1]
 	for await(t, f.progress) < last {
 	}
-	// What the others wrote may go: nobody is missing anything.
+	// Purging messages behind the verified position is not a gap.
 	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
 	require.NoError(t, stream.Purge(t.Context()))
@@ -382,7 +381,7 @@ func TestOrderedProgressOfQuietSubject(t *testing.T) {
 	require.Empty(t, f.gaps)
 }
 
-func TestOrderedEnds(t *testing.T) {
+func TestConsumeOrdered_StopsOnErrorOrCancellation(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
 	publish(t, b, subject.Events(1), 0, 3)
@@ -403,18 +402,18 @@ func TestOrderedEnds(t *testing.T) {
 		return nil
 	})
 	require.ErrorIs(t, err, over)
-	// Ended consumers do not stay at the server.
+	// The server-side consumers must have been deleted.
 	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
 	require.Zero(t, stream.CachedInfo().State.Consumers)
 }
 
-func TestReplay(t *testing.T) {
+func TestReplay_DeliversRange(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
-	var mine []uint64
+	var matching []uint64
 	for i := range 300 {
-		mine = append(mine, publish(t, b, subject.Events(1), i, 1)...)
+		matching = append(matching, publish(t, b, subject.Events(1), i, 1)...)
 		publish(t, b, subject.Events(2), i, 2)
 	}
 	replay := func(from, to uint64, opts ...bus.OrderedOption) ([]uint64, error) {
@@ -430,15 +429,15 @@ func TestReplay(t *testing.T) {
 		from, to uint64
 		want     []uint64
 	}{
-		"everything":      {1, 900, mine},
-		"a part":          {mine[10], mine[20], mine[10:21]},
-		"between":         {mine[10] + 1, mine[12] - 1, mine[11:12]},
-		"only of others":  {mine[10] + 1, mine[10] + 2, nil},
-		"others at end":   {mine[299] + 1, 900, nil},
-		"nothing":         {5, 4, nil},
-		"one":             {mine[7], mine[7], mine[7:8]},
-		"last with tail":  {mine[299], 900, mine[299:]},
-		"from before one": {0, 1, mine[:1]},
+		"everything":                {1, 900, matching},
+		"subrange":                  {matching[10], matching[20], matching[10:21]},
+		"between":                   {matching[10] + 1, matching[12] - 1, matching[11:12]},
+		"only other subjects":       {matching[10] + 1, matching[10] + 2, nil},
+		"other subjects at the end": {matching[299] + 1, 900, nil},
+		"empty range":               {5, 4, nil},
+		"one":                       {matching[7], matching[7], matching[7:8]},
+		"last with tail":            {matching[299], 900, matching[299:]},
+		"from zero":                 {0, 1, matching[:1]},
 	} {
 		got, err := replay(c.from, c.to)
 		require.NoError(t, err, name)
@@ -452,27 +451,26 @@ func TestReplay(t *testing.T) {
 
 	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
-	require.NoError(t, stream.Purge(t.Context(), jetstream.WithPurgeSequence(mine[100])))
-	_, err = replay(mine[50], mine[110])
+	require.NoError(t, stream.Purge(t.Context(), jetstream.WithPurgeSequence(matching[100])))
+	_, err = replay(matching[50], matching[110])
 	var gap *bus.GapError
 	require.ErrorAs(t, err, &gap)
-	require.Equal(t, mine[50], gap.Gap.From)
-	require.Equal(t, mine[100]-1, gap.Gap.To)
+	require.Equal(t, matching[50], gap.Gap.From)
+	require.Equal(t, matching[100]-1, gap.Gap.To)
 	pass := bus.OnGap(func(context.Context, bus.Gap) error { return nil })
-	got, err := replay(mine[50], mine[110], pass)
+	got, err := replay(matching[50], matching[110], pass)
 	require.NoError(t, err)
-	require.Equal(t, mine[100:111], got)
-	got, err = replay(mine[50], mine[60], pass)
+	require.Equal(t, matching[100:111], got)
+	got, err = replay(matching[50], matching[60], pass)
 	require.NoError(t, err)
 	require.Empty(t, got)
 }
 
-// TestOrderedChecksDoNotSkip checks as often as it can while messages of two subjects are stored.
-func TestOrderedChecksDoNotSkip(t *testing.T) {
+func TestConsumeOrdered_FrequentHeartbeatsSkipNothing(t *testing.T) {
 	t.Parallel()
 	const messages = 3000
 	b := bustest.NewBus(t)
-	f := follow(t, b, subject.StreamEvents, subject.Events(1), 1, nil, bus.WithCheckEvery(5*time.Millisecond))
+	f := startConsumer(t, b, subject.StreamEvents, subject.Events(1), 1, nil, bus.WithHeartbeat(5*time.Millisecond))
 	for i := range messages {
 		_, err := b.PublishAsync(t.Context(), subject.Events(1), "", fmt.Append(nil, i))
 		require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 // propagator carries W3C trace context in message headers.
 var propagator propagation.TraceContext
 
-// headerCarrier lets the propagator read and write NATS headers under its own lower-case names.
+// headerCarrier adapts NATS headers for the propagator, without canonicalizing their names.
 type headerCarrier nats.Header
 
 func (h headerCarrier) Get(key string) string {
@@ -33,18 +33,18 @@ func (h headerCarrier) Keys() []string {
 	return keys
 }
 
-// Future is a publish that waits for its acknowledgement.
+// Future is the pending result of a publish.
 type Future struct {
 	done chan struct{}
 	ack  Ack
 	err  error
 }
 
-// Done is closed when the outcome is known.
+// Done returns a channel that is closed when the result is available.
 func (f *Future) Done() <-chan struct{} { return f.done }
 
-// Wait returns the outcome. Errors are those of Publish; when ctx ends first, its cause, and the
-// message may still be stored.
+// Wait returns the result, with the same errors as Publish. If ctx is done first, Wait returns its
+// cause and the message may still be stored.
 func (f *Future) Wait(ctx context.Context) (Ack, error) {
 	select {
 	case <-f.done:
@@ -54,12 +54,11 @@ func (f *Future) Wait(ctx context.Context) (Ack, error) {
 	}
 }
 
-// Publish stores a message in the stream that takes the subject and returns when the stream has
-// said so. Messages with the same msgID are stored once within the stream's duplicate window; an
-// empty msgID is never a duplicate. The trace of ctx goes along.
+// Publish sends a message to JetStream and waits for the acknowledgment. Messages with the same
+// non-empty msgID are stored once within the stream's deduplication window.
 //
-// Errors wrap ErrDisconnected (it was not, or may not have been, sent), ErrUnacknowledged (it may
-// be stored), ErrNoStream or ErrTooLarge. It is safe to publish again with the same msgID.
+// Errors wrap ErrDisconnected, ErrUnacknowledged, ErrNoStream or ErrTooLarge. After the first two,
+// the message may have been stored, and it is safe to retry with the same msgID.
 func (b *Bus) Publish(ctx context.Context, subject, msgID string, payload []byte) (Ack, error) {
 	f, err := b.PublishAsync(ctx, subject, msgID, payload)
 	if err != nil {
@@ -68,9 +67,9 @@ func (b *Bus) Publish(ctx context.Context, subject, msgID string, payload []byte
 	return f.Wait(ctx)
 }
 
-// PublishAsync is Publish without the wait for the acknowledgement: messages of one caller reach
-// the stream in the order of its calls. It waits only while Config.MaxInFlight messages are
-// unacknowledged. The payload must not change until the Future is done.
+// PublishAsync is like Publish but does not wait for the acknowledgment. It blocks only while the
+// maximum number of messages is in flight. One goroutine's messages are stored in call order. The
+// payload must not be modified until the Future is done.
 func (b *Bus) PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*Future, error) {
 	msg := &nats.Msg{Subject: subject, Data: payload, Header: nats.Header{}}
 	if msgID != "" {
@@ -84,7 +83,7 @@ func (b *Bus) publish(ctx context.Context, msg *nats.Msg) (*Future, error) {
 	if err := b.slots.Acquire(ctx, 1); err != nil {
 		return nil, fmt.Errorf("publish to %s: wait for earlier messages: %w", msg.Subject, context.Cause(ctx))
 	}
-	f, err := b.hand(ctx, msg)
+	f, err := b.send(ctx, msg)
 	if err != nil {
 		b.slots.Release(1)
 		b.metrics.published.Add(ctx, 1, outcomeFailed)
@@ -93,8 +92,8 @@ func (b *Bus) publish(ctx context.Context, msg *nats.Msg) (*Future, error) {
 	return f, nil
 }
 
-// hand gives a message to the driver, unless the Bus is closed.
-func (b *Bus) hand(ctx context.Context, msg *nats.Msg) (*Future, error) {
+// send passes a message to the NATS client unless the Bus is closed.
+func (b *Bus) send(ctx context.Context, msg *nats.Msg) (*Future, error) {
 	b.closing.RLock()
 	defer b.closing.RUnlock()
 	select {
@@ -107,12 +106,12 @@ func (b *Bus) hand(ctx context.Context, msg *nats.Msg) (*Future, error) {
 		return nil, err
 	}
 	f := &Future{done: make(chan struct{})}
-	// One goroutine per unacknowledged message, so at most MaxInFlight; each ends within AckTimeout.
+	// b.slots limits the number of these goroutines, and the ack timeout limits their lifetime.
 	b.inFlight.Go(func() { b.resolve(context.WithoutCancel(ctx), f, msg.Subject, ack) })
 	return f, nil
 }
 
-// resolve waits for one acknowledgement.
+// resolve waits for one acknowledgment.
 func (b *Bus) resolve(ctx context.Context, f *Future, subject string, ack jetstream.PubAckFuture) {
 	defer b.slots.Release(1)
 	defer close(f.done)
@@ -133,7 +132,7 @@ func (b *Bus) resolve(ctx context.Context, f *Future, subject string, ack jetstr
 	b.metrics.published.Add(ctx, 1, outcomeFailed)
 }
 
-// Notify publishes a message that is in no stream: whoever listens now gets it, once at most.
+// Notify publishes a core NATS message, which current listeners receive at most once.
 func (b *Bus) Notify(ctx context.Context, subject string, payload []byte) error {
 	msg := &nats.Msg{Subject: subject, Data: payload, Header: nats.Header{}}
 	propagator.Inject(ctx, headerCarrier(msg.Header))
@@ -143,7 +142,7 @@ func (b *Bus) Notify(ctx context.Context, subject string, payload []byte) error 
 	return nil
 }
 
-// translate puts the driver's errors under the sentinels of this package.
+// translate wraps NATS client errors in this package's sentinel errors.
 func translate(err error) error {
 	var sentinel error
 	switch {
@@ -168,8 +167,8 @@ func translate(err error) error {
 	return fmt.Errorf("%w: %w", sentinel, err)
 }
 
-// isWrongRevision reports whether the server has refused a message because of what it was to come
-// after; a stream of several replicas says so in another way.
+// isWrongRevision reports whether a conditional publish failed. Replicated streams use a different
+// error code.
 func isWrongRevision(err error) bool {
 	api, ok := errors.AsType[*jetstream.APIError](err)
 	return ok && (api.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequence ||

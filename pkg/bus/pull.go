@@ -12,22 +12,22 @@ import (
 )
 
 const (
-	// pullMessages and pullBytes bound what one request asks for, and two requests may be open; a
-	// single message of any size may always come.
+	// pullMessages and pullBytes limit one pull request; two requests may be open. The byte limit is
+	// raised if needed to fit the server's largest message plus pullHeadroom.
 	pullMessages = 128
 	pullBytes    = 4 << 20
 	pullHeadroom = 64 << 10
-	// pullBeats is how many heartbeats a request lives; pullMissed how many may be missing.
+	// A request expires after pullBeats heartbeats. The consumer times out after pullMissed missed
+	// heartbeats.
 	pullBeats  = 5
 	pullMissed = 3
-	// minSilence keeps a busy machine from being taken for a dead one.
-	minSilence = 2 * time.Second
-	// pullBuffer holds all that can come while a handler is busy: messages and the ends and heartbeats
-	// of two requests.
+	// minHeartbeatTimeout avoids false timeouts on a busy machine.
+	minHeartbeatTimeout = 2 * time.Second
+	// pullBuffer fits all messages, heartbeats and status replies of two requests.
 	pullBuffer = 2*pullMessages + 4*pullBeats
 )
 
-// Headers of what is not a message.
+// Headers of JetStream status messages.
 const (
 	headerStatus       = "Status"
 	headerDescription  = "Description"
@@ -36,33 +36,32 @@ const (
 	headerPending      = "Nats-Pending-Messages"
 )
 
-// errSilent says that not even heartbeats come: the consumer, or the server that had it, is gone.
-var errSilent = errors.New("consumer is silent")
+// errHeartbeatTimeout means that the consumer or its server no longer exists.
+var errHeartbeatTimeout = errors.New("consumer heartbeat timed out")
 
-// heartbeat says, in order with the messages, how far the server has looked.
+// heartbeat reports the consumer's position on the server, in order with the messages.
 type heartbeat struct {
 	// sent is how many messages the consumer has sent.
 	sent uint64
-	// scanned is the sequence up to which the stream was looked through for them.
+	// scanned is the last stream sequence that the consumer has examined.
 	scanned uint64
 }
 
-// puller asks a pull consumer for messages and reads what it answers. The driver has such a thing,
-// but it keeps the heartbeats to itself, and they are the only sound word on how far a quiet
-// consumer has come: the stream's state may be that of another server, which is ahead of the
-// consumer's, and the number of pending messages is raised some time after a message was stored.
-// Only the consuming goroutine touches it.
+// puller reads from a pull consumer. It is not safe for concurrent use.
+//
+// The NATS client's own iterator hides heartbeats, which are the only reliable source of an idle
+// consumer's position. Stream state may come from a server that is ahead of the consumer, and the
+// pending count is updated asynchronously.
 type puller struct {
 	conn    *nats.Conn
 	sub     *nats.Subscription
 	in      chan *nats.Msg
 	subject string
 	request []byte
-	// silence is how long nothing at all may come; silent is its timer.
-	silence time.Duration
-	silent  *time.Timer
-	// open is how many messages may still come for the requests made.
-	open int
+	timeout time.Duration
+	timer   *time.Timer
+	// outstanding is the number of messages requested but not yet received.
+	outstanding int
 }
 
 func (b *Bus) newPuller(stream, consumer string, beat time.Duration) (*puller, error) {
@@ -73,66 +72,67 @@ func (b *Bus) newPuller(stream, consumer string, beat time.Duration) (*puller, e
 		Heartbeat time.Duration `json:"idle_heartbeat"`
 	}{pullMessages, max(pullBytes, int(b.MaxPayload())+pullHeadroom), pullBeats * beat, beat})
 	if err != nil {
-		return nil, fmt.Errorf("make pull request: %w", err)
+		return nil, fmt.Errorf("encode pull request: %w", err)
 	}
 	p := &puller{
-		conn: b.conn, in: make(chan *nats.Msg, pullBuffer), request: request, silence: max(pullMissed*beat, minSilence),
+		conn: b.conn, in: make(chan *nats.Msg, pullBuffer), request: request,
+		timeout: max(pullMissed*beat, minHeartbeatTimeout),
 		subject: "$JS.API.CONSUMER.MSG.NEXT." + stream + "." + consumer,
 	}
 	if p.sub, err = b.conn.ChanSubscribe(b.conn.NewInbox(), p.in); err != nil {
 		return nil, fmt.Errorf("subscribe to consumer: %w", translate(err))
 	}
-	p.silent = time.NewTimer(p.silence)
+	p.timer = time.NewTimer(p.timeout)
 	return p, nil
 }
 
 func (p *puller) close() {
-	p.silent.Stop()
-	_ = p.sub.Unsubscribe() // fails when the connection is gone, and the subscription with it
+	p.timer.Stop()
+	_ = p.sub.Unsubscribe() // fails only if the connection is closed
 }
 
 // next waits for a message or a heartbeat; exactly one of them is returned.
 func (p *puller) next(ctx context.Context) (*nats.Msg, heartbeat, error) {
-	p.silent.Reset(p.silence)
+	p.timer.Reset(p.timeout)
 	for {
-		if p.open <= pullMessages/2 {
+		if p.outstanding <= pullMessages/2 {
 			if err := p.conn.PublishRequest(p.subject, p.sub.Subject, p.request); err != nil {
-				return nil, heartbeat{}, fmt.Errorf("ask for messages: %w", translate(err))
+				return nil, heartbeat{}, fmt.Errorf("send pull request: %w", translate(err))
 			}
-			p.open += pullMessages
+			p.outstanding += pullMessages
 		}
 		select {
 		case m := <-p.in:
 			status := m.Header.Get(headerStatus)
 			if status == "" || len(m.Data) > 0 {
-				p.open--
+				p.outstanding--
 				return m, heartbeat{}, nil
 			}
 			if status == "100" {
 				beat, err := parseHeartbeat(m.Header)
 				return nil, beat, err
 			}
-			if err := p.ended(status, m.Header); err != nil {
+			if err := p.handleStatus(status, m.Header); err != nil {
 				return nil, heartbeat{}, err
 			}
-		case <-p.silent.C:
-			return nil, heartbeat{}, errSilent
+		case <-p.timer.C:
+			return nil, heartbeat{}, errHeartbeatTimeout
 		case <-ctx.Done():
 			return nil, heartbeat{}, context.Cause(ctx)
 		}
 	}
 }
 
-// ended notes that a request is over; an error means that the consumer is.
-func (p *puller) ended(status string, header nats.Header) error {
+// handleStatus accounts for a finished pull request. Any other status is an error.
+func (p *puller) handleStatus(status string, header nats.Header) error {
 	description := header.Get(headerDescription)
-	left, err := strconv.Atoi(header.Get(headerPending))
-	over := status == "408" || status == "409" &&
+	undelivered, err := strconv.Atoi(header.Get(headerPending))
+	finished := status == "408" || status == "409" &&
 		(description == "Batch Completed" || description == "Message Size Exceeds MaxBytes")
-	if !over || err != nil {
-		return fmt.Errorf("consumer answers %s %s: %w", status, description, errAgain)
+	if !finished || err != nil {
+		return fmt.Errorf("consumer returned status %s %s: %w", status, description, errRestart)
 	}
-	p.open = max(0, p.open-left)
+	p.outstanding = max(0, p.outstanding-undelivered)
 	return nil
 }
 

@@ -8,23 +8,23 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// session is the life of one consumer on the server. Only the goroutine of ordered.run touches it.
+// session reads from one server-side consumer.
 type session struct {
 	*ordered
 	consumer string
-	// received counts the consumer's messages; the server numbers them without a hole.
+	// received counts messages. It must match the server's consumer sequence.
 	received uint64
-	// candidate was next-1 at reached: it becomes sound when a later look at the stream finds nothing
-	// missing.
-	candidate uint64
-	reached   time.Time
+	// candidate is the position at candidateAt. It becomes verified if a later stream state shows no
+	// gap.
+	candidate   uint64
+	candidateAt time.Time
 }
 
-// consume takes messages until something is wrong.
+// consume processes messages and heartbeats until an error occurs.
 func (s *session) consume(ctx context.Context) error {
-	beat := s.checkEvery
+	beat := s.heartbeatInterval
 	if s.until != 0 {
-		beat = min(beat, replayBeat)
+		beat = min(beat, replayHeartbeat)
 	}
 	p, err := s.bus.newPuller(s.stream, s.consumer, beat)
 	if err != nil {
@@ -37,9 +37,9 @@ func (s *session) consume(ctx context.Context) error {
 			return err
 		}
 		if msg == nil {
-			err = s.beat(ctx, beat)
+			err = s.handleHeartbeat(ctx, beat)
 		} else {
-			err = s.take(ctx, msg)
+			err = s.handleMessage(ctx, msg)
 		}
 		if err != nil {
 			return err
@@ -47,76 +47,74 @@ func (s *session) consume(ctx context.Context) error {
 	}
 }
 
-// take hands one message over.
-func (s *session) take(ctx context.Context, msg *nats.Msg) error {
+func (s *session) handleMessage(ctx context.Context, msg *nats.Msg) error {
 	meta, err := msg.Metadata()
 	if err != nil {
 		return fmt.Errorf("read message position: %w", err)
 	}
 	seq := meta.Sequence.Stream
 	if meta.Sequence.Consumer != s.received+1 || seq < s.next {
-		return errAgain // one was lost on the way
+		return errRestart // a message was lost in transit
 	}
 	s.received++
-	if err := s.prove(ctx); err != nil {
+	if err := s.checkGap(ctx); err != nil {
 		return err
 	}
 	if s.until != 0 && seq > s.until {
 		s.next = s.until + 1
-		return s.complete(ctx)
+		return s.checkReplayDone(ctx)
 	}
 	err = s.deliver(headerCarrier(msg.Header), Msg{
 		Subject: msg.Subject, Data: msg.Data, Epoch: s.epoch, Sequence: seq, Published: meta.Timestamp,
 		Pending: meta.NumPending,
 	})
 	if err != nil {
-		return ended(err)
+		return wrapHandlerError(err)
 	}
 	s.bus.metrics.consumed.Add(ctx, 1, s.attr)
 	s.next = seq + 1
-	return s.complete(ctx)
+	return s.checkReplayDone(ctx)
 }
 
-// beat makes sure that what was sent has arrived, and moves on over what the stream holds for
-// others.
-func (s *session) beat(ctx context.Context, h heartbeat) error {
+// handleHeartbeat checks that all sent messages arrived and advances past other subjects' messages.
+func (s *session) handleHeartbeat(ctx context.Context, h heartbeat) error {
 	if h.sent != s.received {
-		return errAgain // one was lost on the way
+		return errRestart // a message was lost in transit
 	}
 	s.next = max(s.next, h.scanned+1)
-	if err := s.prove(ctx); err != nil {
+	if err := s.checkGap(ctx); err != nil {
 		return err
 	}
-	if err := s.complete(ctx); err != nil {
+	if err := s.checkReplayDone(ctx); err != nil {
 		return err
 	}
-	if s.onProgress == nil || s.sound == 0 {
+	if s.onProgress == nil || s.verified == 0 {
 		return nil
 	}
-	return ended(s.tellProgress(s.epoch, s.sound))
+	return wrapHandlerError(s.reportProgress(s.epoch, s.verified))
 }
 
-// prove makes sure, every second, that what the server went over was for other subjects, and not
-// dropped by the stream's limits before it could be sent. A stream drops from its front only: when
-// the front is not behind the last sound sequence now, nothing was missing before.
-func (s *session) prove(ctx context.Context) error {
-	if time.Since(s.reached) < s.proveEvery {
+// checkGap periodically verifies that skipped sequences belonged to other subjects and were not
+// discarded. A stream discards only its oldest messages, so there is no gap if it still holds the
+// first unverified sequence.
+func (s *session) checkGap(ctx context.Context) error {
+	if time.Since(s.candidateAt) < s.gapCheckInterval {
 		return nil
 	}
-	state, err := s.bus.stateSince(ctx, s.stream, s.reached)
+	state, err := s.bus.stateSince(ctx, s.stream, s.candidateAt)
 	if err != nil {
 		return err
 	}
-	if state.Epoch != s.epoch || state.FirstSeq > s.sound+1 {
-		return errAgain // which begins with telling it
+	if state.Epoch != s.epoch || state.FirstSeq > s.verified+1 {
+		return errRestart // the next session reports the gap
 	}
-	s.sound = s.candidate
-	s.candidate, s.reached = s.next-1, time.Now()
+	s.verified = s.candidate
+	s.candidate, s.candidateAt = s.next-1, time.Now()
 	return nil
 }
 
-// complete returns ErrStop when a replay is, and nothing was missing.
-func (s *session) complete(ctx context.Context) error {
+// checkReplayDone returns ErrStop if a replay has reached its end without a gap.
+func (s *session) checkReplayDone(ctx context.Context) error {
 	if s.until == 0 || s.next <= s.until {
 		return nil
 	}
@@ -124,8 +122,8 @@ func (s *session) complete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if state.Epoch != s.epoch || state.FirstSeq > s.sound+1 {
-		return errAgain
+	if state.Epoch != s.epoch || state.FirstSeq > s.verified+1 {
+		return errRestart
 	}
 	return ErrStop
 }

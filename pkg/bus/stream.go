@@ -13,30 +13,33 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 )
 
-// Stream properties that clients' promises depend on, so they are not configurable.
+// These are not configurable because the delivery guarantees depend on them.
 const (
-	eventsMaxAge      = 24 * time.Hour
-	eventsDuplicates  = 10 * time.Minute
-	ephemeralMaxAge   = 60 * time.Second
-	ephemeralDupes    = 60 * time.Second
-	defaultPartitions = 64
-	// askTimeout bounds the question whether a stream is there. Servers of a cluster that have no
-	// leader yet drop it without an answer; whoever waited for one until its own deadline would miss
-	// the leader that is elected a second later.
-	askTimeout = 2 * time.Second
-	// metaPartitions records the number of partitions, which is fixed for a cluster's life.
+	eventsMaxAge         = 24 * time.Hour
+	eventsDedupWindow    = 10 * time.Minute
+	ephemeralMaxAge      = 60 * time.Second
+	ephemeralDedupWindow = 60 * time.Second
+	defaultPartitions    = 64
+	// lookupTimeout limits a stream lookup. A cluster without a leader drops the request, so it is
+	// faster to time out and retry than to wait.
+	lookupTimeout = 2 * time.Second
+	// metaPartitions is the stream metadata key for the number of partitions.
 	metaPartitions = "apiary.partitions"
 )
 
-// ErrPartitions says that the cluster was made with another number of partitions.
+// ErrPartitions means that the streams were created with a different number of partitions.
 var ErrPartitions = errors.New("the number of partitions cannot change")
 
-// StreamOptions are what the operator chooses about the streams.
+// StreamOptions configures the streams. Zero values select the defaults.
 type StreamOptions struct {
-	Replicas          int    `help:"Copies of each stream: 3 in a NATS cluster, 1 alone." default:"1"`
-	Partitions        uint32 `help:"Number of partitions; fixed for the life of the cluster." default:"64"`
-	EventsMaxBytes    int64  `help:"Most bytes that EVENTS keeps on disk; the oldest go first." default:"8589934592"`
-	EphemeralMaxBytes int64  `help:"Most bytes that EPHEMERAL keeps in memory; the oldest go first." default:"268435456"`
+	// Replicas is the replication factor. The default is 1.
+	Replicas int
+	// Partitions cannot change once the streams exist. The default is 64.
+	Partitions uint32
+	// EventsMaxBytes limits EVENTS on disk. The default is 8 GiB.
+	EventsMaxBytes int64
+	// EphemeralMaxBytes limits EPHEMERAL in memory. The default is 256 MiB.
+	EphemeralMaxBytes int64
 }
 
 func (o *StreamOptions) setDefaults() {
@@ -59,20 +62,18 @@ func (o *StreamOptions) configs() []jetstream.StreamConfig {
 	return []jetstream.StreamConfig{{
 		Name: subject.StreamEvents, Subjects: []string{subject.AllEvents}, Storage: jetstream.FileStorage,
 		Description: "Committed events, by partition.", Retention: jetstream.LimitsPolicy, Discard: jetstream.DiscardOld,
-		MaxAge: eventsMaxAge, MaxBytes: o.EventsMaxBytes, Duplicates: eventsDuplicates, Replicas: o.Replicas, Metadata: meta,
+		MaxAge: eventsMaxAge, MaxBytes: o.EventsMaxBytes, Duplicates: eventsDedupWindow, Replicas: o.Replicas, Metadata: meta,
 	}, {
 		Name: subject.StreamEphemeral, Subjects: []string{subject.AllEphemeral}, Storage: jetstream.MemoryStorage,
 		Description: "Ephemeral events, by partition.", Retention: jetstream.LimitsPolicy, Discard: jetstream.DiscardOld,
-		MaxAge: ephemeralMaxAge, MaxBytes: o.EphemeralMaxBytes, Duplicates: ephemeralDupes, Replicas: o.Replicas,
+		MaxAge: ephemeralMaxAge, MaxBytes: o.EphemeralMaxBytes, Duplicates: ephemeralDedupWindow, Replicas: o.Replicas,
 		Metadata: meta,
 	}}
 }
 
-// EnsureStreams makes the streams, or brings their configuration up to date. It is idempotent and
-// may be called by several processes at once. It fails with ErrDisconnected while the server is
-// away; with ErrUnacknowledged, after two seconds, when the server does not say whether there are
-// streams, as one whose cluster has no leader yet; and with ErrPartitions, changing nothing, when
-// the streams were made for another number of partitions.
+// EnsureStreams creates or updates the streams. It is idempotent, and several processes may call it
+// concurrently. It returns ErrDisconnected without a connection, ErrUnacknowledged if the cluster
+// has no leader, and ErrPartitions if the partition count differs.
 func (b *Bus) EnsureStreams(ctx context.Context, opts StreamOptions) error {
 	opts.setDefaults()
 	configs := opts.configs()
@@ -85,17 +86,17 @@ func (b *Bus) EnsureStreams(ctx context.Context, opts StreamOptions) error {
 }
 
 func (b *Bus) ensureStream(ctx context.Context, want jetstream.StreamConfig) error {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
-	stream, err := b.js.Stream(asking, want.Name)
+	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	stream, err := b.js.Stream(lookupCtx, want.Name)
 	cancel()
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		var refused error
-		stream, refused = b.js.CreateStream(ctx, want)
-		if refused != nil {
-			// Perhaps because another process made it just now, with other properties; the server has
-			// several ways to say so. If it is still not there, the refusal is what matters.
+		var createErr error
+		stream, createErr = b.js.CreateStream(ctx, want)
+		if createErr != nil {
+			// Another process may have just created the stream with different settings. The server reports
+			// that in several ways, so look the stream up again.
 			if stream, err = b.js.Stream(ctx, want.Name); errors.Is(err, jetstream.ErrStreamNotFound) {
-				err = refused
+				err = createErr
 			}
 		} else {
 			err = nil
@@ -106,7 +107,7 @@ func (b *Bus) ensureStream(ctx context.Context, want jetstream.StreamConfig) err
 	}
 	have := stream.CachedInfo().Config
 	if p, ok := have.Metadata[metaPartitions]; ok && p != want.Metadata[metaPartitions] {
-		return fmt.Errorf("%w: have %s, asked for %s", ErrPartitions, p, want.Metadata[metaPartitions])
+		return fmt.Errorf("%w: the stream has %s, but %s are configured", ErrPartitions, p, want.Metadata[metaPartitions])
 	}
 	if sameConfig(have, want) {
 		return nil
@@ -117,7 +118,7 @@ func (b *Bus) ensureStream(ctx context.Context, want jetstream.StreamConfig) err
 	return nil
 }
 
-// sameConfig compares what this package sets; the server fills in the rest.
+// sameConfig compares only the fields that this package sets.
 func sameConfig(a, b jetstream.StreamConfig) bool {
 	return len(a.Subjects) == 1 && a.Subjects[0] == b.Subjects[0] && a.Storage == b.Storage &&
 		a.Description == b.Description &&
@@ -125,7 +126,7 @@ func sameConfig(a, b jetstream.StreamConfig) bool {
 		a.Duplicates == b.Duplicates && a.Replicas == b.Replicas && a.Metadata[metaPartitions] == b.Metadata[metaPartitions]
 }
 
-// StreamState asks the server what a stream holds. It fails with ErrNoStream when there is none.
+// StreamState fetches a stream's state. It returns ErrNoStream if the stream does not exist.
 func (b *Bus) StreamState(ctx context.Context, stream string) (State, error) {
 	s, err := b.js.Stream(ctx, stream)
 	if err != nil {
@@ -143,15 +144,14 @@ func (b *Bus) StreamState(ctx context.Context, stream string) (State, error) {
 	return state, nil
 }
 
-// stateCache shares one stream's state between the consumers of a Bus, which all ask every second
-// or two.
+// stateCache lets the consumers of a Bus share their periodic state requests.
 type stateCache struct {
 	mu    sync.Mutex
-	at    time.Time // when state was asked for
+	at    time.Time // when state was requested
 	state State
 }
 
-// stateSince is a stream's state as of some moment not before since.
+// stateSince returns a stream state that was requested no earlier than since.
 func (b *Bus) stateSince(ctx context.Context, stream string, since time.Time) (State, error) {
 	b.mu.Lock()
 	cache, ok := b.states[stream]

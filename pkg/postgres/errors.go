@@ -21,7 +21,6 @@ const (
 	codeQueryCanceled       = "57014"
 	codePrivilege           = "42501"
 	codeReadOnly            = "25006"
-	codeUndefinedTable      = "42P01"
 )
 
 func code(err error) string {

@@ -14,22 +14,26 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 )
 
-// ErrSchemaBehind says that migrations have to be run before this program can work.
-var ErrSchemaBehind = errors.New("the database schema is behind this program: run `apiary migrate up`")
-
-// Migration bounds.
-const (
-	// A migration that cannot get its lock would queue every statement behind it.
-	migrationLockTimeout = "10s"
-	// Two runs at once: the second waits for the first, in tries one second apart.
-	migrationLockTries = 300
-	// schemaTable is where goose keeps what has been run, whatever the search path of the user is.
-	schemaTable = "public.goose_db_version"
+var (
+	// ErrSchemaBehind means that the database needs migrations.
+	ErrSchemaBehind = errors.New("the database schema is out of date; run `apiary migrate up`")
+	// ErrSchemaIncompatible means that the database was created before the current migration history.
+	ErrSchemaIncompatible = errors.New("the database was created by a pre-release version of Apiary and cannot be " +
+		"upgraded; its data was not changed; use a new database or data directory, or run the version that created it")
 )
 
-// Migrate brings the schema up to date; it does nothing if it is. Several may run at once, each
-// waits for the one before. url's user must own the schema and be allowed to create roles unless
-// they exist.
+const (
+	// migrationLockTimeout is short because all queries on a table queue behind a waiting migration.
+	migrationLockTimeout = "10s"
+	// migrationLockTries limits the wait for a concurrent run, at one attempt per second.
+	migrationLockTries = 300
+	// schemaTable records applied migrations. It is qualified so that search_path has no effect.
+	schemaTable = "public.apiary_migrations"
+)
+
+// Migrate applies all pending migrations. Concurrent calls are serialized. The user in url must own
+// the database and be able to create any missing roles. If the database has a pre-release schema,
+// Migrate changes nothing and returns ErrSchemaIncompatible.
 func Migrate(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider) error {
 		if _, err := p.Up(ctx); err != nil {
@@ -39,8 +43,8 @@ func Migrate(ctx context.Context, url string) error {
 	})
 }
 
-// MigrateDown undoes every migration after version, newest first; version 0 leaves an empty
-// database. Data in what is dropped is lost.
+// MigrateDown rolls back all migrations after version and discards their data. Version 0 rolls back
+// everything.
 func MigrateDown(ctx context.Context, url string, version int64) error {
 	return withProvider(ctx, url, func(p *goose.Provider) error {
 		if _, err := p.DownTo(ctx, version); err != nil {
@@ -50,12 +54,11 @@ func MigrateDown(ctx context.Context, url string, version int64) error {
 	})
 }
 
-// MigrationStatus is one migration and whether it is in the database.
+// MigrationStatus describes one migration.
 type MigrationStatus struct {
-	// Version is its number, Name its file.
 	Version int64
+	// Name is the file name.
 	Name    string
-	// Applied is false for one that is pending.
 	Applied bool
 }
 
@@ -78,18 +81,23 @@ func Migrations(ctx context.Context, url string) ([]MigrationStatus, error) {
 }
 
 func withProvider(ctx context.Context, url string, use func(*goose.Provider) error) error {
-	conn, err := pgx.ParseConfig(url)
+	cfg, err := pgx.ParseConfig(url)
 	if err != nil {
 		return fmt.Errorf("parse postgres url: %w", err)
 	}
-	conn.RuntimeParams["application_name"] = "apiary-migrate"
-	conn.RuntimeParams["lock_timeout"] = migrationLockTimeout
-	db := stdlib.OpenDB(*conn)
-	defer db.Close() //nolint:errcheck // close errors are irrelevant
-	// An unreachable server should be named as such, not as a failed lock.
-	if err := db.PingContext(ctx); err != nil {
-		return fmt.Errorf("reach postgres: %w", err)
+	cfg.RuntimeParams["application_name"] = "apiary-migrate"
+	cfg.RuntimeParams["lock_timeout"] = migrationLockTimeout
+	conn, err := pgx.ConnectConfig(ctx, cfg)
+	if err != nil {
+		return fmt.Errorf("connect to postgres: %w", err)
 	}
+	// Check for an incompatible schema first, because goose creates its table on any call.
+	_, err = SchemaVersion(ctx, conn)
+	if err := errors.Join(err, conn.Close(ctx)); err != nil {
+		return err
+	}
+	db := stdlib.OpenDB(*cfg)
+	defer db.Close() //nolint:errcheck // all work is already committed
 	provider, err := newProvider(db)
 	if err != nil {
 		return err
@@ -100,38 +108,46 @@ func withProvider(ctx context.Context, url string, use func(*goose.Provider) err
 func newProvider(db *sql.DB) (*goose.Provider, error) {
 	locker, err := lock.NewPostgresSessionLocker(lock.WithLockTimeout(1, migrationLockTries))
 	if err != nil {
-		return nil, fmt.Errorf("make migration lock: %w", err)
+		return nil, fmt.Errorf("create migration lock: %w", err)
 	}
 	provider, err := goose.NewProvider(goose.DialectPostgres, db, migrations.FS(),
-		goose.WithTableName(schemaTable), goose.WithSessionLocker(locker), goose.WithDisableGlobalRegistry(true),
-		goose.WithGoMigrations(migrations.Online()...))
+		goose.WithTableName(schemaTable), goose.WithSessionLocker(locker), goose.WithDisableGlobalRegistry(true))
 	if err != nil {
 		return nil, fmt.Errorf("load migrations: %w", err)
 	}
 	return provider, nil
 }
 
-// Querier runs a query that returns one row; pools, connections and transactions do.
+// Querier runs a query that returns one row. Pools, connections and transactions implement it.
 type Querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// SchemaVersion returns the newest migration that is in the database, 0 if none is.
-func SchemaVersion(ctx context.Context, q Querier) (int64, error) {
-	var version int64
-	// Any role may read the table; goose removes a row when it undoes a migration.
-	err := q.QueryRow(ctx, `SELECT coalesce(max(version_id), 0) FROM public.goose_db_version WHERE is_applied`).Scan(&version)
-	if code(err) == codeUndefinedTable {
-		return 0, nil
+// sqlSchemaState reports whether the version table and ingest's schema exist. Pre-release databases
+// have only the latter.
+const sqlSchemaState = `
+SELECT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname || '.' || tablename = $1),
+    EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'ingest' AND tablename = 'communities')`
+
+// SchemaVersion returns the newest applied migration, or 0 for an empty database. It returns
+// ErrSchemaIncompatible for a pre-release schema.
+func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
+	var versioned, populated bool
+	err = q.QueryRow(ctx, sqlSchemaState, schemaTable).Scan(&versioned, &populated)
+	if err == nil && versioned {
+		err = q.QueryRow(ctx, `SELECT coalesce(max(version_id), 0) FROM `+schemaTable+` WHERE is_applied`).Scan(&version)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("read schema version: %w", err)
 	}
+	if populated && !versioned {
+		return 0, ErrSchemaIncompatible
+	}
 	return version, nil
 }
 
-// CheckSchema returns an error that wraps ErrSchemaBehind when a migration this program knows is
-// missing. A schema that is ahead is fine: migrations expand first and contract a release later.
+// CheckSchema returns ErrSchemaBehind if migrations are pending, or ErrSchemaIncompatible. A newer
+// schema is accepted, because each release's schema also supports the previous release.
 func CheckSchema(ctx context.Context, q Querier) error {
 	have, err := SchemaVersion(ctx, q)
 	if err != nil {
@@ -147,8 +163,8 @@ func CheckSchema(ctx context.Context, q Querier) error {
 	return nil
 }
 
-// SystemIdentifier returns the number that initdb gave the server's data. It is the same on its
-// replicas, and tells transaction IDs of two clusters apart.
+// SystemIdentifier returns the cluster ID assigned by initdb, which replicas share. Transaction IDs
+// are comparable only within one cluster.
 func SystemIdentifier(ctx context.Context, q Querier) (uint64, error) {
 	var id int64
 	if err := q.QueryRow(ctx, `SELECT system_identifier FROM pg_catalog.pg_control_system()`).Scan(&id); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// pool connects to a database that pgtest.New does not know of.
+// pool connects to a database with the given role, or the default if it is empty.
 func pool(t *testing.T, url, role string) *pgxpool.Pool {
 	t.Helper()
 	cfg := postgres.Config{
@@ -32,7 +32,7 @@ func pool(t *testing.T, url, role string) *pgxpool.Pool {
 	return p
 }
 
-func TestMigrateUpDownUp(t *testing.T) {
+func TestMigrate_IsReversible(t *testing.T) {
 	t.Parallel()
 	db := pgtest.Empty(t)
 	p := pool(t, db, "")
@@ -41,7 +41,7 @@ func TestMigrateUpDownUp(t *testing.T) {
 	require.NoError(t, postgres.CheckSchema(t.Context(), p))
 	list, err := postgres.Migrations(t.Context(), db)
 	require.NoError(t, err)
-	// One down, one up, for each of them; then all the way.
+	// Roll back to each version in turn, and migrate up again.
 	for i := len(list) - 1; i >= 0; i-- {
 		require.True(t, list[i].Applied)
 		below := int64(0)
@@ -55,13 +55,13 @@ func TestMigrateUpDownUp(t *testing.T) {
 	require.NoError(t, postgres.MigrateDown(t.Context(), db, 0))
 	var left []string
 	require.NoError(t, p.QueryRow(t.Context(), `SELECT coalesce(array_agg(nspname::text), '{}') FROM pg_namespace
-		WHERE nspname IN ('ingest', 'search', 'audit', 'workflow', 'media')`).Scan(&left))
+		WHERE nspname IN ('commitlog', 'ingest', 'search', 'audit', 'workflow', 'media')`).Scan(&left))
 	require.Empty(t, left)
 	require.NoError(t, postgres.Migrate(t.Context(), db))
-	require.NoError(t, postgres.Migrate(t.Context(), db), "nothing to do is no error")
+	require.NoError(t, postgres.Migrate(t.Context(), db), "Migrate must be idempotent")
 }
 
-func TestMigrateTwiceAtOnce(t *testing.T) {
+func TestMigrate_SerializesConcurrentRuns(t *testing.T) {
 	t.Parallel()
 	db := pgtest.Empty(t)
 	var running sync.WaitGroup
@@ -75,17 +75,40 @@ func TestMigrateTwiceAtOnce(t *testing.T) {
 	}
 }
 
-func TestMigrateSaysWhatIsUnreachable(t *testing.T) {
+func TestMigrate_ReportsConnectionErrors(t *testing.T) {
 	t.Parallel()
 	err := postgres.Migrate(t.Context(), "postgres:///x?host="+url.QueryEscape(t.TempDir()))
-	require.ErrorContains(t, err, "reach postgres")
+	require.ErrorContains(t, err, "connect to postgres")
 	require.True(t, postgres.IsUnavailable(err))
 	require.ErrorContains(t, postgres.Migrate(t.Context(), "postgres://%"), "parse postgres url")
 }
 
-// TestMigrateWithoutSuperuser is how it is on managed servers: the user owns its database and may
-// create roles, no more. Services log in as the same user and take their roles.
-func TestMigrateWithoutSuperuser(t *testing.T) {
+func TestMigrate_LeavesPreReleaseSchemaUntouched(t *testing.T) {
+	t.Parallel()
+	db := pgtest.Empty(t)
+	p := pool(t, db, "")
+	_, err := p.Exec(t.Context(), `
+CREATE TABLE public.goose_db_version AS SELECT 21 AS version_id, true AS is_applied;
+CREATE SCHEMA ingest;
+CREATE TABLE ingest.communities AS SELECT 'example' AS name`)
+	require.NoError(t, err)
+	dump := func() (xml string) {
+		require.NoError(t, p.QueryRow(t.Context(), `SELECT database_to_xml(true, false, '')::text`).Scan(&xml))
+		return xml
+	}
+	before := dump()
+	require.Contains(t, before, "example")
+
+	require.ErrorIs(t, postgres.Migrate(t.Context(), db), postgres.ErrSchemaIncompatible)
+	require.ErrorIs(t, postgres.MigrateDown(t.Context(), db, 0), postgres.ErrSchemaIncompatible)
+	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaIncompatible)
+	_, err = postgres.Migrations(t.Context(), db)
+	require.ErrorIs(t, err, postgres.ErrSchemaIncompatible)
+	require.Equal(t, before, dump())
+}
+
+// On managed Postgres, the user only owns its database and may create roles.
+func TestMigrate_WorksWithoutSuperuser(t *testing.T) {
 	t.Parallel()
 	admin := pgtest.New(t)
 	user := "migrator_" + strings.ToLower(rand.Text()[:12])
@@ -106,12 +129,12 @@ func TestMigrateWithoutSuperuser(t *testing.T) {
 		require.NoError(t, postgres.CheckSchema(t.Context(), pool(t, u.String(), role)), role)
 	}
 	ingest := pool(t, u.String(), "apiary_ingest")
-	var made int
-	require.NoError(t, ingest.QueryRow(t.Context(), `SELECT ingest.ensure_event_partitions(now(), 2)`).Scan(&made))
-	require.Equal(t, 4, made)
+	var created int
+	require.NoError(t, ingest.QueryRow(t.Context(), `SELECT ingest.ensure_event_partitions(now(), 2)`).Scan(&created))
+	require.Equal(t, 4, created)
 }
 
-func TestSystemIdentifierForEveryRole(t *testing.T) {
+func TestSystemIdentifier_IsReadableByServiceRole(t *testing.T) {
 	t.Parallel()
 	want, err := postgres.SystemIdentifier(t.Context(), pgtest.New(t))
 	require.NoError(t, err)

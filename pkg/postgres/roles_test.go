@@ -41,7 +41,7 @@ func TestSearchReadsAndCannotWrite(t *testing.T) {
 		"UPDATE ingest.events SET raw = ''", "UPDATE ingest.channel_members SET role = 'owner'",
 		"CREATE TABLE ingest.mine (x int)",
 		"CREATE TABLE public.mine (x int)", "CREATE SCHEMA mine", "SELECT ingest.ensure_event_partitions(now(), 1)",
-		"SELECT * FROM ingest.outbox", "DELETE FROM public.goose_db_version", "SELECT nextval('commitlog.batches_id_seq')",
+		"SELECT * FROM ingest.outbox", "DELETE FROM public.apiary_migrations", "SELECT nextval('commitlog.batches_id_seq')",
 		"SELECT * FROM ingest.community_hosts FOR UPDATE",
 	} {
 		_, err := search.Exec(t.Context(), statement)

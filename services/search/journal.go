@@ -21,7 +21,8 @@ func (s *Service) ReadJournal(
 	after := store.Position{Epoch: req.GetAfter().GetEpoch(), Sequence: req.GetAfter().GetSequence()}
 	upto := store.Position{Epoch: req.GetUpto().GetEpoch(), Sequence: req.GetUpto().GetSequence()}
 	if after.Compare(upto) >= 0 || (after.Epoch != upto.Epoch && upto.Sequence != 0) {
-		return nil, fault.New(fault.Invalid, "upto must be later in the epoch of after, or sequence 0 of a later epoch")
+		return nil, fault.New(fault.Invalid,
+			"upto must be a later sequence in the same epoch, or sequence 0 of a later epoch")
 	}
 	page, err := s.store.Journal(ctx, req.GetPartition(), after, upto)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-func TestTheJournalIsCompleteOrSaysSo(t *testing.T) {
+func TestReadJournal_ReturnsCompleteRangeOrError(t *testing.T) {
 	s, _ := newService(t, DefaultConfig())
-	// Streams 7 and 8 are lost. Of the present one, partition 1 has every thousandth message, and
-	// three large ones at the end.
+	// Epochs 7 and 8 are lost. In epoch 9, partition 1 has every 1,000th message and three large
+	// messages at the end.
 	_, err := pgtest.New(t).Exec(t.Context(), `
 UPDATE ingest.journal_state SET epoch = 9, horizon_epoch = 7, horizon_sequence = 10;
 CREATE TEMP TABLE seed (epoch, sequence, partition, data) AS
@@ -32,26 +32,26 @@ INSERT INTO ingest.journal SELECT epoch, sequence, epoch * 10000 + sequence, par
 	for name, c := range map[string]struct {
 		after, upto *commonv1.Position
 		pages       string
-		refused     fault.Reason
+		wantReason  fault.Reason
 	}{
-		"the rest of lost streams": {after: at(7, 10), upto: at(9, 0), pages: "7.11 7.14 8.1 | | "},
-		"a gap":                    {after: at(9, 1), upto: at(9, 2999), pages: "9.1000 | 9.2000 | | "},
+		"tail of lost epochs":  {after: at(7, 10), upto: at(9, 0), pages: "7.11 7.14 8.1 | | "},
+		"gap in current epoch": {after: at(9, 1), upto: at(9, 2999), pages: "9.1000 | 9.2000 | | "},
 		"large messages": {
 			after: at(9, 2999), upto: at(9, 3003), pages: "9.3000 | 9.3001 | 9.3002 | 9.3003 | ",
 		},
-		"behind the horizon":           {after: at(7, 9), upto: at(9, 0), refused: fault.NotFound},
-		"a hole that stays":            {after: at(7, 10), upto: at(7, 14), refused: fault.NotFound},
-		"not written down yet":         {after: at(9, 3003), upto: at(9, 3004), refused: fault.Overloaded},
-		"a loss that is not known yet": {after: at(9, 3000), upto: at(10, 0), refused: fault.Overloaded},
-		"backwards":                    {after: at(9, 2), upto: at(9, 1), refused: fault.Invalid},
-		"into another stream":          {after: at(8, 0), upto: at(9, 1), refused: fault.Invalid},
+		"behind the horizon":     {after: at(7, 9), upto: at(9, 0), wantReason: fault.NotFound},
+		"permanent gap":          {after: at(7, 10), upto: at(7, 14), wantReason: fault.NotFound},
+		"not recorded yet":       {after: at(9, 3003), upto: at(9, 3004), wantReason: fault.Overloaded},
+		"epoch not detected yet": {after: at(9, 3000), upto: at(10, 0), wantReason: fault.Overloaded},
+		"reversed range":         {after: at(9, 2), upto: at(9, 1), wantReason: fault.Invalid},
+		"range spans epochs":     {after: at(8, 0), upto: at(9, 1), wantReason: fault.Invalid},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var pages []byte
 			for next := c.after; next != nil; {
 				page, err := s.ReadJournal(t.Context(), &searchv1.ReadJournalRequest{Partition: 1, After: next, Upto: c.upto})
 				if c.pages == "" {
-					require.Equal(t, c.refused, fault.ReasonOf(err), err)
+					require.Equal(t, c.wantReason, fault.ReasonOf(err), err)
 					return
 				}
 				require.NoError(t, err)

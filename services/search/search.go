@@ -85,7 +85,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	st := store.New(deps.DB, cfg.AcquireTimeout, cfg.QueryTimeout)
 	var ix *index.Index
 	if deps.Bus != nil {
-		if ix, err = index.New(deps.Bus, st, deps.Log, deps.Meter); err != nil {
+		if ix, err = index.New(deps.DB, deps.Bus, st, deps.Log, deps.Meter); err != nil {
 			return nil, fmt.Errorf("create indexer: %w", err)
 		}
 	}
@@ -122,7 +122,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 		if err == nil {
 			break
 		}
-		if errors.Is(err, postgres.ErrSchemaBehind) && !logged {
+		if (errors.Is(err, postgres.ErrSchemaBehind) || errors.Is(err, postgres.ErrSchemaIncompatible)) && !logged {
 			logged = true
 			s.log.LogAttrs(ctx, slog.LevelError, "database schema is out of date", slog.Any(telemetry.KeyError, err))
 		}
@@ -132,7 +132,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 		}
 	}
 	if s.index != nil && ctx.Err() == nil {
-		s.index.Run(ctx)
+		return s.index.Run(ctx, func() {})
 	}
 	<-ctx.Done()
 	return nil

@@ -1,9 +1,8 @@
-// Package embedded owns a NATS server inside the process, with JetStream on disk. Only the
-// all-in-one and tests import it, and nothing else imports nats-server. By default it listens on no
-// port: connections come through InProcessConn.
+// Package embedded runs a NATS server with JetStream inside the process, for the all-in-one binary
+// and tests. By default it opens no port, and clients connect through InProcessConn.
 //
-// It must never handle signals, exit the process or log anywhere but to the given logger; the
-// server would do all three by itself. A Server may be used by any goroutine.
+// Unlike a standalone server, it never handles signals or exits the process, and it logs only to
+// the given logger.
 package embedded
 
 import (
@@ -20,10 +19,9 @@ import (
 )
 
 const (
-	// defaultMaxPayload is what one message may weigh: a batch of the largest events. NATS advises no
-	// more.
+	// defaultMaxPayload is the largest message size that NATS recommends.
 	defaultMaxPayload = 8 << 20
-	// maxPending is what may wait for one slow connection.
+	// maxPending limits the bytes buffered for a slow connection.
 	maxPending       = 64 << 20
 	defaultMaxMemory = 512 << 20
 	defaultMaxStore  = 10 << 30
@@ -31,37 +29,36 @@ const (
 	readyPoll        = 50 * time.Millisecond
 )
 
-// Config says where the server keeps its data and whether others may reach it.
+// Config configures a Server.
 type Config struct {
-	// StoreDir holds the streams; required. One server at a time.
+	// StoreDir is the JetStream directory. It is required and must not be shared.
 	StoreDir string
-	// Listen is host:port for connections from outside; empty listens on nothing, port 0 picks one.
+	// Listen is an optional host:port for TCP clients. Port 0 picks a free port.
 	Listen string
 	// MaxMemory and MaxStore bound JetStream in bytes; 512 MiB and 10 GiB if 0.
 	MaxMemory int64
 	MaxStore  int64
 	// MaxPayload bounds one message in bytes; 8 MiB if 0.
 	MaxPayload int32
-	// Throwaway leaves it to the operating system when messages reach the disk, for tests. Otherwise
-	// each is there when it is acknowledged, so that a loss of power takes none that a publisher has
-	// let go.
-	Throwaway bool
+	// NoSync disables the fsync before each acknowledgment. A power failure can then lose acknowledged
+	// messages, so use it only in tests.
+	NoSync bool
 	// Log receives the server's warnings and errors, and its notices at Debug.
 	Log *slog.Logger
 }
 
-// Server is a running server. It is a nats.InProcessConnProvider.
+// Server is a running server. It implements nats.InProcessConnProvider and is safe for concurrent
+// use.
 type Server struct {
 	nats   *server.Server
 	listen bool
 	stop   sync.Once
 }
 
-// Start starts a server and waits until it takes connections, for which it first recovers its
-// streams.
+// Start starts a server and waits until it has recovered its streams and accepts connections.
 func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if cfg.StoreDir == "" {
-		return nil, errors.New("start embedded nats: no directory for its data")
+		return nil, errors.New("start embedded nats: StoreDir is required")
 	}
 	if cfg.MaxMemory == 0 {
 		cfg.MaxMemory = defaultMaxMemory
@@ -76,7 +73,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		ServerName: "apiary", DontListen: true, JetStream: true, StoreDir: cfg.StoreDir,
 		JetStreamMaxMemory: cfg.MaxMemory, JetStreamMaxStore: cfg.MaxStore,
 		MaxPayload: cfg.MaxPayload, MaxPending: maxPending, NoSigs: true,
-		SyncAlways: !cfg.Throwaway,
+		SyncAlways: !cfg.NoSync,
 	}
 	if cfg.Listen != "" {
 		host, port, err := splitListen(cfg.Listen)
@@ -87,7 +84,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	}
 	ns, err := server.NewServer(opts)
 	if err != nil {
-		return nil, fmt.Errorf("make embedded nats: %w", err)
+		return nil, fmt.Errorf("create embedded nats: %w", err)
 	}
 	failed := make(chan string, 1)
 	ns.SetLoggerV2(&logger{log: cfg.Log, ctx: context.WithoutCancel(ctx), failed: failed}, false, false, false)
@@ -100,7 +97,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// awaitReady returns nil when the server takes connections.
+// awaitReady waits until the server accepts connections.
 func (s *Server) awaitReady(ctx context.Context, failed <-chan string) error {
 	deadline := time.NewTimer(startTimeout)
 	defer deadline.Stop()
@@ -135,12 +132,12 @@ func splitListen(listen string) (host string, port int, err error) {
 	return host, port, nil
 }
 
-// InProcessConn makes a connection without a socket.
+// InProcessConn returns an in-memory connection to the server.
 func (s *Server) InProcessConn() (net.Conn, error) {
 	return s.nats.InProcessConn()
 }
 
-// URL is where others connect, empty when nothing listens.
+// URL returns the client URL, or "" if the server has no TCP listener.
 func (s *Server) URL() string {
 	if !s.listen {
 		return ""
@@ -148,7 +145,7 @@ func (s *Server) URL() string {
 	return s.nats.ClientURL()
 }
 
-// Stop shuts the server down, writes out its streams and waits for it, but no longer than ctx.
+// Stop shuts the server down and waits until its streams are flushed or ctx is done.
 func (s *Server) Stop(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -168,11 +165,11 @@ func (s *Server) shutdown() {
 	s.nats.WaitForShutdown()
 }
 
-// logger is how the server logs.
+// logger adapts slog to server.Logger.
 type logger struct {
 	log *slog.Logger
 	ctx context.Context // the server's log lines have no context of their own
-	// failed takes the first fatal error.
+	// failed receives the first fatal error.
 	failed chan<- string
 }
 
@@ -191,7 +188,7 @@ func (l *logger) Warnf(format string, args ...any) { l.write(slog.LevelWarn, for
 // Errorf implements server.Logger.
 func (l *logger) Errorf(format string, args ...any) { l.write(slog.LevelError, format, args) }
 
-// Fatalf implements server.Logger. The server gives up, the process does not.
+// Fatalf implements server.Logger. It does not exit the process.
 func (l *logger) Fatalf(format string, args ...any) {
 	l.write(slog.LevelError, format, args)
 	select {
@@ -200,8 +197,8 @@ func (l *logger) Fatalf(format string, args ...any) {
 	}
 }
 
-// Debugf implements server.Logger; the server is told not to use it.
+// Debugf implements server.Logger.
 func (l *logger) Debugf(format string, args ...any) { l.write(slog.LevelDebug, format, args) }
 
-// Tracef implements server.Logger; the server is told not to use it.
+// Tracef implements server.Logger.
 func (l *logger) Tracef(string, ...any) {}

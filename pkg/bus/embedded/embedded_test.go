@@ -48,15 +48,15 @@ func connect(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream 
 	return js
 }
 
-func TestStreamsOutliveTheServer(t *testing.T) {
+func TestServer_KeepsStreamsAcrossRestart(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "made for it")
+	dir := filepath.Join(t.TempDir(), "new directory")
 	first := start(t, embedded.Config{StoreDir: dir})
 	require.Empty(t, first.URL())
 	js := connect(t, "", nats.InProcessServer(first), nats.NoReconnect())
 	_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"s"}})
 	require.NoError(t, err)
-	_, err = js.Publish(t.Context(), "s", make([]byte, 2<<20)) // more than NATS takes by default
+	_, err = js.Publish(t.Context(), "s", make([]byte, 2<<20)) // above the NATS default of 1 MiB
 	require.NoError(t, err)
 	stop(t, first)
 	stop(t, first)
@@ -67,14 +67,13 @@ func TestStreamsOutliveTheServer(t *testing.T) {
 	require.Equal(t, uint64(1), stream.CachedInfo().State.Msgs)
 }
 
-// What is acknowledged is on the disk, unless it is not meant to last.
-func TestAcknowledgedIsOnTheDisk(t *testing.T) {
+func TestServer_SyncsByDefault(t *testing.T) {
 	t.Parallel()
 	require.True(t, start(t, embedded.Config{StoreDir: t.TempDir()}).SyncsAlways())
-	require.False(t, start(t, embedded.Config{StoreDir: t.TempDir(), Throwaway: true}).SyncsAlways())
+	require.False(t, start(t, embedded.Config{StoreDir: t.TempDir(), NoSync: true}).SyncsAlways())
 }
 
-func TestListens(t *testing.T) {
+func TestServer_ListensOnTCP(t *testing.T) {
 	t.Parallel()
 	s := start(t, embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"})
 	require.True(t, strings.HasPrefix(s.URL(), "nats://127.0.0.1:"), s.URL())
@@ -82,25 +81,25 @@ func TestListens(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestStartSaysWhatIsWrong(t *testing.T) {
+func TestStart_ReportsErrors(t *testing.T) {
 	t.Parallel()
 	taken := start(t, embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:0"})
 	aborted, cancel := context.WithCancelCause(t.Context())
-	cancel(errors.New("changed my mind"))
+	cancel(errors.New("startup aborted"))
 	for name, c := range map[string]struct {
 		ctx  context.Context
 		cfg  embedded.Config
 		want string
 	}{
-		"no directory": {t.Context(), embedded.Config{}, "no directory"},
+		"no directory": {t.Context(), embedded.Config{}, "StoreDir is required"},
 		"bad address":  {t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: "nonsense"}, "listen address"},
 		"bad port":     {t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:70000"}, "bad port"},
 		"port taken": {
 			t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: strings.TrimPrefix(taken.URL(), "nats://")},
 			"already in use",
 		},
-		"no place": {t.Context(), embedded.Config{StoreDir: "/dev/null/x"}, "nats"},
-		"aborted":  {aborted, embedded.Config{StoreDir: t.TempDir()}, "changed my mind"},
+		"bad directory": {t.Context(), embedded.Config{StoreDir: "/dev/null/x"}, "nats"},
+		"aborted":       {aborted, embedded.Config{StoreDir: t.TempDir()}, "startup aborted"},
 	} {
 		c.cfg.Log = slog.New(slog.DiscardHandler)
 		s, err := embedded.Start(c.ctx, c.cfg)
@@ -109,7 +108,7 @@ func TestStartSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// lockedBuilder is a log that several goroutines may write.
+// lockedBuilder is a strings.Builder that is safe for concurrent use.
 type lockedBuilder struct {
 	mu sync.Mutex
 	b  strings.Builder
@@ -127,7 +126,7 @@ func (l *lockedBuilder) String() string {
 	return l.b.String()
 }
 
-func TestLogsToTheGivenLogger(t *testing.T) {
+func TestServer_UsesConfiguredLogger(t *testing.T) {
 	t.Parallel()
 	var out lockedBuilder
 	s := start(t, embedded.Config{

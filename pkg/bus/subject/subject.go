@@ -1,8 +1,5 @@
-// Package subject owns the names on the bus: streams, subjects and buckets. It is the only place
-// where such a name is built or taken apart, so that a rename is one change and a typing error
-// cannot subscribe to nothing. It is pure: no I/O, no state, safe for concurrent use.
-//
-// The table of who publishes and who consumes each of them is services/docs/subjects.md.
+// Package subject builds and parses the names of all NATS streams, subjects and buckets. Other
+// packages must not construct these names themselves.
 package subject
 
 import (
@@ -13,15 +10,15 @@ import (
 	"strings"
 )
 
-// Streams of JetStream.
+// JetStream stream names.
 const (
-	// StreamEvents carries committed events, one message per commit and partition; file, 24 h.
+	// StreamEvents keeps committed events on disk for 24 hours, one message per commit and partition.
 	StreamEvents = "EVENTS"
-	// StreamEphemeral carries kinds 20000 to 29999; memory, 60 s.
+	// StreamEphemeral keeps kinds 20000 to 29999 in memory for 60 seconds.
 	StreamEphemeral = "EPHEMERAL"
 )
 
-// BucketPresence is the key-value bucket of who is online.
+// BucketPresence is the key-value bucket of online users.
 const BucketPresence = "presence"
 
 const (
@@ -38,66 +35,68 @@ const (
 	AllEphemeral = ephemeralPrefix + "*"
 	// AllControl matches Control of every community.
 	AllControl = controlPrefix + "*"
-	// Quota carries admission counters between gateways.
+	// Committed carries empty notifications that wake commit log consumers.
+	Committed = "apiary.v1.committed"
+	// Quota carries rate limit counters between gateways.
 	Quota = "apiary.v1.quota"
 )
 
-// ErrSubject says that a subject does not belong to the family it was parsed as.
-var ErrSubject = errors.New("not a subject of this family")
+// ErrSubject is wrapped by all parse errors.
+var ErrSubject = errors.New("malformed subject")
 
-// Events is where a partition's committed events are published.
+// Events returns the subject for a partition's committed events.
 func Events(partition uint32) string {
 	return eventsPrefix + strconv.FormatUint(uint64(partition), 10)
 }
 
-// Ephemeral is where a partition's ephemeral events are published.
+// Ephemeral returns the subject for a partition's ephemeral events.
 func Ephemeral(partition uint32) string {
 	return ephemeralPrefix + strconv.FormatUint(uint64(partition), 10)
 }
 
-// Control is where a community's revocations and cache invalidations are published. It is in no
-// stream: whoever misses one re-validates on its own clock.
+// Control returns the subject for a community's revocations. It is not part of a stream, so
+// subscribers must also revalidate periodically.
 func Control(community int64) string {
 	return controlPrefix + strconv.FormatInt(community, 10)
 }
 
-// PresenceKey is the key of BucketPresence under which a gateway is recorded to have a connection
-// of a public key. gateway is an identifier of letters and digits.
+// PresenceKey returns the BucketPresence key for a user connected to a gateway. The gateway ID must
+// satisfy ParseGateway.
 func PresenceKey(community int64, pubkey [32]byte, gateway string) string {
 	return strconv.FormatInt(community, 10) + "." + hex.EncodeToString(pubkey[:]) + "." + gateway
 }
 
-// ParsePresenceKey takes a PresenceKey apart, or returns an error that wraps ErrSubject.
+// ParsePresenceKey is the inverse of PresenceKey.
 func ParsePresenceKey(s string) (community int64, pubkey [32]byte, gateway string, err error) {
 	number, rest, _ := strings.Cut(s, ".")
 	digits, gateway, _ := strings.Cut(rest, ".")
 	community, _ = strconv.ParseInt(number, 10, 64)
 	if len(digits) == hex.EncodedLen(len(pubkey)) {
-		_, _ = hex.Decode(pubkey[:], []byte(digits)) // what it leaves undone, the comparison finds
+		_, _ = hex.Decode(pubkey[:], []byte(digits)) // the comparison below catches invalid hex
 	}
-	// Only the spelling that PresenceKey makes.
+	// Accept only the canonical form.
 	if _, err := ParseGateway(gateway); err != nil || community <= 0 || PresenceKey(community, pubkey, gateway) != s {
 		return 0, [32]byte{}, "", fmt.Errorf("parse key %q: %w", s, ErrSubject)
 	}
 	return community, pubkey, gateway, nil
 }
 
-// ParseEvents returns the partition of an Events subject, or an error that wraps ErrSubject.
+// ParseEvents is the inverse of Events.
 func ParseEvents(s string) (uint32, error) {
 	return parsePartition(s, eventsPrefix)
 }
 
-// ParseEphemeral returns the partition of an Ephemeral subject, or an error that wraps ErrSubject.
+// ParseEphemeral is the inverse of Ephemeral.
 func ParseEphemeral(s string) (uint32, error) {
 	return parsePartition(s, ephemeralPrefix)
 }
 
-// ParseControl returns the community of a Control subject, or an error that wraps ErrSubject.
+// ParseControl is the inverse of Control.
 func ParseControl(s string) (int64, error) {
 	digits, ok := strings.CutPrefix(s, controlPrefix)
 	if ok {
 		n, err := strconv.ParseInt(digits, 10, 64)
-		// Only the spelling that Control makes: no sign, no leading zero, no community 0.
+		// Accept only the canonical form of a positive ID.
 		if err == nil && n > 0 && Control(n) == s {
 			return n, nil
 		}
@@ -105,14 +104,13 @@ func ParseControl(s string) (int64, error) {
 	return 0, fmt.Errorf("parse subject %q: %w", s, ErrSubject)
 }
 
-// maxGateway is the length of a gateway's identifier in bytes.
+// maxGateway is the maximum length of a gateway ID in bytes.
 const maxGateway = 64
 
-// ParseGateway returns a gateway's identifier if it can be a part of PresenceKey, or an error that
-// wraps ErrSubject.
+// ParseGateway returns s if it is a valid gateway ID: 1 to 64 ASCII letters and digits.
 func ParseGateway(s string) (string, error) {
-	odd := func(r rune) bool { return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') }
-	if s == "" || len(s) > maxGateway || strings.ContainsFunc(s, odd) {
+	invalid := func(r rune) bool { return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') }
+	if s == "" || len(s) > maxGateway || strings.ContainsFunc(s, invalid) {
 		return "", fmt.Errorf("parse gateway %q: %w", s, ErrSubject)
 	}
 	return s, nil

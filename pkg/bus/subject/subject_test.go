@@ -12,14 +12,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 )
 
-func TestNames(t *testing.T) {
+func TestSubjects_Format(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "apiary.v1.ev.0", subject.Events(0))
 	require.Equal(t, "apiary.v1.eph.63", subject.Ephemeral(63))
 	require.Equal(t, "apiary.v1.control.12", subject.Control(12))
 }
 
-func TestParseIsTheInverse(t *testing.T) {
+func TestParse_RoundTrips(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		p := rapid.Uint32().Draw(t, "partition")
@@ -43,7 +43,7 @@ func TestParseIsTheInverse(t *testing.T) {
 	})
 }
 
-func TestPresenceKeysHaveOneSpelling(t *testing.T) {
+func TestParsePresenceKey_RejectsNonCanonicalForms(t *testing.T) {
 	t.Parallel()
 	key := strings.Repeat("0a", 32)
 	require.Equal(t, "7."+key+".G1", subject.PresenceKey(7, [32]byte(bytes.Repeat([]byte{10}, 32)), "G1"))
@@ -58,7 +58,7 @@ func TestPresenceKeysHaveOneSpelling(t *testing.T) {
 	}
 }
 
-func TestParseRefusesOtherSpellings(t *testing.T) {
+func TestParse_RejectsNonCanonicalForms(t *testing.T) {
 	t.Parallel()
 	for _, s := range []string{
 		"", "apiary.v1.ev.", "apiary.v1.ev.01", "apiary.v1.ev.+1", "apiary.v1.ev.-1", "apiary.v1.ev.1.2", "apiary.v1.ev.*",
@@ -74,21 +74,20 @@ func TestParseRefusesOtherSpellings(t *testing.T) {
 	require.ErrorIs(t, err, subject.ErrSubject)
 }
 
-// FuzzParse: a subject has one reading, in one family, and it is the one that building makes; what
-// is built for any number is read back, and is one literal subject of its family's wildcard.
+// FuzzParse checks that at most one parser accepts a subject, and that subjects round-trip.
 func FuzzParse(f *testing.F) {
 	f.Add("apiary.v1.ev.63", uint32(63), int64(1))
 	f.Add("apiary.v1.eph.0", uint32(0), int64(math.MinInt64))
 	f.Add("apiary.v1.control.9223372036854775807", uint32(math.MaxUint32), int64(math.MaxInt64))
 	f.Fuzz(func(t *testing.T, s string, partition uint32, community int64) {
-		readings := 0
+		matches := 0
 		p, err := subject.ParseEvents(s)
-		readings += requireReading(t, err, s, func() string { return subject.Events(p) }, subject.AllEvents)
+		matches += checkParsed(t, err, s, func() string { return subject.Events(p) }, subject.AllEvents)
 		p, err = subject.ParseEphemeral(s)
-		readings += requireReading(t, err, s, func() string { return subject.Ephemeral(p) }, subject.AllEphemeral)
+		matches += checkParsed(t, err, s, func() string { return subject.Ephemeral(p) }, subject.AllEphemeral)
 		c, err := subject.ParseControl(s)
-		readings += requireReading(t, err, s, func() string { return subject.Control(c) }, subject.AllControl)
-		require.LessOrEqual(t, readings, 1)
+		matches += checkParsed(t, err, s, func() string { return subject.Control(c) }, subject.AllControl)
+		require.LessOrEqual(t, matches, 1)
 
 		p, err = subject.ParseEvents(subject.Events(partition))
 		require.NoError(t, err)
@@ -104,9 +103,9 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// requireReading returns 1 for a subject that was read, and requires that it is what building
-// makes.
-func requireReading(t *testing.T, err error, s string, build func() string, wildcard string) int {
+// checkParsed returns 0 if parsing failed. Otherwise it checks that s is canonical and matches
+// wildcard, and returns 1.
+func checkParsed(t *testing.T, err error, s string, build func() string, wildcard string) int {
 	t.Helper()
 	if err != nil {
 		require.ErrorIs(t, err, subject.ErrSubject)

@@ -1,6 +1,6 @@
--- One role per service, one schema per owner. The roles cannot log in: a service logs in with the
--- operator's user and takes its role with SET ROLE, so that one DATABASE_URL is enough and a reader
--- still cannot write. Roles belong to the whole Postgres cluster, so they may exist already.
+-- One role and one schema per service. The roles cannot log in: a service connects as the
+-- operator's user and switches with SET ROLE, so one DATABASE_URL serves all services. Roles are
+-- shared by all databases of a Postgres cluster and may already exist.
 
 -- +goose Up
 -- +goose StatementBegin
@@ -14,10 +14,10 @@ BEGIN
             BEGIN
                 EXECUTE format('CREATE ROLE %I NOLOGIN', role_name);
             EXCEPTION WHEN duplicate_object OR unique_violation THEN
-                NULL; -- another database of this cluster migrates at the same time
+                NULL; -- created by a concurrent migration of another database
             END;
         END IF;
-        -- Since 16, whoever creates a role is a member that may not take it.
+        -- Since Postgres 16, creating a role grants membership without the SET option.
         IF NOT pg_has_role(current_user, role_name,
             CASE WHEN current_setting('server_version_num')::integer >= 160000 THEN 'SET' ELSE 'MEMBER' END) THEN
             EXECUTE format('GRANT %I TO %I', role_name, current_user);
@@ -39,12 +39,14 @@ GRANT USAGE ON SCHEMA audit TO apiary_audit;
 GRANT USAGE ON SCHEMA workflow TO apiary_workflow;
 GRANT USAGE ON SCHEMA media TO apiary_media;
 
--- Every service checks the schema version before it says that it is ready.
-GRANT SELECT ON public.goose_db_version TO apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
+-- Every service may check the schema version.
+GRANT SELECT ON public.apiary_migrations
+    TO apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
 
 -- +goose Down
--- The roles stay: another database may use them.
-REVOKE ALL ON public.goose_db_version FROM apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
+-- Keep the roles because another database may use them.
+REVOKE ALL ON public.apiary_migrations
+    FROM apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
 DROP SCHEMA media;
 DROP SCHEMA workflow;
 DROP SCHEMA audit;

@@ -1,10 +1,5 @@
-// Package migrations owns the schema: plain SQL files in one ordered sequence, each named after the
-// service that owns the tables (00012_audit_chain.sql), run by pkg/postgres. A file that has been
-// released is never edited; schema.golden.sql shows what all of them together make.
-//
-// An index of a table that may be large by then is built beside those who write to it, which no
-// transaction can do and, of a partitioned table, no list of statements: a file of Go in the same
-// sequence names such indexes (00020_ingest_indexes.go, Online).
+// Package migrations embeds the SQL migrations that postgres.Migrate runs. Never edit a released
+// migration; add a new one. schema.golden.sql shows the resulting schema.
 package migrations
 
 import (
@@ -15,23 +10,14 @@ import (
 	"io/fs"
 	"strconv"
 	"strings"
-
-	"github.com/pressly/goose/v3"
 )
 
-//go:embed 0*.sql 0*.go
+//go:embed 0*.sql
 var files embed.FS
 
-// FS holds the migrations, *.sql in its root, and the text of those that are Go.
+// FS returns the migration files.
 func FS() fs.FS {
 	return files
-}
-
-// Online returns the migrations that are Go: they build indexes of large tables without keeping
-// others from writing, in no transaction. What a run that was interrupted has left is finished by
-// the next one.
-func Online() []*goose.Migration {
-	return []*goose.Migration{indexesOfLargeTables()}
 }
 
 // names lists all migrations in order.
@@ -43,7 +29,7 @@ func names() ([]string, error) {
 	return list, nil
 }
 
-// Hash identifies the schema that the migrations make: 16 hex digits over their names and contents.
+// Hash returns a 16-digit hex digest of all migrations.
 func Hash() (string, error) {
 	all, err := names()
 	if err != nil {
@@ -61,7 +47,7 @@ func Hash() (string, error) {
 	return hex.EncodeToString(sum.Sum(nil))[:16], nil
 }
 
-// Latest is the version of the newest migration.
+// Latest returns the version of the newest migration.
 func Latest() (int64, error) {
 	all, err := names()
 	if err != nil {

@@ -1,7 +1,9 @@
--- What all migrations together make, for reviewers: pg_dump --schema-only without comments and settings.
--- Written by: go test ./pkg/postgres/migrations -update (through tools/pgtmp)
+-- The schema after all migrations, from pg_dump --schema-only. Do not edit.
+-- Regenerate with: go test ./pkg/postgres/migrations -update (through tools/pgtmp)
 
 CREATE SCHEMA audit;
+
+CREATE SCHEMA commitlog;
 
 CREATE SCHEMA ingest;
 
@@ -10,6 +12,29 @@ CREATE SCHEMA media;
 CREATE SCHEMA search;
 
 CREATE SCHEMA workflow;
+
+CREATE FUNCTION commitlog.append_audit(records bytea) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    WITH batch AS (INSERT INTO commitlog.batches (audit) VALUES (records) RETURNING id)
+    INSERT INTO commitlog.deliveries (consumer, batch_id)
+    SELECT c.name, batch.id FROM batch, commitlog.consumers c WHERE c.wants_audit
+$$;
+
+CREATE FUNCTION commitlog.requeue_dead_letters(consumer_name text) RETURNS bigint
+    LANGUAGE sql
+    AS $$
+    WITH dead AS (
+        DELETE FROM commitlog.dead_letters WHERE consumer = consumer_name RETURNING batch_id
+    ), requeued AS (
+        INSERT INTO commitlog.deliveries AS d (consumer, batch_id)
+        SELECT DISTINCT consumer_name, batch_id FROM dead
+        ON CONFLICT (consumer, batch_id) DO UPDATE SET items = NULL, attempts = d.attempts + 1
+        RETURNING 1
+    )
+    SELECT count(*) FROM requeued
+$$;
 
 CREATE FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) RETURNS integer
     LANGUAGE plpgsql SECURITY DEFINER
@@ -20,7 +45,7 @@ DECLARE
     next_start  timestamptz;
     parent      text;
     child       text;
-    made        integer := 0;
+    created     integer := 0;
 BEGIN
     IF months < 1 OR months > 120 THEN
         RAISE EXCEPTION 'months must be between 1 and 120, not %', months;
@@ -34,7 +59,7 @@ BEGIN
                 BEGIN
                     EXECUTE format('CREATE TABLE ingest.%I PARTITION OF ingest.%I FOR VALUES FROM (%s) TO (%s)',
                         child, parent, extract(epoch FROM month_start)::bigint, extract(epoch FROM next_start)::bigint);
-                    made := made + 1;
+                    created := created + 1;
                 EXCEPTION WHEN check_violation THEN
                     NULL;
                 END;
@@ -42,7 +67,7 @@ BEGIN
         END LOOP;
         month_start := next_start;
     END LOOP;
-    RETURN made;
+    RETURN created;
 END
 $$;
 
@@ -56,6 +81,74 @@ CREATE FUNCTION search.forget_community(community bigint, most integer) RETURNS 
         RETURNING 1)
     SELECT count(*)::integer FROM gone
 $_$;
+
+CREATE TABLE commitlog.batches (
+    id bigint NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    audit bytea
+)
+WITH (autovacuum_vacuum_scale_factor='0.01', autovacuum_vacuum_threshold='5000');
+
+ALTER TABLE commitlog.batches ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME commitlog.batches_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+CREATE TABLE commitlog.consumers (
+    name text NOT NULL,
+    wants_envelopes boolean DEFAULT false NOT NULL,
+    wants_audit boolean DEFAULT false NOT NULL,
+    dropped_batches bigint DEFAULT 0 NOT NULL
+);
+
+CREATE TABLE commitlog.dead_letters (
+    batch_id bigint NOT NULL,
+    consumer text NOT NULL,
+    item integer NOT NULL,
+    error text NOT NULL,
+    failed_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE TABLE commitlog.deliveries (
+    consumer text NOT NULL,
+    batch_id bigint NOT NULL,
+    available_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
+    attempts integer DEFAULT 0 NOT NULL,
+    items integer[]
+)
+WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
+
+CREATE TABLE commitlog.messages (
+    batch_id bigint NOT NULL,
+    partition integer NOT NULL,
+    envelopes bytea NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0.01', autovacuum_vacuum_threshold='5000');
+ALTER TABLE ONLY commitlog.messages ALTER COLUMN envelopes SET STORAGE EXTERNAL;
+
+CREATE TABLE commitlog.purges (
+    consumer text NOT NULL,
+    id bigint NOT NULL,
+    community_id bigint NOT NULL,
+    pubkey bytea,
+    until bigint NOT NULL,
+    last_batch_id bigint NOT NULL,
+    available_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT purges_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+ALTER TABLE commitlog.purges ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME commitlog.purges_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
 
 CREATE TABLE ingest.address_tombstones (
     community_id bigint NOT NULL,
@@ -271,8 +364,6 @@ CREATE TABLE ingest.community_deletions (
     owner bytea NOT NULL,
     hosts text[] NOT NULL,
     requested_at timestamp with time zone DEFAULT now() NOT NULL,
-    outbox_done bigint DEFAULT 0 NOT NULL,
-    outbox_end bigint NOT NULL,
     drained_by text DEFAULT ''::text NOT NULL,
     lease_until timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
     removed bigint DEFAULT 0 NOT NULL,
@@ -380,17 +471,16 @@ CREATE TABLE ingest.invites (
 CREATE TABLE ingest.journal (
     epoch bigint NOT NULL,
     sequence bigint NOT NULL,
+    batch_id bigint NOT NULL,
     partition integer NOT NULL,
-    noted_at timestamp with time zone DEFAULT now() NOT NULL,
-    batch bytea NOT NULL
+    published_at timestamp with time zone DEFAULT now() NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
-ALTER TABLE ONLY ingest.journal ALTER COLUMN batch SET STORAGE EXTERNAL;
 
 CREATE TABLE ingest.journal_state (
     id integer NOT NULL,
     epoch bigint DEFAULT 0 NOT NULL,
-    since timestamp with time zone DEFAULT now() NOT NULL,
+    epoch_started_at timestamp with time zone DEFAULT now() NOT NULL,
     horizon_epoch bigint DEFAULT 0 NOT NULL,
     horizon_sequence bigint DEFAULT 0 NOT NULL,
     CONSTRAINT journal_state_id_check CHECK ((id = 1))
@@ -432,21 +522,10 @@ CREATE TABLE ingest.operator_tokens (
 );
 
 CREATE TABLE ingest.outbox (
-    id bigint NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    payload bytea NOT NULL
+    batch_id bigint NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
-ALTER TABLE ONLY ingest.outbox ALTER COLUMN payload SET STORAGE EXTERNAL;
-
-ALTER TABLE ingest.outbox ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
-    SEQUENCE NAME ingest.outbox_id_seq
-    START WITH 1
-    INCREMENT BY 1
-    NO MINVALUE
-    NO MAXVALUE
-    CACHE 1
-);
 
 CREATE TABLE ingest.reactions (
     community_id bigint NOT NULL,
@@ -541,15 +620,15 @@ CREATE TABLE ingest.vanished (
     CONSTRAINT vanished_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
-CREATE TABLE public.goose_db_version (
+CREATE TABLE public.apiary_migrations (
     id integer NOT NULL,
     version_id bigint NOT NULL,
     is_applied boolean NOT NULL,
     tstamp timestamp without time zone DEFAULT now() NOT NULL
 );
 
-ALTER TABLE public.goose_db_version ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
-    SEQUENCE NAME public.goose_db_version_id_seq
+ALTER TABLE public.apiary_migrations ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
+    SEQUENCE NAME public.apiary_migrations_id_seq
     START WITH 1
     INCREMENT BY 1
     NO MINVALUE
@@ -560,6 +639,7 @@ ALTER TABLE public.goose_db_version ALTER COLUMN id ADD GENERATED BY DEFAULT AS 
 CREATE TABLE search.documents (
     community_id bigint NOT NULL,
     id bytea NOT NULL,
+    pubkey bytea NOT NULL,
     created_at bigint NOT NULL,
     kind integer NOT NULL,
     words tsvector NOT NULL
@@ -568,6 +648,24 @@ CREATE TABLE search.documents (
 ALTER TABLE ONLY ingest.event_tags ATTACH PARTITION ingest.event_tags_default DEFAULT;
 
 ALTER TABLE ONLY ingest.events ATTACH PARTITION ingest.events_default DEFAULT;
+
+ALTER TABLE ONLY commitlog.batches
+    ADD CONSTRAINT batches_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY commitlog.consumers
+    ADD CONSTRAINT consumers_pkey PRIMARY KEY (name);
+
+ALTER TABLE ONLY commitlog.dead_letters
+    ADD CONSTRAINT dead_letters_pkey PRIMARY KEY (batch_id, consumer, item);
+
+ALTER TABLE ONLY commitlog.deliveries
+    ADD CONSTRAINT deliveries_pkey PRIMARY KEY (consumer, batch_id);
+
+ALTER TABLE ONLY commitlog.messages
+    ADD CONSTRAINT messages_pkey PRIMARY KEY (batch_id, partition);
+
+ALTER TABLE ONLY commitlog.purges
+    ADD CONSTRAINT purges_pkey PRIMARY KEY (consumer, id);
 
 ALTER TABLE ONLY ingest.address_tombstones
     ADD CONSTRAINT address_tombstones_pkey PRIMARY KEY (community_id, kind, pubkey, d);
@@ -651,7 +749,7 @@ ALTER TABLE ONLY ingest.operator_tokens
     ADD CONSTRAINT operator_tokens_pkey PRIMARY KEY (event_id);
 
 ALTER TABLE ONLY ingest.outbox
-    ADD CONSTRAINT outbox_pkey PRIMARY KEY (id);
+    ADD CONSTRAINT outbox_pkey PRIMARY KEY (batch_id);
 
 ALTER TABLE ONLY ingest.reactions
     ADD CONSTRAINT reactions_pkey PRIMARY KEY (community_id, target_id, pubkey, emoji);
@@ -677,11 +775,13 @@ ALTER TABLE ONLY ingest.tombstones
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_pkey PRIMARY KEY (community_id, pubkey);
 
-ALTER TABLE ONLY public.goose_db_version
-    ADD CONSTRAINT goose_db_version_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY public.apiary_migrations
+    ADD CONSTRAINT apiary_migrations_pkey PRIMARY KEY (id);
 
 ALTER TABLE ONLY search.documents
     ADD CONSTRAINT documents_pkey PRIMARY KEY (community_id, id);
+
+CREATE INDEX purges_community ON commitlog.purges USING btree (community_id) WHERE (pubkey IS NULL);
 
 CREATE INDEX agents_owner ON ingest.agents USING btree (owner) INCLUDE (community_id);
 
@@ -719,17 +819,21 @@ CREATE INDEX deleted_channels_time ON ingest.deleted_channels USING btree (delet
 
 CREATE INDEX event_tags_action ON ONLY ingest.event_tags USING btree (community_id, value, created_at DESC, id) WHERE ((name = 'p'::text) AND (kind = ANY (ARRAY[40007, 46010])));
 
-CREATE INDEX event_tags_default_action ON ingest.event_tags_default USING btree (community_id, value, created_at DESC, id) WHERE ((name = 'p'::text) AND (kind = ANY (ARRAY[40007, 46010])));
-
 CREATE UNIQUE INDEX event_tags_value ON ONLY ingest.event_tags USING btree (community_id, name, value, created_at DESC, id);
 
 CREATE UNIQUE INDEX event_tags_default_community_id_name_value_created_at_id_idx ON ingest.event_tags_default USING btree (community_id, name, value, created_at DESC, id);
+
+CREATE INDEX event_tags_default_community_id_value_created_at_id_idx ON ingest.event_tags_default USING btree (community_id, value, created_at DESC, id) WHERE ((name = 'p'::text) AND (kind = ANY (ARRAY[40007, 46010])));
 
 CREATE INDEX events_author ON ONLY ingest.events USING btree (community_id, pubkey, created_at DESC, id);
 
 CREATE INDEX events_channel ON ONLY ingest.events USING btree (community_id, channel_id, created_at DESC, id) WHERE (channel_id IS NOT NULL);
 
 CREATE INDEX events_default_community_id_channel_id_created_at_id_idx ON ingest.events_default USING btree (community_id, channel_id, created_at DESC, id) WHERE (channel_id IS NOT NULL);
+
+CREATE INDEX events_shown ON ONLY ingest.events USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
+
+CREATE INDEX events_default_community_id_channel_id_created_at_id_idx1 ON ingest.events_default USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
 
 CREATE UNIQUE INDEX events_time ON ONLY ingest.events USING btree (community_id, created_at DESC, id);
 
@@ -745,13 +849,11 @@ CREATE INDEX events_expiry ON ONLY ingest.events USING btree (expires_at) WHERE 
 
 CREATE INDEX events_default_expires_at_idx ON ingest.events_default USING btree (expires_at) WHERE (expires_at IS NOT NULL);
 
-CREATE INDEX events_shown ON ONLY ingest.events USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
-
-CREATE INDEX events_default_shown ON ingest.events_default USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
-
 CREATE INDEX http_tokens_expiry ON ingest.http_tokens USING btree (expires_at);
 
 CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
+
+CREATE INDEX journal_batch ON ingest.journal USING btree (batch_id);
 
 CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
 
@@ -767,15 +869,19 @@ CREATE INDEX replies_root ON ingest.replies USING btree (community_id, root_id, 
 
 CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at);
 
+CREATE INDEX documents_author ON search.documents USING btree (pubkey, community_id, created_at);
+
 CREATE INDEX documents_time ON search.documents USING btree (community_id, created_at DESC, id);
 
 CREATE INDEX documents_words ON search.documents USING gin (words);
 
-ALTER INDEX ingest.event_tags_action ATTACH PARTITION ingest.event_tags_default_action;
-
 ALTER INDEX ingest.event_tags_value ATTACH PARTITION ingest.event_tags_default_community_id_name_value_created_at_id_idx;
 
+ALTER INDEX ingest.event_tags_action ATTACH PARTITION ingest.event_tags_default_community_id_value_created_at_id_idx;
+
 ALTER INDEX ingest.events_channel ATTACH PARTITION ingest.events_default_community_id_channel_id_created_at_id_idx;
+
+ALTER INDEX ingest.events_shown ATTACH PARTITION ingest.events_default_community_id_channel_id_created_at_id_idx1;
 
 ALTER INDEX ingest.events_time ATTACH PARTITION ingest.events_default_community_id_created_at_id_idx;
 
@@ -785,7 +891,8 @@ ALTER INDEX ingest.events_author ATTACH PARTITION ingest.events_default_communit
 
 ALTER INDEX ingest.events_expiry ATTACH PARTITION ingest.events_default_expires_at_idx;
 
-ALTER INDEX ingest.events_shown ATTACH PARTITION ingest.events_default_shown;
+ALTER TABLE ONLY commitlog.purges
+    ADD CONSTRAINT purges_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.agents
     ADD CONSTRAINT agents_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -844,7 +951,37 @@ ALTER TABLE ONLY ingest.timeouts
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+CREATE POLICY all_rows ON commitlog.consumers TO apiary_ingest USING (true);
+
+CREATE POLICY all_rows ON commitlog.dead_letters TO apiary_ingest USING (true);
+
+CREATE POLICY all_rows ON commitlog.deliveries TO apiary_ingest USING (true);
+
+CREATE POLICY all_rows ON commitlog.purges TO apiary_ingest USING (true);
+
+ALTER TABLE commitlog.consumers ENABLE ROW LEVEL SECURITY;
+
+ALTER TABLE commitlog.dead_letters ENABLE ROW LEVEL SECURITY;
+
+ALTER TABLE commitlog.deliveries ENABLE ROW LEVEL SECURITY;
+
+CREATE POLICY own_rows ON commitlog.consumers USING ((CURRENT_USER = ('apiary_'::text || name)));
+
+CREATE POLICY own_rows ON commitlog.dead_letters USING ((CURRENT_USER = ('apiary_'::text || consumer)));
+
+CREATE POLICY own_rows ON commitlog.deliveries USING ((CURRENT_USER = ('apiary_'::text || consumer)));
+
+CREATE POLICY own_rows ON commitlog.purges USING ((CURRENT_USER = ('apiary_'::text || consumer)));
+
+ALTER TABLE commitlog.purges ENABLE ROW LEVEL SECURITY;
+
 GRANT USAGE ON SCHEMA audit TO apiary_audit;
+
+GRANT USAGE ON SCHEMA commitlog TO apiary_ingest;
+GRANT USAGE ON SCHEMA commitlog TO apiary_search;
+GRANT USAGE ON SCHEMA commitlog TO apiary_audit;
+GRANT USAGE ON SCHEMA commitlog TO apiary_workflow;
+GRANT USAGE ON SCHEMA commitlog TO apiary_media;
 
 GRANT USAGE ON SCHEMA ingest TO apiary_ingest;
 GRANT USAGE ON SCHEMA ingest TO apiary_search;
@@ -856,11 +993,56 @@ GRANT USAGE ON SCHEMA search TO apiary_ingest;
 
 GRANT USAGE ON SCHEMA workflow TO apiary_workflow;
 
+REVOKE ALL ON FUNCTION commitlog.append_audit(records bytea) FROM PUBLIC;
+GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_ingest;
+GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_workflow;
+GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_media;
+
+REVOKE ALL ON FUNCTION commitlog.requeue_dead_letters(consumer_name text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) FROM PUBLIC;
 GRANT ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) TO apiary_ingest;
 
 REVOKE ALL ON FUNCTION search.forget_community(community bigint, most integer) FROM PUBLIC;
 GRANT ALL ON FUNCTION search.forget_community(community bigint, most integer) TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.batches TO apiary_ingest;
+GRANT SELECT ON TABLE commitlog.batches TO apiary_search;
+GRANT SELECT ON TABLE commitlog.batches TO apiary_audit;
+GRANT SELECT ON TABLE commitlog.batches TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.consumers TO apiary_ingest;
+GRANT SELECT ON TABLE commitlog.consumers TO apiary_search;
+GRANT SELECT ON TABLE commitlog.consumers TO apiary_audit;
+GRANT SELECT ON TABLE commitlog.consumers TO apiary_workflow;
+GRANT SELECT ON TABLE commitlog.consumers TO apiary_media;
+
+GRANT UPDATE(dropped_batches) ON TABLE commitlog.consumers TO apiary_search;
+GRANT UPDATE(dropped_batches) ON TABLE commitlog.consumers TO apiary_audit;
+GRANT UPDATE(dropped_batches) ON TABLE commitlog.consumers TO apiary_workflow;
+GRANT UPDATE(dropped_batches) ON TABLE commitlog.consumers TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.dead_letters TO apiary_ingest;
+GRANT SELECT,INSERT ON TABLE commitlog.dead_letters TO apiary_search;
+GRANT SELECT,INSERT ON TABLE commitlog.dead_letters TO apiary_audit;
+GRANT SELECT,INSERT ON TABLE commitlog.dead_letters TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_ingest;
+GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_search;
+GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_audit;
+GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_workflow;
+GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.messages TO apiary_ingest;
+GRANT SELECT ON TABLE commitlog.messages TO apiary_search;
+GRANT SELECT ON TABLE commitlog.messages TO apiary_audit;
+GRANT SELECT ON TABLE commitlog.messages TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_ingest;
+GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_search;
+GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_audit;
+GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_workflow;
+GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.address_tombstones TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.address_tombstones TO apiary_search;
@@ -877,8 +1059,8 @@ GRANT SELECT ON TABLE ingest.communities TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_members TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.community_members TO apiary_search;
 
-GRANT SELECT ON TABLE ingest.admitted TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.admitted TO apiary_search;
+GRANT SELECT ON TABLE ingest.admitted TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.allowed_kinds TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
@@ -889,8 +1071,8 @@ GRANT SELECT ON TABLE ingest.banned_events TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_pubkeys TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.banned_pubkeys TO apiary_search;
 
-GRANT SELECT ON TABLE ingest.barred TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.barred TO apiary_search;
+GRANT SELECT ON TABLE ingest.barred TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.blocked_networks TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.blocked_networks TO apiary_search;
@@ -936,8 +1118,8 @@ GRANT SELECT ON TABLE ingest.journal TO apiary_search;
 GRANT SELECT,UPDATE ON TABLE ingest.journal_state TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.journal_state TO apiary_search;
 
-GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.operator_tokens TO apiary_ingest;
 
@@ -968,10 +1150,10 @@ GRANT SELECT ON TABLE ingest.tombstones TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.vanished TO apiary_search;
 
-GRANT SELECT ON TABLE public.goose_db_version TO apiary_ingest;
-GRANT SELECT ON TABLE public.goose_db_version TO apiary_search;
-GRANT SELECT ON TABLE public.goose_db_version TO apiary_audit;
-GRANT SELECT ON TABLE public.goose_db_version TO apiary_workflow;
-GRANT SELECT ON TABLE public.goose_db_version TO apiary_media;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_ingest;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_search;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_audit;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_workflow;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.documents TO apiary_search;

@@ -19,12 +19,12 @@ var update = flag.Bool("update", false, "write the golden file")
 
 const golden = "schema.golden.sql"
 
-const goldenHead = `-- What all migrations together make, for reviewers: pg_dump --schema-only without comments and settings.
--- Written by: go test ./pkg/postgres/migrations -update (through tools/pgtmp)
+const goldenHead = `-- The schema after all migrations, from pg_dump --schema-only. Do not edit.
+-- Regenerate with: go test ./pkg/postgres/migrations -update (through tools/pgtmp)
 
 `
 
-func TestSchemaIsAsReviewed(t *testing.T) {
+func TestSchema_MatchesGoldenFile(t *testing.T) {
 	t.Parallel()
 	got := goldenHead + dump(t, pgtest.URL(t))
 	if *update {
@@ -32,10 +32,10 @@ func TestSchemaIsAsReviewed(t *testing.T) {
 	}
 	want, err := os.ReadFile(golden)
 	require.NoError(t, err)
-	require.Equal(t, string(want), got, "if the change is meant, run the test with -update")
+	require.Equal(t, string(want), got, "if the change is intended, run the test with -update")
 }
 
-// dump returns the schema without what depends on the version of pg_dump or on the machine.
+// dump returns the schema without version-specific or machine-specific lines.
 func dump(t *testing.T, url string) string {
 	t.Helper()
 	installed, err := local.Find(t.Context())
@@ -49,7 +49,7 @@ func dump(t *testing.T, url string) string {
 		switch {
 		case strings.HasPrefix(line, "--"), strings.HasPrefix(line, "SET "),
 			strings.HasPrefix(line, "SELECT pg_catalog.set_config"),
-			strings.HasPrefix(line, `\`): // \restrict has a random word
+			strings.HasPrefix(line, `\`): // \restrict contains a random key
 			continue
 		case strings.TrimSpace(line) == "":
 			if !blank {
@@ -64,7 +64,7 @@ func dump(t *testing.T, url string) string {
 	return strings.TrimRight(b.String(), "\n") + "\n"
 }
 
-func TestHashAndLatest(t *testing.T) {
+func TestMigrations_AreEmbedded(t *testing.T) {
 	t.Parallel()
 	hash, err := migrations.Hash()
 	require.NoError(t, err)

@@ -131,6 +131,18 @@ func TestPublisher_PublishesInOrderAndMarksRows(t *testing.T) {
 	require.EqualValues(t, 201, state.LastSeq)
 }
 
+func TestPublisher_WakesConsumers(t *testing.T) {
+	b := bustest.NewBus(t)
+	p := NewPublisher(newTestStream(b), &fakeMarker{}, discardLog, nil)
+	run(t, p)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := b.Listen(ctx, subject.Committed,
+		func(context.Context, bus.Msg) { cancel() },
+		func(ctx context.Context) { p.Publish(ctx, newRow(t, 1, 1)) })
+	require.ErrorIs(t, err, context.Canceled, "no notification arrived")
+}
+
 type disconnectedBus struct {
 	failingBus
 	published int
@@ -270,6 +282,8 @@ func TestSweeper_SkipsWhileDisconnected(t *testing.T) {
 type failingBus struct{}
 
 func (failingBus) Connected() bool { return true }
+
+func (failingBus) Notify(context.Context, string, []byte) error { return nil }
 
 func (failingBus) StreamState(context.Context, string) (bus.State, error) {
 	return bus.State{Epoch: 1}, nil

@@ -153,6 +153,7 @@ func (p *Publisher) sendLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case q := <-p.queue:
+			_ = p.stream.bus.Notify(ctx, subject.Committed, nil) // best effort: consumers also poll
 			epoch := p.stream.lastEpoch(ctx)
 			futures, err := publish(ctx, p.stream.bus, q.row)
 			if err != nil {

@@ -15,6 +15,7 @@ const stateTimeout = 2 * time.Second
 // Bus is the subset of *bus.Bus that this package uses.
 type Bus interface {
 	Connected() bool
+	Notify(ctx context.Context, subject string, payload []byte) error
 	PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*bus.Future, error)
 	StreamState(ctx context.Context, stream string) (bus.State, error)
 }

@@ -37,10 +37,10 @@ const (
 // Bus is where records are kept and departures are published; *bus.Bus is one.
 type Bus interface {
 	PutKey(ctx context.Context, bucket, key string, value []byte) (*bus.Future, error)
-	PutKeyAfter(ctx context.Context, bucket, key string, value []byte, revision uint64) (*bus.Future, error)
+	UpdateKey(ctx context.Context, bucket, key string, value []byte, revision uint64) (*bus.Future, error)
 	DeleteKey(ctx context.Context, bucket, key string) (*bus.Future, error)
 	BucketState(ctx context.Context, bucket string, since time.Time) (bus.State, error)
-	Follow(ctx context.Context, bucket string, f bus.Follower) error
+	Watch(ctx context.Context, bucket string, f bus.Watcher) error
 	Publish(ctx context.Context, subject, msgID string, payload []byte) (bus.Ack, error)
 }
 
@@ -106,7 +106,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.sweep(ctx) })
 	wg.Go(func() { s.tell(ctx) })
-	err := s.Bus.Follow(ctx, subject.BucketPresence, bus.Follower{Begin: s.begin, Each: func(e bus.Entry) {
+	err := s.Bus.Watch(ctx, subject.BucketPresence, bus.Watcher{Begin: s.begin, Each: func(e bus.Entry) {
 		s.take(ctx, e)
 	}})
 	wg.Wait()
@@ -316,7 +316,7 @@ func (s *Service) begun(ctx context.Context, w write) (*bus.Future, error) {
 		return nil, err
 	}
 	if w.after != nil {
-		return s.Bus.PutKeyAfter(ctx, subject.BucketPresence, key, value, *w.after)
+		return s.Bus.UpdateKey(ctx, subject.BucketPresence, key, value, *w.after)
 	}
 	return s.Bus.PutKey(ctx, subject.BucketPresence, key, value)
 }

@@ -139,14 +139,14 @@ type between struct {
 	do func()
 }
 
-func (b *between) PutKeyAfter(
+func (b *between) UpdateKey(
 	ctx context.Context, bucket, key string, value []byte, revision uint64,
 ) (*bus.Future, error) {
 	if do := b.do; do != nil {
 		b.do = nil
 		do()
 	}
-	return b.Bus.PutKeyAfter(ctx, bucket, key, value, revision)
+	return b.Bus.UpdateKey(ctx, bucket, key, value, revision)
 }
 
 // A client announces something as soon as it has come, while the gateway reports that it has: the

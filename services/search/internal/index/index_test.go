@@ -8,16 +8,16 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -28,11 +28,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long what has to happen may take.
-const patience = 20 * time.Second
+const waitTimeout = 20 * time.Second
 
-// readOnly is a pool as production has it: every transaction that does not say otherwise only
-// reads.
+// readOnly returns a pool whose transactions are read-only by default, as in production.
 func readOnly(t *testing.T) *pgxpool.Pool {
 	t.Helper()
 	cfg := pgtest.NewAs(t, "apiary_search").Config().Copy()
@@ -43,22 +41,23 @@ func readOnly(t *testing.T) *pgxpool.Pool {
 	return pool
 }
 
-func newIndex(t *testing.T, b Bus) (*Index, *fixture.DB) {
+func newIndex(t *testing.T) (*Index, *fixture.DB) {
 	t.Helper()
-	x, err := New(b, store.New(readOnly(t), patience, patience), slog.New(slog.DiscardHandler),
+	pool := readOnly(t)
+	x, err := New(pool, nil, store.New(pool, waitTimeout, waitTimeout), slog.New(slog.DiscardHandler),
 		noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
 	return x, fixture.New(t.Context(), pgtest.New(t))
 }
 
-// run runs the index until the test ends.
-func run(t *testing.T, x *Index) {
+// run runs a service until the test ends.
+func run(t *testing.T, service lifecycle.Service) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		x.Run(ctx)
+		assert.NoError(t, service.Run(ctx, func() {}))
 	}()
 	t.Cleanup(func() {
 		cancel()
@@ -66,21 +65,32 @@ func run(t *testing.T, x *Index) {
 	})
 }
 
-func publish(t *testing.T, b *bus.Bus, community tenant.ID, events ...*nostr.Event) {
+// commit appends a batch with the given events to the commit log. A nil event is malformed.
+func commit(t *testing.T, db *fixture.DB, community tenant.ID, events ...*nostr.Event) {
 	t.Helper()
 	m := &busv1.EnvelopeBatch{}
 	for _, e := range events {
-		m.Envelopes = append(m.Envelopes, &commonv1.Envelope{
-			Header: &commonv1.Header{
-				Id: e.ID[:], Pubkey: e.PubKey[:], CreatedAt: e.CreatedAt, Kind: uint32(e.Kind), Community: int64(community),
-			},
-			Raw: nostrtest.Raw(e),
-		})
+		envelope := &commonv1.Envelope{Header: &commonv1.Header{Kind: uint32(nostr.KindChat), Community: int64(community)}}
+		if e != nil {
+			envelope.Header.Kind, envelope.Raw = uint32(e.Kind), nostrtest.Raw(e)
+		}
+		m.Envelopes = append(m.Envelopes, envelope)
 	}
 	data, err := proto.Marshal(m)
 	require.NoError(t, err)
-	_, err = b.Publish(t.Context(), subject.Events(1), events[0].ID.String(), data)
-	require.NoError(t, err)
+	db.Exec(t, `
+	WITH batch AS (INSERT INTO commitlog.batches DEFAULT VALUES RETURNING id),
+	    message AS (INSERT INTO commitlog.messages SELECT id, 0, $1 FROM batch)
+	INSERT INTO commitlog.deliveries SELECT 'search', id FROM batch`, data)
+}
+
+// awaitRows waits until a table has n rows.
+func awaitRows(t *testing.T, pool *pgxpool.Pool, table string, n int) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		var got int
+		return pool.QueryRow(t.Context(), `SELECT count(*) FROM `+table).Scan(&got) == nil && got == n
+	}, waitTimeout, 10*time.Millisecond, table)
 }
 
 // documents returns the ids that are indexed, newest first.
@@ -103,77 +113,72 @@ func chat(t *testing.T, at int64, content string) *nostr.Event {
 		nostrtest.CreatedAt(nostrtest.Epoch+at))
 }
 
-// What comes by the stream is indexed: the kinds that hold text, each once, and not what was
-// deleted.
-func TestTheStreamIsIndexed(t *testing.T) {
+func TestIndex_IndexesSearchableStoredEvents(t *testing.T) {
 	t.Parallel()
-	b := bustest.NewBus(t)
-	x, db := newIndex(t, b)
+	x, db := newIndex(t)
 	pool := pgtest.New(t)
 	community := db.Community(t, "open")
-	run(t, x)
-	_, err := b.Publish(t.Context(), subject.Events(2), "broken", []byte("\xff"))
-	require.NoError(t, err)
 
 	first, second, deleted := chat(t, 1, "bees"), chat(t, 2, "wax\x00"), chat(t, 3, "gone")
 	wrap := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Content("secret"))
 	db.Insert(t, community, first, second, wrap)
-	publish(t, b, community, first, wrap, deleted)
-	publish(t, b, community, second, first)
-	require.Eventually(t, func() bool { return len(documents(t, pool)) == 2 }, patience, 10*time.Millisecond)
+	commit(t, db, community, first, nil, wrap, deleted)
+	commit(t, db, community, second, first)
+	run(t, x.consumer)
+	awaitRows(t, pool, "commitlog.deliveries", 0)
+	awaitRows(t, pool, "commitlog.dead_letters", 1)
 	require.Equal(t, []nostr.ID{second.ID, first.ID}, documents(t, pool))
 }
 
-// quiet is a bus without messages.
-type quiet struct{}
-
-func (quiet) ConsumeDurable(ctx context.Context, _ bus.DurableConfig, _ func(context.Context, []bus.Msg) error) error {
-	<-ctx.Done()
-	return context.Cause(ctx)
-}
-
-// gappy is a bus that has lost everything.
-type gappy struct{ lose chan struct{} }
-
-func (g gappy) ConsumeDurable(
-	ctx context.Context, cfg bus.DurableConfig, _ func(context.Context, []bus.Msg) error,
-) error {
-	for {
-		select {
-		case <-g.lose:
-			if err := cfg.OnGap(ctx, bus.Gap{Stream: cfg.Stream, Subject: cfg.Subject, From: 1, To: 2}); err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
-// What the stream had lost before it was indexed is read from Postgres, without waiting for the
-// next walk.
-func TestWhatTheStreamLostIsIndexed(t *testing.T) {
+func TestIndex_PurgesVanishedUserAndDeletedCommunity(t *testing.T) {
 	t.Parallel()
-	g := gappy{make(chan struct{})}
-	x, db := newIndex(t, g)
+	x, db := newIndex(t)
+	pool := pgtest.New(t)
+	community := db.Community(t, "open")
+	before, after := chat(t, 1, "bees"), chat(t, 2, "wax")
+	other := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindChat), nostrtest.CreatedAt(nostrtest.Epoch))
+	db.Insert(t, community, before, after, other)
+	commit(t, db, community, before, after, other)
+	db.Exec(t, insertOrphans, []int64{77})
+	b := &pgx.Batch{}
+	commitlog.Purge{Community: community, PubKey: &before.PubKey, Until: before.CreatedAt}.Queue(b)
+	commitlog.Purge{Community: 77}.Queue(b)
+	require.NoError(t, pool.SendBatch(t.Context(), b).Close())
+
+	run(t, x.consumer)
+	awaitRows(t, pool, "commitlog.purges WHERE consumer = 'search'", 0)
+	require.Equal(t, []nostr.ID{after.ID, other.ID}, documents(t, pool))
+
+	// Ingest has not deleted the vanished event yet, but it must not be indexed again.
+	db.Exec(t, `INSERT INTO ingest.vanished VALUES ($1, $2, $3, '')`, int64(community), before.PubKey[:], before.CreatedAt)
+	_, err := x.store.TryReconcile(t.Context(), x.reconcile)
+	require.NoError(t, err)
+	require.Equal(t, []nostr.ID{after.ID, other.ID}, documents(t, pool))
+}
+
+func TestIndex_ReconcilesAtStartupAndAfterGap(t *testing.T) {
+	t.Parallel()
+	x, db := newIndex(t)
 	pool := pgtest.New(t)
 	community := db.Community(t, "open")
 	first, second := chat(t, 1, "bees"), chat(t, 2, "wax")
 	db.Insert(t, community, first)
 	run(t, x)
-	require.Eventually(t, func() bool { return len(documents(t, pool)) == 1 }, patience, 10*time.Millisecond,
-		"the walk at the start")
+	awaitRows(t, pool, "search.documents", 1)
 	db.Insert(t, community, second)
-	g.lose <- struct{}{}
-	require.Eventually(t, func() bool { return len(documents(t, pool)) == 2 }, patience, 10*time.Millisecond)
+	db.Exec(t, `UPDATE commitlog.consumers SET dropped_batches = 1`)
+	awaitRows(t, pool, "search.documents", 2)
 	require.Equal(t, []nostr.ID{second.ID, first.ID}, documents(t, pool))
 }
 
-// Whatever is stored is indexed in the end, over several pages, and documents of deleted events go;
-// a second walk changes nothing. Only one replica walks at a time.
-func TestTheWalkMakesIndexAndEventsAgree(t *testing.T) {
+// insertOrphans gives each community more than a page of documents that have no events.
+const insertOrphans = `
+INSERT INTO search.documents (community_id, id, pubkey, created_at, kind, words)
+SELECT c, sha256(n::text::bytea), '', n, 9, '' FROM generate_series(1, 1500) n, unnest($1::bigint[]) c`
+
+func TestReconcile_AddsMissingAndRemovesOrphanedDocuments(t *testing.T) {
 	t.Parallel()
-	x, db := newIndex(t, quiet{})
+	x, db := newIndex(t)
 	pool := pgtest.New(t)
 	communities := []tenant.ID{db.Community(t, "open"), db.Community(t, "closed")}
 	var want []nostr.ID
@@ -187,18 +192,17 @@ func TestTheWalkMakesIndexAndEventsAgree(t *testing.T) {
 			want = append(want, e.ID)
 		}
 	}
-	db.Exec(t, `INSERT INTO search.documents SELECT c, sha256(('gone' || n)::bytea), n, 9, '' FROM generate_series(1, 1500) n, unnest($1::bigint[]) c`,
-		[]int64{int64(communities[1]), int64(communities[1]) + 77})
+	db.Exec(t, insertOrphans, []int64{int64(communities[1]), int64(communities[1]) + 77})
 
 	for range 2 {
-		mine, err := x.store.TakeCare(t.Context(), func(ctx context.Context, c *store.Caretaker) error {
-			again, err := x.store.TakeCare(ctx, x.walk)
+		ran, err := x.store.TryReconcile(t.Context(), func(ctx context.Context, c *store.Reconciler) error {
+			again, err := x.store.TryReconcile(ctx, x.reconcile)
 			require.NoError(t, err)
-			require.False(t, again, "another one is at it")
-			return x.walk(ctx, c)
+			require.False(t, again, "only one reconciler may run at a time")
+			return x.reconcile(ctx, c)
 		})
 		require.NoError(t, err)
-		require.True(t, mine)
+		require.True(t, ran)
 		require.ElementsMatch(t, want, documents(t, pool))
 	}
 }

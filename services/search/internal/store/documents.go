@@ -8,45 +8,46 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Document is what the text index keeps of an event.
+// Document is an event's entry in the full-text index.
 type Document struct {
-	// Community and ID name the event.
 	Community tenant.ID
 	ID        nostr.ID
-	// CreatedAt and Kind are the event's.
+	PubKey    nostr.PubKey
 	CreatedAt int64
 	Kind      nostr.Kind
-	// Text is what is searched; no NUL.
+	// Text is the searchable text. It must not contain NUL.
 	Text string
 }
 
-// insertDocuments adds what is not there yet and has not been deleted meanwhile. Besides the words
-// of the text a document has one that no text can have (it holds a space): its community. With it
-// the index finds the documents of one community, and neither the size nor the words of another
-// make a difference.
+// insertDocuments skips events that are already indexed, deleted or covered by a vanish request.
+// Each document gets the extra lexeme "community <id>", which no text can produce because it
+// contains a space. Queries include it so that the index scan is confined to one community.
 //
-// Index: event_ids_pkey, documents_pkey.
+// Index: event_ids_pkey, vanished_pkey, documents_pkey.
 const insertDocuments = `
-INSERT INTO search.documents (community_id, id, created_at, kind, words)
-SELECT d.community_id, d.id, d.created_at, d.kind,
+INSERT INTO search.documents (community_id, id, pubkey, created_at, kind, words)
+SELECT d.community_id, d.id, d.pubkey, d.created_at, d.kind,
     quote_literal('community ' || d.community_id)::tsvector || to_tsvector('simple', d.content)
-FROM unnest($1::bigint[], $2::bytea[], $3::bigint[], $4::int[], $5::text[]) AS d (community_id, id, created_at, kind, content)
+FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bigint[], $5::int[], $6::text[])
+    AS d (community_id, id, pubkey, created_at, kind, content)
 WHERE EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = d.community_id AND i.id = d.id OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.vanished v
+        WHERE v.community_id = d.community_id AND v.pubkey = d.pubkey AND v.until >= d.created_at OFFSET 0)
 ON CONFLICT DO NOTHING`
 
-// Bounds of one statement that adds documents.
+// Limits of one insertDocuments statement.
 const (
 	batchDocuments = 256
 	batchBytes     = 1 << 20
 )
 
-// Index adds documents to the text index; those that are there already, and those of events that
-// were deleted, change nothing. It is not one transaction: after an error a part may have been
-// added.
+// Index adds documents to the full-text index. It is idempotent but not atomic: some documents may
+// have been added when it fails.
 func (s *Store) Index(ctx context.Context, docs []Document) error {
 	for len(docs) > 0 {
 		n := fitDocuments(docs)
@@ -73,92 +74,119 @@ func fitDocuments(docs []Document) int {
 	return len(docs)
 }
 
-// writing says that a transaction writes, on a connection that otherwise only reads.
-var writing = pgx.TxOptions{AccessMode: pgx.ReadWrite}
+// readWrite overrides the pool's read-only default.
+var readWrite = pgx.TxOptions{AccessMode: pgx.ReadWrite}
 
 func writeDocuments(ctx context.Context, conn *pgx.Conn, docs []Document) error {
 	if len(docs) == 0 {
 		return nil
 	}
-	communities, ids := make([]int64, len(docs)), make([][]byte, len(docs))
+	communities, ids, pubkeys := make([]int64, len(docs)), make([][]byte, len(docs)), make([][]byte, len(docs))
 	times, kinds, texts := make([]int64, len(docs)), make([]int32, len(docs)), make([]string, len(docs))
 	for i := range docs {
 		d := &docs[i]
-		communities[i], ids[i], times[i], kinds[i], texts[i] = int64(d.Community), d.ID[:], d.CreatedAt, int32(d.Kind), d.Text
+		communities[i], ids[i], pubkeys[i] = int64(d.Community), d.ID[:], d.PubKey[:]
+		times[i], kinds[i], texts[i] = d.CreatedAt, int32(d.Kind), d.Text
 	}
-	return pgx.BeginTxFunc(ctx, conn, writing, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, insertDocuments, communities, ids, times, kinds, texts); err != nil {
+	return pgx.BeginTxFunc(ctx, conn, readWrite, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, insertDocuments, communities, ids, pubkeys, times, kinds, texts); err != nil {
 			return fmt.Errorf("add documents: %w", err)
 		}
 		return nil
 	})
 }
 
-// lockIndex is the advisory lock of who looks after the text index: "index".
-const lockIndex = 0x696e646578
+// Index: documents_pkey, and documents_author for purgeAuthor.
+const (
+	purgeCommunity = `
+DELETE FROM search.documents WHERE community_id = $1 AND id = ANY (ARRAY(
+    SELECT id FROM search.documents WHERE community_id = $1 LIMIT $2))`
 
-// Caretaker looks after the text index: it alone, of all replicas, and on one connection that it
-// keeps until it is done. One goroutine at a time uses it.
-type Caretaker struct {
-	conn *pgx.Conn
-	work time.Duration
+	purgeAuthor = `
+DELETE FROM search.documents WHERE community_id = $1 AND id = ANY (ARRAY(
+    SELECT id FROM search.documents WHERE community_id = $1 AND pubkey = $3 AND created_at <= $4 LIMIT $2))`
+)
+
+// PurgeDocuments deletes up to limit of the documents covered by p and returns how many it deleted.
+func (s *Store) PurgeDocuments(ctx context.Context, p commitlog.Purge, limit int) (deleted int64, err error) {
+	sql, args := purgeCommunity, []any{int64(p.Community), limit}
+	if p.PubKey != nil {
+		sql, args = purgeAuthor, append(args, p.PubKey[:], p.Until)
+	}
+	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+		return pgx.BeginTxFunc(ctx, conn, readWrite, func(tx pgx.Tx) error {
+			tag, err := tx.Exec(ctx, sql, args...)
+			deleted = tag.RowsAffected()
+			return err
+		})
+	})
+	return deleted, err
 }
 
-// TakeCare calls fn unless another replica is looking after the index just now; it reports whether
-// it did.
-func (s *Store) TakeCare(ctx context.Context, fn func(context.Context, *Caretaker) error) (bool, error) {
-	waiting, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
+// reconcileLock is the advisory lock held by the Reconciler ("index" in ASCII).
+const reconcileLock = 0x696e646578
+
+// Reconciler repairs differences between the index and the stored events. It owns one connection
+// and is not safe for concurrent use.
+type Reconciler struct {
+	conn    *pgx.Conn
+	timeout time.Duration
+}
+
+// TryReconcile calls fn unless another replica is reconciling, and reports whether it did.
+func (s *Store) TryReconcile(ctx context.Context, fn func(context.Context, *Reconciler) error) (bool, error) {
+	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
-	if err := s.bulk.Acquire(waiting, 1); err != nil {
-		return false, toFault(ctx, fmt.Errorf("wait for other queries: %w", context.Cause(waiting)))
+	if err := s.bulk.Acquire(acquireCtx, 1); err != nil {
+		return false, toFault(ctx, fmt.Errorf("wait for other queries: %w", context.Cause(acquireCtx)))
 	}
 	defer s.bulk.Release(1)
-	conn, err := s.pool.Acquire(waiting)
+	conn, err := s.pool.Acquire(acquireCtx)
 	if err != nil {
 		return false, fmt.Errorf("acquire connection: %w", err)
 	}
 	defer conn.Release()
-	c := &Caretaker{conn: conn.Conn(), work: s.queryTimeout}
-	var mine bool
-	err = c.do(ctx, func(ctx context.Context) error {
-		if _, err := sessionOf(ctx, c.conn); err != nil {
+	r := &Reconciler{conn: conn.Conn(), timeout: s.queryTimeout}
+	var locked bool
+	err = r.do(ctx, func(ctx context.Context) error {
+		if _, err := sessionOf(ctx, r.conn); err != nil {
 			return err
 		}
-		return c.conn.QueryRow(ctx, `SELECT pg_try_advisory_lock($1)`, int64(lockIndex)).Scan(&mine)
+		return r.conn.QueryRow(ctx, `SELECT pg_try_advisory_lock($1)`, int64(reconcileLock)).Scan(&locked)
 	})
-	if err != nil || !mine {
+	if err != nil || !locked {
 		return false, err
 	}
-	err = fn(ctx, c)
-	if unlock := c.do(ctx, func(ctx context.Context) error {
-		recoverConn(ctx, c.conn)
-		_, err := c.conn.Exec(ctx, `SELECT pg_advisory_unlock($1)`, int64(lockIndex))
+	err = fn(ctx, r)
+	if unlockErr := r.do(ctx, func(ctx context.Context) error {
+		recoverConn(ctx, r.conn)
+		_, err := r.conn.Exec(ctx, `SELECT pg_advisory_unlock($1)`, int64(reconcileLock))
 		return err
-	}); unlock != nil {
-		// The lock lasts as long as the connection.
-		_ = c.do(ctx, c.conn.Close)
+	}); unlockErr != nil {
+		// Closing the connection releases the lock.
+		_ = r.do(ctx, r.conn.Close)
 	}
 	return true, err
 }
 
-// do runs a piece of work to its end, also when ctx ends meanwhile (see the package comment).
-func (c *Caretaker) do(ctx context.Context, fn func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.work)
+// do runs fn with the query timeout. It ignores cancellation, which would close the connection.
+func (r *Reconciler) do(ctx context.Context, fn func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.timeout)
 	defer cancel()
 	return fn(ctx)
 }
 
-// nextCommunity finds the community after $1 that has a row or documents.
+// nextCommunity finds the next community after $1 that exists or still has documents.
 //
 // Index: communities_pkey, documents_time.
 const nextCommunity = `
 SELECT coalesce(least((SELECT min(id) FROM ingest.communities WHERE id > $1),
     (SELECT min(community_id) FROM search.documents WHERE community_id > $1)), 0)`
 
-// NextCommunity returns the community after the given one, 0 after the last.
-func (c *Caretaker) NextCommunity(ctx context.Context, after tenant.ID) (next tenant.ID, err error) {
-	err = c.do(ctx, func(ctx context.Context) error {
-		if err := c.conn.QueryRow(ctx, nextCommunity, int64(after)).Scan(&next); err != nil {
+// NextCommunity returns the next community ID after the given one, or 0 if there is none.
+func (r *Reconciler) NextCommunity(ctx context.Context, after tenant.ID) (next tenant.ID, err error) {
+	err = r.do(ctx, func(ctx context.Context) error {
+		if err := r.conn.QueryRow(ctx, nextCommunity, int64(after)).Scan(&next); err != nil {
 			return fmt.Errorf("find next community: %w", err)
 		}
 		return nil
@@ -166,17 +194,17 @@ func (c *Caretaker) NextCommunity(ctx context.Context, after tenant.ID) (next te
 	return next, err
 }
 
-// Place is a place in the order of events: before those that are older, or as old with a higher id.
-type Place struct {
+// ScanCursor is a keyset cursor in the order (created_at DESC, id).
+type ScanCursor struct {
 	CreatedAt int64
 	ID        nostr.ID
 }
 
-// Newest is the place before all events.
-func Newest() Place { return Place{CreatedAt: math.MaxInt64} }
+// ScanStart returns the cursor that precedes all events.
+func ScanStart() ScanCursor { return ScanCursor{CreatedAt: math.MaxInt64} }
 
-// missingDocuments reads a page of the events of one kind, the raw JSON only of those without a
-// document.
+// missingDocuments reads a page of events of one kind. It returns the raw JSON only for events
+// without a document.
 //
 // Index: events_kind, documents_pkey.
 const missingDocuments = `
@@ -191,29 +219,29 @@ LEFT JOIN LATERAL (
 ) AS d ON true
 ORDER BY e.created_at DESC, e.id`
 
-// Missing adds the documents that are missing for one page of events of a kind, at most limit,
-// after a place. document makes them of raw JSON; false leaves one out. It returns the place of the
-// last event, and how many were looked at and added.
-func (c *Caretaker) Missing(
-	ctx context.Context, community tenant.ID, kind nostr.Kind, after Place, limit int,
-	document func(raw []byte) (string, bool),
-) (last Place, seen, added int, err error) {
+// Backfill scans up to limit events of one kind after the cursor and indexes those without a
+// document. It skips events for which document fails. It returns the new cursor and the numbers of
+// events scanned and documents added.
+func (r *Reconciler) Backfill(
+	ctx context.Context, community tenant.ID, kind nostr.Kind, after ScanCursor, limit int,
+	document func(community tenant.ID, raw []byte) (Document, error),
+) (last ScanCursor, scanned, added int, err error) {
 	last = after
-	err = c.do(ctx, func(ctx context.Context) error {
-		rows, err := c.conn.Query(ctx, missingDocuments, int64(community), int32(kind), after.CreatedAt, after.ID[:], limit)
+	err = r.do(ctx, func(ctx context.Context) error {
+		rows, err := r.conn.Query(ctx, missingDocuments, int64(community), int32(kind), after.CreatedAt, after.ID[:], limit)
 		if err != nil {
 			return fmt.Errorf("find missing documents: %w", err)
 		}
 		var docs []Document
 		var id, raw []byte
 		if _, err := pgx.ForEachRow(rows, []any{&last.CreatedAt, &id, &raw}, func() error {
-			seen++
+			scanned++
 			last.ID = nostr.ID(id)
 			if raw == nil {
 				return nil
 			}
-			if text, ok := document(raw); ok {
-				docs = append(docs, Document{Community: community, ID: last.ID, CreatedAt: last.CreatedAt, Kind: kind, Text: text})
+			if d, err := document(community, raw); err == nil {
+				docs = append(docs, d)
 			}
 			return nil
 		}); err != nil {
@@ -222,17 +250,17 @@ func (c *Caretaker) Missing(
 		added = len(docs)
 		for len(docs) > 0 {
 			n := fitDocuments(docs)
-			if err := writeDocuments(ctx, c.conn, docs[:n]); err != nil {
+			if err := writeDocuments(ctx, r.conn, docs[:n]); err != nil {
 				return err
 			}
 			docs = docs[n:]
 		}
 		return nil
 	})
-	return last, seen, added, err
+	return last, scanned, added, err
 }
 
-// sweepDocuments removes, of a page of documents, those whose event is gone, and returns the page.
+// sweepDocuments reads a page of documents and deletes those whose event no longer exists.
 //
 // Index: documents_time, documents_pkey, event_ids_pkey.
 const sweepDocuments = `
@@ -240,7 +268,7 @@ WITH page AS MATERIALIZED (
     SELECT d.created_at, d.id FROM search.documents d
     WHERE d.community_id = $1 AND d.created_at <= $2 AND (d.created_at < $2 OR d.id > $3)
     ORDER BY d.created_at DESC, d.id LIMIT $4
-), gone AS (
+), deleted AS (
     DELETE FROM search.documents d
     WHERE d.community_id = $1 AND d.id = ANY (ARRAY(
         SELECT p.id FROM page p
@@ -248,21 +276,21 @@ WITH page AS MATERIALIZED (
 )
 SELECT created_at, id FROM page ORDER BY created_at DESC, id`
 
-// Sweep removes documents of deleted events from one page, at most limit, after a place. It returns
-// the place of the last document, and how many were looked at.
-func (c *Caretaker) Sweep(
-	ctx context.Context, community tenant.ID, after Place, limit int,
-) (last Place, seen int, err error) {
+// Sweep scans up to limit documents after the cursor and deletes those whose event was deleted. It
+// returns the new cursor and the number of documents scanned.
+func (r *Reconciler) Sweep(
+	ctx context.Context, community tenant.ID, after ScanCursor, limit int,
+) (last ScanCursor, scanned int, err error) {
 	last = after
-	err = c.do(ctx, func(ctx context.Context) error {
-		return pgx.BeginTxFunc(ctx, c.conn, writing, func(tx pgx.Tx) error {
+	err = r.do(ctx, func(ctx context.Context) error {
+		return pgx.BeginTxFunc(ctx, r.conn, readWrite, func(tx pgx.Tx) error {
 			rows, err := tx.Query(ctx, sweepDocuments, int64(community), after.CreatedAt, after.ID[:], limit)
 			if err != nil {
 				return fmt.Errorf("sweep documents: %w", err)
 			}
 			var id []byte
 			if _, err := pgx.ForEachRow(rows, []any{&last.CreatedAt, &id}, func() error {
-				seen++
+				scanned++
 				last.ID = nostr.ID(id)
 				return nil
 			}); err != nil {
@@ -271,5 +299,5 @@ func (c *Caretaker) Sweep(
 			return nil
 		})
 	})
-	return last, seen, err
+	return last, scanned, err
 }

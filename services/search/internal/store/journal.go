@@ -10,23 +10,21 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
-// Bounds of a page of the journal: messages of any partition that are looked at, and bytes of those
-// that are returned.
+// Limits of one journal page: positions scanned across all partitions, and payload bytes returned.
 const (
 	journalMessages = 1024
 	journalBytes    = 1 << 20
 )
 
-// journalState is which incarnation of the stream the journal follows, and after where it has
-// forgotten nothing.
+// journalState reads the journal's current epoch and the position up to which it was trimmed.
 //
 // Index: journal_state_pkey.
 const journalState = `SELECT epoch, horizon_epoch, horizon_sequence FROM ingest.journal_state WHERE id = 1`
 
-// journalPage lists the messages after ($1, $2) up to ($3, $4), those of partition $5 with what
-// they hold, up to where that is more than $7 bytes. The others show that none is missing.
+// journalPage lists the positions after ($1, $2) through ($3, $4). It returns payloads only for
+// partition $5, up to $7 bytes. The other rows prove that no sequence is missing.
 //
-// Index: journal_pkey.
+// Index: journal_pkey, messages_pkey.
 const journalPage = `
 SELECT epoch, sequence, batch FROM (
     SELECT *, row_number() OVER w AS n, sum(coalesce(octet_length(batch), 0)) OVER w AS bytes FROM (
@@ -42,7 +40,7 @@ SELECT epoch, sequence, batch FROM (
 WHERE n = 1 OR bytes <= $7
 ORDER BY epoch, sequence`
 
-// Position is the place of a message in the stream of committed events.
+// Position identifies a message in the EVENTS stream.
 type Position struct{ Epoch, Sequence uint64 }
 
 // Compare orders positions as the stream does.
@@ -50,24 +48,24 @@ func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Sequence, q.Sequence))
 }
 
-// Message is one of the journal.
+// Message is a journal entry.
 type Message struct {
 	Position
-	// Batch is what it holds; nil if it is of another partition than was asked for.
+	// Batch is an encoded EnvelopeBatch, or nil if the message belongs to another partition.
 	Batch []byte
 }
 
-// Journal returns the next messages after a position and up to a later one, none when there are no
-// more. Within one epoch none is left out. The error is NotFound when some will never be there,
-// Overloaded while they may yet come (ADR 0023).
+// Journal returns the first page of messages in the range (after, upto]. Within one epoch, the page
+// has no gaps. The error is fault.NotFound if messages are permanently missing, and
+// fault.Overloaded if ingest may still record them.
 func (s *Store) Journal(ctx context.Context, partition uint32, after, upto Position) ([]Message, error) {
 	var page []Message
-	var followed uint64
+	var epoch uint64
 	var horizon Position
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly},
 			func(tx pgx.Tx) error {
-				if err := tx.QueryRow(ctx, journalState).Scan(&followed, &horizon.Epoch, &horizon.Sequence); err != nil {
+				if err := tx.QueryRow(ctx, journalState).Scan(&epoch, &horizon.Epoch, &horizon.Sequence); err != nil {
 					return fmt.Errorf("read the journal's state: %w", err)
 				}
 				rows, err := tx.Query(ctx, journalPage, after.Epoch, after.Sequence, upto.Epoch, upto.Sequence, partition,
@@ -85,14 +83,14 @@ func (s *Store) Journal(ctx context.Context, partition uint32, after, upto Posit
 	case err != nil:
 		return nil, err
 	case after.Compare(horizon) < 0:
-		return nil, fault.New(fault.NotFound, "the journal does not reach back so far")
-	case followed < upto.Epoch:
-		return nil, fault.New(fault.Overloaded, "ingest has yet to see the new stream")
+		return nil, fault.New(fault.NotFound, "position is older than the journal's retention")
+	case epoch < upto.Epoch:
+		return nil, fault.New(fault.Overloaded, "ingest has not detected the new stream yet")
 	case after.Epoch < upto.Epoch, len(page) > 0 && page[len(page)-1].Sequence == after.Sequence+uint64(len(page)):
 		return page, nil
-	case followed > upto.Epoch:
-		return nil, fault.New(fault.NotFound, "messages of a stream that was lost are missing")
+	case epoch > upto.Epoch:
+		return nil, fault.New(fault.NotFound, "messages from a lost stream are missing")
 	default:
-		return nil, fault.New(fault.Overloaded, "ingest has yet to write down what it has published")
+		return nil, fault.New(fault.Overloaded, "ingest has not recorded these positions yet")
 	}
 }

@@ -27,6 +27,8 @@ var staticStatements = map[string]string{
 	"insertDocuments":  insertDocuments,
 	"nextCommunity":    nextCommunity,
 	"missingDocuments": missingDocuments,
+	"purgeCommunity":   purgeCommunity,
+	"purgeAuthor":      purgeAuthor,
 	"sweepDocuments":   sweepDocuments,
 	"communities":      communities,
 	"members":          members,

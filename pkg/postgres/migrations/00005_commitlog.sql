@@ -5,8 +5,6 @@
 -- keys on the commit path because each would cost a row lock.
 
 -- +goose Up
-DROP TABLE ingest.outbox, ingest.journal, ingest.journal_state;
-ALTER TABLE ingest.community_deletions DROP COLUMN outbox_done, DROP COLUMN outbox_end;
 CREATE SCHEMA commitlog;
 
 CREATE TABLE commitlog.batches (
