@@ -73,7 +73,7 @@ func (s *Service) drainStep(ctx context.Context) (more bool, err error) {
 	if !step.Empty {
 		return true, nil
 	}
-	if err := s.presence.Forget(ctx, step.Community); err != nil {
+	if err := s.presence.Purge(ctx, step.Community); err != nil {
 		return false, err
 	}
 	finished, err := s.store.FinishDeletion(ctx, step.RequestID, s.name)

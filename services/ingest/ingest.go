@@ -145,7 +145,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	limits.Frame = cfg.MaxEventSize
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
-		Workers: workers, Large: large, Wire: limits, Now: deps.Now,
+		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now,
 		Policy:  policy.Limits{Content: cfg.MaxContentSize, Skew: cfg.MaxClockSkew},
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})

@@ -313,7 +313,7 @@ func TestPresenceWithoutNATS(t *testing.T) {
 
 	c.NATS().Stop(t)
 	_, err := watcher.TryQuery(present(alice))
-	require.ErrorContains(t, err, "error: presence is not known at the moment, try again")
+	require.ErrorContains(t, err, "error: presence is temporarily unavailable, try again")
 	watcher.MustPublish(nostrtest.Content("messages go on"))
 
 	c.NATS().Restart(t)

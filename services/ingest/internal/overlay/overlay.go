@@ -1,9 +1,5 @@
-// Package overlay signs what the relay makes up for one answer: summaries of threads and bounds of
-// pages.
-//
-// It owns which kinds may be signed at the wish of a gateway, and signs no other: every other event
-// of the relay comes from ingest's own transactions. It must never store or publish anything. There
-// are no goroutines.
+// Package overlay signs the events that a gateway synthesizes for a single query response: thread
+// summaries and page bounds. It signs no other kinds, and never stores or publishes an event.
 package overlay
 
 import (
@@ -17,15 +13,16 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// Bounds of a request.
+// Request limits.
 const (
 	maxOverlays = 256
 	maxTags     = 8
 	maxContent  = 16 << 10
 )
 
-// kinds are those that may be signed. Nothing of them is ever stored.
-var kinds = []uint32{uint32(nostr.KindThreadSummary), uint32(nostr.KindWindowBounds), uint32(nostr.KindThreadBounds)}
+var allowedKinds = []uint32{
+	uint32(nostr.KindThreadSummary), uint32(nostr.KindWindowBounds), uint32(nostr.KindThreadBounds),
+}
 
 // Service signs overlays.
 type Service struct {
@@ -35,7 +32,7 @@ type Service struct {
 	now func() time.Time
 }
 
-// New returns a service that signs with key, which is nil where the relay has none.
+// New returns a Service. If key is nil, every request fails.
 func New(key *nostr.SecretKey, now func() time.Time) *Service { return &Service{key: key, now: now} }
 
 // SignOverlays implements ingestv1.OverlayServiceServer.
@@ -43,17 +40,17 @@ func (s *Service) SignOverlays(
 	ctx context.Context, req *ingestv1.SignOverlaysRequest,
 ) (*ingestv1.SignOverlaysResponse, error) {
 	if s.key == nil {
-		return nil, fault.New(fault.Restricted, "this relay has no key to sign with")
+		return nil, fault.New(fault.Restricted, "the relay has no signing key")
 	}
 	if n := len(req.GetOverlays()); n > maxOverlays {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("%d overlays, at most %d", n, maxOverlays))
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many overlays: %d (maximum %d)", n, maxOverlays))
 	}
 	resp := &ingestv1.SignOverlaysResponse{}
 	for _, o := range req.GetOverlays() {
 		if err := ctx.Err(); err != nil {
-			return nil, err // nobody waits for the others
+			return nil, err
 		}
-		ev, err := eventOf(o)
+		ev, err := parseOverlay(o)
 		if err != nil {
 			return nil, err
 		}
@@ -66,16 +63,16 @@ func (s *Service) SignOverlays(
 	return resp, nil
 }
 
-// eventOf returns the event to sign.
-func eventOf(o *ingestv1.Overlay) (*nostr.Event, error) {
+// parseOverlay validates an overlay and converts it to an unsigned event.
+func parseOverlay(o *ingestv1.Overlay) (*nostr.Event, error) {
 	ev := &nostr.Event{Kind: nostr.Kind(o.GetKind()), Content: o.GetContent()}
 	switch {
-	case !slices.Contains(kinds, o.GetKind()):
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("kind %d is no overlay", o.GetKind()))
+	case !slices.Contains(allowedKinds, o.GetKind()):
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("kind %d is not an overlay kind", o.GetKind()))
 	case len(o.GetTags()) > maxTags:
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("%d tags, at most %d", len(o.GetTags()), maxTags))
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many tags: %d (maximum %d)", len(o.GetTags()), maxTags))
 	case len(o.GetContent()) > maxContent:
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("content of %d bytes, at most %d", len(o.GetContent()), maxContent))
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("content is %d bytes (maximum %d)", len(o.GetContent()), maxContent))
 	}
 	for _, t := range o.GetTags() {
 		ev.Tags = append(ev.Tags, t.GetValues())

@@ -24,17 +24,16 @@ import (
 const (
 	// syncTimeout is how long it may take to catch up with the bucket.
 	syncTimeout = 2 * time.Second
-	// announceTimeout bounds the writing of announcements, which wait for it.
+	// announceTimeout limits how long recording a status can delay the client's OK.
 	announceTimeout = 2 * time.Second
-	// maxInFlight is how many records of one call may be unacknowledged: events share the bus with
-	// them.
+	// maxInFlight limits one call's unacknowledged writes, to leave NATS capacity for events.
 	maxInFlight = 32
-	// sweepsPerTTL is how exactly records expire, but they are looked at once in sweepMost at least.
-	sweepsPerTTL = 8
-	sweepMost    = time.Second
+	// Expiry is checked sweepsPerTTL times per TTL, and at least every maxSweepInterval.
+	sweepsPerTTL     = 8
+	maxSweepInterval = time.Second
 )
 
-// Bus is where records are kept and departures are published; *bus.Bus is one.
+// Bus is the subset of *bus.Bus that this package uses.
 type Bus interface {
 	PutKey(ctx context.Context, bucket, key string, value []byte) (*bus.Future, error)
 	UpdateKey(ctx context.Context, bucket, key string, value []byte, revision uint64) (*bus.Future, error)
@@ -44,29 +43,28 @@ type Bus interface {
 	Publish(ctx context.Context, subject, msgID string, payload []byte) (bus.Ack, error)
 }
 
-// StateReader reads the access versions that departures are published with; *store.Store does.
+// StateReader reads the ACL versions for the headers of offline events.
 type StateReader interface {
 	ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error)
 }
 
-// Config is how presence behaves.
+// Config configures a Service.
 type Config struct {
-	// TTL is how long a record lives that is not reported again; the bucket's own.
+	// TTL is the lifetime of a record that is not refreshed. It must match the bucket's TTL.
 	TTL time.Duration
 	// Partitions is the cluster's number of partitions.
 	Partitions uint32
 }
 
-// Deps is what presence uses.
+// Deps holds the dependencies of a Service.
 type Deps struct {
 	Bus   Bus
 	Store StateReader
-	// Key signs what the relay says. Without it nothing is said: questions are refused, and departures
-	// not told.
+	// Key is the relay key. If it is nil, GetPresence fails and departures are not published.
 	Key *nostr.SecretKey
-	// Now is the clock of what is signed and announced.
+	// Now timestamps announcements and signed events.
 	Now func() time.Time
-	// Log is for faults; best a sampled one.
+	// Log should be sampled, because an outage fails every call.
 	Log *slog.Logger
 }
 
@@ -77,127 +75,124 @@ type Service struct {
 	cfg Config
 	Deps
 	signers *semaphore.Weighted
-	// told holds the departures that were told of this second and later. Only the tell goroutine
-	// touches it.
-	told map[userKey]int64
+	// lastDeparture holds created_at of each user's recent offline event. It is owned by publishLoop.
+	lastDeparture map[userKey]int64
 
-	mu   sync.Mutex
-	book *book
-	// revision is how far the bucket has been followed in the incarnation of the book.
+	mu       sync.Mutex
+	registry *registry
+	// revision is the last revision applied in the registry's epoch.
 	revision uint64
-	// moved is closed when revision has changed; nil while nobody waits.
-	moved chan struct{}
-	// left are departures to be told; wake has an element when there are some.
-	left []departure
-	wake chan struct{}
+	// changed is closed when revision changes. It is nil if there are no waiters.
+	changed chan struct{}
+	// departures is the queue for publishLoop, and wake signals additions to it.
+	departures []departure
+	wake       chan struct{}
 }
 
-// New returns a service; Run makes it follow the bucket.
+// New returns a Service. Requests fail until Run is called.
 func New(cfg Config, deps Deps) *Service {
 	return &Service{
 		cfg: cfg, Deps: deps, signers: semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
-		book: newBook(), told: make(map[userKey]int64), wake: make(chan struct{}, 1),
+		registry: newRegistry(), lastDeparture: make(map[userKey]int64), wake: make(chan struct{}, 1),
 	}
 }
 
-// Run follows the bucket until ctx ends.
+// Run maintains the presence state until ctx is done.
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	ready()
 	var wg sync.WaitGroup
 	wg.Go(func() { s.sweep(ctx) })
-	wg.Go(func() { s.tell(ctx) })
+	wg.Go(func() { s.publishLoop(ctx) })
 	err := s.Bus.Watch(ctx, subject.BucketPresence, bus.Watcher{Begin: s.begin, Each: func(e bus.Entry) {
-		s.take(ctx, e)
+		s.apply(ctx, e)
 	}})
 	wg.Wait()
 	if ctx.Err() == nil {
-		return fmt.Errorf("follow bucket: %w", err)
+		return fmt.Errorf("watch presence bucket: %w", err)
 	}
 	return nil
 }
 
-// begin notes that the bucket comes again from its beginning.
+// begin resets the revision when the watch starts or restarts.
 func (s *Service) begin(epoch uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.book.epoch = epoch
-	s.movedLocked(0)
+	s.registry.epoch = epoch
+	s.setRevisionLocked(0)
 }
 
-// take enters an entry into the book.
-func (s *Service) take(ctx context.Context, e bus.Entry) {
+// apply applies a bucket entry to the registry.
+func (s *Service) apply(ctx context.Context, e bus.Entry) {
 	community, pubkey, gateway, err := subject.ParsePresenceKey(e.Key)
 	var record busv1.PresenceRecord
 	if err == nil {
 		err = proto.Unmarshal(e.Value, &record)
 	}
 	if err != nil {
-		s.Log.LogAttrs(ctx, slog.LevelWarn, "presence record not understood", slog.Any("error", err))
+		s.Log.LogAttrs(ctx, slog.LevelWarn, "ignoring malformed presence record", slog.Any("error", err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.movedLocked(e.Revision)
+	defer s.setRevisionLocked(e.Revision)
 	k := userKey{community: community, pubkey: pubkey}
 	switch {
 	case err != nil:
 	case !e.Deleted:
-		s.book.record(k, gateway, &record, e.Revision, time.Now())
+		s.registry.record(k, gateway, &record, e.Revision, time.Now())
 	default:
-		if d, ok := s.book.remove(k, gateway, e.Revision, time.Now()); ok {
-			s.leaveLocked(d)
+		if d, ok := s.registry.remove(k, gateway, e.Revision, time.Now()); ok {
+			s.queueDepartureLocked(d)
 		}
 	}
 }
 
-// movedLocked notes how far the bucket was followed. Called with mu held.
-func (s *Service) movedLocked(revision uint64) {
+// setRevisionLocked updates the revision and wakes waiters. s.mu must be held.
+func (s *Service) setRevisionLocked(revision uint64) {
 	s.revision = revision
-	if s.moved != nil {
-		close(s.moved)
-		s.moved = nil
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
 	}
 }
 
-// sync returns when the book holds everything that was in the bucket at the time of the call, and
-// nothing that had expired by then: only a book that is up to date tells that nothing newer has
-// come. The error is a *fault.Error: it cannot be known whether it does.
+// sync waits until the registry has caught up with the bucket, then expires old records. Expiry
+// must come second, because an unapplied entry may refresh a record. Errors are fault.Overloaded.
 func (s *Service) sync(ctx context.Context) error {
-	began := time.Now()
+	startedAt := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	state, err := s.Bus.BucketState(ctx, subject.BucketPresence, began)
+	state, err := s.Bus.BucketState(ctx, subject.BucketPresence, startedAt)
 	if err != nil {
-		return fault.Wrap(fault.Overloaded, unknown, err)
+		return fault.Wrap(fault.Overloaded, msgUnavailable, err)
 	}
 	for {
 		s.mu.Lock()
-		// A bucket that is empty by now may have been full of what nobody has seen; it has expired since.
-		if s.book.epoch == state.Epoch && (s.revision >= state.LastSeq || state.Messages == 0) {
-			for _, d := range s.book.expire(began.Add(-s.cfg.TTL)) {
-				s.leaveLocked(d)
+		// An empty bucket has nothing left to deliver, even if its entries expired unseen.
+		if s.registry.epoch == state.Epoch && (s.revision >= state.LastSeq || state.Messages == 0) {
+			for _, d := range s.registry.expire(startedAt.Add(-s.cfg.TTL)) {
+				s.queueDepartureLocked(d)
 			}
 			s.mu.Unlock()
 			return nil
 		}
-		if s.moved == nil {
-			s.moved = make(chan struct{})
+		if s.changed == nil {
+			s.changed = make(chan struct{})
 		}
-		moved := s.moved
+		changed := s.changed
 		s.mu.Unlock()
 		select {
-		case <-moved:
+		case <-changed:
 		case <-ctx.Done():
-			return fault.Wrap(fault.Overloaded, unknown, context.Cause(ctx))
+			return fault.Wrap(fault.Overloaded, msgUnavailable, context.Cause(ctx))
 		}
 	}
 }
 
-// unknown is what clients are told when presence cannot be read or kept.
-const unknown = "presence is not known at the moment, try again"
+const msgUnavailable = "presence is temporarily unavailable, try again"
 
-// sweep has the book brought up to date when something in it seems to have expired.
+// sweep calls sync whenever a record appears to have expired.
 func (s *Service) sweep(ctx context.Context) {
-	tick := time.NewTicker(min(s.cfg.TTL/sweepsPerTTL, sweepMost))
+	tick := time.NewTicker(min(s.cfg.TTL/sweepsPerTTL, maxSweepInterval))
 	defer tick.Stop()
 	for {
 		select {
@@ -205,52 +200,51 @@ func (s *Service) sweep(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			s.mu.Lock()
-			due := s.book.hasExpired(now.Add(-s.cfg.TTL))
+			due := s.registry.hasExpired(now.Add(-s.cfg.TTL))
 			s.mu.Unlock()
 			if !due {
 				continue
 			}
 			if err := s.sync(ctx); err != nil && ctx.Err() == nil {
-				s.Log.LogAttrs(ctx, slog.LevelWarn, "expired presence not looked at", slog.Any("error", err))
+				s.Log.LogAttrs(ctx, slog.LevelWarn, "failed to expire presence records", slog.Any("error", err))
 			}
 		}
 	}
 }
 
-// Announce records what accepted announcements say. It returns when that is done, or has failed: an
-// announcement was delivered by then, and presence is no reason to say otherwise.
+// Announce records the statuses of accepted presence events. It only logs failures, because the
+// events have already been published.
 func (s *Service) Announce(ctx context.Context, announcements []*policy.Candidate) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 	writes := make([]write, 0, len(announcements))
 	for _, c := range announcements {
-		status := statusOf(c.Event.Content)
+		status := parseStatus(c.Event.Content)
 		if status == "" || c.Gateway == "" {
 			continue
 		}
 		k := userKey{community: c.Community, pubkey: c.Event.PubKey}
 		s.mu.Lock()
-		_, last := s.book.status(k)
+		_, last := s.registry.status(k)
 		s.mu.Unlock()
 		writes = append(writes, write{key: k, gateway: c.Gateway, record: &busv1.PresenceRecord{
-			// Later than what it replaces, whatever the clocks of replicas say.
+			// Supersede the previous announcement even if replica clocks differ.
 			Status: status, AnnouncedAt: max(s.Now().UnixMilli(), last+1),
 		}})
 	}
 	if err := s.write(ctx, writes); err != nil {
-		s.Log.LogAttrs(ctx, slog.LevelWarn, "presence not recorded", slog.Any("error", err))
+		s.Log.LogAttrs(ctx, slog.LevelWarn, "failed to record presence", slog.Any("error", err))
 	}
 }
 
-// Forget deletes the records of a community that nobody uses any more, and returns when that is
-// done.
-func (s *Service) Forget(ctx context.Context, community int64) error {
+// Purge deletes all records of a deleted community.
+func (s *Service) Purge(ctx context.Context, community int64) error {
 	if err := s.sync(ctx); err != nil {
 		return err
 	}
 	var writes []write
 	s.mu.Lock()
-	for k, u := range s.book.users {
+	for k, u := range s.registry.users {
 		if k.community != community {
 			continue
 		}
@@ -262,28 +256,28 @@ func (s *Service) Forget(ctx context.Context, community int64) error {
 	return s.write(ctx, writes)
 }
 
-// write is a record to be written, or deleted if there is none.
+// write is a pending bucket write. A nil record deletes the key.
 type write struct {
 	key     userKey
 	gateway string
 	record  *busv1.PresenceRecord
-	// after is the revision that the record is written after; nil: after whatever there is.
-	after *uint64
-	// refused is set by write if that was not the last one.
-	refused bool
+	// expected, if set, makes the write conditional on the key's current revision.
+	expected *uint64
+	// conflict is set by Service.write if the revision did not match.
+	conflict bool
 }
 
-// write writes records, in order, and waits for all of them. If none has failed but some were
-// refused, the error is ErrRevision.
+// write applies writes in order and waits for them. It returns bus.ErrRevision if conflicts were
+// the only failures.
 func (s *Service) write(ctx context.Context, writes []write) error {
-	var refused error
+	var conflict error
 	for len(writes) > 0 {
-		some := writes[:min(len(writes), maxInFlight)]
-		writes = writes[len(some):]
-		futures := make([]*bus.Future, len(some))
+		chunk := writes[:min(len(writes), maxInFlight)]
+		writes = writes[len(chunk):]
+		futures := make([]*bus.Future, len(chunk))
 		var errs []error
-		for i, w := range some {
-			f, err := s.begun(ctx, w)
+		for i, w := range chunk {
+			f, err := s.startWrite(ctx, w)
 			futures[i], errs = f, append(errs, err)
 		}
 		for i, f := range futures {
@@ -292,7 +286,7 @@ func (s *Service) write(ctx context.Context, writes []write) error {
 			}
 			_, err := f.Wait(ctx)
 			if errors.Is(err, bus.ErrRevision) {
-				some[i].refused, refused, err = true, err, nil
+				chunk[i].conflict, conflict, err = true, err, nil
 			}
 			errs = append(errs, err)
 		}
@@ -300,13 +294,13 @@ func (s *Service) write(ctx context.Context, writes []write) error {
 			return fmt.Errorf("write presence records: %w", err)
 		}
 	}
-	if refused != nil {
-		return fmt.Errorf("write presence records: %w", refused)
+	if conflict != nil {
+		return fmt.Errorf("write presence records: %w", conflict)
 	}
 	return nil
 }
 
-func (s *Service) begun(ctx context.Context, w write) (*bus.Future, error) {
+func (s *Service) startWrite(ctx context.Context, w write) (*bus.Future, error) {
 	key := subject.PresenceKey(w.key.community, w.key.pubkey, w.gateway)
 	if w.record == nil {
 		return s.Bus.DeleteKey(ctx, subject.BucketPresence, key)
@@ -315,8 +309,8 @@ func (s *Service) begun(ctx context.Context, w write) (*bus.Future, error) {
 	if err != nil {
 		return nil, err
 	}
-	if w.after != nil {
-		return s.Bus.UpdateKey(ctx, subject.BucketPresence, key, value, *w.after)
+	if w.expected != nil {
+		return s.Bus.UpdateKey(ctx, subject.BucketPresence, key, value, *w.expected)
 	}
 	return s.Bus.PutKey(ctx, subject.BucketPresence, key, value)
 }

@@ -24,13 +24,13 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// stateless knows of every community only that it is there, and of one that it is not.
-type stateless struct{}
+// fakeStore reports that every community exists, except noCommunity.
+type fakeStore struct{}
 
 // noCommunity is a community that does not exist.
 const noCommunity = 404
 
-func (stateless) ReadState(_ context.Context, candidates []*policy.Candidate) (*policy.State, error) {
+func (fakeStore) ReadState(_ context.Context, candidates []*policy.Candidate) (*policy.State, error) {
 	state := &policy.State{Communities: map[int64]policy.Community{}}
 	for _, c := range candidates {
 		if c.Community != noCommunity {
@@ -40,24 +40,26 @@ func (stateless) ReadState(_ context.Context, candidates []*policy.Candidate) (*
 	return state, nil
 }
 
-// replica runs a service on the server until the test ends.
-func replica(tb testing.TB, server *bustest.Server, key *nostr.SecretKey) *Service {
+// startReplica runs a service on the server until the test ends.
+func startReplica(tb testing.TB, server *bustest.Server, key *nostr.SecretKey) *Service {
 	tb.Helper()
-	return replicaAt(tb, server, key, time.Now)
+	return startReplicaWithClock(tb, server, key, time.Now)
 }
 
-// replicaAt is replica with a clock.
-func replicaAt(tb testing.TB, server *bustest.Server, key *nostr.SecretKey, now func() time.Time) *Service {
+// startReplicaWithClock is like startReplica but uses the given clock.
+func startReplicaWithClock(tb testing.TB, server *bustest.Server, key *nostr.SecretKey, now func() time.Time) *Service {
 	tb.Helper()
 	b := server.Connect(tb)
-	return replicaOn(tb, b, b, key, now)
+	return startReplicaWithBus(tb, b, b, key, now)
 }
 
-// replicaOn is replicaAt over a connection, as it shows itself to the replica.
-func replicaOn(tb testing.TB, b *bus.Bus, shown Bus, key *nostr.SecretKey, now func() time.Time) *Service {
+// startReplicaWithBus creates the bucket through b and runs a service that uses serviceBus.
+func startReplicaWithBus(
+	tb testing.TB, b *bus.Bus, serviceBus Bus, key *nostr.SecretKey, now func() time.Time,
+) *Service {
 	tb.Helper()
 	s := New(Config{TTL: time.Minute, Partitions: 4}, Deps{
-		Bus: shown, Store: stateless{}, Key: key, Now: now, Log: slog.New(slog.DiscardHandler),
+		Bus: serviceBus, Store: fakeStore{}, Key: key, Now: now, Log: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(tb.Context())
 	done := make(chan error, 1)
@@ -79,20 +81,20 @@ func announcement(name, gateway, status string) *policy.Candidate {
 	return c
 }
 
-func report(tb testing.TB, s *Service, gateway string, gone bool, names ...string) {
+func report(tb testing.TB, s *Service, gateway string, disconnected bool, names ...string) {
 	tb.Helper()
 	req := &ingestv1.ReportSessionsRequest{Gateway: gateway}
 	for _, name := range names {
 		key := nostrtest.PubKey(name)
-		req.Sessions = append(req.Sessions, &ingestv1.Session{Community: 1, Pubkey: key[:], Gone: gone})
+		req.Sessions = append(req.Sessions, &ingestv1.Session{Community: 1, Pubkey: key[:], Gone: disconnected})
 	}
 	resp, err := s.ReportSessions(tb.Context(), req)
 	require.NoError(tb, err)
 	require.Equal(tb, time.Minute, resp.GetTtl().AsDuration())
 }
 
-// ask returns what the service answers of some users.
-func ask(tb testing.TB, s *Service, names ...string) map[string]string {
+// getStatuses returns the statuses of the named users who are online.
+func getStatuses(tb testing.TB, s *Service, names ...string) map[string]string {
 	tb.Helper()
 	req := &ingestv1.GetPresenceRequest{Community: 1}
 	byKey := make(map[nostr.PubKey]string)
@@ -113,78 +115,77 @@ func ask(tb testing.TB, s *Service, names ...string) map[string]string {
 	return statuses
 }
 
-func TestReplicasAnswerWithEverythingThatWasAcknowledged(t *testing.T) {
+func TestGetPresence_SeesWritesFromOtherReplicas(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
-	one, other := replica(t, server, nostrtest.Key("relay")), replica(t, server, nostrtest.Key("relay"))
+	one, other := startReplica(t, server, nostrtest.Key("relay")), startReplica(t, server, nostrtest.Key("relay"))
 	for range 20 {
 		report(t, one, "G1", false, "alice")
-		require.Empty(t, ask(t, other, "alice", "bob"))
+		require.Empty(t, getStatuses(t, other, "alice", "bob"))
 		other.Announce(t.Context(), []*policy.Candidate{
 			announcement("alice", "G1", "online"), announcement("bob", "G2", "away"), announcement("carol", "", "nowhere"),
 		})
-		require.Equal(t, map[string]string{"alice": "online", "bob": "away"}, ask(t, one, "alice", "bob", "alice", "carol"))
+		require.Equal(t, map[string]string{"alice": "online", "bob": "away"},
+			getStatuses(t, one, "alice", "bob", "alice", "carol"))
 		report(t, one, "G3", false, "alice")
 		report(t, other, "G1", true, "alice", "bob")
-		require.Equal(t, map[string]string{"alice": "online", "bob": "away"}, ask(t, one, "alice", "bob"))
+		require.Equal(t, map[string]string{"alice": "online", "bob": "away"}, getStatuses(t, one, "alice", "bob"))
 		report(t, one, "G3", true, "alice")
 		report(t, one, "G2", true, "bob")
-		require.Empty(t, ask(t, other, "alice", "bob"))
+		require.Empty(t, getStatuses(t, other, "alice", "bob"))
 	}
 }
 
-// between calls do once, before a report's next record is written.
-type between struct {
+// hookBus calls beforeUpdate once, before the next conditional write.
+type hookBus struct {
 	Bus
-	do func()
+	beforeUpdate func()
 }
 
-func (b *between) UpdateKey(
+func (b *hookBus) UpdateKey(
 	ctx context.Context, bucket, key string, value []byte, revision uint64,
 ) (*bus.Future, error) {
-	if do := b.do; do != nil {
-		b.do = nil
-		do()
+	if beforeUpdate := b.beforeUpdate; beforeUpdate != nil {
+		b.beforeUpdate = nil
+		beforeUpdate()
 	}
 	return b.Bus.UpdateKey(ctx, bucket, key, value, revision)
 }
 
-// A client announces something as soon as it has come, while the gateway reports that it has: the
-// record of the one does not forget the other, also for those who hear of the last record only.
-func TestAReportForgetsNoAnnouncement(t *testing.T) {
+func TestReportSessions_KeepsConcurrentAnnouncement(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
 	conn := server.Connect(t)
-	b := &between{Bus: conn}
-	one, other := replicaOn(t, conn, b, nostrtest.Key("relay"), time.Now), replica(t, server, nostrtest.Key("relay"))
+	b := &hookBus{Bus: conn}
+	one, other := startReplicaWithBus(t, conn, b, nostrtest.Key("relay"), time.Now),
+		startReplica(t, server, nostrtest.Key("relay"))
 	for _, status := range []string{"online", "away", "online"} {
-		b.do = func() { other.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", status)}) }
+		b.beforeUpdate = func() { other.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", status)}) }
 		report(t, one, "G1", false, "alice", "bob")
-		require.Nil(t, b.do)
-		require.Equal(t, map[string]string{"alice": status}, ask(t, replica(t, server, nostrtest.Key("relay")), "alice"))
-		if status == "away" { // who comes back after that finds the mark of the deletion
+		require.Nil(t, b.beforeUpdate)
+		require.Equal(t, map[string]string{"alice": status},
+			getStatuses(t, startReplica(t, server, nostrtest.Key("relay")), "alice"))
+		if status == "away" { // the next round starts from a tombstone
 			report(t, other, "G1", true, "alice")
-			require.Empty(t, ask(t, one, "alice"))
+			require.Empty(t, getStatuses(t, one, "alice"))
 		}
 	}
 }
 
-// TestAReportOfWhatHasEnded has records that end in the bucket before a replica counts them as old,
-// as one does that has read them late: those who are still there are recorded again with what they
-// announced, however many they are.
-func TestAReportOfWhatHasEnded(t *testing.T) {
+// Records can expire in the bucket before they expire in a replica that received them late.
+func TestReportSessions_RecreatesRecordsExpiredInBucket(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
 	b := server.Connect(t)
-	one := replica(t, server, nostrtest.Key("relay"))
+	one := startReplica(t, server, nostrtest.Key("relay"))
 	names := []string{"alice", "bob"}
 	for i := range 3 * maxInFlight {
 		names = append(names, fmt.Sprint("user ", i))
 	}
 	report(t, one, "G1", false, names...)
 	one.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", "away")})
-	report(t, one, "G1", true, "bob") // whose mark ends as well
-	require.Equal(t, map[string]string{"alice": "away"}, ask(t, one, names...))
+	report(t, one, "G1", true, "bob") // leaves a tombstone, which is also purged
+	require.Equal(t, map[string]string{"alice": "away"}, getStatuses(t, one, names...))
 	conn, err := nats.Connect("", nats.InProcessServer(server))
 	require.NoError(t, err)
 	defer conn.Close()
@@ -196,29 +197,28 @@ func TestAReportOfWhatHasEnded(t *testing.T) {
 	one.Announce(t.Context(), []*policy.Candidate{announcement("carol", "G1", "online")}) // the bucket is not empty
 	report(t, one, "G1", false, append(names, "carol")...)
 	require.Equal(t, map[string]string{"alice": "away", "carol": "online"},
-		ask(t, replica(t, server, nostrtest.Key("relay")), append(names, "carol")...))
+		getStatuses(t, startReplica(t, server, nostrtest.Key("relay")), append(names, "carol")...))
 	state, err := b.BucketState(t.Context(), subject.BucketPresence, time.Now())
 	require.NoError(t, err)
 	require.EqualValues(t, len(names)+1, state.Messages)
 }
 
-// A replica that starts knows what others have known: the records say it.
-func TestANewReplicaKnowsWhatWasAnnouncedElsewhere(t *testing.T) {
+func TestReportSessions_CopiesStatusToOtherGateways(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
-	one := replica(t, server, nostrtest.Key("relay"))
+	one := startReplica(t, server, nostrtest.Key("relay"))
 	one.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", "online")})
 	report(t, one, "G2", false, "alice")
 	report(t, one, "G1", true, "alice")
-	require.Equal(t, map[string]string{"alice": "online"}, ask(t, replica(t, server, nostrtest.Key("relay")), "alice"))
+	require.Equal(t, map[string]string{"alice": "online"},
+		getStatuses(t, startReplica(t, server, nostrtest.Key("relay")), "alice"))
 }
 
-// Every replica tells of a departure, and there is one.
-func TestDeparturesAreTold(t *testing.T) {
+func TestDeparture_PublishedOnceAcrossReplicas(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
-	one := replica(t, server, nostrtest.Key("relay"))
-	other := replica(t, server, nostrtest.Key("relay"))
+	one := startReplica(t, server, nostrtest.Key("relay"))
+	other := startReplica(t, server, nostrtest.Key("relay"))
 	one.Announce(t.Context(), []*policy.Candidate{
 		announcement("alice", "G1", "online"), announcement("bob", "G1", "online"),
 	})
@@ -226,13 +226,13 @@ func TestDeparturesAreTold(t *testing.T) {
 	report(t, other, "G1", true, "bob")
 	b := server.Connect(t)
 	var state bus.State
-	require.Eventually(t, func() bool { // nothing tells when a replica has tried
+	require.Eventually(t, func() bool {
 		var err error
 		state, err = b.StreamState(t.Context(), subject.StreamEphemeral)
 		waiting := 0
 		for _, s := range []*Service{one, other} {
 			s.mu.Lock()
-			waiting += len(s.left)
+			waiting += len(s.departures)
 			s.mu.Unlock()
 		}
 		return err == nil && waiting == 0 && state.LastSeq >= 2
@@ -240,43 +240,40 @@ func TestDeparturesAreTold(t *testing.T) {
 	require.EqualValues(t, 2, state.LastSeq)
 }
 
-// What is kept of a community that was deleted goes, and nobody is told.
-func TestACommunityIsForgotten(t *testing.T) {
+func TestPurge_DeletesRecordsWithoutDepartures(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
-	one, other := replica(t, server, nostrtest.Key("relay")), replica(t, server, nostrtest.Key("relay"))
-	there, gone := announcement("alice", "G1", "online"), announcement("alice", "G1", "online")
-	gone.Community = noCommunity
-	also := announcement("bob", "G2", "online")
-	also.Community = noCommunity
-	one.Announce(t.Context(), []*policy.Candidate{there, gone, also})
-	require.NoError(t, other.Forget(t.Context(), noCommunity))
+	one, other := startReplica(t, server, nostrtest.Key("relay")), startReplica(t, server, nostrtest.Key("relay"))
+	kept, purgedAlice := announcement("alice", "G1", "online"), announcement("alice", "G1", "online")
+	purgedAlice.Community = noCommunity
+	purgedBob := announcement("bob", "G2", "online")
+	purgedBob.Community = noCommunity
+	one.Announce(t.Context(), []*policy.Candidate{kept, purgedAlice, purgedBob})
+	require.NoError(t, other.Purge(t.Context(), noCommunity))
 	for _, s := range []*Service{one, other} {
 		require.NoError(t, s.sync(t.Context()))
 		s.mu.Lock()
-		users := len(s.book.users)
+		users := len(s.registry.users)
 		s.mu.Unlock()
 		require.Equal(t, 1, users)
 	}
-	require.NoError(t, one.Forget(t.Context(), noCommunity), "again there is nothing to do")
+	require.NoError(t, one.Purge(t.Context(), noCommunity), "Purge must be idempotent")
 	state, err := server.Connect(t).StreamState(t.Context(), subject.StreamEphemeral)
 	require.NoError(t, err)
 	require.Zero(t, state.LastSeq)
 }
 
-// Whoever leaves, comes back and leaves in one second has left twice: the same event again would be
-// dropped as a repeat, and who has seen the return would not see the end.
-func TestDeparturesOfOneSecondAreTwoEvents(t *testing.T) {
+func TestDeparture_EventsInSameSecondAreDistinct(t *testing.T) {
 	t.Parallel()
 	const times = 3
 	server := bustest.New(t)
 	now := time.Now()
-	one := replicaAt(t, server, nostrtest.Key("relay"), func() time.Time { return now })
+	one := startReplicaWithClock(t, server, nostrtest.Key("relay"), func() time.Time { return now })
 	b := server.Connect(t)
 	for i := range uint64(times) {
 		one.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", "online")})
 		report(t, one, "G1", true, "alice")
-		require.Eventually(t, func() bool { // it is told by itself
+		require.Eventually(t, func() bool {
 			state, err := b.StreamState(t.Context(), subject.StreamEphemeral)
 			return err == nil && state.LastSeq == i+1
 		}, time.Minute, time.Millisecond)
@@ -299,10 +296,10 @@ func TestDeparturesOfOneSecondAreTwoEvents(t *testing.T) {
 	require.Equal(t, []int64{now.Unix(), now.Unix() + 1, now.Unix() + 2}, created)
 }
 
-func TestPresenceRefusals(t *testing.T) {
+func TestService_ReturnsErrorReasons(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
-	s := replica(t, server, nostrtest.Key("relay"))
+	s := startReplica(t, server, nostrtest.Key("relay"))
 	key := nostrtest.PubKey("alice")
 	for name, req := range map[string]*ingestv1.ReportSessionsRequest{
 		"no gateway":  {Sessions: []*ingestv1.Session{{Community: 1, Pubkey: key[:]}}},
@@ -322,7 +319,7 @@ func TestPresenceRefusals(t *testing.T) {
 		_, err := s.GetPresence(t.Context(), req)
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
 	}
-	_, err := replica(t, server, nil).GetPresence(t.Context(), &ingestv1.GetPresenceRequest{Community: 1})
+	_, err := startReplica(t, server, nil).GetPresence(t.Context(), &ingestv1.GetPresenceRequest{Community: 1})
 	require.Equal(t, fault.Unsupported, fault.ReasonOf(err))
 	server.Stop(t)
 	_, err = s.GetPresence(t.Context(), &ingestv1.GetPresenceRequest{Community: 1, Pubkeys: [][]byte{key[:]}})
@@ -343,9 +340,9 @@ func users() []*ingestv1.Session {
 	return all
 }
 
-// BenchmarkReport reports as many keys as a page of a client's contacts, one replica following.
+// BenchmarkReport reports 256 sessions to a single replica.
 func BenchmarkReport(b *testing.B) {
-	s := replica(b, bustest.New(b), nostrtest.Key("relay"))
+	s := startReplica(b, bustest.New(b), nostrtest.Key("relay"))
 	req := &ingestv1.ReportSessionsRequest{Gateway: "G", Sessions: users()}
 	for b.Loop() {
 		_, err := s.ReportSessions(b.Context(), req)
@@ -353,9 +350,9 @@ func BenchmarkReport(b *testing.B) {
 	}
 }
 
-// BenchmarkGetPresence asks about as many, all of them online, whom nobody has asked about lately.
+// BenchmarkGetPresence queries 256 online users with a cold event cache.
 func BenchmarkGetPresence(b *testing.B) {
-	s := replica(b, bustest.New(b), nostrtest.Key("relay"))
+	s := startReplica(b, bustest.New(b), nostrtest.Key("relay"))
 	req := &ingestv1.GetPresenceRequest{Community: 1}
 	for _, u := range users() {
 		c := announcement("", "G", "online")
@@ -365,8 +362,8 @@ func BenchmarkGetPresence(b *testing.B) {
 	}
 	for b.Loop() {
 		s.mu.Lock()
-		for _, u := range s.book.users {
-			u.word = nil // as if nobody had asked in the last seconds
+		for _, u := range s.registry.users {
+			u.event = nil
 		}
 		s.mu.Unlock()
 		resp, err := s.GetPresence(b.Context(), req)

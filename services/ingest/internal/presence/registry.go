@@ -14,187 +14,184 @@ type userKey struct {
 	pubkey    nostr.PubKey
 }
 
-// book is the state of the bucket. The zero value is not usable: newBook makes one. It is bounded
-// by the bucket.
-type book struct {
+// registry is an in-memory mirror of the bucket, and so is bounded by the bucket's size. It is not
+// safe for concurrent use.
+type registry struct {
 	users map[userKey]*user
 	// recorded holds the sessions, least recently recorded first.
 	recorded list.List
-	// marks say what was deleted, by what each was; marked holds them, least recently deleted first.
-	marks  map[place]*list.Element
-	marked list.List
-	// epoch is the bucket's incarnation that entries come from.
+	// tombstones indexes tombstoneList, which holds deleted records, oldest first.
+	tombstones    map[sessionKey]*list.Element
+	tombstoneList list.List
+	// epoch is the bucket's current epoch.
 	epoch uint64
 }
 
 // user is a key with at least one session.
 type user struct {
 	key userKey
-	// status is the latest that was announced, at announcedAt; empty for none.
+	// status is the latest announced status, if any. announcedAt is in Unix milliseconds.
 	status      string
 	announcedAt int64
-	// word is the event that the relay has signed about it last, at saidAt in Unix seconds; nil for
-	// none.
-	word     []byte
-	saidAt   int64
+	// event caches the relay-signed event for status. signedAt is in Unix seconds.
+	event    []byte
+	signedAt int64
 	sessions map[string]*list.Element // by gateway
 }
 
-// session is one record.
+// session is a user's record for one gateway.
 type session struct {
 	user    *user
 	gateway string
-	// epoch and revision say which entry it is, at when it came.
+	// epoch and revision identify the bucket entry; at is when it was received.
 	epoch, revision uint64
 	at              time.Time
 }
 
-// place is what a record is about.
-type place struct {
+type sessionKey struct {
 	userKey
 	gateway string
 }
 
-// mark is the mark that a record was deleted, which the bucket keeps as long as a record.
-type mark struct {
-	place
+// tombstone is a delete marker. It has the same TTL as a record.
+type tombstone struct {
+	sessionKey
 	epoch, revision uint64
 	at              time.Time
 }
 
-// departure is the end of the last session of somebody who was online. Every replica that follows
-// the bucket gives it the same epoch and revision, and no other departure has them.
+// departure is the end of an online user's last session. Its epoch and revision identify it
+// uniquely and are the same on every replica.
 type departure struct {
 	userKey
 	epoch, revision uint64
 }
 
-func newBook() *book {
-	return &book{users: make(map[userKey]*user), marks: make(map[place]*list.Element)}
+func newRegistry() *registry {
+	return &registry{users: make(map[userKey]*user), tombstones: make(map[sessionKey]*list.Element)}
 }
 
-// record takes an entry. One that comes again is no newer than it was.
-func (b *book) record(k userKey, gateway string, r *busv1.PresenceRecord, revision uint64, now time.Time) {
-	b.unmark(place{k, gateway})
-	u := b.users[k]
+// record applies a bucket entry. Replaying an entry does not extend its lifetime.
+func (r *registry) record(k userKey, gateway string, record *busv1.PresenceRecord, revision uint64, now time.Time) {
+	r.removeTombstone(sessionKey{k, gateway})
+	u := r.users[k]
 	if u == nil {
 		u = &user{key: k, sessions: make(map[string]*list.Element)}
-		b.users[k] = u
+		r.users[k] = u
 	}
-	if at := r.GetAnnouncedAt(); at > 0 && at >= u.announcedAt {
+	if at := record.GetAnnouncedAt(); at > 0 && at >= u.announcedAt {
 		if at > u.announcedAt {
-			u.word = nil
+			u.event = nil
 		}
-		u.status, u.announcedAt = r.GetStatus(), at
+		u.status, u.announcedAt = record.GetStatus(), at
 	}
 	e := u.sessions[gateway]
 	if e == nil {
-		u.sessions[gateway] = b.recorded.PushBack(&session{
-			user: u, gateway: gateway, epoch: b.epoch, revision: revision, at: now,
+		u.sessions[gateway] = r.recorded.PushBack(&session{
+			user: u, gateway: gateway, epoch: r.epoch, revision: revision, at: now,
 		})
 		return
 	}
 	s := sessionOf(e)
-	if s.epoch == b.epoch && s.revision == revision {
+	if s.epoch == r.epoch && s.revision == revision {
 		return
 	}
-	s.epoch, s.revision, s.at = b.epoch, revision, now
-	b.recorded.MoveToBack(e)
+	s.epoch, s.revision, s.at = r.epoch, revision, now
+	r.recorded.MoveToBack(e)
 }
 
-// remove takes the mark that a record was deleted.
-func (b *book) remove(k userKey, gateway string, revision uint64, now time.Time) (departure, bool) {
-	p := place{k, gateway}
-	b.unmark(p)
-	b.marks[p] = b.marked.PushBack(&mark{place: p, epoch: b.epoch, revision: revision, at: now})
-	e := b.session(k, gateway)
+// remove applies a delete marker and reports whether it caused a departure.
+func (r *registry) remove(k userKey, gateway string, revision uint64, now time.Time) (departure, bool) {
+	p := sessionKey{k, gateway}
+	r.removeTombstone(p)
+	r.tombstones[p] = r.tombstoneList.PushBack(&tombstone{sessionKey: p, epoch: r.epoch, revision: revision, at: now})
+	e := r.session(k, gateway)
 	if e == nil {
 		return departure{}, false
 	}
-	return b.drop(e, b.epoch, revision)
+	return r.drop(e, r.epoch, revision)
 }
 
-func (b *book) unmark(p place) {
-	if e := b.marks[p]; e != nil {
-		b.marked.Remove(e)
-		delete(b.marks, p)
+func (r *registry) removeTombstone(p sessionKey) {
+	if e := r.tombstones[p]; e != nil {
+		r.tombstoneList.Remove(e)
+		delete(r.tombstones, p)
 	}
 }
 
-// revision is that of the last entry about a key at a gateway in the bucket, or of the mark that it
-// was deleted; 0 if there is neither.
-func (b *book) revision(k userKey, gateway string) uint64 {
-	if e := b.session(k, gateway); e != nil {
-		if s := sessionOf(e); s.epoch == b.epoch {
+// revision returns the revision of a session's record or tombstone in the current epoch, or 0.
+func (r *registry) revision(k userKey, gateway string) uint64 {
+	if e := r.session(k, gateway); e != nil {
+		if s := sessionOf(e); s.epoch == r.epoch {
 			return s.revision
 		}
-	} else if e := b.marks[place{k, gateway}]; e != nil {
-		if m := markOf(e); m.epoch == b.epoch {
+	} else if e := r.tombstones[sessionKey{k, gateway}]; e != nil {
+		if m := tombstoneOf(e); m.epoch == r.epoch {
 			return m.revision
 		}
 	}
 	return 0
 }
 
-// expire ends the sessions that were recorded before some time, and forgets what was deleted before
-// it.
-func (b *book) expire(before time.Time) []departure {
-	for e := b.marked.Front(); e != nil && markOf(e).at.Before(before); e = b.marked.Front() {
-		b.unmark(markOf(e).place)
+// expire removes sessions and tombstones received before the given time, and returns the resulting
+// departures.
+func (r *registry) expire(before time.Time) []departure {
+	for e := r.tombstoneList.Front(); e != nil && tombstoneOf(e).at.Before(before); e = r.tombstoneList.Front() {
+		r.removeTombstone(tombstoneOf(e).sessionKey)
 	}
 	var all []departure
-	for e := b.recorded.Front(); e != nil && sessionOf(e).at.Before(before); e = b.recorded.Front() {
-		if d, ok := b.drop(e, sessionOf(e).epoch, sessionOf(e).revision); ok {
+	for e := r.recorded.Front(); e != nil && sessionOf(e).at.Before(before); e = r.recorded.Front() {
+		if d, ok := r.drop(e, sessionOf(e).epoch, sessionOf(e).revision); ok {
 			all = append(all, d)
 		}
 	}
 	return all
 }
 
-// hasExpired reports whether expire would do something.
-func (b *book) hasExpired(before time.Time) bool {
-	e, m := b.recorded.Front(), b.marked.Front()
-	return (e != nil && sessionOf(e).at.Before(before)) || (m != nil && markOf(m).at.Before(before))
+// hasExpired reports whether expire would remove anything.
+func (r *registry) hasExpired(before time.Time) bool {
+	e, m := r.recorded.Front(), r.tombstoneList.Front()
+	return (e != nil && sessionOf(e).at.Before(before)) || (m != nil && tombstoneOf(m).at.Before(before))
 }
 
-// drop ends a session because of the entry that epoch and revision name.
-func (b *book) drop(e *list.Element, epoch, revision uint64) (departure, bool) {
+// drop removes a session and reports whether that is a departure. epoch and revision identify the
+// entry that caused it.
+func (r *registry) drop(e *list.Element, epoch, revision uint64) (departure, bool) {
 	s := sessionOf(e)
-	b.recorded.Remove(e)
+	r.recorded.Remove(e)
 	delete(s.user.sessions, s.gateway)
 	if len(s.user.sessions) > 0 {
 		return departure{}, false
 	}
-	delete(b.users, s.user.key)
+	delete(r.users, s.user.key)
 	return departure{userKey: s.user.key, epoch: epoch, revision: revision}, isOnline(s.user.status)
 }
 
-// said returns what the relay has signed about a key's present status, unless that was before
-// since; nil for nothing.
-func (b *book) said(k userKey, since int64) []byte {
-	if u := b.users[k]; u != nil && u.saidAt >= since {
-		return u.word
+// cachedEvent returns the user's signed status event, or nil if there is none as recent as since.
+func (r *registry) cachedEvent(k userKey, since int64) []byte {
+	if u := r.users[k]; u != nil && u.signedAt >= since {
+		return u.event
 	}
 	return nil
 }
 
-// say keeps what the relay has signed about the status that a key announced at some time.
-func (b *book) say(k userKey, announcedAt int64, word []byte, saidAt int64) {
-	if u := b.users[k]; u != nil && u.announcedAt == announcedAt {
-		u.word, u.saidAt = word, saidAt
+// cacheEvent caches a signed status event, unless the user has announced a newer status.
+func (r *registry) cacheEvent(k userKey, announcedAt int64, event []byte, signedAt int64) {
+	if u := r.users[k]; u != nil && u.announcedAt == announcedAt {
+		u.event, u.signedAt = event, signedAt
 	}
 }
 
-func (b *book) session(k userKey, gateway string) *list.Element {
-	if u := b.users[k]; u != nil {
+func (r *registry) session(k userKey, gateway string) *list.Element {
+	if u := r.users[k]; u != nil {
 		return u.sessions[gateway]
 	}
 	return nil
 }
 
-// status returns what a key announced last and when; empty for one without a session.
-func (b *book) status(k userKey) (status string, announcedAt int64) {
-	if u := b.users[k]; u != nil {
+// status returns the user's latest announcement, or zero values if there is no session.
+func (r *registry) status(k userKey) (status string, announcedAt int64) {
+	if u := r.users[k]; u != nil {
 		return u.status, u.announcedAt
 	}
 	return "", 0
@@ -205,7 +202,7 @@ func sessionOf(e *list.Element) *session {
 	return s
 }
 
-func markOf(e *list.Element) *mark {
-	m, _ := e.Value.(*mark) // nothing else is in the list
+func tombstoneOf(e *list.Element) *tombstone {
+	m, _ := e.Value.(*tombstone) // nothing else is in the list
 	return m
 }

@@ -15,20 +15,17 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// The promises of the contract.
 const (
 	maxSessions = 512
 	maxKeys     = 500
-	// wordSeconds is for how long an event of the relay about somebody is given out, as long as the
-	// status stays. When many clients come back at once they ask about the same users, and a signature
-	// costs more than all else.
-	wordSeconds = 5
-	// reportAttempts is how often a report is tried while keys announce something themselves, as those
-	// do that have just come.
+	// eventCacheSeconds is how long a signed status event is reused. Signing dominates the cost when
+	// many clients reconnect and query the same users.
+	eventCacheSeconds = 5
+	// reportAttempts limits retries when a report conflicts with concurrent announcements.
 	reportAttempts = 4
 )
 
-// ReportSessions records which keys a gateway has connections of.
+// ReportSessions implements ingestv1.PresenceServiceServer.
 func (s *Service) ReportSessions(
 	ctx context.Context, req *ingestv1.ReportSessionsRequest,
 ) (*ingestv1.ReportSessionsResponse, error) {
@@ -39,78 +36,76 @@ func (s *Service) ReportSessions(
 	if len(req.GetSessions()) > maxSessions {
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("at most %d sessions in a report", maxSessions))
 	}
-	sightings := make([]sighting, len(req.GetSessions()))
+	reports := make([]sessionReport, len(req.GetSessions()))
 	for i, r := range req.GetSessions() {
-		sightings[i].gone = r.GetGone()
-		if sightings[i].key, err = parseKey(r.GetCommunity(), r.GetPubkey()); err != nil {
+		reports[i].disconnected = r.GetGone()
+		if reports[i].key, err = parseKey(r.GetCommunity(), r.GetPubkey()); err != nil {
 			return nil, err
 		}
 	}
 	for attempt := 1; ; attempt++ {
-		// A record must not forget what the key has announced elsewhere, nor what it announces here at
-		// this moment.
+		// Sync and write conditionally, so that the report never overwrites a newer status.
 		if err := s.sync(ctx); err != nil {
 			return nil, err
 		}
-		writes := s.records(gateway, sightings)
+		writes := s.planWrites(gateway, reports)
 		switch err := s.write(ctx, writes); {
 		case err == nil:
 			return &ingestv1.ReportSessionsResponse{Ttl: durationpb.New(s.cfg.TTL)}, nil
 		case attempt == reportAttempts || !errors.Is(err, bus.ErrRevision):
-			return nil, fault.Wrap(fault.Overloaded, unknown, err)
+			return nil, fault.Wrap(fault.Overloaded, msgUnavailable, err)
 		}
-		sightings = sightings[:0]
+		reports = reports[:0]
 		for _, w := range writes {
-			if w.refused {
-				sightings = append(sightings, sighting{key: w.key, refused: *w.after})
+			if w.conflict {
+				reports = append(reports, sessionReport{key: w.key, conflictRevision: *w.expected})
 			}
 		}
 	}
 }
 
-// sighting is what a gateway says of one key.
-type sighting struct {
-	key  userKey
-	gone bool
-	// refused is the revision after which its record was not written, as it was not the last one; 0
-	// for none.
-	refused uint64
+// sessionReport is one entry of a gateway's report.
+type sessionReport struct {
+	key          userKey
+	disconnected bool
+	// conflictRevision is the expected revision of the previous, failed attempt, or 0.
+	conflictRevision uint64
 }
 
-// records returns what a report of sessions changes in the bucket, as far as that is known.
-func (s *Service) records(gateway string, sightings []sighting) []write {
-	writes := make([]write, 0, len(sightings))
+// planWrites converts a report into bucket writes, based on the registry.
+func (s *Service) planWrites(gateway string, reports []sessionReport) []write {
+	writes := make([]write, 0, len(reports))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, r := range sightings {
+	for _, r := range reports {
 		switch {
-		case !r.gone:
-			status, at := s.book.status(r.key)
-			after := s.book.revision(r.key, gateway)
-			if after == r.refused {
-				// Nothing newer has come, so it has ended in the bucket. Here it is younger, if it was read
-				// long after it was written, and what the key has announced goes on.
-				after = 0
+		case !r.disconnected:
+			status, at := s.registry.status(r.key)
+			expected := s.registry.revision(r.key, gateway)
+			if expected == r.conflictRevision {
+				// A conflict without a newer entry means that the record expired in the bucket before it
+				// expired here. Create it again.
+				expected = 0
 			}
 			writes = append(writes, write{
-				key: r.key, gateway: gateway, record: &busv1.PresenceRecord{Status: status, AnnouncedAt: at}, after: &after,
+				key: r.key, gateway: gateway, record: &busv1.PresenceRecord{Status: status, AnnouncedAt: at}, expected: &expected,
 			})
-		case s.book.session(r.key, gateway) != nil:
+		case s.registry.session(r.key, gateway) != nil:
 			writes = append(writes, write{key: r.key, gateway: gateway})
 		}
 	}
 	return writes
 }
 
-// GetPresence tells who of some keys is online.
+// GetPresence implements ingestv1.PresenceServiceServer.
 func (s *Service) GetPresence(
 	ctx context.Context, req *ingestv1.GetPresenceRequest,
 ) (*ingestv1.GetPresenceResponse, error) {
 	if s.Key == nil {
-		return nil, fault.New(fault.Unsupported, "this relay has no key to sign presence with")
+		return nil, fault.New(fault.Unsupported, "presence is disabled because the relay has no signing key")
 	}
 	if len(req.GetPubkeys()) > maxKeys {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("presence of at most %d keys at a time", maxKeys))
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("a presence query can list at most %d keys", maxKeys))
 	}
 	keys := make([]userKey, len(req.GetPubkeys()))
 	for i, p := range req.GetPubkeys() {
@@ -122,23 +117,25 @@ func (s *Service) GetPresence(
 	if err := s.sync(ctx); err != nil {
 		return nil, err
 	}
-	since := s.Now().Unix() - wordSeconds
-	words := make([]word, 0, len(keys))
+	since := s.Now().Unix() - eventCacheSeconds
+	statuses := make([]userStatus, 0, len(keys))
 	seen := make(map[userKey]bool, len(keys))
 	s.mu.Lock()
 	for _, k := range keys {
-		if status, at := s.book.status(k); isOnline(status) && !seen[k] {
+		if status, at := s.registry.status(k); isOnline(status) && !seen[k] {
 			seen[k] = true
-			words = append(words, word{key: k, status: status, announcedAt: at, event: s.book.said(k, since)})
+			statuses = append(statuses, userStatus{
+				key: k, status: status, announcedAt: at, event: s.registry.cachedEvent(k, since),
+			})
 		}
 	}
 	s.mu.Unlock()
 	if err := s.signers.Acquire(ctx, 1); err != nil {
-		return nil, fault.Wrap(fault.Overloaded, unknown, context.Cause(ctx))
+		return nil, fault.Wrap(fault.Overloaded, msgUnavailable, context.Cause(ctx))
 	}
 	defer s.signers.Release(1)
 	resp := &ingestv1.GetPresenceResponse{}
-	for _, w := range words {
+	for _, w := range statuses {
 		if w.event == nil {
 			ev, err := s.sign(w.key, w.status, s.Now().Unix())
 			if err != nil {
@@ -146,7 +143,7 @@ func (s *Service) GetPresence(
 			}
 			w.event = ev.AppendJSON(nil)
 			s.mu.Lock()
-			s.book.say(w.key, w.announcedAt, w.event, ev.CreatedAt)
+			s.registry.cacheEvent(w.key, w.announcedAt, w.event, ev.CreatedAt)
 			s.mu.Unlock()
 		}
 		resp.Statuses = append(resp.Statuses, &ingestv1.PresenceStatus{Pubkey: w.key.pubkey[:], Event: w.event})
@@ -154,15 +151,15 @@ func (s *Service) GetPresence(
 	return resp, nil
 }
 
-// word is what is answered about a key; event is nil until it is signed.
-type word struct {
+// userStatus is one result of GetPresence. event is nil until it is signed.
+type userStatus struct {
 	key         userKey
 	status      string
 	announcedAt int64
 	event       []byte
 }
 
-// sign makes the relay's word about somebody, as of a moment in Unix seconds.
+// sign returns a relay-signed presence event. at is in Unix seconds.
 func (s *Service) sign(k userKey, status string, at int64) (*nostr.Event, error) {
 	ev := &nostr.Event{
 		Kind: nostr.KindPresence, CreatedAt: at, Content: status, Tags: nostr.Tags{{"p", k.pubkey.String()}},

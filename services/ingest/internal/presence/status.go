@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// maxStatus is the length of a status in bytes; the rest is cut off.
+	// maxStatus is the maximum length of a status in bytes. Longer ones are truncated.
 	maxStatus = 128
-	// offline is the status of those who are not there, and of those who say so.
+	// offline is the status of a disconnected user. Users can also announce it.
 	offline = "offline"
 )
 
-// statusOf reads the status out of the content of an announcement: the text itself, or the member
-// status of a JSON object. It may be empty, which announces nothing.
-func statusOf(content string) string {
+// parseStatus extracts the status from a presence event's content, which is plain text or a JSON
+// object with a "status" field. An empty result means no announcement.
+func parseStatus(content string) string {
 	status := strings.TrimSpace(content)
 	if strings.HasPrefix(status, "{") {
 		var object struct {

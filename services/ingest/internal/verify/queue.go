@@ -8,24 +8,23 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// queue is a bounded number of jobs, of which clients have one each in turn.
+// queue is a bounded job queue that is round-robin across clients.
 type queue struct {
-	places chan struct{} // one element for each job
-	// likewise, from when it can be taken until a worker has claimed it; never full, because of places
-	queued chan struct{}
+	slots  chan struct{} // semaphore that limits the queue's length
+	queued chan struct{} // one token per available job; sends never block
 
 	mu   sync.Mutex
 	jobs fairqueue.Queue[policy.Client, *Job] // guarded by mu
 }
 
 func newQueue(size int) *queue {
-	return &queue{places: make(chan struct{}, size), queued: make(chan struct{}, size)}
+	return &queue{slots: make(chan struct{}, size), queued: make(chan struct{}, size)}
 }
 
-// add waits for a place; the error is the cause of ctx's end.
+// add blocks until there is capacity for j or ctx is done.
 func (q *queue) add(ctx context.Context, j *Job) error {
 	select {
-	case q.places <- struct{}{}:
+	case q.slots <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -36,11 +35,11 @@ func (q *queue) add(ctx context.Context, j *Job) error {
 	return nil
 }
 
-// take returns the next job. Called once for each element received from queued.
+// take returns the next job. The caller must first receive a token from queued.
 func (q *queue) take() *Job {
 	q.mu.Lock()
 	j := q.jobs.Pop()
 	q.mu.Unlock()
-	<-q.places
+	<-q.slots
 	return j
 }

@@ -1,11 +1,8 @@
-// Package verify turns bytes into verified events. It owns the workers that do the arithmetic of
-// signatures, so that no more of it runs at once than there are cores, however many streams there
-// are. It must never block on anything but work: no database, no bus.
+// Package verify decodes events and verifies their signatures on a fixed pool of workers, which
+// limits CPU use regardless of the number of streams. It performs no I/O.
 //
-// A Pool's workers finish jobs in any order; whoever needs one keeps it. Clients take turns, and
-// large events have a queue and workers of their own: nobody waits for all that another one has
-// sent, or for what takes as long to read as many signatures take to verify. A job belongs to the
-// worker from Submit until it is done, and to the submitter before and after.
+// Jobs finish in any order. Clients are served round-robin, and large events have their own queue
+// and workers, so neither a busy client nor a large event delays the others.
 package verify
 
 import (
@@ -20,31 +17,29 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Config bounds a Pool.
+// Config configures a Pool.
 type Config struct {
-	// Workers is how many small events, or batches of them, are verified at once, and Large how many
-	// large ones; at least 1 each.
-	Workers, Large int
-	// Wire bounds the event's JSON. Its Content is ignored: Policy has that limit, and its text.
+	// Workers and LargeWorkers are the numbers of workers for small and large events. Each is at least
+	// 1.
+	Workers, LargeWorkers int
+	// Wire limits the event's JSON. Wire.Content is ignored because Policy enforces that limit.
 	Wire wire.Limits
-	// Policy bounds what is in the event.
+	// Policy limits the decoded event.
 	Policy policy.Limits
 	// Now is the clock.
 	Now func() time.Time
-	// Observe is told how long one event took, its share of its batch; it may be nil.
+	// Observe, if set, is called for each event with its share of the batch's duration.
 	Observe func(ctx context.Context, took time.Duration)
 }
 
-// Job is one submission and, once it is done, what became of it.
+// Job is a submission and its result. The pool owns it from Submit until Done is called.
 type Job struct {
-	// Submission is what to verify.
 	Submission policy.Submission
-	// Candidate is set if the verdict accepts.
+	// Candidate is set if the event is valid.
 	Candidate *policy.Candidate
-	// Verdict is final if it refuses.
+	// Verdict is final if it is a rejection.
 	Verdict policy.Verdict
-	// Done is called once, by a worker, when the fields above are set. It must not block. It may be
-	// nil.
+	// Done, if set, is called on the worker when the result is ready. It must not block.
 	Done func()
 }
 
@@ -57,22 +52,22 @@ type Pool struct {
 const (
 	// queuePerWorker keeps the workers busy while the submitters are woken up.
 	queuePerWorker = 64
-	// queuedLarge is so many that those who submit are hardly ever held up by large ones.
-	queuedLarge = 1024
-	// largeEvent is how many bytes make an event a large one. To read and hash those of a smaller one
-	// takes less than its signature.
+	// largeQueueSize is high enough that large events rarely block a stream's reader.
+	largeQueueSize = 1024
+	// largeEvent is the size in bytes above which decoding and hashing cost more than the signature
+	// check.
 	largeEvent = 16 << 10
 )
 
 // New allocates a pool; its workers start with Run.
 func New(cfg Config) *Pool {
-	cfg.Workers, cfg.Large = max(cfg.Workers, 1), max(cfg.Large, 1)
+	cfg.Workers, cfg.LargeWorkers = max(cfg.Workers, 1), max(cfg.LargeWorkers, 1)
 	cfg.Wire.Content = 0
-	return &Pool{cfg: cfg, small: newQueue(queuePerWorker * cfg.Workers), large: newQueue(queuedLarge)}
+	return &Pool{cfg: cfg, small: newQueue(queuePerWorker * cfg.Workers), large: newQueue(largeQueueSize)}
 }
 
-// Submit queues a job. It blocks while the queue is full, which is how load is felt by the caller,
-// and returns the cause of ctx's end if that comes first.
+// Submit queues a job. It applies backpressure by blocking until the queue has capacity or ctx is
+// done.
 func (p *Pool) Submit(ctx context.Context, j *Job) error {
 	if len(j.Submission.Raw) > largeEvent {
 		return p.large.add(ctx, j)
@@ -80,14 +75,14 @@ func (p *Pool) Submit(ctx context.Context, j *Job) error {
 	return p.small.add(ctx, j)
 }
 
-// Run runs the workers until ctx is done, and then finishes what is queued. It implements
-// lifecycle.Service; nothing may be submitted after its context ended.
+// Run runs the workers until ctx is done and then finishes the queued jobs. Do not call Submit
+// after ctx is done.
 func (p *Pool) Run(ctx context.Context, ready func()) error {
 	var workers sync.WaitGroup
 	for range p.cfg.Workers {
-		workers.Go(func() { p.work(ctx, p.small, p.waiting) })
+		workers.Go(func() { p.work(ctx, p.small, p.gatherBatch) })
 	}
-	for range p.cfg.Large {
+	for range p.cfg.LargeWorkers {
 		workers.Go(func() { p.work(ctx, p.large, func(first *Job) []*Job { return []*Job{first} }) })
 	}
 	ready()
@@ -95,25 +90,23 @@ func (p *Pool) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// maxBatch is the most events that are verified together, and maxBatchBytes at how many bytes it is
-// enough. The gain per event levels off well before it, and the first of a batch waits for the
-// last.
+// Limits of one verification batch. Larger batches add latency but save little CPU.
 const (
 	maxBatch      = 64
 	maxBatchBytes = 64 << 10
 )
 
-// work takes jobs from a queue, each with those that gather returns.
+// work processes jobs from q. gather extends a job into a batch.
 func (p *Pool) work(ctx context.Context, q *queue, gather func(first *Job) []*Job) {
 	for {
 		select {
 		case <-q.queued:
-			p.do(ctx, gather(q.take()))
+			p.process(ctx, gather(q.take()))
 		case <-ctx.Done():
-			for { // what is queued
+			for { // drain the queue
 				select {
 				case <-q.queued:
-					p.do(ctx, gather(q.take()))
+					p.process(ctx, gather(q.take()))
 				default:
 					return
 				}
@@ -122,9 +115,9 @@ func (p *Pool) work(ctx context.Context, q *queue, gather func(first *Job) []*Jo
 	}
 }
 
-// waiting returns first and this worker's share of what is queued behind it. It never waits for
-// more: a batch grows with the load and is one event when there is none.
-func (p *Pool) waiting(first *Job) []*Job {
+// gatherBatch returns first plus this worker's share of the queued jobs. It never waits, so batches
+// grow only under load.
+func (p *Pool) gatherBatch(first *Job) []*Job {
 	batch, bytes := []*Job{first}, len(first.Submission.Raw)
 	for share := min(len(p.small.queued)/p.cfg.Workers, maxBatch-1); share > 0 && bytes < maxBatchBytes; share-- {
 		select {
@@ -139,11 +132,11 @@ func (p *Pool) waiting(first *Job) []*Job {
 	return batch
 }
 
-// do decides everything that needs no database, in the order in which clients are told: shape,
-// kind, id, signature, then what policy.Check checks. The signatures of a batch are verified
-// together; a bad one never fails a neighbour.
-func (p *Pool) do(ctx context.Context, batch []*Job) {
-	began := time.Now()
+// process runs the checks that need no database. Clients see the first failure in this order:
+// syntax, kind, ID, signature, policy. Signatures are verified as a batch, but an invalid one fails
+// only its own job.
+func (p *Pool) process(ctx context.Context, batch []*Job) {
+	start := time.Now()
 	jobs, events := make([]*Job, 0, len(batch)), make([]*nostr.Event, 0, len(batch))
 	for _, j := range batch {
 		ev := p.decode(j)
@@ -155,12 +148,12 @@ func (p *Pool) do(ctx context.Context, batch []*Job) {
 	errs := nostr.VerifyEach(events)
 	for i, j := range jobs {
 		if errs != nil && errs[i] != nil {
-			j.Verdict = refuse(errs[i])
+			j.Verdict = reject(errs[i])
 			continue
 		}
 		j.Candidate, j.Verdict = policy.Check(j.Submission, events[i], p.cfg.Policy, p.cfg.Now())
 	}
-	took := time.Since(began) / time.Duration(len(batch))
+	took := time.Since(start) / time.Duration(len(batch))
 	for _, j := range batch {
 		if p.cfg.Observe != nil {
 			p.cfg.Observe(ctx, took)
@@ -171,25 +164,25 @@ func (p *Pool) do(ctx context.Context, batch []*Job) {
 	}
 }
 
-// decode decides what comes before the arithmetic. The event is nil if the job's verdict refuses.
+// decode decodes the event and checks its kind. On failure it sets j.Verdict and returns nil.
 func (p *Pool) decode(j *Job) *nostr.Event {
 	ev, extra, err := wire.DecodeEventExtra(j.Submission.Raw, p.cfg.Wire)
 	if err != nil {
-		j.Verdict = refuse(err)
+		j.Verdict = reject(err)
 		return nil
 	}
 	if j.Verdict = policy.CheckKind(ev.Kind); !j.Verdict.Accepted() {
 		return nil
 	}
 	if extra {
-		// Nobody has signed the other keys, and readers would take them for a part of the event.
+		// Drop unknown JSON keys. They are unsigned, but readers might trust them.
 		j.Submission.Raw = ev.AppendJSON(make([]byte, 0, len(j.Submission.Raw)))
 	}
 	return ev
 }
 
-// refuse makes a verdict of an error whose text is public.
-func refuse(err error) policy.Verdict {
+// reject converts an error to a verdict, exposing only messages meant for clients.
+func reject(err error) policy.Verdict {
 	if decode, ok := errors.AsType[*wire.DecodeError](err); ok {
 		return policy.Verdict{Reason: fault.Invalid, Message: decode.Msg}
 	}

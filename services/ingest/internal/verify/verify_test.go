@@ -34,7 +34,7 @@ func submission(raw []byte) policy.Submission {
 	return policy.Submission{Community: 1, Raw: raw, Principal: []nostr.PubKey{nostrtest.PubKey("alice")}}
 }
 
-func TestVerify(t *testing.T) {
+func TestPool_RejectsOnlyInvalidEventsInBatch(t *testing.T) {
 	good := nostrtest.Raw(nostrtest.Event(t, "alice", nostrtest.Content("hello")))
 	replace := func(from, to string) []byte {
 		require.Contains(t, string(good), from)
@@ -45,12 +45,12 @@ func TestVerify(t *testing.T) {
 	cases := []struct {
 		name string
 		raw  []byte
-		want string // empty: accepted
+		want string // empty if accepted; "*" matches any rejection
 	}{
 		{"good", good, ""},
 		{"spaces do not matter", replace(`,"content"`, ` , "content"`), ""},
 		{"changed content", replace("hello", "hullo"), nostr.ErrBadID.Error()},
-		{"changed signature", replace(`"sig":"`+nostrtestSig(t, good)[:8], `"sig":"00000000`), nostr.ErrBadSignature.Error()},
+		{"changed signature", replace(`"sig":"`+signatureHex(t, good)[:8], `"sig":"00000000`), nostr.ErrBadSignature.Error()},
 		{"trailing bytes", append(append([]byte{}, good...), '{'), "*"},
 		{"not JSON", []byte("hello"), "*"},
 		{"empty", nil, "*"},
@@ -60,13 +60,13 @@ func TestVerify(t *testing.T) {
 				nostrtest.CreatedAt(5), nostrtest.Content("x")))), `"x"`, `"y"`, 1)), nostr.ErrBadID.Error(),
 		},
 		{
-			"content beyond policy, not beyond the frame",
+			"content too large",
 			nostrtest.Raw(nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("x", 1001)))),
 			"content exceeds maximum size of 1000 bytes (got 1001)",
 		},
 	}
 
-	// All cases wait in one queue, each between good ones, so that they are verified in batches.
+	// Queue the cases between valid events before starting, so that they share a batch.
 	p := verify.New(config(1))
 	var jobs []*verify.Job
 	submit := func(raw []byte) {
@@ -84,7 +84,7 @@ func TestVerify(t *testing.T) {
 
 	for i, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			require.True(t, jobs[2*i].Verdict.Accepted(), "the neighbour")
+			require.True(t, jobs[2*i].Verdict.Accepted(), "the adjacent valid event must be accepted")
 			candidate, v := jobs[2*i+1].Candidate, jobs[2*i+1].Verdict
 			if c.want == "" {
 				require.Equal(t, policy.Verdict{}, v)
@@ -102,8 +102,7 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// What is in the object besides the seven fields is not signed, so it is not passed on.
-func TestUnsignedKeysAreDropped(t *testing.T) {
+func TestPool_DropsUnsignedKeys(t *testing.T) {
 	ev := nostrtest.Event(t, "alice", nostrtest.Content("a \" and a \x01"))
 	raw := string(nostrtest.Raw(ev))
 	p := verify.New(config(1))
@@ -124,26 +123,26 @@ func TestUnsignedKeysAreDropped(t *testing.T) {
 	}
 }
 
-func nostrtestSig(t *testing.T, raw []byte) string {
+func signatureHex(t *testing.T, raw []byte) string {
 	t.Helper()
 	ev, err := wire.DecodeEvent(raw, wire.DefaultLimits())
 	require.NoError(t, err)
 	return ev.Sig.String()
 }
 
-func TestPool(t *testing.T) {
+func TestPool_BoundsQueueAndDrainsOnStop(t *testing.T) {
 	cfg := config(3)
 	var observed atomic.Int64
 	cfg.Observe = func(context.Context, time.Duration) { observed.Add(1) }
 	p := verify.New(cfg)
 
-	// Not running, it takes a bounded number and then makes the caller wait.
+	// Without workers, Submit blocks once the queue is full.
 	raw := nostrtest.Raw(nostrtest.Event(t, "alice"))
 	var jobs []*verify.Job
 	for {
 		j := &verify.Job{Submission: submission(raw)}
-		within, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-		err := p.Submit(within, j)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		err := p.Submit(ctx, j)
 		cancel()
 		if err != nil {
 			require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -153,7 +152,7 @@ func TestPool(t *testing.T) {
 	}
 	require.Len(t, jobs, 3*64)
 
-	// Told to stop, it finishes what it has taken.
+	// Run finishes the queued jobs even if its context is already canceled.
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.NoError(t, p.Run(ctx, func() {}))
@@ -163,9 +162,7 @@ func TestPool(t *testing.T) {
 	require.EqualValues(t, len(jobs), observed.Load())
 }
 
-// TestLargeEventsHoldNobodyUp has a worker that never comes back from a large event, as far as
-// others can tell, and others that wait for it: small ones are verified meanwhile.
-func TestLargeEventsHoldNobodyUp(t *testing.T) {
+func TestPool_LargeEventsDoNotBlockSmallEvents(t *testing.T) {
 	for _, workers := range []int{1, 2, 8} {
 		cfg := config(workers)
 		cfg.Policy.Content, cfg.Wire.Content = 1<<20, 1<<20
@@ -173,24 +170,24 @@ func TestLargeEventsHoldNobodyUp(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- p.Run(ctx, func() {}) }()
-		hold := make(chan struct{})
+		release := make(chan struct{})
 		large := nostrtest.Raw(nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("x", 64<<10))))
-		var later atomic.Int64
+		var largeDone atomic.Int64
 		for range 4 * workers {
 			require.NoError(t, p.Submit(ctx, &verify.Job{Submission: submission(large), Done: func() {
-				<-hold
-				later.Add(1)
+				<-release
+				largeDone.Add(1)
 			}}))
 		}
 		done := make(chan struct{})
 		require.NoError(t, p.Submit(ctx,
 			&verify.Job{Submission: submission(nostrtest.Raw(nostrtest.Event(t, "bob"))), Done: func() { close(done) }}))
 		<-done
-		require.Zero(t, later.Load())
-		close(hold)
+		require.Zero(t, largeDone.Load())
+		close(release)
 		cancel()
 		require.NoError(t, <-ended)
-		require.EqualValues(t, 4*workers, later.Load())
+		require.EqualValues(t, 4*workers, largeDone.Load())
 	}
 }
 

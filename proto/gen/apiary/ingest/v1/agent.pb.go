@@ -22,16 +22,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// AttestRequest is an attestation.
+// AttestRequest is the request for Attest.
 type AttestRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// agent is the authenticated key that shows it, 32 bytes.
+	// agent is the authenticated key that presented the attestation, 32 bytes.
 	Agent []byte `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
-	// owner is the key that has signed it, 32 bytes.
+	// owner is the key that signed the attestation, 32 bytes.
 	Owner []byte `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	// until is when it ends, absent for never.
+	// until is the expiry time, if any.
 	Until         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -95,10 +95,10 @@ func (x *AttestRequest) GetUntil() *timestamppb.Timestamp {
 	return nil
 }
 
-// AttestResponse confirms that it is remembered.
+// AttestResponse is the response for Attest.
 type AttestResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// acl_version is the community's access version from which on the agent may use the community if its owner may.
+	// acl_version is the community's first ACL version that includes the attestation.
 	AclVersion    uint64 `protobuf:"varint,1,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

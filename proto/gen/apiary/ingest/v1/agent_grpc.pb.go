@@ -26,12 +26,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AgentService keeps whose agents keys are (NIP-OA). Called by gateways, which have verified what the agent shows.
+// AgentService records the owners of agents (NIP-OA). Gateways call it after verifying an
+// attestation.
 type AgentServiceClient interface {
-	// Attest remembers the owner of an agent; what it has attested before it attests again or for longer. A key keeps
-	// the first owner that it has shown. BLOCKED if one of both is banned; RESTRICTED if in a closed community the owner is
-	// no member, if the agent has another owner, if the owner is an agent or the agent an owner, or if the owner has as many
-	// agents as it may have. Idempotent.
+	// Attest records or extends an attestation. An agent's first owner is permanent. It is
+	// idempotent.
+	//
+	// It returns BLOCKED if either key is banned. It returns RESTRICTED if the owner is not a member
+	// of a closed community, the agent has another owner, a key would be both an owner and an agent,
+	// or the owner's agent limit is reached.
 	Attest(ctx context.Context, in *AttestRequest, opts ...grpc.CallOption) (*AttestResponse, error)
 }
 
@@ -57,12 +60,15 @@ func (c *agentServiceClient) Attest(ctx context.Context, in *AttestRequest, opts
 // All implementations must embed UnimplementedAgentServiceServer
 // for forward compatibility.
 //
-// AgentService keeps whose agents keys are (NIP-OA). Called by gateways, which have verified what the agent shows.
+// AgentService records the owners of agents (NIP-OA). Gateways call it after verifying an
+// attestation.
 type AgentServiceServer interface {
-	// Attest remembers the owner of an agent; what it has attested before it attests again or for longer. A key keeps
-	// the first owner that it has shown. BLOCKED if one of both is banned; RESTRICTED if in a closed community the owner is
-	// no member, if the agent has another owner, if the owner is an agent or the agent an owner, or if the owner has as many
-	// agents as it may have. Idempotent.
+	// Attest records or extends an attestation. An agent's first owner is permanent. It is
+	// idempotent.
+	//
+	// It returns BLOCKED if either key is banned. It returns RESTRICTED if the owner is not a member
+	// of a closed community, the agent has another owner, a key would be both an owner and an agent,
+	// or the owner's agent limit is reached.
 	Attest(context.Context, *AttestRequest) (*AttestResponse, error)
 	mustEmbedUnimplementedAgentServiceServer()
 }

@@ -22,7 +22,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Access says who may use a community.
+// Access is a community's access policy.
 type Access int32
 
 const (
@@ -75,15 +75,15 @@ func (Access) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{0}
 }
 
-// UnknownKinds says what a community does with events of kinds that the relay's registry does not know.
+// UnknownKinds is the policy for event kinds that are not in the kind registry.
 type UnknownKinds int32
 
 const (
-	// UNKNOWN_KINDS_UNSPECIFIED leaves it as it is; a new community allows them.
+	// UNKNOWN_KINDS_UNSPECIFIED keeps the current policy. The default is to allow.
 	UnknownKinds_UNKNOWN_KINDS_UNSPECIFIED UnknownKinds = 0
-	// UNKNOWN_KINDS_ALLOW: they are accepted like others, by the rules for their range of numbers (NIP-01).
+	// UNKNOWN_KINDS_ALLOW accepts them under the rules of their NIP-01 kind range.
 	UnknownKinds_UNKNOWN_KINDS_ALLOW UnknownKinds = 1
-	// UNKNOWN_KINDS_REGISTRY_ONLY: they are refused.
+	// UNKNOWN_KINDS_REGISTRY_ONLY rejects them.
 	UnknownKinds_UNKNOWN_KINDS_REGISTRY_ONLY UnknownKinds = 2
 )
 
@@ -128,15 +128,15 @@ func (UnknownKinds) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{1}
 }
 
-// Agents says what a closed community does with agents of its members (NIP-OA).
+// Agents is a closed community's policy for its members' agents (NIP-OA).
 type Agents int32
 
 const (
-	// AGENTS_UNSPECIFIED leaves it as it is; a new community admits them.
+	// AGENTS_UNSPECIFIED keeps the current policy. The default is to admit.
 	Agents_AGENTS_UNSPECIFIED Agents = 0
-	// AGENTS_ADMIT: they may use the community as long as their owner is a member.
+	// AGENTS_ADMIT admits an agent while its owner is a member.
 	Agents_AGENTS_ADMIT Agents = 1
-	// AGENTS_REFUSE: they need to be members themselves.
+	// AGENTS_REFUSE requires agents to be members themselves.
 	Agents_AGENTS_REFUSE Agents = 2
 )
 
@@ -181,15 +181,15 @@ func (Agents) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{2}
 }
 
-// Existing says what happens to a community that exists already.
+// Existing selects how CreateCommunity treats an existing community.
 type Existing int32
 
 const (
-	// EXISTING_UNSPECIFIED leaves it as it is.
+	// EXISTING_UNSPECIFIED returns the community unchanged.
 	Existing_EXISTING_UNSPECIFIED Existing = 0
-	// EXISTING_REFUSE: the answer is EXISTS.
+	// EXISTING_REFUSE fails with EXISTS.
 	Existing_EXISTING_REFUSE Existing = 1
-	// EXISTING_ROTATE_OWNER: the owner of the request becomes an owner, and the one before an admin.
+	// EXISTING_ROTATE_OWNER installs the requested owner and demotes the previous owner to admin.
 	Existing_EXISTING_ROTATE_OWNER Existing = 2
 )
 
@@ -234,17 +234,17 @@ func (Existing) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{3}
 }
 
-// DeletionStage is how far a deletion is.
+// DeletionStage is the progress of a community deletion.
 type DeletionStage int32
 
 const (
 	// DELETION_STAGE_UNSPECIFIED is not used.
 	DeletionStage_DELETION_STAGE_UNSPECIFIED DeletionStage = 0
-	// DELETION_STAGE_REQUESTED: it will begin.
+	// DELETION_STAGE_REQUESTED means that the deletion has not started.
 	DeletionStage_DELETION_STAGE_REQUESTED DeletionStage = 1
-	// DELETION_STAGE_DRAINING: rows are being removed.
+	// DELETION_STAGE_DRAINING means that at least one service is still deleting data.
 	DeletionStage_DELETION_STAGE_DRAINING DeletionStage = 2
-	// DELETION_STAGE_DELETED: nothing of the community is left but its hosts.
+	// DELETION_STAGE_DELETED means that every service has deleted the community's data.
 	DeletionStage_DELETION_STAGE_DELETED DeletionStage = 3
 )
 
@@ -291,10 +291,10 @@ func (DeletionStage) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{4}
 }
 
-// CreateCommunityRequest names the community.
+// CreateCommunityRequest is the request for CreateCommunity.
 type CreateCommunityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host is the authority clients connect to; it is normalised.
+	// host is the primary host, with an optional port.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	// name is shown to clients (NIP-11).
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
@@ -302,11 +302,11 @@ type CreateCommunityRequest struct {
 	Access Access `protobuf:"varint,3,opt,name=access,proto3,enum=apiary.ingest.v1.Access" json:"access,omitempty"`
 	// owner becomes the first member with role owner, 32 bytes; optional for an open community.
 	Owner []byte `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
-	// aliases are further authorities of the community, at most 63; they are normalised.
+	// aliases are additional hosts, at most 63.
 	Aliases []string `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty"`
 	// description is shown to clients (NIP-11).
 	Description string `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
-	// existing says what happens when the host has a community already.
+	// existing applies if the host already has a community.
 	Existing      Existing `protobuf:"varint,7,opt,name=existing,proto3,enum=apiary.ingest.v1.Existing" json:"existing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -391,21 +391,22 @@ func (x *CreateCommunityRequest) GetExisting() Existing {
 	return Existing_EXISTING_UNSPECIFIED
 }
 
-// CreateCommunityResponse tells which community the host has.
+// CreateCommunityResponse is the response for CreateCommunity.
 type CreateCommunityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is its surrogate key.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// created is false when the host had a community before.
+	// created is false if the community already existed.
 	Created bool `protobuf:"varint,2,opt,name=created,proto3" json:"created,omitempty"`
-	// uuid is the name of the community for clients and operators.
+	// uuid is the community's public ID.
 	Uuid string `protobuf:"bytes,3,opt,name=uuid,proto3" json:"uuid,omitempty"`
-	// owner is the key that has owned it longest, or that of the request if it is an owner; 32 bytes, empty if there is none.
+	// owner is the requested owner if that key owns the community, and otherwise the earliest owner.
+	// It is 32 bytes, or empty if there is no owner.
 	Owner []byte `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
-	// differences name what the community has otherwise than the request asks for: name, description, access, owner,
-	// aliases, archived. Empty for one that was created.
+	// differences lists how an existing community differs from the request: name, description,
+	// access, owner, aliases or archived.
 	Differences []string `protobuf:"bytes,5,rep,name=differences,proto3" json:"differences,omitempty"`
-	// max_communities_per_owner is how many a key can own; 0 is any number.
+	// max_communities_per_owner is the ownership limit; 0 means unlimited.
 	MaxCommunitiesPerOwner uint32 `protobuf:"varint,6,opt,name=max_communities_per_owner,json=maxCommunitiesPerOwner,proto3" json:"max_communities_per_owner,omitempty"`
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
@@ -483,10 +484,10 @@ func (x *CreateCommunityResponse) GetMaxCommunitiesPerOwner() uint32 {
 	return 0
 }
 
-// CommunityRef chooses a community.
+// CommunityRef identifies a community.
 type CommunityRef struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// by is one of its names.
+	// by selects the identifier.
 	//
 	// Types that are valid to be assigned to By:
 	//
@@ -557,12 +558,12 @@ type isCommunityRef_By interface {
 }
 
 type CommunityRef_Host struct {
-	// host is one of its hosts; it is normalised.
+	// host is the primary host or an alias.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3,oneof"`
 }
 
 type CommunityRef_Uuid struct {
-	// uuid is its name for clients and operators.
+	// uuid is the community's public ID.
 	Uuid string `protobuf:"bytes,2,opt,name=uuid,proto3,oneof"`
 }
 
@@ -570,10 +571,10 @@ func (*CommunityRef_Host) isCommunityRef_By() {}
 
 func (*CommunityRef_Uuid) isCommunityRef_By() {}
 
-// GetHostRequest names a host.
+// GetHostRequest is the request for GetHost.
 type GetHostRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host is the authority clients would connect to; it is normalised.
+	// host is the host to check.
 	Host          string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -616,16 +617,16 @@ func (x *GetHostRequest) GetHost() string {
 	return ""
 }
 
-// GetHostResponse says whose a host is.
+// GetHostResponse is the response for GetHost.
 type GetHostResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host is the normal form.
+	// host is the normalized host.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	// available is true when a community can be created for it.
 	Available bool `protobuf:"varint,2,opt,name=available,proto3" json:"available,omitempty"`
-	// uuid names the community that has it, empty if there is none.
+	// uuid identifies the community that uses the host, if any.
 	Uuid string `protobuf:"bytes,3,opt,name=uuid,proto3" json:"uuid,omitempty"`
-	// retired is true when a community that was deleted had it.
+	// retired is true if the host is still reserved by a deleted community.
 	Retired       bool `protobuf:"varint,4,opt,name=retired,proto3" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -689,7 +690,7 @@ func (x *GetHostResponse) GetRetired() bool {
 	return false
 }
 
-// ListOwnedRequest names an owner.
+// ListOwnedRequest is the request for ListOwned.
 type ListOwnedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// owner is the key, 32 bytes.
@@ -735,12 +736,12 @@ func (x *ListOwnedRequest) GetOwner() []byte {
 	return nil
 }
 
-// ListOwnedResponse is what a key owns.
+// ListOwnedResponse is the response for ListOwned.
 type ListOwnedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// communities are the oldest 1,000.
+	// communities is limited to the oldest 1,000.
 	Communities []*OwnedCommunity `protobuf:"bytes,1,rep,name=communities,proto3" json:"communities,omitempty"`
-	// max_communities_per_owner is how many a key can own; 0 is any number.
+	// max_communities_per_owner is the ownership limit; 0 means unlimited.
 	MaxCommunitiesPerOwner uint32 `protobuf:"varint,2,opt,name=max_communities_per_owner,json=maxCommunitiesPerOwner,proto3" json:"max_communities_per_owner,omitempty"`
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
@@ -790,12 +791,12 @@ func (x *ListOwnedResponse) GetMaxCommunitiesPerOwner() uint32 {
 	return 0
 }
 
-// OwnedCommunity is a community of an owner.
+// OwnedCommunity summarizes a community.
 type OwnedCommunity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// uuid is its name.
+	// uuid is the community's public ID.
 	Uuid string `protobuf:"bytes,1,opt,name=uuid,proto3" json:"uuid,omitempty"`
-	// host is its first host.
+	// host is the community's primary host.
 	Host string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
 	// create_time is when it was created.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
@@ -863,12 +864,12 @@ func (x *OwnedCommunity) GetArchiveTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// ArchiveCommunityRequest names a community.
+// ArchiveCommunityRequest is the request for ArchiveCommunity.
 type ArchiveCommunityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the one.
+	// community identifies the community.
 	Community *CommunityRef `protobuf:"bytes,1,opt,name=community,proto3" json:"community,omitempty"`
-	// owner must own the community, 32 bytes; empty: nothing is checked.
+	// owner, if set, is a 32-byte key that must own the community.
 	Owner         []byte `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -918,16 +919,17 @@ func (x *ArchiveCommunityRequest) GetOwner() []byte {
 	return nil
 }
 
-// ArchiveCommunityResponse confirms the change.
+// ArchiveCommunityResponse is the response for ArchiveCommunity.
 type ArchiveCommunityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// uuid and host name the community.
+	// uuid is the community's public ID.
 	Uuid string `protobuf:"bytes,1,opt,name=uuid,proto3" json:"uuid,omitempty"`
-	// host is its first host.
+	// host is the community's primary host.
 	Host string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	// archive_time is when it was archived first.
+	// archive_time is when the community was archived. Repeating the call does not change it.
 	ArchiveTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=archive_time,json=archiveTime,proto3" json:"archive_time,omitempty"`
-	// announced is false when gateways may not know yet; they find out within 30 s. To ask again announces it again.
+	// announced is false if gateways could not be notified. They then notice within 30 seconds.
+	// Repeating the call retries the notification.
 	Announced     bool `protobuf:"varint,4,opt,name=announced,proto3" json:"announced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -991,12 +993,12 @@ func (x *ArchiveCommunityResponse) GetAnnounced() bool {
 	return false
 }
 
-// UnarchiveCommunityRequest names a community.
+// UnarchiveCommunityRequest is the request for UnarchiveCommunity.
 type UnarchiveCommunityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the one.
+	// community identifies the community.
 	Community *CommunityRef `protobuf:"bytes,1,opt,name=community,proto3" json:"community,omitempty"`
-	// owner must own the community, 32 bytes; empty: nothing is checked.
+	// owner, if set, is a 32-byte key that must own the community.
 	Owner         []byte `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1046,12 +1048,12 @@ func (x *UnarchiveCommunityRequest) GetOwner() []byte {
 	return nil
 }
 
-// UnarchiveCommunityResponse confirms the change.
+// UnarchiveCommunityResponse is the response for UnarchiveCommunity.
 type UnarchiveCommunityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// uuid and host name the community.
+	// uuid is the community's public ID.
 	Uuid string `protobuf:"bytes,1,opt,name=uuid,proto3" json:"uuid,omitempty"`
-	// host is its first host.
+	// host is the community's primary host.
 	Host          string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1101,14 +1103,14 @@ func (x *UnarchiveCommunityResponse) GetHost() string {
 	return ""
 }
 
-// TransferCommunityRequest names a community and its owners.
+// TransferCommunityRequest is the request for TransferCommunity.
 type TransferCommunityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the one.
+	// community identifies the community.
 	Community *CommunityRef `protobuf:"bytes,1,opt,name=community,proto3" json:"community,omitempty"`
-	// new_owner is who is to own it, 32 bytes.
+	// new_owner is a 32-byte public key.
 	NewOwner []byte `protobuf:"bytes,2,opt,name=new_owner,json=newOwner,proto3" json:"new_owner,omitempty"`
-	// expected_owner is who owns it, 32 bytes; empty: whoever has owned it longest, or nobody.
+	// expected_owner is the current owner, 32 bytes. If empty, the earliest owner is replaced.
 	ExpectedOwner []byte `protobuf:"bytes,3,opt,name=expected_owner,json=expectedOwner,proto3" json:"expected_owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1165,14 +1167,14 @@ func (x *TransferCommunityRequest) GetExpectedOwner() []byte {
 	return nil
 }
 
-// TransferCommunityResponse confirms the change.
+// TransferCommunityResponse is the response for TransferCommunity.
 type TransferCommunityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// uuid names the community.
+	// uuid is the community's public ID.
 	Uuid string `protobuf:"bytes,1,opt,name=uuid,proto3" json:"uuid,omitempty"`
 	// transferred is false when the new owner owned it already.
 	Transferred bool `protobuf:"varint,2,opt,name=transferred,proto3" json:"transferred,omitempty"`
-	// previous_owner is who owned it, 32 bytes; empty unless it was transferred, and somebody did.
+	// previous_owner is the replaced owner, 32 bytes, or empty if none was replaced.
 	PreviousOwner []byte `protobuf:"bytes,3,opt,name=previous_owner,json=previousOwner,proto3" json:"previous_owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1229,15 +1231,14 @@ func (x *TransferCommunityResponse) GetPreviousOwner() []byte {
 	return nil
 }
 
-// DeleteCommunityRequest names a community.
+// DeleteCommunityRequest is the request for DeleteCommunity.
 type DeleteCommunityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the one.
+	// community identifies the community.
 	Community *CommunityRef `protobuf:"bytes,1,opt,name=community,proto3" json:"community,omitempty"`
 	// owner must own the community, 32 bytes.
 	Owner []byte `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	// request_id names the deletion, 1 to 128 bytes of text that the caller chooses: who asks again under the same one hears
-	// how far it is.
+	// request_id is an idempotency key of 1 to 128 bytes. Repeat the request to get its progress.
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1294,18 +1295,18 @@ func (x *DeleteCommunityRequest) GetRequestId() string {
 	return ""
 }
 
-// DeleteCommunityResponse says how far the deletion is.
+// DeleteCommunityResponse is the response for DeleteCommunity.
 type DeleteCommunityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// uuid and host name the community.
+	// uuid is the community's public ID.
 	Uuid string `protobuf:"bytes,1,opt,name=uuid,proto3" json:"uuid,omitempty"`
-	// host was its first host.
+	// host is the community's primary host.
 	Host string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	// stage is how far it is.
+	// stage is the deletion's progress.
 	Stage DeletionStage `protobuf:"varint,3,opt,name=stage,proto3,enum=apiary.ingest.v1.DeletionStage" json:"stage,omitempty"`
-	// request_time is when it was asked for first.
+	// request_time is the time of the first request.
 	RequestTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=request_time,json=requestTime,proto3" json:"request_time,omitempty"`
-	// removed is how many rows have been removed so far.
+	// removed is the number of rows that ingest has deleted so far.
 	Removed       uint64 `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1376,12 +1377,12 @@ func (x *DeleteCommunityResponse) GetRemoved() uint64 {
 	return 0
 }
 
-// PutHostRequest names a community and a host.
+// PutHostRequest is the request for PutHost.
 type PutHostRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the one.
+	// community identifies the community.
 	Community *CommunityRef `protobuf:"bytes,1,opt,name=community,proto3" json:"community,omitempty"`
-	// alias is the authority that it is to have as well; it is normalised.
+	// alias is the host to add.
 	Alias         string `protobuf:"bytes,2,opt,name=alias,proto3" json:"alias,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1431,7 +1432,7 @@ func (x *PutHostRequest) GetAlias() string {
 	return ""
 }
 
-// PutHostResponse confirms the change.
+// PutHostResponse is the response for PutHost.
 type PutHostResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// added is false when the community had it already.
@@ -1477,12 +1478,12 @@ func (x *PutHostResponse) GetAdded() bool {
 	return false
 }
 
-// RemoveHostRequest names a community and a host.
+// RemoveHostRequest is the request for RemoveHost.
 type RemoveHostRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the one.
+	// community identifies the community.
 	Community *CommunityRef `protobuf:"bytes,1,opt,name=community,proto3" json:"community,omitempty"`
-	// alias is the authority that it is to lose; it is normalised.
+	// alias is the host to remove.
 	Alias         string `protobuf:"bytes,2,opt,name=alias,proto3" json:"alias,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1532,7 +1533,7 @@ func (x *RemoveHostRequest) GetAlias() string {
 	return ""
 }
 
-// RemoveHostResponse confirms the change.
+// RemoveHostResponse is the response for RemoveHost.
 type RemoveHostResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1569,10 +1570,10 @@ func (*RemoveHostResponse) Descriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{19}
 }
 
-// ReleaseHostRequest names a host.
+// ReleaseHostRequest is the request for ReleaseHost.
 type ReleaseHostRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host is the one; it is normalised.
+	// host is the host to release.
 	Host          string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1615,7 +1616,7 @@ func (x *ReleaseHostRequest) GetHost() string {
 	return ""
 }
 
-// ReleaseHostResponse confirms the change.
+// ReleaseHostResponse is the response for ReleaseHost.
 type ReleaseHostResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// released is false when it was free already.
@@ -1661,20 +1662,20 @@ func (x *ReleaseHostResponse) GetReleased() bool {
 	return false
 }
 
-// UpdateCommunityRequest changes a community.
+// UpdateCommunityRequest is the request for UpdateCommunity.
 type UpdateCommunityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host chooses the community.
+	// host identifies the community.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	// access is the new access, UNSPECIFIED to leave it.
+	// access is the new access policy.
 	Access Access `protobuf:"varint,2,opt,name=access,proto3,enum=apiary.ingest.v1.Access" json:"access,omitempty"`
-	// name is the new name, absent to leave it.
+	// name, if set, is the new name.
 	Name *string `protobuf:"bytes,3,opt,name=name,proto3,oneof" json:"name,omitempty"`
-	// unknown_kinds is the new rule for unknown kinds, UNSPECIFIED to leave it. It holds for what is committed later.
+	// unknown_kinds is the new policy for unknown kinds. It does not affect stored events.
 	UnknownKinds UnknownKinds `protobuf:"varint,4,opt,name=unknown_kinds,json=unknownKinds,proto3,enum=apiary.ingest.v1.UnknownKinds" json:"unknown_kinds,omitempty"`
-	// agents is the new rule for agents of members, UNSPECIFIED to leave it.
+	// agents is the new policy for members' agents.
 	Agents Agents `protobuf:"varint,5,opt,name=agents,proto3,enum=apiary.ingest.v1.Agents" json:"agents,omitempty"`
-	// description is the new description, absent to leave it.
+	// description, if set, is the new description.
 	Description   *string `protobuf:"bytes,6,opt,name=description,proto3,oneof" json:"description,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1752,10 +1753,10 @@ func (x *UpdateCommunityRequest) GetDescription() string {
 	return ""
 }
 
-// UpdateCommunityResponse confirms the change.
+// UpdateCommunityResponse is the response for UpdateCommunity.
 type UpdateCommunityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// acl_version is the community's access version after the change.
+	// acl_version is the community's ACL version after the change.
 	AclVersion    uint64 `protobuf:"varint,1,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1798,10 +1799,10 @@ func (x *UpdateCommunityResponse) GetAclVersion() uint64 {
 	return 0
 }
 
-// PutMemberRequest names a member.
+// PutMemberRequest is the request for PutMember.
 type PutMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host chooses the community.
+	// host identifies the community.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	// pubkey is the member's key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
@@ -1862,10 +1863,10 @@ func (x *PutMemberRequest) GetRole() string {
 	return ""
 }
 
-// PutMemberResponse confirms the change.
+// PutMemberResponse is the response for PutMember.
 type PutMemberResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// acl_version is the community's access version after the change.
+	// acl_version is the community's ACL version after the change.
 	AclVersion    uint64 `protobuf:"varint,1,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1908,10 +1909,10 @@ func (x *PutMemberResponse) GetAclVersion() uint64 {
 	return 0
 }
 
-// RemoveMemberRequest names a member.
+// RemoveMemberRequest is the request for RemoveMember.
 type RemoveMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// host chooses the community.
+	// host identifies the community.
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	// pubkey is the member's key, 32 bytes.
 	Pubkey        []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
@@ -1963,14 +1964,15 @@ func (x *RemoveMemberRequest) GetPubkey() []byte {
 	return nil
 }
 
-// RemoveMemberResponse confirms the change.
+// RemoveMemberResponse is the response for RemoveMember.
 type RemoveMemberResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// acl_version is the community's access version after the change.
+	// acl_version is the community's ACL version after the change.
 	AclVersion uint64 `protobuf:"varint,1,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
-	// removed is false when the key was no member, neither of the community nor of a channel of it.
+	// removed is false if the key was not a member of the community or any of its channels.
 	Removed bool `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
-	// admitted_by is the owner of an agent that its owner admits all the same (NIP-OA), 32 bytes; else empty.
+	// admitted_by is set if the key is an agent that still has access through its owner (NIP-OA). It
+	// is the owner's key, 32 bytes.
 	AdmittedBy    []byte `protobuf:"bytes,3,opt,name=admitted_by,json=admittedBy,proto3" json:"admitted_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -38,42 +38,45 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// DirectoryService changes communities and their members, and answers what an operator must know exactly before a change.
-// Called by the operator's command line, and by gateways for operators' keys. All calls are idempotent. NOT_FOUND says
-// that there is no such community, or that it is being deleted, or that a key that had to own it does not.
+// DirectoryService manages communities, hosts and members for the operator CLI and API. All methods
+// are idempotent, and hosts in requests are normalized. NOT_FOUND means that the community does not
+// exist, is being deleted, or is not owned by the given owner.
 type DirectoryServiceClient interface {
-	// CreateCommunity makes a community for a host; if the host has one already, it is returned
-	// unchanged, with created = false, unless the request says otherwise. EXISTS if a host is taken otherwise, or was
-	// that of a community that was deleted, or if the owner would own too many.
+	// CreateCommunity creates a community for a host. By default, it returns the host's existing
+	// community unchanged. It returns EXISTS if a host is taken or reserved, or if the owner's
+	// community limit is reached.
 	CreateCommunity(ctx context.Context, in *CreateCommunityRequest, opts ...grpc.CallOption) (*CreateCommunityResponse, error)
-	// GetHost tells whether a community can be created for a host.
+	// GetHost reports whether a host is available.
 	GetHost(ctx context.Context, in *GetHostRequest, opts ...grpc.CallOption) (*GetHostResponse, error)
-	// ListOwned lists the communities that a key owns, the oldest first, without those that are being deleted.
+	// ListOwned lists a key's communities, oldest first, except those being deleted.
 	ListOwned(ctx context.Context, in *ListOwnedRequest, opts ...grpc.CallOption) (*ListOwnedResponse, error)
-	// ArchiveCommunity ends all use of a community: it is served to nobody, and nothing of it is lost. Sockets are closed.
+	// ArchiveCommunity stops serving a community and closes its connections. Its data is kept.
 	ArchiveCommunity(ctx context.Context, in *ArchiveCommunityRequest, opts ...grpc.CallOption) (*ArchiveCommunityResponse, error)
 	// UnarchiveCommunity undoes ArchiveCommunity.
 	UnarchiveCommunity(ctx context.Context, in *UnarchiveCommunityRequest, opts ...grpc.CallOption) (*UnarchiveCommunityResponse, error)
-	// TransferCommunity gives a community to another owner; the one before, if there is one, becomes a member. EXISTS if
-	// somebody else owns it than was expected, or if the new owner would own too many; INVALID for a key that is banned.
+	// TransferCommunity changes a community's owner. The previous owner becomes a member. It returns
+	// EXISTS if expected_owner does not match or the new owner's community limit is reached, and
+	// INVALID if the new owner is banned.
 	TransferCommunity(ctx context.Context, in *TransferCommunityRequest, opts ...grpc.CallOption) (*TransferCommunityResponse, error)
-	// DeleteCommunity has everything of an archived community removed, in the background. Its hosts stay taken until they are
-	// released. EXISTS if the community is not archived, or if its deletion was asked for under another id, or the id was used
-	// for another community.
+	// DeleteCommunity starts deleting an archived community in the background. Its hosts stay
+	// reserved until they are released. It returns EXISTS if the community is not archived or
+	// request_id conflicts with an earlier request.
 	DeleteCommunity(ctx context.Context, in *DeleteCommunityRequest, opts ...grpc.CallOption) (*DeleteCommunityResponse, error)
-	// PutHost gives a community another host. EXISTS if the host is taken, INVALID if the community has too many.
+	// PutHost adds an alias. It returns EXISTS if the host is taken, and INVALID if the community has
+	// too many hosts.
 	PutHost(ctx context.Context, in *PutHostRequest, opts ...grpc.CallOption) (*PutHostResponse, error)
-	// RemoveHost takes a host from a community, but not the first it had (INVALID). NOT_FOUND if it is not a host of the
-	// community. Who is connected by it is disconnected.
+	// RemoveHost removes an alias and closes its connections. It returns INVALID for the primary
+	// host, and NOT_FOUND for a host that the community does not have.
 	RemoveHost(ctx context.Context, in *RemoveHostRequest, opts ...grpc.CallOption) (*RemoveHostResponse, error)
-	// ReleaseHost lets a host go that was that of a community which has been deleted. EXISTS if it belongs to a community.
+	// ReleaseHost frees a deleted community's host for reuse. It returns EXISTS if the host is in
+	// use.
 	ReleaseHost(ctx context.Context, in *ReleaseHostRequest, opts ...grpc.CallOption) (*ReleaseHostResponse, error)
-	// UpdateCommunity changes what is set in the request and raises the access version if access, or that of
-	// agents, changed.
+	// UpdateCommunity changes the fields that are set. A change to access or agents increments the
+	// ACL version.
 	UpdateCommunity(ctx context.Context, in *UpdateCommunityRequest, opts ...grpc.CallOption) (*UpdateCommunityResponse, error)
-	// PutMember adds a member or changes its role; idempotent. INVALID for a key that is banned.
+	// PutMember adds a member or changes a member's role. It returns INVALID for a banned key.
 	PutMember(ctx context.Context, in *PutMemberRequest, opts ...grpc.CallOption) (*PutMemberResponse, error)
-	// RemoveMember removes a member; idempotent. No event committed later reaches it.
+	// RemoveMember removes a member. The removal applies to all events committed afterward.
 	RemoveMember(ctx context.Context, in *RemoveMemberRequest, opts ...grpc.CallOption) (*RemoveMemberResponse, error)
 }
 
@@ -219,42 +222,45 @@ func (c *directoryServiceClient) RemoveMember(ctx context.Context, in *RemoveMem
 // All implementations must embed UnimplementedDirectoryServiceServer
 // for forward compatibility.
 //
-// DirectoryService changes communities and their members, and answers what an operator must know exactly before a change.
-// Called by the operator's command line, and by gateways for operators' keys. All calls are idempotent. NOT_FOUND says
-// that there is no such community, or that it is being deleted, or that a key that had to own it does not.
+// DirectoryService manages communities, hosts and members for the operator CLI and API. All methods
+// are idempotent, and hosts in requests are normalized. NOT_FOUND means that the community does not
+// exist, is being deleted, or is not owned by the given owner.
 type DirectoryServiceServer interface {
-	// CreateCommunity makes a community for a host; if the host has one already, it is returned
-	// unchanged, with created = false, unless the request says otherwise. EXISTS if a host is taken otherwise, or was
-	// that of a community that was deleted, or if the owner would own too many.
+	// CreateCommunity creates a community for a host. By default, it returns the host's existing
+	// community unchanged. It returns EXISTS if a host is taken or reserved, or if the owner's
+	// community limit is reached.
 	CreateCommunity(context.Context, *CreateCommunityRequest) (*CreateCommunityResponse, error)
-	// GetHost tells whether a community can be created for a host.
+	// GetHost reports whether a host is available.
 	GetHost(context.Context, *GetHostRequest) (*GetHostResponse, error)
-	// ListOwned lists the communities that a key owns, the oldest first, without those that are being deleted.
+	// ListOwned lists a key's communities, oldest first, except those being deleted.
 	ListOwned(context.Context, *ListOwnedRequest) (*ListOwnedResponse, error)
-	// ArchiveCommunity ends all use of a community: it is served to nobody, and nothing of it is lost. Sockets are closed.
+	// ArchiveCommunity stops serving a community and closes its connections. Its data is kept.
 	ArchiveCommunity(context.Context, *ArchiveCommunityRequest) (*ArchiveCommunityResponse, error)
 	// UnarchiveCommunity undoes ArchiveCommunity.
 	UnarchiveCommunity(context.Context, *UnarchiveCommunityRequest) (*UnarchiveCommunityResponse, error)
-	// TransferCommunity gives a community to another owner; the one before, if there is one, becomes a member. EXISTS if
-	// somebody else owns it than was expected, or if the new owner would own too many; INVALID for a key that is banned.
+	// TransferCommunity changes a community's owner. The previous owner becomes a member. It returns
+	// EXISTS if expected_owner does not match or the new owner's community limit is reached, and
+	// INVALID if the new owner is banned.
 	TransferCommunity(context.Context, *TransferCommunityRequest) (*TransferCommunityResponse, error)
-	// DeleteCommunity has everything of an archived community removed, in the background. Its hosts stay taken until they are
-	// released. EXISTS if the community is not archived, or if its deletion was asked for under another id, or the id was used
-	// for another community.
+	// DeleteCommunity starts deleting an archived community in the background. Its hosts stay
+	// reserved until they are released. It returns EXISTS if the community is not archived or
+	// request_id conflicts with an earlier request.
 	DeleteCommunity(context.Context, *DeleteCommunityRequest) (*DeleteCommunityResponse, error)
-	// PutHost gives a community another host. EXISTS if the host is taken, INVALID if the community has too many.
+	// PutHost adds an alias. It returns EXISTS if the host is taken, and INVALID if the community has
+	// too many hosts.
 	PutHost(context.Context, *PutHostRequest) (*PutHostResponse, error)
-	// RemoveHost takes a host from a community, but not the first it had (INVALID). NOT_FOUND if it is not a host of the
-	// community. Who is connected by it is disconnected.
+	// RemoveHost removes an alias and closes its connections. It returns INVALID for the primary
+	// host, and NOT_FOUND for a host that the community does not have.
 	RemoveHost(context.Context, *RemoveHostRequest) (*RemoveHostResponse, error)
-	// ReleaseHost lets a host go that was that of a community which has been deleted. EXISTS if it belongs to a community.
+	// ReleaseHost frees a deleted community's host for reuse. It returns EXISTS if the host is in
+	// use.
 	ReleaseHost(context.Context, *ReleaseHostRequest) (*ReleaseHostResponse, error)
-	// UpdateCommunity changes what is set in the request and raises the access version if access, or that of
-	// agents, changed.
+	// UpdateCommunity changes the fields that are set. A change to access or agents increments the
+	// ACL version.
 	UpdateCommunity(context.Context, *UpdateCommunityRequest) (*UpdateCommunityResponse, error)
-	// PutMember adds a member or changes its role; idempotent. INVALID for a key that is banned.
+	// PutMember adds a member or changes a member's role. It returns INVALID for a banned key.
 	PutMember(context.Context, *PutMemberRequest) (*PutMemberResponse, error)
-	// RemoveMember removes a member; idempotent. No event committed later reaches it.
+	// RemoveMember removes a member. The removal applies to all events committed afterward.
 	RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error)
 	mustEmbedUnimplementedDirectoryServiceServer()
 }

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: apiary/ingest/v1/ingest.proto
 
-// Package apiary.ingest.v1 is the contract of the only writer.
+// Package apiary.ingest.v1 is the API of ingest, the only service that writes events.
 
 package ingestv1
 
@@ -24,13 +24,13 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PublishRequest is whatever was waiting when the stream was ready to send.
+// PublishRequest is a batch of submissions.
 type PublishRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// submissions are the events, at most 256.
 	Submissions []*Submission `protobuf:"bytes,1,rep,name=submissions,proto3" json:"submissions,omitempty"`
-	// gateway identifies the process that has the connections, as in ReportSessionsRequest; empty if there are none, and
-	// then nobody becomes present by what they announce.
+	// gateway is the caller's gateway ID, as in ReportSessionsRequest. If it is empty, presence
+	// events do not mark their authors as online.
 	Gateway       string `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -83,13 +83,13 @@ func (x *PublishRequest) GetGateway() string {
 // Submission is one event offered by a principal.
 type Submission struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ref is chosen by the caller, unique on its stream, and comes back in the verdict.
+	// ref is a caller-chosen ID that is unique within the stream.
 	Ref uint64 `protobuf:"varint,1,opt,name=ref,proto3" json:"ref,omitempty"`
-	// community is the tenant that the Host header chose.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,2,opt,name=community,proto3" json:"community,omitempty"`
 	// raw is the event's JSON object as it arrived, at most 524,288 bytes.
 	Raw []byte `protobuf:"bytes,3,opt,name=raw,proto3" json:"raw,omitempty"`
-	// principal is who submits it.
+	// principal is the authenticated client.
 	Principal *v1.Principal `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	// traceparent is the W3C trace context of the submission, empty when it is not sampled.
 	Traceparent   string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -162,10 +162,10 @@ func (x *Submission) GetTraceparent() string {
 	return ""
 }
 
-// PublishResponse is whatever verdicts were ready.
+// PublishResponse is a batch of verdicts.
 type PublishResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// verdicts answer submissions of this stream.
+	// verdicts may belong to different requests on the stream.
 	Verdicts      []*Verdict `protobuf:"bytes,1,rep,name=verdicts,proto3" json:"verdicts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -208,14 +208,14 @@ func (x *PublishResponse) GetVerdicts() []*Verdict {
 	return nil
 }
 
-// Verdict answers one submission.
+// Verdict is the result of one submission.
 type Verdict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ref is the submission's ref.
 	Ref uint64 `protobuf:"varint,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	// reason is UNSPECIFIED when the event was accepted.
 	Reason v1.Reason `protobuf:"varint,2,opt,name=reason,proto3,enum=apiary.common.v1.Reason" json:"reason,omitempty"`
-	// message is public text without the prefix; empty when there is nothing to say.
+	// message is optional client-facing text, without the NIP-01 prefix.
 	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: apiary/ingest/v1/ingest.proto
 
-// Package apiary.ingest.v1 is the contract of the only writer.
+// Package apiary.ingest.v1 is the API of ingest, the only service that writes events.
 
 package ingestv1
 
@@ -30,10 +30,9 @@ const (
 //
 // IngestService accepts events. Called by gateways and by services that act for a principal.
 type IngestServiceClient interface {
-	// Publish takes submissions in natural batches and answers each with one verdict, in any order.
-	// It is idempotent by event id: a submission whose stream broke may be sent again on any replica.
-	// An accepting verdict is sent only after the event and its outbox row are committed (ephemeral
-	// events: after JetStream has acknowledged them).
+	// Publish returns one verdict per submission, in any order. It is idempotent by event ID, so a
+	// submission can be retried on any replica. An event is accepted only after it is committed or,
+	// if it is ephemeral, after JetStream acknowledges it.
 	Publish(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[PublishRequest, PublishResponse], error)
 }
 
@@ -64,10 +63,9 @@ type IngestService_PublishClient = grpc.BidiStreamingClient[PublishRequest, Publ
 //
 // IngestService accepts events. Called by gateways and by services that act for a principal.
 type IngestServiceServer interface {
-	// Publish takes submissions in natural batches and answers each with one verdict, in any order.
-	// It is idempotent by event id: a submission whose stream broke may be sent again on any replica.
-	// An accepting verdict is sent only after the event and its outbox row are committed (ephemeral
-	// events: after JetStream has acknowledged them).
+	// Publish returns one verdict per submission, in any order. It is idempotent by event ID, so a
+	// submission can be retried on any replica. An event is accepted only after it is committed or,
+	// if it is ephemeral, after JetStream acknowledges it.
 	Publish(grpc.BidiStreamingServer[PublishRequest, PublishResponse]) error
 	mustEmbedUnimplementedIngestServiceServer()
 }

@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ClaimOutcome says what came of a claim.
+// ClaimOutcome is the result of a claim.
 type ClaimOutcome int32
 
 const (
@@ -31,15 +31,15 @@ const (
 	ClaimOutcome_CLAIM_OUTCOME_UNSPECIFIED ClaimOutcome = 0
 	// CLAIM_OUTCOME_JOINED: the key is a member now.
 	ClaimOutcome_CLAIM_OUTCOME_JOINED ClaimOutcome = 1
-	// CLAIM_OUTCOME_ALREADY_MEMBER: it was one before; the code was not looked at.
+	// CLAIM_OUTCOME_ALREADY_MEMBER: the key was already a member; the code was not checked.
 	ClaimOutcome_CLAIM_OUTCOME_ALREADY_MEMBER ClaimOutcome = 2
 	// CLAIM_OUTCOME_INVALID: the community has no such code.
 	ClaimOutcome_CLAIM_OUTCOME_INVALID ClaimOutcome = 3
-	// CLAIM_OUTCOME_EXPIRED: its time is over.
+	// CLAIM_OUTCOME_EXPIRED: the code has expired.
 	ClaimOutcome_CLAIM_OUTCOME_EXPIRED ClaimOutcome = 4
-	// CLAIM_OUTCOME_USED_UP: as many keys joined with it as may.
+	// CLAIM_OUTCOME_USED_UP: the code has reached max_uses.
 	ClaimOutcome_CLAIM_OUTCOME_USED_UP ClaimOutcome = 5
-	// CLAIM_OUTCOME_POLICY_REQUIRED: the code is good, and the receipt is none of it for the policy as it is now.
+	// CLAIM_OUTCOME_POLICY_REQUIRED: the code is valid, but the receipt is missing or invalid.
 	ClaimOutcome_CLAIM_OUTCOME_POLICY_REQUIRED ClaimOutcome = 6
 )
 
@@ -92,16 +92,16 @@ func (ClaimOutcome) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{0}
 }
 
-// MintInviteRequest asks for a code.
+// MintInviteRequest is the request for MintInvite.
 type MintInviteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// actor is the authenticated key, 32 bytes.
 	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// life is how long the code is good for, one second to 30 days; absent is 72 hours.
+	// life is the code's lifetime, from one second to 30 days. The default is 72 hours.
 	Life *durationpb.Duration `protobuf:"bytes,3,opt,name=life,proto3" json:"life,omitempty"`
-	// max_uses is how many keys may join with it, at most 10,000; 0 is any number.
+	// max_uses limits the number of claims, up to 10,000. 0 means unlimited.
 	MaxUses       uint32 `protobuf:"varint,4,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -165,14 +165,15 @@ func (x *MintInviteRequest) GetMaxUses() uint32 {
 	return 0
 }
 
-// MintInviteResponse is the code.
+// MintInviteResponse is the response for MintInvite.
 type MintInviteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// code is what the invited show. It is not kept and cannot be had again.
+	// code is returned only once. The relay stores its hash.
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
-	// expires_at is when it ends.
+	// expires_at is when the code expires.
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	// event is the code as an event of kind 28935 that the relay has signed (JSON), empty when it has no key.
+	// event is the JSON of a relay-signed kind 28935 event with the code. It is empty if the relay
+	// has no key.
 	Event         []byte `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -229,16 +230,16 @@ func (x *MintInviteResponse) GetEvent() []byte {
 	return nil
 }
 
-// ClaimInviteRequest shows a code.
+// ClaimInviteRequest is the request for ClaimInvite.
 type ClaimInviteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// pubkey is the authenticated key, 32 bytes, that will be a member.
+	// pubkey is the authenticated key that is joining, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	// code is what the client sent, at most 256 bytes.
+	// code is the invite code, at most 256 bytes.
 	Code string `protobuf:"bytes,3,opt,name=code,proto3" json:"code,omitempty"`
-	// policy_receipt is that of AcceptJoinPolicy, empty without one.
+	// policy_receipt is the receipt from AcceptJoinPolicy, if any.
 	PolicyReceipt string `protobuf:"bytes,4,opt,name=policy_receipt,json=policyReceipt,proto3" json:"policy_receipt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -302,12 +303,12 @@ func (x *ClaimInviteRequest) GetPolicyReceipt() string {
 	return ""
 }
 
-// ClaimInviteResponse says what came of it.
+// ClaimInviteResponse is the response for ClaimInvite.
 type ClaimInviteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// outcome says whether the key is a member.
+	// outcome is the result of the claim.
 	Outcome ClaimOutcome `protobuf:"varint,1,opt,name=outcome,proto3,enum=apiary.ingest.v1.ClaimOutcome" json:"outcome,omitempty"`
-	// role is the member's role, empty for who is none.
+	// role is the key's role, or empty if it is not a member.
 	Role          string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -357,16 +358,16 @@ func (x *ClaimInviteResponse) GetRole() string {
 	return ""
 }
 
-// JoinPolicy is what whoever joins with a code has to accept.
+// JoinPolicy holds the terms that new members must accept.
 type JoinPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// terms_markdown are the terms of use, at most 256 KiB; may be empty.
 	TermsMarkdown string `protobuf:"bytes,1,opt,name=terms_markdown,json=termsMarkdown,proto3" json:"terms_markdown,omitempty"`
-	// privacy_markdown is the privacy policy, likewise.
+	// privacy_markdown is the privacy policy, at most 256 KiB; may be empty.
 	PrivacyMarkdown string `protobuf:"bytes,2,opt,name=privacy_markdown,json=privacyMarkdown,proto3" json:"privacy_markdown,omitempty"`
-	// age_attestation_required is set when they have to confirm their age as well.
+	// age_attestation_required is true if users must also confirm their age.
 	AgeAttestationRequired bool `protobuf:"varint,3,opt,name=age_attestation_required,json=ageAttestationRequired,proto3" json:"age_attestation_required,omitempty"`
-	// version names what the others say; it changes with them.
+	// version changes whenever another field changes.
 	Version       string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -430,7 +431,7 @@ func (x *JoinPolicy) GetVersion() string {
 	return ""
 }
 
-// GetJoinPolicyRequest asks for the policy.
+// GetJoinPolicyRequest is the request for GetJoinPolicy.
 type GetJoinPolicyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -467,10 +468,10 @@ func (*GetJoinPolicyRequest) Descriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{5}
 }
 
-// GetJoinPolicyResponse is the policy.
+// GetJoinPolicyResponse is the response for GetJoinPolicy.
 type GetJoinPolicyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// policy is absent where there is none.
+	// policy is unset if the relay has no join policy.
 	Policy        *JoinPolicy `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -513,16 +514,16 @@ func (x *GetJoinPolicyResponse) GetPolicy() *JoinPolicy {
 	return nil
 }
 
-// AcceptJoinPolicyRequest accepts the policy.
+// AcceptJoinPolicyRequest is the request for AcceptJoinPolicy.
 type AcceptJoinPolicyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// code is the invite code that will be claimed, at most 256 bytes.
 	Code string `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
-	// version is that of the policy that is accepted.
+	// version is the version of the accepted policy.
 	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// age_confirmed is set by who says that they are old enough.
+	// age_confirmed is true if the user confirmed their age.
 	AgeConfirmed  bool `protobuf:"varint,4,opt,name=age_confirmed,json=ageConfirmed,proto3" json:"age_confirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -586,10 +587,10 @@ func (x *AcceptJoinPolicyRequest) GetAgeConfirmed() bool {
 	return false
 }
 
-// AcceptJoinPolicyResponse is the receipt.
+// AcceptJoinPolicyResponse is the response for AcceptJoinPolicy.
 type AcceptJoinPolicyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// receipt is good with this code, in this community, as long as the policy stays as it is.
+	// receipt is valid for this code and community until the policy changes.
 	Receipt       string `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -29,21 +29,21 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// InviteService makes and takes the codes with which keys become members of a community (NIP-43). Called by
-// gateways for an authenticated key. A code is good for its community only.
+// InviteService creates and redeems community invite codes (NIP-43). Gateways call it for
+// authenticated clients. A code is valid only in the community that issued it.
 type InviteServiceClient interface {
-	// MintInvite makes a code. RESTRICTED unless the actor is an owner or admin of the community, or when too many
-	// codes are open. Not idempotent: each call makes another code.
+	// MintInvite creates a new code on every call. It returns RESTRICTED if the actor is not an owner
+	// or admin, or if too many codes are active.
 	MintInvite(ctx context.Context, in *MintInviteRequest, opts ...grpc.CallOption) (*MintInviteResponse, error)
-	// ClaimInvite makes a key a member with the role member. Whether it did is in the response: a code that does not
-	// do is no failure of the call. BLOCKED for a key that is banned. Idempotent: who joined is a member already.
+	// ClaimInvite adds a key as a member. An unusable code is reported in the response, not as an
+	// error. It returns BLOCKED for a banned key. It is idempotent.
 	ClaimInvite(ctx context.Context, in *ClaimInviteRequest, opts ...grpc.CallOption) (*ClaimInviteResponse, error)
-	// GetJoinPolicy returns what whoever joins with a code has to accept first. It is the same for all communities.
+	// GetJoinPolicy returns the relay-wide terms that users must accept before claiming an invite.
 	GetJoinPolicy(ctx context.Context, in *GetJoinPolicyRequest, opts ...grpc.CallOption) (*GetJoinPolicyResponse, error)
-	// AcceptJoinPolicy returns a receipt of the acceptance, for who claims with the code. INVALID, with the message
-	// "join_policy_not_accepted: policy_version", when another version was accepted, or with "join_policy_not_accepted: age" when
-	// the age was not confirmed and has to be; NOT_FOUND when there is nothing to accept. Whether the code is good is not looked
-	// at. It changes nothing.
+	// AcceptJoinPolicy returns a receipt for ClaimInvite. It stores nothing and does not validate the
+	// code. It returns NOT_FOUND if there is no policy. It returns INVALID with the message
+	// "join_policy_not_accepted: policy_version" for an outdated version, or
+	// "join_policy_not_accepted: age" if a required age confirmation is missing.
 	AcceptJoinPolicy(ctx context.Context, in *AcceptJoinPolicyRequest, opts ...grpc.CallOption) (*AcceptJoinPolicyResponse, error)
 }
 
@@ -99,21 +99,21 @@ func (c *inviteServiceClient) AcceptJoinPolicy(ctx context.Context, in *AcceptJo
 // All implementations must embed UnimplementedInviteServiceServer
 // for forward compatibility.
 //
-// InviteService makes and takes the codes with which keys become members of a community (NIP-43). Called by
-// gateways for an authenticated key. A code is good for its community only.
+// InviteService creates and redeems community invite codes (NIP-43). Gateways call it for
+// authenticated clients. A code is valid only in the community that issued it.
 type InviteServiceServer interface {
-	// MintInvite makes a code. RESTRICTED unless the actor is an owner or admin of the community, or when too many
-	// codes are open. Not idempotent: each call makes another code.
+	// MintInvite creates a new code on every call. It returns RESTRICTED if the actor is not an owner
+	// or admin, or if too many codes are active.
 	MintInvite(context.Context, *MintInviteRequest) (*MintInviteResponse, error)
-	// ClaimInvite makes a key a member with the role member. Whether it did is in the response: a code that does not
-	// do is no failure of the call. BLOCKED for a key that is banned. Idempotent: who joined is a member already.
+	// ClaimInvite adds a key as a member. An unusable code is reported in the response, not as an
+	// error. It returns BLOCKED for a banned key. It is idempotent.
 	ClaimInvite(context.Context, *ClaimInviteRequest) (*ClaimInviteResponse, error)
-	// GetJoinPolicy returns what whoever joins with a code has to accept first. It is the same for all communities.
+	// GetJoinPolicy returns the relay-wide terms that users must accept before claiming an invite.
 	GetJoinPolicy(context.Context, *GetJoinPolicyRequest) (*GetJoinPolicyResponse, error)
-	// AcceptJoinPolicy returns a receipt of the acceptance, for who claims with the code. INVALID, with the message
-	// "join_policy_not_accepted: policy_version", when another version was accepted, or with "join_policy_not_accepted: age" when
-	// the age was not confirmed and has to be; NOT_FOUND when there is nothing to accept. Whether the code is good is not looked
-	// at. It changes nothing.
+	// AcceptJoinPolicy returns a receipt for ClaimInvite. It stores nothing and does not validate the
+	// code. It returns NOT_FOUND if there is no policy. It returns INVALID with the message
+	// "join_policy_not_accepted: policy_version" for an outdated version, or
+	// "join_policy_not_accepted: age" if a required age confirmation is missing.
 	AcceptJoinPolicy(context.Context, *AcceptJoinPolicyRequest) (*AcceptJoinPolicyResponse, error)
 	mustEmbedUnimplementedInviteServiceServer()
 }

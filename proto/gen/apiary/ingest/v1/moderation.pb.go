@@ -22,16 +22,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ModerateRequest is one change.
+// ModerateRequest is the request for Moderate.
 type ModerateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// actor is the authenticated key, 32 bytes.
 	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// reason is kept for the lists, at most 1,024 bytes.
+	// reason appears in ban lists and the moderation log, at most 1,024 bytes.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// change is what to do.
+	// change selects the operation. Keys and event IDs are 32 bytes.
 	//
 	// Types that are valid to be assigned to Change:
 	//
@@ -243,72 +243,72 @@ type isModerateRequest_Change interface {
 }
 
 type ModerateRequest_BanPubkey struct {
-	// ban_pubkey: 32 bytes; the key may neither read nor write, and is no longer a member.
+	// ban_pubkey removes a key's membership and blocks its reads and writes.
 	BanPubkey []byte `protobuf:"bytes,4,opt,name=ban_pubkey,json=banPubkey,proto3,oneof"`
 }
 
 type ModerateRequest_UnbanPubkey struct {
-	// unban_pubkey: 32 bytes.
+	// unban_pubkey lifts a ban.
 	UnbanPubkey []byte `protobuf:"bytes,5,opt,name=unban_pubkey,json=unbanPubkey,proto3,oneof"`
 }
 
 type ModerateRequest_AllowPubkey struct {
-	// allow_pubkey: 32 bytes; becomes a member, and is no longer banned.
+	// allow_pubkey adds a member and lifts any ban.
 	AllowPubkey []byte `protobuf:"bytes,6,opt,name=allow_pubkey,json=allowPubkey,proto3,oneof"`
 }
 
 type ModerateRequest_UnallowPubkey struct {
-	// unallow_pubkey: 32 bytes; is no longer a member.
+	// unallow_pubkey removes a member.
 	UnallowPubkey []byte `protobuf:"bytes,7,opt,name=unallow_pubkey,json=unallowPubkey,proto3,oneof"`
 }
 
 type ModerateRequest_BanEvent struct {
-	// ban_event: 32 bytes; the event is removed and may not come back.
+	// ban_event deletes an event and blocks its resubmission.
 	BanEvent []byte `protobuf:"bytes,8,opt,name=ban_event,json=banEvent,proto3,oneof"`
 }
 
 type ModerateRequest_AllowEvent struct {
-	// allow_event: 32 bytes; reports on it are decided, and a ban of it is lifted.
+	// allow_event closes the reports on an event and lifts any ban.
 	AllowEvent []byte `protobuf:"bytes,9,opt,name=allow_event,json=allowEvent,proto3,oneof"`
 }
 
 type ModerateRequest_AllowKind struct {
-	// allow_kind: the kind is added to the only kinds taken.
+	// allow_kind adds a kind to the allow list.
 	AllowKind uint32 `protobuf:"varint,10,opt,name=allow_kind,json=allowKind,proto3,oneof"`
 }
 
 type ModerateRequest_DisallowKind struct {
-	// disallow_kind: the kind is taken from them; with none left, all kinds are taken again.
+	// disallow_kind removes a kind from the allow list. An empty list allows all kinds.
 	DisallowKind uint32 `protobuf:"varint,11,opt,name=disallow_kind,json=disallowKind,proto3,oneof"`
 }
 
 type ModerateRequest_BlockIp struct {
-	// block_ip: an address or a network in CIDR form; its open connections are closed.
+	// block_ip blocks an IP address or CIDR prefix and closes its connections.
 	BlockIp string `protobuf:"bytes,12,opt,name=block_ip,json=blockIp,proto3,oneof"`
 }
 
 type ModerateRequest_UnblockIp struct {
-	// unblock_ip: likewise.
+	// unblock_ip unblocks an IP address or CIDR prefix.
 	UnblockIp string `protobuf:"bytes,13,opt,name=unblock_ip,json=unblockIp,proto3,oneof"`
 }
 
 type ModerateRequest_Name struct {
-	// name: shown in NIP-11, at most 256 bytes.
+	// name sets the NIP-11 name, at most 256 bytes.
 	Name string `protobuf:"bytes,14,opt,name=name,proto3,oneof"`
 }
 
 type ModerateRequest_Description struct {
-	// description: shown in NIP-11, at most 4,096 bytes.
+	// description sets the NIP-11 description, at most 4,096 bytes.
 	Description string `protobuf:"bytes,15,opt,name=description,proto3,oneof"`
 }
 
 type ModerateRequest_Icon struct {
-	// icon: a URL shown in NIP-11, at most 2,048 bytes.
+	// icon sets the NIP-11 icon URL, at most 2,048 bytes.
 	Icon string `protobuf:"bytes,16,opt,name=icon,proto3,oneof"`
 }
 
 type ModerateRequest_MinPow struct {
-	// min_pow: the least NIP-13 difficulty of an event in bits, at most 64.
+	// min_pow sets the minimum NIP-13 difficulty in bits, at most 64.
 	MinPow uint32 `protobuf:"varint,17,opt,name=min_pow,json=minPow,proto3,oneof"`
 }
 
@@ -340,13 +340,13 @@ func (*ModerateRequest_Icon) isModerateRequest_Change() {}
 
 func (*ModerateRequest_MinPow) isModerateRequest_Change() {}
 
-// ModerateResponse confirms the change.
+// ModerateResponse is the response for Moderate.
 type ModerateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// acl_version is the community's access version after the change.
+	// acl_version is the community's ACL version after the change.
 	AclVersion uint64 `protobuf:"varint,1,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
-	// admitted_by is the owner of an agent that was removed and that its owner admits all the same (NIP-OA), 32 bytes; else
-	// empty.
+	// admitted_by is set if a removed agent still has access through its owner (NIP-OA). It is the
+	// owner's key, 32 bytes.
 	AdmittedBy    []byte `protobuf:"bytes,2,opt,name=admitted_by,json=admittedBy,proto3" json:"admitted_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -396,14 +396,14 @@ func (x *ModerateResponse) GetAdmittedBy() []byte {
 	return nil
 }
 
-// ConsumeTokenRequest names a NIP-98 event.
+// ConsumeTokenRequest is the request for ConsumeToken.
 type ConsumeTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant; 0 for an operator's request, which belongs to none.
+	// community is the community's internal ID, or 0 for an operator request.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// event_id is the id of the event, 32 bytes.
+	// event_id is the token's event ID, 32 bytes.
 	EventId []byte `protobuf:"bytes,2,opt,name=event_id,json=eventId,proto3" json:"event_id,omitempty"`
-	// expires_at is when the event is too old to be accepted anyway.
+	// expires_at is when the token expires and its record can be deleted.
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -460,7 +460,7 @@ func (x *ConsumeTokenRequest) GetExpiresAt() *timestamppb.Timestamp {
 	return nil
 }
 
-// ConsumeTokenResponse confirms that the token had not been seen.
+// ConsumeTokenResponse is the response for ConsumeToken.
 type ConsumeTokenResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

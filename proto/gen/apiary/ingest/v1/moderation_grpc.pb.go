@@ -27,13 +27,14 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ModerationService changes what a community refuses (NIP-86) and guards HTTP authentication against
-// replay (NIP-98). Called by gateways for an authenticated key.
+// ModerationService applies relay management calls (NIP-86) and prevents the replay of HTTP
+// authentication tokens (NIP-98). Gateways call it for authenticated clients.
 type ModerationServiceClient interface {
-	// Moderate makes one change and logs it. RESTRICTED unless the actor is an owner or admin of the community; nobody
-	// bans or removes an owner, and only owners do so to admins. Idempotent.
+	// Moderate applies and logs one change. It is idempotent. It returns RESTRICTED unless the actor
+	// is an owner or admin. Owners cannot be banned or removed, and only owners can ban or remove
+	// admins.
 	Moderate(ctx context.Context, in *ModerateRequest, opts ...grpc.CallOption) (*ModerateResponse, error)
-	// ConsumeToken remembers the id of a NIP-98 event until it expires. RESTRICTED if any gateway has seen it.
+	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if it was already used.
 	ConsumeToken(ctx context.Context, in *ConsumeTokenRequest, opts ...grpc.CallOption) (*ConsumeTokenResponse, error)
 }
 
@@ -69,13 +70,14 @@ func (c *moderationServiceClient) ConsumeToken(ctx context.Context, in *ConsumeT
 // All implementations must embed UnimplementedModerationServiceServer
 // for forward compatibility.
 //
-// ModerationService changes what a community refuses (NIP-86) and guards HTTP authentication against
-// replay (NIP-98). Called by gateways for an authenticated key.
+// ModerationService applies relay management calls (NIP-86) and prevents the replay of HTTP
+// authentication tokens (NIP-98). Gateways call it for authenticated clients.
 type ModerationServiceServer interface {
-	// Moderate makes one change and logs it. RESTRICTED unless the actor is an owner or admin of the community; nobody
-	// bans or removes an owner, and only owners do so to admins. Idempotent.
+	// Moderate applies and logs one change. It is idempotent. It returns RESTRICTED unless the actor
+	// is an owner or admin. Owners cannot be banned or removed, and only owners can ban or remove
+	// admins.
 	Moderate(context.Context, *ModerateRequest) (*ModerateResponse, error)
-	// ConsumeToken remembers the id of a NIP-98 event until it expires. RESTRICTED if any gateway has seen it.
+	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if it was already used.
 	ConsumeToken(context.Context, *ConsumeTokenRequest) (*ConsumeTokenResponse, error)
 	mustEmbedUnimplementedModerationServiceServer()
 }

@@ -21,10 +21,10 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// SignOverlaysRequest is what is to be signed.
+// SignOverlaysRequest is the request for SignOverlays.
 type SignOverlaysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// overlays are at most 256.
+	// overlays is limited to 256 entries.
 	Overlays      []*Overlay `protobuf:"bytes,1,rep,name=overlays,proto3" json:"overlays,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -67,16 +67,17 @@ func (x *SignOverlaysRequest) GetOverlays() []*Overlay {
 	return nil
 }
 
-// Overlay is an event but for who signs it, and when.
+// Overlay is an unsigned event.
 type Overlay struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// kind is 39005, 39006 or 39007.
 	Kind uint32 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	// tags are at most 8.
+	// tags is limited to 8 entries.
 	Tags []*OverlayTag `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
 	// content is at most 16 KiB.
 	Content string `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
-	// least_created_at is when the version before was created, in Unix seconds: the event is not older.
+	// least_created_at is a lower bound for created_at in Unix seconds. It keeps the overlay from
+	// being older than its previous version.
 	LeastCreatedAt int64 `protobuf:"varint,4,opt,name=least_created_at,json=leastCreatedAt,proto3" json:"least_created_at,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -140,7 +141,7 @@ func (x *Overlay) GetLeastCreatedAt() int64 {
 	return 0
 }
 
-// OverlayTag is a tag.
+// OverlayTag is a NIP-01 tag.
 type OverlayTag struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// values are its elements, the name first.
@@ -186,7 +187,7 @@ func (x *OverlayTag) GetValues() []string {
 	return nil
 }
 
-// SignOverlaysResponse has the events.
+// SignOverlaysResponse is the response for SignOverlays.
 type SignOverlaysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// events are raw JSON, in the order of the request.

@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// OverlayService signs what a gateway makes up for one answer to a client, with the relay's key, which ingest alone
-// has. Nothing is stored or published.
+// OverlayService signs overlays: events that a gateway synthesizes for a single query response.
+// Only ingest has the relay key. Overlays are never stored or published.
 type OverlayServiceClient interface {
-	// SignOverlays signs events of the kinds 39005 to 39007 as of now. RESTRICTED where the relay has no key.
+	// SignOverlays timestamps and signs overlays. It returns RESTRICTED if the relay has no key.
 	SignOverlays(ctx context.Context, in *SignOverlaysRequest, opts ...grpc.CallOption) (*SignOverlaysResponse, error)
 }
 
@@ -55,10 +55,10 @@ func (c *overlayServiceClient) SignOverlays(ctx context.Context, in *SignOverlay
 // All implementations must embed UnimplementedOverlayServiceServer
 // for forward compatibility.
 //
-// OverlayService signs what a gateway makes up for one answer to a client, with the relay's key, which ingest alone
-// has. Nothing is stored or published.
+// OverlayService signs overlays: events that a gateway synthesizes for a single query response.
+// Only ingest has the relay key. Overlays are never stored or published.
 type OverlayServiceServer interface {
-	// SignOverlays signs events of the kinds 39005 to 39007 as of now. RESTRICTED where the relay has no key.
+	// SignOverlays timestamps and signs overlays. It returns RESTRICTED if the relay has no key.
 	SignOverlays(context.Context, *SignOverlaysRequest) (*SignOverlaysResponse, error)
 	mustEmbedUnimplementedOverlayServiceServer()
 }

@@ -22,12 +22,13 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ReportSessionsRequest is what has changed, or is to be kept.
+// ReportSessionsRequest is the request for ReportSessions.
 type ReportSessionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// gateway identifies the gateway's process: 1 to 64 letters and digits, the same as in PublishRequest.
+	// gateway identifies the gateway's process: 1 to 64 letters and digits, the same as in
+	// PublishRequest.
 	Gateway string `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`
-	// sessions are at most 512 keys, each once.
+	// sessions lists new, refreshed and ended sessions: at most 512, without duplicates.
 	Sessions      []*Session `protobuf:"bytes,2,rep,name=sessions,proto3" json:"sessions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -80,7 +81,7 @@ func (x *ReportSessionsRequest) GetSessions() []*Session {
 // Session is a key with at least one connection to a gateway.
 type Session struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// pubkey is the authenticated key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
@@ -141,10 +142,10 @@ func (x *Session) GetGone() bool {
 	return false
 }
 
-// ReportSessionsResponse says that everything is recorded.
+// ReportSessionsResponse is the response for ReportSessions.
 type ReportSessionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ttl is when it is forgotten.
+	// ttl is how long the reported sessions last without a refresh.
 	Ttl           *durationpb.Duration `protobuf:"bytes,1,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -187,12 +188,12 @@ func (x *ReportSessionsResponse) GetTtl() *durationpb.Duration {
 	return nil
 }
 
-// GetPresenceRequest asks for statuses.
+// GetPresenceRequest is the request for GetPresence.
 type GetPresenceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant that the Host header chose.
+	// community is the community's internal ID.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// pubkeys are those asked for, 32 bytes each, at most 500.
+	// pubkeys lists at most 500 keys of 32 bytes each.
 	Pubkeys       [][]byte `protobuf:"bytes,2,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -242,10 +243,10 @@ func (x *GetPresenceRequest) GetPubkeys() [][]byte {
 	return nil
 }
 
-// GetPresenceResponse tells who is online.
+// GetPresenceResponse is the response for GetPresence.
 type GetPresenceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// statuses are of the keys asked for that are not offline, each once, in the order of the request.
+	// statuses lists the online users in request order, without duplicates.
 	Statuses      []*PresenceStatus `protobuf:"bytes,1,rep,name=statuses,proto3" json:"statuses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -293,8 +294,8 @@ type PresenceStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// pubkey is the key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	// event is the JSON of an event that the relay has signed within the last seconds: kind 20001, the status as its
-	// content, the key in its p tag.
+	// event is the JSON of a kind 20001 event that the relay signed in the last few seconds. Its
+	// content is the status, and its p tag is the user.
 	Event         []byte `protobuf:"bytes,2,opt,name=event,proto3" json:"event,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

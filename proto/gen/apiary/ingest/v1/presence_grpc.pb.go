@@ -27,15 +27,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// PresenceService keeps who is online: a key is, with the status that it announced last (kind 20001), for as long as
-// it is connected to any gateway. Called by gateways; any replica answers for all.
+// PresenceService tracks online users. A user keeps their last announced status (kind 20001) while
+// connected to any gateway. Every replica has the full state.
 type PresenceServiceClient interface {
-	// ReportSessions tells which keys a gateway has connections of. What was reported is forgotten after ttl unless it
-	// is reported again. It is idempotent; a gateway makes one call at a time. UNAVAILABLE means that nothing may have
-	// been recorded.
+	// ReportSessions reports the users connected to a gateway. A session expires unless it is
+	// reported again within the TTL. It is idempotent, and a gateway must make one call at a time.
+	// After UNAVAILABLE, repeat the whole report.
 	ReportSessions(ctx context.Context, in *ReportSessionsRequest, opts ...grpc.CallOption) (*ReportSessionsResponse, error)
-	// GetPresence returns the statuses of keys, those of every announcement that was answered before the call
-	// included. UNAVAILABLE when that cannot be made sure of: no answer is ever made of what may be outdated.
+	// GetPresence returns users' statuses, including every announcement acknowledged before the call.
+	// It returns UNAVAILABLE rather than stale data.
 	GetPresence(ctx context.Context, in *GetPresenceRequest, opts ...grpc.CallOption) (*GetPresenceResponse, error)
 }
 
@@ -71,15 +71,15 @@ func (c *presenceServiceClient) GetPresence(ctx context.Context, in *GetPresence
 // All implementations must embed UnimplementedPresenceServiceServer
 // for forward compatibility.
 //
-// PresenceService keeps who is online: a key is, with the status that it announced last (kind 20001), for as long as
-// it is connected to any gateway. Called by gateways; any replica answers for all.
+// PresenceService tracks online users. A user keeps their last announced status (kind 20001) while
+// connected to any gateway. Every replica has the full state.
 type PresenceServiceServer interface {
-	// ReportSessions tells which keys a gateway has connections of. What was reported is forgotten after ttl unless it
-	// is reported again. It is idempotent; a gateway makes one call at a time. UNAVAILABLE means that nothing may have
-	// been recorded.
+	// ReportSessions reports the users connected to a gateway. A session expires unless it is
+	// reported again within the TTL. It is idempotent, and a gateway must make one call at a time.
+	// After UNAVAILABLE, repeat the whole report.
 	ReportSessions(context.Context, *ReportSessionsRequest) (*ReportSessionsResponse, error)
-	// GetPresence returns the statuses of keys, those of every announcement that was answered before the call
-	// included. UNAVAILABLE when that cannot be made sure of: no answer is ever made of what may be outdated.
+	// GetPresence returns users' statuses, including every announcement acknowledged before the call.
+	// It returns UNAVAILABLE rather than stale data.
 	GetPresence(context.Context, *GetPresenceRequest) (*GetPresenceResponse, error)
 	mustEmbedUnimplementedPresenceServiceServer()
 }

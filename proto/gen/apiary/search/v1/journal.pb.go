@@ -22,17 +22,18 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ReadJournalRequest names a range of whole messages: indexes of positions do not count.
+// ReadJournalRequest selects a range of messages. Position.index is ignored.
 //
-// Within one epoch the answer is every message that the stream had there. A range that ends at sequence 0 of a later epoch asks
-// for the rest of streams that were lost: messages may be missing from that answer, and ingest publishes those again.
+// A range within one epoch is returned completely. A range that ends at sequence 0 of a later epoch
+// selects the tail of the lost epochs. That result may omit messages, which ingest then republishes
+// in the new epoch.
 type ReadJournalRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// partition is whose messages are wanted.
+	// partition is the partition to read.
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// after is the last message that is not wanted.
+	// after is the exclusive start of the range.
 	After *v1.Position `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
-	// upto is the last message that is.
+	// upto is the inclusive end of the range.
 	Upto          *v1.Position `protobuf:"bytes,3,opt,name=upto,proto3" json:"upto,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -89,13 +90,13 @@ func (x *ReadJournalRequest) GetUpto() *v1.Position {
 	return nil
 }
 
-// ReadJournalResponse is a page: of 1,024 messages of the stream at most those of the partition, and no more than 1 MiB unless the
-// first is larger.
+// ReadJournalResponse is one page. It covers up to 1,024 stream positions and holds at most 1 MiB,
+// unless its first message is larger.
 type ReadJournalResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// messages may be none although more follow.
+	// messages can be empty even if more pages follow.
 	Messages []*JournalMessage `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
-	// next is the `after` of the next page; not set in the last.
+	// next is the `after` value for the next page. It is unset on the last page.
 	Next          *v1.Position `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -145,12 +146,12 @@ func (x *ReadJournalResponse) GetNext() *v1.Position {
 	return nil
 }
 
-// JournalMessage is a message as the stream had it.
+// JournalMessage is a stream message and its position.
 type JournalMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// epoch is the stream's incarnation.
+	// epoch is the stream's epoch.
 	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// sequence is the message's number there.
+	// sequence is the message's stream sequence.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// batch is an encoded apiary.bus.v1.EnvelopeBatch.
 	Batch         []byte `protobuf:"bytes,3,opt,name=batch,proto3" json:"batch,omitempty"`

@@ -26,11 +26,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// JournalService has from Postgres what the stream of committed events no longer holds. It is for fan-out, which decides access: the
-// messages are those of all communities, as they are in the stream.
+// JournalService reads messages from Postgres that the EVENTS stream has lost. It returns all
+// communities' events without access checks, so only fan-out may call it.
 type JournalServiceClient interface {
-	// ReadJournal returns a page of a partition's messages, in the order of the stream. NOT_FOUND says that some are forgotten for
-	// good, OVERLOADED that ingest may yet write down what is missing.
+	// ReadJournal returns a page of one partition's messages in stream order. It returns NOT_FOUND if
+	// messages are permanently missing, and OVERLOADED if ingest may still record them.
 	ReadJournal(ctx context.Context, in *ReadJournalRequest, opts ...grpc.CallOption) (*ReadJournalResponse, error)
 }
 
@@ -56,11 +56,11 @@ func (c *journalServiceClient) ReadJournal(ctx context.Context, in *ReadJournalR
 // All implementations must embed UnimplementedJournalServiceServer
 // for forward compatibility.
 //
-// JournalService has from Postgres what the stream of committed events no longer holds. It is for fan-out, which decides access: the
-// messages are those of all communities, as they are in the stream.
+// JournalService reads messages from Postgres that the EVENTS stream has lost. It returns all
+// communities' events without access checks, so only fan-out may call it.
 type JournalServiceServer interface {
-	// ReadJournal returns a page of a partition's messages, in the order of the stream. NOT_FOUND says that some are forgotten for
-	// good, OVERLOADED that ingest may yet write down what is missing.
+	// ReadJournal returns a page of one partition's messages in stream order. It returns NOT_FOUND if
+	// messages are permanently missing, and OVERLOADED if ingest may still record them.
 	ReadJournal(context.Context, *ReadJournalRequest) (*ReadJournalResponse, error)
 	mustEmbedUnimplementedJournalServiceServer()
 }
