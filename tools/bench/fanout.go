@@ -19,34 +19,35 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/apiary-relay/apiary/tools/bench/internal/crowd"
+	"github.com/apiary-relay/apiary/tools/bench/internal/pubsub"
+	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// fanout are the sizes of a run that compares how servers deliver.
+// fanout configures "bench fanout". See flags for the meaning of each field.
 type fanout struct {
-	binary  string
-	peers   string        // directory of the other servers' binaries
-	only    string        // servers, with commas; "" for none
-	shape   string        // in the name of the shapes
-	nodes   nodes         // of a cluster with more fan-out nodes than one
-	profile string        // directory for profiles; "" for none
-	length  time.Duration // of a flood
-	most    int           // messages of a flood
-	perSec  float64       // deliveries a second that all servers are paced at
-	outside int           // deliveries outstanding in a flood
-	pin     bool
-	crowds  []shapeOfCrowd
+	binary         string
+	peers          string
+	only           string
+	workloadFilter string
+	scaling        scaling
+	profile        string
+	duration       time.Duration
+	maxMessages    int
+	rate           float64
+	maxInFlight    int
+	pin            bool
+	workloads      []workload
 }
 
-// shapeOfCrowd is how many connections subscribe, each to so many topics.
-type shapeOfCrowd struct {
-	name                      string
-	subscribers, topics, each int
+// workload describes how subscribers are distributed over topics.
+type workload struct {
+	name                                     string
+	subscribers, topics, topicsPerSubscriber int
 }
 
-// crowds are the shapes of the full run; the first is the one of the RESULT line.
-var crowds = []shapeOfCrowd{
+// workloads are the defaults. The RESULT line reports the first one that runs.
+var workloads = []workload{
 	{"200 on one topic", 200, 1, 1},
 	{"2,000 on one topic", 2_000, 1, 1},
 	{"2,000 topics, 10 on each", 2_000, 2_000, 10},
@@ -54,93 +55,91 @@ var crowds = []shapeOfCrowd{
 
 func (f *fanout) flags(name string) *flag.FlagSet {
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
-	flags.StringVar(&f.binary, "apiary", "bin/apiary", "the all-in-one's binary")
-	flags.StringVar(&f.peers, "peers", ".bin/peers", "where khatru, rely and centrifugo are")
-	flags.StringVar(&f.only, "only", "apiary,khatru,rely,centrifugo", "the servers to measure; empty for none")
-	flags.StringVar(&f.shape, "shape", "", "measure only crowds with this in their name")
-	flags.DurationVar(&f.length, "length", 4*time.Second, "length of a flood")
-	flags.IntVar(&f.most, "most", 40_000, "most messages of a flood; they are signed beforehand")
-	flags.Float64Var(&f.perSec, "pace", 20_000,
-		"deliveries a second that all are paced at, besides half of what they can do")
-	flags.IntVar(&f.outside, "outstanding", 40_000, "deliveries that may be under way in a flood")
-	flags.StringVar(&f.profile, "profile", "", "directory to write processor profiles of our processes to")
-	f.nodes.flags(flags)
-	flags.BoolVar(&f.pin, "pin", true, "give the server one processor and the clients another")
+	flags.StringVar(&f.binary, "apiary", "bin/apiary", "path to the apiary binary")
+	flags.StringVar(&f.peers, "peers", ".bin/peers", "directory containing khatru, rely and centrifugo")
+	flags.StringVar(&f.only, "only", "apiary,khatru,rely,centrifugo", "comma-separated servers to measure")
+	flags.StringVar(&f.workloadFilter, "workload", "", "run only workloads whose name contains this text")
+	flags.DurationVar(&f.duration, "duration", 4*time.Second, "duration of each round")
+	flags.IntVar(&f.maxMessages, "max-messages", 40_000, "maximum messages in the throughput round")
+	flags.Float64Var(&f.rate, "rate", 20_000, "deliveries per second in the fixed-rate round")
+	flags.IntVar(&f.maxInFlight, "max-in-flight", 40_000, "maximum outstanding deliveries in the throughput round")
+	flags.StringVar(&f.profile, "profile", "", "directory for CPU profiles of Apiary's processes")
+	f.scaling.flags(flags)
+	flags.BoolVar(&f.pin, "pin", true, "pin the server to CPU 0")
 	return flags
 }
 
 const fanoutPublishers = 4
 
-// figures are what the RESULT line has of a server. Latencies are in milliseconds, at half of the
-// deliveries a second that it can do, and at the pace that is the same for all.
-type figures struct {
-	PerSecond float64 `json:"deliveries_per_s"`
-	CPU       float64 `json:"cpu_us"` // of the server's processes, its database included, for a delivery
-	P50       float64 `json:"p50_ms"`
-	P99       float64 `json:"p99_ms"`
-	PacedP50  float64 `json:"paced_p50_ms"`
-	PacedP99  float64 `json:"paced_p99_ms"`
-	Lost      int     `json:"lost"`
-	Twice     int     `json:"twice"`
-	// subscribers that the server has closed the connection of, of whose deliveries the rest is lost
-	Cut int `json:"cut"`
+// fanoutResult is one server's entry in the RESULT line. P50 and P99 are measured at half the
+// server's maximum throughput. PacedP50 and PacedP99 use the same fixed rate for every server.
+type fanoutResult struct {
+	PerSecond    float64 `json:"deliveries_per_s"`
+	CPU          float64 `json:"cpu_us"` // per delivery, including the database
+	P50          float64 `json:"p50_ms"`
+	P99          float64 `json:"p99_ms"`
+	PacedP50     float64 `json:"paced_p50_ms"`
+	PacedP99     float64 `json:"paced_p99_ms"`
+	Lost         int     `json:"lost"`
+	Duplicates   int     `json:"duplicates"`
+	Disconnected int     `json:"disconnected"` // subscribers that the server dropped
 }
 
-// runFanout measures all servers with all crowds. The error is that one of ours was not delivered,
-// or twice, or that the run was not possible; what others lose is their affair, and slowness is
-// none.
+// runFanout measures every server under every workload. It fails if Apiary loses or duplicates a
+// delivery or drops a subscriber. Faults of other servers are only reported.
 func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
 	}
 	if f.pin && runtime.NumCPU() > 1 {
-		return errors.New("clients have more than one processor: start this with taskset --cpu-list 1, as `make " +
-			"bench-fanout` does, or use -pin=false")
+		return errors.New(`clients are not pinned to one CPU; run under "taskset --cpu-list 1" or pass -pin=false`)
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	result := map[string]any{}
 	var faults []error
-	servers := list(f.only)
+	servers := splitList(f.only)
 	if len(servers) > 0 {
-		fmt.Fprintln(table, "SERVER\tCROWD\tDELIVERIES/S\tCPU\tAT HALF: p50 p99\tAT THE PACE: p50 p99\tLOST, TWICE\tCUT OFF")
+		fmt.Fprintln(table, "SERVER\tWORKLOAD\tDELIVERIES/S\tCPU/DELIVERY\tHALF LOAD p50 p99\tFIXED RATE p50 p99\t"+
+			"LOST, DUPLICATES\tDISCONNECTED")
 	}
-	for _, shape := range f.crowds {
-		if !strings.Contains(shape.name, f.shape) {
+	for _, load := range f.workloads {
+		if !strings.Contains(load.name, f.workloadFilter) {
 			continue
 		}
 		for _, name := range servers {
-			fmt.Fprintf(os.Stderr, "bench: %s, %s\n", name, shape.name)
-			cfg := crowd.Config{
-				Subscribers: shape.subscribers, Topics: shape.topics, Each: shape.each, Publishers: fanoutPublishers,
+			fmt.Fprintf(os.Stderr, "bench: %s, %s\n", name, load.name)
+			cfg := pubsub.Config{
+				Subscribers: load.subscribers, Topics: load.topics, PerSubscriber: load.topicsPerSubscriber,
+				Publishers: fanoutPublishers,
 			}
 			got, err := f.measure(ctx, name, cfg)
 			if err != nil {
-				return fmt.Errorf("%s, %s: %w", name, shape.name, err)
+				return fmt.Errorf("%s, %s: %w", name, load.name, err)
 			}
-			fmt.Fprintf(table, "%s\t%s\t%.0f\t%.2f µs\t%.1f %.1f ms\t%.1f %.1f ms\t%d, %d\t%d\n", name, shape.name,
-				got.PerSecond, got.CPU, got.P50, got.P99, got.PacedP50, got.PacedP99, got.Lost, got.Twice, got.Cut)
-			if name == "apiary" && got.Lost+got.Twice+got.Cut > 0 {
-				faults = append(faults, fmt.Errorf("%s: %d deliveries were lost, %d came twice, %d subscribers were cut off",
-					shape.name, got.Lost, got.Twice, got.Cut))
+			fmt.Fprintf(table, "%s\t%s\t%.0f\t%.2f µs\t%.1f %.1f ms\t%.1f %.1f ms\t%d, %d\t%d\n", name, load.name,
+				got.PerSecond, got.CPU, got.P50, got.P99, got.PacedP50, got.PacedP99, got.Lost, got.Duplicates, got.Disconnected)
+			if name == "apiary" && got.Lost+got.Duplicates+got.Disconnected > 0 {
+				faults = append(faults, fmt.Errorf("%s: %d deliveries lost, %d duplicated, %d subscribers disconnected",
+					load.name, got.Lost, got.Duplicates, got.Disconnected))
 			}
 			if _, known := result[name]; !known {
 				result[name] = got
 			}
 		}
 	}
-	if f.nodes.counts != "" {
+	if f.scaling.counts != "" {
 		if len(servers) > 0 {
-			fmt.Fprintln(table) // ends the columns
+			fmt.Fprintln(table) // starts a new set of columns
 		}
-		all, err := f.measureNodes(ctx, table)
+		all, err := f.measureScaling(ctx, table)
 		if err != nil {
 			return err
 		}
 		result["nodes"] = all
 		for _, got := range all {
-			if got.Lost+got.Twice > 0 {
-				faults = append(faults, fmt.Errorf("%d fan-out nodes: %d deliveries were lost and %d came twice", got.Fanouts,
-					got.Lost, got.Twice))
+			if got.Lost+got.Duplicates > 0 {
+				faults = append(faults, fmt.Errorf("%d fan-out nodes: %d deliveries lost, %d duplicated",
+					got.Fanouts, got.Lost, got.Duplicates))
 			}
 		}
 	}
@@ -150,59 +149,58 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 	return errors.Join(faults...)
 }
 
-// list are the parts of a flag with commas.
-func list(flag string) []string {
+// splitList splits a comma-separated flag value, ignoring empty elements.
+func splitList(flag string) []string {
 	return strings.FieldsFunc(flag, func(r rune) bool { return r == ',' })
 }
 
-// running is a server that was started.
-type running struct {
-	pid  int
-	ours []watched // to be profiled
-	stop func() error
+// runningServer is Apiary or one of the servers it is compared with.
+type runningServer struct {
+	pid      int
+	monitors []target.Monitor // processes that can be profiled
+	stop     func() error
 }
 
-// start starts a server by its name and says how to speak to it.
-func (f *fanout) start(ctx context.Context, name string, cfg *crowd.Config) (*running, error) {
+// start starts the named server and sets its address and protocol in cfg.
+func (f *fanout) start(ctx context.Context, name string, cfg *pubsub.Config) (*runningServer, error) {
 	core := -1
 	if f.pin {
 		core = 0
 	}
 	if name == "apiary" {
-		s, err := startServerOn(ctx, core, f.binary, unlimited...)
+		s, err := target.StartPinnedServer(ctx, core, f.binary, target.NoRateLimits...)
 		if err != nil {
 			return nil, err
 		}
-		cfg.Addr, cfg.Dialect = s.addr, crowd.Nostr{Auth: true}
-		pid := s.cmd.Process.Pid
-		return &running{pid, []watched{{name, pid, s.admin}}, s.stop}, nil
+		cfg.Addr, cfg.Protocol = s.Addr, pubsub.Nostr{Auth: true}
+		return &runningServer{s.PID, []target.Monitor{s.Monitor}, s.Stop}, nil
 	}
-	addr, err := freeAddress(ctx)
+	addr, err := target.FreeAddress(ctx)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Addr, cfg.Dialect = addr, crowd.Nostr{}
-	binary, args, clean := filepath.Join(f.peers, name), []string{addr}, func() error { return nil }
+	cfg.Addr, cfg.Protocol = addr, pubsub.Nostr{}
+	binary, args, cleanup := filepath.Join(f.peers, name), []string{addr}, func() error { return nil }
 	if name == "centrifugo" {
 		config, err := centrifugoConfig(addr)
 		if err != nil {
 			return nil, err
 		}
-		clean = func() error { return os.Remove(config) }
-		cfg.Path, cfg.Dialect, args = "/connection/websocket", crowd.Centrifugo{}, []string{"--config", config}
+		cleanup = func() error { return os.Remove(config) }
+		cfg.Path, cfg.Protocol, args = "/connection/websocket", pubsub.Centrifugo{}, []string{"--config", config}
 	}
 	if _, err := exec.LookPath(binary); err != nil {
-		return nil, fmt.Errorf("%w: `make peers` gets it", err)
+		return nil, fmt.Errorf("%w; run `make peers` to build it", err)
 	}
-	p, err := startProcess(ctx, core, addr, binary, args...)
+	p, err := target.StartProcess(ctx, core, addr, binary, args...)
 	if err != nil {
-		return nil, errors.Join(err, clean())
+		return nil, errors.Join(err, cleanup())
 	}
-	return &running{p.cmd.Process.Pid, nil, func() error { return errors.Join(p.stop(), clean()) }}, nil
+	return &runningServer{p.PID, nil, func() error { return errors.Join(p.Stop(), cleanup()) }}, nil
 }
 
-// centrifugoConfig writes a configuration that lets everybody do everything, without history, as
-// live delivery is what is compared.
+// centrifugoConfig writes a temporary configuration without access control or history, because only
+// live delivery is compared.
 func centrifugoConfig(addr string) (path string, err error) {
 	host, port, _ := strings.Cut(addr, ":")
 	config, err := json.Marshal(map[string]any{
@@ -226,47 +224,47 @@ func centrifugoConfig(addr string) (path string, err error) {
 	return file.Name(), errors.Join(err, file.Close())
 }
 
-// measure floods one server, and then paces it.
-func (f *fanout) measure(ctx context.Context, name string, cfg crowd.Config) (got figures, err error) {
+// measure finds one server's maximum throughput and then measures its latency at two lower rates.
+func (f *fanout) measure(ctx context.Context, name string, cfg pubsub.Config) (got fanoutResult, err error) {
 	server, err := f.start(ctx, name, &cfg)
 	if err != nil {
 		return got, err
 	}
 	defer func() { err = errors.Join(err, server.stop()) }()
-	people, err := crowd.Meet(ctx, cfg)
+	pool, err := pubsub.Connect(ctx, cfg)
 	if err != nil {
 		return got, err
 	}
-	defer people.Close()
-	fan := float64(cfg.Subscribers*cfg.Each) / float64(cfg.Topics)
+	defer pool.Close()
+	subscribersPerTopic := float64(cfg.Subscribers*cfg.PerSubscriber) / float64(cfg.Topics)
 
-	if _, err := people.Flood(ctx, f.length/4, f.outside, f.most/4); err != nil { // to warm up
+	if _, err := pool.Flood(ctx, f.duration/4, f.maxInFlight, f.maxMessages/4); err != nil { // warm-up
 		return got, err
 	}
 	var used []time.Duration
-	flood, err := f.observe(ctx, people, server.ours, func() error {
-		cpu, err := cpuOfTree(server.pid)
+	flood, err := f.observe(ctx, pool, server.monitors, func() error {
+		cpu, err := target.TreeCPU(server.pid)
 		used = append(used, cpu)
 		return err
-	}, func() (crowd.Result, error) { return people.Flood(ctx, f.length, f.outside, f.most) })
+	}, func() (pubsub.Result, error) { return pool.Flood(ctx, f.duration, f.maxInFlight, f.maxMessages) })
 	if err != nil {
 		return got, err
 	}
-	got.Lost, got.Twice, got.Cut = flood.Lost, flood.Twice, people.Cut()
+	got.Lost, got.Duplicates, got.Disconnected = flood.Lost, flood.Duplicates, pool.Disconnected()
 	if flood.Deliveries == 0 {
-		return got, nil // nobody is left to be measured
+		return got, nil // the server dropped every subscriber
 	}
-	got.PerSecond = float64(flood.Deliveries) / flood.Took.Seconds()
+	got.PerSecond = float64(flood.Deliveries) / flood.Elapsed.Seconds()
 	got.CPU = float64((used[1] - used[0]).Microseconds()) / float64(flood.Deliveries)
 
 	paced := func(deliveries float64) (p50, p99 float64, err error) {
-		perSecond := deliveries / fan
-		res, err := people.Paced(ctx, int(math.Ceil(perSecond*f.length.Seconds())), perSecond)
+		perSecond := deliveries / subscribersPerTopic
+		res, err := pool.Paced(ctx, int(math.Ceil(perSecond*f.duration.Seconds())), perSecond)
+		got.Lost += res.Lost
+		got.Duplicates += res.Duplicates
 		if err != nil || len(res.Latencies) == 0 {
 			return 0, 0, err
 		}
-		got.Lost += res.Lost
-		got.Twice += res.Twice
 		slices.Sort(res.Latencies)
 		at := func(q float64) float64 {
 			return float64(res.Latencies[int(q*float64(len(res.Latencies)-1))].Microseconds()) / 1000
@@ -276,33 +274,34 @@ func (f *fanout) measure(ctx context.Context, name string, cfg crowd.Config) (go
 	if got.P50, got.P99, err = paced(got.PerSecond / 2); err != nil {
 		return got, err
 	}
-	got.PacedP50, got.PacedP99, err = paced(f.perSec)
-	got.Cut = people.Cut()
+	got.PacedP50, got.PacedP99, err = paced(f.rate)
+	got.Disconnected = pool.Disconnected()
 	return got, err
 }
 
-// observe runs a round and has processes profiled meanwhile, if anybody wants to know. look is
-// called right before the first message and after the last.
+// observe runs a round, with CPU profiling if enabled. It calls snapshot just before the first
+// message and after the last delivery.
 func (f *fanout) observe(
-	ctx context.Context, people *crowd.Crowd, ours []watched, look func() error, round func() (crowd.Result, error),
-) (crowd.Result, error) {
+	ctx context.Context, pool *pubsub.Pool, monitors []target.Monitor, snapshot func() error,
+	round func() (pubsub.Result, error),
+) (pubsub.Result, error) {
 	profiles, pctx := errgroup.WithContext(ctx)
-	people.Began = func() error {
+	pool.OnStart = func() error {
 		if f.profile != "" {
-			if err := os.MkdirAll(f.profile, 0o755); err != nil { //nolint:gosec // where the user wants them
+			if err := os.MkdirAll(f.profile, 0o755); err != nil { //nolint:gosec // the user chooses the directory
 				return err
 			}
-			query := fmt.Sprintf("?seconds=%d", max(1, int(f.length.Seconds())))
-			for _, p := range ours {
-				profiles.Go(func() error { return p.profile(pctx, f.profile, "profile", query) })
+			query := fmt.Sprintf("?seconds=%d", max(1, int(f.duration.Seconds())))
+			for _, p := range monitors {
+				profiles.Go(func() error { return p.Profile(pctx, f.profile, "profile", query) })
 			}
 		}
-		return look()
+		return snapshot()
 	}
-	defer func() { people.Began = nil }()
+	defer func() { pool.OnStart = nil }()
 	res, err := round()
 	if err != nil {
 		return res, errors.Join(err, profiles.Wait())
 	}
-	return res, errors.Join(look(), profiles.Wait())
+	return res, errors.Join(snapshot(), profiles.Wait())
 }

@@ -7,12 +7,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"syscall"
 	"text/tabwriter"
 	"time"
@@ -20,129 +20,127 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/tools/bench/internal/attack"
+	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// hostile are the sizes of a run against attackers.
+// hostile configures "bench hostile". See flags for the meaning of each field.
 type hostile struct {
-	binary   string
-	megabyte int64 // bytes to attack with, in units of 1,000,000
-	seed     uint64
-	sockets  int
-	lurkers  int
-	rounds   int           // each without and then with attackers
-	quiet    time.Duration // of a round without
-	rssLimit float64       // MB
-	only     string        // in the name of the attacks
-	longest  time.Duration // of a round with
-	// separately runs the attackers as a process of low priority, so that what they compute themselves
-	// is not taken for what they do to the relay.
-	separately bool
+	binary      string
+	megabytes   int64
+	seed        uint64
+	sockets     int
+	slowClients int
+	rounds      int
+	baseline    time.Duration
+	rssLimit    float64
+	only        string
+	maxDuration time.Duration
+	// subprocess runs the attackers in a low-priority process, so that their CPU use is not mistaken
+	// for their effect on the relay.
+	subprocess bool
 }
 
 func (h *hostile) flags(name string) *flag.FlagSet {
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
-	flags.StringVar(&h.binary, "apiary", "bin/apiary", "the all-in-one's binary")
-	flags.Int64Var(&h.megabyte, "mb", 200, "megabytes that the attackers send")
-	flags.Uint64Var(&h.seed, "seed", 0, "seed of what they send; 0 chooses one")
-	flags.IntVar(&h.sockets, "sockets", 32, "connections that attack at a time")
-	flags.IntVar(&h.lurkers, "lurkers", 8, "further ones that send a byte at a time or never read")
-	flags.IntVar(&h.rounds, "rounds", 4, "rounds without attackers, and as many with them, in turns")
-	flags.StringVar(&h.only, "only", "", "use only the attacks with this in their name")
-	flags.DurationVar(&h.quiet, "quiet", 15*time.Second, "length of a round without")
-	flags.DurationVar(&h.longest, "longest", 0,
-		"most time that a round's attackers take, whatever they have sent by then; 0 is no limit")
-	flags.Float64Var(&h.rssLimit, "rss-limit", 2048, "most resident memory in MB that is no failure")
+	flags.StringVar(&h.binary, "apiary", "bin/apiary", "path to the apiary binary")
+	flags.Int64Var(&h.megabytes, "mb", 200, "total attack traffic, in MB")
+	flags.Uint64Var(&h.seed, "seed", 0, "random seed for the attack traffic; 0 picks one")
+	flags.IntVar(&h.sockets, "sockets", 32, "number of concurrent attacking connections")
+	flags.IntVar(&h.slowClients, "slow-clients", 8, "number of extra connections that write slowly or never read")
+	flags.IntVar(&h.rounds, "rounds", 4, "number of rounds, each with a baseline phase and an attack phase")
+	flags.StringVar(&h.only, "only", "", "run only attacks whose name contains this text")
+	flags.DurationVar(&h.baseline, "baseline", 15*time.Second, "duration of each baseline phase")
+	flags.DurationVar(&h.maxDuration, "max-duration", 0, "maximum duration of each attack phase; 0 means no limit")
+	flags.Float64Var(&h.rssLimit, "rss-limit", 2048, "fail if the relay's resident memory exceeds this many MB")
 	return flags
 }
 
-// verdict is the RESULT line. Everything but the ratios decides whether the run failed. The ratios
-// compare the p99 of the attacked relay with that of a second, undisturbed one on the same machine
-// at the same time: what attackers and clients compute slows down both, what an attack does to a
-// relay only the one.
-type verdict struct {
+// hostileResult is the RESULT line. The ratios are informational. They compare the victim's p99
+// with that of a control relay on the same machine, which cancels out machine-wide CPU contention.
+type hostileResult struct {
 	HostileMB    float64 `json:"hostile_mb"`
 	Seed         uint64  `json:"seed"`
 	P99Ratio     float64 `json:"p99_ratio"` // the worse of delivery and query
 	DeliverRatio float64 `json:"deliver_p99_ratio"`
 	QueryRatio   float64 `json:"query_p99_ratio"`
-	IdleRatio    float64 `json:"idle_p99_ratio"` // to the same relay on a machine without attackers
-	// processor time that the relay spent on attackers, by the time of the attack
+	IdleRatio    float64 `json:"idle_p99_ratio"` // relative to the victim's own baseline
+	// AttackCores is the average number of CPUs that the victim spent on the attack.
 	AttackCores    float64 `json:"attack_cores"`
 	RSSMax         float64 `json:"rss_max_mb"`
 	Crashed        int     `json:"crashed"`
 	Lost           int     `json:"lost"`
-	Doubled        int     `json:"doubled"`
+	Duplicates     int     `json:"duplicates"`
 	GoroutinesLeft int     `json:"goroutines_left"`
 }
 
-// The goroutines that may be there after an attack besides those before it, and how long the relay
-// has to part with its attackers: it waits for slow ones, and for their queries.
 const (
-	spareGoroutines = 32
-	partingTime     = 90 * time.Second
+	// goroutineSlack is the growth in goroutines that does not count as a leak.
+	goroutineSlack = 32
+	// cleanupTimeout is how long the relay has to release the attackers' goroutines.
+	cleanupTimeout = 90 * time.Second
 )
 
-// side is one of the two relays, with its well-behaved clients and what they saw.
-type side struct {
-	server         *server
-	good           *goodClients
-	idle, attacked observed
-	spent          time.Duration // processor time while attacked
+// probedRelay is a relay with its probes and their measurements.
+type probedRelay struct {
+	server             *target.Server
+	probes             *probes
+	baseline, attacked probeLatencies
+	cpu                time.Duration // during attack phases
 }
 
-// sides are the relay that is attacked and the one that is not.
-type sides struct {
-	victim, other side
-	attacked      time.Duration // how long
+// experiment pairs the attacked relay with a control that is never attacked.
+type experiment struct {
+	victim, control probedRelay
+	attackTime      time.Duration // total duration of attack phases
 }
 
-// startSides starts both relays and lets their clients work a little, and as many others as attack
-// at a time come and go: what is made at first use is no leak, and how long it takes no harm that
-// is done by attackers. close has to be called in any case.
-func startSides(ctx context.Context, binary string, sockets int) (*sides, error) {
-	s := &sides{}
-	for i, side := range []*side{&s.victim, &s.other} {
+// startExperiment starts and warms up both relays, so that lazy initialization is not mistaken for
+// a leak or a slowdown. The caller must call close even after an error.
+func startExperiment(ctx context.Context, binary string, sockets int) (*experiment, error) {
+	s := &experiment{}
+	for i, relay := range []*probedRelay{&s.victim, &s.control} {
 		var err error
-		if side.server, err = startServer(ctx, binary); err != nil {
+		if relay.server, err = target.StartServer(ctx, binary); err != nil {
 			return s, err
 		}
-		if side.good, err = meetGood(ctx, side.server); err != nil {
-			return s, fmt.Errorf("connect well-behaved clients: %w", err)
+		if relay.probes, err = connectProbes(ctx, relay.server); err != nil {
+			return s, fmt.Errorf("connect probes: %w", err)
 		}
-		if err = side.good.crowd(ctx, side.server.url(), sockets); err != nil {
-			return s, fmt.Errorf("connect a crowd: %w", err)
+		if err = relay.probes.warmUp(ctx, relay.server.URL(), sockets); err != nil {
+			return s, fmt.Errorf("warm up: %w", err)
 		}
-		side.good.phase = time.Duration(i) * publishEvery / (4 * goodPairs)
+		relay.probes.offset = time.Duration(i) * publishInterval / (4 * probePairs)
 	}
-	return s, s.run(ctx, 2*time.Second, func(*side) *observed { return nil })
+	return s, s.run(ctx, 2*time.Second, func(*probedRelay) *probeLatencies { return nil })
 }
 
-func (s *sides) close() error {
+func (s *experiment) close() error {
 	var errs []error
-	for _, side := range []*side{&s.victim, &s.other} {
-		if side.good != nil {
-			side.good.close()
+	for _, relay := range []*probedRelay{&s.victim, &s.control} {
+		if relay.probes != nil {
+			relay.probes.close()
 		}
-		if side.server != nil {
-			errs = append(errs, side.server.stop())
+		if relay.server != nil {
+			errs = append(errs, relay.server.Stop())
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// run lets the clients of both work for so long.
-func (s *sides) run(ctx context.Context, length time.Duration, seen func(*side) *observed) error {
+// run runs the probes of both relays for the given duration.
+func (s *experiment) run(
+	ctx context.Context, duration time.Duration, latencies func(*probedRelay) *probeLatencies,
+) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for _, side := range []*side{&s.victim, &s.other} {
-		group.Go(func() error { return side.good.run(ctx, length, seen(side)) })
+	for _, relay := range []*probedRelay{&s.victim, &s.control} {
+		group.Go(func() error { return relay.probes.run(ctx, duration, latencies(relay)) })
 	}
 	return group.Wait()
 }
 
-// runHostile measures well-behaved clients of two relays, without and with attackers of one of
-// them, in turns. The error is a crash, a loss or a leak, or that the run was not possible;
-// slowness is none.
+// runHostile alternates baseline and attack phases. It fails on a crash, a lost or duplicated
+// event, a goroutine leak or excessive memory use, but never on latency.
 func runHostile(ctx context.Context, h hostile, out io.Writer) (err error) {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
@@ -150,264 +148,237 @@ func runHostile(ctx context.Context, h hostile, out io.Writer) (err error) {
 	if h.seed == 0 {
 		h.seed = rand.Uint64() //nolint:gosec // printed, and meant to be repeated
 	}
-	fmt.Fprintf(os.Stderr, "bench: seed %d, starting two all-in-ones\n", h.seed)
-	both, err := startSides(ctx, h.binary, h.sockets)
-	defer func() { err = errors.Join(err, both.close()) }()
+	fmt.Fprintf(os.Stderr, "bench: seed %d, starting victim and control relays\n", h.seed)
+	exp, err := startExperiment(ctx, h.binary, h.sockets)
+	defer func() { err = errors.Join(err, exp.close()) }()
 	if err != nil {
 		return err
 	}
-	server := both.victim.server
-	before, err := server.goroutines(ctx)
+	server := exp.victim.server
+	before, err := server.Goroutines(ctx)
 	if err != nil {
 		return err
 	}
 
-	var rss atomicMax
-	watching, stopWatching := context.WithCancel(ctx)
-	watched := make(chan error, 1)
-	go func() { watched <- watchRSS(watching, server, &rss) }()
-	tallies := map[string]attack.Tally{}
+	var peakKiB float64 // owned by watchRSS until it returns
+	watchCtx, stopWatching := context.WithCancel(ctx)
+	watchErr := make(chan error, 1)
+	go func() { watchErr <- watchRSS(watchCtx, server, &peakKiB) }()
+	stats := map[string]attack.Stats{}
 	for round := range h.rounds {
 		fmt.Fprintf(os.Stderr, "bench: round %d of %d\n", round+1, h.rounds)
-		if err = both.run(ctx, h.quiet, func(s *side) *observed { return &s.idle }); err != nil {
+		if err = exp.run(ctx, h.baseline, func(s *probedRelay) *probeLatencies { return &s.baseline }); err != nil {
 			break
 		}
-		if err = h.attackedRound(ctx, both, round, tallies); err != nil {
+		if err = h.attackPhase(ctx, exp, round, stats); err != nil {
 			break
 		}
 	}
 	stopWatching()
-	err = errors.Join(err, <-watched)
+	err = errors.Join(err, <-watchErr)
 
-	res := verdict{Seed: h.seed, RSSMax: rss.value() / 1024}
-	for _, side := range []*side{&both.victim, &both.other} {
-		lost, doubled := side.good.faults()
-		res.Lost += lost
-		res.Doubled += doubled
+	res := hostileResult{Seed: h.seed, RSSMax: peakKiB / 1024}
+	for _, relay := range []*probedRelay{&exp.victim, &exp.control} {
+		res.Lost += relay.probes.lost
+		res.Duplicates += relay.probes.duplicates
 	}
-	for _, t := range tallies {
+	for _, t := range stats {
 		res.HostileMB += float64(t.Bytes) / 1e6
 	}
-	if server.alive() {
-		left, countErr := server.goroutinesAfter(ctx, before+spareGoroutines, partingTime)
+	if server.Alive() {
+		left, countErr := server.WaitForGoroutines(ctx, before+goroutineSlack, cleanupTimeout)
 		err = errors.Join(err, countErr)
-		res.GoroutinesLeft = max(left-before-spareGoroutines, 0)
+		res.GoroutinesLeft = max(left-before-goroutineSlack, 0)
 	} else {
 		res.Crashed = 1
-		err = errors.Join(err, errors.New("the relay ended"))
+		err = errors.Join(err, errors.New("relay crashed"))
 	}
-	victim, other := &both.victim, &both.other
-	res.DeliverRatio = ratio(victim.attacked.deliver, other.attacked.deliver)
-	res.QueryRatio = ratio(victim.attacked.query, other.attacked.query)
+	victim, control := &exp.victim, &exp.control
+	res.DeliverRatio = p99Ratio(victim.attacked.deliver, control.attacked.deliver)
+	res.QueryRatio = p99Ratio(victim.attacked.query, control.attacked.query)
 	res.P99Ratio = max(res.DeliverRatio, res.QueryRatio)
-	if both.attacked > 0 {
-		res.AttackCores = (victim.spent - other.spent).Seconds() / both.attacked.Seconds()
+	if exp.attackTime > 0 {
+		res.AttackCores = (victim.cpu - control.cpu).Seconds() / exp.attackTime.Seconds()
 	}
-	res.IdleRatio = max(ratio(victim.attacked.deliver, victim.idle.deliver),
-		ratio(victim.attacked.query, victim.idle.query))
-	return errors.Join(err, report(out, h, res, both, tallies), h.judge(res))
+	res.IdleRatio = max(p99Ratio(victim.attacked.deliver, victim.baseline.deliver),
+		p99Ratio(victim.attacked.query, victim.baseline.query))
+	return errors.Join(err, report(out, h, res, exp, stats), h.check(res))
 }
 
-// ratio is that of the p99, 0 when one was not measured.
-func ratio(attacked, undisturbed times) float64 {
-	if len(attacked) == 0 || len(undisturbed) == 0 {
+// p99Ratio returns the ratio of two p99 latencies, or 0 if either has no samples.
+func p99Ratio(attacked, control samples) float64 {
+	if len(attacked) == 0 || len(control) == 0 {
 		return 0
 	}
-	return attacked.quantile(0.99) / undisturbed.quantile(0.99)
+	return attacked.quantile(0.99) / control.quantile(0.99)
 }
 
-// judge says what of a result is a failure.
-func (h *hostile) judge(res verdict) error {
+// check returns an error for each correctness failure in res.
+func (h *hostile) check(res hostileResult) error {
 	var errs []error
-	if res.Lost+res.Doubled > 0 {
-		errs = append(errs, fmt.Errorf("%d events of well-behaved clients were lost and %d doubled", res.Lost, res.Doubled))
+	if res.Lost+res.Duplicates > 0 {
+		errs = append(errs, fmt.Errorf("%d probe events lost, %d duplicated", res.Lost, res.Duplicates))
 	}
 	if res.GoroutinesLeft > 0 {
-		errs = append(errs, fmt.Errorf("%d goroutines are left after the attack", res.GoroutinesLeft))
+		errs = append(errs, fmt.Errorf("%d goroutines leaked", res.GoroutinesLeft))
 	}
 	if res.RSSMax > h.rssLimit {
-		errs = append(errs, fmt.Errorf("the relay took %.0f MB of memory, of %.0f", res.RSSMax, h.rssLimit))
+		errs = append(errs, fmt.Errorf("relay used %.0f MB of memory; the limit is %.0f MB", res.RSSMax, h.rssLimit))
 	}
 	return errors.Join(errs...)
 }
 
-// account begins to count processor time, that of the servers' children included, until what it
-// returns is called.
-func (s *sides) account() (end func() error, err error) {
-	began := time.Now()
-	all := []*side{&s.victim, &s.other}
+// trackCPU measures the CPU time of both relays and their child processes until end is called.
+func (s *experiment) trackCPU() (end func() error, err error) {
+	start := time.Now()
+	all := []*probedRelay{&s.victim, &s.control}
 	before := make([]time.Duration, len(all))
-	for i, side := range all {
-		if before[i], err = cpuOfTree(side.server.cmd.Process.Pid); err != nil {
+	for i, relay := range all {
+		if before[i], err = target.TreeCPU(relay.server.PID); err != nil {
 			return nil, err
 		}
 	}
 	return func() error {
-		for i, side := range all {
-			after, err := cpuOfTree(side.server.cmd.Process.Pid)
+		for i, relay := range all {
+			after, err := target.TreeCPU(relay.server.PID)
 			if err != nil {
 				return err
 			}
-			side.spent += after - before[i]
+			relay.cpu += after - before[i]
 		}
-		s.attacked += time.Since(began)
+		s.attackTime += time.Since(start)
 		return nil
 	}, nil
 }
 
-// attackedRound runs the well-behaved clients for as long as one round's share of the attack takes.
-func (h *hostile) attackedRound(
-	ctx context.Context, both *sides, round int, tallies map[string]attack.Tally,
+// attackPhase sends one round's share of the attack traffic while the probes run.
+func (h *hostile) attackPhase(
+	ctx context.Context, exp *experiment, round int, stats map[string]attack.Stats,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	account, err := both.account()
+	stopTracking, err := exp.trackCPU()
 	if err != nil {
 		return err
 	}
-	type ended struct {
-		tallies map[string]attack.Tally
-		err     error
+	type outcome struct {
+		stats map[string]attack.Stats
+		err   error
 	}
-	over := make(chan ended, 1)
+	finished := make(chan outcome, 1)
 	go func() {
-		got, err := h.attack(ctx, both.victim.server, round)
-		over <- ended{got, err}
+		got, err := h.attack(ctx, exp.victim.server, round)
+		finished <- outcome{got, err}
 	}()
-	var end ended
+	var end outcome
 	for done := false; !done; {
-		if err := both.run(ctx, time.Second, func(s *side) *observed { return &s.attacked }); err != nil {
+		if err := exp.run(ctx, time.Second, func(s *probedRelay) *probeLatencies { return &s.attacked }); err != nil {
 			cancel()
-			<-over
+			<-finished
 			return err
 		}
 		select {
-		case end = <-over:
+		case end = <-finished:
 			done = true
 		default:
 		}
 	}
-	if err := account(); err != nil {
+	if err := stopTracking(); err != nil {
 		return errors.Join(end.err, err)
 	}
-	for name, t := range end.tallies {
-		sum := tallies[name]
-		tallies[name] = attack.Tally{Bytes: sum.Bytes + t.Bytes, Sessions: sum.Sessions + t.Sessions}
+	for name, t := range end.stats {
+		sum := stats[name]
+		stats[name] = attack.Stats{Bytes: sum.Bytes + t.Bytes, Sessions: sum.Sessions + t.Sessions}
 	}
 	return end.err
 }
 
-// attack attacks once, in this process or in one of its own.
-func (h *hostile) attack(ctx context.Context, server *server, round int) (map[string]attack.Tally, error) {
+// attack runs the attackers for one round.
+func (h *hostile) attack(ctx context.Context, server *target.Server, round int) (map[string]attack.Stats, error) {
 	cfg := attack.Config{
-		Addr: server.addr, Seed: h.seed + uint64(round), Bytes: h.megabyte * 1_000_000 / int64(h.rounds),
-		Sockets: h.sockets, Lurkers: h.lurkers, Only: h.only, Longest: h.longest,
+		Addr: server.Addr, Seed: h.seed + uint64(round), Bytes: h.megabytes * 1_000_000 / int64(h.rounds),
+		Sockets: h.sockets, SlowClients: h.slowClients, Only: h.only, MaxDuration: h.maxDuration,
 	}
-	if !h.separately {
+	if !h.subprocess {
 		return attack.Run(ctx, cfg)
 	}
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	order, err := json.Marshal(cfg)
+	configJSON, err := json.Marshal(cfg)
 	if err != nil {
 		return nil, err
 	}
-	//nolint:gosec // ourselves
-	cmd := exec.CommandContext(ctx, "nice", "-n", strconv.Itoa(attackNice), self, "attack", string(order))
+	//nolint:gosec // runs this executable
+	cmd := exec.CommandContext(ctx, "nice", "-n", strconv.Itoa(attackNice), self, "attack", string(configJSON))
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	answer, err := cmd.Output()
+	output, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("attack: %w", err)
 	}
-	var tallies map[string]attack.Tally
-	return tallies, json.Unmarshal(answer, &tallies)
+	var stats map[string]attack.Stats
+	return stats, json.Unmarshal(output, &stats)
 }
 
-// attackNice is the priority of the attackers' process: what they compute is not to keep the relays
-// from the processor.
+// attackNice is the lowest scheduling priority, so that attackers do not starve the relays.
 const attackNice = 19
 
-// runAttack is the process of the attackers: it carries out the order and prints what was done.
-func runAttack(ctx context.Context, order string, out io.Writer) error {
-	// Of processes in different sessions some systems compare the priorities of the sessions alone
-	// (sched(7), autogroup). On others there is no such file.
+// runAttack is the entry point of the attacker subprocess. It prints its statistics as JSON.
+func runAttack(ctx context.Context, configJSON string, out io.Writer) error {
+	// With autogroup scheduling, only the session's priority counts; see sched(7). The file does not
+	// exist on other systems.
 	_ = os.WriteFile("/proc/self/autogroup", []byte(strconv.Itoa(attackNice)), 0)
 	var cfg attack.Config
-	if err := json.Unmarshal([]byte(order), &cfg); err != nil {
+	if err := json.Unmarshal([]byte(configJSON), &cfg); err != nil {
 		return err
 	}
-	tallies, err := attack.Run(ctx, cfg)
+	stats, err := attack.Run(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(out).Encode(tallies)
+	return json.NewEncoder(out).Encode(stats)
 }
 
-func report(out io.Writer, h hostile, res verdict, both *sides, tallies map[string]attack.Tally) error {
+func report(out io.Writer, h hostile, res hostileResult, exp *experiment, stats map[string]attack.Stats) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "WELL-BEHAVED CLIENTS, p50 p99 in ms\tNO ATTACK\tATTACKED\tUNDISTURBED MEANWHILE\tp99 RATIO\tHOW\n")
-	for _, row := range []struct {
-		what string
-		of   func(*observed) times
-		how  string
-	}{
-		{
-			"publish to deliver", func(o *observed) times {
-				return o.deliver
-			}, fmt.Sprintf("%d publishers, %d events/s each, one subscriber each", goodPairs, int(time.Second/publishEvery)),
-		},
-		{"publish to OK", func(o *observed) times { return o.ok }, "the same events"},
-		{
-			"REQ to EOSE", func(o *observed) times {
-				return o.query
-			}, fmt.Sprintf("%d clients, %d queries/s each", goodReaders, int(time.Second/queryEvery)),
-		},
-	} {
-		idle, attacked, other := row.of(&both.victim.idle), row.of(&both.victim.attacked), row.of(&both.other.attacked)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.2f\t%s; %d, %d and %d measured\n", row.what,
-			pair99(idle), pair99(attacked), pair99(other), ratio(attacked, other), row.how, len(idle), len(attacked), len(other))
+	fmt.Fprintln(table, "PROBE LATENCY, p50 p99 in ms\tBASELINE\tVICTIM\tCONTROL\tp99 RATIO\tSAMPLES")
+	row := func(name string, baseline, victim, control samples) {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.2f\t%d, %d, %d\n",
+			name, formatQuantiles(baseline), formatQuantiles(victim), formatQuantiles(control),
+			p99Ratio(victim, control), len(baseline), len(victim), len(control))
 	}
+	baseline, victim, control := &exp.victim.baseline, &exp.victim.attacked, &exp.control.attacked
+	row("publish to delivery", baseline.deliver, victim.deliver, control.deliver)
+	row("publish to OK", baseline.ok, victim.ok, control.ok)
+	row("REQ to EOSE", baseline.query, victim.query, control.query)
 	fmt.Fprintf(table, "\nATTACK\tSENT\tCONNECTIONS\n")
-	names := make([]string, 0, len(tallies))
-	for name := range tallies {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
-		fmt.Fprintf(table, "%s\t%.2f MB\t%d\n", name, float64(tallies[name].Bytes)/1e6, tallies[name].Sessions)
+	for _, name := range slices.Sorted(maps.Keys(stats)) {
+		fmt.Fprintf(table, "%s\t%.2f MB\t%d\n", name, float64(stats[name].Bytes)/1e6, stats[name].Sessions)
 	}
 	fmt.Fprintf(table, "\nRELAY\n")
-	fmt.Fprintf(table, "resident memory\t%.0f MB at most, %.0f allowed\n", res.RSSMax, h.rssLimit)
-	fmt.Fprintf(table, "lost, doubled\t%d, %d\n", res.Lost, res.Doubled)
-	fmt.Fprintf(table, "processor, with Postgres\t%.2f s while attacked for %.0f s, the undisturbed one %.2f "+
-		"s: %.2f cores for the attackers\n",
-		both.victim.spent.Seconds(), both.attacked.Seconds(), both.other.spent.Seconds(), res.AttackCores)
+	fmt.Fprintf(table, "peak resident memory\t%.0f MB (limit %.0f MB)\n", res.RSSMax, h.rssLimit)
+	fmt.Fprintf(table, "lost, duplicates\t%d, %d\n", res.Lost, res.Duplicates)
+	fmt.Fprintf(table, "CPU including Postgres\tvictim %.2f s, control %.2f s in %.0f s; attack cost %.2f CPUs\n",
+		exp.victim.cpu.Seconds(), exp.control.cpu.Seconds(), exp.attackTime.Seconds(), res.AttackCores)
 	return finish(out, table, res)
 }
 
-// pair99 is how the table shows latencies.
-func pair99(t times) string { return fmt.Sprintf("%.1f %.1f", t.quantile(0.5), t.quantile(0.99)) }
+func formatQuantiles(t samples) string {
+	return fmt.Sprintf("%.1f %.1f", t.quantile(0.5), t.quantile(0.99))
+}
 
-// atomicMax is the largest of the values that it was given.
-type atomicMax struct{ kib atomic.Int64 }
-
-func (m *atomicMax) add(v float64)  { m.kib.Store(max(m.kib.Load(), int64(v))) }
-func (m *atomicMax) value() float64 { return float64(m.kib.Load()) }
-
-// watchRSS reads the relay's memory ten times a second until ctx ends. The error is that there is
-// no relay any more.
-func watchRSS(ctx context.Context, s *server, rss *atomicMax) error {
+// watchRSS tracks the relay's peak resident memory until ctx is done. It fails if the relay exits.
+func watchRSS(ctx context.Context, s *target.Server, peakKiB *float64) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		kib, err := s.rssKiB()
+		kib, err := s.RSSKiB()
 		if err != nil {
 			return err
 		}
-		rss.add(kib)
+		*peakKiB = max(*peakKiB, kib)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

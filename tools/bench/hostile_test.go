@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// built is the all-in-one with the race detector, which is built once.
+// built caches the apiary binary, compiled with the race detector.
 var built struct {
 	once   sync.Once
 	path   string
@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 func allInOne(t *testing.T) string {
 	t.Helper()
 	built.once.Do(func() {
-		// The flags of `make test`, if it is what runs: then most is compiled already.
+		// Use the same flags as `make test` to share its build cache.
 		args := append([]string{"build", "-o", built.path}, strings.Fields(cmp.Or(os.Getenv("RACE"), "-race"))...)
 		build := exec.CommandContext(t.Context(), "go", append(args, "./services/apiary/cmd/apiary")...)
 		build.Dir = filepath.Join("..", "..")
@@ -48,18 +48,25 @@ func allInOne(t *testing.T) string {
 	return built.path
 }
 
-// A relay that is attacked goes on, and who behaves well loses nothing. `make hostile` is the same
-// with more of it.
-func TestHostile(t *testing.T) {
+func TestHostile_RelaySurvivesWithoutLoss(t *testing.T) {
 	var out strings.Builder
 	h := hostile{
-		binary: allInOne(t), megabyte: 8, seed: 1, sockets: 24, lurkers: 4, rounds: 1, quiet: time.Second, rssLimit: 4096,
+		binary: allInOne(t), megabytes: 8, seed: 1, sockets: 24, slowClients: 4, rounds: 1, baseline: time.Second,
+		rssLimit: 4096,
 	}
 	require.NoError(t, runHostile(t.Context(), h, &out), out.String())
 	t.Log(out.String())
 	line := out.String()[strings.Index(out.String(), "RESULT ")+len("RESULT "):]
-	var res verdict
+	var res hostileResult
 	require.NoError(t, json.Unmarshal([]byte(line), &res))
 	require.GreaterOrEqual(t, res.HostileMB, 8.0)
 	require.Positive(t, res.P99Ratio)
+}
+
+func TestHostile_FailsOnIncorrectResultsOnly(t *testing.T) {
+	h := hostile{rssLimit: 100}
+	require.NoError(t, h.check(hostileResult{P99Ratio: 1000, IdleRatio: 1000, AttackCores: 64}))
+	for _, res := range []hostileResult{{Lost: 1}, {Duplicates: 1}, {GoroutinesLeft: 1}, {RSSMax: 101}} {
+		require.Error(t, h.check(res), "%+v", res)
+	}
 }

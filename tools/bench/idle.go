@@ -11,19 +11,18 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-// idler is a client that does nothing but answer pings.
-type idler struct {
-	*client
-	eose  chan struct{} // has a token for each EOSE
-	ended chan struct{} // closed when the connection has ended
-	err   error         // why; to be read after ended
+// idleConn is a connection that only answers pings.
+type idleConn struct {
+	*user
+	eose chan struct{} // receives one value per EOSE
+	done chan struct{} // closed when the connection has ended
+	err  error         // valid once done is closed
 }
 
-// idle reads until the connection ends.
-func (i *idler) idle(ctx context.Context) {
-	defer close(i.ended)
+func (i *idleConn) readLoop(ctx context.Context) {
+	defer close(i.done)
 	for {
-		frame, err := i.read(ctx)
+		frame, err := i.Read(ctx)
 		switch {
 		case err != nil:
 			i.err = err
@@ -37,10 +36,10 @@ func (i *idler) idle(ctx context.Context) {
 	}
 }
 
-// openAll opens n authenticated connections, which end with ctx or with closeAll. With an error it
-// returns those that were opened.
-func openAll(ctx context.Context, url string, n int) ([]*idler, error) {
-	clients := make([]*idler, n)
+// openAll opens n authenticated connections that last until ctx is done or closeAll is called. On
+// error it also returns the connections opened so far.
+func openAll(ctx context.Context, url string, n int) ([]*idleConn, error) {
+	clients := make([]*idleConn, n)
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(32)
 	for i := range clients {
@@ -49,18 +48,17 @@ func openAll(ctx context.Context, url string, n int) ([]*idler, error) {
 			if err != nil {
 				return err
 			}
-			clients[i] = &idler{client: c, eose: make(chan struct{}, 1), ended: make(chan struct{})}
-			go clients[i].idle(ctx)
+			clients[i] = &idleConn{user: c, eose: make(chan struct{}, 1), done: make(chan struct{})}
+			go clients[i].readLoop(ctx)
 			return nil
 		})
 	}
 	err := group.Wait()
-	return slices.DeleteFunc(clients, func(c *idler) bool { return c == nil }), err
+	return slices.DeleteFunc(clients, func(c *idleConn) bool { return c == nil }), err
 }
 
-// subscribeAll opens one subscription on each connection, as a client does that waits for answers
-// to one of its notes.
-func subscribeAll(ctx context.Context, clients []*idler) error {
+// subscribeAll opens one subscription per connection, each for the replies to a different note.
+func subscribeAll(ctx context.Context, clients []*idleConn) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(32)
 	for i, c := range clients {
@@ -69,13 +67,13 @@ func subscribeAll(ctx context.Context, clients []*idler) error {
 				Kinds: []nostr.Kind{nostr.KindText},
 				Tags:  []nostr.TagCondition{{Name: 'e', Values: []string{fmt.Sprintf("%064x", i)}}},
 			}
-			if err := c.write(ctx, wire.AppendReq(nil, "live", filter)); err != nil {
+			if err := c.Write(ctx, wire.AppendReq(nil, "live", filter)); err != nil {
 				return err
 			}
 			select {
 			case <-c.eose:
 				return nil
-			case <-c.ended:
+			case <-c.done:
 				return c.err
 			case <-ctx.Done():
 				return ctx.Err()
@@ -85,12 +83,11 @@ func subscribeAll(ctx context.Context, clients []*idler) error {
 	return group.Wait()
 }
 
-// closeAll ends the connections.
-func closeAll(clients []*idler) {
+func closeAll(clients []*idleConn) {
 	for _, c := range clients {
-		c.close()
+		c.Close()
 	}
 	for _, c := range clients {
-		<-c.ended
+		<-c.done
 	}
 }

@@ -1,14 +1,15 @@
-// Command bench measures this machine's all-in-one as a real process, over real sockets, with the
-// durability of production: every acknowledged event is committed and flushed by Postgres. It
-// prints a table and, as its last line, RESULT with the figures as JSON.
+// Command bench benchmarks real Apiary processes over real sockets, with durable commits.
 //
-// bench hostile instead lets attackers loose on the relay and measures what well-behaved clients
-// notice of it; bench fanout compares live delivery with other servers, and clusters of several
-// fan-out nodes; bench memory measures what idle connections take, in one process and apart.
+//	bench          signature verification, ingest, query and delivery performance
+//	bench fanout   live delivery, compared with other servers and across cluster sizes
+//	bench memory   memory per idle connection
+//	bench hostile  the effect of attacks on well-behaved clients
 //
-// It fails when what it checks is wrong (an acknowledged event is not stored, a delivery is missing
-// or repeated), never because the machine is slow. Client and server share the machine's cores, so
-// the figures compare runs on one machine and are no capacity statement.
+// Each prints a table and then a final line with "RESULT" and the measurements as JSON.
+//
+// A benchmark fails on incorrect results, such as a lost or duplicated event. There are no speed
+// targets. Clients and server share the machine's CPUs, so use the results to compare runs, not to
+// plan capacity.
 package main
 
 import (
@@ -23,10 +24,11 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// options are the sizes of a run.
+// options configures the default benchmark.
 type options struct {
 	binary      string
 	events      int
@@ -39,13 +41,13 @@ type options struct {
 
 func (o *options) flags() *flag.FlagSet {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
-	flags.StringVar(&o.binary, "apiary", "bin/apiary", "the all-in-one's binary")
-	flags.IntVar(&o.events, "events", 100_000, "events to publish, and then to query")
-	flags.IntVar(&o.publishers, "publishers", 16, "connections that publish")
-	flags.IntVar(&o.window, "window", 64, "events in flight per publishing connection")
-	flags.IntVar(&o.subscribers, "subscribers", 1000, "subscribers of the crowded delivery run")
-	flags.IntVar(&o.queries, "queries", 300, "queries per shape of filter")
-	flags.IntVar(&o.idle, "idle", 5000, "idle authenticated connections")
+	flags.StringVar(&o.binary, "apiary", "bin/apiary", "path to the apiary binary")
+	flags.IntVar(&o.events, "events", 100_000, "number of events to publish before querying")
+	flags.IntVar(&o.publishers, "publishers", 16, "number of publishing connections")
+	flags.IntVar(&o.window, "window", 64, "maximum unacknowledged events per publishing connection")
+	flags.IntVar(&o.subscribers, "subscribers", 1000, "number of subscribers in the large delivery run")
+	flags.IntVar(&o.queries, "queries", 300, "number of queries per filter type")
+	flags.IntVar(&o.idle, "idle", 5000, "number of idle connections for measuring memory")
 	return flags
 }
 
@@ -59,17 +61,17 @@ func main() {
 	}
 }
 
-// command runs what the arguments say.
+// command dispatches to the benchmark that args selects.
 func command(ctx context.Context, args []string) error {
 	switch {
 	case len(args) > 0 && args[0] == "hostile":
-		h := hostile{separately: true}
+		h := hostile{subprocess: true}
 		if err := h.flags("bench hostile").Parse(args[1:]); err != nil {
 			return err
 		}
 		return runHostile(ctx, h, os.Stdout)
 	case len(args) > 0 && args[0] == "fanout":
-		f := fanout{crowds: crowds}
+		f := fanout{workloads: workloads}
 		if err := f.flags("bench fanout").Parse(args[1:]); err != nil {
 			return err
 		}
@@ -80,7 +82,7 @@ func command(ctx context.Context, args []string) error {
 			return err
 		}
 		return runMemory(ctx, m, os.Stdout)
-	case len(args) == 2 && args[0] == "attack": // bench hostile starts it
+	case len(args) == 2 && args[0] == "attack": // internal: subprocess of bench hostile
 		return runAttack(ctx, args[1], os.Stdout)
 	}
 	opts := options{}
@@ -112,8 +114,10 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	}
 	var res result
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	row := func(what, figure, detail string) { fmt.Fprintf(table, "%s\t%s\t%s\n", what, figure, detail) }
-	row("WHAT", "FIGURE", "HOW")
+	row := func(name, value, format string, args ...any) {
+		fmt.Fprintf(table, "%s\t%s\t%s\n", name, value, fmt.Sprintf(format, args...))
+	}
+	row("BENCHMARK", "VALUE", "DETAILS")
 
 	speed, err := measureVerify(ctx)
 	if err != nil {
@@ -121,26 +125,24 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	}
 	res.VerifyPerS, res.VerifyBatchPerS = speed.single, speed.batched
 	row("verify per core", fmt.Sprintf("%.0f/s", speed.single),
-		"decode, id and BIP-340 signature of a text note, one by one on one goroutine")
-	row("  in batches", fmt.Sprintf("%.0f/s", speed.batched),
-		fmt.Sprintf("%d events of %d authors, as ingest does under load", verifyBatch, verifyAuthors))
+		"decode a text note and check its ID and BIP-340 signature, on one goroutine")
+	row("  in batches", fmt.Sprintf("%.0f/s", speed.batched), "%d events from %d authors", verifyBatch, verifyAuthors)
 
 	idle, err := (&memory{binary: opts.binary, conns: opts.idle}).measureAllInOne(ctx)
 	if err != nil {
 		return fmt.Errorf("idle: %w", err)
 	}
-	res.RSSPerConn, res.RSSPerSubbed = idle.connected.rss, idle.subscribed.rss
+	res.RSSPerConn, res.RSSPerSubbed = idle.connected.RSS, idle.subscribed.RSS
 	row("memory per idle connection", fmt.Sprintf("%.1f KiB", res.RSSPerConn),
-		fmt.Sprintf("growth of a fresh process's resident set over %d authenticated connections, after garbage collection",
-			opts.idle))
+		"RSS growth for %d authenticated connections, after garbage collection", opts.idle)
 	row("  with a subscription", fmt.Sprintf("%.1f KiB", res.RSSPerSubbed), "gateway and fan-out together")
 
-	fmt.Fprintln(os.Stderr, "bench: starting the all-in-one")
-	server, err := startServer(ctx, opts.binary, unlimited...)
+	fmt.Fprintln(os.Stderr, "bench: starting the relay")
+	server, err := target.StartServer(ctx, opts.binary, target.NoRateLimits...)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, server.stop()) }()
+	defer func() { err = errors.Join(err, server.Stop()) }()
 
 	fmt.Fprintf(os.Stderr, "bench: publishing %d events\n", opts.events)
 	load, err := measureIngest(ctx, server, opts)
@@ -149,39 +151,35 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	}
 	res.IngestPerS, res.ServerCPUPerEvt = load.perSecond, load.cpuPerEvent
 	row("ingest, durable", fmt.Sprintf("%.0f/s", load.perSecond),
-		fmt.Sprintf("%d events over %d connections with %d in flight each; OK p50 %.1f ms, p99 %.1f ms; %.0f µs "+
-			"CPU per event in apiary",
-			opts.events, opts.publishers, opts.window, load.p50, load.p99, load.cpuPerEvent))
+		"%d events, %d connections, %d in flight each; OK p50 %.1f ms, p99 %.1f ms; %.0f µs relay CPU per event",
+		opts.events, opts.publishers, opts.window, load.p50, load.p99, load.cpuPerEvent)
 
 	fmt.Fprintln(os.Stderr, "bench: querying")
-	shapes, all, err := measureQueries(ctx, server, load, opts)
+	queries, all, err := measureQueries(ctx, server, load, opts)
 	if err != nil {
 		return fmt.Errorf("query: %w", err)
 	}
 	res.ReqP50, res.ReqP99 = all.quantile(0.50), all.quantile(0.99)
-	row("REQ to EOSE", fmt.Sprintf("p50 %.2f ms, p99 %.2f ms", res.ReqP50, res.ReqP99),
-		fmt.Sprintf("%d stored events, %d queries of each shape, one at a time", opts.events, opts.queries))
-	for _, s := range shapes {
-		row("  "+s.name, fmt.Sprintf("p50 %.2f ms, p99 %.2f ms", s.times.quantile(0.50), s.times.quantile(0.99)), s.filter)
+	row("REQ to EOSE", all.summary(), "%d stored events, %d sequential queries per filter", opts.events, opts.queries)
+	for _, s := range queries {
+		row("  "+s.name, s.latencies.summary(), "%s", s.description)
 	}
 
 	fmt.Fprintln(os.Stderr, "bench: delivering")
-	one, err := measureDelivery(ctx, server, delivery{subscribers: 1, events: 500, every: 20 * time.Millisecond})
+	one, err := measureDelivery(ctx, server, delivery{subscribers: 1, events: 500, interval: 20 * time.Millisecond})
 	if err != nil {
 		return fmt.Errorf("deliver to 1: %w", err)
 	}
 	res.Deliver1P50, res.Deliver1P99 = one.quantile(0.50), one.quantile(0.99)
-	row("publish to deliver, 1 subscriber", fmt.Sprintf("p50 %.2f ms, p99 %.2f ms", res.Deliver1P50, res.Deliver1P99),
-		"50 events/s, through the durable commit")
+	row("publish to delivery, 1 subscriber", one.summary(), "50 events/s, including the durable commit")
 	many, err := measureDelivery(ctx, server,
-		delivery{subscribers: opts.subscribers, events: 100, every: 100 * time.Millisecond})
+		delivery{subscribers: opts.subscribers, events: 100, interval: 100 * time.Millisecond})
 	if err != nil {
 		return fmt.Errorf("deliver to %d: %w", opts.subscribers, err)
 	}
 	res.Deliver1000P50, res.Deliver1000P99 = many.quantile(0.50), many.quantile(0.99)
-	row(fmt.Sprintf("publish to deliver, %d subscribers", opts.subscribers),
-		fmt.Sprintf("p50 %.2f ms, p99 %.2f ms", res.Deliver1000P50, res.Deliver1000P99),
-		fmt.Sprintf("10 events/s, %d deliveries/s", 10*opts.subscribers))
+	row(fmt.Sprintf("publish to delivery, %d subscribers", opts.subscribers), many.summary(),
+		"10 events/s, %d deliveries/s", 10*opts.subscribers)
 
 	return finish(out, table, res)
 }

@@ -11,29 +11,30 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 )
 
-// verified is how many events per second one goroutine decodes and verifies.
-type verified struct{ single, batched float64 }
+// verifyRates holds the events decoded and verified per second on one goroutine.
+type verifyRates struct{ single, batched float64 }
 
-// verifyBatch and verifyAuthors are the batch of measureVerify: what waits at ingest under load.
+// The size and number of authors of a typical ingest batch under load.
 const verifyBatch, verifyAuthors = 64, 16
 
-// measureVerify verifies the same events one by one and in batches, about two seconds each, in
-// turns so that both see the same machine.
-func measureVerify(ctx context.Context) (verified, error) {
+// measureVerify compares individual and batch verification for four seconds. It alternates between
+// the two so that machine noise affects both equally.
+func measureVerify(ctx context.Context) (verifyRates, error) {
 	secrets := make([]*nostr.SecretKey, verifyAuthors)
 	for i := range secrets {
 		var err error
 		if secrets[i], err = nostr.GenerateSecretKey(); err != nil {
-			return verified{}, err
+			return verifyRates{}, err
 		}
 	}
 	raws := make([][]byte, verifyBatch)
 	for i := range raws {
-		event := sample(i)
+		event := sampleEvent(i)
 		if err := event.Sign(secrets[i%verifyAuthors]); err != nil {
-			return verified{}, err
+			return verifyRates{}, err
 		}
 		raws[i] = event.AppendJSON(nil)
 	}
@@ -52,71 +53,71 @@ func measureVerify(ctx context.Context) (verified, error) {
 	rounds := 0
 	for ; single+batched < 4*time.Second; rounds++ {
 		if err := ctx.Err(); err != nil {
-			return verified{}, err
+			return verifyRates{}, err
 		}
 		started := time.Now()
 		if err := decode(); err != nil {
-			return verified{}, err
+			return verifyRates{}, err
 		}
 		for _, event := range events {
 			if err := event.Verify(); err != nil {
-				return verified{}, err
+				return verifyRates{}, err
 			}
 		}
 		between := time.Now()
 		if err := decode(); err != nil {
-			return verified{}, err
+			return verifyRates{}, err
 		}
 		if errs := nostr.VerifyEach(events); errs != nil {
-			return verified{}, errors.Join(errs...)
+			return verifyRates{}, errors.Join(errs...)
 		}
 		single += between.Sub(started)
 		batched += time.Since(between)
 	}
 	n := float64(rounds * len(raws))
-	return verified{single: n / single.Seconds(), batched: n / batched.Seconds()}, nil
+	return verifyRates{single: n / single.Seconds(), batched: n / batched.Seconds()}, nil
 }
 
-// topics is how many distinct `t` values the stored events have.
+// topics is the number of distinct t tag values among the sample events.
 const topics = 500
 
-// sample is the i-th unsigned event: a text note as clients send them.
-func sample(i int) nostr.Event {
+// sampleEvent returns the ith unsigned sample, a typical text note.
+func sampleEvent(i int) nostr.Event {
+	const text = "the quick brown fox jumps over the lazy dog, and the dog does not mind at all"
 	return nostr.Event{
 		Kind:      nostr.KindText,
 		CreatedAt: time.Now().Unix() - int64(i%600),
 		Tags:      nostr.Tags{{"t", fmt.Sprintf("topic-%d", i%topics)}, {"client", "bench"}},
-		Content: fmt.Sprintf("message %d: the quick brown fox jumps over the lazy dog, and the dog does not mind at all",
-			i),
+		Content:   fmt.Sprintf("message %d: %s", i, text),
 	}
 }
 
-// loaded is what measureIngest leaves behind.
-type loaded struct {
+// ingestResult holds ingest measurements, plus authors and event IDs for later queries.
+type ingestResult struct {
 	perSecond   float64
-	cpuPerEvent float64 // µs in the server's process, Postgres not included
+	cpuPerEvent float64 // µs, excluding Postgres
 	p50, p99    float64 // ms from sending to OK
 	authors     []nostr.PubKey
 	ids         []nostr.ID
 }
 
-// measureIngest publishes through several connections with a window of unacknowledged events each,
-// and checks that what was acknowledged is stored.
-func measureIngest(ctx context.Context, s *server, opts options) (*loaded, error) {
-	clients := make([]*client, opts.publishers)
+// measureIngest publishes pre-signed events over several connections and checks that every
+// acknowledged event is stored.
+func measureIngest(ctx context.Context, s *target.Server, opts options) (*ingestResult, error) {
+	clients := make([]*user, opts.publishers)
 	frames := make([][][]byte, opts.publishers)
 	ids := make([][]nostr.ID, opts.publishers)
-	res := &loaded{}
+	res := &ingestResult{}
 	group, gctx := errgroup.WithContext(ctx)
 	for p := range clients {
 		group.Go(func() error {
-			c, err := connect(gctx, s.url())
+			c, err := connect(gctx, s.URL())
 			if err != nil {
 				return err
 			}
 			clients[p] = c
 			for i := p; i < opts.events; i += opts.publishers {
-				event := sample(i)
+				event := sampleEvent(i)
 				if err := event.Sign(c.secret); err != nil {
 					return err
 				}
@@ -130,26 +131,26 @@ func measureIngest(ctx context.Context, s *server, opts options) (*loaded, error
 		return nil, err
 	}
 
-	cpuBefore, err := s.cpu()
+	cpuBefore, err := s.CPU()
 	if err != nil {
 		return nil, err
 	}
-	latencies := make([]times, opts.publishers)
+	latencies := make([]samples, opts.publishers)
 	started := time.Now()
 	group, gctx = errgroup.WithContext(ctx)
 	for p, c := range clients {
-		defer c.close()
+		defer c.Close()
 		group.Go(func() error { return publishAll(gctx, c, frames[p], ids[p], opts.window, &latencies[p]) })
 	}
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
 	elapsed := time.Since(started)
-	cpuAfter, err := s.cpu()
+	cpuAfter, err := s.CPU()
 	if err != nil {
 		return nil, err
 	}
-	var all times
+	var all samples
 	for _, l := range latencies {
 		all = append(all, l...)
 	}
@@ -157,47 +158,47 @@ func measureIngest(ctx context.Context, s *server, opts options) (*loaded, error
 	res.cpuPerEvent = float64((cpuAfter - cpuBefore).Microseconds()) / float64(opts.events)
 	res.p50, res.p99 = all.quantile(0.50), all.quantile(0.99)
 
-	reader, err := connect(ctx, s.url())
+	reader, err := connect(ctx, s.URL())
 	if err != nil {
 		return nil, err
 	}
-	defer reader.close()
+	defer reader.Close()
 	for p, c := range clients {
 		author := c.secret.PubKey()
 		res.authors = append(res.authors, author)
 		res.ids = append(res.ids, ids[p][:min(len(ids[p]), 200)]...)
-		if err := reader.write(ctx, wire.AppendCountReq(nil, "count",
-			nostr.Filter{Authors: []nostr.PubKey{author}})); err != nil {
+		filter := nostr.Filter{Authors: []nostr.PubKey{author}}
+		if err := reader.Write(ctx, wire.AppendCountReq(nil, "count", filter)); err != nil {
 			return nil, err
 		}
-		count, err := reader.expect(ctx, wire.LabelCount)
+		count, err := reader.Expect(ctx, wire.LabelCount)
 		if err != nil {
 			return nil, err
 		}
 		if want := uint64(len(ids[p])); count.Count != want {
-			return nil, fmt.Errorf("%d events of %s were acknowledged, %d are stored", want, author, count.Count)
+			return nil, fmt.Errorf("%d events from %s were acknowledged but %d are stored", want, author, count.Count)
 		}
 	}
 	return res, nil
 }
 
-// publishAll sends all frames with at most window unanswered, and expects OK true for each.
-func publishAll(ctx context.Context, c *client, frames [][]byte, ids []nostr.ID, window int, latencies *times) error {
-	room := make(chan struct{}, window)
+// publishAll sends the frames with at most window in flight and requires each to be accepted.
+func publishAll(ctx context.Context, c *user, frames [][]byte, ids []nostr.ID, window int, latencies *samples) error {
+	inFlight := make(chan struct{}, window)
 	var mu sync.Mutex // guards sent
 	sent := make(map[nostr.ID]time.Time, window)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		for i, frame := range frames {
 			select {
-			case room <- struct{}{}:
+			case inFlight <- struct{}{}:
 			case <-ctx.Done():
 				return ctx.Err()
 			}
 			mu.Lock()
 			sent[ids[i]] = time.Now()
 			mu.Unlock()
-			if err := c.write(ctx, frame); err != nil {
+			if err := c.Write(ctx, frame); err != nil {
 				return err
 			}
 		}
@@ -205,116 +206,111 @@ func publishAll(ctx context.Context, c *client, frames [][]byte, ids []nostr.ID,
 	})
 	group.Go(func() error {
 		for range frames {
-			ok, err := c.expect(ctx, wire.LabelOK)
+			ok, err := c.Expect(ctx, wire.LabelOK)
 			if err != nil {
 				return err
 			}
 			if !ok.OK {
-				return fmt.Errorf("event %s refused: %s", ok.EventID, ok.Message)
+				return fmt.Errorf("event %s rejected: %s", ok.EventID, ok.Message)
 			}
 			mu.Lock()
 			at, known := sent[ok.EventID]
 			delete(sent, ok.EventID)
 			mu.Unlock()
 			if !known {
-				return fmt.Errorf("second OK for %s", ok.EventID)
+				return fmt.Errorf("duplicate OK for %s", ok.EventID)
 			}
 			latencies.add(time.Since(at))
-			<-room
+			<-inFlight
 		}
 		return nil
 	})
 	return group.Wait()
 }
 
-// shape is one sort of filter and its latencies.
-type shape struct {
-	name, filter string
-	times        times
-	make         func(i int) nostr.Filter
+// queryCase is one type of filter and its measured latencies.
+type queryCase struct {
+	name, description string
+	latencies         samples
+	newFilter         func(i int) nostr.Filter
 }
 
-// measureQueries asks one query after the other and checks that each finds something.
-func measureQueries(ctx context.Context, s *server, data *loaded, opts options) ([]*shape, times, error) {
-	limit := func(n int) *int { return &n }
-	at := func(n int64) *int64 { return &n }
+// measureQueries runs queries sequentially and checks that each returns events.
+func measureQueries(
+	ctx context.Context, s *target.Server, data *ingestResult, opts options,
+) ([]*queryCase, samples, error) {
 	now := time.Now().Unix()
-	shapes := []*shape{
-		{name: "by ids", filter: "20 ids", make: func(i int) nostr.Filter {
+	cases := []*queryCase{
+		{name: "by ids", description: "20 ids", newFilter: func(i int) nostr.Filter {
 			from := i * 20 % (len(data.ids) - 20)
 			return nostr.Filter{IDs: data.ids[from : from+20]}
 		}},
-		{name: "by author", filter: "1 author, limit 50", make: func(i int) nostr.Filter {
-			return nostr.Filter{Authors: data.authors[i%len(data.authors) : i%len(data.authors)+1], Limit: limit(50)}
+		{name: "by author", description: "1 author, limit 50", newFilter: func(i int) nostr.Filter {
+			return nostr.Filter{Authors: []nostr.PubKey{data.authors[i%len(data.authors)]}, Limit: new(50)}
 		}},
-		{name: "by authors and kind", filter: "8 authors, kind 1, limit 100", make: func(i int) nostr.Filter {
-			return nostr.Filter{
-				Authors: data.authors[:min(8, len(data.authors))], Kinds: []nostr.Kind{nostr.KindText}, Limit: limit(100),
-			}
+		{name: "by authors and kind", description: "8 authors, kind 1, limit 100", newFilter: func(i int) nostr.Filter {
+			authors := data.authors[:min(8, len(data.authors))]
+			return nostr.Filter{Authors: authors, Kinds: []nostr.Kind{nostr.KindText}, Limit: new(100)}
 		}},
-		{name: "by tag", filter: "#t, limit 50", make: func(i int) nostr.Filter {
-			return nostr.Filter{
-				Tags: []nostr.TagCondition{{Name: 't', Values: []string{fmt.Sprintf("topic-%d", i%topics)}}}, Limit: limit(50),
-			}
+		{name: "by tag", description: "#t, limit 50", newFilter: func(i int) nostr.Filter {
+			tag := nostr.TagCondition{Name: 't', Values: []string{fmt.Sprintf("topic-%d", i%topics)}}
+			return nostr.Filter{Tags: []nostr.TagCondition{tag}, Limit: new(50)}
 		}},
-		{name: "by kind in a window", filter: "kind 1, since, until, limit 100", make: func(i int) nostr.Filter {
-			return nostr.Filter{
-				Kinds: []nostr.Kind{nostr.KindText}, Since: at(now - 3600), Until: at(now - int64(i%300)), Limit: limit(100),
-			}
+		{name: "by kind in a window", description: "kind 1, since, until, limit 100", newFilter: func(i int) nostr.Filter {
+			since, until := now-3600, now-int64(i%300)
+			return nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Since: &since, Until: &until, Limit: new(100)}
 		}},
-		{
-			name: "newest", filter: "no condition, limit 500", make: func(int) nostr.Filter {
-				return nostr.Filter{Limit: limit(500)}
-			},
-		},
+		{name: "newest", description: "no condition, limit 500", newFilter: func(int) nostr.Filter {
+			return nostr.Filter{Limit: new(500)}
+		}},
 	}
-	c, err := connect(ctx, s.url())
+	c, err := connect(ctx, s.URL())
 	if err != nil {
 		return nil, nil, err
 	}
-	defer c.close()
-	var all times
-	for _, sh := range shapes {
+	defer c.Close()
+	var all samples
+	for _, tc := range cases {
 		for i := range opts.queries {
 			id := fmt.Sprintf("q%d", i)
 			started := time.Now()
-			n, err := c.subscribe(ctx, id, sh.make(i))
+			n, err := c.subscribe(ctx, id, tc.newFilter(i))
 			if err != nil {
-				return nil, nil, fmt.Errorf("%s: %w", sh.name, err)
+				return nil, nil, fmt.Errorf("%s: %w", tc.name, err)
 			}
 			if n == 0 {
-				return nil, nil, fmt.Errorf("%s: found nothing", sh.name)
+				return nil, nil, fmt.Errorf("%s: no events returned", tc.name)
 			}
-			sh.times.add(time.Since(started))
-			if err := c.write(ctx, wire.AppendClose(nil, id)); err != nil {
+			tc.latencies.add(time.Since(started))
+			if err := c.Write(ctx, wire.AppendClose(nil, id)); err != nil {
 				return nil, nil, err
 			}
 		}
-		all = append(all, sh.times...)
+		all = append(all, tc.latencies...)
 	}
-	return shapes, all, nil
+	return cases, all, nil
 }
 
-// delivery is one paced run of live delivery.
+// delivery configures one fixed-rate delivery run.
 type delivery struct {
 	subscribers int
 	events      int
-	every       time.Duration
+	interval    time.Duration
 }
 
-// measureDelivery publishes at a fixed pace and measures, at every subscriber, the time from the
-// publisher's write to the arrival. Each subscriber must see each event exactly once.
-func measureDelivery(ctx context.Context, s *server, d delivery) (times, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute+time.Duration(d.events)*d.every)
+// measureDelivery measures the latency from publishing an event to its arrival at each subscriber.
+// Every subscriber must receive every event exactly once.
+func measureDelivery(ctx context.Context, s *target.Server, d delivery) (samples, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute+time.Duration(d.events)*d.interval)
 	defer cancel()
 	tag := fmt.Sprintf("live-%d-%d", d.subscribers, time.Now().UnixNano())
 	filter := nostr.Filter{Tags: []nostr.TagCondition{{Name: 't', Values: []string{tag}}}}
-	subscribers := make([]*client, d.subscribers)
+	subscribers := make([]*user, d.subscribers)
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(32)
 	for i := range subscribers {
 		group.Go(func() error {
-			c, err := connect(gctx, s.url())
+			c, err := connect(gctx, s.URL())
 			if err != nil {
 				return err
 			}
@@ -326,22 +322,22 @@ func measureDelivery(ctx context.Context, s *server, d delivery) (times, error) 
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	publisher, err := connect(ctx, s.url())
+	publisher, err := connect(ctx, s.URL())
 	if err != nil {
 		return nil, err
 	}
-	defer publisher.close()
+	defer publisher.Close()
 
 	var mu sync.Mutex // guards sent
 	sent := make(map[nostr.ID]time.Time, d.events)
-	latencies := make([]times, d.subscribers)
+	latencies := make([]samples, d.subscribers)
 	group, gctx = errgroup.WithContext(ctx)
 	for i, c := range subscribers {
-		defer c.close()
+		defer c.Close()
 		group.Go(func() error {
 			seen := make(map[nostr.ID]bool, d.events)
 			for len(seen) < d.events {
-				frame, err := c.expect(gctx, wire.LabelEvent)
+				frame, err := c.Expect(gctx, wire.LabelEvent)
 				if err != nil {
 					return fmt.Errorf("after %d of %d events: %w", len(seen), d.events, err)
 				}
@@ -361,17 +357,17 @@ func measureDelivery(ctx context.Context, s *server, d delivery) (times, error) 
 	}
 	group.Go(func() error {
 		for range d.events {
-			if _, err := publisher.expect(gctx, wire.LabelOK); err != nil {
+			if _, err := publisher.Expect(gctx, wire.LabelOK); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
 	group.Go(func() error {
-		tick := time.NewTicker(d.every)
+		tick := time.NewTicker(d.interval)
 		defer tick.Stop()
 		for i := range d.events {
-			event := sample(i)
+			event := sampleEvent(i)
 			event.Tags = nostr.Tags{{"t", tag}}
 			if err := event.Sign(publisher.secret); err != nil {
 				return err
@@ -385,7 +381,7 @@ func measureDelivery(ctx context.Context, s *server, d delivery) (times, error) 
 			mu.Lock()
 			sent[event.ID] = time.Now()
 			mu.Unlock()
-			if err := publisher.write(gctx, frame); err != nil {
+			if err := publisher.Write(gctx, frame); err != nil {
 				return err
 			}
 		}
@@ -394,7 +390,7 @@ func measureDelivery(ctx context.Context, s *server, d delivery) (times, error) 
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	var all times
+	var all samples
 	for _, l := range latencies {
 		all = append(all, l...)
 	}

@@ -11,132 +11,128 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// memory are the sizes of a run that measures what idle connections take.
+// memory configures "bench memory". See flags for the meaning of each field.
 type memory struct {
 	binary     string
-	bin        string // directory of the services' binaries
+	bin        string
 	natsServer string
 	conns      int
-	idle       time.Duration // before each look
-	only       string        // all-in-one or split; "" for both
-	profile    string        // directory for profiles; "" for none
+	idle       time.Duration
+	only       string
+	profile    string
 }
 
-// The topologies that are measured.
+// Topology names.
 const (
-	together = "all-in-one"
-	apart    = "split"
+	topologyAllInOne = "all-in-one"
+	topologySplit    = "split"
 )
 
 func (m *memory) flags(name string) *flag.FlagSet {
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
-	flags.StringVar(&m.binary, "apiary", "bin/apiary", "the all-in-one's binary")
-	flags.StringVar(&m.bin, "bin", "bin", "directory of the services' programs, for the split topology")
-	flags.StringVar(&m.natsServer, "nats-server", ".bin/nats-server", "the program of NATS, for the split topology")
-	flags.IntVar(&m.conns, "conns", 10_000, "idle connections; one address has about 28,000 ports for them")
-	flags.DurationVar(&m.idle, "idle", 20*time.Second,
-		"how long processes are left alone before each look; they give memory back every 15 s at most")
-	flags.StringVar(&m.only, "only", "", "measure only one topology: "+together+" or "+apart)
-	flags.StringVar(&m.profile, "profile", "",
-		"directory to write profiles of heap and goroutines to, with the connections open")
+	flags.StringVar(&m.binary, "apiary", "bin/apiary", "path to the apiary binary")
+	flags.StringVar(&m.bin, "bin", "bin", "directory containing the service binaries")
+	flags.StringVar(&m.natsServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
+	flags.IntVar(&m.conns, "conns", 10_000, "number of idle connections, at most about 28,000")
+	flags.DurationVar(&m.idle, "idle", 20*time.Second, "idle time before each measurement")
+	flags.StringVar(&m.only, "only", "", "measure only one topology: "+topologyAllInOne+" or "+topologySplit)
+	flags.StringVar(&m.profile, "profile", "", "directory for heap and goroutine profiles")
 	return flags
 }
 
-// runMemory measures both topologies: every connection is authenticated, then each opens one
-// subscription.
+// runMemory measures memory per authenticated connection, with and without a subscription.
 func runMemory(ctx context.Context, m memory, out io.Writer) error {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
 	}
-	if m.only != "" && m.only != together && m.only != apart {
-		return fmt.Errorf("-only %s: it is %s or %s", m.only, together, apart)
+	if m.only != "" && m.only != topologyAllInOne && m.only != topologySplit {
+		return fmt.Errorf("invalid -only %q: must be %s or %s", m.only, topologyAllInOne, topologySplit)
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(table, "PER CONNECTION, %d OPEN\tRSS\tHEAP\tSTACKS\tGOROUTINES\n", m.conns)
 	result := map[string]float64{}
 	add := func(name string, f footprint) {
 		for _, row := range []struct {
-			what, key string
-			use       usage
+			label, key string
+			use        target.Usage
 		}{{"authenticated", "conn", f.connected}, {"with a subscription", "subscribed_conn", f.subscribed}} {
 			fmt.Fprintf(table, "%s, %s\t%.1f KiB\t%.1f KiB\t%.1f KiB\t%.2f\n",
-				name, row.what, row.use.rss, row.use.heap, row.use.stacks, row.use.goroutines)
+				name, row.label, row.use.RSS, row.use.Heap, row.use.Stacks, row.use.Goroutines)
 			key := fmt.Sprintf("rss_kb_per_%s_%d", row.key, m.conns)
-			if name != together {
+			if name != topologyAllInOne {
 				key = strings.ReplaceAll(name, "-", "") + "_" + key
 			}
-			result[key] = row.use.rss
+			result[key] = row.use.RSS
 		}
 	}
-	if m.only != apart {
+	if m.only != topologySplit {
 		f, err := m.measureAllInOne(ctx)
 		if err != nil {
-			return fmt.Errorf("%s: %w", together, err)
+			return fmt.Errorf("%s: %w", topologyAllInOne, err)
 		}
-		add(together, f)
+		add(topologyAllInOne, f)
 	}
-	if m.only != together {
+	if m.only != topologyAllInOne {
 		parts, err := m.measureSplit(ctx)
 		if err != nil {
-			return fmt.Errorf("%s: %w", apart, err)
+			return fmt.Errorf("%s: %w", topologySplit, err)
 		}
-		both := footprint{}
-		for i, name := range splitParts {
+		total := footprint{}
+		for i, name := range splitServices {
 			add(name, parts[i])
-			both.connected.add(parts[i].connected)
-			both.subscribed.add(parts[i].subscribed)
+			total.connected.Add(parts[i].connected)
+			total.subscribed.Add(parts[i].subscribed)
 		}
-		add(apart, both)
+		add(topologySplit, total)
 	}
 	return finish(out, table, result)
 }
 
-// measureAllInOne measures a process of its own, so that no other load has made its heap larger
-// before.
+// measureAllInOne starts a fresh process, so that earlier load cannot have grown its heap.
 func (m *memory) measureAllInOne(ctx context.Context) (f footprint, err error) {
 	fmt.Fprintf(os.Stderr, "bench: opening %d connections to the all-in-one\n", m.conns)
-	s, err := startServer(ctx, m.binary, "--gateway.max-connections=0")
+	s, err := target.StartServer(ctx, m.binary, "--gateway.max-connections=0")
 	if err != nil {
 		return f, err
 	}
-	defer func() { err = errors.Join(err, s.stop()) }()
-	all, err := m.measure(ctx, s.url(), []watched{{together, s.cmd.Process.Pid, s.admin}})
+	defer func() { err = errors.Join(err, s.Stop()) }()
+	all, err := m.measure(ctx, s.URL(), []target.Monitor{s.Monitor})
 	if err != nil {
 		return f, err
 	}
 	return all[0], nil
 }
 
-// splitParts are the processes that know of connections when each service is one.
-var splitParts = []string{"gateway", "fanout"}
+// splitServices are the services that keep per-connection state.
+var splitServices = []string{"gateway", "fanout"}
 
-// measureSplit measures the processes of splitParts.
+// measureSplit returns one footprint for each of splitServices.
 func (m *memory) measureSplit(ctx context.Context) (all []footprint, err error) {
 	fmt.Fprintf(os.Stderr, "bench: opening %d connections to a split cluster\n", m.conns)
-	cluster, err := startSplit(ctx, local.Config{
+	cluster, err := target.StartCluster(ctx, local.Config{
 		Bin: m.bin, NATSServer: m.natsServer, Environment: []string{"APIARY_GATEWAY_MAX_CONNECTIONS=0"},
 	})
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, cluster.stop(ctx)) }()
-	var parts []watched
-	for _, service := range splitParts {
-		parts = append(parts, cluster.watch(service)...)
+	defer func() { err = errors.Join(err, cluster.Stop(ctx)) }()
+	var parts []target.Monitor
+	for _, service := range splitServices {
+		parts = append(parts, cluster.Monitors(service)...)
 	}
-	return m.measure(ctx, "ws://"+cluster.addr(), parts)
+	return m.measure(ctx, "ws://"+cluster.Addr(), parts)
 }
 
-// footprint is what a connection takes of one process: authenticated, and with a subscription
-// besides.
-type footprint struct{ connected, subscribed usage }
+// footprint is one connection's resource usage in one process, before and after subscribing.
+type footprint struct{ connected, subscribed target.Usage }
 
-// measure opens connections to url and divides by their number how much the processes have grown.
-func (m *memory) measure(ctx context.Context, url string, processes []watched) ([]footprint, error) {
-	// The first connection opens streams and prepared statements, which all others share.
+// measure opens connections to url and returns each process's growth per connection.
+func (m *memory) measure(ctx context.Context, url string, processes []target.Monitor) ([]footprint, error) {
+	// Exclude shared one-time costs, such as streams and prepared statements, from the result.
 	first, err := openAll(ctx, url, 1)
 	defer closeAll(first)
 	if err != nil {
@@ -145,7 +141,7 @@ func (m *memory) measure(ctx context.Context, url string, processes []watched) (
 	if err := subscribeAll(ctx, first); err != nil {
 		return nil, err
 	}
-	before, err := settled(ctx, processes, m.idle)
+	before, err := target.StableUsage(ctx, processes, m.idle)
 	if err != nil {
 		return nil, err
 	}
@@ -154,46 +150,46 @@ func (m *memory) measure(ctx context.Context, url string, processes []watched) (
 	if err != nil {
 		return nil, err
 	}
-	connected, err := settled(ctx, processes, m.idle)
+	connected, err := target.StableUsage(ctx, processes, m.idle)
 	if err != nil {
 		return nil, err
 	}
 	if err := subscribeAll(ctx, clients); err != nil {
 		return nil, err
 	}
-	subscribed, err := settled(ctx, processes, m.idle)
+	subscribed, err := target.StableUsage(ctx, processes, m.idle)
 	if err != nil {
 		return nil, err
 	}
 	if err := m.writeProfiles(ctx, processes); err != nil {
 		return nil, err
 	}
-	// Who was closed meanwhile takes nothing, and would make the figure too good.
+	// A dropped connection uses no memory and would make the result look too good.
 	for i, c := range clients {
 		select {
-		case <-c.ended:
+		case <-c.done:
 			return nil, fmt.Errorf("connection %d: %w", i, c.err)
 		default:
 		}
 	}
 	all := make([]footprint, len(processes))
 	for i := range all {
-		all[i].connected = connected[i].since(before[i], m.conns)
-		all[i].subscribed = subscribed[i].since(before[i], m.conns)
+		all[i].connected = connected[i].GrowthPer(before[i], m.conns)
+		all[i].subscribed = subscribed[i].GrowthPer(before[i], m.conns)
 	}
 	return all, nil
 }
 
-// writeProfiles writes what the processes have in use, if anybody wants to know.
-func (m *memory) writeProfiles(ctx context.Context, processes []watched) error {
+// writeProfiles saves heap and goroutine profiles if -profile is set.
+func (m *memory) writeProfiles(ctx context.Context, processes []target.Monitor) error {
 	if m.profile == "" {
 		return nil
 	}
-	if err := os.MkdirAll(m.profile, 0o755); err != nil { //nolint:gosec // where the user wants them
+	if err := os.MkdirAll(m.profile, 0o755); err != nil { //nolint:gosec // the user chooses the directory
 		return err
 	}
 	for _, p := range processes {
-		err := errors.Join(p.profile(ctx, m.profile, "heap", "?gc=1"), p.profile(ctx, m.profile, "goroutine", ""))
+		err := errors.Join(p.Profile(ctx, m.profile, "heap", "?gc=1"), p.Profile(ctx, m.profile, "goroutine", ""))
 		if err != nil {
 			return err
 		}

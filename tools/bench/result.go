@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 )
 
-// finish prints what is left of a table and, as every benchmark's last line, its figures.
+// finish flushes the table and prints the RESULT line.
 func finish(out io.Writer, table *tabwriter.Writer, result any) error {
 	if err := table.Flush(); err != nil {
 		return err

@@ -12,89 +12,80 @@ import (
 	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
 )
 
-// attack is one sort of abuse. do is one blow, and is called as long as the connection holds.
+// attack is one kind of abuse. step is called repeatedly until the connection ends.
 type attack struct {
-	name string
-	as   standing
-	do   func(s *socket) error
-	deaf bool          // does not take what the relay answers
-	time time.Duration // of one connection; 0 is sessionTime
+	name     string
+	stage    stage
+	step     func(s *socket) error
+	noRead   bool          // leave the relay's responses unread
+	duration time.Duration // per connection; 0 means sessionDuration
 }
 
-// lurking are the attacks that last, whatever the others do.
-var lurking = []attack{
-	{name: "slow bytes", as: anyone, do: slowBytes, time: lurkTime},
-	{name: "never reads", as: member, do: neverReads, time: lurkTime, deaf: true},
+// slowAttacks run on long-lived connections alongside the others.
+var slowAttacks = []attack{
+	{name: "slow bytes", stage: upgraded, step: slowBytes, duration: slowSessionDuration},
+	{name: "never reads", stage: loggedIn, step: neverReads, duration: slowSessionDuration, noRead: true},
 }
 
-// attacks are what attackers take turns in.
 var attacks = []attack{
-	{name: "truncated frames", as: member, do: func(s *socket) error { return s.text(s.truncated()) }},
-	{
-		name: "frames as large as may be", as: member, do: func(s *socket) error {
-			return s.text(s.sized(frameLimit - s.rng.IntN(3)))
-		},
-	},
-	{
-		name: "frames too large", as: member, do: func(s *socket) error {
-			return s.text(s.sized(frameLimit + 1 + s.rng.IntN(frameLimit)))
-		},
-	},
-	{name: "deep nesting", as: member, do: func(s *socket) error { return s.text(s.nested(1 + s.rng.IntN(80_000))) }},
-	{
-		name: "escapes and surrogates", as: member, do: func(s *socket) error {
-			return s.text(s.escaped(s.rng.IntN(40_000)))
-		},
-	},
-	{name: "invalid UTF-8", as: member, do: func(s *socket) error { return s.text(s.garbled(s.rng.IntN(20_000))) }},
-	{
-		name: "binary frames", as: member, do: func(s *socket) error {
-			return s.frame(rawws.Final|rawws.Binary, s.bytes(s.rng.IntN(20_000)))
-		},
-	},
-	{name: "pings and pongs", as: member, do: controls},
-	{name: "fragments", as: member, do: fragments},
-	{name: "broken framing", as: member, do: broken},
-	{name: "a thousand filters", as: member, do: func(s *socket) error { return s.text(s.many(1000)) }},
-	{name: "maximal lists", as: member, do: func(s *socket) error { return s.text(s.lists()) }},
-	{name: "subscriptions that come and go", as: member, do: churn},
-	{
-		name: "one subscription id", as: member, do: func(s *socket) error {
-			return s.text(wire.AppendReq(nil, "same", s.wanted()))
-		},
-	},
-	{name: "forged signatures", as: member, do: func(s *socket) error { return s.text(s.forged()) }},
-	{name: "wrong ids", as: member, do: func(s *socket) error { return s.text(s.misnamed()) }},
-	{name: "maximal tags", as: member, do: func(s *socket) error { return s.text(s.tagged()) }},
-	{
-		name: "counts", as: member, do: func(s *socket) error {
-			return s.text(wire.AppendCountReq(nil, s.hex(2), s.wanted()))
-		},
-	},
-	{
-		name: "deaf flood", as: member, do: func(s *socket) error {
-			return s.text(wire.AppendReq(nil, s.hex(2), nostr.Filter{}))
-		}, deaf: true,
-	},
-	{name: "logins", as: anyone, do: func(s *socket) error { return s.text(s.proof(s.hex(32))) }},
-	{name: "commands before a login", as: anyone, do: func(s *socket) error { return s.text(s.forged()) }},
-	{name: "HTTP bodies", as: stranger, do: bodies},
-	{name: "HTTP headers", as: stranger, do: headers},
+	{name: "truncated frames", stage: loggedIn, step: func(s *socket) error { return s.text(s.truncated()) }},
+	{name: "maximum-size frames", stage: loggedIn, step: func(s *socket) error {
+		return s.text(s.sized(frameLimit - s.rng.IntN(3)))
+	}},
+	{name: "oversized frames", stage: loggedIn, step: func(s *socket) error {
+		return s.text(s.sized(frameLimit + 1 + s.rng.IntN(frameLimit)))
+	}},
+	{name: "deep nesting", stage: loggedIn, step: func(s *socket) error {
+		return s.text(s.nested(1 + s.rng.IntN(80_000)))
+	}},
+	{name: "escapes and surrogates", stage: loggedIn, step: func(s *socket) error {
+		return s.text(s.escaped(s.rng.IntN(40_000)))
+	}},
+	{name: "invalid UTF-8", stage: loggedIn, step: func(s *socket) error {
+		return s.text(s.garbled(s.rng.IntN(20_000)))
+	}},
+	{name: "binary frames", stage: loggedIn, step: func(s *socket) error {
+		return s.frame(rawws.Final|rawws.Binary, s.bytes(s.rng.IntN(20_000)))
+	}},
+	{name: "pings and pongs", stage: loggedIn, step: controlFlood},
+	{name: "fragments", stage: loggedIn, step: fragments},
+	{name: "invalid framing", stage: loggedIn, step: invalidFraming},
+	{name: "1,000 filters", stage: loggedIn, step: func(s *socket) error { return s.text(s.manyFilters(1000)) }},
+	{name: "long filter lists", stage: loggedIn, step: func(s *socket) error { return s.text(s.longLists()) }},
+	{name: "subscription churn", stage: loggedIn, step: churn},
+	{name: "reused subscription ID", stage: loggedIn, step: func(s *socket) error {
+		return s.text(wire.AppendReq(nil, "same", s.typicalFilter()))
+	}},
+	{name: "forged signatures", stage: loggedIn, step: func(s *socket) error { return s.text(s.forged()) }},
+	{name: "wrong event IDs", stage: loggedIn, step: func(s *socket) error { return s.text(s.wrongID()) }},
+	{name: "many tags", stage: loggedIn, step: func(s *socket) error { return s.text(s.manyTags()) }},
+	{name: "COUNT flood", stage: loggedIn, step: func(s *socket) error {
+		return s.text(wire.AppendCountReq(nil, s.hex(2), s.typicalFilter()))
+	}},
+	{name: "unread REQ flood", stage: loggedIn, noRead: true, step: func(s *socket) error {
+		return s.text(wire.AppendReq(nil, s.hex(2), nostr.Filter{}))
+	}},
+	{name: "AUTH flood", stage: upgraded, step: func(s *socket) error { return s.ws.WriteAuth(s.secret, s.hex(32)) }},
+	{name: "events before AUTH", stage: upgraded, step: func(s *socket) error { return s.text(s.forged()) }},
+	{name: "HTTP bodies", stage: tcpOnly, step: httpBodies},
+	{name: "HTTP headers", stage: tcpOnly, step: httpHeaders},
 }
 
-// controls floods with frames that the relay must answer, or has not asked for.
-func controls(s *socket) error {
+// controlFlood sends pings and unsolicited pongs.
+func controlFlood(s *socket) error {
 	for range 100 {
-		if err := s.frame(rawws.Final|[]byte{rawws.Ping, rawws.Pong}[s.rng.IntN(2)], s.bytes(s.rng.IntN(126))); err != nil {
+		opcode := []byte{rawws.Ping, rawws.Pong}[s.rng.IntN(2)]
+		if err := s.frame(rawws.Final|opcode, s.bytes(s.rng.IntN(126))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fragments sends a message in pieces of a few bytes with pings between them, and seldom ends it.
+// fragments sends a message in tiny fragments interleaved with pings, and usually leaves it
+// unfinished.
 func fragments(s *socket) error {
-	message := submit(s.event(s.hex(2000), nil))
+	message := eventFrame(s.event(s.hex(2000), nil))
 	for i, opcode := 0, byte(rawws.Text); i < len(message); opcode = rawws.Continuation {
 		n := min(1+s.rng.IntN(3), len(message)-i)
 		if i+n == len(message) && s.rng.IntN(4) == 0 {
@@ -110,7 +101,7 @@ func fragments(s *socket) error {
 		}
 		i += n
 	}
-	// Continuations of nothing in them, and never an end.
+	// Follow up with empty, non-final continuation frames.
 	for range 1000 {
 		if err := s.frame(rawws.Continuation, nil); err != nil {
 			return err
@@ -119,34 +110,33 @@ func fragments(s *socket) error {
 	return nil
 }
 
-// broken breaks RFC 6455 itself: a continuation of nothing, a message in a message, reserved bits
-// and opcodes, a control frame that is too long, a length that nobody can mean.
-func broken(s *socket) error {
+// invalidFraming sends one random violation of RFC 6455.
+func invalidFraming(s *socket) error {
 	switch s.rng.IntN(6) {
-	case 0:
+	case 0: // continuation without a message
 		return s.frame(rawws.Final|rawws.Continuation, s.bytes(1000))
-	case 1:
+	case 1: // new message inside a fragmented one
 		if err := s.frame(rawws.Text, []byte(`["REQ"`)); err != nil {
 			return err
 		}
 		return s.frame(rawws.Final|rawws.Text, []byte(`["CLOSE","x"]`))
-	case 2:
+	case 2: // reserved bits
 		return s.frame(rawws.Final|0x70|rawws.Text, s.bytes(1000))
-	case 3:
+	case 3: // reserved opcode
 		return s.frame(rawws.Final|7, s.bytes(1000))
-	case 4:
+	case 4: // oversized control frame
 		return s.frame(rawws.Final|rawws.Ping, s.bytes(1000))
-	default:
+	default: // payload length of 2^63-1
 		return s.raw(append([]byte{
 			rawws.Final | rawws.Text, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0,
 		}, s.bytes(65536)...))
 	}
 }
 
-// churn opens subscriptions and closes them, some at once, some never.
+// churn opens a subscription and, three times out of four, closes it immediately.
 func churn(s *socket) error {
 	id := s.hex(2)
-	if err := s.text(wire.AppendReq(nil, id, s.wanted(), s.wanted())); err != nil {
+	if err := s.text(wire.AppendReq(nil, id, s.typicalFilter(), s.typicalFilter())); err != nil {
 		return err
 	}
 	if s.rng.IntN(4) == 0 {
@@ -155,23 +145,24 @@ func churn(s *socket) error {
 	return s.text(wire.AppendClose(nil, id))
 }
 
-// bodies posts to the HTTP bridge: without a signature, with one that is junk, more than is taken,
-// or without end.
-func bodies(s *socket) error {
+// httpBodies sends a POST with a missing or invalid token. The body may be oversized or incomplete.
+func httpBodies(s *socket) error {
 	path := []string{"/query", "/count", "/", "/nowhere"}[s.rng.IntN(4)]
-	proof := []string{"", "Authorization: Nostr " + s.hex(500) + "\r\n", "Authorization: Nostr e30=\r\n"}[s.rng.IntN(3)]
+	token := []string{"", s.hex(500), "e30="}[s.rng.IntN(3)]
 	size := s.rng.IntN(2 << 20)
-	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: %s\r\n%sContent-Type: "+
-		"application/nostr+json+rpc\r\nContent-Length: %d\r\n\r\n",
-		path, s.addr, proof, size)
+	head := "POST " + path + " HTTP/1.1\r\nHost: " + s.addr + "\r\n"
+	if token != "" {
+		head += "Authorization: Nostr " + token + "\r\n"
+	}
+	head += fmt.Sprintf("Content-Type: application/nostr+json+rpc\r\nContent-Length: %d\r\n\r\n", size)
 	if err := s.raw([]byte(head)); err != nil {
 		return err
 	}
 	return s.raw(bytes.Repeat([]byte("["), size-s.rng.IntN(2)*size/2))
 }
 
-// headers sends a request whose head has no end.
-func headers(s *socket) error {
+// httpHeaders sends a request whose headers never end.
+func httpHeaders(s *socket) error {
 	if err := s.raw([]byte("GET / HTTP/1.1\r\nHost: " + s.addr + "\r\n")); err != nil {
 		return err
 	}
@@ -200,7 +191,7 @@ func slowBytes(s *socket) error {
 	return nil
 }
 
-// neverReads asks for everything, of which it takes nothing.
+// neverReads opens 100 unfiltered subscriptions and then stalls.
 func neverReads(s *socket) error {
 	for i := range 100 {
 		if err := s.text(wire.AppendReq(nil, strconv.Itoa(i), nostr.Filter{})); err != nil {

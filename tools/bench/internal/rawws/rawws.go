@@ -1,16 +1,13 @@
-// Package rawws has what the clients of the benchmarks need of WebSocket (RFC 6455) and no library
-// gives them: frames that a server must refuse, and connections that cost next to nothing.
+// Package rawws is a minimal WebSocket client (RFC 6455) for benchmarks. Unlike a library, it can
+// send invalid frames, and it reads without allocating so that the client's cost does not distort
+// measurements.
 package rawws
 
 import (
-	"bufio"
 	"encoding/binary"
-	"fmt"
-	"io"
-	"net/http"
 )
 
-// The opcodes of RFC 6455, section 5.2, and the bit that says that a message ends with its frame.
+// Opcodes and the FIN bit, from RFC 6455 section 5.2.
 const (
 	Continuation = 0x0
 	Text         = 0x1
@@ -21,13 +18,13 @@ const (
 	Final        = 0x80
 )
 
-// masked is the bit of the second byte that every frame of a client has.
+// masked is the MASK bit, which every client frame must set.
 const masked = 0x80
 
-// Append appends a client's frame: first is its first byte, the final bit and the opcode. The mask
-// is zeros, so that the payload stands as it is.
-func Append(dst []byte, first byte, payload []byte) []byte {
-	dst = append(dst, first)
+// appendFrame appends a client frame. The masking key is zero, so the payload needs no
+// transformation.
+func appendFrame(dst []byte, header byte, payload []byte) []byte {
+	dst = append(dst, header)
 	switch n := len(payload); {
 	case n < 126:
 		dst = append(dst, masked|byte(n))
@@ -37,23 +34,4 @@ func Append(dst []byte, first byte, payload []byte) []byte {
 		dst = binary.BigEndian.AppendUint64(append(dst, masked|127), uint64(n))
 	}
 	return append(append(dst, 0, 0, 0, 0), payload...)
-}
-
-// Upgrade asks the server at HOST:PORT for a WebSocket at path and reads its answer; what has come
-// after that stays in r. The key's answer is not checked: whoever uses this has started the server.
-func Upgrade(w io.Writer, r *bufio.Reader, addr, path string) error {
-	if _, err := io.WriteString(w,
-		"GET "+path+" HTTP/1.1\r\nHost: "+addr+"\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
-			"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"); err != nil {
-		return err
-	}
-	resp, err := http.ReadResponse(r, nil)
-	if err != nil {
-		return err
-	}
-	resp.Body.Close()
-	if resp.StatusCode != http.StatusSwitchingProtocols {
-		return fmt.Errorf("the server answered %s", resp.Status)
-	}
-	return nil
 }

@@ -1,0 +1,460 @@
+// Package pubsub measures the throughput, latency and completeness of a server's live delivery. It
+// supports Nostr and Centrifugo, so that different servers are measured by the same client.
+package pubsub
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
+)
+
+// Config describes a Pool.
+type Config struct {
+	// Addr is the server's host:port. Path is its WebSocket path; empty means "/".
+	Addr, Path string
+	Protocol   Protocol
+	// Subscribers is the number of connections. Each subscribes to PerSubscriber of the Topics.
+	Subscribers, Topics, PerSubscriber int
+	// Names holds the topic names. If nil, unique names are generated.
+	Names []string
+	// Publishers is the number of publishing connections.
+	Publishers int
+}
+
+func (c Config) subscribersPerTopic() int { return c.Subscribers * c.PerSubscriber / c.Topics }
+
+// Pool is a set of connected publishers and subscribers, with one reader goroutine each. Only one
+// Flood or Paced call may run at a time.
+type Pool struct {
+	// OnStart, if set, is called in each round after its messages are prepared and before the first is
+	// sent. An error aborts the round.
+	OnStart func() error
+
+	cfg          Config
+	topics       []string
+	subscribers  []*subscriber
+	publishers   []*Socket
+	readers      sync.WaitGroup
+	failed       atomic.Pointer[error] // first error from any reader
+	disconnected atomic.Int64          // subscribers that the server dropped
+	closing      atomic.Bool
+
+	published int // number of the next round's first message
+	round     atomic.Pointer[round]
+}
+
+// Socket is one client's connection.
+type Socket struct {
+	*rawws.Conn
+	secret *nostr.SecretKey // used only by Nostr
+}
+
+// subscriber records what one connection received in the current round.
+type subscriber struct {
+	socket *Socket
+
+	mu         sync.Mutex // guards the fields below
+	seen       []uint64   // one bit per message
+	latencies  []time.Duration
+	received   int
+	duplicates int
+}
+
+// round is the state of one Flood or Paced call.
+type round struct {
+	first               int            // number of the first message
+	sent                []atomic.Int64 // send times in Unix nanoseconds; Paced only
+	inFlight            chan struct{}  // semaphore of undelivered messages; Flood only
+	subscribersPerTopic int64
+	total               atomic.Int64 // deliveries so far
+	last                atomic.Int64 // time of the latest delivery, in Unix nanoseconds
+	expected            atomic.Int64 // expected deliveries; 0 until publishing ends
+	done                chan struct{}
+	endOnce             sync.Once
+}
+
+// Connect creates the topics and connects all clients. The caller must close the Pool.
+func Connect(ctx context.Context, cfg Config) (_ *Pool, err error) {
+	if cfg.Subscribers*cfg.PerSubscriber%cfg.Topics != 0 {
+		return nil, fmt.Errorf("%d subscriptions do not divide evenly among %d topics",
+			cfg.Subscribers*cfg.PerSubscriber, cfg.Topics)
+	}
+	p := &Pool{
+		cfg: cfg, topics: cfg.Names, subscribers: make([]*subscriber, cfg.Subscribers),
+		publishers: make([]*Socket, cfg.Publishers),
+	}
+	defer func() {
+		if err != nil {
+			p.Close()
+		}
+	}()
+	if p.topics == nil {
+		for i := range cfg.Topics {
+			p.topics = append(p.topics, fmt.Sprintf("topic-%d-%d", time.Now().UnixNano(), i))
+		}
+	}
+	creator, err := p.dial(ctx, func(s *Socket) error { return cfg.Protocol.CreateTopics(s, p.topics) })
+	if err != nil {
+		return nil, err
+	}
+	creator.Close()
+	group, gctx := errgroup.WithContext(ctx)
+	group.SetLimit(16)
+	for i := range p.subscribers {
+		group.Go(func() error {
+			topics := make([]string, cfg.PerSubscriber)
+			for j := range topics {
+				topics[j] = p.topics[(i*cfg.PerSubscriber+j)%cfg.Topics]
+			}
+			s, err := p.dial(gctx, func(s *Socket) error { return cfg.Protocol.Subscribe(s, topics) })
+			if err == nil {
+				p.subscribers[i] = &subscriber{socket: s}
+			}
+			return err
+		})
+	}
+	for i := range p.publishers {
+		group.Go(func() (err error) {
+			p.publishers[i], err = p.dial(gctx, func(*Socket) error { return nil })
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	for _, sub := range p.subscribers {
+		p.readers.Go(func() { p.readDeliveries(sub) })
+	}
+	for _, s := range p.publishers {
+		p.readers.Go(func() { p.readAcks(s) })
+	}
+	return p, nil
+}
+
+// dial connects, logs in and runs setUp, all within 30 seconds.
+func (p *Pool) dial(ctx context.Context, setUp func(*Socket) error) (*Socket, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", p.cfg.Addr)
+	if err != nil {
+		return nil, err
+	}
+	keepOpen := context.AfterFunc(ctx, func() { conn.Close() })
+	s := &Socket{}
+	if s.Conn, err = rawws.Upgrade(conn, p.cfg.Addr, p.cfg.Path); err != nil {
+		return nil, err
+	}
+	if err := p.cfg.Protocol.Login(s); err != nil {
+		return nil, fmt.Errorf("log in: %w", err)
+	}
+	if err := setUp(s); err != nil {
+		return nil, err
+	}
+	if !keepOpen() {
+		return nil, ctx.Err()
+	}
+	return s, nil
+}
+
+// Disconnected returns the number of subscribers that the server has dropped. The messages they
+// miss count as lost.
+func (p *Pool) Disconnected() int { return int(p.disconnected.Load()) }
+
+// Close closes all connections and waits for their readers.
+func (p *Pool) Close() {
+	p.closing.Store(true)
+	for _, sub := range p.subscribers {
+		if sub != nil {
+			sub.socket.Close()
+		}
+	}
+	for _, s := range p.publishers {
+		if s != nil {
+			s.Close()
+		}
+	}
+	p.readers.Wait()
+}
+
+func (p *Pool) fail(err error) {
+	if p.closing.Load() {
+		return
+	}
+	p.failed.CompareAndSwap(nil, &err)
+	if r := p.round.Load(); r != nil {
+		r.end()
+	}
+}
+
+func (r *round) end() { r.endOnce.Do(func() { close(r.done) }) }
+
+// readAcks reads a publisher's responses and fails the pool on a rejection.
+func (p *Pool) readAcks(s *Socket) {
+	for {
+		payload, err := s.Next()
+		if err == nil {
+			if err = p.cfg.Protocol.CheckAck(payload); err == nil {
+				err = p.cfg.Protocol.HandlePing(s, payload)
+			}
+		}
+		if err != nil {
+			p.fail(fmt.Errorf("publisher: %w", err))
+			return
+		}
+	}
+}
+
+// readDeliveries counts a subscriber's deliveries. It scans for markers instead of parsing JSON, to
+// keep the client cheap.
+func (p *Pool) readDeliveries(sub *subscriber) {
+	prefix := []byte(markerPrefix)
+	for {
+		r, now, received := p.round.Load(), int64(0), int64(0)
+		err := sub.socket.ReadBatch(func(payload []byte) {
+			if now == 0 {
+				now = time.Now().UnixNano()
+				r = p.round.Load()
+			}
+			if len(payload) < len(prefix)+markerDigits {
+				if err := p.cfg.Protocol.HandlePing(sub.socket, payload); err != nil {
+					p.fail(err)
+				}
+				return
+			}
+			for {
+				at := bytes.Index(payload, prefix)
+				if at < 0 || len(payload) < at+len(prefix)+markerDigits {
+					return
+				}
+				payload = payload[at+len(prefix):]
+				if r != nil && sub.record(r, parseDigits(payload[:markerDigits]), now) {
+					received++
+				}
+			}
+		})
+		if received > 0 {
+			r.delivered(received, now)
+		}
+		if err != nil {
+			if !p.closing.Load() {
+				p.disconnected.Add(1)
+			}
+			return
+		}
+	}
+}
+
+func parseDigits(digits []byte) int {
+	n := 0
+	for _, d := range digits {
+		n = 10*n + int(d-'0')
+	}
+	return n
+}
+
+// record records the delivery of message n and reports whether it is new.
+func (sub *subscriber) record(r *round, n int, now int64) bool {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	i := n - r.first
+	if i < 0 || i/64 >= len(sub.seen) {
+		return false // left over from an earlier round
+	}
+	bit := uint64(1) << (i % 64)
+	if sub.seen[i/64]&bit != 0 {
+		sub.duplicates++
+		return false
+	}
+	sub.seen[i/64] |= bit
+	sub.received++
+	if r.sent != nil {
+		sub.latencies = append(sub.latencies, time.Duration(now-r.sent[i].Load()))
+	}
+	return true
+}
+
+// delivered counts n deliveries. It frees one in-flight slot per message's worth of deliveries and
+// ends the round after the last one.
+func (r *round) delivered(n, now int64) {
+	total := r.total.Add(n)
+	r.last.Store(now)
+	if r.inFlight != nil {
+		for range total/r.subscribersPerTopic - (total-n)/r.subscribersPerTopic {
+			select {
+			case <-r.inFlight:
+			default:
+			}
+		}
+	}
+	if expected := r.expected.Load(); expected > 0 && total >= expected {
+		r.end()
+	}
+}
+
+// Result holds the measurements of one round.
+type Result struct {
+	Messages   int
+	Deliveries int
+	Lost       int
+	Duplicates int
+	Elapsed    time.Duration   // from the first message to the last delivery
+	Latencies  []time.Duration // one per delivery; Paced only
+}
+
+// lossTimeout is how long a round waits without progress before missing deliveries count as lost.
+const lossTimeout = 10 * time.Second
+
+// Flood publishes as fast as the server delivers, for the given duration or until maxMessages are
+// sent. It keeps at most maxInFlight deliveries outstanding.
+func (p *Pool) Flood(ctx context.Context, duration time.Duration, maxInFlight, maxMessages int) (Result, error) {
+	r := &round{inFlight: make(chan struct{}, max(maxInFlight/p.cfg.subscribersPerTopic(), 2*p.cfg.Publishers))}
+	end := time.Now()
+	begin := func() { end = time.Now().Add(duration) }
+	return p.run(ctx, r, maxMessages, begin, func(ctx context.Context, _ int) (bool, error) {
+		if time.Now().After(end) {
+			return false, nil
+		}
+		select {
+		case r.inFlight <- struct{}{}:
+			return true, nil
+		default:
+		}
+		timer := time.NewTimer(lossTimeout)
+		defer timer.Stop()
+		select {
+		case r.inFlight <- struct{}{}:
+			return true, nil
+		case <-timer.C: // the result will report the loss
+			return false, nil
+		case <-r.done:
+			return false, nil
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+	})
+}
+
+// Paced publishes messages at a fixed rate and records the latency of every delivery.
+func (p *Pool) Paced(ctx context.Context, messages int, perSecond float64) (Result, error) {
+	r := &round{sent: make([]atomic.Int64, messages)}
+	var begin time.Time
+	return p.run(ctx, r, messages, func() { begin = time.Now() }, func(ctx context.Context, i int) (bool, error) {
+		timer := time.NewTimer(time.Until(begin.Add(time.Duration(float64(i) / perSecond * float64(time.Second)))))
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+			r.sent[i].Store(time.Now().UnixNano())
+			return true, nil
+		case <-r.done:
+			return false, nil
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+	})
+}
+
+// run prepares the messages, distributes them round-robin among the publishers and collects the
+// result. next blocks until message i may be sent and returns false to stop publishing.
+func (p *Pool) run(
+	ctx context.Context, r *round, maxMessages int, begin func(), next func(ctx context.Context, i int) (bool, error),
+) (Result, error) {
+	r.first, r.subscribersPerTopic, r.done = p.published, int64(p.cfg.subscribersPerTopic()), make(chan struct{})
+	p.published += maxMessages
+	frames := make([][]byte, maxMessages)
+	for i := range frames {
+		var err error
+		n := r.first + i
+		publisher, topic := p.publishers[i%len(p.publishers)], p.topics[n%len(p.topics)]
+		if frames[i], err = p.cfg.Protocol.Message(publisher, n, topic); err != nil {
+			return Result{}, err
+		}
+	}
+	for _, sub := range p.subscribers {
+		sub.mu.Lock()
+		sub.seen, sub.latencies, sub.received, sub.duplicates = make([]uint64, (maxMessages+63)/64), nil, 0, 0
+		sub.mu.Unlock()
+	}
+	p.round.Store(r)
+	defer p.round.Store(nil)
+	if err := p.failed.Load(); err != nil {
+		return Result{}, *err
+	}
+
+	if p.OnStart != nil {
+		if err := p.OnStart(); err != nil {
+			return Result{}, err
+		}
+	}
+	begin()
+	start := time.Now()
+	var sent atomic.Int64
+	group, gctx := errgroup.WithContext(ctx)
+	for first, s := range p.publishers {
+		group.Go(func() error {
+			for i := first; i < maxMessages; i += len(p.publishers) {
+				if ok, err := next(gctx, i); !ok || err != nil {
+					return err
+				}
+				if err := s.WriteText(frames[i]); err != nil {
+					return err
+				}
+				sent.Add(1)
+			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return Result{}, err
+	}
+	res := Result{Messages: int(sent.Load())}
+	if err := r.wait(ctx, sent.Load()*r.subscribersPerTopic); err != nil {
+		return Result{}, err
+	}
+	if err := p.failed.Load(); err != nil {
+		return Result{}, *err
+	}
+	res.Elapsed = time.Duration(max(r.last.Load()-start.UnixNano(), 0))
+	for _, sub := range p.subscribers {
+		sub.mu.Lock()
+		res.Deliveries += sub.received
+		res.Duplicates += sub.duplicates
+		res.Latencies = append(res.Latencies, sub.latencies...)
+		sub.mu.Unlock()
+	}
+	res.Lost = res.Messages*int(r.subscribersPerTopic) - res.Deliveries
+	return res, nil
+}
+
+// wait blocks until all deliveries arrive or none has arrived for lossTimeout.
+func (r *round) wait(ctx context.Context, expected int64) error {
+	r.expected.Store(expected)
+	if r.total.Load() >= expected {
+		return nil
+	}
+	for before := r.total.Load(); ; {
+		timer := time.NewTimer(lossTimeout)
+		select {
+		case <-r.done:
+			timer.Stop()
+			return nil
+		case <-ctx.Done():
+			timer.Stop()
+			return ctx.Err()
+		case <-timer.C:
+		}
+		if now := r.total.Load(); now != before {
+			before = now
+			continue
+		}
+		return nil
+	}
+}
