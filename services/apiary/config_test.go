@@ -34,3 +34,13 @@ func TestConfig_RelayPubkeyMustMatchKey(t *testing.T) {
 		}
 	}
 }
+
+func TestServices_StartAfterPeersAndUseOwnRole(t *testing.T) {
+	started := []string{}
+	for _, d := range apiary.Services(&apiary.Config{}) {
+		require.Subset(t, started, d.Peers, d.Name)
+		require.Contains(t, []string{"", "apiary_" + d.Name}, d.Database.Role)
+		started = append(started, d.Name)
+	}
+	require.Len(t, started, 7)
+}

@@ -10,7 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// runCluster starts everything, waits until ctx ends or Postgres does, and stops everything.
+// runCluster runs the cluster until ctx is done or Postgres exits.
 func runCluster(ctx context.Context, opts options, stdout io.Writer, log *slog.Logger) (err error) {
 	c, err := local.Start(ctx, local.Config{
 		Bin: opts.bin, NATSServer: opts.natsServer, Data: opts.data,
@@ -21,7 +21,7 @@ func runCluster(ctx context.Context, opts options, stdout io.Writer, log *slog.L
 	})
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil // the user broke the start off, and this is what that looks like
+		return nil // the user interrupted the startup
 	case err != nil:
 		return err
 	}
@@ -33,13 +33,13 @@ func runCluster(ctx context.Context, opts options, stdout io.Writer, log *slog.L
 	return serve(ctx, c, balancer, stdout)
 }
 
-// serve carries clients until ctx ends.
+// serve runs the load balancer until ctx is done.
 func serve(ctx context.Context, c *local.Cluster, balancer *balance.Balancer, stdout io.Writer) error {
-	// The balancer outlives ctx: gateways say goodbye to their clients through it.
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	// The balancer outlives ctx so that draining gateways can still reach their clients.
+	balancerCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	ready, done := make(chan struct{}), make(chan error, 1)
-	go func() { done <- balancer.Run(own, func() { close(ready) }) }()
+	go func() { done <- balancer.Run(balancerCtx, func() { close(ready) }) }()
 	select {
 	case <-ready:
 	case err := <-done:
@@ -50,7 +50,7 @@ func serve(ctx context.Context, c *local.Cluster, balancer *balance.Balancer, st
 		select {
 		case <-ctx.Done():
 		case <-c.Lost():
-			err = errors.New("postgres has ended, see its messages above")
+			err = errors.New("postgres exited; see the log above")
 		}
 	}
 	err = errors.Join(err, balancer.Drain(ctx))

@@ -30,26 +30,26 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// patience bounds every wait, on a machine that may be compiling.
-const patience = 2 * time.Minute
+// waitTimeout is generous because the machine may be busy compiling.
+const waitTimeout = 2 * time.Minute
 
-// running is a cluster in a goroutine of the test.
-type running struct {
+// testCluster is a cluster that runs in the background of a test.
+type testCluster struct {
 	t    *testing.T
 	opts options
 	stop context.CancelFunc
 	done chan error
 }
 
-// start runs a cluster of two each and waits until it says that it is ready.
-func start(t *testing.T) *running {
+// start runs a cluster with two replicas of each core service and waits until it is ready.
+func start(t *testing.T) *testCluster {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	port := listener.Addr().(*net.TCPAddr).Port
 	require.NoError(t, listener.Close())
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	r := &running{t: t, stop: stop, done: make(chan error, 1), opts: options{
+	r := &testCluster{t: t, stop: stop, done: make(chan error, 1), opts: options{
 		bin: programs.Bin(t), natsServer: programs.NATSServer(t), data: t.TempDir(),
 		gateways: 2, ingests: 2, fanouts: 2, searches: 2, port: port, databaseURL: pgtest.URL(t),
 	}}
@@ -75,7 +75,7 @@ func start(t *testing.T) *running {
 }
 
 // state reads cluster.json.
-func (r *running) state() topology.State {
+func (r *testCluster) state() topology.State {
 	r.t.Helper()
 	content, err := os.ReadFile(filepath.Join(r.opts.data, "cluster.json"))
 	require.NoError(r.t, err)
@@ -84,10 +84,10 @@ func (r *running) state() topology.State {
 	return state
 }
 
-// process returns a process by name once ok accepts it.
-func (r *running) process(name string, ok func(topology.ProcessState) bool) topology.ProcessState {
+// process waits until the named process satisfies ok and returns its state.
+func (r *testCluster) process(name string, ok func(topology.ProcessState) bool) topology.ProcessState {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -100,27 +100,27 @@ func (r *running) process(name string, ok func(topology.ProcessState) bool) topo
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			require.FailNow(r.t, "the process is not as it should be", name)
+			require.FailNow(r.t, "timed out waiting for process state", name)
 		}
 	}
 }
 
-// client prepares one of the client's commands.
-func (r *running) client(command string, args ...string) *exec.Cmd {
+// client prepares an "apiary client" command.
+func (r *testCluster) client(command string, args ...string) *exec.Cmd {
 	args = append([]string{
 		"client", command, "--relay", r.state().URL, "--key", filepath.Join(r.opts.data, "client.key"),
 	}, args...)
 	return exec.CommandContext(r.t.Context(), filepath.Join(r.opts.bin, "apiary"), args...)
 }
 
-func (r *running) publish(text string) {
+func (r *testCluster) publish(text string) {
 	r.t.Helper()
 	output, err := r.client("publish", text).CombinedOutput()
 	require.NoError(r.t, err, string(output))
 }
 
-// listen starts a listener and returns its lines, from when it listens.
-func (r *running) listen() <-chan string {
+// listen runs "apiary client listen", waits until it has subscribed and returns its output lines.
+func (r *testCluster) listen() <-chan string {
 	r.t.Helper()
 	cmd := r.client("listen")
 	stdout, err := cmd.StdoutPipe()
@@ -150,7 +150,7 @@ func (r *running) listen() <-chan string {
 	}
 }
 
-func TestKilledProcessesComeBackAndNothingIsLost(t *testing.T) {
+func TestCluster_SurvivesKilledProcesses(t *testing.T) {
 	r := start(t)
 	r.publish("first")
 	lines := r.listen()
@@ -158,15 +158,15 @@ func TestKilledProcessesComeBackAndNothingIsLost(t *testing.T) {
 		select {
 		case line := <-lines:
 			require.True(t, strings.HasSuffix(line, text), "%q should be %q", line, text)
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			require.FailNow(t, "not delivered", text)
 		}
 	}
-	whatever := func(topology.ProcessState) bool { return true }
+	anyState := func(topology.ProcessState) bool { return true }
 	for _, victim := range []string{
 		"ingest-1", "fanout-1", "fanout-2", "search-1", "gateway-1", "gateway-2", "audit-1", "nats",
 	} {
-		before := r.process(victim, whatever)
+		before := r.process(victim, anyState)
 		require.NoError(t, syscall.Kill(before.PID, syscall.SIGKILL))
 		r.publish("after " + victim)
 		expect("after " + victim)
@@ -192,11 +192,11 @@ func TestKilledProcessesComeBackAndNothingIsLost(t *testing.T) {
 	}
 }
 
-func TestMistakesAreSaidOnce(t *testing.T) {
+func TestRun_Usage(t *testing.T) {
 	var out, errs strings.Builder
 	require.Equal(t, exitUsage, run(t.Context(), []string{"--nope"}, &out, &errs))
 	require.Empty(t, out.String())
-	require.Equal(t, "cluster: flag provided but not defined: -nope\nRun \"cluster -help\" to see what there is.\n",
+	require.Equal(t, "cluster: flag provided but not defined: -nope\nRun \"cluster -help\" for usage.\n",
 		errs.String())
 
 	errs.Reset()
@@ -205,15 +205,15 @@ func TestMistakesAreSaidOnce(t *testing.T) {
 	require.Empty(t, errs.String())
 }
 
-func TestAHangupStopsInOrderAndASecondOneDoesNotHurry(t *testing.T) {
+func TestWithSignals_IgnoresSecondHangup(t *testing.T) {
 	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP) // also if the tests run under nohup
+	signal.Notify(hangups, syscall.SIGHUP) // overrides nohup
 	defer signal.Stop(hangups)
 	ctx, stop := withSignals(t.Context())
 	defer stop()
 	require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGHUP))
 	<-ctx.Done()
-	require.Eventually(t, func() bool { return signal.Ignored(syscall.SIGHUP) }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return signal.Ignored(syscall.SIGHUP) }, waitTimeout, time.Millisecond)
 }
 
 func TestParse(t *testing.T) {

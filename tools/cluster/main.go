@@ -1,13 +1,11 @@
-// Command cluster runs the split topology on this machine: every service its own process on
-// loopback, several of each, one NATS server, one Postgres (DATABASE_URL, or a private one in the
-// data directory), and a TCP balancer in front of the gateways.
+// Command cluster runs each service as a separate process on loopback, with a NATS server and a TCP
+// load balancer for the gateways. It starts its own Postgres unless DATABASE_URL is set.
 //
 //	cluster --bin bin --gateways 2 --ingests 2 --fanouts 2 --searches 2 --port 3000 --data DIR
 //
-// A process that dies is reported and started again at the same address, unless --no-restart says
-// not to. Each has a log file in DIR/logs; DIR/cluster.json says which process is where, for tests
-// and for tools that kill things. Ctrl-C stops everything, gateways first, within ten seconds; on
-// Linux nothing survives the program, not even when it is killed.
+// A process that exits is restarted at the same address, unless --no-restart is set. Logs are in
+// DIR/logs, and DIR/cluster.json lists the PIDs and addresses. Ctrl-C stops the cluster within ten
+// seconds. On Linux, killing this program also kills its children.
 package main
 
 import (
@@ -24,7 +22,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/datadir"
 )
 
-// The exit codes, as of all our programs.
 const (
 	exitFailure = 1
 	exitUsage   = 2
@@ -34,14 +31,14 @@ func main() {
 	os.Exit(run(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// run is the program; it returns the exit code.
+// run returns the exit code.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	opts, err := parse(args, stdout)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return 0
 	case err != nil:
-		fmt.Fprintf(stderr, "cluster: %v\nRun \"cluster -help\" to see what there is.\n", err)
+		fmt.Fprintf(stderr, "cluster: %v\nRun \"cluster -help\" for usage.\n", err)
 		return exitUsage
 	}
 	ctx, stop := withSignals(ctx)
@@ -54,11 +51,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// withSignals returns a context that ends with the first signal. A second one ends the program at
-// once, and the kernel its children; but a terminal that closes sends two hangups, and under nohup
-// none counts.
+// withSignals returns a context that the first signal cancels. A second signal terminates the
+// program, except for SIGHUP, which a closing terminal sends twice. It respects nohup.
 func withSignals(ctx context.Context) (_ context.Context, stop func()) {
-	signal.Ignore(syscall.SIGPIPE) // who reads our output, such as tee, may be gone before us
+	signal.Ignore(syscall.SIGPIPE) // a reader of our output, such as tee, may exit first
 	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
 		signals = append(signals, syscall.SIGHUP)
@@ -71,7 +67,7 @@ func withSignals(ctx context.Context) (_ context.Context, stop func()) {
 	return ctx, stop
 }
 
-// withoutLevel drops the level: what is logged here is what a person at the terminal wants to know.
+// withoutLevel omits the log level, which is noise in a terminal.
 func withoutLevel(_ []string, a slog.Attr) slog.Attr {
 	if a.Key == slog.LevelKey {
 		return slog.Attr{}
@@ -79,7 +75,6 @@ func withoutLevel(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// options are the command line.
 type options struct {
 	bin, natsServer, data                string
 	gateways, ingests, fanouts, searches int
@@ -88,22 +83,21 @@ type options struct {
 	databaseURL                          string
 }
 
-// parse reads the command line. What -help asks for goes to help.
+// parse parses the command line. For -help, it writes the usage to help.
 func parse(args []string, help io.Writer) (options, error) {
 	var opts options
 	flags := flag.NewFlagSet("cluster", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
-	flags.StringVar(&opts.bin, "bin", "bin", "directory of the services' programs")
-	flags.StringVar(&opts.natsServer, "nats-server", ".bin/nats-server", "the program of NATS")
+	flags.StringVar(&opts.bin, "bin", "bin", "directory of the service binaries")
+	flags.StringVar(&opts.natsServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
 	flags.StringVar(&opts.data, "data", "",
-		"directory for data, logs and cluster.json (default: /var/lib/apiary-cluster, or apiary-cluster among the "+
-			"user's data)")
+		"data directory (default: /var/lib/apiary-cluster for root, otherwise ~/.local/share/apiary-cluster)")
 	flags.IntVar(&opts.gateways, "gateways", 2, "number of gateways")
 	flags.IntVar(&opts.ingests, "ingests", 2, "number of ingest replicas")
-	flags.IntVar(&opts.fanouts, "fanouts", 2, "number of fan-out nodes")
+	flags.IntVar(&opts.fanouts, "fanouts", 2, "number of fanout replicas")
 	flags.IntVar(&opts.searches, "searches", 2, "number of search replicas")
 	flags.IntVar(&opts.port, "port", 3000, "loopback port for clients")
-	flags.BoolVar(&opts.noRestart, "no-restart", false, "leave a process that died dead")
+	flags.BoolVar(&opts.noRestart, "no-restart", false, "do not restart processes that exit")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			flags.SetOutput(help)
@@ -115,7 +109,7 @@ func parse(args []string, help io.Writer) (options, error) {
 		return options{}, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
 	if opts.port < 1 || opts.port > 65535 {
-		return options{}, fmt.Errorf("%d is not a port", opts.port)
+		return options{}, fmt.Errorf("invalid port %d", opts.port)
 	}
 	opts.databaseURL = os.Getenv("DATABASE_URL")
 	if opts.data == "" {

@@ -13,9 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
-// Replicas of ingest are killed while reminders (NIP-ER) are due: each comes once more, also those
-// that somebody had in hand.
-func TestRemindersOutliveKilledProcesses(t *testing.T) {
+// Each reminder (NIP-ER) must fire exactly once, even if ingest is killed while processing it.
+func TestReminders_SurviveKilledIngest(t *testing.T) {
 	r := start(t)
 	r.publish("first")
 	lines := r.listen()
@@ -24,8 +23,8 @@ func TestRemindersOutliveKilledProcesses(t *testing.T) {
 		select {
 		case line := <-lines:
 			return line[strings.LastIndexByte(line, ' ')+1:]
-		case <-time.After(patience):
-			require.FailNow(t, "nothing came")
+		case <-time.After(waitTimeout):
+			require.FailNow(t, "timed out waiting for an event")
 			return ""
 		}
 	}
@@ -34,19 +33,19 @@ func TestRemindersOutliveKilledProcesses(t *testing.T) {
 		output, err := r.client("publish", name, "--kind", "30300", "--tag", "d="+name, "--tag",
 			"not_before="+strconv.FormatInt(at.Unix(), 10)).CombinedOutput()
 		require.NoError(t, err, string(output))
-		require.Equal(t, name, next(), "when it is written")
+		require.Equal(t, name, next(), "a reminder is also delivered when it is published")
 	}
 	const reminders = 12
-	awaited, due := map[string]bool{}, time.Now().Add(15*time.Second) // later than they are written, on whatever machine
+	pending, due := map[string]bool{}, time.Now().Add(15*time.Second) // leaves time to publish them all first
 	for i := range reminders {
 		name := strconv.Itoa(i)
 		remind(name, due.Add(time.Duration(i)*300*time.Millisecond))
-		awaited[name] = true
+		pending[name] = true
 	}
 	for i := range reminders {
 		name := next()
-		require.True(t, awaited[name], "%s is due, and comes once", name)
-		delete(awaited, name)
+		require.True(t, pending[name], "unexpected or duplicate reminder %s", name)
+		delete(pending, name)
 		if victim := map[int]string{0: "ingest-1", reminders / 2: "ingest-2"}[i]; victim != "" {
 			before := r.process(victim, func(topology.ProcessState) bool { return true })
 			require.NoError(t, syscall.Kill(before.PID, syscall.SIGKILL))
@@ -56,5 +55,5 @@ func TestRemindersOutliveKilledProcesses(t *testing.T) {
 		r.process(name, func(p topology.ProcessState) bool { return p.State == supervise.Running && p.Restarts == 1 })
 	}
 	remind("last", time.Now().Add(10*time.Second))
-	require.Equal(t, "last", next(), "nothing has come twice meanwhile")
+	require.Equal(t, "last", next(), "duplicate reminder")
 }

@@ -1,11 +1,6 @@
-// Package balance owns a plain TCP balancer: connections go round robin to the backends that
-// accept.
-//
-// It knows nothing of what it carries and must never look at it: a WebSocket upgrade, its Host
-// header and its frames pass through as bytes. One goroutine accepts; each connection has a
-// goroutine per direction, both waited for. When a backend ends a connection, so does the balancer,
-// at once, because that is what a client of the backend itself would see; a client that only
-// half-closes still gets the rest of its answer.
+// Package balance implements a round-robin TCP load balancer. When a backend closes a connection,
+// the client's connection is closed immediately. A client that half-closes still receives the rest
+// of the response.
 package balance
 
 import (
@@ -22,23 +17,21 @@ import (
 )
 
 const (
-	// dialTimeout bounds one attempt; a dead process on this machine refuses at once.
 	dialTimeout = 2 * time.Second
-	// quarantine is how long a backend that did not accept is tried only after all others.
+	// quarantine is how long a backend is tried last after a failed dial.
 	quarantine = 500 * time.Millisecond
-	// acceptPause is the wait after a failed accept, which is nearly always a lack of file
-	// descriptors.
-	acceptPause = 50 * time.Millisecond
+	// acceptRetryDelay follows a failed accept, which usually means no file descriptors are left.
+	acceptRetryDelay = 50 * time.Millisecond
 )
 
-// Config says where to listen and whom to serve.
+// Config configures a Balancer.
 type Config struct {
 	// Listen is the address clients connect to; port 0 picks a free one.
 	Listen string
 	// Backends are host:port addresses, at least one.
 	Backends []string
-	// MaxConns bounds the connections open at once, 0 means 50,000. Above it, new ones wait in the
-	// kernel's accept queue.
+	// MaxConns is the maximum number of open connections; 0 means 50,000. Additional connections wait
+	// in the kernel's accept queue.
 	MaxConns int
 	// Log receives warnings; required.
 	Log *slog.Logger
@@ -53,9 +46,8 @@ type Balancer struct {
 	next     atomic.Uint64
 
 	mu       sync.Mutex
-	listener net.Listener      // guarded by mu; nil before Run
-	conns    map[net.Conn]bool // guarded by mu: what has to be closed at the end
-	draining chan struct{}     // closed by the first Drain
+	listener net.Listener  // guarded by mu; nil before Run
+	draining chan struct{} // closed by the first Drain
 	drain    sync.Once
 }
 
@@ -65,7 +57,7 @@ type backend struct {
 	avoidUntil atomic.Int64
 }
 
-// New validates cfg. It opens nothing.
+// New returns a Balancer that starts listening when Run is called.
 func New(cfg Config) (*Balancer, error) {
 	if len(cfg.Backends) == 0 {
 		return nil, errors.New("balancer needs at least one backend")
@@ -76,7 +68,6 @@ func New(cfg Config) (*Balancer, error) {
 	b := &Balancer{
 		cfg:      cfg,
 		slots:    make(chan struct{}, cfg.MaxConns),
-		conns:    make(map[net.Conn]bool),
 		draining: make(chan struct{}),
 	}
 	for _, address := range cfg.Backends {
@@ -85,7 +76,7 @@ func New(cfg Config) (*Balancer, error) {
 	return b, nil
 }
 
-// Addr is the address that Run listens on, nil before it is ready.
+// Addr returns the listen address, or nil if Run has not opened it yet.
 func (b *Balancer) Addr() net.Addr {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -100,8 +91,7 @@ func (b *Balancer) Run(ctx context.Context, ready func()) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", b.cfg.Listen)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("another program listens on %s: stop it, or choose another port (make cluster "+
-			"PORT=3001, bin/cluster --port 3001)", b.cfg.Listen)
+		return fmt.Errorf("address %s is already in use; choose another port (make cluster PORT=3001)", b.cfg.Listen)
 	case err != nil:
 		return fmt.Errorf("listen for clients: %w", err)
 	}
@@ -110,21 +100,16 @@ func (b *Balancer) Run(ctx context.Context, ready func()) error {
 	b.mu.Unlock()
 	ready()
 
-	var carried sync.WaitGroup
-	stop := context.AfterFunc(ctx, func() {
-		_ = listener.Close() // only an already closed one fails
-		b.closeAll()
-	})
-	defer stop()
-	b.accept(ctx, listener, &carried)
-	// After a drain the connections in hand go on until ctx ends.
+	var conns sync.WaitGroup
+	defer closeOnDone(ctx, listener)()
+	b.accept(ctx, listener, &conns)
+	// After Drain, existing connections stay open until ctx is done.
 	<-ctx.Done()
-	b.closeAll()
-	carried.Wait()
+	conns.Wait()
 	return nil
 }
 
-// Drain stops accepting; connections in hand go on until Run's context ends.
+// Drain stops accepting connections. Existing ones stay open until Run's context is done.
 func (b *Balancer) Drain(context.Context) error {
 	b.drain.Do(func() { close(b.draining) })
 	b.mu.Lock()
@@ -135,8 +120,8 @@ func (b *Balancer) Drain(context.Context) error {
 	return b.listener.Close()
 }
 
-// accept serves until the listener is closed by the end of ctx or by Drain.
-func (b *Balancer) accept(ctx context.Context, listener net.Listener, carried *sync.WaitGroup) {
+// accept runs until ctx is done or Drain is called.
+func (b *Balancer) accept(ctx context.Context, listener net.Listener, conns *sync.WaitGroup) {
 	for {
 		select {
 		case b.slots <- struct{}{}:
@@ -153,55 +138,49 @@ func (b *Balancer) accept(ctx context.Context, listener net.Listener, carried *s
 			}
 			b.cfg.Log.WarnContext(ctx, "accept failed", slog.String("error", err.Error()))
 			select {
-			case <-time.After(acceptPause):
+			case <-time.After(acceptRetryDelay):
 			case <-ctx.Done():
 				return
 			}
 			continue
 		}
-		carried.Go(func() {
+		conns.Go(func() {
 			defer func() { <-b.slots }()
-			b.carry(ctx, client)
+			b.proxy(ctx, client)
 		})
 	}
 }
 
-// carry connects a client to a backend and moves bytes until either is done.
-func (b *Balancer) carry(ctx context.Context, client net.Conn) {
+// proxy copies bytes between a client and a backend until the connection ends.
+func (b *Balancer) proxy(ctx context.Context, client net.Conn) {
 	defer client.Close()
-	if !b.track(ctx, client) {
-		return
-	}
-	defer b.untrack(client)
+	defer closeOnDone(ctx, client)()
 	server, err := b.dial(ctx)
 	if err != nil {
-		b.cfg.Log.WarnContext(ctx, "no backend accepts", slog.String("error", err.Error()))
+		b.cfg.Log.WarnContext(ctx, "all backends are unreachable", slog.String("error", err.Error()))
 		return
 	}
 	defer server.Close()
-	if !b.track(ctx, server) {
-		return
-	}
-	defer b.untrack(server)
+	defer closeOnDone(ctx, server)()
 
 	var upstream sync.WaitGroup
 	upstream.Go(func() {
 		if _, err := io.Copy(server, client); err != nil {
-			// The client or the backend is gone in this direction: nothing useful can come back.
+			// One side is broken, so abort the other direction too.
 			server.Close()
 			return
 		}
 		if half, ok := server.(interface{ CloseWrite() error }); ok {
-			_ = half.CloseWrite() // a connection that is gone ends the other direction too
+			_ = half.CloseWrite() // on failure, the copy below fails too
 		}
 	})
-	_, _ = io.Copy(client, server) // whatever ended it, the connection is over
+	_, _ = io.Copy(client, server)
 	client.Close()
 	server.Close()
 	upstream.Wait()
 }
 
-// dial connects to the next backend that accepts. Those in quarantine are tried last, not never.
+// dial connects to the next reachable backend. Quarantined backends are tried last.
 func (b *Balancer) dial(ctx context.Context) (net.Conn, error) {
 	start := int(b.next.Add(1) % uint64(len(b.backends)))
 	now := time.Now().UnixNano()
@@ -228,29 +207,7 @@ func (b *Balancer) dial(ctx context.Context) (net.Conn, error) {
 	return nil, errors.Join(errs...)
 }
 
-// track remembers conn so that the end of Run closes it; it says false, and closes it, when that
-// end has come already.
-func (b *Balancer) track(ctx context.Context, conn net.Conn) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if ctx.Err() != nil {
-		conn.Close()
-		return false
-	}
-	b.conns[conn] = true
-	return true
-}
-
-func (b *Balancer) untrack(conn net.Conn) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.conns, conn)
-}
-
-func (b *Balancer) closeAll() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for conn := range b.conns {
-		conn.Close()
-	}
+// closeOnDone closes c when ctx is done, unless stop is called first.
+func closeOnDone(ctx context.Context, c io.Closer) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { c.Close() })
 }

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// backend says its name in a line to whoever connects, then echoes until the client half-closes.
+// backend starts a server that sends its name and then echoes until the client half-closes.
 func backend(t *testing.T, name string) net.Listener {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -61,8 +61,8 @@ func start(t *testing.T, backends ...string) (*balance.Balancer, func()) {
 	return b, stop
 }
 
-// name connects and returns the greeting, with the connection still open.
-func name(t *testing.T, b *balance.Balancer) (string, *net.TCPConn, *bufio.Reader) {
+// connect returns the name of the backend that it reached and the open connection.
+func connect(t *testing.T, b *balance.Balancer) (string, *net.TCPConn, *bufio.Reader) {
 	t.Helper()
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", b.Addr().String())
 	require.NoError(t, err)
@@ -73,27 +73,27 @@ func name(t *testing.T, b *balance.Balancer) (string, *net.TCPConn, *bufio.Reade
 	return line[:len(line)-1], conn.(*net.TCPConn), reader
 }
 
-func TestRoundRobinSkipsTheDead(t *testing.T) {
+func TestBalancer_SkipsUnreachableBackends(t *testing.T) {
 	one, two := backend(t, "one"), backend(t, "two")
 	b, _ := start(t, one.Addr().String(), two.Addr().String())
 
 	seen := map[string]int{}
 	for range 4 {
-		who, _, _ := name(t, b)
-		seen[who]++
+		name, _, _ := connect(t, b)
+		seen[name]++
 	}
 	require.Equal(t, map[string]int{"one": 2, "two": 2}, seen)
 
 	one.Close()
 	for range 4 {
-		who, _, _ := name(t, b)
-		require.Equal(t, "two", who)
+		name, _, _ := connect(t, b)
+		require.Equal(t, "two", name)
 	}
 }
 
-func TestHalfCloseGetsTheRestOfTheAnswer(t *testing.T) {
+func TestBalancer_SupportsHalfClose(t *testing.T) {
 	b, _ := start(t, backend(t, "one").Addr().String())
-	_, conn, reader := name(t, b)
+	_, conn, reader := connect(t, b)
 	_, err := io.WriteString(conn, "ping")
 	require.NoError(t, err)
 	require.NoError(t, conn.CloseWrite())
@@ -102,9 +102,9 @@ func TestHalfCloseGetsTheRestOfTheAnswer(t *testing.T) {
 	require.Equal(t, "ping", string(rest))
 }
 
-func TestDrainKeepsConnectionsAndStopClosesThem(t *testing.T) {
+func TestDrain_KeepsConnectionsUntilStop(t *testing.T) {
 	b, stop := start(t, backend(t, "one").Addr().String())
-	_, conn, reader := name(t, b)
+	_, conn, reader := connect(t, b)
 
 	require.NoError(t, b.Drain(t.Context()))
 	_, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", b.Addr().String())
@@ -120,10 +120,10 @@ func TestDrainKeepsConnectionsAndStopClosesThem(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestNoBackendClosesTheClient(t *testing.T) {
-	gone := backend(t, "gone")
-	gone.Close()
-	b, _ := start(t, gone.Addr().String())
+func TestBalancer_ClosesClientWithoutBackends(t *testing.T) {
+	closed := backend(t, "closed")
+	closed.Close()
+	b, _ := start(t, closed.Addr().String())
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", b.Addr().String())
 	require.NoError(t, err)
 	defer conn.Close()
@@ -131,11 +131,10 @@ func TestNoBackendClosesTheClient(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestATakenPortIsSaid(t *testing.T) {
+func TestRun_ReportsPortInUse(t *testing.T) {
 	taken := backend(t, "other").Addr().String()
 	b, err := balance.New(balance.Config{Listen: taken, Backends: []string{taken}, Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	require.EqualError(t, b.Run(t.Context(), func() {}),
-		"another program listens on "+taken+
-			": stop it, or choose another port (make cluster PORT=3001, bin/cluster --port 3001)")
+		"address "+taken+" is already in use; choose another port (make cluster PORT=3001)")
 }

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// RaiseFileLimit lets this process and its children hold as many sockets as the system allows.
+// RaiseFileLimit raises the open file limit of this process and its children to the hard limit.
 func RaiseFileLimit() error {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

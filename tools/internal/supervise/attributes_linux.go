@@ -2,8 +2,8 @@ package supervise
 
 import "syscall"
 
-// attributes puts a child into its own process group and has the kernel kill it when the thread
-// that forks it, and so the supervisor, dies.
+// attributes gives a child its own process group and makes the kernel kill it when the forking
+// thread exits.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

@@ -4,8 +4,8 @@ package supervise
 
 import "syscall"
 
-// attributes puts a child into its own process group. These systems have no death signal: children
-// of a supervisor that was killed without a chance to stop them stay.
+// attributes gives a child its own process group. Without Pdeathsig, children outlive a killed
+// supervisor.
 func attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true}
 }

@@ -10,29 +10,32 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
-// child is one process and its successors under one name.
+// child tracks one named process across restarts.
 type child struct {
 	spec       Spec
 	supervisor *Supervisor
 	stopOnce   sync.Once
-	stop       chan struct{} // closed when it is to end
-	ended      chan struct{} // closed when it has ended for good
+	stop       chan struct{} // closed by Stop
+	ended      chan struct{} // closed when the process has exited and will not restart
 
-	status  Status        // guarded by supervisor.mu
-	process *os.Process   // guarded by supervisor.mu; os.Process never signals one that was waited for
-	exited  chan struct{} // guarded by supervisor.mu; the process's, closed when it has been waited for
+	// Guarded by supervisor.mu.
+	status  Status
+	process *os.Process   // safe to signal after exit, unlike a raw PID
+	exited  chan struct{} // closed when the current process has been reaped
 }
 
-// fork starts the process; the channel is closed when it has ended.
+// fork starts the process and returns a channel that is closed when it exits.
 func (c *child) fork() (<-chan struct{}, error) {
 	output, err := os.OpenFile(c.spec.Log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = output.Close() }() // the child has its own
-	//nolint:gosec,noctx // the caller's own programs; Stop ends them, politely first
+	defer func() { _ = output.Close() }() // the child has its own descriptor
+	//nolint:gosec,noctx // trusted command; Stop terminates it
 	cmd := exec.Command(c.spec.Path, c.spec.Args...)
 	cmd.Env = c.spec.Env
 	cmd.Stdout, cmd.Stderr = output, output
@@ -47,7 +50,7 @@ func (c *child) fork() (<-chan struct{}, error) {
 	c.supervisor.mu.Unlock()
 	c.supervisor.changed()
 	if c.stopping() {
-		c.signal(syscall.SIGTERM) // Stop may have come just before there was something to signal
+		c.signal(syscall.SIGTERM) // Stop may have run before c.process was set
 	}
 
 	go func() {
@@ -57,7 +60,7 @@ func (c *child) fork() (<-chan struct{}, error) {
 	return exited, nil
 }
 
-// wait returns when the process has ended, and reports it if it was not told to.
+// wait reaps the process and logs an unexpected exit.
 func (c *child) wait(cmd *exec.Cmd) {
 	reason := "exit status 0"
 	if err := cmd.Wait(); err != nil {
@@ -67,42 +70,40 @@ func (c *child) wait(cmd *exec.Cmd) {
 	c.status.PID = 0
 	c.supervisor.mu.Unlock()
 	if !c.stopping() {
-		c.supervisor.cfg.Log.Warn("process died",
+		c.supervisor.cfg.Log.Warn("process exited unexpectedly",
 			slog.String("name", c.spec.Name), slog.Int("pid", cmd.Process.Pid), slog.String("reason", reason))
 	}
 }
 
-// keep restarts the process whenever it ends, until it is to stop.
-func (c *child) keep(exited <-chan struct{}) {
-	pause := firstPause
+// monitor restarts the process whenever it exits, until Stop is called.
+func (c *child) monitor(exited <-chan struct{}) {
+	delay := &backoff.ExponentialBackOff{InitialInterval: minBackoff, Multiplier: 2, MaxInterval: maxBackoff}
 	for {
 		started := time.Now()
 		<-exited
 		if c.stopping() {
-			c.end(Stopped)
+			c.finish(Stopped)
 			return
 		}
 		if !c.supervisor.cfg.Restart {
-			c.end(Dead)
+			c.finish(Dead)
 			return
 		}
-		if time.Since(started) > settled {
-			pause = firstPause
+		if time.Since(started) > stableUptime {
+			delay.Reset()
 		}
-		if exited = c.restart(&pause); exited == nil {
-			c.end(Stopped)
+		if exited = c.restart(delay); exited == nil {
+			c.finish(Stopped)
 			return
 		}
 	}
 }
 
-// restart starts the process again after the pause, which it doubles, as often as it takes to get
-// it started; it returns nil when the child is to stop.
-func (c *child) restart(pause *time.Duration) <-chan struct{} {
+// restart retries fork with backoff until it succeeds. It returns nil if Stop is called first.
+func (c *child) restart(delay backoff.BackOff) <-chan struct{} {
 	for {
-		c.set(Waiting)
-		timer := time.NewTimer(*pause)
-		*pause = min(2**pause, lastPause)
+		c.setState(Waiting)
+		timer := time.NewTimer(delay.NextBackOff())
 		select {
 		case <-timer.C:
 		case <-c.stop:
@@ -111,7 +112,7 @@ func (c *child) restart(pause *time.Duration) <-chan struct{} {
 		}
 		exited, err := c.fork()
 		if err != nil {
-			c.supervisor.cfg.Log.Error("process cannot be started", slog.String("name", c.spec.Name),
+			c.supervisor.cfg.Log.Error("failed to restart process", slog.String("name", c.spec.Name),
 				slog.String("error", err.Error()))
 			continue
 		}
@@ -120,8 +121,8 @@ func (c *child) restart(pause *time.Duration) <-chan struct{} {
 		pid := c.status.PID
 		c.supervisor.mu.Unlock()
 		if awaitReadyUntil(c.stop, c.spec.ReadyURL, exited) == nil {
-			c.set(Running)
-			c.supervisor.cfg.Log.Warn("process is back", slog.String("name", c.spec.Name), slog.Int("pid", pid))
+			c.setState(Running)
+			c.supervisor.cfg.Log.Warn("process restarted", slog.String("name", c.spec.Name), slog.Int("pid", pid))
 		}
 		return exited
 	}
@@ -136,8 +137,8 @@ func (c *child) stopping() bool {
 	}
 }
 
-// over reports whether the child has ended for good.
-func (c *child) over() bool {
+// finished reports whether the child is in a final state.
+func (c *child) finished() bool {
 	select {
 	case <-c.ended:
 		return true
@@ -146,20 +147,20 @@ func (c *child) over() bool {
 	}
 }
 
-func (c *child) set(state State) {
+func (c *child) setState(state State) {
 	c.supervisor.mu.Lock()
 	c.status.State = state
 	c.supervisor.mu.Unlock()
 	c.supervisor.changed()
 }
 
-// end marks the child as over for good.
-func (c *child) end(state State) {
-	c.set(state)
+// finish moves the child to a final state.
+func (c *child) finish(state State) {
+	c.setState(state)
 	close(c.ended)
 }
 
-// signal sends a signal to the process, if there is one that has not been waited for.
+// signal signals the process if it is running.
 func (c *child) signal(signal os.Signal) {
 	c.supervisor.mu.Lock()
 	process := c.process
@@ -168,15 +169,15 @@ func (c *child) signal(signal os.Signal) {
 		return
 	}
 	if err := process.Signal(signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		c.supervisor.cfg.Log.Error("signal not sent", slog.String("name", c.spec.Name), slog.String("error", err.Error()))
+		c.supervisor.cfg.Log.Error("failed to signal process", slog.String("name", c.spec.Name),
+			slog.String("error", err.Error()))
 	}
 }
 
-// tail returns the last lines of a log file for an error message, indented, with a line break
-// before.
+// tail returns the last lines of a log file, formatted for appending to an error message.
 func tail(path string) string {
 	const size, lines = 8 << 10, 12
-	file, err := os.Open(path) //nolint:gosec // a log that this package made
+	file, err := os.Open(path) //nolint:gosec // the child's own log file
 	if err != nil {
 		return ""
 	}

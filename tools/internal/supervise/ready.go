@@ -9,25 +9,23 @@ import (
 )
 
 const (
-	// readyInterval is the wait between two questions, readyTimeout the patience for one answer.
-	readyInterval = 50 * time.Millisecond
-	readyTimeout  = 2 * time.Second
+	probeInterval = 50 * time.Millisecond
+	probeTimeout  = 2 * time.Second
 )
 
-// errExited says that a process ended before it was ready.
-var errExited = errors.New("it ended before it was ready")
+var errExited = errors.New("process exited before it was ready")
 
-// awaitReady asks url until it answers 200, the process has exited, or ctx ends.
+// awaitReady polls url until it returns 200, the process exits or ctx is done.
 func awaitReady(ctx context.Context, url string, exited <-chan struct{}) error {
 	if url == "" {
 		return nil
 	}
-	client := &http.Client{Timeout: readyTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	defer client.CloseIdleConnections()
-	ticker := time.NewTicker(readyInterval)
+	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
 	for {
-		last := ask(ctx, client, url)
+		last := probe(ctx, client, url)
 		if last == nil {
 			return nil
 		}
@@ -35,13 +33,13 @@ func awaitReady(ctx context.Context, url string, exited <-chan struct{}) error {
 		case <-exited:
 			return errExited
 		case <-ctx.Done():
-			return fmt.Errorf("it was not ready in time: %w", last)
+			return fmt.Errorf("timed out waiting for readiness: %w", last)
 		case <-ticker.C:
 		}
 	}
 }
 
-// awaitReadyUntil is awaitReady with an end by channel.
+// awaitReadyUntil is like awaitReady but is canceled by closing stop.
 func awaitReadyUntil(stop <-chan struct{}, url string, exited <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -55,7 +53,7 @@ func awaitReadyUntil(stop <-chan struct{}, url string, exited <-chan struct{}) e
 	return awaitReady(ctx, url, exited)
 }
 
-func ask(ctx context.Context, client *http.Client, url string) error {
+func probe(ctx context.Context, client *http.Client, url string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return err
@@ -66,7 +64,7 @@ func ask(ctx context.Context, client *http.Client, url string) error {
 	}
 	response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", url, response.Status)
+		return fmt.Errorf("%s returned %s", url, response.Status)
 	}
 	return nil
 }

@@ -16,19 +16,16 @@ import (
 )
 
 const (
-	// firstPause is the wait before the first restart; it doubles up to lastPause.
-	firstPause = 100 * time.Millisecond
-	lastPause  = 5 * time.Second
-	// settled is how long a child must have lived for its next death to count as a first one.
-	settled = 10 * time.Second
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 5 * time.Second
+	// stableUptime is the uptime after which the restart backoff is reset.
+	stableUptime = 10 * time.Second
 )
 
-// State is what a child is doing.
+// State is the lifecycle state of a child.
 type State string
 
-// The states: a child is Starting until it is ready, Running until it dies or is told to stop,
-// Waiting for its next start after a death, Stopped for good after Stop, Dead for good when it died
-// and is not to be restarted.
+// The states of a child. Stopped and Dead are final.
 const (
 	Starting State = "starting"
 	Running  State = "running"
@@ -41,45 +38,45 @@ const (
 type Spec struct {
 	// Name is unique, like gateway-1.
 	Name string
-	// Path is the program, Args its arguments without the program's name.
+	// Path is the executable. Args excludes the program name.
 	Path string
 	Args []string
-	// Env is its whole environment.
+	// Env is the complete environment.
 	Env []string
-	// Log is the file that its output is appended to.
+	// Log is the file to which stdout and stderr are appended.
 	Log string
-	// ReadyURL answers 200 once the child is ready; when it is empty, a started child is ready.
+	// ReadyURL is polled until it returns 200. If it is empty, the child is ready once started.
 	ReadyURL string
 }
 
-// Status is a child at one moment.
+// Status is a snapshot of a child.
 type Status struct {
 	Name string
-	// PID is its process id, 0 when it does not run.
+	// PID is 0 if the process is not running.
 	PID   int
 	State State
-	// Restarts is how often it was started again.
+	// Restarts counts automatic restarts.
 	Restarts int
 }
 
-// Up reports whether the child has been ready and is to be again by itself if it dies: not while it
-// starts for the first time, when to kill it would be to refuse its start.
+// Up reports whether the child has completed its first start and is still supervised. Killing a
+// child before then makes Start fail.
 func (s Status) Up() bool {
 	return s.State == Running || s.State == Waiting || s.State == Starting && s.Restarts > 0
 }
 
-// Config says what to do about deaths.
+// Config configures a Supervisor.
 type Config struct {
-	// Restart starts dead children again.
+	// Restart enables automatic restarts.
 	Restart bool
-	// Log receives a line for each death and each return.
+	// Log records exits and restarts.
 	Log *slog.Logger
-	// Changed, when set, is called after every change of a status, one call at a time, from any
-	// goroutine of the supervisor; it must not call back into it except for Statuses.
+	// Changed, if set, is called after each status change. Calls are serialized. The only Supervisor
+	// method it may call is Statuses.
 	Changed func()
 }
 
-// Supervisor starts and keeps children.
+// Supervisor manages child processes. It is safe for concurrent use.
 type Supervisor struct {
 	cfg   Config
 	forks chan func()
@@ -88,15 +85,15 @@ type Supervisor struct {
 	mu       sync.Mutex
 	children []*child // guarded by mu, in order of start
 
-	changes sync.Mutex // serialises Changed; never taken with mu held
+	changes sync.Mutex // serializes Changed; never taken with mu held
 }
 
-// Open starts the forking goroutine, which Close ends.
+// Open returns a running Supervisor. The caller must call Close.
 func Open(cfg Config) *Supervisor {
 	s := &Supervisor{cfg: cfg, forks: make(chan func()), done: make(chan struct{})}
 	go func() {
 		defer close(s.done)
-		// Never unlocked before the end: when this thread dies, so do the children it forked.
+		// The children receive Pdeathsig if this thread exits.
 		runtime.LockOSThread()
 		for fork := range s.forks {
 			fork()
@@ -106,7 +103,7 @@ func Open(cfg Config) *Supervisor {
 	return s
 }
 
-// Close stops what still runs, without patience, and ends the supervisor's goroutines.
+// Close kills all remaining children and stops the supervisor.
 func (s *Supervisor) Close() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -115,20 +112,20 @@ func (s *Supervisor) Close() {
 	<-s.done
 }
 
-// Start starts a child and waits until it is ready. When it cannot be started, dies or is not ready
-// by the end of ctx, it is stopped and the error holds the last lines of its output. A child that
-// has ended for good makes room for one of its name.
+// Start starts a child and waits until it is ready. If it exits or ctx is done first, Start kills
+// it and returns an error that includes the end of its log. The name of a finished child can be
+// reused.
 func (s *Supervisor) Start(ctx context.Context, spec Spec) error {
 	c := &child{spec: spec, supervisor: s, stop: make(chan struct{}), ended: make(chan struct{})}
 	s.mu.Lock()
 	switch i := slices.IndexFunc(s.children, func(other *child) bool { return other.spec.Name == spec.Name }); {
 	case i < 0:
 		s.children = append(s.children, c)
-	case s.children[i].over():
+	case s.children[i].finished():
 		s.children[i] = c
 	default:
 		s.mu.Unlock()
-		return fmt.Errorf("start %s: a child of this name runs", spec.Name)
+		return fmt.Errorf("start %s: already running", spec.Name)
 	}
 	s.mu.Unlock()
 
@@ -141,16 +138,15 @@ func (s *Supervisor) Start(ctx context.Context, spec Spec) error {
 			c.signal(syscall.SIGKILL)
 			<-exited
 		}
-		c.end(Dead)
+		c.finish(Dead)
 		return fmt.Errorf("start %s: %w%s", spec.Name, err, tail(spec.Log))
 	}
-	c.set(Running)
-	go c.keep(exited) //nolint:contextcheck // ctx bounds the start, Stop the life
+	c.setState(Running)
+	go c.monitor(exited) //nolint:contextcheck // ctx applies only to startup
 	return nil
 }
 
-// Run runs a program to its end and returns its output; the error of one that fails holds what it
-// said.
+// Run runs a program to completion and returns its combined output, which an error also includes.
 func (s *Supervisor) Run(ctx context.Context, spec Spec) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, spec.Path, spec.Args...) //nolint:gosec // the caller's own programs
 	cmd.Env = spec.Env
@@ -167,8 +163,8 @@ func (s *Supervisor) Run(ctx context.Context, spec Spec) ([]byte, error) {
 	return output.Bytes(), nil
 }
 
-// Stop asks the named children, or all of them when none is named, to end, and kills those that
-// have not by the end of ctx. It returns when they are gone.
+// Stop sends SIGTERM to the named children, or to all if names is empty, and waits for them to
+// exit. It kills any that remain when ctx is done.
 func (s *Supervisor) Stop(ctx context.Context, names ...string) {
 	s.mu.Lock()
 	var stopping []*child
@@ -192,8 +188,7 @@ func (s *Supervisor) Stop(ctx context.Context, names ...string) {
 	}
 }
 
-// Signal sends a signal to a child, and nothing if it does not run at the moment. The error says
-// that there is no child of this name.
+// Signal signals a child if it is running. It fails only if the name is unknown.
 func (s *Supervisor) Signal(name string, signal os.Signal) error {
 	c, err := s.child(name)
 	if err != nil {
@@ -203,9 +198,8 @@ func (s *Supervisor) Signal(name string, signal os.Signal) error {
 	return nil
 }
 
-// Kill kills a child with SIGKILL, as kill -9 does, and returns when its process is gone; the
-// supervisor starts it again if that is what it does. A child that does not run at the moment stays
-// as it is. The error says that there is no child of this name.
+// Kill sends SIGKILL to a child, if it is running, and waits for it to exit. The child restarts if
+// Config.Restart is set.
 func (s *Supervisor) Kill(name string) error {
 	c, err := s.child(name)
 	if err != nil {
@@ -229,7 +223,7 @@ func (s *Supervisor) child(name string) (*child, error) {
 	defer s.mu.Unlock()
 	i := slices.IndexFunc(s.children, func(c *child) bool { return c.spec.Name == name })
 	if i < 0 {
-		return nil, fmt.Errorf("there is no child %s", name)
+		return nil, fmt.Errorf("unknown process %s", name)
 	}
 	return s.children[i], nil
 }

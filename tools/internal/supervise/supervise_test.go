@@ -25,7 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
-// The test binary plays the children too: its first argument says which.
+// TestMain lets the test binary act as a child process, selected by its first argument.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 2 {
 		switch os.Args[1] {
@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// live connects to addr, says its process id, and lives until it is killed or addr goes away.
+// live sends its PID to addr and runs until it is killed or the connection closes.
 func live(addr string) {
 	conn, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", addr)
 	if err != nil {
@@ -63,22 +63,22 @@ func superviseLive(addr string) {
 	select {}
 }
 
-// peer is where children of the kind live report.
-type peer struct {
+// childListener accepts connections from "live" children.
+type childListener struct {
 	net.Listener
 	t *testing.T
 }
 
-func listen(t *testing.T) peer {
+func listen(t *testing.T) childListener {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { listener.Close() })
-	return peer{listener, t}
+	return childListener{listener, t}
 }
 
-// next waits for a child and returns its process id and the connection that ends when it dies.
-func (p peer) next() (int, net.Conn) {
+// next waits for a child and returns its PID and a connection that closes when it exits.
+func (p childListener) next() (int, net.Conn) {
 	p.t.Helper()
 	conn, err := p.Accept()
 	require.NoError(p.t, err)
@@ -90,7 +90,7 @@ func (p peer) next() (int, net.Conn) {
 	return pid, conn
 }
 
-func gone(t *testing.T, conn net.Conn) {
+func requireExited(t *testing.T, conn net.Conn) {
 	t.Helper()
 	_, err := conn.Read(make([]byte, 1))
 	require.Error(t, err)
@@ -118,12 +118,12 @@ func await(t *testing.T, changes chan []supervise.Status, want supervise.State) 
 				return statuses[0]
 			}
 		case <-t.Context().Done():
-			require.FailNow(t, "the state never came", want)
+			require.FailNow(t, "state not reached", want)
 		}
 	}
 }
 
-func TestKilledChildComesBack(t *testing.T) {
+func TestSupervisor_RestartsKilledChild(t *testing.T) {
 	p := listen(t)
 	s, changes := open(t, true)
 	spec := supervise.Spec{
@@ -142,12 +142,12 @@ func TestKilledChildComesBack(t *testing.T) {
 	require.Equal(t, supervise.Status{Name: "a", PID: second, State: supervise.Running, Restarts: 1}, status)
 
 	s.Stop(t.Context(), "a")
-	gone(t, conn)
+	requireExited(t, conn)
 	require.Equal(t, supervise.Stopped, s.Statuses()[0].State)
 	require.Zero(t, s.Statuses()[0].PID)
 }
 
-func TestKillWaitsUntilTheProcessIsGone(t *testing.T) {
+func TestKill_WaitsForExit(t *testing.T) {
 	p := listen(t)
 	s, changes := open(t, true)
 	require.NoError(t, s.Start(t.Context(),
@@ -155,30 +155,30 @@ func TestKillWaitsUntilTheProcessIsGone(t *testing.T) {
 	first, conn := p.next()
 	await(t, changes, supervise.Running)
 	require.NoError(t, s.Signal("a", syscall.SIGSTOP))
-	require.NoError(t, s.Kill("a"), "also one that is frozen")
-	gone(t, conn)
+	require.NoError(t, s.Kill("a"), "Kill must work on a stopped process")
+	requireExited(t, conn)
 	second, _ := p.next()
 	require.NotEqual(t, first, second)
 
-	require.ErrorContains(t, s.Kill("b"), "there is no child b")
-	require.ErrorContains(t, s.Signal("b", syscall.SIGCONT), "there is no child b")
+	require.ErrorContains(t, s.Kill("b"), "unknown process b")
+	require.ErrorContains(t, s.Signal("b", syscall.SIGCONT), "unknown process b")
 }
 
-func TestAChildThatHasLeftMayComeAgain(t *testing.T) {
+func TestStart_ReusesNameOfStoppedChild(t *testing.T) {
 	p := listen(t)
 	s, _ := open(t, true)
 	spec := supervise.Spec{Name: "a", Path: os.Args[0], Args: []string{"live", p.Addr().String()}, Log: os.DevNull}
 	require.NoError(t, s.Start(t.Context(), spec))
 	p.next()
-	require.ErrorContains(t, s.Start(t.Context(), spec), "a child of this name runs")
+	require.ErrorContains(t, s.Start(t.Context(), spec), "already running")
 	s.Stop(t.Context(), "a")
-	require.NoError(t, s.Kill("a"), "there is nothing to kill")
+	require.NoError(t, s.Kill("a"), "killing a finished child is a no-op")
 	require.NoError(t, s.Start(t.Context(), spec))
 	second, _ := p.next()
 	require.Equal(t, []supervise.Status{{Name: "a", PID: second, State: supervise.Running}}, s.Statuses())
 }
 
-func TestNoRestart(t *testing.T) {
+func TestSupervisor_RestartDisabled(t *testing.T) {
 	p := listen(t)
 	s, changes := open(t, false)
 	spec := supervise.Spec{Name: "a", Path: os.Args[0], Args: []string{"live", p.Addr().String()}, Log: os.DevNull}
@@ -188,7 +188,7 @@ func TestNoRestart(t *testing.T) {
 	require.Zero(t, await(t, changes, supervise.Dead).PID)
 }
 
-func TestFailedStartTellsWhatTheChildSaid(t *testing.T) {
+func TestStart_ErrorIncludesChildOutput(t *testing.T) {
 	s, _ := open(t, true)
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
@@ -197,21 +197,21 @@ func TestFailedStartTellsWhatTheChildSaid(t *testing.T) {
 		Log: filepath.Join(t.TempDir(), "log"), ReadyURL: server.URL,
 	}
 	err := s.Start(t.Context(), spec)
-	require.ErrorContains(t, err, "start a: it ended before it was ready")
+	require.ErrorContains(t, err, "start a: process exited before it was ready")
 	require.ErrorContains(t, err, "no such thing")
 }
 
-func TestStartWaitsUntilReady(t *testing.T) {
+func TestStart_WaitsUntilReady(t *testing.T) {
 	p := listen(t)
 	s, changes := open(t, true)
 	var ready atomic.Bool
-	asked := make(chan struct{}, 1)
+	probed := make(chan struct{}, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if !ready.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		select {
-		case asked <- struct{}{}:
+		case probed <- struct{}{}:
 		default:
 		}
 	}))
@@ -222,21 +222,21 @@ func TestStartWaitsUntilReady(t *testing.T) {
 	started := make(chan error, 1)
 	go func() { started <- s.Start(t.Context(), spec) }()
 	await(t, changes, supervise.Starting)
-	<-asked
-	require.False(t, s.Statuses()[0].Up(), "whoever kills what is up is not to kill this one")
+	<-probed
+	require.False(t, s.Statuses()[0].Up(), "a child is not up during its first start")
 	ready.Store(true)
 	require.NoError(t, <-started)
 	require.Equal(t, supervise.Running, s.Statuses()[0].State)
 	require.True(t, s.Statuses()[0].Up())
 	ready.Store(false)
 	select {
-	case <-asked:
+	case <-probed:
 	default:
 	}
 	require.NoError(t, s.Kill("a"))
-	<-asked
+	<-probed
 	require.Equal(t, supervise.Starting, s.Statuses()[0].State)
-	require.True(t, s.Statuses()[0].Up(), "it comes back by itself")
+	require.True(t, s.Statuses()[0].Up(), "a restarting child is up")
 }
 
 func TestRun(t *testing.T) {
@@ -247,9 +247,9 @@ func TestRun(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestChildrenDieWithTheSupervisor(t *testing.T) {
+func TestSupervisor_DeathKillsChildren(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		return // only Linux has the death signal that the package promises there
+		return // Pdeathsig is Linux-only
 	}
 	p := listen(t)
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "supervise", p.Addr().String())
@@ -257,5 +257,5 @@ func TestChildrenDieWithTheSupervisor(t *testing.T) {
 	_, conn := p.next()
 	require.NoError(t, cmd.Process.Kill())
 	require.Error(t, cmd.Wait())
-	gone(t, conn)
+	requireExited(t, conn)
 }

@@ -253,7 +253,8 @@ func createViaOperatorAPI(t *testing.T, dir, url string) {
 	require.Contains(t, string(result), `"host":"team.example","status":"created"`)
 }
 
-var acceptLine = regexp.MustCompile(`(?m)^Who has read that and accepts it adds: (--accept-policy [0-9a-f]+ --confirm-age)$`)
+var acceptLine = regexp.MustCompile(
+	`(?m)^Who has read that and accepts it adds: (--accept-policy [0-9a-f]+ --confirm-age)$`)
 
 // joinByPolicy checks that joining team.example requires accepting the current policy version.
 func joinByPolicy(t *testing.T, dir, url string) {

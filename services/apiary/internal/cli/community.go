@@ -28,7 +28,7 @@ func withTarget(local boot.DataConfig, service, remote string, do func(target st
 	var unreachable *operator.UnreachableError
 	if errors.As(err, &unreachable) {
 		err = fmt.Errorf("%s: no server is running in %s (%s); use --data for another directory or --%s for a cluster",
-			unreachable.What, data, unreachable.Reason, service)
+			unreachable.Op, data, unreachable.Reason, service)
 	}
 	return err
 }
@@ -72,7 +72,8 @@ func (f *listFlags) with(env env, do func(*operator.Reader) error) error {
 		return usageError{"this command calls search; use --search instead of --ingest"}
 	}
 	return withTarget(f.DataConfig, serve.Search, f.Search, func(target string) error {
-		reader, err := operator.DialReader(target, operator.List{Out: env.Out, Notes: env.Err, Limit: f.Limit, JSON: f.JSON})
+		reader, err := operator.DialReader(target,
+			operator.ListOptions{Out: env.Out, Notes: env.Err, Limit: f.Limit, JSON: f.JSON})
 		if err != nil {
 			return usageError{fmt.Sprintf("--search: %v", err)}
 		}

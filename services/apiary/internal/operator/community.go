@@ -16,36 +16,31 @@ func byHost(host string) *ingestv1.CommunityRef {
 	return &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
 }
 
-// Archive has a community served to nobody until Unarchive.
+// Archive takes a community offline and keeps its data.
 func (d *Directory) Archive(ctx context.Context, host string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	response, err := d.client.ArchiveCommunity(ctx, &ingestv1.ArchiveCommunityRequest{Community: byHost(host)})
 	if err != nil {
-		return explainWhole("archive "+host, err)
+		return explainCommunityError("archive "+host, err)
 	}
 	host = cmp.Or(response.GetHost(), canonical(host))
 	since := response.GetArchiveTime().AsTime().UTC().Format(time.RFC3339)
 	if !response.GetAnnounced() {
-		return d.say("%s is archived since %s; NATS cannot be reached, so open connections end within 30 seconds", host,
-			since)
+		return d.printf("archived %s at %s; NATS is unreachable, so connections may stay open for 30 seconds", host, since)
 	}
-	return d.say("%s is archived since %s", host, since)
+	return d.printf("archived %s at %s", host, since)
 }
 
-// Unarchive has a community served again.
+// Unarchive brings an archived community back online.
 func (d *Directory) Unarchive(ctx context.Context, host string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	response, err := d.client.UnarchiveCommunity(ctx, &ingestv1.UnarchiveCommunityRequest{Community: byHost(host)})
 	if err != nil {
-		return explainWhole("unarchive "+host, err)
+		return explainCommunityError("unarchive "+host, err)
 	}
-	return d.say("%s is served again, %s", cmp.Or(response.GetHost(), canonical(host)), soon)
+	return d.printf("unarchived %s (%s)", cmp.Or(response.GetHost(), canonical(host)), cacheNote)
 }
 
-// Transfer gives a community to another owner. from may be empty: whoever has owned it longest, or
-// nobody.
+// Transfer changes the owner of a community. If from is empty, it replaces the longest-serving
+// owner, if any.
 func (d *Directory) Transfer(ctx context.Context, host, to, from string) error {
 	request := &ingestv1.TransferCommunityRequest{Community: byHost(host)}
 	var err error
@@ -57,90 +52,80 @@ func (d *Directory) Transfer(ctx context.Context, host, to, from string) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	response, err := d.client.TransferCommunity(ctx, request)
 	switch {
 	case err != nil:
-		return explainWhole("transfer "+host, err)
+		return explainCommunityError("transfer "+host, err)
 	case !response.GetTransferred():
-		return d.say("%x owns %s already; nothing was changed", request.GetNewOwner(), canonical(host))
+		return d.printf("%x already owns %s", request.GetNewOwner(), canonical(host))
 	case len(response.GetPreviousOwner()) == 0:
-		return d.say("%x owns %s now; nobody did before", request.GetNewOwner(), canonical(host))
+		return d.printf("%x now owns %s, which had no owner", request.GetNewOwner(), canonical(host))
 	}
-	return d.say("%x owns %s now; %x is a member", request.GetNewOwner(), canonical(host), response.GetPreviousOwner())
+	return d.printf("%x now owns %s; %x is a member", request.GetNewOwner(), canonical(host), response.GetPreviousOwner())
 }
 
-// Delete has everything of an archived community removed, or says how far that is: requestID names
-// the deletion.
+// Delete starts deleting an archived community. Repeating the call with the same requestID prints
+// the progress.
 func (d *Directory) Delete(ctx context.Context, host, owner, requestID string) error {
 	key, err := parsePubKey(owner)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	response, err := d.client.DeleteCommunity(ctx,
 		&ingestv1.DeleteCommunityRequest{Community: byHost(host), Owner: key, RequestId: requestID})
 	if err != nil {
-		return explainWhole("delete "+host, err)
+		return explainCommunityError("delete "+host, err)
 	}
 	switch response.GetStage() {
 	case ingestv1.DeletionStage_DELETION_STAGE_DELETED:
-		return d.say("%s is deleted (%d rows); its hosts stay taken until they are released", canonical(host),
+		return d.printf("deleted %s (%d rows); its hostnames are reserved until released", canonical(host),
 			response.GetRemoved())
 	case ingestv1.DeletionStage_DELETION_STAGE_DRAINING:
-		return d.say("%s is being deleted (%d rows so far)", canonical(host), response.GetRemoved())
+		return d.printf("deleting %s (%d rows so far)", canonical(host), response.GetRemoved())
 	default:
-		return d.say("%s will be deleted; the same command says how far that is", canonical(host))
+		return d.printf("scheduled %s for deletion; repeat this command to see the progress", canonical(host))
 	}
 }
 
-// AddAlias gives a community another host.
+// AddAlias adds a hostname to a community.
 func (d *Directory) AddAlias(ctx context.Context, host, alias string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	response, err := d.client.PutHost(ctx, &ingestv1.PutHostRequest{Community: byHost(host), Alias: alias})
 	switch {
 	case err != nil:
-		return explain("give "+host+" the host "+alias, "ingest", err)
+		return explain("add alias "+alias+" to "+host, "ingest", err)
 	case !response.GetAdded():
-		return d.say("%s is a host of %s already; nothing was changed", canonical(alias), canonical(host))
+		return d.printf("%s is already an alias of %s", canonical(alias), canonical(host))
 	}
-	return d.say("%s is a host of %s, %s", canonical(alias), canonical(host), soon)
+	return d.printf("added alias %s to %s (%s)", canonical(alias), canonical(host), cacheNote)
 }
 
-// RemoveAlias takes a host from a community.
+// RemoveAlias removes a hostname from a community.
 func (d *Directory) RemoveAlias(ctx context.Context, host, alias string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	if _, err := d.client.RemoveHost(ctx, &ingestv1.RemoveHostRequest{Community: byHost(host), Alias: alias}); err != nil {
-		return explain("take the host "+alias+" from "+host, "ingest", err)
+		return explain("remove alias "+alias+" from "+host, "ingest", err)
 	}
-	return d.say("%s is no host of %s any more; who is connected by it is disconnected", canonical(alias), canonical(host))
+	return d.printf("removed alias %s from %s; its connections will be closed", canonical(alias), canonical(host))
 }
 
-// Release lets a host go that a deleted community had.
+// Release makes a deleted community's hostname available for reuse.
 func (d *Directory) Release(ctx context.Context, host string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	response, err := d.client.ReleaseHost(ctx, &ingestv1.ReleaseHostRequest{Host: host})
 	switch {
 	case err != nil:
 		return explain("release "+host, "ingest", err)
 	case !response.GetReleased():
-		return d.say("%s is free already; nothing was changed", canonical(host))
+		return d.printf("%s is not reserved", canonical(host))
 	}
-	return d.say("%s is free", canonical(host))
+	return d.printf("released %s", canonical(host))
 }
 
-// explainWhole explains why nothing was done with a community as a whole. That there is none is
-// said, too, of one that belongs to somebody else than was named.
-func explainWhole(what string, err error) error {
-	explained := explain(what, "ingest", err)
+// explainCommunityError adds a hint to NotFound, which ingest also returns for a wrong owner and
+// for a community that is being deleted.
+func explainCommunityError(op string, err error) error {
+	explained := explain(op, "ingest", err)
 	if status.Code(err) == codes.NotFound {
-		return fmt.Errorf("%w (apiary community list shows which there are, and members HOST whose it is; one "+
-			"that nobody owns is given to a key by transfer; one that is being deleted is gone)", explained)
+		return fmt.Errorf(`%w; check its state with "apiary community list" `+
+			`and its owner with "apiary community members"`, explained)
 	}
 	return explained
 }

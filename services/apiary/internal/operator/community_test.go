@@ -13,131 +13,131 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// errMissing is the answer for every host but localhost.
-var errMissing = fault.New(fault.NotFound, "community not found")
+var errNotFound = fault.New(fault.NotFound, "community not found")
 
-func (d *directory) ArchiveCommunity(
+func (d *fakeIngest) ArchiveCommunity(
 	_ context.Context, r *ingestv1.ArchiveCommunityRequest,
 ) (*ingestv1.ArchiveCommunityResponse, error) {
 	if host := r.GetCommunity().GetHost(); host != "localhost" && host != "alias.example" {
-		return nil, errMissing
+		return nil, errNotFound
 	}
 	d.archived = true
 	return &ingestv1.ArchiveCommunityResponse{
-		Host: "localhost", ArchiveTime: timestamppb.New(timestamppb.Now().AsTime()), Announced: !d.quiet,
+		Host: "localhost", ArchiveTime: timestamppb.New(timestamppb.Now().AsTime()), Announced: !d.natsDown,
 	}, nil
 }
 
-func (d *directory) UnarchiveCommunity(
+func (d *fakeIngest) UnarchiveCommunity(
 	_ context.Context, r *ingestv1.UnarchiveCommunityRequest,
 ) (*ingestv1.UnarchiveCommunityResponse, error) {
 	if host := r.GetCommunity().GetHost(); host != "localhost" && host != "alias.example" {
-		return nil, errMissing
+		return nil, errNotFound
 	}
 	d.archived = false
 	return &ingestv1.UnarchiveCommunityResponse{Host: "localhost"}, nil
 }
 
-func (d *directory) TransferCommunity(
+func (d *fakeIngest) TransferCommunity(
 	_ context.Context, r *ingestv1.TransferCommunityRequest,
 ) (*ingestv1.TransferCommunityResponse, error) {
 	if string(r.GetNewOwner()) == d.owner {
 		return &ingestv1.TransferCommunityResponse{}, nil
 	}
 	if want := string(r.GetExpectedOwner()); want != "" && want != d.owner {
-		return nil, fault.New(fault.Exists, "owner_conflict: somebody else owns the community")
+		return nil, fault.New(fault.Exists, "owner_conflict: the community has a different owner")
 	}
 	previous := d.owner
 	d.owner = string(r.GetNewOwner())
 	return &ingestv1.TransferCommunityResponse{Transferred: true, PreviousOwner: []byte(previous)}, nil
 }
 
-func (d *directory) DeleteCommunity(
+func (d *fakeIngest) DeleteCommunity(
 	_ context.Context, r *ingestv1.DeleteCommunityRequest,
 ) (*ingestv1.DeleteCommunityResponse, error) {
 	if string(r.GetOwner()) != d.owner || r.GetRequestId() != "localhost" {
-		return nil, errMissing
+		return nil, errNotFound
 	}
 	d.stage++
 	return &ingestv1.DeleteCommunityResponse{Stage: d.stage, Removed: 7}, nil
 }
 
-func (d *directory) PutHost(_ context.Context, r *ingestv1.PutHostRequest) (*ingestv1.PutHostResponse, error) {
+func (d *fakeIngest) PutHost(_ context.Context, r *ingestv1.PutHostRequest) (*ingestv1.PutHostResponse, error) {
 	return &ingestv1.PutHostResponse{Added: r.GetAlias() == "new.example"}, nil
 }
 
-func (d *directory) RemoveHost(_ context.Context, r *ingestv1.RemoveHostRequest) (*ingestv1.RemoveHostResponse, error) {
+func (d *fakeIngest) RemoveHost(
+	_ context.Context, r *ingestv1.RemoveHostRequest,
+) (*ingestv1.RemoveHostResponse, error) {
 	if r.GetAlias() != "new.example" || r.GetCommunity().GetHost() != "localhost" {
-		return nil, errMissing
+		return nil, errNotFound
 	}
 	return &ingestv1.RemoveHostResponse{}, nil
 }
 
-func (d *directory) ReleaseHost(
+func (d *fakeIngest) ReleaseHost(
 	_ context.Context, r *ingestv1.ReleaseHostRequest,
 ) (*ingestv1.ReleaseHostResponse, error) {
 	return &ingestv1.ReleaseHostResponse{Released: r.GetHost() == "old.example"}, nil
 }
 
-func TestTheEndOfACommunity(t *testing.T) {
+func TestDirectory_TransferArchiveDelete(t *testing.T) {
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
-	d := &directory{owner: string(alice[:])}
+	d := &fakeIngest{owner: string(alice[:])}
 	client, out := serve(t, d)
-	said := func(text string) {
+	requireOutput := func(text string) {
 		t.Helper()
 		require.Contains(t, out.String(), text)
 		out.Reset()
 	}
 	require.NoError(t, client.Transfer(t.Context(), "localhost", bob.String(), alice.String()))
-	said(alice.String() + " is a member")
+	requireOutput(alice.String() + " is a member")
 	require.NoError(t, client.Transfer(t.Context(), "localhost", bob.String(), ""))
-	said("nothing was changed")
+	requireOutput("already owns localhost")
 	require.ErrorContains(t, client.Transfer(t.Context(), "localhost", alice.String(), alice.String()), "owner_conflict")
 	require.ErrorContains(t, client.Transfer(t.Context(), "localhost", alice.String(), "npub1"), "public key")
 	d.owner = ""
 	require.NoError(t, client.Transfer(t.Context(), "LOCALHOST", bob.String(), ""))
-	said(bob.String() + " owns localhost now; nobody did before")
+	requireOutput(bob.String() + " now owns localhost, which had no owner")
 
 	require.EqualError(t, client.Archive(t.Context(), "elsewhere"),
-		"archive elsewhere: community not found (apiary community list shows which there are, "+
-			"and members HOST whose it is; one that nobody owns is given to a key by transfer; one that is being "+
-			"deleted is gone)")
+		`archive elsewhere: community not found; check its state with "apiary community list" `+
+			`and its owner with "apiary community members"`)
 	require.NoError(t, client.Archive(t.Context(), "localhost"))
 	require.True(t, d.archived)
-	said("localhost is archived since")
-	d.quiet = true
+	requireOutput("archived localhost at")
+	d.natsDown = true
 	require.NoError(t, client.Archive(t.Context(), "localhost"))
-	said("open connections end within 30 seconds")
+	requireOutput("connections may stay open for 30 seconds")
 	require.NoError(t, client.Unarchive(t.Context(), "localhost"))
 	require.False(t, d.archived)
-	said("localhost is served again, within 5 seconds\n")
+	requireOutput("unarchived localhost (available within 5 seconds)\n")
 	require.NoError(t, client.Archive(t.Context(), "alias.example"))
-	said("localhost is archived since")
+	requireOutput("archived localhost at")
 	require.NoError(t, client.Unarchive(t.Context(), "alias.example"))
-	said("localhost is served again")
+	requireOutput("unarchived localhost")
 	require.Error(t, client.Unarchive(t.Context(), "elsewhere"))
 
 	require.ErrorContains(t, client.Delete(t.Context(), "localhost", alice.String(), "localhost"), "community not found")
-	for _, stage := range []string{"will be deleted", "is being deleted (7 rows so far)", "is deleted (7 rows)"} {
+	for _, stage := range []string{"for deletion", "deleting localhost (7 rows so far)", "deleted localhost (7 rows)"} {
 		require.NoError(t, client.Delete(t.Context(), "localhost", bob.String(), "localhost"))
-		said(stage)
+		requireOutput(stage)
 	}
 	require.NoError(t, client.Release(t.Context(), "old.example"))
-	said("old.example is free")
+	requireOutput("released old.example")
 	require.NoError(t, client.Release(t.Context(), "Free.Example"))
-	said("free.example is free already")
+	requireOutput("free.example is not reserved")
 }
 
-func TestAliases(t *testing.T) {
-	client, out := serve(t, &directory{})
+func TestDirectory_Aliases(t *testing.T) {
+	client, out := serve(t, &fakeIngest{})
 	require.NoError(t, client.AddAlias(t.Context(), "Localhost", "new.example"))
 	require.NoError(t, client.AddAlias(t.Context(), "localhost", "Old.example"))
 	require.NoError(t, client.RemoveAlias(t.Context(), "localhost", "new.example"))
 	require.Equal(t, []string{
-		"new.example is a host of localhost, within 5 seconds",
-		"old.example is a host of localhost already; nothing was changed",
-		"new.example is no host of localhost any more; who is connected by it is disconnected",
+		"added alias new.example to localhost (available within 5 seconds)",
+		"old.example is already an alias of localhost",
+		"removed alias new.example from localhost; its connections will be closed",
 	}, strings.Split(strings.TrimSpace(out.String()), "\n"))
 	require.ErrorContains(t, client.RemoveAlias(t.Context(), "localhost", "other.example"),
-		"take the host other.example from localhost: community not found")
+		"remove alias other.example from localhost: community not found")
 }

@@ -18,39 +18,39 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 )
 
-// maxCounted is where search stops to count a community's members.
-const maxCounted = 100_000
+// maxMemberCount is the number at which search stops counting members.
+const maxMemberCount = 100_000
 
-// Reader is a connection to search's DirectoryService, which lists what Directory changes.
+// Reader lists communities and members through search's DirectoryService.
 type Reader struct {
 	conn   *grpc.ClientConn
 	client searchv1.DirectoryServiceClient
-	list   List
+	list   ListOptions
 }
 
-// List says how a Reader prints.
-type List struct {
-	// Out gets what is listed, Notes that there is more.
+// ListOptions controls the output of a Reader.
+type ListOptions struct {
+	// Out receives the rows. Notes receives a notice if they are truncated.
 	Out, Notes io.Writer
-	// Limit is the most entries that are printed, at least 1.
+	// Limit is the maximum number of rows. It must be positive.
 	Limit int
-	// JSON prints one object on a line, without a heading.
+	// JSON prints one object per line, without a header.
 	JSON bool
 }
 
-// DialReader prepares a connection to target (host:port or unix:///path); the first call connects.
-func DialReader(target string, list List) (*Reader, error) {
+// DialReader returns a Reader for target (HOST:PORT or unix:///PATH). It connects lazily.
+func DialReader(target string, list ListOptions) (*Reader, error) {
 	conn, err := rpc.Dial(target, rpc.Deps{})
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{conn: conn, client: searchv1.NewDirectoryServiceClient(peer{conn}), list: list}, nil
+	return &Reader{conn: conn, client: searchv1.NewDirectoryServiceClient(clientConn{conn}), list: list}, nil
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (r *Reader) Close() error { return r.conn.Close() }
 
-// community is one line of the list of communities.
+// community is a row of the community list.
 type community struct {
 	Hosts   []string  `json:"hosts"`
 	Name    string    `json:"name"`
@@ -62,7 +62,6 @@ type community struct {
 	UUID  string `json:"uuid"`
 }
 
-// stateOf is how far a community is on its way out.
 func stateOf(c *searchv1.CommunityEntry) string {
 	switch {
 	case c.GetDeleting():
@@ -74,23 +73,22 @@ func stateOf(c *searchv1.CommunityEntry) string {
 }
 
 func (c community) row() string {
-	counted := strconv.FormatUint(uint64(c.Members), 10)
-	if c.Members >= maxCounted {
-		counted += "+"
+	count := strconv.FormatUint(uint64(c.Members), 10)
+	if c.Members >= maxMemberCount {
+		count += "+"
 	}
 	return strings.Join([]string{
-		strings.Join(c.Hosts, ","), c.Access, c.State, counted, date(c.Created), clientcmd.Printable(c.Name),
+		strings.Join(c.Hosts, ","), c.Access, c.State, count, date(c.Created), clientcmd.Printable(c.Name),
 	}, "\t")
 }
 
-// Communities prints all communities, the oldest first: hosts, access, state, how many members,
-// since when, name.
+// Communities prints the communities, oldest first.
 func (r *Reader) Communities(ctx context.Context) error {
 	return list(ctx, r, "HOSTS\tACCESS\tSTATE\tMEMBERS\tCREATED\tNAME",
 		func(ctx context.Context, token string, size uint32) ([]community, string, error) {
 			page, err := r.client.ListCommunities(ctx, &searchv1.ListCommunitiesRequest{PageToken: token, PageSize: size})
 			if err != nil {
-				return nil, "", explain("list the communities", "search", err)
+				return nil, "", explain("list communities", "search", err)
 			}
 			entries := make([]community, len(page.GetCommunities()))
 			for i, c := range page.GetCommunities() {
@@ -107,7 +105,7 @@ func (r *Reader) Communities(ctx context.Context) error {
 		})
 }
 
-// member is one line of the list of members.
+// member is a row of the member list.
 type member struct {
 	PubKey string    `json:"pubkey"`
 	Role   string    `json:"role"`
@@ -116,13 +114,13 @@ type member struct {
 
 func (m member) row() string { return strings.Join([]string{m.PubKey, m.Role, date(m.Since)}, "\t") }
 
-// Members prints the members of a host's community in the order of their keys.
+// Members prints the members of a community, sorted by public key.
 func (r *Reader) Members(ctx context.Context, host string) error {
 	return list(ctx, r, "PUBKEY\tROLE\tSINCE",
 		func(ctx context.Context, token string, size uint32) ([]member, string, error) {
 			page, err := r.client.ListMembers(ctx, &searchv1.ListMembersRequest{Host: host, PageToken: token, PageSize: size})
 			if err != nil {
-				return nil, "", explain("list the members of "+host, "search", err)
+				return nil, "", explain("list members of "+host, "search", err)
 			}
 			entries := make([]member, len(page.GetMembers()))
 			for i, m := range page.GetMembers() {
@@ -132,18 +130,15 @@ func (r *Reader) Members(ctx context.Context, host string) error {
 		})
 }
 
-// list prints page after page until there is none or the limit is reached; no more than a page is
-// held.
+// list fetches and prints one page at a time, up to the limit.
 func list[E interface{ row() string }](
 	ctx context.Context, r *Reader, heading string,
 	read func(ctx context.Context, token string, size uint32) ([]E, string, error),
 ) error {
 	encoder := json.NewEncoder(r.list.Out)
-	token, left := "", r.list.Limit
-	for first := true; first || (token != "" && left > 0); first = false {
-		entries, next, err := bounded(ctx, func(ctx context.Context) ([]E, string, error) {
-			return read(ctx, token, uint32(min(left, 1000)))
-		})
+	token, remaining := "", r.list.Limit
+	for first := true; first || (token != "" && remaining > 0); first = false {
+		entries, next, err := read(ctx, token, uint32(min(remaining, 1000)))
 		if err != nil {
 			return err
 		}
@@ -166,21 +161,13 @@ func list[E interface{ row() string }](
 		if err := table.Flush(); err != nil {
 			return err
 		}
-		token, left = next, left-len(entries)
+		token, remaining = next, remaining-len(entries)
 	}
 	if token != "" {
-		_, err := fmt.Fprintf(r.list.Notes, "there are more than %d; --limit shows them\n", r.list.Limit)
+		_, err := fmt.Fprintf(r.list.Notes, "output truncated to %d rows; raise --limit to see more\n", r.list.Limit)
 		return err
 	}
 	return nil
 }
 
-// bounded makes one call within callTimeout.
-func bounded[E any](ctx context.Context, call func(context.Context) ([]E, string, error)) ([]E, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	return call(ctx)
-}
-
-// date is as exact as a table needs.
 func date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") }

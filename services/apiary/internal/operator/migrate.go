@@ -9,7 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
-// MigrateUp brings the database at url up to date and says from where to where.
+// MigrateUp applies pending migrations and prints their names.
 func MigrateUp(ctx context.Context, url string, out io.Writer) error {
 	before, err := postgres.Migrations(ctx, url)
 	if err != nil {
@@ -33,7 +33,7 @@ func MigrateUp(ctx context.Context, url string, out io.Writer) error {
 	return err
 }
 
-// MigrateStatus lists the migrations.
+// MigrateStatus prints the version, state and name of each migration.
 func MigrateStatus(ctx context.Context, url string, out io.Writer) error {
 	migrations, err := postgres.Migrations(ctx, url)
 	if err != nil {

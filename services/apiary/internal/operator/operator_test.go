@@ -25,27 +25,27 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// directory answers as ingest would, for one community, localhost.
-type directory struct {
+// fakeIngest serves a single community, localhost.
+type fakeIngest struct {
 	ingestv1.UnimplementedDirectoryServiceServer
 	members map[string]string
 	access  ingestv1.Access
 	unknown ingestv1.UnknownKinds
 	agents  ingestv1.Agents
-	// admittedBy is the owner of whoever is removed.
+	// admittedBy is returned by RemoveMember.
 	admittedBy []byte
 
-	owner           string
-	archived, quiet bool
-	stage           ingestv1.DeletionStage
+	owner              string
+	archived, natsDown bool
+	stage              ingestv1.DeletionStage
 }
 
-func (d *directory) CreateCommunity(
+func (d *fakeIngest) CreateCommunity(
 	_ context.Context, r *ingestv1.CreateCommunityRequest,
 ) (*ingestv1.CreateCommunityResponse, error) {
 	switch r.GetHost() {
 	case "old.example":
-		return nil, fault.New(fault.Exists, "host_retired: old.example was the host of a community that was deleted")
+		return nil, fault.New(fault.Exists, "host_retired: old.example belongs to a deleted community")
 	case "localhost":
 		response := &ingestv1.CreateCommunityResponse{Community: 1}
 		if len(r.GetAliases()) > 0 {
@@ -56,7 +56,7 @@ func (d *directory) CreateCommunity(
 	return &ingestv1.CreateCommunityResponse{Community: 2, Created: true}, nil
 }
 
-func (d *directory) UpdateCommunity(
+func (d *fakeIngest) UpdateCommunity(
 	_ context.Context, r *ingestv1.UpdateCommunityRequest,
 ) (*ingestv1.UpdateCommunityResponse, error) {
 	if r.GetHost() != "localhost" {
@@ -66,12 +66,12 @@ func (d *directory) UpdateCommunity(
 	return &ingestv1.UpdateCommunityResponse{}, nil
 }
 
-func (d *directory) PutMember(_ context.Context, r *ingestv1.PutMemberRequest) (*ingestv1.PutMemberResponse, error) {
+func (d *fakeIngest) PutMember(_ context.Context, r *ingestv1.PutMemberRequest) (*ingestv1.PutMemberResponse, error) {
 	d.members[string(r.GetPubkey())] = r.GetRole()
 	return &ingestv1.PutMemberResponse{}, nil
 }
 
-func (d *directory) RemoveMember(
+func (d *fakeIngest) RemoveMember(
 	_ context.Context, r *ingestv1.RemoveMemberRequest,
 ) (*ingestv1.RemoveMemberResponse, error) {
 	_, was := d.members[string(r.GetPubkey())]
@@ -96,8 +96,8 @@ func listen(t *testing.T, register func(grpc.ServiceRegistrar)) (target string) 
 	return target
 }
 
-// serve runs d and returns a connection to it and what its commands print.
-func serve(t *testing.T, d *directory) (*operator.Directory, *strings.Builder) {
+// serve starts d and returns a client and the buffer that it prints to.
+func serve(t *testing.T, d *fakeIngest) (*operator.Directory, *strings.Builder) {
 	t.Helper()
 	target := listen(t, func(r grpc.ServiceRegistrar) { ingestv1.RegisterDirectoryServiceServer(r, d) })
 	var out strings.Builder
@@ -107,33 +107,31 @@ func serve(t *testing.T, d *directory) (*operator.Directory, *strings.Builder) {
 	return client, &out
 }
 
-func TestCommunity(t *testing.T) {
-	d := &directory{members: map[string]string{}}
+func TestDirectory_CommunitiesAndMembers(t *testing.T) {
+	d := &fakeIngest{members: map[string]string{}}
 	client, out := serve(t, d)
 	alice := nostrtest.PubKey("alice")
 
 	require.NoError(t, client.CreateCommunity(t.Context(),
 		operator.Create{Host: "Team.Example.:443", Access: "closed", Owner: alice.String()}))
-	require.Equal(t, "created the closed community team.example, served within 5 seconds\n", out.String())
+	require.Equal(t, "created closed community team.example (available within 5 seconds)\n", out.String())
 	require.NoError(t, client.CreateCommunity(t.Context(), operator.Create{Host: "localhost", Access: "open"}))
-	require.Contains(t, out.String(), "localhost has a community already")
+	require.Contains(t, out.String(), "community localhost already exists")
 	require.NoError(t, client.CreateCommunity(t.Context(),
 		operator.Create{Host: "localhost", Aliases: []string{"other.example"}, Access: "open", IfMissing: true}))
 	require.EqualError(t, client.CreateCommunity(t.Context(),
 		operator.Create{Host: "localhost", Aliases: []string{"other.example"}, Access: "open"}),
-		"create a community for localhost: it has one already, and not as asked for: description, aliases; "+
-			"nothing was changed "+
-			"(apiary community set, alias, transfer and unarchive change it)")
+		"create community localhost: already exists with different settings (description, aliases); "+
+			"change it with the set, alias, transfer or unarchive command")
 	retired := operator.Create{Host: "old.example", Access: "open"}
 	require.EqualError(t, client.CreateCommunity(t.Context(), retired),
-		"create a community for old.example: host_retired: old.example was the host of "+
-			"a community that was deleted (when everything of that is removed, apiary community release old.example "+
-			"lets the host go)")
+		"create community old.example: host_retired: old.example belongs to a deleted community; "+
+			`once the deletion completes, run "apiary community release old.example"`)
 	retired.IfMissing = true
 	require.NoError(t, client.CreateCommunity(t.Context(), retired))
 
 	require.NoError(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Access: "closed"}))
-	require.Contains(t, out.String(), "changed the community localhost\n")
+	require.Contains(t, out.String(), "updated community localhost\n")
 	require.Equal(t, ingestv1.Access_ACCESS_CLOSED, d.access)
 	require.NoError(t, client.UpdateCommunity(t.Context(),
 		operator.Update{Host: "localhost", UnknownKinds: "registry-only"}))
@@ -141,31 +139,31 @@ func TestCommunity(t *testing.T) {
 	require.NoError(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Agents: "refuse"}))
 	require.Equal(t, ingestv1.Agents_AGENTS_REFUSE, d.agents)
 	require.NoError(t, client.PutMember(t.Context(), "LOCALHOST", alice.String(), "admin"))
-	require.Contains(t, out.String(), alice.String()+" is now admin of localhost\n")
+	require.Contains(t, out.String(), alice.String()+" now has role admin in localhost\n")
 	require.Equal(t, map[string]string{string(alice[:]): "admin"}, d.members)
 	npub, err := nip19.Ref{Type: nip19.PubKey, PubKey: alice}.Encode()
 	require.NoError(t, err)
 	require.NoError(t, client.RemoveMember(t.Context(), "127.0.0.1", npub))
-	require.Contains(t, out.String(), npub+" is not a member of localhost any more\n")
+	require.Contains(t, out.String(), "removed "+npub+" from localhost\n")
 	require.Empty(t, d.members)
 	require.ErrorContains(t, client.RemoveMember(t.Context(), "localhost", npub),
-		"is none; apiary community members localhost lists them")
+		`is not a member; run "apiary community members localhost"`)
 
-	// An agent's owner may admit it all the same, whether it was a member itself or not.
-	require.NotContains(t, out.String(), "admits it")
+	// An agent keeps access through its owner, whether or not it was a member itself.
+	require.NotContains(t, out.String(), "still has access")
 	owner := nostrtest.PubKey("owner")
 	d.admittedBy = owner[:]
 	require.NoError(t, client.PutMember(t.Context(), "localhost", npub, "member"))
 	require.NoError(t, client.RemoveMember(t.Context(), "localhost", npub))
-	admitted := "but its owner " + owner.String() + " admits it as its agent"
-	require.Contains(t, out.String(), npub+" is not a member of localhost any more, "+admitted)
-	require.ErrorContains(t, client.RemoveMember(t.Context(), "localhost", npub), npub+" is none, "+admitted)
+	agentNote := "but it still has access as an agent of " + owner.String()
+	require.Contains(t, out.String(), npub+" from localhost, "+agentNote)
+	require.ErrorContains(t, client.RemoveMember(t.Context(), "localhost", npub), npub+" is not a member, "+agentNote)
 }
 
-func TestMistakes(t *testing.T) {
-	client, _ := serve(t, &directory{})
+func TestDirectory_Errors(t *testing.T) {
+	client, _ := serve(t, &fakeIngest{})
 	err := client.UpdateCommunity(t.Context(), operator.Update{Host: "elsewhere", Access: "open"})
-	require.EqualError(t, err, "change the community of elsewhere: no community has this host")
+	require.EqualError(t, err, "update community elsewhere: no community has this host")
 	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost"}), "nothing to change")
 	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{
 		Host: "localhost", UnknownKinds: "some",
@@ -176,39 +174,39 @@ func TestMistakes(t *testing.T) {
 		"open or closed")
 	require.ErrorContains(t, client.PutMember(t.Context(), "localhost", "npub1", "member"), "public key")
 
-	nobody, err := operator.Dial("unix://"+filepath.Join(t.TempDir(), "nobody"), &strings.Builder{})
+	missing, err := operator.Dial("unix://"+filepath.Join(t.TempDir(), "missing"), &strings.Builder{})
 	require.NoError(t, err)
-	defer nobody.Close()
-	err = nobody.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
+	defer missing.Close()
+	err = missing.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
 	var unreachable *operator.UnreachableError
 	require.ErrorAs(t, err, &unreachable)
-	require.Regexp(t, `^dial unix \S+nobody: connect: no such file or directory$`, unreachable.Reason)
+	require.Regexp(t, `^dial unix \S+missing: connect: no such file or directory$`, unreachable.Reason)
 	require.ErrorContains(t, err, "is it running?")
 }
 
-// The address of one service is easily given for another's; who does so is told which one it is.
-func TestAnotherServiceAnswers(t *testing.T) {
-	search := listen(t, func(r grpc.ServiceRegistrar) { searchv1.RegisterDirectoryServiceServer(r, lists{}) })
+func TestDial_IdentifiesWrongService(t *testing.T) {
+	search := listen(t, func(r grpc.ServiceRegistrar) { searchv1.RegisterDirectoryServiceServer(r, fakeSearch{}) })
 	client, err := operator.Dial(search, &strings.Builder{})
 	require.NoError(t, err)
 	defer client.Close()
 	err = client.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
-	require.EqualError(t, err, "add a member to localhost: search answers there, not ingest: --ingest wants an "+
-		"address of ingest (make cluster prints them; the usual ports are 7401 of ingest, 7403 of search)")
+	require.EqualError(t, err, "add member to localhost: the address belongs to search, not ingest; "+
+		"check --ingest (the default ports are 7401 for ingest and 7403 for search)")
 
-	ingest := listen(t, func(r grpc.ServiceRegistrar) { ingestv1.RegisterDirectoryServiceServer(r, &directory{}) })
-	reader, err := operator.DialReader(ingest, operator.List{Out: &strings.Builder{}, Notes: &strings.Builder{}, Limit: 1})
+	ingest := listen(t, func(r grpc.ServiceRegistrar) { ingestv1.RegisterDirectoryServiceServer(r, &fakeIngest{}) })
+	reader, err := operator.DialReader(ingest,
+		operator.ListOptions{Out: &strings.Builder{}, Notes: &strings.Builder{}, Limit: 1})
 	require.NoError(t, err)
 	defer reader.Close()
 	require.ErrorContains(t, reader.Communities(t.Context()),
-		"list the communities: ingest answers there, not search: --search wants")
+		"list communities: the address belongs to ingest, not search; check --search")
 
-	nobody := listen(t, func(grpc.ServiceRegistrar) {})
-	other, err := operator.Dial(nobody, &strings.Builder{})
+	empty := listen(t, func(grpc.ServiceRegistrar) {})
+	other, err := operator.Dial(empty, &strings.Builder{})
 	require.NoError(t, err)
 	defer other.Close()
 	require.ErrorContains(t, other.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()),
-		"another service answers there, not ingest")
+		"belongs to another service, not ingest")
 
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
@@ -216,5 +214,5 @@ func TestAnotherServiceAnswers(t *testing.T) {
 	require.NoError(t, err)
 	defer clients.Close()
 	require.ErrorContains(t, clients.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()),
-		"does not speak gRPC")
+		"is not a gRPC server")
 }

@@ -13,17 +13,17 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
-// Postgres is the name by which Kill knows the private Postgres.
+// Postgres is the name to pass to Kill for the cluster's own Postgres server.
 const Postgres = "postgres"
 
-// leaveTime is how long a process that is to leave may take, a little longer than its own drain.
-const leaveTime = 5 * time.Second
+// leaveTimeout is slightly longer than the drain timeout of a process.
+const leaveTimeout = 5 * time.Second
 
-// ErrNoPrivatePostgres says that the database is not the cluster's to kill.
-var ErrNoPrivatePostgres = errors.New("this Postgres belongs to somebody else")
+// ErrNoPrivatePostgres is returned by Kill if the cluster uses an external database.
+var ErrNoPrivatePostgres = errors.New("cannot kill an external Postgres server")
 
-// Kill kills a process, or Postgres, with SIGKILL and returns when it is gone. With Config.Restart
-// it comes back by itself.
+// Kill sends SIGKILL to a process or to Postgres and waits for it to exit. The process restarts if
+// Config.Restart is set.
 func (c *Cluster) Kill(name string) error {
 	if name != Postgres {
 		return c.supervisor.Kill(name)
@@ -34,14 +34,14 @@ func (c *Cluster) Kill(name string) error {
 	return c.postgres.Kill()
 }
 
-// WipeNATS kills NATS and takes its data, as the loss of its machine does. It is frozen first, so
-// that it notices nothing of that.
+// WipeNATS simulates losing the NATS host by deleting its data and killing it. The process is
+// paused first so that it cannot react to the deletion.
 func (c *Cluster) WipeNATS() error {
 	name := c.Plan.NATS.Spec.Name
 	if err := c.Pause(name); err != nil {
 		return err
 	}
-	// Moved, not removed: a write that was under way may still leave a file there.
+	// Rename first, because an in-flight write could create a file during RemoveAll.
 	lost := c.Plan.NATSData + ".lost"
 	return errors.Join(os.Rename(c.Plan.NATSData, lost), c.Kill(name), os.RemoveAll(lost))
 }
@@ -49,21 +49,20 @@ func (c *Cluster) WipeNATS() error {
 // Pause freezes a process (SIGSTOP) until Resume.
 func (c *Cluster) Pause(name string) error { return c.supervisor.Signal(name, syscall.SIGSTOP) }
 
-// Resume lets a process go on that was paused; others do not notice.
+// Resume sends SIGCONT, which has no effect on a process that is not paused.
 func (c *Cluster) Resume(name string) error { return c.supervisor.Signal(name, syscall.SIGCONT) }
 
-// Leave stops a process as an orchestrator does, with SIGTERM, and returns when it is gone. It
-// stays away until Join.
+// Leave stops a process gracefully and waits for it to exit. It stays stopped until Join.
 func (c *Cluster) Leave(ctx context.Context, name string) error {
 	process, err := c.process(name)
 	if err != nil {
 		return err
 	}
-	c.stopAll(ctx, leaveTime, []topology.Process{process})
+	c.stopAll(ctx, leaveTimeout, []topology.Process{process})
 	return nil
 }
 
-// Join starts a process that has left, or a spare one, and returns when it is ready.
+// Join starts a stopped or spare process and waits until it is ready.
 func (c *Cluster) Join(ctx context.Context, name string) error {
 	process, err := c.process(name)
 	if err != nil {
@@ -72,8 +71,8 @@ func (c *Cluster) Join(ctx context.Context, name string) error {
 	return c.startAll(ctx, []topology.Process{process})
 }
 
-// Running returns the names of a service's processes that have been ready and have not left, in
-// order. NATS is a service of one process.
+// Running returns the names of a service's processes that are up, as defined by
+// supervise.Status.Up. "nats" is a valid service name.
 func (c *Cluster) Running(service string) []string {
 	statuses := c.supervisor.Statuses()
 	var names []string
@@ -90,8 +89,7 @@ func (c *Cluster) Running(service string) []string {
 	return names
 }
 
-// Ready reports whether everything that was started, and has not left, runs and has said that it is
-// ready.
+// Ready reports whether no process is starting or waiting to restart.
 func (c *Cluster) Ready() bool {
 	return !slices.ContainsFunc(c.supervisor.Statuses(), func(s supervise.Status) bool {
 		return s.State == supervise.Starting || s.State == supervise.Waiting
@@ -102,7 +100,7 @@ func (c *Cluster) process(name string) (topology.Process, error) {
 	all := c.Plan.All()
 	i := slices.IndexFunc(all, func(p topology.Process) bool { return p.Spec.Name == name })
 	if i < 0 {
-		return topology.Process{}, fmt.Errorf("there is no process %s", name)
+		return topology.Process{}, fmt.Errorf("unknown process %s", name)
 	}
 	return all[i], nil
 }
