@@ -137,7 +137,7 @@ func TestQueriesOverHTTP(t *testing.T) {
 	for body, part := range map[string]string{
 		``:                     "array",
 		`{}`:                   "array",
-		`[]`:                   "a filter",
+		`[]`:                   "at least one filter",
 		`[{"kinds":["x"]}]`:    "integer",
 		`[{"colour":"red"}]`:   "invalid filters: filter contains unknown elements",
 		`[{"#h":["no good"]}]`: "channel id",
