@@ -1,13 +1,14 @@
-// Package conformance holds a relay to the NIPs: it runs cases over the relay's own protocol,
-// against any URL, and says which the relay passes, which it fails with what was expected and seen,
-// and which do not concern it, because it does not claim them.
+// Package conformance is a black-box test suite for Nostr relays. It uses only the public protocol
+// and works with any relay. Each case passes, fails, or is skipped because the relay does not
+// support the feature.
 //
-// It is a client and nothing else: it must never look into a relay, and knows none in particular.
-// Package client speaks the protocol, model is the naive relay that random cases compare with,
-// suite runs cases, and cases holds what the NIPs say.
+// The internal packages are:
 //
-// Run starts a goroutine for each case that runs and for each connection, and waits for all of
-// them.
+//   - cases: the test cases
+//   - suite: the runner, assertions and report
+//   - client: a Nostr client that is independent of Apiary's
+//   - model: the reference model for randomized cases
+//   - naive: an in-memory relay for testing the suite itself
 package conformance
 
 import (
@@ -24,29 +25,33 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// Config is how a run treats the relay.
+// Config holds the settings for a run.
 type Config struct {
-	Step     time.Duration `help:"Longest wait for one answer of the relay." default:"2s"`
-	Quiet    time.Duration `help:"How long nothing must come for it to count as nothing." default:"200ms"`
-	Idle     time.Duration `help:"How long a quiet subscription is left alone to see whether it stays open." default:"6s"`
-	Parallel int           `help:"Cases that run at a time." default:"8"`
-	Claims   []int         `help:"NIPs that count as claimed besides those that the relay lists." placeholder:"N"`
-	Only     []string      `help:"Run only the cases whose names begin so, like NIP-09/ or NIP-01/race." placeholder:"PREFIX"`
-	Seed     uint64        `help:"Makes the random cases repeatable; 0 takes another one each time."`
-	Fuzz     int           `help:"Random filters in each differential case." default:"100"`
-	Verbose  bool          `help:"Print each case as it ends." short:"v"`
+	Timeout       time.Duration `help:"Maximum time to wait for each response from the relay." default:"2s"`
+	QuietPeriod   time.Duration `help:"Time to wait before concluding that the relay will send nothing." default:"200ms"`
+	IdlePeriod    time.Duration `help:"Time that a subscription must stay open without traffic." default:"6s"`
+	Parallel      int           `help:"Maximum number of cases to run concurrently." default:"8"`
+	AssumeNIPs    []int         `name:"assume-nips" help:"NIPs to test even if the relay does not advertise them." placeholder:"N"`
+	Only          []string      `help:"Run only the cases with these name prefixes, such as NIP-09/ or NIP-01/race." placeholder:"PREFIX"`
+	Seed          uint64        `help:"Seed for randomized cases. 0 picks a new seed for each run."`
+	RandomFilters int           `help:"Number of random filters in each differential case." default:"100"`
+	Verbose       bool          `help:"Print each result as soon as its case finishes." short:"v"`
 }
 
-// DefaultConfig returns the defaults of the tags.
+// DefaultConfig returns the same defaults as the command line.
 func DefaultConfig() Config {
-	return Config{Step: 2 * time.Second, Quiet: 200 * time.Millisecond, Idle: 6 * time.Second, Parallel: 8, Fuzz: 100}
+	return Config{
+		Timeout: 2 * time.Second, QuietPeriod: 200 * time.Millisecond, IdlePeriod: 6 * time.Second, Parallel: 8,
+		RandomFilters: 100,
+	}
 }
 
-// Validate reports everything that cannot work.
+// Validate reports all invalid settings.
 func (c *Config) Validate() error {
 	var errs []error
 	for name, value := range map[string]int64{
-		"step": int64(c.Step), "quiet": int64(c.Quiet), "parallel": int64(c.Parallel), "fuzz": int64(c.Fuzz),
+		"timeout": int64(c.Timeout), "quiet-period": int64(c.QuietPeriod),
+		"parallel": int64(c.Parallel), "random-filters": int64(c.RandomFilters),
 	} {
 		if value <= 0 {
 			errs = append(errs, fmt.Errorf("%s must be positive", name))
@@ -55,44 +60,42 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// ErrFailed is returned when the relay failed a case.
-var ErrFailed = errors.New("the relay failed cases")
+// ErrFailed is returned by Run if any case failed.
+var ErrFailed = errors.New("one or more cases failed")
 
-// Report is what a run found.
+// Report holds the results of a run.
 type Report = suite.Report
 
-// Outcome is how a case ended.
+// Outcome is the status of a finished case.
 type Outcome = suite.Outcome
 
 // The outcomes of a case.
 const (
-	Passed     = suite.Passed
-	Failed     = suite.Failed
-	NotClaimed = suite.NotClaimed
+	Passed  = suite.Passed
+	Failed  = suite.Failed
+	Skipped = suite.Skipped
 )
 
-// Run runs the cases against a relay and writes the report to out, its last line RESULT. A relay
-// has one or more ws or wss URLs; over several, connections take turns, so that what one front end
-// accepts is asked for at another. The error is ErrFailed if a case failed, and another one if the
-// relay could not be asked at all.
+// Run tests a relay and writes the report to out. urls are ws or wss URLs of the same relay.
+// Connections use them round-robin, so that events published on one front end are read from
+// another. Run returns ErrFailed if a case failed, or another error if the suite could not run.
 func Run(ctx context.Context, urls []string, cfg Config, out io.Writer) (Report, error) {
 	if len(urls) == 0 {
-		return nil, errors.New("there is no URL")
+		return nil, errors.New("a relay URL is required")
 	}
-	for _, one := range urls {
-		if u, err := url.Parse(one); err != nil || u.Host == "" || (u.Scheme != "ws" && u.Scheme != "wss") {
-			return nil, fmt.Errorf("%q is not the URL of a relay: it begins with ws:// or wss://", one)
+	for _, rawURL := range urls {
+		if u, err := url.Parse(rawURL); err != nil || u.Host == "" || (u.Scheme != "ws" && u.Scheme != "wss") {
+			return nil, fmt.Errorf("invalid relay URL %q: must start with ws:// or wss:// and include a host", rawURL)
 		}
 	}
 	opts := suite.Options{
-		Step: cfg.Step, Quiet: cfg.Quiet, Idle: cfg.Idle, Parallel: cfg.Parallel,
-		Claims: cfg.Claims, Only: cfg.Only, Seed: cfg.Seed, Fuzz: cfg.Fuzz,
+		Timeout: cfg.Timeout, QuietPeriod: cfg.QuietPeriod, IdlePeriod: cfg.IdlePeriod, Parallel: cfg.Parallel,
+		AssumeNIPs: cfg.AssumeNIPs, Only: cfg.Only, Seed: cfg.Seed, RandomFilters: cfg.RandomFilters,
 	}
-	list := cases.All() //nolint:contextcheck // a case has its context in its T
+	list := cases.All() //nolint:contextcheck // cases get their context from suite.T
 	for _, prefix := range cfg.Only {
 		if !slices.ContainsFunc(list, func(c suite.Case) bool { return strings.HasPrefix(c.Name(), prefix) }) {
-			return nil, fmt.Errorf("the name of no case begins with %q: services/docs/cases.md has them all, like NIP-09/by-id",
-				prefix)
+			return nil, fmt.Errorf(`no case name starts with %q; run "conformance list" to see the names`, prefix)
 		}
 	}
 	if opts.Seed == 0 {
@@ -100,7 +103,7 @@ func Run(ctx context.Context, urls []string, cfg Config, out io.Writer) (Report,
 	}
 	r, err := suite.Probe(ctx, urls, &opts)
 	if err != nil {
-		return nil, fmt.Errorf("ask the relay at %s: %w", urls[0], err)
+		return nil, fmt.Errorf("probe relay at %s: %w", urls[0], err)
 	}
 	var progress func(suite.Result)
 	if cfg.Verbose {
@@ -112,7 +115,7 @@ func Run(ctx context.Context, urls []string, cfg Config, out io.Writer) (Report,
 	}
 	fmt.Fprintf(out, "%s, seed %d\n", strings.Join(urls, " and "), opts.Seed)
 	if r.Info != nil {
-		fmt.Fprintf(out, "claims the NIPs %v\n", r.Info.NIPs)
+		fmt.Fprintf(out, "advertised NIPs: %v\n", r.Info.NIPs)
 	}
 	fmt.Fprintln(out)
 	if err := report.Print(out); err != nil {

@@ -22,44 +22,52 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func TestAllInOne(t *testing.T) {
+func TestConformance_AllInOne(t *testing.T) {
 	t.Parallel()
-	conforms(t, e2e.AllInOne(t).Gateway(0))
+	requireConformance(t, e2e.AllInOne(t).Gateway(0))
 }
 
-func TestSplit(t *testing.T) {
+func TestConformance_SplitCluster(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2))
-	conforms(t, c.Gateway(0), c.Gateway(1))
+	requireConformance(t, c.Gateway(0), c.Gateway(1))
 }
 
-// conforms runs every case. None may fail, and only those may be not claimed that are known to be:
-// otherwise what is optional for relays would be optional for this one.
-func conforms(t *testing.T, urls ...string) {
+// requireConformance runs every case and requires that none fails. It compares the skipped cases
+// with a golden file, so that a regression in an optional feature also fails the test.
+func requireConformance(t *testing.T, urls ...string) {
 	t.Helper()
 	cfg := conformance.DefaultConfig()
-	cfg.Step = 20 * time.Second // two busy cores are slow; nothing should take that long
+	cfg.Timeout = 20 * time.Second // allow for a busy machine
 	var out bytes.Buffer
 	report, err := conformance.Run(t.Context(), urls, cfg, &out)
 	require.NoError(t, err, out.String())
-	require.Regexp(t, `RESULT \{"passed":\d+,"failed":0,"not_claimed":\d+\}\n$`, out.String())
+	require.Regexp(t, `RESULT \{"passed":\d+,"failed":0,"skipped":\d+\}\n$`, out.String())
 
-	var not strings.Builder
+	var skipped strings.Builder
 	for i := range report {
-		if report[i].Outcome == conformance.NotClaimed {
-			not.WriteString(report[i].Case.Name() + "\n")
+		if report[i].Outcome == conformance.Skipped {
+			skipped.WriteString(report[i].Case.Name() + "\n")
 		}
 	}
-	golden := filepath.Join("testdata", "not_claimed.golden")
+	golden := filepath.Join("testdata", "skipped.golden")
 	if *update {
-		require.NoError(t, os.WriteFile(golden, []byte(not.String()), 0o600))
+		require.NoError(t, os.WriteFile(golden, []byte(skipped.String()), 0o600))
 	}
 	want, err := os.ReadFile(golden)
 	require.NoError(t, err)
-	require.Equal(t, string(want), not.String(), out.String())
+	require.Equal(t, string(want), skipped.String(), out.String())
 }
 
-func TestWhatIsNoRelay(t *testing.T) {
+func TestWriteCatalog_ReferenceIsUpToDate(t *testing.T) {
+	var got strings.Builder
+	require.NoError(t, conformance.WriteCatalog(&got))
+	want, err := os.ReadFile("../../services/docs/reference/conformance-cases.md")
+	require.NoError(t, err)
+	require.Equal(t, string(want), got.String(), "run make doc")
+}
+
+func TestRun_RejectsInvalidArguments(t *testing.T) {
 	var out bytes.Buffer
 	for _, urls := range [][]string{nil, {"http://localhost"}, {"ws://"}, {"localhost:3000"}, {"ws://localhost", "x"}} {
 		_, err := conformance.Run(t.Context(), urls, conformance.DefaultConfig(), &out)

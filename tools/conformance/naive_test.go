@@ -16,8 +16,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/naive"
 )
 
-// everything is a relay that claims all NIPs of the suite but 29: it has no groups.
-func everything() naive.Options {
+// fullFeatured returns options that advertise every NIP in the suite except NIP-29, which the naive
+// relay does not implement.
+func fullFeatured() naive.Options {
 	return naive.Options{
 		NIPs: []int{1, 4, 9, 11, 13, 40, 42, 43, 45, 50, 59, 62, 70, 77, 86},
 		Limitation: client.Limitation{
@@ -29,8 +30,9 @@ func everything() naive.Options {
 	}
 }
 
-// hold runs the suite against a naive relay, and returns how the cases ended by name.
-func hold(t *testing.T, opts naive.Options, cfg conformance.Config) (map[string]conformance.Outcome, string) {
+// runNaive runs the suite against a naive relay. It returns the outcomes by case name and the
+// printed report.
+func runNaive(t *testing.T, opts naive.Options, cfg conformance.Config) (map[string]conformance.Outcome, string) {
 	t.Helper()
 	server := httptest.NewServer(naive.New(nostrtest.Key("relay"), opts))
 	defer server.Close()
@@ -50,29 +52,29 @@ func hold(t *testing.T, opts naive.Options, cfg conformance.Config) (map[string]
 	return outcomes, out.String()
 }
 
-func patient() conformance.Config {
+func testConfig() conformance.Config {
 	cfg := conformance.DefaultConfig()
-	cfg.Step, cfg.Idle, cfg.Fuzz = 10*time.Second, time.Second, 50
+	cfg.Timeout, cfg.IdlePeriod, cfg.RandomFilters = 10*time.Second, time.Second, 50
 	return cfg
 }
 
-// except returns the names of the cases that did not pass, and fails the test if one failed.
-func except(t *testing.T, outcomes map[string]conformance.Outcome, out string) []string {
+// requireNoFailures fails the test if any case failed, and returns the names of the skipped cases.
+func requireNoFailures(t *testing.T, outcomes map[string]conformance.Outcome, out string) []string {
 	t.Helper()
 	var names []string
 	for name, outcome := range outcomes {
 		require.NotEqual(t, conformance.Failed, outcome, "%s\n%s", name, out)
-		if outcome == conformance.NotClaimed {
+		if outcome == conformance.Skipped {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-func TestANaiveRelayConforms(t *testing.T) {
+func TestRun_PassesCorrectRelay(t *testing.T) {
 	t.Parallel()
-	outcomes, out := hold(t, everything(), patient())
-	names := slices.DeleteFunc(except(t, outcomes, out), func(name string) bool {
+	outcomes, out := runNaive(t, fullFeatured(), testConfig())
+	names := slices.DeleteFunc(requireNoFailures(t, outcomes, out), func(name string) bool {
 		return strings.HasPrefix(name, "NIP-29/")
 	})
 	require.ElementsMatch(t, []string{
@@ -82,103 +84,104 @@ func TestANaiveRelayConforms(t *testing.T) {
 		"NIP-01/frames/req-invalid-utf8",
 		"NIP-01/created-at/exponent", "NIP-01/subscription/complete-closes",
 		"NIP-11/limits/created-at-lower", "NIP-11/limits/created-at-upper",
-		"NIP-13/refused", "NIP-13/commitment",
-		"NIP-42/required-for-event", "NIP-42/required-for-req", "NIP-42/required-for-count", "NIP-42/then-served",
+		"NIP-13/rejected", "NIP-13/commitment",
+		"NIP-42/required-for-event", "NIP-42/required-for-req", "NIP-42/required-for-count", "NIP-42/served-after-auth",
 		"NIP-43/members-by-relay", "NIP-43/invite",
 	}, names, out)
 }
 
-func TestARelayBehindALockConforms(t *testing.T) {
+func TestRun_PassesRelayThatRequiresAuth(t *testing.T) {
 	t.Parallel()
-	opts := everything()
-	opts.Locked = true
+	opts := fullFeatured()
+	opts.RequireAuth = true
 	opts.Limitation.AuthRequired = new(true)
 	opts.Limitation.CreatedAtLowerLimit, opts.Limitation.CreatedAtUpperLimit = new(int64(900)), new(int64(900))
-	outcomes, out := hold(t, opts, patient())
-	names := except(t, outcomes, out)
+	outcomes, out := runNaive(t, opts, testConfig())
+	names := requireNoFailures(t, outcomes, out)
 	require.Contains(t, names, "NIP-01/public/write")
 	require.Contains(t, names, "NIP-01/created-at/week-old")
-	for _, name := range []string{"NIP-42/then-served", "NIP-42/required-for-count", "NIP-11/limits/created-at-lower"} {
+	for _, name := range []string{
+		"NIP-42/served-after-auth", "NIP-42/required-for-count", "NIP-11/limits/created-at-lower",
+	} {
 		require.Equal(t, conformance.Passed, outcomes[name], name)
 	}
 }
 
-func TestARelayThatWantsWorkConforms(t *testing.T) {
+func TestRun_PassesRelayThatRequiresPoW(t *testing.T) {
 	t.Parallel()
-	opts := everything()
+	opts := fullFeatured()
 	opts.Limitation.MinPowDifficulty = new(int64(8))
-	cfg := patient()
+	cfg := testConfig()
 	cfg.Only = []string{"NIP-13/"}
-	outcomes, out := hold(t, opts, cfg)
-	require.Empty(t, except(t, outcomes, out))
+	outcomes, out := runNaive(t, opts, cfg)
+	require.Empty(t, requireNoFailures(t, outcomes, out))
 	require.Len(t, outcomes, 3)
 }
 
-// Every fault of a relay is found by the case that is about it.
-func TestFaultsAreFound(t *testing.T) {
+func TestRun_DetectsInjectedFaults(t *testing.T) {
 	t.Parallel()
 	for fault, name := range map[naive.Fault]string{
-		naive.NoCORS:              "NIP-11/document/cors",
-		naive.ManagedByAll:        "NIP-86/no-authorization",
-		naive.AnySignature:        "NIP-01/events/bad-signature",
-		naive.NoOKForMalformed:    "NIP-01/malformed/without-sig",
-		naive.NoticeForREQ:        "NIP-01/filters/kinds-text",
-		naive.BareRefusals:        "NIP-01/filters/one-bad-of-two",
-		naive.OldestFirst:         "NIP-01/order/newest-first",
-		naive.HighestIDFirst:      "NIP-01/order/ties-by-id",
-		naive.NoLimit:             "NIP-01/order/limit-zero",
-		naive.LimitTakesOldest:    "NIP-01/order/limit-in-ties",
-		naive.SinceExclusive:      "NIP-01/order/since-inclusive",
-		naive.UntilExclusive:      "NIP-01/differential/stored",
-		naive.EmptyListIsAll:      "NIP-01/filters/kinds-empty",
-		naive.IDPrefixes:          "NIP-01/find/id-prefix",
-		naive.AnyTagValue:         "NIP-01/find/by-first-value",
-		naive.DeliverTwice:        "NIP-01/subscription/any-filter-once",
-		naive.NoLive:              "NIP-01/subscription/own",
-		naive.CloseIgnored:        "NIP-01/subscription/close",
-		naive.ReplaceAdds:         "NIP-01/subscription/replace",
-		naive.OlderReplaces:       "NIP-01/race/replaceable",
-		naive.TieStays:            "NIP-01/race/addressable-tie",
-		naive.StoresEphemeral:     "NIP-01/ephemeral/not-stored",
-		naive.DeletesOthers:       "NIP-09/not-others-by-id",
-		naive.DeletesNewer:        "NIP-09/only-older",
-		naive.DeletedReturns:      "NIP-09/resubmission",
-		naive.ServesExpired:       "NIP-40/not-served",
-		naive.AnyChallenge:        "NIP-42/refuses-challenge-of-another-connection",
-		naive.AnyRelay:            "NIP-42/refuses-wrong-relay",
-		naive.AnyTime:             "NIP-42/refuses-too-old",
-		naive.OneKey:              "NIP-42/several-keys",
-		naive.PublishesAuth:       "NIP-42/not-published",
-		naive.CountsTwice:         "NIP-45/once-over-filters",
-		naive.WrongHLL:            "NIP-45/hll-event",
-		naive.NoSearch:            "NIP-50/nothing",
-		naive.WrapsForAll:         "NIP-59/nobody-else",
-		naive.VanishIsForgotten:   "NIP-62/no-return",
-		naive.VanishForAnyRelay:   "NIP-62/another-relay",
-		naive.ProtectedByAll:      "NIP-70/by-another",
-		naive.NoWork:              "NIP-13/refused",
-		naive.ForgetsInNegentropy: "NIP-77/nothing-here",
-		naive.AnyLength:           "NIP-11/limits/max-content-length",
-		naive.AnyAge:              "NIP-11/limits/created-at-lower",
-		naive.MembersByAll:        "NIP-43/members-forged",
+		naive.NoCORS:                    "NIP-11/document/cors",
+		naive.UnauthenticatedManagement: "NIP-86/no-authorization",
+		naive.AnySignature:              "NIP-01/events/bad-signature",
+		naive.NoOKForMalformed:          "NIP-01/malformed/without-sig",
+		naive.NoticeForREQ:              "NIP-01/filters/kinds-string",
+		naive.NoRejectionPrefix:         "NIP-01/filters/one-bad-of-two",
+		naive.OldestFirst:               "NIP-01/order/newest-first",
+		naive.HighestIDFirst:            "NIP-01/order/ties-by-id",
+		naive.NoLimit:                   "NIP-01/order/limit-zero",
+		naive.LimitTakesOldest:          "NIP-01/order/limit-in-ties",
+		naive.SinceExclusive:            "NIP-01/order/since-inclusive",
+		naive.UntilExclusive:            "NIP-01/differential/stored",
+		naive.EmptyListIsAll:            "NIP-01/filters/kinds-empty",
+		naive.IDPrefixes:                "NIP-01/find/id-prefix",
+		naive.AnyTagValue:               "NIP-01/find/by-first-value",
+		naive.DeliverTwice:              "NIP-01/subscription/any-filter-once",
+		naive.NoLive:                    "NIP-01/subscription/own",
+		naive.CloseIgnored:              "NIP-01/subscription/close",
+		naive.ReplaceAdds:               "NIP-01/subscription/replace",
+		naive.OlderReplaces:             "NIP-01/race/replaceable",
+		naive.FirstWinsTie:              "NIP-01/race/addressable-tie",
+		naive.StoresEphemeral:           "NIP-01/ephemeral/not-stored",
+		naive.DeletesOthers:             "NIP-09/not-others-by-id",
+		naive.DeletesNewer:              "NIP-09/only-older",
+		naive.AcceptsDeleted:            "NIP-09/resubmission",
+		naive.ServesExpired:             "NIP-40/not-served",
+		naive.AnyChallenge:              "NIP-42/rejects-challenge-of-another-connection",
+		naive.AnyRelay:                  "NIP-42/rejects-wrong-relay",
+		naive.AnyTime:                   "NIP-42/rejects-too-old",
+		naive.OneKey:                    "NIP-42/several-keys",
+		naive.PublishesAuth:             "NIP-42/not-published",
+		naive.CountsTwice:               "NIP-45/overlapping-filters",
+		naive.WrongHLL:                  "NIP-45/hll-event",
+		naive.NoSearch:                  "NIP-50/no-match",
+		naive.PublicGiftWraps:           "NIP-59/hidden-from-others",
+		naive.AcceptsVanished:           "NIP-62/no-republish",
+		naive.VanishForAnyRelay:         "NIP-62/another-relay",
+		naive.IgnoresProtected:          "NIP-70/other-user",
+		naive.NoPoW:                     "NIP-13/rejected",
+		naive.NegentropyOmitsID:         "NIP-77/empty-client",
+		naive.AnyLength:                 "NIP-11/limits/max-content-length",
+		naive.AnyAge:                    "NIP-11/limits/created-at-lower",
+		naive.AcceptsForgedMembers:      "NIP-43/members-forged",
 	} {
 		t.Run(string(fault), func(t *testing.T) {
 			t.Parallel()
-			opts := everything()
+			opts := fullFeatured()
 			opts.Faults = []naive.Fault{fault}
-			switch fault { //nolint:exhaustive // the others show without more
-			case naive.NoWork:
+			switch fault { //nolint:exhaustive // other faults need no setup
+			case naive.NoPoW:
 				opts.Limitation.MinPowDifficulty = new(int64(8))
 			case naive.AnyAge:
 				opts.Limitation.CreatedAtLowerLimit = new(int64(900))
 			}
-			cfg := patient()
-			cfg.Step, cfg.Only = time.Second, []string{name}
-			cfg.Seed, cfg.Fuzz = 1, 200 // what is random finds the same each time
-			outcomes, out := hold(t, opts, cfg)
+			cfg := testConfig()
+			cfg.Timeout, cfg.Only = time.Second, []string{name}
+			cfg.Seed, cfg.RandomFilters = 1, 200 // make the randomized cases deterministic
+			outcomes, out := runNaive(t, opts, cfg)
 			require.Contains(t, outcomes, name)
 			require.NotEqual(t, conformance.Passed, outcomes[name], out)
-			require.Contains(t, out, "expected: ", "the case says what it expected")
+			require.Contains(t, out, "expected: ", "the report must state the expectation")
 		})
 	}
 }

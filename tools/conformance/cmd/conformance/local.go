@@ -21,32 +21,31 @@ import (
 )
 
 const (
-	// startTimeout bounds the start of a topology, on a busy machine; stopTimeout its end.
 	startTimeout = 2 * time.Minute
 	stopTimeout  = time.Minute
 )
 
-// localCommand starts both topologies one after the other.
+// localCommand starts and tests each topology in turn.
 type localCommand struct {
-	Bin                string `help:"Directory of the programs." default:"bin" type:"path"`
-	NATSServer         string `name:"nats-server" help:"The program of NATS." default:".bin/nats-server" type:"path"`
+	Bin                string `help:"Directory that contains the Apiary binaries." default:"bin" type:"path"`
+	NATSServer         string `name:"nats-server" help:"Path to the nats-server binary." default:".bin/nats-server" type:"path"`
 	conformance.Config `embed:""`
 }
 
-// run holds both topologies to the NIPs, the second one also when the first one failed.
+// run tests both topologies, even if the first one fails.
 func (c *localCommand) run(ctx context.Context, stdout io.Writer) error {
 	return errors.Join(
-		c.topology(ctx, stdout, "all-in-one", filepath.Join(c.Bin, "apiary"), func(_, dir string) []string {
+		c.testTopology(ctx, stdout, "all-in-one", filepath.Join(c.Bin, "apiary"), func(_, dir string) []string {
 			return []string{"serve", "--listen", "127.0.0.1:0", "--admin.listen", "127.0.0.1:0", "--data", dir}
 		}),
-		c.topology(ctx, stdout, "split cluster", filepath.Join(c.Bin, "cluster"), func(port, dir string) []string {
+		c.testTopology(ctx, stdout, "split cluster", filepath.Join(c.Bin, "cluster"), func(port, dir string) []string {
 			return []string{"--bin", c.Bin, "--nats-server", c.NATSServer, "--port", port, "--data", dir}
 		}),
 	)
 }
 
-// topology starts a program on fresh data, runs the suite, and stops the program.
-func (c *localCommand) topology(
+// testTopology starts program with an empty data directory, runs the suite, and stops it.
+func (c *localCommand) testTopology(
 	ctx context.Context, stdout io.Writer, name, program string, args func(port, dir string) []string,
 ) (err error) {
 	fmt.Fprintf(stdout, "== %s\n", name)
@@ -55,8 +54,8 @@ func (c *localCommand) topology(
 		return err
 	}
 	defer os.RemoveAll(dir)
-	// Postgres refuses root and runs as another user, who has to reach its directory.
-	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // what is private inside has modes of its own
+	// Under root, Postgres runs as another user that must be able to enter the directory.
+	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // private files inside have stricter modes
 		return err
 	}
 	port, err := freePort(ctx)
@@ -69,7 +68,7 @@ func (c *localCommand) topology(
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	defer func() { err = errors.Join(err, p.stop()) }()
-	urls, err := gateways(data)
+	urls, err := gatewayURLs(data)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -79,7 +78,7 @@ func (c *localCommand) topology(
 	return nil
 }
 
-// freePort finds a loopback port that nobody listens on.
+// freePort returns an unused loopback port.
 func freePort(ctx context.Context) (string, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -90,10 +89,10 @@ func freePort(ctx context.Context) (string, error) {
 	return port, err
 }
 
-// gateways returns the URLs of a cluster's gateways behind its balancer, none for the all-in-one.
-// Clients that connect to one and then to another show what a single URL cannot.
-func gateways(data string) ([]string, error) {
-	raw, err := os.ReadFile(filepath.Join(data, "cluster.json")) //nolint:gosec // a directory of our own
+// gatewayURLs returns the direct URLs of a cluster's gateways, or nil for the all-in-one. Using
+// them ensures that the cases exercise delivery between gateways.
+func gatewayURLs(data string) ([]string, error) {
+	raw, err := os.ReadFile(filepath.Join(data, "cluster.json")) //nolint:gosec // the path is trusted
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
@@ -118,21 +117,21 @@ func gateways(data string) ([]string, error) {
 	return urls, nil
 }
 
-// process is a program that was started.
+// process is a running relay.
 type process struct {
 	cmd    *exec.Cmd
 	exited chan error
-	output *watch
+	output *outputWatcher
 	url    string
 }
 
-// start starts a program and waits for the line that says where it is ready.
+// start runs program and waits for it to print its URL.
 func start(ctx context.Context, program string, args ...string) (*process, error) {
-	p := &process{exited: make(chan error, 1), output: &watch{ready: make(chan string, 1)}}
-	// Not CommandContext: the process is stopped by signal, in stop, so that it can clean up.
-	p.cmd = exec.Command(program, args...) //nolint:gosec,noctx // our own program, stopped in stop
+	p := &process{exited: make(chan error, 1), output: &outputWatcher{ready: make(chan string, 1)}}
+	// CommandContext would kill the process without letting it clean up.
+	p.cmd = exec.Command(program, args...) //nolint:gosec,noctx // trusted program; see above
 	p.cmd.Stdout, p.cmd.Stderr = p.output, p.output
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us; we stop it
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keep Ctrl-C from reaching the child
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -143,7 +142,7 @@ func start(ctx context.Context, program string, args ...string) (*process, error
 	case p.url = <-p.output.ready:
 		return p, nil
 	case err := <-p.exited:
-		return nil, fmt.Errorf("ended before it was ready: %w\n%s", err, p.output)
+		return nil, fmt.Errorf("exited during startup: %w\n%s", err, p.output)
 	case <-timer.C:
 		return nil, errors.Join(fmt.Errorf("not ready after %s\n%s", startTimeout, p.output), p.stop())
 	case <-ctx.Done():
@@ -151,48 +150,48 @@ func start(ctx context.Context, program string, args ...string) (*process, error
 	}
 }
 
-// stop ends the program as Ctrl-C would.
+// stop sends SIGINT and waits for the process to exit.
 func (p *process) stop() error {
-	_ = p.cmd.Process.Signal(os.Interrupt) // it may have ended
+	_ = p.cmd.Process.Signal(os.Interrupt) // it may have exited already
 	timer := time.NewTimer(stopTimeout)
 	defer timer.Stop()
 	select {
 	case err := <-p.exited:
 		if err != nil {
-			return fmt.Errorf("did not end cleanly: %w\n%s", err, p.output)
+			return fmt.Errorf("exited with an error: %w\n%s", err, p.output)
 		}
 		return nil
 	case <-timer.C:
 		_ = p.cmd.Process.Kill()
-		return fmt.Errorf("did not end within %s of SIGINT", stopTimeout)
+		return fmt.Errorf("did not exit within %s of SIGINT", stopTimeout)
 	}
 }
 
 var readyLine = regexp.MustCompile(`(?m)^ready +(ws://\S+)$`)
 
-// watch keeps what a program prints and looks for the line that says where it is ready.
-type watch struct {
+// outputWatcher captures a process's output and sends the URL from its ready line to ready.
+type outputWatcher struct {
 	ready chan string
 
-	mu   sync.Mutex
-	text bytes.Buffer // guarded by mu
-	said bool         // guarded by mu
+	mu    sync.Mutex
+	text  bytes.Buffer // guarded by mu
+	found bool         // guarded by mu
 }
 
 // Write implements io.Writer.
-func (w *watch) Write(b []byte) (int, error) {
+func (w *outputWatcher) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.text.Write(b)
-	if m := readyLine.FindSubmatch(w.text.Bytes()); m != nil && !w.said {
-		w.said = true
+	if m := readyLine.FindSubmatch(w.text.Bytes()); m != nil && !w.found {
+		w.found = true
 		w.ready <- string(m[1])
 	}
 	return len(b), nil
 }
 
-// String returns what was printed.
-func (w *watch) String() string {
+// String returns the captured output.
+func (w *outputWatcher) String() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.text.String()

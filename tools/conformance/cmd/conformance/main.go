@@ -1,13 +1,14 @@
-// Command conformance holds a relay to the NIPs.
+// Command conformance tests a Nostr relay for conformance with the NIPs.
 //
 //	conformance ws://localhost:3000
 //	conformance local
 //	conformance list
 //
-// The second form starts the relays of this repository itself, on fresh data and free ports. Each
-// run prints a section for each NIP, a table, and as its last line RESULT with the numbers as JSON.
-// The program exits with 1 when a case failed or a relay could not be asked, and with 2 when it was
-// called wrongly.
+// The first form tests a running relay, "local" starts and tests this repository's binaries, and
+// "list" prints the cases. A run prints the results for each NIP, a summary table, and a final
+// RESULT line with the totals as JSON.
+//
+// The exit code is 1 if a case fails or the relay is unreachable, and 2 for a usage error.
 package main
 
 import (
@@ -24,7 +25,6 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance"
 )
 
-// The exit codes, as of all our programs.
 const (
 	exitFailure = 1
 	exitUsage   = 2
@@ -37,32 +37,32 @@ func main() {
 	os.Exit(code)
 }
 
-// arguments are the command line.
+// arguments defines the command line.
 type arguments struct {
-	Run   runCommand   `cmd:"" default:"withargs" help:"Hold a relay to the NIPs (the default)."`
-	Local localCommand `cmd:"" help:"Hold the all-in-one and a split cluster of two of everything to the NIPs; starts them itself."`
-	List  listCommand  `cmd:"" help:"Write all cases as a page in Markdown, which is services/docs/cases.md."`
+	Run   runCommand   `cmd:"" default:"withargs" help:"Test a running relay (default command)."`
+	Local localCommand `cmd:"" help:"Start and test the all-in-one, then a cluster with two replicas per service."`
+	List  listCommand  `cmd:"" help:"Print all cases as Markdown."`
 }
 
-// listCommand writes the page of cases.
+// listCommand writes the case reference.
 type listCommand struct {
-	Output string `short:"o" help:"File to write; standard output if there is none." type:"path"`
+	Output string `short:"o" help:"Output file. Defaults to standard output." type:"path"`
 }
 
 func (c *listCommand) run(stdout io.Writer) error {
 	if c.Output == "" {
-		return conformance.Catalogue(stdout)
+		return conformance.WriteCatalog(stdout)
 	}
 	var page bytes.Buffer
-	if err := conformance.Catalogue(&page); err != nil {
+	if err := conformance.WriteCatalog(&page); err != nil {
 		return err
 	}
-	return os.WriteFile(c.Output, page.Bytes(), 0o644) //nolint:gosec // a page for everybody
+	return os.WriteFile(c.Output, page.Bytes(), 0o644) //nolint:gosec // documentation is world-readable
 }
 
-// runCommand is for a relay that runs.
+// runCommand tests a running relay.
 type runCommand struct {
-	URL                []string `arg:"" help:"The relay, like ws://localhost:3000. Over several URLs of one relay, connections take turns."`
+	URL                []string `arg:"" help:"Relay URL, such as ws://localhost:3000. Multiple URLs for the same relay are used round-robin."`
 	conformance.Config `embed:""`
 }
 
@@ -71,30 +71,30 @@ func (c *runCommand) run(ctx context.Context, stdout io.Writer) error {
 	return err
 }
 
-// run is the program; it returns the exit code.
+// run executes the command and returns its exit code.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var cfg arguments
-	helped := false
+	printedHelp := false
 	parser, err := kong.New(&cfg, kong.Name("conformance"), kong.Writers(stdout, stderr),
-		kong.Description("Holds a Nostr relay to the NIPs, over its own protocol."),
-		kong.Exit(func(int) { helped = true }))
+		kong.Description("Test a Nostr relay for conformance with the NIPs."),
+		kong.Exit(func(int) { printedHelp = true }))
 	if err != nil {
 		fmt.Fprintln(stderr, "conformance:", err)
 		return exitFailure
 	}
-	chosen, err := parser.Parse(args)
+	parsed, err := parser.Parse(args)
 	switch {
-	case helped:
+	case printedHelp:
 		return 0
 	case err != nil:
 		fmt.Fprintln(stderr, "conformance:", err)
 		return exitUsage
 	}
-	switch chosen.Command() {
+	switch parsed.Command() {
 	case "local":
 		err = cfg.Local.run(ctx, stdout)
 	case "list":
-		err = cfg.List.run(stdout) //nolint:contextcheck // it runs no case
+		err = cfg.List.run(stdout) //nolint:contextcheck // listing does not run the cases
 	default:
 		err = cfg.Run.run(ctx, stdout)
 	}

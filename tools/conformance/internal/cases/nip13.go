@@ -9,10 +9,10 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// maxMining is the difficulty up to which a case mines: a few seconds of work.
-const maxMining = 20
+// maxDifficulty is the highest difficulty that the cases mine. It takes a few seconds.
+const maxDifficulty = 20
 
-// difficulty is the number of leading zero bits of an id.
+// difficulty returns the number of leading zero bits in an ID.
 func difficulty(id nostr.ID) int {
 	n := 0
 	for _, b := range id {
@@ -24,60 +24,70 @@ func difficulty(id nostr.ID) int {
 	return n
 }
 
-// mine signs a note whose id has at least the difficulty, and which commits to target.
-func mine(t *suite.T, u *suite.User, least, target int) *nostr.Event {
+// mine signs a note that commits to target and whose ID has at least minBits leading zero bits.
+func mine(t *suite.T, u *suite.User, minBits, target int) *nostr.Event {
 	e := &nostr.Event{PubKey: u.Pub, CreatedAt: t.Now(), Kind: nostr.KindText, Content: "mined"}
 	for nonce := 0; ; nonce++ {
 		e.Tags = nostr.Tags{{"nonce", strconv.Itoa(nonce), strconv.Itoa(target)}}
-		if difficulty(e.ComputeID()) >= least {
+		if difficulty(e.ComputeID()) >= minBits {
 			return u.Event(e.CreatedAt, e.Kind, e.Content, e.Tags...)
 		}
 		if nonce%10_000 == 0 {
-			t.Check(t.Context().Err() == nil, "time to mine", "%v", t.Context().Err())
+			t.Check(t.Context().Err() == nil, "mining finishes in time", "%v", t.Context().Err())
 		}
 	}
 }
 
-// demanded returns the difficulty that the relay states.
-func demanded(t *suite.T) int {
-	least := t.Relay().Limits().MinPowDifficulty
-	if least == nil || *least <= 0 {
-		t.NotClaimed("the relay demands no proof of work")
+// requiredDifficulty returns min_pow_difficulty, or skips the case if it is unset or too high.
+func requiredDifficulty(t *suite.T) int {
+	minBits := t.Relay().Limits().MinPowDifficulty
+	if minBits == nil || *minBits <= 0 {
+		t.Skip("the relay does not require proof of work")
 	}
-	if *least > maxMining {
-		t.NotClaimed("a difficulty of %d is too much to mine here", *least)
+	if *minBits > maxDifficulty {
+		t.Skip("a difficulty of %d is too high to test", *minBits)
 	}
-	return int(*least)
+	return int(*minBits)
 }
 
 var nip13 = []suite.Case{
-	{ID: "accepted", Title: "an event with a proof of work is accepted", Required: true, Run: func(t *suite.T) {
-		least := 8
-		if stated := t.Relay().Limits().MinPowDifficulty; stated != nil {
-			least = max(least, int(*stated))
-		}
-		if least > maxMining {
-			t.NotClaimed("a difficulty of %d is too much to mine here", least)
-		}
-		alice := t.User()
-		e := mine(t, alice, least, least)
-		alice.Accept(e)
-		unchanged(t, e, alice.Query(only(e)))
-	}},
-	{ID: "refused", Title: "an event below min_pow_difficulty is refused with pow:", Required: true,
+	{
+		ID: "accepted", Required: true,
+		Title: "an event with a proof of work is accepted",
 		Run: func(t *suite.T) {
-			least := demanded(t)
+			minBits := 8
+			if advertised := t.Relay().Limits().MinPowDifficulty; advertised != nil {
+				minBits = max(minBits, int(*advertised))
+			}
+			if minBits > maxDifficulty {
+				t.Skip("a difficulty of %d is too high to test", minBits)
+			}
+			alice := t.User()
+			e := mine(t, alice, minBits, minBits)
+			alice.MustPublish(e)
+			t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
+		},
+	},
+	{
+		ID: "rejected", Required: true,
+		Title: "an event below min_pow_difficulty is rejected with pow:",
+		Run: func(t *suite.T) {
+			minBits := requiredDifficulty(t)
 			alice := t.User()
 			e := alice.Note("not mined")
-			for i := 0; difficulty(e.ID) >= least; i++ {
+			for i := 0; difficulty(e.ID) >= minBits; i++ {
 				e = alice.Note(fmt.Sprintf("not mined %d", i))
 			}
-			alice.Refuse(e, "pow")
-		}},
-	{ID: "commitment", Title: "an event that commits to less than min_pow_difficulty is refused, however lucky",
+			alice.ExpectRejected(e, "pow")
+		},
+	},
+	{
+		ID:    "commitment",
+		Title: "an event that commits to a target below min_pow_difficulty is rejected",
 		Run: func(t *suite.T) {
-			least := demanded(t)
+			minBits := requiredDifficulty(t)
 			alice := t.User()
-			alice.Refuse(mine(t, alice, least, least-1), "pow")
-		}},
+			alice.ExpectRejected(mine(t, alice, minBits, minBits-1), "pow")
+		},
+	},
 }

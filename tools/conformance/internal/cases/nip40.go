@@ -9,76 +9,100 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-func expires(at int64) nostr.Tag { return tag("expiration", strconv.FormatInt(at, 10)) }
+func expires(at int64) nostr.Tag { return nostr.Tag{"expiration", strconv.FormatInt(at, 10)} }
 
-// expired publishes an event that expires soon, looks that it is there, and waits until it has
-// expired.
-func expired(t *suite.T, alice *suite.User) *nostr.Event {
-	// Time to publish and to look, also with who is patient because the machine is slow.
-	life := max(3, int64(t.Options().Step/(4*time.Second)))
-	e := alice.Note("for a moment", expires(t.Now()+life), tag("t", "expiring"))
-	alice.Accept(e)
-	if t.Now() < e.CreatedAt+life-1 {
-		t.Check(alice.Has(e), "the event, as long as it lives", "nothing")
+// publishAndExpire publishes a short-lived event, checks that it is served, and waits for it to
+// expire.
+func publishAndExpire(t *suite.T, alice *suite.User) *nostr.Event {
+	// Scale the TTL with the timeout, so that a slow relay has time to serve the event.
+	ttl := max(3, int64(t.Options().Timeout/(4*time.Second)))
+	e := alice.Note("for a moment", expires(t.Now()+ttl), nostr.Tag{"t", "expiring"})
+	alice.MustPublish(e)
+	if t.Now() < e.CreatedAt+ttl-1 {
+		t.Check(alice.Has(e), "the event before it expires", "no events")
 	}
-	t.Pause(time.Until(time.Unix(e.CreatedAt+life+1, 0)))
+	t.Sleep(time.Until(time.Unix(e.CreatedAt+ttl+1, 0)))
 	return e
 }
 
 var nip40 = []suite.Case{
-	{ID: "kept-until-then", Title: "an event that expires in an hour is served", Required: true, Run: func(t *suite.T) {
-		alice, bob := t.User(), t.User()
-		sub := bob.Open(by(alice))
-		e := alice.Note("for an hour", expires(t.Now()+3600))
-		alice.Accept(e)
-		sub.Expect(e)
-		unchanged(t, e, bob.Query(only(e)))
-	}},
-	{ID: "expired-on-arrival", Title: "an event that has expired is not stored and not delivered", Required: true,
+	{
+		ID: "served-before-expiry", Required: true,
+		Title: "an event that expires in an hour is served",
 		Run: func(t *suite.T) {
 			alice, bob := t.User(), t.User()
-			sub := bob.Open(by(alice))
+			sub := bob.Subscribe(suite.ByAuthor(alice))
+			e := alice.Note("for an hour", expires(t.Now()+3600))
+			alice.MustPublish(e)
+			sub.Expect(e)
+			t.CheckUnchanged(e, bob.Query(suite.ByID(e)))
+		},
+	},
+	{
+		ID: "expired-on-arrival", Required: true,
+		Title: "an event that has expired is not stored and not delivered",
+		Run: func(t *suite.T) {
+			alice, bob := t.User(), t.User()
+			sub := bob.Subscribe(suite.ByAuthor(alice))
 			e := alice.Note("too late", expires(t.Now()-1))
-			alice.Offer(e)
-			t.Check(!alice.Has(e), "nothing", "the expired event")
-			sub.Silent("nothing live for an expired event")
-		}},
-	{ID: "expired-on-arrival-refused", Title: "an event that has expired is answered OK false", Run: func(t *suite.T) {
-		alice := t.User()
-		alice.Refuse(alice.Note("too late", expires(t.Now()-1)))
-	}},
-	{ID: "not-served", Title: "an event that expires while it is stored is not served any more", Required: true,
+			alice.Publish(e)
+			t.Check(!alice.Has(e), "no events", "the expired event")
+			sub.ExpectNothing("no live delivery of an expired event")
+		},
+	},
+	{
+		ID:    "expired-on-arrival-rejected",
+		Title: "an event that has expired gets OK false",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			e := expired(t, alice)
-			t.Check(!alice.Has(e), "nothing by id", "the expired event")
-			t.Same("nothing by author", nil, alice.Query(by(alice)))
-			f := tagged("t", "expiring")
+			alice.ExpectRejected(alice.Note("too late", expires(t.Now()-1)))
+		},
+	},
+	{
+		ID: "not-served", Required: true,
+		Title: "a stored event is no longer served after it expires",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			e := publishAndExpire(t, alice)
+			t.Check(!alice.Has(e), "no events by id", "the expired event")
+			t.CheckOrdered("no events by author", nil, alice.Query(suite.ByAuthor(alice)))
+			f := suite.ByTag("t", "expiring")
 			f.Authors = []string{alice.Hex}
-			t.Same("nothing by tag", nil, alice.Query(f))
-		}},
-	{ID: "makes-room", Title: "an expired event does not count for a limit", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		e := alice.Event(t.Now()-20, nostr.KindText, "stays")
-		alice.Accept(e)
-		expired(t, alice)
-		f := by(alice)
-		f.Limit = new(1)
-		t.Same("the event that stays", []*nostr.Event{e}, alice.Query(f))
-	}},
-	{ID: "not-counted", Title: "an expired event is not counted (NIP-45)", Required: true, Needs: []int{45},
+			t.CheckOrdered("no events by tag", nil, alice.Query(f))
+		},
+	},
+	{
+		ID: "excluded-from-limit", Required: true,
+		Title: "an expired event does not count toward a filter's limit",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			expired(t, alice)
-			f := alice.Count(by(alice))
+			e := alice.Event(t.Now()-20, nostr.KindText, "stays")
+			alice.MustPublish(e)
+			publishAndExpire(t, alice)
+			f := suite.ByAuthor(alice)
+			f.Limit = new(1)
+			t.CheckOrdered("the unexpired event", []*nostr.Event{e}, alice.Query(f))
+		},
+	},
+	{
+		ID: "not-counted", Required: true, Needs: []int{45},
+		Title: "an expired event is not counted (NIP-45)",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			publishAndExpire(t, alice)
+			f := alice.Count(suite.ByAuthor(alice))
 			t.Check(f.Label == client.LabelCount && *f.Count.Count == 0, "0", "%s", f)
-		}},
-	{ID: "not-a-number", Title: "an expiration that is no number is answered, and served if accepted", Required: true,
+		},
+	},
+	{
+		ID: "not-a-number", Required: true,
+		Title: "an event with a non-numeric expiration is rejected or stored unchanged",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			e := alice.Note("some day", tag("expiration", "tomorrow"))
-			if v := alice.Offer(e); v.OK {
-				unchanged(t, e, alice.Query(only(e)))
+			e := alice.Note("some day", nostr.Tag{"expiration", "tomorrow"})
+			if v := alice.Publish(e); v.OK {
+				t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
 			}
-		}},
+		},
+	},
 }

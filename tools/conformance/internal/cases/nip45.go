@@ -11,125 +11,176 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/tools/conformance/internal/client"
+	"github.com/apiary-relay/apiary/tools/conformance/internal/model"
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// counted fails the case unless the COUNT is n, exactly.
-func counted(t *suite.T, n int64, f *client.Frame) {
+// checkCount requires f to be a COUNT response with the value n.
+func checkCount(t *suite.T, n int64, f *client.Frame) {
 	t.Check(f.Label == client.LabelCount && *f.Count.Count == n, fmt.Sprintf("COUNT %d", n), "%s", f)
 }
 
 var nip45 = []suite.Case{
-	{ID: "count", Title: "COUNT counts what is stored", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		counted(t, 0, alice.Count(by(alice)))
-		alice.Accept(notes(alice, t.Past(7))...)
-		alice.Accept(alice.Event(t.Now(), nostr.KindReaction, "+"))
-		alice.Offer(alice.Event(t.Now(), kindEphemeral, "not stored"))
-		counted(t, 8, alice.Count(by(alice)))
-		counted(t, 7, alice.Count(filter{Authors: []string{alice.Hex}, Kinds: kindText1}))
-	}},
-	{ID: "once-over-filters", Title: "an event that matches several filters is counted once", Required: true,
+	{
+		ID: "count", Required: true,
+		Title: "COUNT returns the number of stored events",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := notes(alice, t.Past(5))
-			alice.Accept(list...)
-			counted(t, 5, alice.Count(by(alice), only(list[0], list[1]), filter{Authors: []string{alice.Hex}, Kinds: kindText1}))
-		}},
-	{ID: "several-filters", Title: "what matches any of the filters is counted", Required: true, Run: func(t *suite.T) {
-		alice, bob := t.User(), t.User()
-		alice.Accept(notes(alice, t.Past(3))...)
-		bob.Accept(notes(bob, t.Past(4))...)
-		counted(t, 7, alice.Count(by(alice), by(bob)))
-	}},
-	{ID: "replaced", Title: "a version that was replaced is not counted", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		for _, at := range t.Past(3) {
-			alice.Accept(alice.Event(at, kindReplaceable, ""))
-		}
-		counted(t, 1, alice.Count(by(alice)))
-	}},
-	{ID: "deleted", Title: "a deleted event is not counted (NIP-09)", Required: true, Needs: []int{9},
+			checkCount(t, 0, alice.Count(suite.ByAuthor(alice)))
+			alice.MustPublish(alice.Notes(t.Timestamps(7))...)
+			alice.MustPublish(alice.Event(t.Now(), nostr.KindReaction, "+"))
+			alice.Publish(alice.Event(t.Now(), suite.KindEphemeral, "not stored"))
+			checkCount(t, 8, alice.Count(suite.ByAuthor(alice)))
+			checkCount(t, 7, alice.Count(model.Filter{Authors: []string{alice.Hex}, Kinds: textKinds}))
+		},
+	},
+	{
+		ID: "overlapping-filters", Required: true,
+		Title: "an event that matches several filters is counted once",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := notes(alice, t.Past(3))
-			alice.Accept(list...)
-			alice.Accept(deletion(alice, t.Now(), refID(list[0])))
-			counted(t, 2, alice.Count(filter{Authors: []string{alice.Hex}, Kinds: kindText1}))
-		}},
-	{ID: "kinds-empty", Title: "kinds: [] counts nothing, or is refused", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		alice.Accept(alice.Note("not meant"))
-		f := alice.Count(with(alice, "kinds", []int{}))
-		t.Check(f.Label == client.LabelClosed || *f.Count.Count == 0, "0, or CLOSED", "%s", f)
-	}},
-	{ID: "is-no-subscription", Title: "COUNT opens no subscription", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		alice.Count(by(alice))
-		mark := alice.Conn().Mark()
-		witness := alice.Open(by(alice))
-		e := alice.Note("later")
-		alice.Accept(e)
-		witness.Expect(e)
-		witness.Silent("the event once")
-		for _, f := range alice.Conn().Since(mark) {
-			t.Check(f.Label != client.LabelEvent || f.Sub == witness.ID, "events for the subscription only", "%s", &f)
-		}
-	}},
-	{ID: "beside-a-subscription", Title: "a COUNT with the id of a subscription does not disturb it",
+			list := alice.Notes(t.Timestamps(5))
+			alice.MustPublish(list...)
+			checkCount(t, 5, alice.Count(suite.ByAuthor(alice), suite.ByID(list[0], list[1]),
+				model.Filter{Authors: []string{alice.Hex}, Kinds: textKinds}))
+		},
+	},
+	{
+		ID: "several-filters", Required: true,
+		Title: "COUNT includes events that match any filter",
+		Run: func(t *suite.T) {
+			alice, bob := t.User(), t.User()
+			alice.MustPublish(alice.Notes(t.Timestamps(3))...)
+			bob.MustPublish(bob.Notes(t.Timestamps(4))...)
+			checkCount(t, 7, alice.Count(suite.ByAuthor(alice), suite.ByAuthor(bob)))
+		},
+	},
+	{
+		ID: "replaced", Required: true,
+		Title: "a version that was replaced is not counted",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			sub := alice.OpenAs("same", by(alice))
-			ctx, cancel := t.Step()
+			for _, at := range t.Timestamps(3) {
+				alice.MustPublish(alice.Event(at, suite.KindReplaceable, ""))
+			}
+			checkCount(t, 1, alice.Count(suite.ByAuthor(alice)))
+		},
+	},
+	{
+		ID: "deleted", Required: true, Needs: []int{9},
+		Title: "a deleted event is not counted (NIP-09)",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := alice.Notes(t.Timestamps(3))
+			alice.MustPublish(list...)
+			alice.MustPublish(deletion(alice, t.Now(), refID(list[0])))
+			checkCount(t, 2, alice.Count(model.Filter{Authors: []string{alice.Hex}, Kinds: textKinds}))
+		},
+	},
+	{
+		ID: "kinds-empty", Required: true,
+		Title: "kinds: [] counts nothing, or is rejected",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			alice.MustPublish(alice.Note("must not match"))
+			f := alice.Count(map[string]any{"authors": []string{alice.Hex}, "kinds": []int{}})
+			t.Check(f.Label == client.LabelClosed || *f.Count.Count == 0, "0, or CLOSED", "%s", f)
+		},
+	},
+	{
+		ID: "no-subscription", Required: true,
+		Title: "COUNT does not open a subscription",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			alice.Count(suite.ByAuthor(alice))
+			mark := alice.Conn().Mark()
+			control := alice.Subscribe(suite.ByAuthor(alice))
+			e := alice.Note("later")
+			alice.MustPublish(e)
+			control.Expect(e)
+			control.ExpectNothing("the event once")
+			for _, f := range alice.Conn().Since(mark) {
+				t.Check(f.Label != client.LabelEvent || f.Sub == control.ID, "events for the subscription only", "%s", &f)
+			}
+		},
+	},
+	{
+		ID:    "shared-subscription-id",
+		Title: "a COUNT that reuses a subscription's ID does not affect the subscription",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			sub := alice.SubscribeAs("same", suite.ByAuthor(alice))
+			ctx, cancel := t.WithTimeout()
 			defer cancel()
 			mark := alice.Conn().Mark()
-			send(t, alice, "COUNT", "same", by(alice))
+			alice.Send("COUNT", "same", suite.ByAuthor(alice))
 			_, _, err := alice.Conn().Await(ctx, mark, func(f *client.Frame) bool { return f.Label == client.LabelCount })
 			t.Check(err == nil, "COUNT", "%v", err)
 			e := alice.Note("later")
-			alice.Accept(e)
+			alice.MustPublish(e)
 			sub.Expect(e)
-		}},
-	{ID: "no-filter", Title: "a COUNT without a filter is answered CLOSED", Required: true, Run: func(t *suite.T) {
-		f := t.User().Count()
-		t.Check(f.Label == client.LabelClosed, "CLOSED", "%s", f)
-	}},
-	{ID: "bad-filter", Title: "a COUNT with a bad filter is answered CLOSED", Required: true, Run: func(t *suite.T) {
-		f := t.User().Count(object{"kinds": "1"})
-		t.Check(f.Label == client.LabelClosed, "CLOSED", "%s", f)
-	}},
-	{ID: "hll-event", Title: "the HyperLogLog of reactions to an event has the registers of NIP-45", Required: true,
+		},
+	},
+	{
+		ID: "no-filter", Required: true,
+		Title: "a COUNT without a filter gets CLOSED",
+		Run: func(t *suite.T) {
+			f := t.User().Count()
+			t.Check(f.Label == client.LabelClosed, "CLOSED", "%s", f)
+		},
+	},
+	{
+		ID: "bad-filter", Required: true,
+		Title: "a COUNT with a bad filter gets CLOSED",
+		Run: func(t *suite.T) {
+			f := t.User().Count(map[string]any{"kinds": "1"})
+			t.Check(f.Label == client.LabelClosed, "CLOSED", "%s", f)
+		},
+	},
+	{
+		ID: "hll-event", Required: true,
+		Title: "HyperLogLog registers are correct for an event ID",
 		Run: func(t *suite.T) {
 			alice := t.User()
 			target := alice.Note("react to this")
-			alice.Accept(target)
-			hyperLogLog(t, nostr.KindReaction, "e", target.ID.String())
-		}},
-	{ID: "hll-key", Title: "the HyperLogLog of followers of a key has the registers of NIP-45", Required: true,
+			alice.MustPublish(target)
+			checkHyperLogLog(t, nostr.KindReaction, "e", target.ID.String())
+		},
+	},
+	{
+		ID: "hll-key", Required: true,
+		Title: "HyperLogLog registers are correct for a public key",
 		Run: func(t *suite.T) {
-			hyperLogLog(t, nostr.KindContacts, "p", t.Key().PubKey().String())
-		}},
-	{ID: "hll-address", Title: "the HyperLogLog of comments on an address has the registers of NIP-45", Required: true,
+			checkHyperLogLog(t, nostr.KindContacts, "p", t.Key().PubKey().String())
+		},
+	},
+	{
+		ID: "hll-address", Required: true,
+		Title: "HyperLogLog registers are correct for an address",
 		Run: func(t *suite.T) {
-			hyperLogLog(t, 1111, "A", "30023:"+t.Key().PubKey().String()+":article")
-		}},
-	{ID: "hll-text", Title: "the HyperLogLog of what a text tags has the registers of NIP-45", Required: true,
+			checkHyperLogLog(t, 1111, "A", "30023:"+t.Key().PubKey().String()+":article")
+		},
+	},
+	{
+		ID: "hll-text", Required: true,
+		Title: "HyperLogLog registers are correct for an arbitrary tag value",
 		Run: func(t *suite.T) {
-			hyperLogLog(t, 1111, "I", "https://example.com/"+t.Key().PubKey().String())
-		}},
+			checkHyperLogLog(t, 1111, "I", "https://example.com/"+t.Key().PubKey().String())
+		},
+	},
 }
 
-// hyperLogLog lets some keys publish events with the tag and compares the registers with those of
-// NIP-45.
-func hyperLogLog(t *suite.T, kind nostr.Kind, name, value string) {
+// checkHyperLogLog publishes tagged events from several keys and compares the returned registers
+// with the ones that NIP-45 specifies.
+func checkHyperLogLog(t *suite.T, kind nostr.Kind, name, value string) {
 	users := t.Users(12)
 	for _, u := range users {
-		u.Accept(u.Event(t.Now(), kind, "", tag(name, value)))
+		u.MustPublish(u.Event(t.Now(), kind, "", nostr.Tag{name, value}))
 	}
-	f := users[0].Count(object{"kinds": []nostr.Kind{kind}, "#" + name: []string{value}})
+	f := users[0].Count(map[string]any{"kinds": []nostr.Kind{kind}, "#" + name: []string{value}})
 	t.Check(f.Label == client.LabelCount, "COUNT", "%s", f)
 	if f.Count.HLL == "" {
-		t.NotClaimed("the answer has no hll")
+		t.Skip("the response has no hll field")
 	}
 	var registers [256]byte
 	offset := hllOffset(value)
@@ -148,11 +199,11 @@ func hyperLogLog(t *suite.T, kind nostr.Kind, name, value string) {
 	t.Check(strings.EqualFold(f.Count.HLL, want), want, "%s", f.Count.HLL)
 }
 
-var addressText = regexp.MustCompile(`^\d+:([0-9a-f]{64}):`)
+var addressPattern = regexp.MustCompile(`^\d+:([0-9a-f]{64}):`)
 
-// hllOffset is the position in public keys at which NIP-45 looks for a filter on this value.
+// hllOffset returns the byte offset into public keys that NIP-45 derives from a tag value.
 func hllOffset(value string) int {
-	if m := addressText.FindStringSubmatch(value); m != nil {
+	if m := addressPattern.FindStringSubmatch(value); m != nil {
 		value = m[1]
 	}
 	if !hex64.MatchString(value) {

@@ -11,47 +11,67 @@ const (
 )
 
 var nip70 = []suite.Case{
-	{ID: "by-a-stranger", Title: "a protected event is refused from who has not authenticated", Required: true,
+	{
+		ID: "unauthenticated", Required: true,
+		Title: "a protected event from an unauthenticated client is rejected",
 		Run: func(t *suite.T) {
-			u := t.Guest()
-			u.Refuse(u.Note("protected", tag("-")), "auth-required", "restricted", "blocked", "invalid")
-		}},
-	{ID: "by-another", Title: "a protected event is refused from anybody but its author", Required: true,
+			u := t.Unauthenticated()
+			u.ExpectRejected(u.Note("protected", nostr.Tag{"-"}), "auth-required", "restricted", "blocked", "invalid")
+		},
+	},
+	{
+		ID: "other-user", Required: true,
+		Title: "a protected event sent by another user is rejected",
 		Run: func(t *suite.T) {
 			alice, mallory := t.User(), t.User()
-			e := alice.Note("protected", tag("-"))
-			mallory.Refuse(e)
+			e := alice.Note("protected", nostr.Tag{"-"})
+			mallory.ExpectRejected(e)
 			t.Check(!alice.Has(e), "nothing stored", "the protected event")
-		}},
-	{ID: "by-its-author", Title: "a protected event is accepted from its author, authenticated", Run: func(t *suite.T) {
-		u := t.Guest()
-		v := u.Authenticate(u.AuthEvent(u.Challenge()))
-		t.Check(v.OK, "authentication", "%s", v)
-		e := u.Note("protected", tag("-"))
-		u.AcceptOrDecline(e)
-		unchanged(t, e, u.Query(only(e)))
-	}},
-	{ID: "again-by-another", Title: "a protected event that is stored is still refused from others, or called a duplicate",
-		Required: true, Run: func(t *suite.T) {
-			alice, mallory := t.Guest(), t.User()
+		},
+	},
+	{
+		ID:    "author",
+		Title: "a protected event from its authenticated author is accepted",
+		Run: func(t *suite.T) {
+			u := t.Unauthenticated()
+			v := u.Authenticate(u.AuthEvent(u.Challenge()))
+			t.Check(v.OK, "authentication", "%s", v)
+			e := u.Note("protected", nostr.Tag{"-"})
+			u.PublishOrSkip(e)
+			t.CheckUnchanged(e, u.Query(suite.ByID(e)))
+		},
+	},
+	{
+		ID: "resent-by-other-user", Required: true,
+		Title: "a stored protected event resent by another user is rejected or reported as a duplicate",
+		Run: func(t *suite.T) {
+			alice, mallory := t.Unauthenticated(), t.User()
 			v := alice.Authenticate(alice.AuthEvent(alice.Challenge()))
 			t.Check(v.OK, "authentication", "%s", v)
-			e := alice.Note("protected", tag("-"))
-			alice.AcceptOrDecline(e)
-			v = mallory.Offer(e)
+			e := alice.Note("protected", nostr.Tag{"-"})
+			alice.PublishOrSkip(e)
+			v = mallory.Publish(e)
 			t.Check(!v.OK || len(v.Message) > 0, "OK false, or OK true duplicate:", "%s", v)
-		}},
-	{ID: "repost", Title: "a repost that embeds a protected event is refused", Run: func(t *suite.T) {
-		alice, bob := t.User(), t.User()
-		e := alice.Note("protected", tag("-"))
-		for _, kind := range []nostr.Kind{kindRepost, kindGenericRepost} {
-			bob.Refuse(bob.Event(t.Now(), kind, string(e.AppendJSON(nil)), refID(e), tag("p", alice.Hex)))
-		}
-	}},
-	{ID: "repost-of-open", Title: "a repost that embeds an event that is not protected is accepted", Required: true,
+		},
+	},
+	{
+		ID:    "repost",
+		Title: "a repost that embeds a protected event is rejected",
 		Run: func(t *suite.T) {
 			alice, bob := t.User(), t.User()
-			e := alice.Note("for all", tag("x", "-"))
-			bob.Accept(bob.Event(t.Now(), kindRepost, string(e.AppendJSON(nil)), refID(e), tag("p", alice.Hex)))
-		}},
+			e := alice.Note("protected", nostr.Tag{"-"})
+			for _, kind := range []nostr.Kind{kindRepost, kindGenericRepost} {
+				bob.ExpectRejected(bob.Event(t.Now(), kind, string(e.AppendJSON(nil)), refID(e), nostr.Tag{"p", alice.Hex}))
+			}
+		},
+	},
+	{
+		ID: "repost-unprotected", Required: true,
+		Title: "a repost of an unprotected event is accepted",
+		Run: func(t *suite.T) {
+			alice, bob := t.User(), t.User()
+			e := alice.Note("for all", nostr.Tag{"x", "-"})
+			bob.MustPublish(bob.Event(t.Now(), kindRepost, string(e.AppendJSON(nil)), refID(e), nostr.Tag{"p", alice.Hex}))
+		},
+	},
 }

@@ -14,32 +14,32 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// The negentropy protocol V1, as far as a client needs it that has nothing, or everything.
+// Hex-encoded prefixes of negentropy V1 messages.
 const (
 	negVersion     = "61"
-	negHave        = negVersion + "000002" // one range up to infinity with a list of ids
-	negFingerprint = negVersion + "000001" // one range up to infinity with a fingerprint
+	negIDList      = negVersion + "000002" // a single unbounded range in ID list mode
+	negFingerprint = negVersion + "000001" // a single unbounded range in fingerprint mode
 )
 
-// negOpen sends a NEG-OPEN and returns the frame that answers it.
+// negOpen sends a NEG-OPEN and returns the NEG-MSG or NEG-ERR response.
 func negOpen(t *suite.T, u *suite.User, f any, message string) *client.Frame {
 	id, mark := u.Conn().NewSub(), u.Conn().Mark()
-	send(t, u, "NEG-OPEN", id, f, message)
-	ctx, cancel := t.Step()
+	u.Send("NEG-OPEN", id, f, message)
+	ctx, cancel := t.WithTimeout()
 	defer cancel()
-	answer, _, err := u.Conn().Await(ctx, mark, func(f *client.Frame) bool {
+	response, _, err := u.Conn().Await(ctx, mark, func(f *client.Frame) bool {
 		return f.Sub == id && (f.Label == client.LabelNegMsg || f.Label == client.LabelNegErr)
 	})
 	t.Check(err == nil, "NEG-MSG or NEG-ERR", "%v", err)
-	return answer
+	return response
 }
 
-// fingerprint is the digest of a set of events.
+// fingerprint returns the negentropy fingerprint of fewer than 128 events.
 func fingerprint(events []*nostr.Event) string {
 	sum := new(big.Int)
 	for _, e := range events {
 		id := slices.Clone(e.ID[:])
-		slices.Reverse(id) // they are little-endian numbers
+		slices.Reverse(id) // IDs are summed as little-endian integers
 		sum.Add(sum, new(big.Int).SetBytes(id))
 	}
 	sum.Mod(sum, new(big.Int).Lsh(big.NewInt(1), 256))
@@ -50,9 +50,8 @@ func fingerprint(events []*nostr.Event) string {
 	return hex.EncodeToString(hash[:16])
 }
 
-// negIDs returns all ids in the lists of a message, and whether some range is left to be talked
-// about.
-func negIDs(message string) (ids []string, open bool, err error) {
+// negIDs returns the IDs listed in message and reports whether any range is still unresolved.
+func negIDs(message string) (ids []string, unresolved bool, err error) {
 	b, err := hex.DecodeString(message)
 	if err != nil {
 		return nil, false, err
@@ -62,13 +61,13 @@ func negIDs(message string) (ids []string, open bool, err error) {
 	}
 	r := negReader{b: b[1:]}
 	for len(r.b) > 0 && r.err == nil {
-		r.varint()          // the bound's time
-		r.bytes(r.varint()) // and its id prefix
+		r.varint()          // bound timestamp
+		r.bytes(r.varint()) // bound ID prefix
 		switch r.varint() {
 		case 0:
 		case 1:
 			r.bytes(16)
-			open = true
+			unresolved = true
 		case 2:
 			for range r.varint() {
 				ids = append(ids, hex.EncodeToString(r.bytes(32)))
@@ -80,10 +79,10 @@ func negIDs(message string) (ids []string, open bool, err error) {
 			r.err = errors.New("unknown mode")
 		}
 	}
-	return ids, open, r.err
+	return ids, unresolved, r.err
 }
 
-// negReader reads a negentropy message; after an error everything is zero.
+// negReader parses a negentropy message. After an error, its methods return zero values.
 type negReader struct {
 	b   []byte
 	err error
@@ -104,7 +103,7 @@ func (r *negReader) varint() int {
 
 func (r *negReader) bytes(n int) []byte {
 	if n < 0 || n > len(r.b) {
-		r.err, r.b = errors.New("message breaks off"), nil
+		r.err, r.b = errors.New("truncated message"), nil
 		return nil
 	}
 	b := r.b[:n]
@@ -113,54 +112,76 @@ func (r *negReader) bytes(n int) []byte {
 }
 
 var nip77 = []suite.Case{
-	{ID: "nothing-here", Title: "a client that has nothing learns of every id", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := notes(alice, t.Past(5))
-		alice.Accept(list...)
-		f := negOpen(t, alice, by(alice), negHave+"00")
-		t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
-		got, _, err := negIDs(f.Message)
-		t.Check(err == nil, "a negentropy message", "%v in %s", err, f)
-		want := only(list...).IDs
-		slices.Sort(want)
-		slices.Sort(got)
-		t.Check(slices.Equal(want, got), fmt.Sprint(want), "%v", got)
-	}},
-	{ID: "everything-here", Title: "a client that has the same events is told of no difference", Required: true,
+	{
+		ID: "empty-client", Required: true,
+		Title: "a client with no events receives every ID",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			list := notes(alice, t.Past(5))
-			alice.Accept(list...)
-			f := negOpen(t, alice, by(alice), negFingerprint+fingerprint(list))
+			list := alice.Notes(t.Timestamps(5))
+			alice.MustPublish(list...)
+			f := negOpen(t, alice, suite.ByAuthor(alice), negIDList+"00")
 			t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
-			got, open, err := negIDs(f.Message)
-			t.Check(err == nil && len(got) == 0 && !open, "a message without ids or fingerprints", "%s", f)
-		}},
-	{ID: "difference", Title: "a client that lacks one event is told so", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		list := notes(alice, t.Past(5))
-		alice.Accept(list...)
-		f := negOpen(t, alice, by(alice), negFingerprint+fingerprint(list[1:]))
-		t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
-		got, open, err := negIDs(f.Message)
-		t.Check(err == nil && (open || slices.Contains(got, list[0].ID.String())),
-			"the missing id, or a closer question", "%s", f)
-	}},
-	{ID: "bad-message", Title: "a message that is none is answered with NEG-ERR", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		f := negOpen(t, alice, by(alice), negHave+strings.Repeat("ff", 20))
-		t.Check(f.Label == client.LabelNegErr, "NEG-ERR", "%s", f)
-	}},
-	{ID: "unknown-version", Title: "a version that the relay does not know is answered with the one it knows",
-		Required: true, Run: func(t *suite.T) {
+			got, _, err := negIDs(f.Message)
+			t.Check(err == nil, "a negentropy message", "%v in %s", err, f)
+			want := suite.ByID(list...).IDs
+			slices.Sort(want)
+			slices.Sort(got)
+			t.Check(slices.Equal(want, got), fmt.Sprint(want), "%v", got)
+		},
+	},
+	{
+		ID: "in-sync", Required: true,
+		Title: "a client with the same events receives no differences",
+		Run: func(t *suite.T) {
 			alice := t.User()
-			f := negOpen(t, alice, by(alice), "6f")
+			list := alice.Notes(t.Timestamps(5))
+			alice.MustPublish(list...)
+			f := negOpen(t, alice, suite.ByAuthor(alice), negFingerprint+fingerprint(list))
+			t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
+			got, unresolved, err := negIDs(f.Message)
+			t.Check(err == nil && len(got) == 0 && !unresolved, "a message without ids or fingerprints", "%s", f)
+		},
+	},
+	{
+		ID: "difference", Required: true,
+		Title: "a missing event is detected",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			list := alice.Notes(t.Timestamps(5))
+			alice.MustPublish(list...)
+			f := negOpen(t, alice, suite.ByAuthor(alice), negFingerprint+fingerprint(list[1:]))
+			t.Check(f.Label == client.LabelNegMsg, "NEG-MSG", "%s", f)
+			got, unresolved, err := negIDs(f.Message)
+			t.Check(err == nil && (unresolved || slices.Contains(got, list[0].ID.String())),
+				"the missing ID or a narrower range", "%s", f)
+		},
+	},
+	{
+		ID: "bad-message", Required: true,
+		Title: "a malformed message gets NEG-ERR",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			f := negOpen(t, alice, suite.ByAuthor(alice), negIDList+strings.Repeat("ff", 20))
+			t.Check(f.Label == client.LabelNegErr, "NEG-ERR", "%s", f)
+		},
+	},
+	{
+		ID: "unknown-version", Required: true,
+		Title: "an unknown protocol version gets the supported version or NEG-ERR",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			f := negOpen(t, alice, suite.ByAuthor(alice), "6f")
 			t.Check(f.Label == client.LabelNegErr || f.Message == negVersion, "NEG-MSG "+negVersion, "%s", f)
-		}},
-	{ID: "close", Title: "NEG-CLOSE is taken", Required: true, Run: func(t *suite.T) {
-		alice := t.User()
-		f := negOpen(t, alice, by(alice), negHave+"00")
-		send(t, alice, "NEG-CLOSE", f.Sub)
-		alice.Query(by(alice))
-	}},
+		},
+	},
+	{
+		ID: "close", Required: true,
+		Title: "NEG-CLOSE is accepted",
+		Run: func(t *suite.T) {
+			alice := t.User()
+			f := negOpen(t, alice, suite.ByAuthor(alice), negIDList+"00")
+			alice.Send("NEG-CLOSE", f.Sub)
+			alice.Query(suite.ByAuthor(alice))
+		},
+	},
 }

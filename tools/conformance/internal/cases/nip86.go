@@ -12,10 +12,10 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// manage sends a management call with an Authorization, if any, and returns the status and whether
-// the answer is an error.
-func manage(t *suite.T, authorization string) (status int, refused bool) {
-	ctx, cancel := t.Step()
+// callManagement sends a NIP-86 request with an optional Authorization header. It returns the HTTP
+// status and reports whether the request was rejected.
+func callManagement(t *suite.T, authorization string) (status int, rejected bool) {
+	ctx, cancel := t.WithTimeout()
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, client.HTTPURL(t.Relay().URL),
 		strings.NewReader(`{"method":"listbannedpubkeys","params":[]}`))
@@ -25,39 +25,48 @@ func manage(t *suite.T, authorization string) (status int, refused bool) {
 		req.Header.Set("Authorization", authorization)
 	}
 	resp, err := t.Relay().HTTP().Do(req)
-	t.Check(err == nil, "an answer", "%v", err)
+	t.Check(err == nil, "an HTTP response", "%v", err)
 	defer resp.Body.Close()
-	var answer struct {
+	var body struct {
 		Error string `json:"error"`
 	}
-	_ = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&answer)
-	return resp.StatusCode, resp.StatusCode >= http.StatusBadRequest || answer.Error != ""
+	_ = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&body)
+	return resp.StatusCode, resp.StatusCode >= http.StatusBadRequest || body.Error != ""
 }
 
-// authorize signs a NIP-98 header without the payload that NIP-86 demands.
-func authorize(t *suite.T, u *suite.User) string {
-	e := u.Event(t.Now(), nostr.KindHTTPAuth, "", tag("u", client.HTTPURL(t.Relay().URL)), tag("method", http.MethodPost))
+// tokenWithoutPayload returns a NIP-98 header that lacks the payload tag required by NIP-86.
+func tokenWithoutPayload(t *suite.T, u *suite.User) string {
+	e := u.Event(t.Now(), nostr.KindHTTPAuth, "", nostr.Tag{"u", client.HTTPURL(t.Relay().URL)},
+		nostr.Tag{"method", http.MethodPost})
 	return "Nostr " + base64.StdEncoding.EncodeToString(e.AppendJSON(nil))
 }
 
-// notManaged is a case of a call that must not be carried out.
-func notManaged(id, title string, authorization func(t *suite.T) string) suite.Case {
-	return suite.Case{ID: id, Title: "a management call " + title + " is refused", Required: true, Run: func(t *suite.T) {
-		status, refused := manage(t, authorization(t))
-		t.Check(refused, "an error", "status %d", status)
-	}}
+// unauthorizedCase returns a case in which the relay must reject a management request.
+func unauthorizedCase(id, title string, authorization func(t *suite.T) string) suite.Case {
+	return suite.Case{
+		ID: id, Required: true,
+		Title: "a management call " + title + " is rejected",
+		Run: func(t *suite.T) {
+			status, rejected := callManagement(t, authorization(t))
+			t.Check(rejected, "an error", "status %d", status)
+		},
+	}
 }
 
 var nip86 = []suite.Case{
-	notManaged("no-authorization", "without Authorization", func(*suite.T) string { return "" }),
-	notManaged("bad-authorization", "with an Authorization that is none", func(*suite.T) string {
+	unauthorizedCase("no-authorization", "without Authorization", func(*suite.T) string { return "" }),
+	unauthorizedCase("bad-authorization", "with a malformed Authorization header", func(*suite.T) string {
 		return "Nostr bm90IGFuIGV2ZW50"
 	}),
-	notManaged("no-payload", "whose Authorization does not cover the body", func(t *suite.T) string {
-		return authorize(t, t.User())
+	unauthorizedCase("no-payload", "whose Authorization does not cover the body", func(t *suite.T) string {
+		return tokenWithoutPayload(t, t.User())
 	}),
-	{ID: "status", Title: "a management call without Authorization is answered 401", Run: func(t *suite.T) {
-		status, _ := manage(t, "")
-		t.Check(status == http.StatusUnauthorized, "401", "%d", status)
-	}},
+	{
+		ID:    "status",
+		Title: "a management call without Authorization gets 401",
+		Run: func(t *suite.T) {
+			status, _ := callManagement(t, "")
+			t.Check(status == http.StatusUnauthorized, "401", "%d", status)
+		},
+	},
 }

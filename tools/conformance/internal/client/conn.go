@@ -15,31 +15,31 @@ import (
 )
 
 const (
-	// maxFrame bounds one frame of the relay.
+	// maxFrame is the maximum size of a received frame, in bytes.
 	maxFrame = 16 << 20
-	// maxKept bounds what is kept of one connection.
-	maxKept = 128 << 20
+	// maxRecorded is the maximum total size of the frames recorded per connection, in bytes.
+	maxRecorded = 128 << 20
 )
 
-// ErrGone is the end of a connection; what it wraps says how it ended.
-var ErrGone = errors.New("the connection ended")
+// ErrClosed is returned, together with the cause, after the connection has closed.
+var ErrClosed = errors.New("connection closed")
 
-// Conn is a connection to a relay, and everything that the relay sent over it.
+// Conn is a relay connection that records every frame it receives.
 type Conn struct {
 	url     string
 	ws      *websocket.Conn
 	stop    context.CancelFunc
-	gone    chan struct{} // closed by the reader at the end
+	done    chan struct{} // closed when the reader exits
 	lastSub atomic.Int64
 
 	mu      sync.Mutex
 	frames  []Frame       // guarded by mu, only appended to
-	kept    int           // bytes of frames, guarded by mu
-	changed chan struct{} // guarded by mu; closed when frames grow
-	err     error         // guarded by mu; set before gone is closed
+	size    int           // total size of frames; guarded by mu
+	changed chan struct{} // guarded by mu; closed and replaced for each new frame
+	err     error         // guarded by mu; set before done is closed
 }
 
-// Dial connects. The connection lives until Close, or until the relay ends it.
+// Dial connects to url. ctx applies only to the handshake.
 func Dial(ctx context.Context, client *http.Client, url string) (*Conn, error) {
 	ws, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{ //nolint:bodyclose // the library closes it
 		HTTPClient: client, CompressionMode: websocket.CompressionDisabled,
@@ -48,23 +48,23 @@ func Dial(ctx context.Context, client *http.Client, url string) (*Conn, error) {
 		return nil, err
 	}
 	ws.SetReadLimit(maxFrame)
-	reading, stop := context.WithCancel(context.WithoutCancel(ctx))
-	c := &Conn{url: url, ws: ws, stop: stop, gone: make(chan struct{}), changed: make(chan struct{})}
-	go c.read(reading)
+	readCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	c := &Conn{url: url, ws: ws, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}
+	go c.read(readCtx)
 	return c, nil
 }
 
-// read keeps what comes until the connection ends.
+// read records frames until the connection closes.
 func (c *Conn) read(ctx context.Context) {
-	defer close(c.gone)
+	defer close(c.done)
 	for {
 		_, data, err := c.ws.Read(ctx)
 		if err == nil {
-			err = c.keep(Decode(data))
+			err = c.record(Decode(data))
 		}
 		if err != nil {
 			c.mu.Lock()
-			c.err = fmt.Errorf("%w: %w", ErrGone, err)
+			c.err = fmt.Errorf("%w: %w", ErrClosed, err)
 			c.mu.Unlock()
 			_ = c.ws.CloseNow()
 			return
@@ -72,11 +72,11 @@ func (c *Conn) read(ctx context.Context) {
 	}
 }
 
-func (c *Conn) keep(f Frame) error {
+func (c *Conn) record(f Frame) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.kept += len(f.Raw); c.kept > maxKept {
-		return fmt.Errorf("the relay sent more than %d bytes", maxKept)
+	if c.size += len(f.Raw); c.size > maxRecorded {
+		return fmt.Errorf("the relay sent more than %d bytes", maxRecorded)
 	}
 	c.frames = append(c.frames, f)
 	close(c.changed)
@@ -84,21 +84,20 @@ func (c *Conn) keep(f Frame) error {
 	return nil
 }
 
-// Close ends the connection with a closing handshake that the relay has little time for, and waits
-// for the reader.
+// Close closes the connection without a closing handshake and waits for the reader to exit.
 func (c *Conn) Close() {
 	c.stop()
 	_ = c.ws.CloseNow()
-	<-c.gone
+	<-c.done
 }
 
-// URL is where the connection goes.
+// URL returns the URL that was dialed.
 func (c *Conn) URL() string { return c.url }
 
-// Gone is closed when the connection has ended.
-func (c *Conn) Gone() <-chan struct{} { return c.gone }
+// Done returns a channel that is closed when the connection closes.
+func (c *Conn) Done() <-chan struct{} { return c.done }
 
-// Err says how the connection ended, nil while it is open. The error is an ErrGone.
+// Err returns nil while the connection is open, and an error wrapping ErrClosed afterward.
 func (c *Conn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,25 +123,25 @@ func (c *Conn) SendJSON(ctx context.Context, elements ...any) error {
 	return c.Send(ctx, frame)
 }
 
-// Ping sends a ping of the WebSocket protocol and waits for the pong.
+// Ping sends a WebSocket ping and waits for the pong.
 func (c *Conn) Ping(ctx context.Context) error { return c.ws.Ping(ctx) }
 
-// Mark returns how many frames have come.
+// Mark returns the current position in the recorded frames, for use with Since and Await.
 func (c *Conn) Mark() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.frames)
 }
 
-// Since returns the frames from a mark on, as far as they have come.
+// Since returns the frames received after mark.
 func (c *Conn) Since(mark int) []Frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.frames[mark:len(c.frames):len(c.frames)]
 }
 
-// Await waits for the first frame from mark on that matches, and returns it with the mark behind
-// it. Frames that came before the end of the connection count after it.
+// Await waits for the first matching frame after mark and returns it with the position that follows
+// it. Recorded frames remain available after the connection closes.
 func (c *Conn) Await(ctx context.Context, mark int, match func(*Frame) bool) (*Frame, int, error) {
 	for {
 		c.mu.Lock()
@@ -155,7 +154,7 @@ func (c *Conn) Await(ctx context.Context, mark int, match func(*Frame) bool) (*F
 		}
 		select {
 		case <-changed:
-		case <-c.gone:
+		case <-c.done:
 			if c.Mark() == mark {
 				return nil, mark, c.Err()
 			}
@@ -165,16 +164,16 @@ func (c *Conn) Await(ctx context.Context, mark int, match func(*Frame) bool) (*F
 	}
 }
 
-// NewSub returns a subscription id that this connection has not used.
+// NewSub returns a subscription ID that this connection has not used.
 func (c *Conn) NewSub() string { return fmt.Sprintf("sub-%d", c.lastSub.Add(1)) }
 
-// Verdict is the relay's answer to an event.
+// Verdict is the content of an OK frame.
 type Verdict struct {
 	OK      bool
 	Message string
 }
 
-// String returns the verdict as a person reads it.
+// String formats the verdict for a report.
 func (v Verdict) String() string { return fmt.Sprintf("OK %t %q", v.OK, v.Message) }
 
 // Publish sends an event and waits for its OK.
@@ -182,7 +181,7 @@ func (c *Conn) Publish(ctx context.Context, e *nostr.Event) (Verdict, error) {
 	return c.Submit(ctx, LabelEvent, e.ID, e.AppendJSON(nil))
 }
 
-// Submit sends an event's bytes under a label, EVENT or AUTH, and waits for the OK to id.
+// Submit sends raw in an EVENT or AUTH frame, as given by label, and waits for the matching OK.
 func (c *Conn) Submit(ctx context.Context, label string, id nostr.ID, raw []byte) (Verdict, error) {
 	mark := c.Mark()
 	if err := c.Send(ctx, []byte(`["`+label+`",`+string(raw)+`]`)); err != nil {
@@ -191,7 +190,7 @@ func (c *Conn) Submit(ctx context.Context, label string, id nostr.ID, raw []byte
 	return c.Verdict(ctx, mark, id)
 }
 
-// Verdict waits for the OK to id from mark on.
+// Verdict waits for the first OK after mark that has the given ID.
 func (c *Conn) Verdict(ctx context.Context, mark int, id nostr.ID) (Verdict, error) {
 	text := id.String()
 	f, _, err := c.Await(ctx, mark, func(f *Frame) bool { return f.Label == LabelOK && f.ID == text })

@@ -1,8 +1,7 @@
-// Package client is the suite's own Nostr client (NIP-01, NIP-42, NIP-45): a socket, everything
-// that came over it in order, and ways to wait for a frame. It owns how a relay's frames are read;
-// it must never judge them, and it shares no code with the relay but the vocabulary of pkg/nostr,
-// so that a mistake of the relay's decoder is not repeated here.
+// Package client is the conformance suite's Nostr client (NIP-01, NIP-42, NIP-45). It records all
+// frames in order, including malformed ones, and leaves assertions to the caller. It shares only
+// the basic types in pkg/nostr with the relay, so that it does not inherit the relay's decoding
+// bugs.
 //
-// Each Conn has one reader goroutine, which ends with the connection. All methods are safe for
-// concurrent use. What a relay may make it keep is bounded.
+// Each Conn has one reader goroutine. All methods are safe for concurrent use.
 package client

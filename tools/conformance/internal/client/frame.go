@@ -9,7 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// The labels of a relay's frames.
+// Labels of the frames that a relay sends.
 const (
 	LabelEvent  = "EVENT"
 	LabelOK     = "OK"
@@ -22,84 +22,83 @@ const (
 	LabelNegErr = "NEG-ERR"
 )
 
-// Frame is one frame of the relay. Which fields are set depends on the label.
+// Frame is a frame received from the relay. Label determines which fields are set.
 type Frame struct {
-	// Raw is the frame as it came.
+	// Raw is the frame exactly as received.
 	Raw []byte
 	// Label is the first element, empty if it could not be read.
 	Label string
-	// Sub is the subscription or query id of EVENT, EOSE, CLOSED, COUNT, NEG-MSG and NEG-ERR.
+	// Sub is the subscription or query ID of EVENT, EOSE, CLOSED, COUNT, NEG-MSG and NEG-ERR.
 	Sub string
-	// Event is what EVENT carries.
+	// Event is the payload of an EVENT.
 	Event *nostr.Event
-	// ID is the event id in OK.
+	// ID is the event ID in OK.
 	ID string
 	// Accepted is the verdict of OK.
 	Accepted bool
-	// Message is the text of OK, CLOSED, NOTICE and NEG-ERR, the challenge of AUTH, the payload of
-	// NEG-MSG.
+	// Message is the text of an OK, CLOSED, NOTICE or NEG-ERR, the challenge of an AUTH, or the
+	// payload of a NEG-MSG.
 	Message string
-	// Count is the answer to a COUNT.
-	Count Counted
-	// Malformed says what is wrong with the frame, nil for a frame as the NIPs have it. What could be
-	// read is set nevertheless.
+	// Count is the payload of a COUNT.
+	Count CountResult
+	// Malformed is the decoding error, if any. Fields decoded before the error are still set.
 	Malformed error
 }
 
-// Counted is the object of a COUNT frame (NIP-45).
-type Counted struct {
+// CountResult is the object of a COUNT frame (NIP-45).
+type CountResult struct {
 	Count       *int64 `json:"count"`
 	Approximate bool   `json:"approximate"`
 	HLL         string `json:"hll"`
 }
 
-// String returns the frame, cut to a readable length.
+// String returns an excerpt of the frame.
 func (f *Frame) String() string { return Excerpt(f.Raw) }
 
-// Excerpt returns the beginning of b, for a person.
+// Excerpt truncates b for display.
 func Excerpt(b []byte) string {
-	const most = 480
-	if len(b) <= most {
+	const maxLen = 480
+	if len(b) <= maxLen {
 		return string(b)
 	}
-	return fmt.Sprintf("%s… (%d bytes)", bytes.ToValidUTF8(b[:most], nil), len(b))
+	return fmt.Sprintf("%s… (%d bytes)", bytes.ToValidUTF8(b[:maxLen], nil), len(b))
 }
 
-// shapes says what follows the label.
-var shapes = map[string]func(*Frame, []json.RawMessage) error{
+// decoders maps each label to a decoder for the remaining elements.
+var decoders = map[string]func(*Frame, []json.RawMessage) error{
 	LabelEvent: func(f *Frame, e []json.RawMessage) error {
-		if err := read(e, &f.Sub, nil); err != nil {
+		if err := decodeElements(e, &f.Sub, nil); err != nil {
 			return err
 		}
 		var err error
 		f.Event, err = DecodeEvent(e[1])
 		return err
 	},
-	LabelOK:     func(f *Frame, e []json.RawMessage) error { return read(e, &f.ID, &f.Accepted, &f.Message) },
-	LabelEOSE:   func(f *Frame, e []json.RawMessage) error { return read(e, &f.Sub) },
-	LabelClosed: func(f *Frame, e []json.RawMessage) error { return read(e, &f.Sub, &f.Message) },
-	LabelNotice: func(f *Frame, e []json.RawMessage) error { return read(e, &f.Message) },
-	LabelAuth:   func(f *Frame, e []json.RawMessage) error { return read(e, &f.Message) },
+	LabelOK:     func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.ID, &f.Accepted, &f.Message) },
+	LabelEOSE:   func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Sub) },
+	LabelClosed: func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Sub, &f.Message) },
+	LabelNotice: func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Message) },
+	LabelAuth:   func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Message) },
 	LabelCount: func(f *Frame, e []json.RawMessage) error {
-		err := read(e, &f.Sub, &f.Count)
+		err := decodeElements(e, &f.Sub, &f.Count)
 		if err == nil && f.Count.Count == nil {
 			err = errors.New("the count is missing")
 		}
 		return err
 	},
-	LabelNegMsg: func(f *Frame, e []json.RawMessage) error { return read(e, &f.Sub, &f.Message) },
+	LabelNegMsg: func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Sub, &f.Message) },
 	LabelNegErr: func(f *Frame, e []json.RawMessage) error {
-		if len(e) > 2 { // NIP-77 allows the greatest number of records there
+		if len(e) > 2 { // NIP-77 allows a trailing maximum record count
 			e = e[:2]
 		}
-		return read(e, &f.Sub, &f.Message)
+		return decodeElements(e, &f.Sub, &f.Message)
 	},
 }
 
-// read decodes elements into dst, of which nil ones are passed over.
-func read(elements []json.RawMessage, dst ...any) error {
+// decodeElements decodes each element into the corresponding dst, skipping nil entries.
+func decodeElements(elements []json.RawMessage, dst ...any) error {
 	if len(elements) != len(dst) {
-		return fmt.Errorf("%d elements follow the label, not %d", len(elements), len(dst))
+		return fmt.Errorf("got %d elements after the label, want %d", len(elements), len(dst))
 	}
 	for i, d := range dst {
 		if d == nil {
@@ -115,7 +114,7 @@ func read(elements []json.RawMessage, dst ...any) error {
 	return nil
 }
 
-// Decode reads a relay's frame; it never fails, see Malformed.
+// Decode decodes a relay frame. Errors are reported in Frame.Malformed.
 func Decode(raw []byte) Frame {
 	f := Frame{Raw: raw}
 	var elements []json.RawMessage
@@ -127,19 +126,19 @@ func Decode(raw []byte) Frame {
 		f.Malformed = errors.New("no label")
 		return f
 	}
-	shape, known := shapes[f.Label]
+	decode, known := decoders[f.Label]
 	if !known {
 		f.Malformed = fmt.Errorf("unknown label %q", f.Label)
 		return f
 	}
-	if err := shape(&f, elements[1:]); err != nil {
+	if err := decode(&f, elements[1:]); err != nil {
 		f.Malformed = fmt.Errorf("%s: %w", f.Label, err)
 	}
 	return f
 }
 
-// DecodeEvent reads an event object. It wants all seven fields of their types and judges neither id
-// nor signature.
+// DecodeEvent decodes an event object. It requires all seven fields but does not verify the ID or
+// signature.
 func DecodeEvent(raw []byte) (*nostr.Event, error) {
 	var w struct {
 		ID        *nostr.ID     `json:"id"`

@@ -29,14 +29,14 @@ func TestDecode(t *testing.T) {
 
 	f = client.Decode([]byte(`["COUNT","c",{"count":3,"approximate":true,"hll":"00"}]`))
 	require.NoError(t, f.Malformed)
-	require.Equal(t, client.Counted{Count: new(int64(3)), Approximate: true, HLL: "00"}, f.Count)
+	require.Equal(t, client.CountResult{Count: new(int64(3)), Approximate: true, HLL: "00"}, f.Count)
 
 	f = client.Decode([]byte(`["NEG-ERR","n","blocked: too big",100]`))
 	require.NoError(t, f.Malformed)
 	require.Equal(t, "blocked: too big", f.Message)
 }
 
-func TestDecodeMalformed(t *testing.T) {
+func TestDecode_Malformed(t *testing.T) {
 	for _, raw := range []string{
 		``, `{}`, `[]`, `[1]`, `["WHAT"]`, `["EOSE"]`, `["EOSE","s","more"]`, `["EOSE",1]`, `["OK","id",true]`,
 		`["OK","id",1,""]`,
@@ -48,5 +48,5 @@ func TestDecodeMalformed(t *testing.T) {
 		require.Error(t, f.Malformed, raw)
 	}
 	f := client.Decode([]byte(`["EVENT","s",{}]`))
-	require.Equal(t, "s", f.Sub, "what can be read is there nevertheless")
+	require.Equal(t, "s", f.Sub, "fields before the error must be set")
 }

@@ -11,22 +11,21 @@ import (
 	"strings"
 )
 
-// Info is a relay's NIP-11 document. Fields that are missing or of another type are nil; Raw has
-// them as they are.
+// Info is a relay's NIP-11 document. Missing or mistyped fields have their zero value.
 type Info struct {
-	// Header is the header of the answer.
+	// Header holds the HTTP response headers.
 	Header http.Header
-	// Raw is the document's object.
+	// Raw holds all fields in undecoded form.
 	Raw map[string]json.RawMessage
 	// NIPs are the numbers in supported_nips.
 	NIPs []int
 	// Self is the relay's own public key, empty if it has none.
 	Self string
-	// Limitation is what the document says of limits.
+	// Limitation holds the advertised limits.
 	Limitation Limitation
 }
 
-// Limitation is the limitation object of NIP-11; nil is not said.
+// Limitation is the NIP-11 limitation object. Absent fields are nil.
 type Limitation struct {
 	MaxMessageLength    *int64 `json:"max_message_length"`
 	MaxSubscriptions    *int64 `json:"max_subscriptions"`
@@ -44,13 +43,13 @@ type Limitation struct {
 	RestrictedWrites    *bool  `json:"restricted_writes"`
 }
 
-// Claims reports whether the document lists the NIP.
-func (i *Info) Claims(nip int) bool { return i != nil && slices.Contains(i.NIPs, nip) }
+// Advertises reports whether the document lists the NIP.
+func (i *Info) Advertises(nip int) bool { return i != nil && slices.Contains(i.NIPs, nip) }
 
-// InfoType is the media type with which the document is asked for.
+// InfoType is the media type of a NIP-11 document.
 const InfoType = "application/nostr+json"
 
-// HTTPURL returns where the relay at a ws or wss URL answers HTTP.
+// HTTPURL converts a ws or wss URL to http or https.
 func HTTPURL(url string) string {
 	if rest, ok := strings.CutPrefix(url, "ws"); ok {
 		return "http" + rest
@@ -58,10 +57,10 @@ func HTTPURL(url string) string {
 	return url
 }
 
-// maxInfo bounds the document.
+// maxInfo is the maximum size of the document, in bytes.
 const maxInfo = 1 << 20
 
-// FetchInfo asks for the document; it returns nil without an error if the relay has none.
+// FetchInfo fetches the NIP-11 document. It returns nil, nil if the relay does not serve one.
 func FetchInfo(ctx context.Context, client *http.Client, url string) (*Info, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, HTTPURL(url), http.NoBody)
 	if err != nil {
@@ -80,18 +79,19 @@ func FetchInfo(ctx context.Context, client *http.Client, url string) (*Info, err
 	}
 	media, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	if resp.StatusCode != http.StatusOK || strings.HasPrefix(media, "text/html") {
-		return nil, nil //nolint:nilnil // documented: no document is not an error
+		return nil, nil //nolint:nilnil // the document is optional
 	}
 	info := &Info{Header: resp.Header}
 	if err := json.Unmarshal(body, &info.Raw); err != nil || info.Raw == nil {
-		return nil, nil //nolint:nilnil // what is no JSON object is no document
+		return nil, nil //nolint:nilnil // the response is not a NIP-11 document
 	}
-	info.read()
+	info.parseFields()
 	return info, nil
 }
 
-// read sets the typed fields from Raw, each by itself so that one of a wrong type hides no other.
-func (i *Info) read() {
+// parseFields fills in the typed fields from Raw. It decodes each one separately so that a type
+// error does not affect the others.
+func (i *Info) parseFields() {
 	var nips []json.RawMessage
 	_ = json.Unmarshal(i.Raw["supported_nips"], &nips)
 	for _, raw := range nips {
@@ -104,9 +104,9 @@ func (i *Info) read() {
 	var limits map[string]json.RawMessage
 	_ = json.Unmarshal(i.Raw["limitation"], &limits)
 	for name, raw := range limits {
-		one, err := json.Marshal(map[string]json.RawMessage{name: raw})
+		field, err := json.Marshal(map[string]json.RawMessage{name: raw})
 		if err == nil {
-			_ = json.Unmarshal(one, &i.Limitation)
+			_ = json.Unmarshal(field, &i.Limitation)
 		}
 	}
 }

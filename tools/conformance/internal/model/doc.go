@@ -1,7 +1,4 @@
-// Package model is a relay as NIP-01 and NIP-09 describe it, computed in the most obvious way: a
-// list of events, gone through from beginning to end. It is the judge of the differential cases, so
-// it must stay slow and simple, and must share no code with the relay but the vocabulary of
-// pkg/nostr.
-//
-// It does no I/O and has no goroutine. A Store belongs to one goroutine.
+// Package model is a brute-force reference model of NIP-01 and NIP-09, used as the oracle for the
+// differential cases. It favors simplicity over speed and shares only the basic types in pkg/nostr
+// with the relay. A Store is not safe for concurrent use.
 package model

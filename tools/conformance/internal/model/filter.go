@@ -7,7 +7,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Filter is a NIP-01 filter as a client writes it. A nil list is not written, an empty one is.
+// Filter is a NIP-01 filter. Encoding omits nil lists but includes empty ones.
 type Filter struct {
 	IDs, Authors []string
 	Kinds        []nostr.Kind
@@ -16,15 +16,15 @@ type Filter struct {
 	// Since and Until are Unix seconds.
 	Since, Until *int64
 	Limit        *int
-	// Search is a NIP-50 query; Match does not know it.
+	// Search is a NIP-50 query. Match ignores it.
 	Search string
 }
 
-// MarshalJSON writes the filter as it goes into a REQ.
+// MarshalJSON encodes the filter for a REQ.
 func (f Filter) MarshalJSON() ([]byte, error) {
 	m := map[string]any{}
-	put := func(key string, value any, there bool) {
-		if there {
+	put := func(key string, value any, present bool) {
+		if present {
 			m[key] = value
 		}
 	}
@@ -50,7 +50,7 @@ func (f Filter) String() string {
 	return string(b)
 }
 
-// Match reports whether an event passes the filter: every condition that is there holds (NIP-01).
+// Match reports whether e satisfies every condition in the filter (NIP-01).
 func (f *Filter) Match(e *nostr.Event) bool {
 	if f.IDs != nil && !slices.Contains(f.IDs, e.ID.String()) {
 		return false
@@ -85,7 +85,7 @@ func hasTag(e *nostr.Event, name string, values []string) bool {
 	return false
 }
 
-// MatchAny reports whether an event passes one of the filters.
+// MatchAny reports whether e matches at least one of the filters.
 func MatchAny(filters []Filter, e *nostr.Event) bool {
 	for i := range filters {
 		if filters[i].Match(e) {

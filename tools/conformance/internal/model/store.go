@@ -9,15 +9,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Store holds every event that a relay accepted, in any order, and knows what remains of them.
+// Store records published events and computes which of them a relay should serve. The result is
+// independent of insertion order.
 type Store struct {
-	events    []*nostr.Event
-	remaining []*nostr.Event // computed since the last Add, or nil
+	events  []*nostr.Event
+	visible []*nostr.Event // cached result of Visible; reset by Add
 }
 
-// Add adds events, each once.
+// Add records events, ignoring duplicates.
 func (s *Store) Add(events ...*nostr.Event) {
-	s.remaining = nil
+	s.visible = nil
 	for _, e := range events {
 		if !slices.ContainsFunc(s.events, func(known *nostr.Event) bool { return known.ID == e.ID }) {
 			s.events = append(s.events, e)
@@ -25,46 +26,45 @@ func (s *Store) Add(events ...*nostr.Event) {
 	}
 }
 
-// Order is the order of a stored answer: the newest first, of those with the same time the lowest
-// id first.
+// Order compares events in NIP-01 result order: newest first, with ties broken by lowest ID.
 func Order(a, b *nostr.Event) int {
 	return cmp.Or(cmp.Compare(b.CreatedAt, a.CreatedAt), bytes.Compare(a.ID[:], b.ID[:]))
 }
 
-// Remaining returns what a relay still has to serve, in order: not ephemeral, not replaced by a
-// newer version, not deleted by its author. The caller must not change the list.
-func (s *Store) Remaining() []*nostr.Event {
-	if s.remaining != nil {
-		return s.remaining
+// Visible returns the events that are not ephemeral, replaced or deleted, sorted by Order. The
+// caller must not modify the slice.
+func (s *Store) Visible() []*nostr.Event {
+	if s.visible != nil {
+		return s.visible
 	}
-	remaining := []*nostr.Event{}
+	visible := []*nostr.Event{}
 	for _, e := range s.events {
 		if !e.Kind.IsEphemeral() && !s.replaced(e) && !s.deleted(e) {
-			remaining = append(remaining, e)
+			visible = append(visible, e)
 		}
 	}
-	slices.SortFunc(remaining, Order)
-	s.remaining = remaining
-	return remaining
+	slices.SortFunc(visible, Order)
+	s.visible = visible
+	return visible
 }
 
-// Answer returns the stored answer to one filter, of at most most events, or the filter's limit if
-// that is less.
-func (s *Store) Answer(f *Filter, most int) []*nostr.Event {
+// Query returns the visible events that match f, up to the smaller of limit and f.Limit.
+func (s *Store) Query(f *Filter, limit int) []*nostr.Event {
 	if f.Limit != nil {
-		most = min(most, *f.Limit)
+		limit = min(limit, *f.Limit)
 	}
-	var answer []*nostr.Event
-	for _, e := range s.Remaining() {
-		if len(answer) < most && f.Match(e) {
-			answer = append(answer, e)
+	var results []*nostr.Event
+	for _, e := range s.Visible() {
+		if len(results) < limit && f.Match(e) {
+			results = append(results, e)
 		}
 	}
-	return answer
+	return results
 }
 
-// address names the events of which only the newest counts, empty for events that all count.
-func address(e *nostr.Event) string {
+// Address returns the "kind:pubkey:d" address of a replaceable or addressable event, or "" for any
+// other event.
+func Address(e *nostr.Event) string {
 	switch {
 	case e.Kind.IsReplaceable():
 		return fmt.Sprintf("%d:%s:", e.Kind, e.PubKey)
@@ -76,14 +76,14 @@ func address(e *nostr.Event) string {
 }
 
 func (s *Store) replaced(e *nostr.Event) bool {
-	at := address(e)
-	return at != "" && slices.ContainsFunc(s.events, func(other *nostr.Event) bool {
-		return address(other) == at && Order(other, e) < 0
+	addr := Address(e)
+	return addr != "" && slices.ContainsFunc(s.events, func(other *nostr.Event) bool {
+		return Address(other) == addr && Order(other, e) < 0
 	})
 }
 
-// deleted reports whether its author asked for the event's deletion (NIP-09): by id, or by address
-// up to the time of the request.
+// deleted reports whether e's author deleted it (NIP-09). A deletion by address covers only
+// versions up to the time of the request.
 func (s *Store) deleted(e *nostr.Event) bool {
 	if e.Kind == nostr.KindDeletion {
 		return false
@@ -96,7 +96,7 @@ func (s *Store) deleted(e *nostr.Event) bool {
 			switch {
 			case tag.Key() == "e" && tag.Value() == e.ID.String():
 				return true
-			case tag.Key() == "a" && address(e) != "" && tag.Value() == address(e) && e.CreatedAt <= request.CreatedAt:
+			case tag.Key() == "a" && Address(e) != "" && tag.Value() == Address(e) && e.CreatedAt <= request.CreatedAt:
 				return true
 			}
 		}

@@ -21,7 +21,7 @@ type conn struct {
 	relay *Relay
 	ws    *websocket.Conn
 	ctx   context.Context
-	host  string // that the client connected to
+	host  string // Host header of the upgrade request
 
 	// Guarded by the relay's mu.
 	challenge string
@@ -34,8 +34,8 @@ func (c *conn) serve() {
 	r := c.relay
 	defer c.ws.CloseNow()
 	r.mu.Lock()
-	r.lastID++
-	c.challenge = fmt.Sprintf("challenge-%d", r.lastID)
+	r.lastChallenge++
+	c.challenge = fmt.Sprintf("challenge-%d", r.lastChallenge)
 	r.conns[c] = true
 	c.send(client.LabelAuth, c.challenge)
 	r.mu.Unlock()
@@ -51,10 +51,10 @@ func (c *conn) serve() {
 		}
 		r.mu.Lock()
 		if limit := r.opts.Limitation.MaxMessageLength; kind != websocket.MessageText ||
-			(limit != nil && int64(len(raw)) > *limit && !r.fault(AnyLength)) {
+			(limit != nil && int64(len(raw)) > *limit && !r.hasFault(AnyLength)) {
 			c.send(client.LabelNotice, "invalid: too long, or not text")
 		} else {
-			c.message(raw)
+			c.handleFrame(raw)
 		}
 		r.mu.Unlock()
 	}
@@ -68,15 +68,15 @@ func (c *conn) send(elements ...any) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
 	defer cancel()
-	_ = c.ws.Write(ctx, websocket.MessageText, frame) // who does not read has left
+	_ = c.ws.Write(ctx, websocket.MessageText, frame) // the read loop notices a broken connection
 }
 
-// message does what a frame asks for. Called with the relay's mu held.
-func (c *conn) message(raw []byte) {
+// handleFrame dispatches a client frame. Called with the relay's mu held.
+func (c *conn) handleFrame(raw []byte) {
 	var elements []json.RawMessage
 	var label, id string
 	if json.Unmarshal(raw, &elements) != nil || len(elements) < 2 || json.Unmarshal(elements[0], &label) != nil {
-		c.send(client.LabelNotice, "invalid: no message")
+		c.send(client.LabelNotice, "invalid: malformed frame")
 		return
 	}
 	switch label {
@@ -89,18 +89,18 @@ func (c *conn) message(raw []byte) {
 		return
 	}
 	if json.Unmarshal(elements[1], &id) != nil || id == "" || string(elements[1]) == "null" || c.tooLong(id) {
-		c.send(client.LabelNotice, "invalid: no subscription id")
+		c.send(client.LabelNotice, "invalid: bad subscription id")
 		return
 	}
 	switch label {
 	case "CLOSE":
-		if !c.relay.fault(CloseIgnored) {
+		if !c.relay.hasFault(CloseIgnored) {
 			delete(c.subs, id)
 		}
 	case "NEG-OPEN":
 		c.negOpen(id, elements[2:])
 	case "REQ", "COUNT":
-		c.ask(label, id, elements[2:])
+		c.handleQuery(label, id, elements[2:])
 	}
 }
 
@@ -109,30 +109,30 @@ func (c *conn) tooLong(id string) bool {
 	return limit != nil && int64(len(id)) > *limit
 }
 
-// ask answers a REQ or COUNT.
-func (c *conn) ask(label, id string, raw []json.RawMessage) {
+// handleQuery responds to a REQ or COUNT.
+func (c *conn) handleQuery(label, id string, raw []json.RawMessage) {
 	r := c.relay
-	refuse := func(text string) {
+	reject := func(text string) {
 		switch {
-		case r.fault(NoticeForREQ):
+		case r.hasFault(NoticeForREQ):
 			c.send(client.LabelNotice, text)
-		case r.fault(BareRefusals):
+		case r.hasFault(NoRejectionPrefix):
 			c.send(client.LabelClosed, id, "no")
 		default:
 			c.send(client.LabelClosed, id, text)
 		}
 	}
-	if r.opts.Locked && len(c.keys) == 0 {
-		refuse("auth-required: who are you?")
+	if r.opts.RequireAuth && len(c.keys) == 0 {
+		reject("auth-required: authenticate first")
 		return
 	}
 	filters, err := decodeFilters(raw)
 	if err != nil {
-		refuse("invalid: " + err.Error())
+		reject("invalid: " + err.Error())
 		return
 	}
 	if limit := r.opts.Limitation.MaxFilters; limit != nil && int64(len(filters)) > *limit {
-		refuse("invalid: too many filters")
+		reject("invalid: too many filters")
 		return
 	}
 	if label == "COUNT" {
@@ -140,7 +140,7 @@ func (c *conn) ask(label, id string, raw []json.RawMessage) {
 		return
 	}
 	if limit := r.opts.Limitation.MaxSubscriptions; limit != nil && c.subs[id] == nil && int64(len(c.subs)) >= *limit {
-		refuse("error: too many subscriptions")
+		reject("error: too many subscriptions")
 		return
 	}
 	sent := map[nostr.ID]bool{}
@@ -153,15 +153,15 @@ func (c *conn) ask(label, id string, raw []json.RawMessage) {
 		}
 	}
 	c.send(client.LabelEOSE, id)
-	if r.fault(ReplaceAdds) {
+	if r.hasFault(ReplaceAdds) {
 		filters = append(filters, c.subs[id]...)
 	}
-	if !r.fault(NoLive) {
+	if !r.hasFault(NoLive) {
 		c.subs[id] = filters
 	}
 }
 
-// decodeFilters reads filters strictly.
+// decodeFilters decodes one or more filters, rejecting unknown keys.
 func decodeFilters(raw []json.RawMessage) ([]model.Filter, error) {
 	if len(raw) == 0 {
 		return nil, errors.New("no filter")
@@ -185,11 +185,11 @@ func decodeFilter(fields map[string]json.RawMessage, f *model.Filter) error {
 		var err error
 		switch {
 		case key == "ids":
-			f.IDs, err = list[string](value)
+			f.IDs, err = decodeList[string](value)
 		case key == "authors":
-			f.Authors, err = list[string](value)
+			f.Authors, err = decodeList[string](value)
 		case key == "kinds":
-			f.Kinds, err = list[nostr.Kind](value)
+			f.Kinds, err = decodeList[nostr.Kind](value)
 		case key == "since":
 			err = json.Unmarshal(value, &f.Since)
 		case key == "until":
@@ -199,19 +199,19 @@ func decodeFilter(fields map[string]json.RawMessage, f *model.Filter) error {
 		case key == "search":
 			err = json.Unmarshal(value, &f.Search)
 		case len(key) == 2 && key[0] == '#':
-			f.Tags[key[1:]], err = list[string](value)
+			f.Tags[key[1:]], err = decodeList[string](value)
 		default:
 			err = errors.New("unknown key")
 		}
 		if err != nil {
-			return errors.New("the filter's " + key)
+			return errors.New("bad filter field " + key)
 		}
 	}
 	return nil
 }
 
-// list reads a list that holds no null; an empty one is not nil.
-func list[T any](raw json.RawMessage) ([]T, error) {
+// decodeList decodes a JSON array without nulls. An empty array yields a non-nil slice.
+func decodeList[T any](raw json.RawMessage) ([]T, error) {
 	var pointers []*T
 	if err := json.Unmarshal(raw, &pointers); err != nil {
 		return nil, err
@@ -229,24 +229,24 @@ func list[T any](raw json.RawMessage) ([]T, error) {
 	return values, nil
 }
 
-// authenticate judges the answer to the challenge (NIP-42).
+// authenticate handles a NIP-42 event. It returns a rejection message, or "" on success.
 func (c *conn) authenticate(e *nostr.Event) string {
 	r := c.relay
 	challenge, _ := e.Tags.First("challenge")
 	relay, _ := e.Tags.First("relay")
 	u, err := url.Parse(relay)
-	off := time.Now().Unix() - e.CreatedAt
+	skew := time.Now().Unix() - e.CreatedAt
 	switch {
 	case e.Kind != nostr.KindAuth:
 		return "invalid: kind"
-	case (off < -600 || off > 600) && !r.fault(AnyTime):
+	case (skew < -600 || skew > 600) && !r.hasFault(AnyTime):
 		return "invalid: time"
-	case challenge != c.challenge && !r.fault(AnyChallenge):
+	case challenge != c.challenge && !r.hasFault(AnyChallenge):
 		return "invalid: challenge"
-	case (err != nil || !strings.EqualFold(u.Host, c.host)) && !r.fault(AnyRelay):
+	case (err != nil || !strings.EqualFold(u.Host, c.host)) && !r.hasFault(AnyRelay):
 		return "invalid: relay"
 	}
-	if r.fault(OneKey) {
+	if r.hasFault(OneKey) {
 		clear(c.keys)
 	}
 	c.keys[e.PubKey] = true

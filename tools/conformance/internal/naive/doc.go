@@ -1,8 +1,7 @@
-// Package naive is a relay in memory that does what the NIPs say in the most obvious way, for the
-// tests of the suite: the suite must find nothing wrong with it, and must find each of its Faults.
-// It is no relay to be used: it knows one lock, goes through everything it has for every question,
-// and bounds little.
+// Package naive is a minimal in-memory relay for testing the conformance suite. The suite must pass
+// against it, and must detect each Fault that can be injected into it. It is not suitable for any
+// other use.
 //
-// Every connection has the goroutine of its HTTP request. All state is guarded by the relay's lock,
-// which is also held while frames are written, so that their order is that of what they tell.
+// One mutex guards all state. It is held while writing frames, so that frames are sent in the order
+// of the state changes.
 package naive

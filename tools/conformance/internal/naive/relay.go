@@ -14,46 +14,45 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/model"
 )
 
-// Options are what a relay may decide, and what it does wrong.
+// Options configures a Relay.
 type Options struct {
-	// NIPs are claimed. What is not claimed is done nevertheless.
+	// NIPs is advertised as supported_nips. It does not affect behavior.
 	NIPs []int
-	// Limitation is what NIP-11 says, and what is enforced.
+	// Limitation is advertised in NIP-11 and enforced.
 	Limitation client.Limitation
-	// Locked demands authentication.
-	Locked bool
-	// Faults are the things that the relay does wrong.
+	// RequireAuth rejects requests until the client authenticates.
+	RequireAuth bool
+	// Faults lists the faults to inject.
 	Faults []Fault
 }
 
-// Relay is the relay, an http.Handler.
+// Relay is an in-memory Nostr relay. It implements http.Handler.
 type Relay struct {
 	opts Options
 	self *nostr.SecretKey
 
-	mu       sync.Mutex
-	conns    map[*conn]bool
-	events   []*nostr.Event
-	deleted  map[string]bool        // ids, and "id pubkey" for ids that are not here
-	below    map[string]int64       // addresses: deleted up to this second
-	vanished map[nostr.PubKey]int64 // authors: gone up to this second
-	lastID   int                    // of challenges
+	mu            sync.Mutex
+	conns         map[*conn]bool
+	events        []*nostr.Event
+	deleted       map[string]bool        // keyed by event ID plus the requester's public key
+	deletedUntil  map[string]int64       // latest deletion time per address
+	vanished      map[nostr.PubKey]int64 // latest vanish time per author
+	lastChallenge int
 }
 
 // New returns an empty relay.
 func New(self *nostr.SecretKey, opts Options) *Relay {
 	return &Relay{
 		opts: opts, self: self, conns: map[*conn]bool{},
-		deleted: map[string]bool{}, below: map[string]int64{}, vanished: map[nostr.PubKey]int64{},
+		deleted: map[string]bool{}, deletedUntil: map[string]int64{}, vanished: map[nostr.PubKey]int64{},
 	}
 }
 
-// fault reports whether the relay does this wrong.
-func (r *Relay) fault(f Fault) bool { return slices.Contains(r.opts.Faults, f) }
+func (r *Relay) hasFault(f Fault) bool { return slices.Contains(r.opts.Faults, f) }
 
 // ServeHTTP implements http.Handler.
 func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	if !r.fault(NoCORS) {
+	if !r.hasFault(NoCORS) {
 		w.Header().Set("Access-Control-Allow-Origin", "*")
 		w.Header().Set("Access-Control-Allow-Headers", "*")
 		w.Header().Set("Access-Control-Allow-Methods", "GET, OPTIONS")
@@ -61,7 +60,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	switch {
 	case req.Header.Get("Upgrade") != "":
 		r.accept(w, req)
-	case req.Method == http.MethodPost && !r.fault(ManagedByAll):
+	case req.Method == http.MethodPost && !r.hasFault(UnauthenticatedManagement):
 		w.WriteHeader(http.StatusUnauthorized)
 	case req.Header.Get("Accept") == client.InfoType:
 		w.Header().Set("Content-Type", client.InfoType)
@@ -71,17 +70,17 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// limitation is the object of NIP-11, without what is not said.
+// limitation returns the NIP-11 limitation object without its unset fields.
 func (r *Relay) limitation() map[string]any {
-	var said map[string]any
-	raw, _ := json.Marshal(r.opts.Limitation) // a struct of numbers
-	_ = json.Unmarshal(raw, &said)
-	for name, value := range said {
+	var fields map[string]any
+	raw, _ := json.Marshal(r.opts.Limitation) // cannot fail for this type
+	_ = json.Unmarshal(raw, &fields)
+	for name, value := range fields {
 		if value == nil {
-			delete(said, name)
+			delete(fields, name)
 		}
 	}
-	return said
+	return fields
 }
 
 func (r *Relay) accept(w http.ResponseWriter, req *http.Request) {
@@ -94,7 +93,7 @@ func (r *Relay) accept(w http.ResponseWriter, req *http.Request) {
 		relay: r, ws: ws, ctx: req.Context(), host: req.Host, subs: map[string][]model.Filter{},
 		keys: map[nostr.PubKey]bool{},
 	}
-	c.serve() //nolint:contextcheck // a connection has its context in it
+	c.serve() //nolint:contextcheck // conn carries the request context
 }
 
 // deliver sends an event to the subscriptions that it matches. Called with mu held.
@@ -107,7 +106,7 @@ func (r *Relay) deliver(e *nostr.Event) {
 			for i := range filters {
 				if filters[i].Match(e) {
 					c.send(client.LabelEvent, id, json.RawMessage(e.AppendJSON(nil)))
-					if !r.fault(DeliverTwice) {
+					if !r.hasFault(DeliverTwice) {
 						break
 					}
 				}
@@ -116,7 +115,7 @@ func (r *Relay) deliver(e *nostr.Event) {
 	}
 }
 
-// query returns the stored answer to one filter for a reader. Called with mu held.
+// query returns the stored events that match f and that c may read. Called with mu held.
 func (r *Relay) query(c *conn, f *model.Filter) []*nostr.Event {
 	var found []*nostr.Event
 	for _, e := range r.events {
@@ -126,9 +125,9 @@ func (r *Relay) query(c *conn, f *model.Filter) []*nostr.Event {
 	}
 	slices.SortFunc(found, model.Order)
 	switch {
-	case r.fault(OldestFirst):
+	case r.hasFault(OldestFirst):
 		slices.Reverse(found)
-	case r.fault(HighestIDFirst):
+	case r.hasFault(HighestIDFirst):
 		slices.SortFunc(found, func(a, b *nostr.Event) int {
 			if a.CreatedAt == b.CreatedAt {
 				return -model.Order(a, b)
@@ -136,45 +135,45 @@ func (r *Relay) query(c *conn, f *model.Filter) []*nostr.Event {
 			return model.Order(a, b)
 		})
 	}
-	most := len(found)
+	n := len(found)
 	if limit := r.opts.Limitation.MaxLimit; limit != nil {
-		most = min(most, int(*limit))
+		n = min(n, int(*limit))
 	}
-	if f.Limit != nil && !r.fault(NoLimit) {
-		most = min(most, max(0, *f.Limit))
+	if f.Limit != nil && !r.hasFault(NoLimit) {
+		n = min(n, max(0, *f.Limit))
 	}
-	if r.fault(LimitTakesOldest) {
-		return found[len(found)-most:]
+	if r.hasFault(LimitTakesOldest) {
+		return found[len(found)-n:]
 	}
-	return found[:most]
+	return found[:n]
 }
 
-// matches is the filter's Match and the search, with faults.
+// matches applies f and its search query to e, with any injected faults.
 func (r *Relay) matches(f *model.Filter, e *nostr.Event) bool {
 	g := *f
-	if r.fault(SinceExclusive) && g.Since != nil {
+	if r.hasFault(SinceExclusive) && g.Since != nil {
 		g.Since = new(*g.Since + 1)
 	}
-	if r.fault(UntilExclusive) && g.Until != nil {
+	if r.hasFault(UntilExclusive) && g.Until != nil {
 		g.Until = new(*g.Until - 1)
 	}
-	if r.fault(EmptyListIsAll) && len(g.Kinds) == 0 {
+	if r.hasFault(EmptyListIsAll) && len(g.Kinds) == 0 {
 		g.Kinds = nil
 	}
-	if r.fault(IDPrefixes) && len(g.IDs) > 0 {
+	if r.hasFault(IDPrefixes) && len(g.IDs) > 0 {
 		if !slices.ContainsFunc(g.IDs, func(id string) bool { return strings.HasPrefix(e.ID.String(), id) }) {
 			return false
 		}
 		g.IDs = nil
 	}
-	if r.fault(AnyTagValue) {
-		e = spread(e)
+	if r.hasFault(AnyTagValue) {
+		e = flattenTags(e)
 	}
-	return g.Match(e) && (r.fault(NoSearch) || searched(g.Search, e))
+	return g.Match(e) && (r.hasFault(NoSearch) || matchesSearch(g.Search, e))
 }
 
-// spread returns the event with a tag for every value of a tag.
-func spread(e *nostr.Event) *nostr.Event {
+// flattenTags returns a copy of e in which every tag value has its own tag.
+func flattenTags(e *nostr.Event) *nostr.Event {
 	copied := *e
 	for _, t := range e.Tags {
 		for i := 2; i < len(t); i++ {
@@ -184,8 +183,8 @@ func spread(e *nostr.Event) *nostr.Event {
 	return &copied
 }
 
-// searched reports whether all words of a NIP-50 query are in the content.
-func searched(query string, e *nostr.Event) bool {
+// matchesSearch reports whether all words of a NIP-50 query are in the content.
+func matchesSearch(query string, e *nostr.Event) bool {
 	for _, word := range strings.Fields(strings.ToLower(query)) {
 		if !strings.Contains(word, ":") && !strings.Contains(strings.ToLower(e.Content), word) {
 			return false

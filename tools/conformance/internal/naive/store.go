@@ -16,18 +16,18 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/model"
 )
 
-// Kinds with rules of their own.
+// Kinds that need special handling.
 const (
-	kindDirect  nostr.Kind = 4
-	kindVanish  nostr.Kind = 62
-	kindAdded   nostr.Kind = 8_000
-	kindRemoved nostr.Kind = 8_001
-	kindMembers nostr.Kind = 13_534
-	kindWrapped nostr.Kind = 21_059
-	kindJoin    nostr.Kind = 28_934
+	kindDirect            nostr.Kind = 4
+	kindVanish            nostr.Kind = 62
+	kindAdded             nostr.Kind = 8_000
+	kindRemoved           nostr.Kind = 8_001
+	kindMembers           nostr.Kind = 13_534
+	kindEphemeralGiftWrap nostr.Kind = 21_059
+	kindJoin              nostr.Kind = 28_934
 )
 
-// submit takes an EVENT or AUTH and answers it. Called with the relay's mu held.
+// submit handles an EVENT or AUTH. Called with the relay's mu held.
 func (c *conn) submit(label string, raw json.RawMessage) {
 	r := c.relay
 	var head struct {
@@ -35,63 +35,64 @@ func (c *conn) submit(label string, raw json.RawMessage) {
 	}
 	_ = json.Unmarshal(raw, &head)
 	if _, err := nostr.ParseID(head.ID); err != nil {
-		c.send(client.LabelNotice, "invalid: no event")
+		c.send(client.LabelNotice, "invalid: malformed event")
 		return
 	}
 	e, err := client.DecodeEvent(raw)
 	if err != nil {
-		if r.fault(NoOKForMalformed) {
-			c.send(client.LabelNotice, "invalid: no event")
+		if r.hasFault(NoOKForMalformed) {
+			c.send(client.LabelNotice, "invalid: malformed event")
 			return
 		}
-		c.send(client.LabelOK, head.ID, false, "invalid: no event")
+		c.send(client.LabelOK, head.ID, false, "invalid: malformed event")
 		return
 	}
 	var text string
 	switch {
-	case e.Verify() != nil && !r.fault(AnySignature):
+	case e.Verify() != nil && !r.hasFault(AnySignature):
 		text = "invalid: id or signature"
 	case label == client.LabelAuth:
 		text = c.authenticate(e)
-		if text == "" && r.fault(PublishesAuth) {
+		if text == "" && r.hasFault(PublishesAuth) {
 			r.deliver(e)
 		}
 	default:
 		text = c.store(e)
 	}
 	accepted := text == "" || strings.HasPrefix(text, "duplicate:")
-	if !accepted && r.fault(BareRefusals) {
+	if !accepted && r.hasFault(NoRejectionPrefix) {
 		text = "no"
 	}
 	c.send(client.LabelOK, head.ID, accepted, text)
 }
 
-// store keeps and delivers an event, or says why not. Called with the relay's mu held.
+// store stores and delivers e if it is acceptable, and returns the message for the OK. Called with
+// the relay's mu held.
 func (c *conn) store(e *nostr.Event) string {
 	r := c.relay
 	if text := c.policy(e); text != "" {
 		return text
 	}
-	if e.Kind.IsEphemeral() && !r.fault(StoresEphemeral) {
+	if e.Kind.IsEphemeral() && !r.hasFault(StoresEphemeral) {
 		r.deliver(e)
 		return ""
 	}
 	if slices.ContainsFunc(r.events, func(known *nostr.Event) bool { return known.ID == e.ID }) {
-		return "duplicate: here already"
+		return "duplicate: already stored"
 	}
-	if at := address(e); at != "" {
-		i := slices.IndexFunc(r.events, func(known *nostr.Event) bool { return address(known) == at })
+	if addr := address(e); addr != "" {
+		i := slices.IndexFunc(r.events, func(known *nostr.Event) bool { return address(known) == addr })
 		if i >= 0 {
 			known := r.events[i]
 			tie := known.CreatedAt == e.CreatedAt
-			if !r.fault(OlderReplaces) && ((tie && r.fault(TieStays)) || model.Order(known, e) < 0) {
-				return "duplicate: a newer one is here"
+			if !r.hasFault(OlderReplaces) && ((tie && r.hasFault(FirstWinsTie)) || model.Order(known, e) < 0) {
+				return "duplicate: a newer version is stored"
 			}
 			r.events = slices.Delete(r.events, i, i+1)
 		}
 	}
 	r.events = append(r.events, e)
-	switch e.Kind { //nolint:exhaustive // others need nothing
+	switch e.Kind { //nolint:exhaustive // other kinds have no side effects
 	case nostr.KindDeletion:
 		r.delete(e)
 	case kindVanish:
@@ -101,45 +102,45 @@ func (c *conn) store(e *nostr.Event) string {
 	return ""
 }
 
-// policy says why an event is not taken, empty if it is.
+// policy returns a rejection message for e, or "" if it is allowed.
 func (c *conn) policy(e *nostr.Event) string {
 	r := c.relay
 	now, limits := time.Now().Unix(), r.opts.Limitation
-	exceeds := func(limit *int64, n int) bool { return limit != nil && int64(n) > *limit && !r.fault(AnyLength) }
+	exceeds := func(limit *int64, n int) bool { return limit != nil && int64(n) > *limit && !r.hasFault(AnyLength) }
 	_, protected := e.Tags.First("-")
-	gone, hasGone := r.vanished[e.PubKey]
+	vanishedAt, hasVanished := r.vanished[e.PubKey]
 	switch {
-	case r.opts.Locked && len(c.keys) == 0:
-		return "auth-required: who are you?"
-	case e.Kind == nostr.KindAuth && !r.fault(PublishesAuth):
-		return "invalid: not to be published"
+	case r.opts.RequireAuth && len(c.keys) == 0:
+		return "auth-required: authenticate first"
+	case e.Kind == nostr.KindAuth && !r.hasFault(PublishesAuth):
+		return "invalid: AUTH events cannot be published"
 	case (e.Kind == kindMembers || e.Kind == kindAdded || e.Kind == kindRemoved) && e.PubKey != r.self.PubKey() &&
-		!r.fault(MembersByAll):
-		return "restricted: only the relay"
+		!r.hasFault(AcceptsForgedMembers):
+		return "restricted: must be signed by the relay"
 	case e.Kind == kindJoin:
 		return "restricted: no such code"
 	case exceeds(limits.MaxContentLength, utf8.RuneCountInString(e.Content)), exceeds(limits.MaxEventTags, len(e.Tags)):
 		return "invalid: too long"
-	case limits.CreatedAtLowerLimit != nil && e.CreatedAt < now-*limits.CreatedAtLowerLimit && !r.fault(AnyAge),
-		limits.CreatedAtUpperLimit != nil && e.CreatedAt > now+*limits.CreatedAtUpperLimit && !r.fault(AnyAge):
+	case limits.CreatedAtLowerLimit != nil && e.CreatedAt < now-*limits.CreatedAtLowerLimit && !r.hasFault(AnyAge),
+		limits.CreatedAtUpperLimit != nil && e.CreatedAt > now+*limits.CreatedAtUpperLimit && !r.hasFault(AnyAge):
 		return "invalid: time"
-	case limits.MinPowDifficulty != nil && !worked(e, int(*limits.MinPowDifficulty)) && !r.fault(NoWork):
-		return "pow: more work"
-	case protected && !c.keys[e.PubKey] && !r.fault(ProtectedByAll):
-		return "auth-required: only its author"
-	case (e.Kind == 6 || e.Kind == 16) && embedsProtected(e.Content) && !r.fault(ProtectedByAll):
+	case limits.MinPowDifficulty != nil && !hasProofOfWork(e, int(*limits.MinPowDifficulty)) && !r.hasFault(NoPoW):
+		return "pow: difficulty too low"
+	case protected && !c.keys[e.PubKey] && !r.hasFault(IgnoresProtected):
+		return "auth-required: only the author may publish a protected event"
+	case (e.Kind == 6 || e.Kind == 16) && embedsProtected(e.Content) && !r.hasFault(IgnoresProtected):
 		return "blocked: the repost of a protected event"
 	case r.expired(e):
 		return "invalid: expired"
-	case hasGone && e.CreatedAt <= gone && e.Kind != kindVanish && !r.fault(VanishIsForgotten):
+	case hasVanished && e.CreatedAt <= vanishedAt && e.Kind != kindVanish && !r.hasFault(AcceptsVanished):
 		return "blocked: vanished"
-	case r.isDeleted(e) && !r.fault(DeletedReturns):
+	case r.isDeleted(e) && !r.hasFault(AcceptsDeleted):
 		return "blocked: deleted"
 	}
 	return ""
 }
 
-func worked(e *nostr.Event, least int) bool {
+func hasProofOfWork(e *nostr.Event, minBits int) bool {
 	zeros := 0
 	for _, b := range e.ID {
 		zeros += bits.LeadingZeros8(b)
@@ -150,10 +151,10 @@ func worked(e *nostr.Event, least int) bool {
 	for t := range e.Tags.All("nonce") {
 		if len(t) == 3 {
 			target, err := strconv.Atoi(t[2])
-			return err == nil && target >= least && zeros >= least
+			return err == nil && target >= minBits && zeros >= minBits
 		}
 	}
-	return zeros >= least
+	return zeros >= minBits
 }
 
 func embedsProtected(content string) bool {
@@ -167,10 +168,10 @@ func embedsProtected(content string) bool {
 
 func (r *Relay) expired(e *nostr.Event) bool {
 	at, expires := e.Expiration()
-	return expires && at <= time.Now().Unix() && !r.fault(ServesExpired)
+	return expires && at <= time.Now().Unix() && !r.hasFault(ServesExpired)
 }
 
-// address names the events of which one is kept, empty for others.
+// address returns the address of a replaceable or addressable event, or "" for any other event.
 func address(e *nostr.Event) string {
 	switch {
 	case e.Kind.IsReplaceable():
@@ -181,14 +182,15 @@ func address(e *nostr.Event) string {
 	return ""
 }
 
-// mayDelete reports whether who signed a request may delete the event by its id.
-func (r *Relay) mayDelete(by nostr.PubKey, e *nostr.Event) bool {
-	receiver, _ := e.Tags.First("p")
+// mayDelete reports whether requester may delete e by ID.
+func (r *Relay) mayDelete(requester nostr.PubKey, e *nostr.Event) bool {
+	recipient, _ := e.Tags.First("p")
 	return e.Kind != nostr.KindDeletion && e.Kind != kindVanish &&
-		(e.PubKey == by || r.fault(DeletesOthers) || (e.Kind == nostr.KindGiftWrap && receiver == by.String()))
+		(e.PubKey == requester || r.hasFault(DeletesOthers) ||
+			(e.Kind == nostr.KindGiftWrap && recipient == requester.String()))
 }
 
-// delete does what a deletion request asks for (NIP-09).
+// delete applies a NIP-09 deletion request.
 func (r *Relay) delete(request *nostr.Event) {
 	for t := range request.Tags.All("e") {
 		r.deleted[t.Value()+request.PubKey.String()] = true
@@ -197,51 +199,51 @@ func (r *Relay) delete(request *nostr.Event) {
 		})
 	}
 	for t := range request.Tags.All("a") {
-		at := t.Value()
-		if !strings.Contains(at, ":"+request.PubKey.String()+":") && !r.fault(DeletesOthers) {
+		addr := t.Value()
+		if !strings.Contains(addr, ":"+request.PubKey.String()+":") && !r.hasFault(DeletesOthers) {
 			continue
 		}
-		r.below[at] = max(r.below[at], request.CreatedAt)
+		r.deletedUntil[addr] = max(r.deletedUntil[addr], request.CreatedAt)
 		r.events = slices.DeleteFunc(r.events, func(e *nostr.Event) bool {
-			return address(e) == at && (e.CreatedAt <= request.CreatedAt || r.fault(DeletesNewer))
+			return address(e) == addr && (e.CreatedAt <= request.CreatedAt || r.hasFault(DeletesNewer))
 		})
 	}
 }
 
 func (r *Relay) isDeleted(e *nostr.Event) bool {
-	if at, below := r.below[address(e)]; below && e.CreatedAt <= at {
+	if at, ok := r.deletedUntil[address(e)]; ok && e.CreatedAt <= at {
 		return true
 	}
 	return e.Kind != nostr.KindDeletion && e.Kind != kindVanish && r.deleted[e.ID.String()+e.PubKey.String()]
 }
 
-// vanish does what a request to vanish asks for (NIP-62), if it means this relay.
+// vanish applies a NIP-62 request if it targets this relay.
 func (r *Relay) vanish(c *conn, request *nostr.Event) {
-	meant := r.fault(VanishForAnyRelay)
+	targeted := r.hasFault(VanishForAnyRelay)
 	for t := range request.Tags.All("relay") {
 		u, err := url.Parse(t.Value())
-		meant = meant || t.Value() == "ALL_RELAYS" || (err == nil && strings.EqualFold(u.Host, c.host))
+		targeted = targeted || t.Value() == "ALL_RELAYS" || (err == nil && strings.EqualFold(u.Host, c.host))
 	}
-	if !meant {
+	if !targeted {
 		return
 	}
 	r.vanished[request.PubKey] = max(r.vanished[request.PubKey], request.CreatedAt)
 	r.events = slices.DeleteFunc(r.events, func(e *nostr.Event) bool {
-		receiver, _ := e.Tags.First("p")
-		wrapped := e.Kind == nostr.KindGiftWrap && receiver == request.PubKey.String()
+		recipient, _ := e.Tags.First("p")
+		wrapped := e.Kind == nostr.KindGiftWrap && recipient == request.PubKey.String()
 		return wrapped || (e.PubKey == request.PubKey && e.CreatedAt <= request.CreatedAt && e.ID != request.ID)
 	})
 }
 
-// mayRead reports whether the client may see an event: gift wraps are for their receivers, direct
-// messages for their parties.
+// mayRead reports whether the client may read e. Gift wraps are visible only to their recipients,
+// and direct messages to their sender and recipients.
 func (c *conn) mayRead(e *nostr.Event) bool {
 	switch e.Kind {
-	case kindDirect, nostr.KindGiftWrap, kindWrapped:
+	case kindDirect, nostr.KindGiftWrap, kindEphemeralGiftWrap:
 	default:
 		return true
 	}
-	if c.relay.fault(WrapsForAll) || (e.Kind == kindDirect && c.keys[e.PubKey]) {
+	if c.relay.hasFault(PublicGiftWraps) || (e.Kind == kindDirect && c.keys[e.PubKey]) {
 		return true
 	}
 	for t := range e.Tags.All("p") {

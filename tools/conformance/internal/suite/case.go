@@ -6,28 +6,26 @@ import (
 	"slices"
 )
 
-// Case is one thing that a relay does.
+// Case tests one relay behavior.
 type Case struct {
-	// ID names the case within its NIP, like "replaceable/newest-wins".
+	// ID identifies the case within its NIP, such as "order/newest-first".
 	ID string
-	// NIP is where the rule stands.
+	// NIP is the number of the NIP that specifies the behavior.
 	NIP int
-	// Title says what the relay does.
+	// Title describes the expected behavior.
 	Title string
-	// Required is set for what a relay must do. What the NIP leaves open (SHOULD, MAY), or what users
-	// only hope for, is not claimed by a relay that does otherwise.
+	// Required marks mandatory behavior. If an optional case fails, it is reported as skipped.
 	Required bool
-	// Needs are the NIPs that the relay must claim for the case to concern it; NIP-01 needs no claim.
+	// Needs lists the NIPs that the relay must advertise for the case to run. NIP-01 is implied.
 	Needs []int
-	// Run finds out.
+	// Run executes the case.
 	Run func(t *T)
 }
 
-// Name returns the name of the case among all cases.
+// Name returns the case's unique name, such as "NIP-09/by-id".
 func (c *Case) Name() string { return fmt.Sprintf("NIP-%02d/%s", c.NIP, c.ID) }
 
-// Group returns cases of one NIP that concern only relays that claim it. It leaves its arguments as
-// they are: they are shared by all who ask for the cases.
+// Group returns a copy of cases with nip set as their NIP and added to their Needs.
 func Group(nip int, cases ...Case) []Case {
 	cases = slices.Clone(cases)
 	for i := range cases {
@@ -39,17 +37,18 @@ func Group(nip int, cases ...Case) []Case {
 	return cases
 }
 
-// Outcome is how a case ended.
+// Outcome is the status of a finished case.
 type Outcome int
 
-// The outcomes.
+// Possible outcomes. Skipped means that the case does not apply to the relay, or that the relay
+// does not implement the optional behavior.
 const (
 	Passed Outcome = iota
 	Failed
-	NotClaimed
+	Skipped
 )
 
-// String returns the outcome as the table has it.
+// String returns the outcome as shown in the report.
 func (o Outcome) String() string {
 	switch o {
 	case Passed:
@@ -57,24 +56,24 @@ func (o Outcome) String() string {
 	case Failed:
 		return "FAILED"
 	default:
-		return "not claimed"
+		return "skipped"
 	}
 }
 
-// Result is what a case found.
+// Result is the result of one case.
 type Result struct {
 	Case    Case
 	Outcome Outcome
-	// Expected and Saw are set for a failure, and for what an optional case found instead.
-	Expected, Saw string
-	// Why says why the relay does not claim it.
-	Why string
+	// Expected and Got describe the failed assertion, if any.
+	Expected, Got string
+	// SkipReason is set if the outcome is Skipped.
+	SkipReason string
 }
 
-// Report is the result of a run, in the order of NIPs and of the cases in them.
+// Report holds the results of a run, ordered by NIP.
 type Report []Result
 
-// Count returns how many cases ended so.
+// Count returns the number of cases with the given outcome.
 func (r Report) Count(o Outcome) int {
 	n := 0
 	for i := range r {
@@ -85,7 +84,7 @@ func (r Report) Count(o Outcome) int {
 	return n
 }
 
-// sorted orders cases by NIP, and leaves those of a NIP as they stand.
+// sorted returns a copy of cases, stably sorted by NIP.
 func sorted(cases []Case) []Case {
 	cases = slices.Clone(cases)
 	slices.SortStableFunc(cases, func(a, b Case) int { return cmp.Compare(a.NIP, b.NIP) })

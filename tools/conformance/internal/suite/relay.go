@@ -13,51 +13,50 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/client"
 )
 
-// Options are how a run treats the relay.
+// Options holds the settings for a run.
 type Options struct {
-	// Step is how long the relay may take for one answer.
-	Step time.Duration
-	// Quiet is how long nothing must come for it to count as nothing.
-	Quiet time.Duration
-	// Idle is how long a quiet subscription is left alone to see whether it stays open.
-	Idle time.Duration
-	// Parallel is how many cases run at a time.
+	// Timeout is the maximum time to wait for each response.
+	Timeout time.Duration
+	// QuietPeriod is how long to wait before concluding that the relay will send nothing.
+	QuietPeriod time.Duration
+	// IdlePeriod is how long a subscription must stay open without traffic.
+	IdlePeriod time.Duration
+	// Parallel is the maximum number of concurrent cases.
 	Parallel int
-	// Claims are NIPs that count as claimed besides those that the relay lists.
-	Claims []int
-	// Only are the prefixes of the cases' names to run; none runs all.
+	// AssumeNIPs lists NIPs to test even if the relay does not advertise them.
+	AssumeNIPs []int
+	// Only lists the name prefixes of the cases to run. If it is empty, all cases run.
 	Only []string
 	// Seed makes the random cases repeatable.
 	Seed uint64
-	// Fuzz is how many random filters are asked for.
-	Fuzz int
+	// RandomFilters is the number of filters in each differential case.
+	RandomFilters int
 }
 
-// Relay is what is known of the relay before the cases run. It is not changed after Probe.
+// Relay describes the relay under test. Its exported fields are read-only after Probe.
 type Relay struct {
-	// URL is where the relay is.
+	// URL is the first entry in URLs.
 	URL string
-	// URLs are all the places where it is; a relay of several front ends has one for each, and
-	// connections take turns. URL is the first.
+	// URLs lists the relay's front ends. New connections use them round-robin.
 	URLs []string
-	// Info is its NIP-11 document, nil if it has none.
+	// Info is the NIP-11 document, or nil if there is none.
 	Info *client.Info
-	// Greets is set when the relay sends a NIP-42 challenge by itself.
-	Greets bool
-	// Locked is set when a stranger may not even subscribe.
-	Locked bool
+	// ChallengesOnConnect is set if the relay sends a NIP-42 challenge without being prompted.
+	ChallengesOnConnect bool
+	// RequiresAuth is set if unauthenticated clients cannot subscribe.
+	RequiresAuth bool
 
-	http *http.Client
-	turn atomic.Uint64
+	http      *http.Client
+	nextIndex atomic.Uint64
 }
 
-// next returns the URL for the next connection.
-func (r *Relay) next() string { return r.URLs[r.turn.Add(1)%uint64(len(r.URLs))] }
+// nextURL returns the URL for the next connection.
+func (r *Relay) nextURL() string { return r.URLs[r.nextIndex.Add(1)%uint64(len(r.URLs))] }
 
-// HTTP is the client for requests to the relay.
+// HTTP returns the client for HTTP requests to the relay.
 func (r *Relay) HTTP() *http.Client { return r.http }
 
-// Limits are the limitations that the relay states; all nil if it states none.
+// Limits returns the limits that the relay advertises.
 func (r *Relay) Limits() client.Limitation {
 	if r.Info == nil {
 		return client.Limitation{}
@@ -65,66 +64,66 @@ func (r *Relay) Limits() client.Limitation {
 	return r.Info.Limitation
 }
 
-// claims reports whether the relay claims all the NIPs.
-func (r *Relay) claims(o *Options, nips []int) (missing int, ok bool) {
+// supports reports whether all nips are advertised or assumed. If not, it returns the first missing
+// one.
+func (r *Relay) supports(o *Options, nips []int) (missing int, ok bool) {
 	for _, nip := range nips {
-		if !r.Info.Claims(nip) && !slices.Contains(o.Claims, nip) {
+		if !r.Info.Advertises(nip) && !slices.Contains(o.AssumeNIPs, nip) {
 			return nip, false
 		}
 	}
 	return 0, true
 }
 
-// Probe asks the relay at one or more URLs who it is: its NIP-11 document, and whether it wants
-// authentication.
+// Probe fetches the relay's NIP-11 document and detects its authentication behavior.
 func Probe(ctx context.Context, urls []string, o *Options) (*Relay, error) {
-	// Each connection of a case is one of its own; the client's pool would only keep sockets open.
+	// Cases never reuse connections, so pooling would only leave idle sockets open.
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}}
 	url := urls[0]
-	r := &Relay{URL: url, URLs: urls, http: &http.Client{Transport: transport, Timeout: max(o.Step, 10*time.Second)}}
+	r := &Relay{URL: url, URLs: urls, http: &http.Client{Transport: transport, Timeout: max(o.Timeout, 10*time.Second)}}
 	var err error
 	if r.Info, err = client.FetchInfo(ctx, r.http, url); err != nil {
-		return nil, fmt.Errorf("ask for the NIP-11 document: %w", err)
+		return nil, fmt.Errorf("fetch NIP-11 document: %w", err)
 	}
-	step, cancel := context.WithTimeout(ctx, o.Step)
+	stepCtx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	c, err := client.Dial(step, r.http, url)
+	c, err := client.Dial(stepCtx, r.http, url)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
 	defer c.Close()
 	const sub = "probe"
-	if err := c.SendJSON(step, "REQ", sub, map[string]any{"kinds": []int{1}, "limit": 1}); err != nil {
+	if err := c.SendJSON(stepCtx, "REQ", sub, map[string]any{"kinds": []int{1}, "limit": 1}); err != nil {
 		return nil, fmt.Errorf("subscribe: %w", err)
 	}
-	answer, _, err := c.Await(step, 0, func(f *client.Frame) bool {
+	response, _, err := c.Await(stepCtx, 0, func(f *client.Frame) bool {
 		return f.Sub == sub && (f.Label == client.LabelEOSE || f.Label == client.LabelClosed)
 	})
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	r.Locked = err != nil || answer.Label == client.LabelClosed
-	r.Greets, err = r.greets(ctx, o)
+	r.RequiresAuth = err != nil || response.Label == client.LabelClosed
+	r.ChallengesOnConnect, err = r.probeChallenge(ctx, o)
 	return r, err
 }
 
-// greets reports whether a challenge comes before the client has said anything.
-func (r *Relay) greets(ctx context.Context, o *Options) (bool, error) {
-	step, cancel := context.WithTimeout(ctx, o.Step)
+// probeChallenge reports whether the relay sends a challenge before the client's first frame.
+func (r *Relay) probeChallenge(ctx context.Context, o *Options) (bool, error) {
+	stepCtx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	c, err := client.Dial(step, r.http, r.URL)
+	c, err := client.Dial(stepCtx, r.http, r.URL)
 	if err != nil {
 		return false, fmt.Errorf("connect: %w", err)
 	}
 	defer c.Close()
-	wait := o.Step
-	if !r.Locked {
-		wait = o.Quiet
+	wait := o.Timeout
+	if !r.RequiresAuth {
+		wait = o.QuietPeriod
 	}
-	waiting, cancel := context.WithTimeout(ctx, wait)
+	waitCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	_, _, err = c.Await(waiting, 0, func(f *client.Frame) bool { return f.Label == client.LabelAuth })
-	if err != nil && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrGone) {
+	_, _, err = c.Await(waitCtx, 0, func(f *client.Frame) bool { return f.Label == client.LabelAuth })
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrClosed) {
 		return false, err
 	}
 	return err == nil, nil

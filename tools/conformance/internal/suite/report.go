@@ -9,13 +9,13 @@ import (
 	"unicode"
 )
 
-// Print writes the report: a section for each NIP, a table of the NIPs, and as its last line RESULT
-// with the numbers as JSON.
+// Print writes the results for each NIP, a summary table, and a final RESULT line with the totals
+// as JSON.
 func (r Report) Print(w io.Writer) error {
-	var failed error
+	var writeErr error
 	write := func(format string, args ...any) {
-		if _, err := fmt.Fprintf(w, format, args...); err != nil && failed == nil {
-			failed = fmt.Errorf("write the report: %w", err)
+		if _, err := fmt.Fprintf(w, format, args...); err != nil && writeErr == nil {
+			writeErr = fmt.Errorf("write the report: %w", err)
 		}
 	}
 	for _, part := range r.byNIP() {
@@ -29,18 +29,18 @@ func (r Report) Print(w io.Writer) error {
 		return err
 	}
 	line, err := json.Marshal(struct {
-		Passed     int `json:"passed"`
-		Failed     int `json:"failed"`
-		NotClaimed int `json:"not_claimed"`
-	}{r.Count(Passed), r.Count(Failed), r.Count(NotClaimed)})
+		Passed  int `json:"passed"`
+		Failed  int `json:"failed"`
+		Skipped int `json:"skipped"`
+	}{r.Count(Passed), r.Count(Failed), r.Count(Skipped)})
 	if err != nil {
 		return err
 	}
 	write("RESULT %s\n", line)
-	return failed
+	return writeErr
 }
 
-// byNIP cuts the report into the parts of each NIP.
+// byNIP splits the report by NIP.
 func (r Report) byNIP() []Report {
 	var parts []Report
 	for from, i := 0, 1; i <= len(r); i++ {
@@ -52,28 +52,27 @@ func (r Report) byNIP() []Report {
 	return parts
 }
 
-// margin is where what is said of a case begins.
-const margin = "                 "
+// detailIndent precedes the detail lines under a case.
+const detailIndent = "                 "
 
 func (r *Result) print(write func(string, ...any)) {
 	write("  %-12s %-40s %s\n", r.Outcome, r.Case.ID, r.Case.Title)
 	switch r.Outcome {
 	case Failed:
-		write("%sexpected: %s\n%ssaw:      %s\n", margin, printable(r.Expected), margin, printable(r.Saw))
-	case NotClaimed:
-		write("%s%s\n", margin, printable(r.Why))
+		write("%sexpected: %s\n%sgot:      %s\n", detailIndent, printable(r.Expected), detailIndent, printable(r.Got))
+	case Skipped:
+		write("%s%s\n", detailIndent, printable(r.SkipReason))
 	case Passed:
 	}
 }
 
-// printable makes what a relay said fit for a terminal: without control characters, further lines
-// under the first.
+// printable escapes control characters in relay output and indents continuation lines.
 func printable(s string) string {
 	var b strings.Builder
 	for _, c := range strings.TrimRight(s, "\n") {
 		switch {
 		case c == '\n':
-			b.WriteString("\n" + margin + "          ")
+			b.WriteString("\n" + detailIndent + "          ")
 		case unicode.IsPrint(c) || c == '\t':
 			b.WriteRune(c)
 		default:
@@ -83,13 +82,13 @@ func printable(s string) string {
 	return b.String()
 }
 
-// table writes a line for each NIP.
+// table writes the summary table, with one row per NIP.
 func (r Report) table(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "NIP\tpassed\tfailed\tnot claimed\t")
+	fmt.Fprintln(t, "NIP\tpassed\tfailed\tskipped\t")
 	for _, part := range r.byNIP() {
 		fmt.Fprintf(t, "%02d\t%d\t%d\t%d\t\n", part[0].Case.NIP, part.Count(Passed), part.Count(Failed),
-			part.Count(NotClaimed))
+			part.Count(Skipped))
 	}
 	fmt.Fprintln(t)
 	return t.Flush()

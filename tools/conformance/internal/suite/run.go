@@ -9,26 +9,27 @@ import (
 	"time"
 )
 
-// caseTime bounds one case, whatever the relay does.
-const caseTime = 5 * time.Minute
+// caseTimeout is the maximum duration of one case.
+const caseTimeout = 5 * time.Minute
 
-// Run runs the cases against the relay, and done for each as soon as it has ended, one at a time.
+// Run runs the selected cases concurrently. If done is non-nil, it is called as each case finishes.
+// The calls are serialized.
 func Run(ctx context.Context, r *Relay, cases []Case, o Options, done func(Result)) Report {
-	var chosen []Case
+	var selected []Case
 	for _, c := range sorted(cases) {
-		if o.chooses(&c) {
-			chosen = append(chosen, c)
+		if o.selects(&c) {
+			selected = append(selected, c)
 		}
 	}
-	report := make(Report, len(chosen))
+	report := make(Report, len(selected))
 	slots := make(chan struct{}, max(o.Parallel, 1))
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	var mu sync.Mutex
-	for i, c := range chosen {
+	for i, c := range selected {
 		slots <- struct{}{}
-		running.Go(func() {
+		wg.Go(func() {
 			defer func() { <-slots }()
-			result := one(ctx, r, c, &o)
+			result := runCase(ctx, r, c, &o)
 			mu.Lock()
 			defer mu.Unlock()
 			report[i] = result
@@ -37,11 +38,11 @@ func Run(ctx context.Context, r *Relay, cases []Case, o Options, done func(Resul
 			}
 		})
 	}
-	running.Wait()
+	wg.Wait()
 	return report
 }
 
-func (o *Options) chooses(c *Case) bool {
+func (o *Options) selects(c *Case) bool {
 	for _, prefix := range o.Only {
 		if strings.HasPrefix(c.Name(), prefix) {
 			return true
@@ -50,31 +51,31 @@ func (o *Options) chooses(c *Case) bool {
 	return len(o.Only) == 0
 }
 
-// one runs a case in a goroutine that the case may end.
-func one(ctx context.Context, r *Relay, c Case, o *Options) Result {
-	if missing, ok := r.claims(o, c.Needs); !ok {
-		return Result{Case: c, Outcome: NotClaimed, Why: fmt.Sprintf("NIP-%02d is not among the supported NIPs", missing)}
+// runCase runs c in a new goroutine, which a failed assertion may exit.
+func runCase(ctx context.Context, r *Relay, c Case, o *Options) Result {
+	if missing, ok := r.supports(o, c.Needs); !ok {
+		return Result{Case: c, Outcome: Skipped, SkipReason: fmt.Sprintf("NIP-%02d is not advertised", missing)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, caseTime)
+	ctx, cancel := context.WithTimeout(ctx, caseTimeout)
 	defer cancel()
 	t := &T{ctx: ctx, relay: r, opts: o, result: Result{Case: c}}
-	ended := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(done)
 		defer t.close()
 		defer func() {
 			if p := recover(); p != nil {
-				t.result.Outcome, t.result.Expected = Failed, "the case runs to its end"
-				t.result.Saw = fmt.Sprintf("panic: %v\n%s", p, debug.Stack())
+				t.result.Outcome, t.result.Expected = Failed, "the case to finish"
+				t.result.Got = fmt.Sprintf("panic: %v\n%s", p, debug.Stack())
 			}
 		}()
 		c.Run(t)
 		t.checkFrames()
 	}()
-	<-ended
+	<-done
 	if t.result.Outcome == Failed && !c.Required && !t.unreachable {
-		t.result.Outcome = NotClaimed
-		t.result.Why = fmt.Sprintf("optional; expected: %s; saw: %s", t.result.Expected, t.result.Saw)
+		t.result.Outcome = Skipped
+		t.result.SkipReason = fmt.Sprintf("optional; expected: %s; got: %s", t.result.Expected, t.result.Got)
 	}
 	return t.result
 }

@@ -13,41 +13,42 @@ import (
 
 // Sub is an open subscription.
 type Sub struct {
-	// ID is its id.
+	// ID is the subscription ID.
 	ID string
-	// Stored are the events that came before EOSE.
+	// Stored holds the events received before EOSE.
 	Stored []*nostr.Event
 
 	user *User
-	mark int // behind the last frame that was looked at
+	mark int // position after the last consumed frame
 }
 
-// Open opens a subscription and reads it up to EOSE. A filter is anything that JSON can carry.
-func (u *User) Open(filters ...any) *Sub {
-	return u.OpenAs(u.conn.NewSub(), filters...)
+// Subscribe sends a REQ and reads the stored events. It fails the case unless they end with EOSE. A
+// filter may be any JSON-encodable value.
+func (u *User) Subscribe(filters ...any) *Sub {
+	return u.SubscribeAs(u.conn.NewSub(), filters...)
 }
 
-// OpenAs is Open with a subscription id.
-func (u *User) OpenAs(id string, filters ...any) *Sub {
+// SubscribeAs is like Subscribe but uses the given subscription ID.
+func (u *User) SubscribeAs(id string, filters ...any) *Sub {
 	s, end := u.request(id, filters)
 	u.t.Check(end.Label == client.LabelEOSE, "stored events, then EOSE", "%s", end)
 	return s
 }
 
-// Request sends a REQ and returns the EOSE or CLOSED that answers it, and the events before that.
+// Request is like Subscribe but also allows CLOSED. It returns the final EOSE or CLOSED frame.
 func (u *User) Request(filters ...any) (*Sub, *client.Frame) {
 	return u.request(u.conn.NewSub(), filters)
 }
 
 func (u *User) request(id string, filters []any) (*Sub, *client.Frame) {
 	s := &Sub{ID: id, user: u, mark: u.conn.Mark()}
-	ctx, cancel := u.t.Step()
+	ctx, cancel := u.t.WithTimeout()
 	defer cancel()
 	err := u.conn.SendJSON(ctx, append([]any{"REQ", id}, filters...)...)
-	u.t.Check(err == nil, "the relay reads a REQ", "%v", err)
+	u.t.Check(err == nil, "to be able to send a REQ", "%v", err)
 	for {
 		f, err := s.next()
-		u.t.Check(err == nil, "REQ is answered with EOSE or CLOSED", "%s", u.sawFor(err, "REQ", filters))
+		u.t.Check(err == nil, "EOSE or CLOSED in response to REQ", "%s", u.describeRequestError(err, "REQ", filters))
 		switch f.Label {
 		case client.LabelEvent:
 			s.Stored = append(s.Stored, s.event(f))
@@ -60,19 +61,19 @@ func (u *User) request(id string, filters []any) (*Sub, *client.Frame) {
 	}
 }
 
-func (u *User) sawFor(err error, label string, filters []any) string {
-	sent, _ := json.Marshal(filters) // was sent before
-	return fmt.Sprintf("%s, after %s %s", u.saw(err), label, client.Excerpt(sent))
+func (u *User) describeRequestError(err error, label string, filters []any) string {
+	sent, _ := json.Marshal(filters) // already encoded successfully once
+	return fmt.Sprintf("%s, after %s %s", u.describeError(err), label, client.Excerpt(sent))
 }
 
-// CheckClosed fails the case unless the CLOSED says why, for machines.
+// CheckClosed fails the case unless the CLOSED frame has a machine-readable prefix.
 func (t *T) CheckClosed(f *client.Frame) {
 	t.Check(prefix(f.Message) != "", "CLOSED with a machine-readable prefix", "%s", f)
 }
 
 // next waits for the next frame of the subscription.
 func (s *Sub) next() (*client.Frame, error) {
-	ctx, cancel := s.user.t.Step()
+	ctx, cancel := s.user.t.WithTimeout()
 	defer cancel()
 	return s.await(ctx)
 }
@@ -85,23 +86,23 @@ func (s *Sub) await(ctx context.Context) (*client.Frame, error) {
 	return f, err
 }
 
-// event returns the event of an EVENT, which must be one.
+// event returns the event in f. It fails the case if the event is malformed or does not verify.
 func (s *Sub) event(f *client.Frame) *nostr.Event {
 	s.user.t.Check(f.Malformed == nil, "an event", "%s: %v", f, f.Malformed)
 	err := f.Event.Verify()
-	s.user.t.Check(err == nil, "an event that verifies", "%s: %v", f, err)
+	s.user.t.Check(err == nil, "an event with a valid ID and signature", "%s: %v", f, err)
 	return f.Event
 }
 
 // Next waits for the next live event.
 func (s *Sub) Next() *nostr.Event {
 	f, err := s.next()
-	s.user.t.Check(err == nil, "an event comes live", "%s", s.user.saw(err))
-	s.user.t.Check(f.Label == client.LabelEvent, "an event comes live", "%s", f)
+	s.user.t.Check(err == nil, "a live event", "%s", s.user.describeError(err))
+	s.user.t.Check(f.Label == client.LabelEvent, "a live event", "%s", f)
 	return s.event(f)
 }
 
-// Expect waits for these live events, in any order, and nothing else.
+// Expect waits for the given live events in any order. Any other event fails the case.
 func (s *Sub) Expect(events ...*nostr.Event) {
 	wanted := map[nostr.ID]bool{}
 	for _, e := range events {
@@ -109,15 +110,14 @@ func (s *Sub) Expect(events ...*nostr.Event) {
 	}
 	for len(wanted) > 0 {
 		e := s.Next()
-		s.user.t.Check(wanted[e.ID], "live, once each: "+List(events), "%s", describe(e))
+		s.user.t.Check(wanted[e.ID], "live, once each: "+FormatEvents(events), "%s", describe(e))
 		delete(wanted, e.ID)
 	}
 }
 
-// Silent fails the case if anything comes for the subscription while the relay is given time to
-// send it.
-func (s *Sub) Silent(expected string) {
-	ctx, cancel := context.WithTimeout(s.user.t.ctx, s.user.t.opts.Quiet)
+// ExpectNothing fails the case if the subscription receives a frame within the quiet period.
+func (s *Sub) ExpectNothing(expected string) {
+	ctx, cancel := context.WithTimeout(s.user.t.ctx, s.user.t.opts.QuietPeriod)
 	defer cancel()
 	f, err := s.await(ctx)
 	if err == nil {
@@ -126,9 +126,9 @@ func (s *Sub) Silent(expected string) {
 	s.user.t.Check(errors.Is(err, context.DeadlineExceeded), "the connection stays open", "%v", err)
 }
 
-// SilentBut is Silent, except for frames of one label.
-func (s *Sub) SilentBut(expected, label string) {
-	ctx, cancel := context.WithTimeout(s.user.t.ctx, s.user.t.opts.Quiet)
+// ExpectOnly is like ExpectNothing but allows frames with the given label.
+func (s *Sub) ExpectOnly(expected, label string) {
+	ctx, cancel := context.WithTimeout(s.user.t.ctx, s.user.t.opts.QuietPeriod)
 	defer cancel()
 	for {
 		f, err := s.await(ctx)
@@ -139,20 +139,21 @@ func (s *Sub) SilentBut(expected, label string) {
 	}
 }
 
-// Ended waits for the CLOSED with which the relay ends the subscription.
-func (s *Sub) Ended() {
+// ExpectClosed waits for the relay to close the subscription.
+func (s *Sub) ExpectClosed() {
 	f, err := s.next()
-	s.user.t.Check(err == nil && f.Label == client.LabelClosed, "CLOSED", "%s", Saw(f, err))
+	s.user.t.Check(err == nil && f.Label == client.LabelClosed, "CLOSED", "%s", FrameOrError(f, err))
 	s.user.t.CheckClosed(f)
 }
 
-// Live reads what comes until n events have come and then nothing for a while.
-func (s *Sub) Live(n int) []*nostr.Event {
+// Collect returns live events. It waits for up to n events, then reads any more that arrive within
+// the quiet period.
+func (s *Sub) Collect(n int) []*nostr.Event {
 	var events []*nostr.Event
 	for {
-		wait := s.user.t.opts.Step
+		wait := s.user.t.opts.Timeout
 		if len(events) >= n {
-			wait = s.user.t.opts.Quiet
+			wait = s.user.t.opts.QuietPeriod
 		}
 		ctx, cancel := context.WithTimeout(s.user.t.ctx, wait)
 		f, err := s.await(ctx)
@@ -167,35 +168,35 @@ func (s *Sub) Live(n int) []*nostr.Event {
 
 // Close sends CLOSE.
 func (s *Sub) Close() {
-	ctx, cancel := s.user.t.Step()
+	ctx, cancel := s.user.t.WithTimeout()
 	defer cancel()
 	err := s.user.conn.SendJSON(ctx, "CLOSE", s.ID)
-	s.user.t.Check(err == nil, "the relay reads a CLOSE", "%v", err)
+	s.user.t.Check(err == nil, "to be able to send a CLOSE", "%v", err)
 }
 
 // Query returns the stored events for filters and closes the subscription.
 func (u *User) Query(filters ...any) []*nostr.Event {
-	s := u.Open(filters...)
+	s := u.Subscribe(filters...)
 	s.Close()
 	return s.Stored
 }
 
-// Has reports whether the relay returns the event for its id.
+// Has reports whether a query by ID returns e.
 func (u *User) Has(e *nostr.Event) bool {
 	return len(u.Query(map[string]any{"ids": []string{e.ID.String()}})) > 0
 }
 
-// Count sends a COUNT (NIP-45) and returns the frame that answers it, COUNT or CLOSED.
+// Count sends a COUNT (NIP-45) and returns the COUNT or CLOSED response.
 func (u *User) Count(filters ...any) *client.Frame {
 	id, mark := u.conn.NewSub(), u.conn.Mark()
-	ctx, cancel := u.t.Step()
+	ctx, cancel := u.t.WithTimeout()
 	defer cancel()
 	err := u.conn.SendJSON(ctx, append([]any{"COUNT", id}, filters...)...)
-	u.t.Check(err == nil, "the relay reads a COUNT", "%v", err)
+	u.t.Check(err == nil, "to be able to send a COUNT", "%v", err)
 	f, _, err := u.conn.Await(ctx, mark, func(f *client.Frame) bool {
 		return f.Sub == id && (f.Label == client.LabelCount || f.Label == client.LabelClosed)
 	})
-	u.t.Check(err == nil, "COUNT is answered with COUNT or CLOSED", "%s", u.saw(err))
+	u.t.Check(err == nil, "COUNT or CLOSED in response to COUNT", "%s", u.describeError(err))
 	if f.Label == client.LabelClosed {
 		u.t.CheckClosed(f)
 	} else {
@@ -204,40 +205,48 @@ func (u *User) Count(filters ...any) *client.Frame {
 	return f
 }
 
-// Same fails the case unless the events are these, in this order.
-func (t *T) Same(what string, want, got []*nostr.Event) {
+// CheckOrdered fails the case unless got has the same event IDs as want, in the same order.
+func (t *T) CheckOrdered(desc string, want, got []*nostr.Event) {
 	for i := range max(len(want), len(got)) {
 		switch {
 		case i >= len(got):
-			t.Fail(what+": "+List(want), "%s; number %d is missing: %s", List(got), i+1, describe(want[i]))
+			t.Fail(desc+": "+FormatEvents(want), "%s; event %d is missing: %s", FormatEvents(got), i+1, describe(want[i]))
 		case i >= len(want):
-			t.Fail(what+": "+List(want), "%s; number %d is too much: %s", List(got), i+1, describe(got[i]))
+			t.Fail(desc+": "+FormatEvents(want), "%s; event %d is unexpected: %s", FormatEvents(got), i+1, describe(got[i]))
 		case want[i].ID != got[i].ID:
-			t.Fail(what+": "+List(want), "%s; number %d is %s, not %s", List(got), i+1, describe(got[i]), describe(want[i]))
+			t.Fail(desc+": "+FormatEvents(want), "%s; event %d is %s, not %s", FormatEvents(got), i+1, describe(got[i]),
+				describe(want[i]))
 		}
 	}
 }
 
-// SameSet fails the case unless the events are these, each once, in any order.
-func (t *T) SameSet(what string, want, got []*nostr.Event) {
+// CheckUnordered fails the case unless got has each event in want exactly once, and no others.
+func (t *T) CheckUnordered(desc string, want, got []*nostr.Event) {
 	missing := map[nostr.ID]bool{}
 	for _, e := range want {
 		missing[e.ID] = true
 	}
 	for _, e := range got {
-		t.Check(missing[e.ID], what+": "+List(want), "%s is too much in %s", e.ID, List(got))
+		t.Check(missing[e.ID], desc+": "+FormatEvents(want), "%s is unexpected in %s", e.ID, FormatEvents(got))
 		delete(missing, e.ID)
 	}
-	t.Check(len(missing) == 0, what+": "+List(want), "%s", List(got))
+	t.Check(len(missing) == 0, desc+": "+FormatEvents(want), "%s", FormatEvents(got))
 }
 
-// List returns events for a person.
-func List(events []*nostr.Event) string {
-	const most = 8
+// CheckUnchanged fails the case unless got contains only e, with every field intact.
+func (t *T) CheckUnchanged(e *nostr.Event, got []*nostr.Event) {
+	t.CheckOrdered("the event", []*nostr.Event{e}, got)
+	wantJSON, gotJSON := e.AppendJSON(nil), got[0].AppendJSON(nil)
+	t.Check(string(wantJSON) == string(gotJSON), client.Excerpt(wantJSON), "%s", client.Excerpt(gotJSON))
+}
+
+// FormatEvents summarizes events for a report.
+func FormatEvents(events []*nostr.Event) string {
+	const maxShown = 8
 	var b strings.Builder
 	for i, e := range events {
-		if i == most {
-			fmt.Fprintf(&b, " … (%d in all)", len(events))
+		if i == maxShown {
+			fmt.Fprintf(&b, " … (%d total)", len(events))
 			break
 		}
 		fmt.Fprintf(&b, " %.8s@%d", e.ID, e.CreatedAt)

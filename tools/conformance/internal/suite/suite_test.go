@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 }
 
 func options() suite.Options {
-	return suite.Options{Step: time.Second, Quiet: time.Millisecond, Parallel: 3}
+	return suite.Options{Timeout: time.Second, QuietPeriod: time.Millisecond, Parallel: 3}
 }
 
 func run(t *testing.T, o suite.Options, cases ...suite.Case) suite.Report {
@@ -30,85 +30,90 @@ func run(t *testing.T, o suite.Options, cases ...suite.Case) suite.Report {
 	return suite.Run(t.Context(), relay, cases, o, nil)
 }
 
-func TestOutcomes(t *testing.T) {
+func TestRun_Outcomes(t *testing.T) {
 	var cleaned atomic.Bool
 	cases := []suite.Case{
 		{NIP: 9, ID: "passes", Required: true, Run: func(*suite.T) {}},
-		{NIP: 1, ID: "fails", Title: "a relay does it", Required: true, Run: func(t *suite.T) {
+		{NIP: 1, ID: "fails", Title: "example", Required: true, Run: func(t *suite.T) {
 			defer cleaned.Store(true)
 			t.Fail("one thing", "another: %d\nand\x00more", 1)
 			cleaned.Store(false) // not reached
 		}},
 		{NIP: 1, ID: "optional", Run: func(t *suite.T) { t.Check(false, "one thing", "another") }},
-		{NIP: 1, ID: "declined", Required: true, Run: func(t *suite.T) { t.NotClaimed("because of %s", "policy") }},
-		{NIP: 45, ID: "needs", Needs: []int{45}, Required: true, Run: func(t *suite.T) { t.Fail("not to be run", "it was") }},
+		{NIP: 1, ID: "declined", Required: true, Run: func(t *suite.T) { t.Skip("because of %s", "policy") }},
+		{
+			NIP: 45, ID: "needs", Needs: []int{45}, Required: true, Run: func(t *suite.T) {
+				t.Fail("a skipped case", "the case ran")
+			},
+		},
 		{NIP: 1, ID: "panics", Required: true, Run: func(*suite.T) { panic("oh") }},
 	}
 	report := run(t, options(), cases...)
-	require.True(t, cleaned.Load(), "what a case deferred runs")
+	require.True(t, cleaned.Load(), "deferred functions must run")
 
 	got := map[string]suite.Outcome{}
 	for i := range report {
 		got[report[i].Case.Name()] = report[i].Outcome
 	}
 	require.Equal(t, map[string]suite.Outcome{
-		"NIP-09/passes": suite.Passed, "NIP-01/fails": suite.Failed, "NIP-01/optional": suite.NotClaimed,
-		"NIP-01/declined": suite.NotClaimed, "NIP-45/needs": suite.NotClaimed, "NIP-01/panics": suite.Failed,
+		"NIP-09/passes": suite.Passed, "NIP-01/fails": suite.Failed, "NIP-01/optional": suite.Skipped,
+		"NIP-01/declined": suite.Skipped, "NIP-45/needs": suite.Skipped, "NIP-01/panics": suite.Failed,
 	}, got)
 	require.Equal(t, 9, report[4].Case.NIP, "sorted by NIP")
 
 	var out bytes.Buffer
 	require.NoError(t, report.Print(&out))
 	require.Contains(t, out.String(), "expected: one thing\n")
-	require.Contains(t, out.String(), "saw:      another: 1\n")
+	require.Contains(t, out.String(), "got:      another: 1\n")
 	require.Contains(t, out.String(), "and<U+0000>more\n")
-	require.Contains(t, out.String(), "optional; expected: one thing; saw: another\n")
+	require.Contains(t, out.String(), "optional; expected: one thing; got: another\n")
 	require.Contains(t, out.String(), "because of policy\n")
-	require.Contains(t, out.String(), "NIP-45 is not among the supported NIPs\n")
-	require.Regexp(t, `\nRESULT \{"passed":1,"failed":2,"not_claimed":3\}\n$`, out.String())
+	require.Contains(t, out.String(), "NIP-45 is not advertised\n")
+	require.Regexp(t, `\nRESULT \{"passed":1,"failed":2,"skipped":3\}\n$`, out.String())
 }
 
-func TestChoiceAndClaims(t *testing.T) {
+func TestRun_OnlyAndAssumeNIPs(t *testing.T) {
 	pass := func(*suite.T) {}
 	cases := []suite.Case{
-		{NIP: 1, ID: "a/one", Run: pass}, {NIP: 1, ID: "b/two", Run: pass},
+		{NIP: 1, ID: "a/one", Run: pass},
+		{NIP: 1, ID: "b/two", Run: pass},
 		{NIP: 45, ID: "count", Needs: []int{45}, Run: pass},
 	}
 	o := options()
-	o.Only, o.Claims = []string{"NIP-01/b", "NIP-45/"}, []int{45}
+	o.Only, o.AssumeNIPs = []string{"NIP-01/b", "NIP-45/"}, []int{45}
 	report := run(t, o, cases...)
 	require.Len(t, report, 2)
 	require.Equal(t, 2, report.Count(suite.Passed))
 }
 
-func TestParallelismIsBounded(t *testing.T) {
-	var running, most atomic.Int64
+func TestRun_LimitsParallelism(t *testing.T) {
+	var running, peak atomic.Int64
 	cases := make([]suite.Case, 20)
 	for i := range cases {
 		cases[i] = suite.Case{NIP: 1, ID: "case", Run: func(t *suite.T) {
 			now := running.Add(1)
-			for seen := most.Load(); now > seen && !most.CompareAndSwap(seen, now); {
-				seen = most.Load()
+			for seen := peak.Load(); now > seen && !peak.CompareAndSwap(seen, now); {
+				seen = peak.Load()
 			}
-			t.Pause(time.Millisecond)
+			t.Sleep(time.Millisecond)
 			running.Add(-1)
 		}}
 	}
 	require.Equal(t, 20, run(t, options(), cases...).Count(suite.Passed))
-	require.LessOrEqual(t, most.Load(), int64(3))
+	require.LessOrEqual(t, peak.Load(), int64(3))
 }
 
-func TestTheRunEndsWithItsContext(t *testing.T) {
+func TestRun_StopsOnCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	relay := &suite.Relay{URL: "ws://relay.example"}
 	report := suite.Run(ctx, relay, []suite.Case{{NIP: 1, ID: "waits", Required: true, Run: func(t *suite.T) {
 		cancel()
-		t.Pause(time.Hour)
+		t.Sleep(time.Hour)
 	}}}, options(), nil)
 	require.Equal(t, 1, report.Count(suite.Failed))
 }
 
-func TestRandomCasesAreRepeatable(t *testing.T) {
+func TestRand_IsDeterministic(t *testing.T) {
 	draw := func(seed uint64, id string) (n uint64) {
 		o := options()
 		o.Seed = seed

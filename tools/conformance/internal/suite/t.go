@@ -13,117 +13,117 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/client"
 )
 
-// T is a running case. Its methods may only be called by the case's goroutine, and end it when the
-// relay does otherwise than they say.
+// T is the state of a running case. Its methods must be called from the case's goroutine, and stop
+// the case if an assertion fails.
 type T struct {
-	ctx    context.Context // of the case; ends with it
+	ctx    context.Context // canceled when the case finishes
 	relay  *Relay
 	opts   *Options
 	result Result
 	conns  []*client.Conn
-	// unreachable is set when the relay takes no connection, which no case makes optional.
+	// unreachable is set if dialing failed. That is a failure even in an optional case.
 	unreachable bool
 }
 
-// Context is the context of the case.
+// Context returns a context that is canceled when the case finishes.
 func (t *T) Context() context.Context { return t.ctx }
 
-// Relay is the relay that the case is about.
+// Relay returns the relay under test.
 func (t *T) Relay() *Relay { return t.relay }
 
-// Claims reports whether the relay claims a NIP.
-func (t *T) Claims(nip int) bool {
-	_, ok := t.relay.claims(t.opts, []int{nip})
+// Supports reports whether the NIP is advertised or assumed.
+func (t *T) Supports(nip int) bool {
+	_, ok := t.relay.supports(t.opts, []int{nip})
 	return ok
 }
 
-// Options are the options of the run.
+// Options returns the settings for the run.
 func (t *T) Options() *Options { return t.opts }
 
-// Rand returns the case's random numbers, the same for the same seed.
+// Rand returns a new generator, seeded from the run's seed and the case's name.
 func (t *T) Rand() *rand.Rand {
 	h := uint64(14695981039346656037)
 	for _, b := range []byte(t.result.Case.Name()) {
 		h = (h ^ uint64(b)) * 1099511628211
 	}
-	return rand.New(rand.NewPCG(t.opts.Seed, h)) //nolint:gosec // a case must be repeatable, not secret
+	return rand.New(rand.NewPCG(t.opts.Seed, h)) //nolint:gosec // cases must be reproducible
 }
 
-// Fail ends the case: the relay did something else than what was expected.
-func (t *T) Fail(expected, saw string, args ...any) {
-	t.result.Outcome, t.result.Expected, t.result.Saw = Failed, expected, fmt.Sprintf(saw, args...)
+// Fail records a failure and stops the case. format and args describe the actual behavior.
+func (t *T) Fail(expected, format string, args ...any) {
+	t.result.Outcome, t.result.Expected, t.result.Got = Failed, expected, fmt.Sprintf(format, args...)
 	runtime.Goexit()
 }
 
 // Check fails the case unless ok.
-func (t *T) Check(ok bool, expected, saw string, args ...any) {
+func (t *T) Check(ok bool, expected, format string, args ...any) {
 	if !ok {
-		t.Fail(expected, saw, args...)
+		t.Fail(expected, format, args...)
 	}
 }
 
-// NotClaimed ends the case without a verdict: the relay does not claim to do this.
-func (t *T) NotClaimed(why string, args ...any) {
-	t.result.Outcome, t.result.Why = NotClaimed, fmt.Sprintf(why, args...)
+// Skip stops the case because it does not apply to the relay.
+func (t *T) Skip(format string, args ...any) {
+	t.result.Outcome, t.result.SkipReason = Skipped, fmt.Sprintf(format, args...)
 	runtime.Goexit()
 }
 
-// Step returns a context for one answer of the relay.
-func (t *T) Step() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(t.ctx, t.opts.Step)
+// WithTimeout returns a context that expires after the response timeout.
+func (t *T) WithTimeout() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(t.ctx, t.opts.Timeout)
 }
 
-// Pause waits, or ends the case with the run.
-func (t *T) Pause(d time.Duration) {
+// Sleep waits for d. It fails the case if the run is canceled first.
+func (t *T) Sleep(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 	case <-t.ctx.Done():
-		t.Fail("the case runs to its end", "%v", context.Cause(t.ctx))
+		t.Fail("the case to finish", "%v", context.Cause(t.ctx))
 	}
 }
 
-// Eventually tries until do reports success, for Step at most, and then fails the case.
-func (t *T) Eventually(expected string, do func() (saw string, ok bool)) {
-	deadline := time.Now().Add(t.opts.Step)
+// Eventually polls check until it succeeds. It fails the case after the response timeout.
+func (t *T) Eventually(expected string, check func() (got string, ok bool)) {
+	deadline := time.Now().Add(t.opts.Timeout)
 	for {
-		saw, ok := do()
+		got, ok := check()
 		if ok {
 			return
 		}
-		t.Check(time.Now().Before(deadline), expected, "%s", saw)
-		t.Pause(50 * time.Millisecond)
+		t.Check(time.Now().Before(deadline), expected, "%s", got)
+		t.Sleep(50 * time.Millisecond)
 	}
 }
 
-// Each runs do for 0 to n-1 at the same time, and fails the case with the first error. do must not
-// end the case.
-func (t *T) Each(n int, expected string, do func(ctx context.Context, i int) error) {
+// Parallel calls do concurrently for each i in [0, n) and fails the case on the first error. do
+// must not make assertions.
+func (t *T) Parallel(n int, expected string, do func(ctx context.Context, i int) error) {
 	errs := make([]error, n)
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range n {
-		running.Go(func() {
-			ctx, cancel := t.Step()
+		wg.Go(func() {
+			ctx, cancel := t.WithTimeout()
 			defer cancel()
 			errs[i] = do(ctx, i)
 		})
 	}
-	running.Wait()
+	wg.Wait()
 	for i, err := range errs {
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("nothing within %v (--step)", t.opts.Step)
+			err = fmt.Errorf("no response within %v (see --timeout)", t.opts.Timeout)
 		}
-		t.Check(err == nil, expected, "number %d of %d: %v", i+1, n, err)
+		t.Check(err == nil, expected, "call %d of %d: %v", i+1, n, err)
 	}
 }
 
-// Now returns the current Unix second.
+// Now returns the current time in Unix seconds.
 func (t *T) Now() int64 { return time.Now().Unix() }
 
-// Past returns n different Unix seconds, rising, of which the last is now. Relays that take only
-// new events take them.
-func (t *T) Past(n int) []int64 {
+// Timestamps returns n consecutive Unix times in seconds, ending with the current time. They are
+// recent so that relays that reject old events accept them.
+func (t *T) Timestamps(n int) []int64 {
 	now := t.Now()
 	seconds := make([]int64, n)
 	for i := range seconds {
@@ -139,15 +139,15 @@ func (t *T) Key() *nostr.SecretKey {
 	return key
 }
 
-// Dial opens a connection and says nothing on it. It tries for a while: what another case did may
-// have made the relay start again.
+// Dial opens a connection without authenticating. It retries until the response timeout, because
+// another case may have caused the relay to restart.
 func (t *T) Dial() *client.Conn {
-	ctx, cancel := t.Step()
+	ctx, cancel := t.WithTimeout()
 	defer cancel()
-	c, err := client.Dial(ctx, t.relay.http, t.relay.next())
+	c, err := client.Dial(ctx, t.relay.http, t.relay.nextURL())
 	for err != nil && ctx.Err() == nil {
-		t.Pause(50 * time.Millisecond)
-		c, err = client.Dial(ctx, t.relay.http, t.relay.next())
+		t.Sleep(50 * time.Millisecond)
+		c, err = client.Dial(ctx, t.relay.http, t.relay.nextURL())
 	}
 	t.unreachable = err != nil
 	t.Check(err == nil, "a WebSocket connection", "%v", err)
@@ -155,19 +155,19 @@ func (t *T) Dial() *client.Conn {
 	return c
 }
 
-// close closes what the case opened.
+// close closes the case's connections.
 func (t *T) close() {
 	for _, c := range t.conns {
 		c.Close()
 	}
 }
 
-// checkFrames fails the case if the relay sent a frame that no client can read. Events were looked
-// at where they were asked for.
+// checkFrames fails the case if the relay sent a malformed frame. EVENT frames are checked by Sub
+// instead.
 func (t *T) checkFrames() {
 	for _, c := range t.conns {
 		for _, f := range c.Since(0) {
-			t.Check(f.Malformed == nil || f.Label == client.LabelEvent, "frames as NIP-01 has them", "%s: %v", &f, f.Malformed)
+			t.Check(f.Malformed == nil || f.Label == client.LabelEvent, "well-formed frames", "%s: %v", &f, f.Malformed)
 		}
 	}
 }

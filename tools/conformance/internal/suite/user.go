@@ -11,12 +11,12 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/client"
 )
 
-// User is a key with a connection. Its methods end the case when the relay does otherwise than they
-// say.
+// User is a key pair with a connection. Its methods fail the case if the relay does not respond as
+// the protocol requires.
 type User struct {
-	// Key signs what the user makes.
+	// Key signs the user's events.
 	Key *nostr.SecretKey
-	// Pub is its public key, Hex the same as in a filter.
+	// Pub is the public key, and Hex is its hex encoding.
 	Pub nostr.PubKey
 	Hex string
 
@@ -24,9 +24,9 @@ type User struct {
 	conn *client.Conn
 }
 
-// User returns a new key with a connection, authenticated where the relay wants that.
+// User connects with a new key, and authenticates if the relay requests it.
 func (t *T) User() *User {
-	u := t.Guest()
+	u := t.Unauthenticated()
 	u.login()
 	return u
 }
@@ -40,53 +40,53 @@ func (t *T) Users(n int) []*User {
 	return users
 }
 
-// Guest returns a new key with a connection on which it has not authenticated.
-func (t *T) Guest() *User {
+// Unauthenticated connects with a new key but does not authenticate.
+func (t *T) Unauthenticated() *User {
 	key := t.Key()
 	return &User{Key: key, Pub: key.PubKey(), Hex: key.PubKey().String(), t: t, conn: t.Dial()}
 }
 
-// Again returns the same user over another connection.
-func (u *User) Again() *User {
-	again := *u
-	again.conn = u.t.Dial()
-	again.login()
-	return &again
+// NewConn returns a copy of u with a new connection, authenticated if the relay requests it.
+func (u *User) NewConn() *User {
+	clone := *u
+	clone.conn = u.t.Dial()
+	clone.login()
+	return &clone
 }
 
-// As returns a user with another key on the same connection.
-func (u *User) As(key *nostr.SecretKey) *User {
+// WithKey returns a user with another key on the same connection.
+func (u *User) WithKey(key *nostr.SecretKey) *User {
 	return &User{Key: key, Pub: key.PubKey(), Hex: key.PubKey().String(), t: u.t, conn: u.conn}
 }
 
-// Conn is the user's connection.
+// Conn returns the user's connection.
 func (u *User) Conn() *client.Conn { return u.conn }
 
-// login authenticates where the relay asks for it. A relay that lets strangers in need not let this
-// one authenticate.
+// login authenticates if the relay requests it. A rejection fails the case only if the relay
+// requires authentication.
 func (u *User) login() {
-	if !u.t.relay.Greets && !u.t.relay.Locked {
+	if !u.t.relay.ChallengesOnConnect && !u.t.relay.RequiresAuth {
 		return
 	}
-	v := u.answer(client.LabelAuth, u.AuthEvent(u.Challenge()))
-	u.t.Check(v.OK || !u.t.relay.Locked, "an unknown key can authenticate", "%s", v)
+	v := u.roundTrip(client.LabelAuth, u.AuthEvent(u.Challenge()))
+	u.t.Check(v.OK || !u.t.relay.RequiresAuth, "an unknown key can authenticate", "%s", v)
 }
 
-// Challenge returns the relay's newest challenge on this connection. If none came, it asks for
-// something that may need one.
+// Challenge returns the latest challenge on the connection. If the relay does not send one on
+// connect, Challenge provokes it by requesting private messages.
 func (u *User) Challenge() string {
 	isAuth := func(f *client.Frame) bool { return f.Label == client.LabelAuth }
-	if !u.t.relay.Greets {
-		ctx, cancel := u.t.Step()
+	if !u.t.relay.ChallengesOnConnect {
+		ctx, cancel := u.t.WithTimeout()
 		defer cancel()
 		_ = u.conn.SendJSON(ctx, "REQ", u.conn.NewSub(),
 			map[string]any{"kinds": []int{4, 1059}, "#p": []string{u.Hex}, "limit": 1})
 	}
-	ctx, cancel := u.t.Step()
+	ctx, cancel := u.t.WithTimeout()
 	defer cancel()
 	f, _, err := u.conn.Await(ctx, 0, isAuth)
-	if err != nil && !u.t.relay.Locked {
-		u.t.NotClaimed("the relay sends no challenge")
+	if err != nil && !u.t.relay.RequiresAuth {
+		u.t.Skip("the relay sends no challenge")
 	}
 	u.t.Check(err == nil, "a challenge", "%v", err)
 	for _, later := range u.conn.Since(0) {
@@ -97,12 +97,12 @@ func (u *User) Challenge() string {
 	return f.Message
 }
 
-// AuthEvent returns the answer to a challenge, as the user signs it for this relay now.
+// AuthEvent returns a signed NIP-42 response to challenge.
 func (u *User) AuthEvent(challenge string) *nostr.Event {
 	return u.Event(u.t.Now(), nostr.KindAuth, "", nostr.Tag{"relay", u.conn.URL()}, nostr.Tag{"challenge", challenge})
 }
 
-// Authenticate sends an AUTH and returns the relay's answer.
+// Authenticate sends e in an AUTH frame and returns the verdict.
 func (u *User) Authenticate(e *nostr.Event) client.Verdict {
 	return u.submit(client.LabelAuth, e)
 }
@@ -115,51 +115,51 @@ func (u *User) Event(at int64, kind nostr.Kind, content string, tags ...nostr.Ta
 	return e
 }
 
-// Note signs a text note of now.
+// Note signs a text note with the current time.
 func (u *User) Note(content string, tags ...nostr.Tag) *nostr.Event {
 	return u.Event(u.t.Now(), nostr.KindText, content, tags...)
 }
 
-// submit sends an event and returns the answer, which must come and be as NIP-01 has it.
+// submit is like roundTrip but also requires a rejection to have a machine-readable prefix.
 func (u *User) submit(label string, e *nostr.Event) client.Verdict {
-	v := u.answer(label, e)
+	v := u.roundTrip(label, e)
 	u.t.checkVerdict(v)
 	return v
 }
 
-// answer sends an event and returns the answer, which must come.
-func (u *User) answer(label string, e *nostr.Event) client.Verdict {
-	ctx, cancel := u.t.Step()
+// roundTrip sends e and waits for its OK.
+func (u *User) roundTrip(label string, e *nostr.Event) client.Verdict {
+	ctx, cancel := u.t.WithTimeout()
 	defer cancel()
 	v, err := u.conn.Submit(ctx, label, e.ID, e.AppendJSON(nil))
-	u.t.Check(err == nil, label+" is answered with an OK for its id", "%s", u.saw(err))
+	u.t.Check(err == nil, "an OK for the "+label, "%s", u.describeError(err))
 	return v
 }
 
-// saw describes why an answer did not come, with what the relay said meanwhile if that may explain
-// it.
-func (u *User) saw(err error) string {
+// describeError formats err with the last few NOTICE and CLOSED frames, which often explain a
+// missing response.
+func (u *User) describeError(err error) string {
 	if err == nil {
 		return ""
 	}
-	text := Saw(nil, err)
-	var said []string
+	text := FrameOrError(nil, err)
+	var messages []string
 	for _, f := range u.conn.Since(0) {
 		if f.Label == client.LabelNotice || f.Label == client.LabelClosed {
-			said = append(said, f.String())
+			messages = append(messages, f.String())
 		}
 	}
-	if len(said) > 0 {
-		text += "; the relay said " + strings.Join(said[max(0, len(said)-3):], ", ")
+	if len(messages) > 0 {
+		text += "; the relay sent " + strings.Join(messages[max(0, len(messages)-3):], ", ")
 	}
 	return text
 }
 
-// Saw describes a frame that came, or why none did.
-func Saw(f *client.Frame, err error) string {
+// FrameOrError formats the result of client.Conn.Await for a report.
+func FrameOrError(f *client.Frame, err error) string {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return "nothing"
+		return "no response"
 	case err != nil:
 		return err.Error()
 	default:
@@ -167,18 +167,18 @@ func Saw(f *client.Frame, err error) string {
 	}
 }
 
-// prefixes are the machine-readable words of NIP-01 and NIP-42. NIP-01 names unsupported in an
-// example.
+// prefixes lists the machine-readable prefixes in NIP-01 and NIP-42. "unsupported" appears only in
+// a NIP-01 example.
 var prefixes = []string{
 	"duplicate", "pow", "blocked", "rate-limited", "invalid", "restricted", "mute", "error",
 	"auth-required", "unsupported",
 }
 
-var refusal = regexp.MustCompile(`^([a-z-]+): ?\S`)
+var prefixPattern = regexp.MustCompile(`^([a-z-]+): ?\S`)
 
-// prefix returns the machine-readable word of a message, empty if it has none of the known ones.
+// prefix returns message's machine-readable prefix, or "" if it is missing or unknown.
 func prefix(message string) string {
-	m := refusal.FindStringSubmatch(message)
+	m := prefixPattern.FindStringSubmatch(message)
 	if m == nil || !slices.Contains(prefixes, m[1]) {
 		return ""
 	}
@@ -186,110 +186,117 @@ func prefix(message string) string {
 }
 
 func (t *T) checkVerdict(v client.Verdict) {
-	t.Check(v.OK || prefix(v.Message) != "", "a refusal that begins with a machine-readable prefix", "%s", v)
+	t.Check(v.OK || prefix(v.Message) != "", "a rejection that begins with a machine-readable prefix", "%s", v)
 }
 
-// Offer publishes an event and returns the relay's answer.
-func (u *User) Offer(e *nostr.Event) client.Verdict { return u.submit(client.LabelEvent, e) }
+// Publish sends e and returns the verdict.
+func (u *User) Publish(e *nostr.Event) client.Verdict { return u.submit(client.LabelEvent, e) }
 
-// window is how many events are in flight when many are published; relays limit it.
-const window = 64
+// maxInFlight limits the unacknowledged events in PublishAll, to stay within relay limits.
+const maxInFlight = 64
 
-// Accept publishes events, which the relay must accept.
-func (u *User) Accept(events ...*nostr.Event) {
-	for i, v := range u.OfferAll(events...) {
+// MustPublish publishes events and fails the case if any is rejected.
+func (u *User) MustPublish(events ...*nostr.Event) {
+	for i, v := range u.PublishAll(events...) {
 		u.t.Fail("OK true for "+describe(events[i]), "%s", v)
 	}
 }
 
-// OfferAll publishes events, many at a time, and returns the verdicts on those that the relay
-// refused.
-func (u *User) OfferAll(events ...*nostr.Event) map[int]client.Verdict {
-	refused := map[int]client.Verdict{}
-	for from := 0; from < len(events); from += window {
-		batch := events[from:min(from+window, len(events))]
+// PublishAll publishes events in batches and returns the rejections, keyed by index.
+func (u *User) PublishAll(events ...*nostr.Event) map[int]client.Verdict {
+	rejected := map[int]client.Verdict{}
+	for from := 0; from < len(events); from += maxInFlight {
+		batch := events[from:min(from+maxInFlight, len(events))]
 		mark := u.conn.Mark()
-		ctx, cancel := u.t.Step()
+		ctx, cancel := u.t.WithTimeout()
 		for _, e := range batch {
 			err := u.conn.Send(ctx, []byte(`["EVENT",`+string(e.AppendJSON(nil))+`]`))
-			u.t.Check(err == nil, "the relay reads an EVENT", "%v", err)
+			u.t.Check(err == nil, "to be able to send an EVENT", "%v", err)
 		}
 		cancel()
 		for i, e := range batch {
-			ctx, cancel := u.t.Step()
+			ctx, cancel := u.t.WithTimeout()
 			v, err := u.conn.Verdict(ctx, mark, e.ID)
 			cancel()
-			u.t.Check(err == nil, "EVENT is answered with an OK for its id", "%s", u.saw(err))
+			u.t.Check(err == nil, "an OK for the EVENT", "%s", u.describeError(err))
 			u.t.checkVerdict(v)
 			if !v.OK {
-				refused[from+i] = v
+				rejected[from+i] = v
 			}
 		}
 	}
-	return refused
+	return rejected
 }
 
-// AcceptOrDecline publishes an event; a relay that refuses it does not claim to take such events.
-func (u *User) AcceptOrDecline(e *nostr.Event) {
-	if v := u.Offer(e); !v.OK {
-		u.t.NotClaimed("the relay refuses kind %d: %s", e.Kind, v.Message)
+// PublishOrSkip publishes e and skips the case if it is rejected.
+func (u *User) PublishOrSkip(e *nostr.Event) {
+	if v := u.Publish(e); !v.OK {
+		u.t.Skip("the relay rejects kind %d: %s", e.Kind, v.Message)
 	}
 }
 
-// Refuse publishes an event, which the relay must refuse, with one of the prefixes if there are
-// any.
-func (u *User) Refuse(e *nostr.Event, with ...string) {
-	v := u.Offer(e)
+// ExpectRejected publishes e and fails the case if it is accepted. If any allowed prefixes are
+// given, the rejection must use one of them.
+func (u *User) ExpectRejected(e *nostr.Event, allowed ...string) {
+	v := u.Publish(e)
 	u.t.Check(!v.OK, "OK false for "+describe(e), "%s", v)
-	u.t.Check(len(with) == 0 || slices.Contains(with, prefix(v.Message)),
-		"a refusal with "+strings.Join(with, " or "), "%s", v)
+	u.t.Check(len(allowed) == 0 || slices.Contains(allowed, prefix(v.Message)),
+		"a rejection with "+strings.Join(allowed, " or "), "%s", v)
 }
 
-// describe returns an event for a person.
+// describe formats e for a report.
 func describe(e *nostr.Event) string {
 	return "the event " + client.Excerpt(e.AppendJSON(nil))
 }
 
-// OfferRaw sends an event's bytes in an EVENT and returns the relay's answer to id.
-func (u *User) OfferRaw(id nostr.ID, raw []byte) client.Verdict {
-	return u.OfferFrame(id, []byte(`["EVENT",`+string(raw)+`]`))
+// PublishRaw sends raw in an EVENT frame and returns the verdict for the given ID.
+func (u *User) PublishRaw(id nostr.ID, raw []byte) client.Verdict {
+	return u.PublishFrame(id, []byte(`["EVENT",`+string(raw)+`]`))
 }
 
-// OfferBefore publishes events and a frame right behind them, and returns the answers to the
-// events, all of which must come, before the relay hangs up if it does.
-func (u *User) OfferBefore(frame []byte, events ...*nostr.Event) []client.Verdict {
+// PublishThenSend sends events followed immediately by frame, and returns the events' verdicts. The
+// relay must send all of them, even if it then disconnects.
+func (u *User) PublishThenSend(frame []byte, events ...*nostr.Event) []client.Verdict {
 	mark := u.conn.Mark()
 	for _, e := range events {
-		u.send([]byte(`["EVENT",` + string(e.AppendJSON(nil)) + `]`))
+		u.trySend([]byte(`["EVENT",` + string(e.AppendJSON(nil)) + `]`))
 	}
-	u.send(frame)
+	u.trySend(frame)
 	verdicts := make([]client.Verdict, len(events))
 	for i, e := range events {
-		ctx, cancel := u.t.Step()
+		ctx, cancel := u.t.WithTimeout()
 		v, err := u.conn.Verdict(ctx, mark, e.ID)
 		cancel()
-		u.t.Check(err == nil, "an OK for each EVENT", "%s for the one with number %d", u.saw(err), i)
+		u.t.Check(err == nil, "an OK for each EVENT", "%s for event %d", u.describeError(err), i)
 		verdicts[i] = v
 	}
 	return verdicts
 }
 
-// send sends a frame; that the relay has hung up meanwhile shows in what is missing.
-func (u *User) send(frame []byte) {
-	ctx, cancel := u.t.Step()
+// Send sends elements as a JSON array.
+func (u *User) Send(elements ...any) {
+	ctx, cancel := u.t.WithTimeout()
+	defer cancel()
+	err := u.conn.SendJSON(ctx, elements...)
+	u.t.Check(err == nil, "to be able to send a frame", "%v", err)
+}
+
+// trySend sends frame and ignores errors. A disconnect shows up later as a missing response.
+func (u *User) trySend(frame []byte) {
+	ctx, cancel := u.t.WithTimeout()
 	defer cancel()
 	_ = u.conn.Send(ctx, frame)
 }
 
-// OfferFrame sends a frame and returns the relay's OK to id.
-func (u *User) OfferFrame(id nostr.ID, frame []byte) client.Verdict {
-	ctx, cancel := u.t.Step()
+// PublishFrame sends frame verbatim and returns the verdict for the given ID.
+func (u *User) PublishFrame(id nostr.ID, frame []byte) client.Verdict {
+	ctx, cancel := u.t.WithTimeout()
 	defer cancel()
 	mark := u.conn.Mark()
 	err := u.conn.Send(ctx, frame)
-	u.t.Check(err == nil, "the relay reads "+client.Excerpt(frame), "%v", err)
+	u.t.Check(err == nil, "to be able to send "+client.Excerpt(frame), "%v", err)
 	v, err := u.conn.Verdict(ctx, mark, id)
-	u.t.Check(err == nil, "an OK for the id in "+client.Excerpt(frame), "%s", u.saw(err))
+	u.t.Check(err == nil, "an OK for the id in "+client.Excerpt(frame), "%s", u.describeError(err))
 	u.t.checkVerdict(v)
 	return v
 }
