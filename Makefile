@@ -164,6 +164,7 @@ gen: $(TOOLS_STAMP) ## Regenerate what is generated: protobuf code and reference
 doc: build ## Regenerate services/docs/reference and the README and schema of the chart
 	@bin/confdoc --bin bin -o services/docs/reference
 	@go run ./tools/kinddoc -o services/docs/reference/kinds.md
+	@go run ./tools/conformance/cmd/conformance list -o services/docs/reference/conformance-cases.md
 	@go run ./tools/chartdoc
 
 fmt: $(TOOLS_STAMP) ## Format Go and protobuf

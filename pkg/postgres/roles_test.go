@@ -25,7 +25,7 @@ func tables(t *testing.T, p *pgxpool.Pool, schema string) []string {
 	return list
 }
 
-func TestSearchReadsAndCannotWrite(t *testing.T) {
+func TestRoles_SearchIsReadOnly(t *testing.T) {
 	t.Parallel()
 	admin, search := pgtest.New(t), pgtest.NewAs(t, "apiary_search")
 	for _, table := range tables(t, admin, "ingest") {
@@ -58,7 +58,7 @@ func TestSearchReadsAndCannotWrite(t *testing.T) {
 	}
 }
 
-func TestIngestOwnsNothing(t *testing.T) {
+func TestRoles_IngestCannotChangeSchema(t *testing.T) {
 	t.Parallel()
 	ingest := pgtest.NewAs(t, "apiary_ingest")
 	for _, statement := range []string{
@@ -70,7 +70,7 @@ func TestIngestOwnsNothing(t *testing.T) {
 	}
 }
 
-// insertEvent stores an event of a time and returns the partition that holds it.
+// insertEvent stores an event with the given timestamp and returns the name of its partition.
 func insertEvent(t *testing.T, ingest *pgxpool.Pool, id byte, at time.Time) string {
 	t.Helper()
 	key := make([]byte, 32)
@@ -84,19 +84,18 @@ func insertEvent(t *testing.T, ingest *pgxpool.Pool, id byte, at time.Time) stri
 	return partition
 }
 
-func TestIngestMakesPartitions(t *testing.T) {
+func TestEnsureEventPartitions_CreatesMonthlyPartitions(t *testing.T) {
 	t.Parallel()
 	ingest := pgtest.NewAs(t, "apiary_ingest")
 	ensure := func(from time.Time, months int) int {
-		var made int
-		require.NoError(t, ingest.QueryRow(t.Context(), `SELECT ingest.ensure_event_partitions($1, $2)`, from,
-			months).Scan(&made))
-		return made
+		var created int
+		row := ingest.QueryRow(t.Context(), `SELECT ingest.ensure_event_partitions($1, $2)`, from, months)
+		require.NoError(t, row.Scan(&created))
+		return created
 	}
 	november := time.Date(2026, 11, 30, 23, 59, 59, 0, time.UTC)
 	require.Equal(t, "ingest.events_default", insertEvent(t, ingest, 1, november))
-	// November's events are in the default partition already and stay there; the tags' partition is
-	// made.
+	// November already has events in the default partition, so only its tags partition is created.
 	require.Equal(t, 2*3-1, ensure(november, 3))
 	require.Equal(t, "ingest.events_default", insertEvent(t, ingest, 2, november))
 	require.Equal(t, "ingest.events_y2026m12", insertEvent(t, ingest, 3, november.Add(time.Second)))
@@ -108,23 +107,23 @@ func TestIngestMakesPartitions(t *testing.T) {
 		_, err := ingest.Exec(t.Context(), `SELECT ingest.ensure_event_partitions(now(), $1)`, months)
 		require.ErrorContains(t, err, "months must be between")
 	}
-	// Indexes of the parent come with a partition, and its rows are reached through the parent only.
+	// Partitions are accessible only through the parent table.
 	_, err := ingest.Exec(t.Context(), `SELECT * FROM ingest.events_y2026m12`)
 	require.True(t, postgres.IsDenied(err))
 }
 
-func TestReplicasMakePartitionsAtOnce(t *testing.T) {
+func TestEnsureEventPartitions_Concurrent(t *testing.T) {
 	t.Parallel()
 	ingest := pgtest.NewAs(t, "apiary_ingest")
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	errs := make(chan error, 4)
 	for range cap(errs) {
-		running.Go(func() {
+		wg.Go(func() {
 			_, err := ingest.Exec(t.Context(), `SELECT ingest.ensure_event_partitions('2030-01-15', 6)`)
 			errs <- err
 		})
 	}
-	running.Wait()
+	wg.Wait()
 	for range cap(errs) {
 		require.NoError(t, <-errs)
 	}

@@ -163,7 +163,8 @@ func registerEchoer(r grpc.ServiceRegistrar, echo echoer) {
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "apiary.test.Echo",
 		HandlerType: (*any)(nil),
-		Methods: []grpc.MethodDesc{{MethodName: "Say",
+		Methods: []grpc.MethodDesc{{
+			MethodName: "Say",
 			Handler: func(srv any, ctx context.Context, dec func(any) error, in grpc.UnaryServerInterceptor) (any, error) {
 				req := &wrapperspb.StringValue{}
 				if err := dec(req); err != nil {
@@ -174,7 +175,8 @@ func registerEchoer(r grpc.ServiceRegistrar, echo echoer) {
 						s, err := echo(ctx, req.(*wrapperspb.StringValue).GetValue())
 						return wrapperspb.String(s), err
 					})
-			}}},
+			},
+		}},
 		Streams: []grpc.StreamDesc{echoStreamDesc},
 	}, nil)
 }

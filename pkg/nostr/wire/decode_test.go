@@ -245,14 +245,16 @@ func TestDecode_Limits(t *testing.T) {
 			wire.Limits{ListValues: 2}, `["REQ","s",{"#t":["",""]}]`, `["REQ","s",{"#t":["","",""]}]`, "more than 2 values",
 		},
 		"limit applies per list": {
-			wire.Limits{ListValues: 2}, `["REQ","s",{"#t":["",""],"#e":["",""]}]`, `["REQ","s",{"#t":["",""],"#e":["","",""]}]`,
+			wire.Limits{ListValues: 2},
+			`["REQ","s",{"#t":["",""],"#e":["",""]}]`, `["REQ","s",{"#t":["",""],"#e":["","",""]}]`,
 			"more than 2 values",
 		},
 		"search": {
 			wire.Limits{Search: 2}, `["REQ","s",{"search":"é"}]`, `["REQ","s",{"search":"é."}]`, "search is longer than 2 bytes",
 		},
 		"nesting": {
-			wire.Limits{Depth: 4}, `["EVENT",{"id":"` + hexID + `","x":[[],{}]}]`,
+			wire.Limits{Depth: 4},
+			`["EVENT",{"id":"` + hexID + `","x":[[],{}]}]`,
 			`["EVENT",{"id":"` + hexID + `","x":[[],[{}]]}]`, "nested too deeply",
 		},
 		"filter nested": {wire.Limits{Depth: 3}, `["REQ","s",{"kinds":[]}]`, `["REQ","s",{"x":[[]]}]`, "nested too deeply"},

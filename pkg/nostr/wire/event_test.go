@@ -166,23 +166,33 @@ func TestDecodeEvent_Limits(t *testing.T) {
 	}{
 		"size": {wire.Limits{Frame: size}, nil, map[string]string{"kind": "10"}, "larger than"},
 		"content": {
-			wire.Limits{Content: 3}, map[string]string{"content": `"aé"`}, map[string]string{"content": `"éé"`},
+			wire.Limits{Content: 3},
+			map[string]string{"content": `"aé"`},
+			map[string]string{"content": `"éé"`},
 			"content is longer than 3 bytes",
 		},
 		"unescaped": {
-			wire.Limits{Content: 3}, map[string]string{"content": `"\u2028"`}, map[string]string{"content": `"\u2028\n"`},
+			wire.Limits{Content: 3},
+			map[string]string{"content": `"\u2028"`},
+			map[string]string{"content": `"\u2028\n"`},
 			"content is longer than 3 bytes",
 		},
 		"tags": {
-			wire.Limits{Tags: 2}, map[string]string{"tags": `[["a"],["b"]]`}, map[string]string{"tags": `[["a"],["b"],["c"]]`},
+			wire.Limits{Tags: 2},
+			map[string]string{"tags": `[["a"],["b"]]`},
+			map[string]string{"tags": `[["a"],["b"],["c"]]`},
 			"more than 2 tags",
 		},
 		"elements": {
-			wire.Limits{TagValues: 2}, map[string]string{"tags": `[["a","b"],["b"]]`},
-			map[string]string{"tags": `[["a"],["b","c","d"]]`}, "more than 2 elements",
+			wire.Limits{TagValues: 2},
+			map[string]string{"tags": `[["a","b"],["b"]]`},
+			map[string]string{"tags": `[["a"],["b","c","d"]]`},
+			"more than 2 elements",
 		},
 		"nesting": {
-			wire.Limits{Depth: 4}, map[string]string{"tags": `[["a"]]`}, map[string]string{"content": `"","x":[[[]]]`},
+			wire.Limits{Depth: 4},
+			map[string]string{"tags": `[["a"]]`},
+			map[string]string{"content": `"","x":[[[]]]`},
 			"nested too deeply",
 		},
 	} {

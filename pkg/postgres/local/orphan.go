@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// orphanStopTimeout is how long an orphaned server gets for a fast shutdown before it is told to
-	// shut down immediately.
+	// orphanStopTimeout is how long an orphaned server gets for a fast shutdown before an immediate
+	// shutdown is forced.
 	orphanStopTimeout = 30 * time.Second
 	// immediateStopTimeout is how long an immediate shutdown may take.
 	immediateStopTimeout = 10 * time.Second

@@ -8,7 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// The kinds of NIP-29.
+// Kinds defined by NIP-29.
 const (
 	kindPutUser     nostr.Kind = 9_000
 	kindRemoveUser  nostr.Kind = 9_001

@@ -9,7 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 )
 
-// The kinds of NIP-43.
+// Kinds defined by NIP-43.
 const (
 	kindMembers nostr.Kind = 13_534
 	kindAdded   nostr.Kind = 8_000

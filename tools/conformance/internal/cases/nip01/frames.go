@@ -83,14 +83,16 @@ var invalidFrames = []invalidFrame{
 		}
 		return string(noise)
 	}},
-	{id: "huge", title: "a frame larger than max_message_length (4 MiB if not advertised)",
+	{
+		id: "huge", title: "a frame larger than max_message_length (4 MiB if not advertised)",
 		frame: func(t *suite.T) string {
 			size := 4 << 20
 			if limit := t.Relay().Limits().MaxMessageLength; limit != nil {
 				size = min(int(*limit)+1, 32<<20)
 			}
 			return `["REQ","huge",{"#t":["` + strings.Repeat("x", size) + `"]}]`
-		}},
+		},
+	},
 }
 
 func frameCases() []suite.Case {
