@@ -22,15 +22,16 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// brokenPrograms are a cluster's, with the gateway and the fan-out node of package broken.
-func brokenPrograms(t *testing.T) (bin string) {
+// failpointBinaries returns a directory of service binaries in which the gateway and fan-out have
+// failpoints enabled.
+func failpointBinaries(t *testing.T) (bin string) {
 	t.Helper()
 	bin = t.TempDir()
-	sound := programs.Bin(t)
-	all, err := os.ReadDir(sound)
+	regular := programs.Bin(t)
+	all, err := os.ReadDir(regular)
 	require.NoError(t, err)
 	for _, program := range all {
-		require.NoError(t, os.Symlink(filepath.Join(sound, program.Name()), filepath.Join(bin, program.Name())))
+		require.NoError(t, os.Symlink(filepath.Join(regular, program.Name()), filepath.Join(bin, program.Name())))
 	}
 	for _, program := range []string{"gateway", "fanout"} {
 		require.NoError(t, os.Remove(filepath.Join(bin, program)))
@@ -39,13 +40,13 @@ func brokenPrograms(t *testing.T) (bin string) {
 	return bin
 }
 
-// small is a run on a cluster of the test's own, of two of each.
-func small(t *testing.T) options {
+// smallCluster returns options for a cluster with two replicas of each service.
+func smallCluster(t *testing.T) options {
 	t.Helper()
 	return options{
 		bin: programs.Bin(t), natsServer: programs.NATSServer(t), data: t.TempDir(), databaseURL: pgtest.URL(t),
-		gateways: 2, ingests: 2, fanouts: 2, searches: 2, spares: 1, settling: settling,
-		note: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		gateways: 2, ingests: 2, fanouts: 2, searches: 2, spares: 1, catchUpTimeout: catchUpTimeout,
+		logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	}
 }
 
@@ -56,8 +57,8 @@ func (o *options) add(t *testing.T, name, text string) {
 	o.scenarios = append(o.scenarios, s)
 }
 
-// resultOf reads the last line.
-func resultOf(t *testing.T, output string) (r result) {
+// parseResult decodes the RESULT line.
+func parseResult(t *testing.T, output string) (r result) {
 	t.Helper()
 	lines := strings.Split(strings.TrimSpace(output), "\n")
 	line, ok := strings.CutPrefix(lines[len(lines)-1], "RESULT ")
@@ -66,13 +67,12 @@ func resultOf(t *testing.T, output string) (r result) {
 	return r
 }
 
-// A small run of what `make chaos` does at length.
-func TestNothingIsMissedRepeatedOrLeaked(t *testing.T) {
-	opts := small(t)
+func TestRun_NoViolationsUnderFaults(t *testing.T) {
+	opts := smallCluster(t)
 	opts.seconds = 6
 	const load = "load: {subscribers: 24, rate: 20, public: 2, private: 2, churners: 2, churn: 200ms}\n"
 	opts.add(t, "killed", load+`
-about: All of a kind die, one after the other.
+about: Replicas are killed one at a time.
 steps:
   - {at: 500ms, every: 2s, kill: next fanout}
   - {at: 1s, every: 2s, kill: next ingest}
@@ -91,7 +91,7 @@ steps:
 	err := run(t.Context(), opts, &out)
 	t.Log(out.String())
 	require.NoError(t, err)
-	r := resultOf(t, out.String())
+	r := parseResult(t, out.String())
 	require.Greater(t, r.Events, 100)
 	require.Greater(t, r.Deliveries, r.Events)
 	require.Greater(t, r.Ephemeral, 10)
@@ -99,75 +99,73 @@ steps:
 	require.Zero(t, r)
 }
 
-// A relay that was broken on purpose: one event is kept from a subscription, one is delivered
-// twice, one reaches who was removed, one subscription is ended for no reason. The checker says
-// exactly that.
-func TestFaultsAreFound(t *testing.T) {
-	opts := small(t)
-	opts.bin = brokenPrograms(t)
-	// One of each: every process goes wrong once.
+// The failpoints cause exactly one violation of each type.
+func TestRun_DetectsInjectedViolations(t *testing.T) {
+	opts := smallCluster(t)
+	opts.bin = failpointBinaries(t)
+	// Each failpoint fires once per process, so use single replicas.
 	opts.gateways, opts.fanouts, opts.seconds = 1, 1, 1
-	opts.settling = 10 * time.Second // what is missing is not waited for; everything else must have come by then
+	opts.catchUpTimeout = 10 * time.Second // the dropped event always runs out this timeout
 	opts.marks = []string{failpoint.MarkDrop, failpoint.MarkDuplicate, failpoint.MarkLeak, failpoint.MarkClose}
-	opts.add(t, "calm", "load: {subscribers: 18, rate: 10, public: 1, private: 4, churners: 1}\n")
+	opts.add(t, "quiet", "load: {subscribers: 18, rate: 10, public: 1, private: 4, churners: 1}\n")
 	var out strings.Builder
 	err := run(t.Context(), opts, &out)
 	t.Log(out.String())
-	require.ErrorIs(t, err, errWrong)
-	r := resultOf(t, out.String())
+	require.ErrorIs(t, err, errViolations)
+	r := parseResult(t, out.String())
 	r.Events, r.Ephemeral, r.Deliveries, r.LongestPause = 0, 0, 0, 0
 	require.Equal(t, result{Missed: 1, Duplicated: 1, Forbidden: 1, UnexplainedClose: 1}, r)
-	for _, said := range []string{
-		"calm: missed: ", "calm: duplicated: ", "calm: forbidden: ", "calm: unexplained: CLOSED ",
+	for _, want := range []string{
+		"quiet: missed: ", "quiet: duplicated: ", "quiet: forbidden: ", "quiet: unexplained: CLOSED ",
 	} {
-		require.Equal(t, 1, strings.Count(out.String(), said), said)
+		require.Equal(t, 1, strings.Count(out.String(), want), want)
 	}
 }
 
-func TestParse(t *testing.T) {
-	opts, err := parse([]string{"--seconds", "8", "--subscribers", "20", "--only", "restart-nats,kill-fanout"}, t.Output())
+func TestParse_ValidatesFlags(t *testing.T) {
+	args := []string{"--seconds", "8", "--subscribers", "20", "--only", "restart-nats,kill-fanout"}
+	opts, err := parse(args, t.Output())
 	require.NoError(t, err)
 	require.Len(t, opts.scenarios, 2)
 	require.Equal(t, "restart-nats", opts.scenarios[0].Name)
 	require.Equal(t, 20, opts.scenarios[1].Load.Subscribers)
 
 	for _, c := range []struct {
-		wrong string
-		args  []string
+		want string
+		args []string
 	}{
-		{"1 to 3600 seconds", []string{"--seconds", "0"}},
-		{`no scenario "nothing", but cut-fanout-nats, `, []string{"--only", "nothing"}},
+		{"--seconds must be", []string{"--seconds", "0"}},
+		{`unknown scenario "nothing"; available: cut-fanout-nats, `, []string{"--only", "nothing"}},
 		{"subscribers must be", []string{"--subscribers", "100000"}},
 		{"no such file", []string{"none.yaml"}},
 	} {
 		_, err := parse(c.args, t.Output())
-		require.ErrorContains(t, err, c.wrong)
+		require.ErrorContains(t, err, c.want)
 	}
 	var errs strings.Builder
 	require.Equal(t, exitUsage, command(t.Context(), []string{"--seconds", "x"}, t.Output(), &errs))
 	require.Zero(t, command(t.Context(), []string{"-help"}, t.Output(), &errs))
 }
 
-// Every scenario can be read, and does something also in a short run.
-func TestOurScenarios(t *testing.T) {
-	all, err := read(nil)
+func TestBuiltInScenarios_InjectFaultsInShortRuns(t *testing.T) {
+	all, err := loadScenarios(nil)
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, len(all), 12)
 	for _, s := range all {
 		require.NotEmpty(t, s.About, s.Name)
-		require.NotEmpty(t, s.Steps[0].Times(8e9), s.Name)
+		require.NotEmpty(t, s.Steps[0].Times(8*time.Second), s.Name)
 	}
 }
 
-func TestWatchRefusesMistakes(t *testing.T) {
+func TestWatch_ValidatesFlags(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		text string
 	}{
-		{[]string{"watch"}, "say which relay"},
-		{[]string{"watch", "--url", "https://relay.example"}, "say which relay"},
-		{[]string{"watch", "--url", "ws://relay.example", "stray"}, "say which relay"},
-		{[]string{"watch", "--url", "ws://relay.example", "--seconds", "0"}, "1 to 3600 seconds"},
+		{[]string{"watch"}, "usage: chaos watch"},
+		{[]string{"watch", "--url", "https://relay.example"}, "usage: chaos watch"},
+		{[]string{"watch", "--url", "ws://relay.example", "stray"}, "usage: chaos watch"},
+		{[]string{"watch", "--url", "ws://relay.example", "--seconds", "0"}, "--seconds must be"},
 		{[]string{"watch", "--url", "ws://relay.example", "--rate", "1000"}, "rate must be"},
 	} {
 		var stdout, stderr bytes.Buffer

@@ -1,19 +1,18 @@
-// Command chaos breaks a cluster of real processes while clients use it, and checks what they get.
+// Command chaos injects faults into a cluster of real processes and checks what its clients
+// receive.
 //
 //	chaos [--seconds 60] [--only NAME] [scenario.yaml ...]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
 //
-// It starts what `make cluster` starts, on data of its own, runs one scenario after the other, and
-// prints a table, then what was wrong, and as its last line RESULT with the sums as JSON. Package
-// scenario says what a scenario is, package checker what counts as wrong. Without files it runs
-// those of tools/chaos/scenarios.
+// It starts a local cluster and runs the given scenarios in order, or the built-in ones by default.
+// It prints a table, examples of any violations, and a final line with "RESULT" and the totals as
+// JSON. Package scenario documents the file format and package checker defines the violations.
 //
-// chaos watch starts and breaks nothing: it uses a relay that runs already and judges what its
-// clients get, while somebody else scales and replaces its parts.
+// "chaos watch" runs the same clients and checks against an existing relay and injects no faults.
+// Use it during a rolling update or while scaling.
 //
-// It fails when something was wrong or when the run itself was not what it should be, never because
-// the machine is slow. Clients and cluster share the machine's cores: pauses compare runs on one
-// machine.
+// A run fails on a violation or if a scenario cannot be executed. Pause times are only reported,
+// and are comparable only between runs on the same machine.
 package main
 
 import (
@@ -35,7 +34,6 @@ import (
 	"github.com/apiary-relay/apiary/tools/chaos/scenarios"
 )
 
-// The exit codes, as of all our programs.
 const (
 	exitFailure = 1
 	exitUsage   = 2
@@ -48,22 +46,22 @@ func main() {
 	os.Exit(code)
 }
 
-// command is the program; it returns the exit code.
+// command runs the program and returns its exit code.
 func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var do func(*slog.Logger) error
 	var err error
 	if len(args) > 0 && args[0] == "watch" {
 		var opts watchOptions
 		opts, err = parseWatch(args[1:], stderr)
-		do = func(note *slog.Logger) error {
-			opts.note = note
+		do = func(logger *slog.Logger) error {
+			opts.logger = logger
 			return watch(ctx, opts, stdout)
 		}
 	} else {
 		var opts options
 		opts, err = parse(args, stderr)
-		do = func(note *slog.Logger) error {
-			opts.note = note
+		do = func(logger *slog.Logger) error {
+			opts.logger = logger
 			return run(ctx, opts, stdout)
 		}
 	}
@@ -81,42 +79,42 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// options say what to run and how large.
+// options configures a run. See parse for the meaning of most fields.
 type options struct {
 	bin, natsServer, data                        string
 	gateways, ingests, fanouts, searches, spares int
-	databaseURL                                  string // set in tests; otherwise Postgres is private
+	databaseURL                                  string // set in tests; empty starts a local Postgres
 	seconds, subscribers                         int
 	only                                         string
 	scenarios                                    []*scenario.Scenario
-	settling                                     time.Duration
+	catchUpTimeout                               time.Duration
 	marks                                        []string // set in tests; see load.Mark
-	note                                         *slog.Logger
+	logger                                       *slog.Logger
 }
 
 func parse(args []string, help io.Writer) (options, error) {
-	opts := options{settling: settling}
+	opts := options{catchUpTimeout: catchUpTimeout}
 	flags := flag.NewFlagSet("chaos", flag.ContinueOnError)
 	flags.SetOutput(help)
-	flags.StringVar(&opts.bin, "bin", "bin", "directory of the services' programs")
-	flags.StringVar(&opts.natsServer, "nats-server", ".bin/nats-server", "the program of NATS")
+	flags.StringVar(&opts.bin, "bin", "bin", "directory containing the service binaries")
+	flags.StringVar(&opts.natsServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
 	flags.StringVar(&opts.data, "data", "",
-		"directory for data and logs, which stays (default: a temporary one, which goes if nothing was wrong)")
+		"directory for data and logs (default: a temporary directory, removed on success)")
 	flags.IntVar(&opts.gateways, "gateways", 3, "number of gateways")
 	flags.IntVar(&opts.ingests, "ingests", 2, "number of ingest replicas")
 	flags.IntVar(&opts.fanouts, "fanouts", 3, "number of fan-out nodes")
 	flags.IntVar(&opts.searches, "searches", 2, "number of search replicas")
-	flags.IntVar(&opts.spares, "spares", 1, "number of fan-out nodes that only scenarios start")
-	flags.IntVar(&opts.seconds, "seconds", 60, "length of each scenario")
-	flags.IntVar(&opts.subscribers, "subscribers", 0, "number of subscribers (default: what each scenario says)")
-	flags.StringVar(&opts.only, "only", "", "run only the scenarios of these names, separated by commas")
+	flags.IntVar(&opts.spares, "spares", 1, "number of extra fan-out nodes that scenarios can start")
+	flags.IntVar(&opts.seconds, "seconds", 60, "duration of each scenario, in seconds")
+	flags.IntVar(&opts.subscribers, "subscribers", 0, "number of subscribers (default: set by each scenario)")
+	flags.StringVar(&opts.only, "only", "", "comma-separated names of the scenarios to run")
 	if err := flags.Parse(args); err != nil {
 		return opts, err
 	}
 	if opts.seconds < 1 || opts.seconds > int(time.Hour/time.Second) {
-		return opts, fmt.Errorf("a scenario takes 1 to 3600 seconds, not %d", opts.seconds)
+		return opts, fmt.Errorf("--seconds must be 1 to 3600, not %d", opts.seconds)
 	}
-	all, err := read(flags.Args())
+	all, err := loadScenarios(flags.Args())
 	if err != nil {
 		return opts, err
 	}
@@ -134,11 +132,11 @@ func parse(args []string, help io.Writer) (options, error) {
 	return opts, nil
 }
 
-// read reads the files, or our own if there are none.
-func read(files []string) ([]*scenario.Scenario, error) {
-	content := os.ReadFile
+// loadScenarios parses the files, or the built-in scenarios if there are none.
+func loadScenarios(files []string) ([]*scenario.Scenario, error) {
+	readFile := os.ReadFile
 	if len(files) == 0 {
-		content = scenarios.Files.ReadFile
+		readFile = scenarios.Files.ReadFile
 		var err error
 		if files, err = fs.Glob(scenarios.Files, "*.yaml"); err != nil {
 			return nil, err
@@ -146,7 +144,7 @@ func read(files []string) ([]*scenario.Scenario, error) {
 	}
 	var all []*scenario.Scenario
 	for _, file := range files {
-		text, err := content(file)
+		text, err := readFile(file)
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +157,7 @@ func read(files []string) ([]*scenario.Scenario, error) {
 	return all, nil
 }
 
-// choose returns the scenarios of the names in only, all of them if it is empty.
+// choose returns the scenarios named in a comma-separated list, or all if the list is empty.
 func choose(all []*scenario.Scenario, only string) ([]*scenario.Scenario, error) {
 	if only == "" {
 		return all, nil
@@ -172,7 +170,7 @@ func choose(all []*scenario.Scenario, only string) ([]*scenario.Scenario, error)
 	for name := range strings.SplitSeq(only, ",") {
 		i := slices.Index(names, name)
 		if i < 0 {
-			return nil, fmt.Errorf("there is no scenario %q, but %s", name, strings.Join(names, ", "))
+			return nil, fmt.Errorf("unknown scenario %q; available: %s", name, strings.Join(names, ", "))
 		}
 		chosen = append(chosen, all[i])
 	}

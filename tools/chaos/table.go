@@ -18,18 +18,14 @@ type result struct {
 	Duplicated       int `json:"duplicated"`
 	Forbidden        int `json:"forbidden"`
 	UnexplainedClose int `json:"unexplained_closes"`
-	// PauseP99 is over all subscriptions and all kills of a fan-out node while nothing else was
-	// broken; 0 without any.
+	// PauseP99 is the 99th percentile of checker.Report.Pauses, or 0 if there are none.
 	PauseP99   int64 `json:"pause_p99_ms"`
 	Events     int   `json:"events"`
 	Deliveries int   `json:"deliveries"`
-	// Ephemeral is how many of the events are, Excused how many of their deliveries never came and are
-	// not counted as missed.
-	Ephemeral int `json:"ephemeral"`
-	Excused   int `json:"excused"`
-	// OutOfEntitlement counts stray deliveries.
-	OutOfEntitlement int `json:"out_of_entitlement"`
-	// LongestPause is of any subscription that was entitled all the time, whatever was done.
+	// The remaining fields mirror checker.Report.
+	Ephemeral    int   `json:"ephemeral"`
+	Excused      int   `json:"excused"`
+	Stray        int   `json:"stray"`
 	LongestPause int64 `json:"longest_pause_ms"`
 }
 
@@ -52,7 +48,7 @@ func (t *table) add(name string, r checker.Report) {
 	}
 }
 
-// sum adds the reports up.
+// sum returns the totals over all scenarios.
 func (t *table) sum() checker.Report {
 	var all checker.Report
 	for _, r := range t.rows {
@@ -71,25 +67,25 @@ func (t *table) sum() checker.Report {
 	return all
 }
 
-func (t *table) right() bool {
+func (t *table) passed() bool {
 	all := t.sum()
-	return all.Right()
+	return all.OK()
 }
 
-// finish prints everything.
+// finish prints the table, the example violations and the RESULT line.
 func (t *table) finish() error {
 	all := t.sum()
 	w := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "SCENARIO\tEVENTS\tEPHEMERAL\tDELIVERIES\tMISSED\tEXCUSED\tDUPLICATED\tFORBIDDEN\tOUT OF "+
-		"ENTITLEMENT\tUNEXPLAINED CLOSES\tPAUSE P99\tLONGEST PAUSE\t")
-	for _, r := range append(slices.Clone(t.rows), row{"all", all}) {
-		pause := "-"
-		if len(r.report.Pauses) > 0 {
-			pause = quantile(r.report.Pauses, 0.99).Round(time.Millisecond).String()
+	fmt.Fprintln(w, "SCENARIO\tEVENTS\tEPHEMERAL\tDELIVERIES\tMISSED\tEXCUSED\tDUPLICATED\tFORBIDDEN\tSTRAY\t"+
+		"UNEXPLAINED CLOSES\tPAUSE P99\tLONGEST PAUSE\t")
+	for _, row := range append(slices.Clone(t.rows), row{"all", all}) {
+		r, pause := row.report, "-"
+		if len(r.Pauses) > 0 {
+			pause = quantile(r.Pauses, 0.99).Round(time.Millisecond).String()
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t\n", r.name, r.report.Events, r.report.Ephemeral,
-			r.report.Deliveries, r.report.Missed, r.report.Excused, r.report.Duplicated, r.report.Forbidden, r.report.Stray,
-			r.report.UnexplainedCloses, pause, r.report.Longest.Round(time.Millisecond))
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t\n",
+			row.name, r.Events, r.Ephemeral, r.Deliveries, r.Missed, r.Excused, r.Duplicated, r.Forbidden,
+			r.Stray, r.UnexplainedCloses, pause, r.Longest.Round(time.Millisecond))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -98,10 +94,11 @@ func (t *table) finish() error {
 		fmt.Fprintf(t.out, "\n%s\n", strings.Join(t.examples, "\n"))
 	}
 	line, err := json.Marshal(result{
-		Missed: all.Missed, Duplicated: all.Duplicated, Forbidden: all.Forbidden, UnexplainedClose: all.UnexplainedCloses,
-		PauseP99: quantile(all.Pauses, 0.99).Milliseconds(), Events: all.Events, Deliveries: all.Deliveries,
-		Ephemeral: all.Ephemeral, Excused: all.Excused,
-		OutOfEntitlement: all.Stray, LongestPause: all.Longest.Milliseconds(),
+		Events: all.Events, Deliveries: all.Deliveries, Ephemeral: all.Ephemeral, Excused: all.Excused,
+		Missed: all.Missed, Duplicated: all.Duplicated, Forbidden: all.Forbidden, Stray: all.Stray,
+		UnexplainedClose: all.UnexplainedCloses,
+		PauseP99:         quantile(all.Pauses, 0.99).Milliseconds(),
+		LongestPause:     all.Longest.Milliseconds(),
 	})
 	if err != nil {
 		return err
@@ -110,7 +107,7 @@ func (t *table) finish() error {
 	return err
 }
 
-// quantile is the nearest-rank quantile, 0 < q ≤ 1; 0 of no values.
+// quantile returns the nearest-rank quantile for 0 < q ≤ 1, or 0 if there are no values.
 func quantile(values []time.Duration, q float64) time.Duration {
 	if len(values) == 0 {
 		return 0

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -15,38 +16,35 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// watched is the name of what is behind the URL: clients do not see which gateway a balancer gave
-// them.
-const watched = "relay"
+// anyGateway stands in for the gateway's name, which a load balancer hides.
+const anyGateway = "relay"
 
-// watchOptions say which relay is used, and how.
+// watchOptions configures "chaos watch".
 type watchOptions struct {
 	options
 	address, host string
 	load          scenario.Load
 }
 
-// parseWatch reads the arguments of chaos watch. A channel's state is signed by the relay's key,
-// and a relay may have none; so there are private channels only on request.
+// parseWatch parses the arguments of "chaos watch". Private channels are off by default because
+// they require the relay to have a signing key.
 func parseWatch(args []string, help io.Writer) (watchOptions, error) {
-	o := watchOptions{options: options{settling: settling}, load: scenario.Defaults()}
+	o := watchOptions{options: options{catchUpTimeout: catchUpTimeout}, load: scenario.Defaults()}
 	o.load.Rate, o.load.Private = 20, 0
 	flags := flag.NewFlagSet("chaos watch", flag.ContinueOnError)
 	flags.SetOutput(help)
-	relay := flags.String("url", "",
-		"the relay, ws://host[:port]; its community must be open, and the relay yours to load")
-	flags.StringVar(&o.address, "connect", "", "address to connect to, host:port (default: the URL's)")
-	flags.IntVar(&o.seconds, "seconds", 60, "how long to publish")
+	relay := flags.String("url", "", "ws://HOST[:PORT] of an open community on a relay that you operate")
+	flags.StringVar(&o.address, "connect", "", "HOST:PORT to connect to (default: taken from --url)")
+	flags.IntVar(&o.seconds, "seconds", 60, "how long to publish, in seconds")
 	flags.IntVar(&o.load.Subscribers, "subscribers", 300, "number of subscribers")
-	flags.IntVar(&o.load.Private, "private", o.load.Private, "number of private channels, whose members come and go")
-	flags.IntVar(&o.load.Rate, "rate", o.load.Rate, "events a second, at most five for each channel")
+	flags.IntVar(&o.load.Private, "private", o.load.Private, "number of private channels with changing members")
+	flags.IntVar(&o.load.Rate, "rate", o.load.Rate, "events per second, at most 5 per channel")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
 	u, err := url.Parse(*relay)
 	if err != nil || u.Scheme != "ws" || u.Hostname() == "" || flags.NArg() > 0 {
-		return o, fmt.Errorf("say which relay: chaos watch --url ws://host, not %q",
-			append([]string{*relay}, flags.Args()...))
+		return o, errors.New("usage: chaos watch --url ws://HOST[:PORT] [flags]")
 	}
 	if o.host = u.Host; o.address == "" {
 		if o.address = u.Host; u.Port() == "" {
@@ -54,21 +52,20 @@ func parseWatch(args []string, help io.Writer) (watchOptions, error) {
 		}
 	}
 	if o.seconds < 1 || o.seconds > int(time.Hour/time.Second) {
-		return o, fmt.Errorf("a run takes 1 to 3600 seconds, not %d", o.seconds)
+		return o, fmt.Errorf("--seconds must be 1 to 3600, not %d", o.seconds)
 	}
 	return o, o.load.Check()
 }
 
-// watch uses a relay that runs already, while somebody else replaces and scales its parts, and
-// judges what the clients got.
+// watch runs clients against an existing relay and checks what they receive.
 func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
 	}
-	log, began := checker.New(), time.Now()
+	log, start := checker.New(), time.Now()
 	clients, err := load.New(load.Config{
-		Gateways: []load.Gateway{{Name: watched, Address: o.address}}, Host: o.host, Load: o.load, Restarts: true,
-		Log: log, Note: o.note,
+		Gateways: []load.Gateway{{Name: anyGateway, Address: o.address}}, Host: o.host, Load: o.load, Restarts: true,
+		Log: log, Logger: o.logger,
 	})
 	if err != nil {
 		return err
@@ -77,28 +74,28 @@ func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 	if err := clients.Prepare(ctx); err != nil {
 		return fmt.Errorf("prepare: %w", err)
 	}
-	fmt.Fprintf(out, "%d subscribers listen; publishing for %d s\n", o.load.Subscribers, o.seconds)
-	using, stop := context.WithTimeout(ctx, time.Duration(o.seconds)*time.Second)
+	fmt.Fprintf(out, "%d subscribers connected; publishing for %d s\n", o.load.Subscribers, o.seconds)
+	loadCtx, stop := context.WithTimeout(ctx, time.Duration(o.seconds)*time.Second)
 	defer stop()
-	if err := clients.Use(using); err != nil {
+	if err := clients.Run(loadCtx); err != nil {
 		return err
 	}
-	settle(ctx, log, o.settling)
+	waitForCatchUp(ctx, log, o.catchUpTimeout)
 	clients.Close()
 	report := log.Check()
-	fmt.Fprintf(out, "connections that ended with 1012 (service restart) and were made again: %d; events that "+
-		"never had an OK: %d\n",
+	fmt.Fprintf(out, "reconnects after close code 1012 (service restart): %d; unacknowledged events: %d\n",
 		report.Restarts, clients.Abandoned())
-	if report.LongestOf != "" {
-		fmt.Fprintf(out, "the longest pause, in time since %s: %s\n", began.UTC().Format(time.TimeOnly), report.LongestOf)
+	if report.LongestDetail != "" {
+		fmt.Fprintf(out, "longest pause (times relative to %s UTC): %s\n",
+			start.UTC().Format(time.TimeOnly), report.LongestDetail)
 	}
 	t := &table{out: out}
 	t.add("watch", report)
 	if err := t.finish(); err != nil {
 		return err
 	}
-	if !t.right() {
-		return errWrong
+	if !t.passed() {
+		return errViolations
 	}
 	return ctx.Err()
 }

@@ -1,4 +1,4 @@
-about: Gateways lose their connections to fan-out nodes, by reset or in silence; one node for all, then all for one.
+about: All gateways lose one fan-out node, then one gateway loses all fan-out nodes.
 steps:
   - {at: 3s, every: 24s, cut: gateway to next fanout, for: 4s}
   - {at: 9s, every: 24s, hold: gateway to next fanout, for: 4s}

@@ -1,4 +1,4 @@
-about: Every other link between services breaks in turn, to ingest, to search, and of gateways to NATS, by reset or in silence.
+about: The links to ingest, to search and from gateways to NATS fail one at a time.
 steps:
   - {at: 2s, every: 30s, cut: gateway to next ingest, for: 3s}
   - {at: 6s, every: 30s, hold: gateway to next ingest, for: 3s}

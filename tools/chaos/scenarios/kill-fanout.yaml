@@ -1,3 +1,3 @@
-about: Fan-out nodes are killed, one every five seconds; gateways resume elsewhere from the last position.
+about: A fan-out node is killed every five seconds. Gateways resume on another node.
 steps:
   - {every: 5s, kill: next fanout}

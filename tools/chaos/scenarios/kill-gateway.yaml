@@ -1,3 +1,3 @@
-about: Gateways are killed, one every five seconds; their clients connect to others and ask again.
+about: A gateway is killed every five seconds. Its clients reconnect and resubscribe.
 steps:
   - {every: 5s, kill: next gateway}

@@ -1,3 +1,3 @@
-about: Ingest replicas are killed, one every five seconds; others publish what these had committed.
+about: An ingest replica is killed every five seconds. The others publish its committed events.
 steps:
   - {every: 5s, kill: next ingest}

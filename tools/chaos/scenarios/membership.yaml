@@ -1,4 +1,4 @@
-about: Members are removed and added all the while, faster than anywhere else, and what decides who may read dies too.
+about: Membership changes rapidly while the services that enforce access are killed.
 load: {private: 6, public: 2, churners: 8, churn: 100ms}
 steps:
   - {at: 4s, every: 10s, kill: next fanout}

@@ -1,3 +1,3 @@
-about: A fan-out node is frozen for ten seconds, still holding all its connections.
+about: A fan-out node freezes for ten seconds with its connections still open.
 steps:
   - {at: 3s, every: 20s, pause: next fanout, for: 10s}

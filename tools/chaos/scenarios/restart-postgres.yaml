@@ -1,3 +1,3 @@
-about: Postgres is killed and recovers; events that were not acknowledged are sent again.
+about: Postgres is killed and recovers. Clients resend unacknowledged events.
 steps:
   - {at: 4s, every: 15s, kill: postgres}

@@ -1,4 +1,4 @@
-about: Every service is replaced in turn under load, gateways too; their clients connect again.
+about: Every service gets a rolling restart under load, including the gateways.
 steps:
   - {at: 2s, every: 30s, roll: search}
   - {at: 6s, every: 30s, roll: fanout}

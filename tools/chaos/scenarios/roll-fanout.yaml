@@ -1,3 +1,3 @@
-about: All fan-out nodes are replaced one after the other, as by a rolling update, over and over.
+about: Fan-out nodes get repeated rolling restarts.
 steps:
   - {at: 3s, every: 20s, roll: fanout}

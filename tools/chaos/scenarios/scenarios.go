@@ -1,10 +1,10 @@
-// Package scenarios holds the scenarios that `make chaos` runs, one file each; package scenario
-// says what is in them. Times suit runs of a minute: a shorter run does what comes before its end.
+// Package scenarios embeds the built-in chaos scenarios. They are timed for one-minute runs; a
+// shorter run skips the later steps.
 package scenarios
 
 import "embed"
 
-// Files are the scenarios.
+// Files holds one YAML file per scenario.
 //
 //go:embed *.yaml
 var Files embed.FS

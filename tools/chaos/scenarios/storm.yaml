@@ -1,4 +1,4 @@
-about: Several things at once, which is how it happens.
+about: Many different faults overlap.
 steps:
   - {every: 7s, kill: next fanout}
   - {every: 11s, kill: next ingest}

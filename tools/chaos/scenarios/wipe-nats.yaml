@@ -1,4 +1,4 @@
-about: NATS loses its data, by itself and while fan-out is seconds behind; the rest of the stream comes from Postgres.
+about: NATS loses its data, at times while fan-out is lagging. Missing events are recovered from Postgres.
 steps:
   - {at: 3s, every: 24s, hold: fanout to nats, for: 4s}
   - {at: 6s, every: 12s, wipe: nats}

@@ -7,59 +7,54 @@ import (
 	"time"
 )
 
-// maxExamples bounds what a Report explains of each sort of fault.
+// maxExamples limits the examples in a Report, per type of violation.
 const maxExamples = 5
 
 const (
-	// aftermath is how long the cluster may take to get over a fault. A fan-out node that is killed
-	// meanwhile says nothing about what the loss of one alone costs.
-	aftermath = 5 * time.Second
-	// margin is how long before the next fault an event must have been acknowledged to be out of its
-	// reach.
+	// recoveryTime is how long a fault may affect the cluster after it ends. A fan-out kill within
+	// that time is not isolated.
+	recoveryTime = 5 * time.Second
+	// Events acknowledged within margin of the next fault may be delayed by that fault.
 	margin = 500 * time.Millisecond
 )
 
-// revoked is how the relay says that a reader has been removed.
-const revoked = "restricted:"
+// revokedPrefix starts the CLOSED message for a removed reader.
+const revokedPrefix = "restricted:"
 
-// Report is what was wrong in a run. Its counts may be added up over runs.
+// Report summarizes a run. The package documentation defines its terms.
 type Report struct {
-	// Events were acknowledged, Ephemeral are those of them that are not kept; Deliveries are all
+	// Events counts acknowledged events, and Ephemeral is the ephemeral subset. Deliveries counts
 	// EVENT frames.
 	Events, Ephemeral, Deliveries int
-	// Missed, Duplicated, Forbidden and Stray count deliveries that should have been or should not;
-	// see the package.
+	// Missed, Duplicated, Forbidden and Stray count violations per subscription and event.
 	Missed, Duplicated, Forbidden, Stray int
-	// Excused counts deliveries of ephemeral events that never came and that nobody can be sure of;
-	// see the package.
+	// Excused counts ephemeral deliveries that a fault may legitimately have lost.
 	Excused int
-	// UnexplainedCloses counts subscriptions and connections.
+	// UnexplainedCloses counts both CLOSED frames and disconnects.
 	UnexplainedCloses int
-	// Restarts counts connections whose gateway announced that it is being replaced.
+	// Restarts counts connections closed by an announced gateway restart.
 	Restarts int
-	// Pauses has a value for each subscription and each fan-out node that was killed while nothing
-	// else was broken.
+	// Pauses has one value per subscription and isolated fan-out kill.
 	Pauses []time.Duration
-	// Longest is the longest pause of all, whatever it came from, and LongestOf says in words whose it
-	// was.
-	Longest   time.Duration
-	LongestOf string
-	// Examples say, in words, of the first of each fault what it was.
+	// Longest is the longest pause from any cause, and LongestDetail describes it.
+	Longest       time.Duration
+	LongestDetail string
+	// Examples describes the first few violations of each type.
 	Examples []string
 }
 
-// Right reports whether nothing was wrong.
-func (r *Report) Right() bool {
+// OK reports whether the run had no violations.
+func (r *Report) OK() bool {
 	return r.Missed == 0 && r.Duplicated == 0 && r.Forbidden == 0 && r.Stray == 0 && r.UnexplainedCloses == 0
 }
 
-// Check looks at everything up to now.
+// Check analyzes the log so far. It may be called while the run is in progress.
 func (l *Log) Check() Report { return l.checkAt(l.Now()) }
 
 func (l *Log) checkAt(now time.Duration) Report {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	c := &check{log: l, now: now, said: make(map[string]int)}
+	c := &check{log: l, now: now, counts: make(map[string]int)}
 	c.report.Restarts = l.restarts
 	for i := range l.events {
 		if l.events[i].acked != never {
@@ -72,75 +67,77 @@ func (l *Log) checkAt(now time.Duration) Report {
 	for _, s := range l.subs {
 		c.subscription(s)
 	}
-	for _, e := range l.ends {
+	for _, e := range l.disconnects {
 		if !l.explains(e) {
 			c.report.UnexplainedCloses++
-			c.example("unexplained", "connection to %s, begun at %s, ended at %s: %s", e.gateway, at(e.dialled), at(e.at), e.why)
+			c.example("unexplained", "connection to %s opened at %s closed at %s: %s",
+				e.gateway, formatTime(e.dialed), formatTime(e.at), e.reason)
 		}
 	}
 	return c.report
 }
 
-// explains reports whether something was done to a gateway that ends such a connection. Called with
-// mu held.
-func (l *Log) explains(e end) bool {
+// explains reports whether an injected fault accounts for a disconnect. The caller must hold mu.
+func (l *Log) explains(e disconnect) bool {
 	return slices.ContainsFunc(l.faults, func(f *fault) bool {
-		return f.action != Other && f.process == e.gateway && f.from <= e.at && e.dialled <= f.until
+		return f.action != Other && f.process == e.gateway && f.from <= e.at && e.dialed <= f.until
 	})
 }
 
-// check is one Check; the log's mu is held all the while.
+// check is the state of one Check call, which holds log.mu throughout.
 type check struct {
 	log    *Log
 	now    time.Duration
 	report Report
-	said   map[string]int
+	counts map[string]int
 }
 
-func (c *check) example(sort, format string, args ...any) {
-	c.said[sort]++
-	if c.said[sort] <= maxExamples {
-		c.report.Examples = append(c.report.Examples, sort+": "+fmt.Sprintf(format, args...))
+func (c *check) example(violation, format string, args ...any) {
+	c.counts[violation]++
+	if c.counts[violation] <= maxExamples {
+		c.report.Examples = append(c.report.Examples, violation+": "+fmt.Sprintf(format, args...))
 	}
 }
 
 func (c *check) subscription(s *Subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := rights{always: !s.private, changes: c.log.members[membership{s.reader, s.topic}]}
-	first := make(map[int]time.Duration) // when each event came first
+	r := access{always: !s.private, changes: c.log.members[membership{s.reader, s.topic}]}
+	firstArrival := make(map[int]time.Duration) // first arrival, by event index
 	for _, p := range s.periods {
-		c.period(s, p, r, first)
+		c.period(s, p, r, firstArrival)
 	}
-	c.missed(s, r, first)
+	c.missed(s, r, firstArrival)
 	if len(c.log.events) > 0 && r.throughout(c.log.events[0].sent, c.now) {
-		c.pauses(s, first)
+		c.pauses(s, firstArrival)
 	}
 }
 
-// period looks at what came in one period, and why it ended.
-func (c *check) period(s *Subscription, p *Period, r rights, first map[int]time.Duration) {
+// period checks one period's deliveries and its CLOSED frame, and updates firstArrival.
+func (c *check) period(s *Subscription, p *Period, r access, firstArrival map[int]time.Duration) {
 	seen := make(map[int]bool, len(p.deliveries))
 	for _, d := range p.deliveries {
 		c.report.Deliveries++
 		if d.event == unknown || c.log.events[d.event].topic != s.topic || d.at > p.closed {
 			c.report.Stray++
-			c.example("stray", "%s of %s got %s at %s, which is not for it", s.reader, s.topic, d.id, at(d.at))
+			c.example("stray", "%s on %s received unexpected event %s at %s", s.reader, s.topic, d.id, formatTime(d.at))
 			continue
 		}
 		if c.log.events[d.event].ephemeral && !d.live {
 			c.report.Stray++
-			c.example("stray", "%s of %s got %s in its history at %s, which is not kept", s.reader, s.topic, d.id, at(d.at))
+			c.example("stray", "%s on %s received ephemeral event %s before EOSE at %s", s.reader, s.topic, d.id,
+				formatTime(d.at))
 			continue
 		}
 		if seen[d.event] {
 			c.report.Duplicated++
-			c.example("duplicated", "%s of %s got %s again at %s, through %s", s.reader, s.topic, d.id, at(d.at), p.gateway)
+			c.example("duplicated", "%s on %s received %s again at %s via %s", s.reader, s.topic, d.id,
+				formatTime(d.at), p.gateway)
 			continue
 		}
 		seen[d.event] = true
-		if was, ok := first[d.event]; !ok || d.at < was {
-			first[d.event] = d.at
+		if earlier, ok := firstArrival[d.event]; !ok || d.at < earlier {
+			firstArrival[d.event] = d.at
 		}
 		from := p.requested
 		if d.live {
@@ -148,45 +145,44 @@ func (c *check) period(s *Subscription, p *Period, r rights, first map[int]time.
 		}
 		if !r.sometime(from, d.at) {
 			c.report.Forbidden++
-			c.example("forbidden", "%s got %s of %s at %s, sent at %s, and was no member any more since before %s",
-				s.reader, d.id, s.topic,
-				at(d.at), at(c.log.events[d.event].sent), at(from))
+			c.example("forbidden", "%s on %s received %s at %s (sent at %s) without access since before %s",
+				s.reader, s.topic, d.id, formatTime(d.at), formatTime(c.log.events[d.event].sent), formatTime(from))
 		}
 	}
 	if p.closed != never && p.eose != never && !c.closeExplained(p, r) {
 		c.report.UnexplainedCloses++
-		c.example("unexplained", "CLOSED %q for %s of %s at %s, through %s", p.message, s.reader, s.topic,
-			at(p.closed), p.gateway)
+		c.example("unexplained", "CLOSED %q for %s on %s at %s via %s",
+			p.message, s.reader, s.topic, formatTime(p.closed), p.gateway)
 	}
 }
 
-// closeExplained reports whether the reader lost its right before the CLOSED came. That it has it
-// again by then is no reason for the relay to be silent.
-func (c *check) closeExplained(p *Period, r rights) bool {
-	return strings.HasPrefix(p.message, revoked) && slices.ContainsFunc(r.changes, func(ch change) bool {
+// closeExplained reports whether the reader was removed during the period. The CLOSED is legitimate
+// even if the reader has since been added back.
+func (c *check) closeExplained(p *Period, r access) bool {
+	return strings.HasPrefix(p.message, revokedPrefix) && slices.ContainsFunc(r.changes, func(ch change) bool {
 		return !ch.member && ch.sent <= p.closed && p.requested <= ch.acked
 	})
 }
 
-// missed counts what was owed and never came.
-func (c *check) missed(s *Subscription, r rights, first map[int]time.Duration) {
+// missed counts the required deliveries that never arrived.
+func (c *check) missed(s *Subscription, r access, firstArrival map[int]time.Duration) {
 	for i := range c.log.events {
 		e := &c.log.events[i]
 		if e.topic != s.topic || e.acked == never {
 			continue
 		}
-		if _, came := first[i]; came {
+		if _, arrived := firstArrival[i]; arrived {
 			continue
 		}
 		if e.ephemeral {
-			owed, excused := c.owedLive(s, r, e)
+			required, excused := c.requiredEphemeral(s, r, e)
 			if excused {
 				c.report.Excused++
 			}
-			if !owed {
+			if !required {
 				continue
 			}
-		} else if !c.owed(s, r, e) {
+		} else if !c.required(s, r, e) {
 			continue
 		}
 		c.report.Missed++
@@ -194,13 +190,13 @@ func (c *check) missed(s *Subscription, r rights, first map[int]time.Duration) {
 		if e.ephemeral {
 			what = "an ephemeral event"
 		}
-		c.example("missed", "%s of %s never got %s that was sent at %s and acknowledged at %s", s.reader, s.topic, what,
-			at(e.sent), at(e.acked))
+		c.example("missed", "%s on %s never received %s sent at %s and acknowledged at %s",
+			s.reader, s.topic, what, formatTime(e.sent), formatTime(e.acked))
 	}
 }
 
-// owed reports whether the subscription must have got an event. See the package for why.
-func (c *check) owed(s *Subscription, r rights, e *event) bool {
+// required reports whether the subscription must receive a stored event.
+func (c *check) required(s *Subscription, r access, e *event) bool {
 	if r.throughout(e.sent, c.now) {
 		return true
 	}
@@ -209,72 +205,70 @@ func (c *check) owed(s *Subscription, r rights, e *event) bool {
 	})
 }
 
-// pauses notes how long events took to somebody who was entitled all the time.
-func (c *check) pauses(s *Subscription, first map[int]time.Duration) {
-	kills := c.kills()
+// pauses records the delivery delays of a subscription whose reader always had access.
+func (c *check) pauses(s *Subscription, firstArrival map[int]time.Duration) {
+	kills := c.isolatedKills()
 	worst := make([]time.Duration, len(kills))
 	longest := unknown
-	for i, came := range first {
+	for i, arrived := range firstArrival {
 		acked := c.log.events[i].acked
 		if acked == never {
 			continue
 		}
-		if came-acked > c.report.Longest {
-			c.report.Longest, longest = came-acked, i
+		if arrived-acked > c.report.Longest {
+			c.report.Longest, longest = arrived-acked, i
 		}
 		for k, kill := range kills {
-			if came >= kill.from && acked < kill.until {
-				worst[k] = max(worst[k], came-max(acked, kill.from))
+			if arrived >= kill.from && acked < kill.until {
+				worst[k] = max(worst[k], arrived-max(acked, kill.from))
 			}
 		}
 	}
 	c.report.Pauses = append(c.report.Pauses, worst...)
 	if longest != unknown {
-		c.report.LongestOf = c.story(s, longest, first[longest])
+		c.report.LongestDetail = c.describeDelivery(s, longest, firstArrival[longest])
 	}
 }
 
-// story says how an event came, so that somebody who sees a long pause knows whether it was the
-// relay's or was spent on a new connection.
-func (c *check) story(s *Subscription, event int, came time.Duration) string {
-	text := fmt.Sprintf("%s of %s got at %s what was acknowledged at %s", s.reader, s.topic, at(came),
-		at(c.log.events[event].acked))
+// describeDelivery gives enough detail to tell a delay in the relay from time spent reconnecting.
+func (c *check) describeDelivery(s *Subscription, event int, arrived time.Duration) string {
+	text := fmt.Sprintf("%s on %s: event acknowledged at %s arrived at %s",
+		s.reader, s.topic, formatTime(c.log.events[event].acked), formatTime(arrived))
 	for _, p := range s.periods {
 		for _, d := range p.deliveries {
-			if d.event != event || d.at != came {
+			if d.event != event || d.at != arrived {
 				continue
 			}
 			how := "live"
 			if !d.live {
-				how = "in its history"
+				how = "stored"
 			}
-			return fmt.Sprintf("%s, %s, through %s, dialled at %s and asked at %s", text, how, p.gateway, at(p.dialled),
-				at(p.requested))
+			return fmt.Sprintf("%s (%s, via %s, connected at %s, subscribed at %s)",
+				text, how, p.gateway, formatTime(p.dialed), formatTime(p.requested))
 		}
 	}
 	return text
 }
 
-// span is a part of a run.
 type span struct{ from, until time.Duration }
 
-// kills returns when fan-out nodes were killed while nothing else was broken, each until the next
-// fault comes near.
-func (c *check) kills() []span {
+// isolatedKills returns one span per fan-out kill that occurred in an otherwise healthy cluster.
+// Each span ends shortly before the next fault.
+func (c *check) isolatedKills() []span {
 	var spans []span
 	for _, f := range c.log.faults {
 		if !f.killsFanout() {
 			continue
 		}
-		s, alone := span{f.from, never}, true
+		s, isolated := span{f.from, never}, true
 		for _, other := range c.log.faults {
 			if other.from > f.from {
 				s.until = min(s.until, other.from-margin)
-			} else if !other.killsFanout() && (other.until == never || f.from < other.until+aftermath) {
-				alone = false
+			} else if !other.killsFanout() && (other.until == never || f.from < other.until+recoveryTime) {
+				isolated = false
 			}
 		}
-		if alone {
+		if isolated {
 			spans = append(spans, s)
 		}
 	}
@@ -285,5 +279,4 @@ func (f *fault) killsFanout() bool {
 	return f.action == Kill && strings.HasPrefix(f.process, "fanout-")
 }
 
-// at is a moment for people.
-func at(t time.Duration) string { return t.Round(time.Millisecond).String() }
+func formatTime(t time.Duration) string { return t.Round(time.Millisecond).String() }

@@ -6,14 +6,12 @@ import (
 	"time"
 )
 
-// held is how long the relay holds an ephemeral event for fan-out nodes that come late, by its
-// stream's age limit.
-const held = time.Minute
+// ephemeralTTL is the maximum age of the relay's ephemeral stream.
+const ephemeralTTL = time.Minute
 
-// owedLive says of an ephemeral event that never came whether the subscription must have got it; or
-// whether it would have been owed, but for what was done to the cluster. It is neither to who had
-// no subscription when it was sent. See the package for why.
-func (c *check) owedLive(s *Subscription, r rights, e *event) (owed, excused bool) {
+// requiredEphemeral classifies an ephemeral event that never arrived. Both results are false if the
+// reader was not subscribed when it was sent or did not keep access.
+func (c *check) requiredEphemeral(s *Subscription, r access, e *event) (required, excused bool) {
 	if !r.throughout(e.sent, c.now) {
 		return false, false
 	}
@@ -24,14 +22,13 @@ func (c *check) owedLive(s *Subscription, r rights, e *event) (owed, excused boo
 		return false, false
 	}
 	p := s.periods[i]
-	until := min(p.closed, p.ended, c.loss(e))
-	owed = until == never || until > e.acked+held || c.overtaken(p, e, until)
-	return owed, !owed
+	until := min(p.closed, p.ended, c.streamLoss(e))
+	required = until == never || until > e.acked+ephemeralTTL || c.overtaken(p, e, until)
+	return required, !required
 }
 
-// loss returns when the stream that may hold an event was first about to be lost, never if it was
-// not. What was sent after NATS had ended is in the next one.
-func (c *check) loss(e *event) time.Duration {
+// streamLoss returns the start of the first NATS restart that could have dropped e, or never.
+func (c *check) streamLoss(e *event) time.Duration {
 	first := never
 	for _, f := range c.log.faults {
 		if f.losesEphemeral() && e.sent <= f.until {
@@ -41,8 +38,8 @@ func (c *check) loss(e *event) time.Duration {
 	return first
 }
 
-// overtaken reports whether an ephemeral event that was sent after the OK of another one came
-// before a moment. One stream holds both, in this order, so the other one has been passed over.
+// overtaken reports whether an ephemeral event sent after e's OK arrived before until. The stream
+// is ordered, so that proves e was skipped.
 func (c *check) overtaken(p *Period, e *event, until time.Duration) bool {
 	return slices.ContainsFunc(p.deliveries, func(d delivery) bool {
 		if d.event == unknown || d.at >= until || !d.live {
@@ -53,7 +50,7 @@ func (c *check) overtaken(p *Period, e *event, until time.Duration) bool {
 	})
 }
 
-// losesEphemeral reports whether the fault ended NATS, which keeps ephemeral events in memory.
+// losesEphemeral reports whether the fault stopped NATS, which keeps ephemeral events in memory.
 func (f *fault) losesEphemeral() bool {
 	return f.action != Other && (f.process == "nats" || strings.HasPrefix(f.process, "nats-"))
 }

@@ -7,31 +7,32 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// never is the time of what has not happened.
+// never is the timestamp of something that has not happened yet.
 const never = time.Duration(1<<63 - 1)
 
-// Action is what was done to a process.
+// Action is a type of injected fault.
 type Action string
 
-// The actions. Kill and Leave end a process's connections and so explain it when they end.
+// Kill and Leave close the process's connections. Other does not.
 const (
 	Kill  Action = "kill"  // SIGKILL
 	Leave Action = "leave" // SIGTERM
-	Other Action = "other" // whatever else: frozen, cut off, added
+	Other Action = "other" // pause, network fault or process start
 )
 
-// Log is what happened in one run.
+// Log records one run. It and its Subscriptions and Periods are safe for concurrent use. The lock
+// order is Log.mu, then Subscription.mu.
 type Log struct {
 	start time.Time
 
-	mu       sync.RWMutex
-	events   []event                 // guarded by mu
-	byID     map[nostr.ID]int        // guarded by mu; index of events
-	members  map[membership][]change // guarded by mu; in order
-	faults   []*fault                // guarded by mu; in order
-	subs     []*Subscription         // guarded by mu
-	ends     []end                   // guarded by mu
-	restarts int                     // guarded by mu
+	mu          sync.RWMutex // guards the fields below
+	events      []event
+	byID        map[nostr.ID]int        // index into events
+	members     map[membership][]change // in chronological order
+	faults      []*fault                // in chronological order
+	subs        []*Subscription
+	disconnects []disconnect
+	restarts    int
 }
 
 type event struct {
@@ -39,13 +40,12 @@ type event struct {
 	ephemeral bool
 	createdAt int64
 	sent      time.Duration
-	acked     time.Duration // never until then
+	acked     time.Duration // initially never
 }
 
-// membership is somebody in a private channel.
 type membership struct{ reader, channel string }
 
-// change is that of a membership, at some moment between sent and acked.
+// change is a membership change. It takes effect at some time between sent and acked.
 type change struct {
 	member      bool
 	sent, acked time.Duration
@@ -55,26 +55,25 @@ type fault struct {
 	action  Action
 	process string
 	from    time.Duration
-	until   time.Duration // never until then
+	until   time.Duration // initially never
 }
 
-// end is that of a connection.
-type end struct {
-	gateway     string
-	dialled, at time.Duration
-	why         string
+type disconnect struct {
+	gateway    string
+	dialed, at time.Duration
+	reason     string
 }
 
-// New returns the log of a run that begins now.
+// New returns an empty log and starts its clock.
 func New() *Log {
 	return &Log{start: time.Now(), byID: make(map[nostr.ID]int), members: make(map[membership][]change)}
 }
 
-// Now is the time since the run began.
+// Now returns the time since the run began.
 func (l *Log) Now() time.Duration { return time.Since(l.start) }
 
-// Publishing notes that an event of a topic, made at a Unix second, is about to be sent for the
-// first time. An ephemeral one is passed on and not kept.
+// Publishing records that an event is about to be sent for the first time. createdAt is in Unix
+// seconds.
 func (l *Log) Publishing(id nostr.ID, topic string, createdAt int64, ephemeral bool) {
 	l.publishing(id, topic, createdAt, ephemeral, l.Now())
 }
@@ -83,10 +82,11 @@ func (l *Log) publishing(id nostr.ID, topic string, createdAt int64, ephemeral b
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.byID[id] = len(l.events)
-	l.events = append(l.events, event{topic: topic, ephemeral: ephemeral, createdAt: createdAt, sent: at, acked: never})
+	e := event{topic: topic, ephemeral: ephemeral, createdAt: createdAt, sent: at, acked: never}
+	l.events = append(l.events, e)
 }
 
-// Acknowledged notes the first OK true for an event.
+// Acknowledged records a positive OK. Only the first one for an event counts.
 func (l *Log) Acknowledged(id nostr.ID) { l.acknowledged(id, l.Now()) }
 
 func (l *Log) acknowledged(id nostr.ID, at time.Duration) {
@@ -97,10 +97,8 @@ func (l *Log) acknowledged(id nostr.ID, at time.Duration) {
 	}
 }
 
-// Changing notes that a reader is about to be added to a private channel or removed from it; the
-// result is to be called when the relay has acknowledged it. Changes of one membership follow each
-// other, each after the acknowledgement of the one before. A topic that has no changes at all can
-// be read by everybody.
+// Changing records that a reader is about to be added to or removed from a private channel. Call
+// acknowledged when the OK arrives. Changes to the same membership must not overlap.
 func (l *Log) Changing(reader, channel string, member bool) (acknowledged func()) {
 	i := l.changing(reader, channel, member, l.Now())
 	return func() { l.changed(reader, channel, i, l.Now()) }
@@ -120,9 +118,9 @@ func (l *Log) changed(reader, channel string, i int, at time.Duration) {
 	l.members[membership{reader, channel}][i].acked = at
 }
 
-// Breaking notes that something is about to be done to a process, or to a link; the result is to be
-// called when it is done: when the process is gone, or works again.
-func (l *Log) Breaking(action Action, process string) (done func()) {
+// BeginFault records that a fault is about to be injected into a process or link. Call done when
+// the process has exited or the fault is lifted.
+func (l *Log) BeginFault(action Action, process string) (done func()) {
 	f := &fault{action: action, process: process, from: l.Now(), until: never}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -134,7 +132,7 @@ func (l *Log) Breaking(action Action, process string) (done func()) {
 	}
 }
 
-// Subscription is what one reader wants to see of one topic.
+// Subscription is one reader's interest in one topic, across reconnects.
 type Subscription struct {
 	log           *Log
 	reader, topic string
@@ -148,31 +146,30 @@ type Subscription struct {
 type Period struct {
 	sub     *Subscription
 	gateway string
-	dialled time.Duration
+	dialed  time.Duration
 	since   int64
 
 	// Guarded by sub.mu.
 	requested  time.Duration
-	eose       time.Duration // never until then
-	closed     time.Duration // never until then
-	ended      time.Duration // of the connection; never until then
-	message    string        // of CLOSED
+	eose       time.Duration // initially never
+	closed     time.Duration // initially never
+	ended      time.Duration // when the connection ended; initially never
+	message    string        // from the CLOSED frame
 	deliveries []delivery
 }
 
 // delivery is an EVENT frame.
 type delivery struct {
-	event int // index, or unknown
+	event int // index into Log.events, or unknown
 	id    nostr.ID
 	at    time.Duration
 	live  bool
 }
 
-// unknown is the index of an event that nobody in the run has published.
+// unknown is the index of an event that was not published in this run.
 const unknown = -1
 
-// Subscribe adds a subscription. Its reader may see a private topic only while it is a member, any
-// other always.
+// Subscribe adds a subscription. A private topic is readable only while the reader is a member.
 func (l *Log) Subscribe(reader, topic string, private bool) *Subscription {
 	s := &Subscription{log: l, reader: reader, topic: topic, private: private}
 	l.mu.Lock()
@@ -181,15 +178,16 @@ func (l *Log) Subscribe(reader, topic string, private bool) *Subscription {
 	return s
 }
 
-// Request notes that the subscription is about to be asked for, from the Unix second since on, on a
-// connection to a gateway that was begun at dialled.
-func (s *Subscription) Request(gateway string, dialled time.Duration, since int64) *Period {
-	return s.request(gateway, dialled, since, s.log.Now())
+// Request records that a REQ is about to be sent on a connection opened at dialed. since is the
+// filter's lower bound, in Unix seconds.
+func (s *Subscription) Request(gateway string, dialed time.Duration, since int64) *Period {
+	return s.request(gateway, dialed, since, s.log.Now())
 }
 
-func (s *Subscription) request(gateway string, dialled time.Duration, since int64, at time.Duration) *Period {
+func (s *Subscription) request(gateway string, dialed time.Duration, since int64, at time.Duration) *Period {
 	p := &Period{
-		sub: s, gateway: gateway, dialled: dialled, since: since, requested: at, eose: never, closed: never, ended: never,
+		sub: s, gateway: gateway, dialed: dialed, since: since,
+		requested: at, eose: never, closed: never, ended: never,
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,7 +195,7 @@ func (s *Subscription) request(gateway string, dialled time.Duration, since int6
 	return p
 }
 
-// Event notes an EVENT frame that arrived at a moment of the log's clock.
+// Event records an EVENT frame.
 func (p *Period) Event(id nostr.ID, at time.Duration) {
 	l := p.sub.log
 	l.mu.RLock()
@@ -211,37 +209,35 @@ func (p *Period) Event(id nostr.ID, at time.Duration) {
 	p.deliveries = append(p.deliveries, delivery{event: i, id: id, at: at, live: p.eose != never})
 }
 
-// EOSE notes that the history has been sent.
+// EOSE records an EOSE frame.
 func (p *Period) EOSE(at time.Duration) {
 	p.sub.mu.Lock()
 	defer p.sub.mu.Unlock()
 	p.eose = at
 }
 
-// Closed notes a CLOSED frame.
+// Closed records a CLOSED frame.
 func (p *Period) Closed(message string, at time.Duration) {
 	p.sub.mu.Lock()
 	defer p.sub.mu.Unlock()
 	p.closed, p.message = at, message
 }
 
-// Ended notes that the connection has ended before the run has, from whichever side.
+// Ended records that either side closed the period's connection before the run ended.
 func (p *Period) Ended(at time.Duration) {
 	p.sub.mu.Lock()
 	defer p.sub.mu.Unlock()
 	p.ended = at
 }
 
-// Disconnected notes that the relay, or what lies between, has ended a connection to a gateway
-// which was authenticated and had been begun at dialled. why is what the client saw.
-func (l *Log) Disconnected(gateway string, dialled, at time.Duration, why string) {
+// Disconnected records that the relay or the network closed an authenticated connection.
+func (l *Log) Disconnected(gateway string, dialed, at time.Duration, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ends = append(l.ends, end{gateway: gateway, dialled: dialled, at: at, why: why})
+	l.disconnects = append(l.disconnects, disconnect{gateway: gateway, dialed: dialed, at: at, reason: reason})
 }
 
-// Restarted notes that a gateway has ended a connection with the announcement that it is being
-// replaced, where that may happen at any time. It explains itself.
+// Restarted records an expected disconnect with close code 1012 (service restart).
 func (l *Log) Restarted() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

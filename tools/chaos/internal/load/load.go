@@ -12,67 +12,68 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
-	"github.com/apiary-relay/apiary/tools/chaos/internal/client"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 )
 
 const (
-	// dials bounds the connections that are being made, so that a gateway that died is not replaced by
-	// a stampede of handshakes that take longer than it allows.
-	dials = 32
-	// setUp is how many of the owner's commands are on their way at once.
-	setUp = 16
-	// prepareTimeout bounds everything before the first event.
-	prepareTimeout = 2 * time.Minute
-	// global is the checker's name of what is in no channel.
+	// maxDials limits concurrent handshakes, so that they do not time out when all the clients of a
+	// killed gateway reconnect.
+	maxDials = 32
+	// dialTimeout covers connecting and authenticating.
+	dialTimeout = 15 * time.Second
+	// setupConcurrency limits the membership commands in flight during Prepare.
+	setupConcurrency = 16
+	prepareTimeout   = 2 * time.Minute
+	// global names the topic of events outside any channel.
 	global = "global"
 )
 
-// Gateway is where clients connect.
+// Gateway is a gateway's process name and host:port.
 type Gateway struct{ Name, Address string }
 
-// Config says who uses which relay.
+// Config configures a Load.
 type Config struct {
-	// Gateways are tried in turn. Host is the community's authority.
+	// Gateways are tried in round-robin order. Host selects the community.
 	Gateways []Gateway
 	Host     string
-	// Restarts says that gateways may be replaced at any time: a connection that one ends with 1012
-	// ends as it should. So may NATS be, and nobody says when: then nothing ephemeral is published,
-	// because it could not be judged.
+	// Restarts means that processes may be replaced without the checker's knowledge. Close code 1012
+	// is then expected. Ephemeral events are not published, because an unseen NATS restart could
+	// legitimately lose them.
 	Restarts bool
-	// Load is how much.
+	// Load sets the number of clients and their rates.
 	Load scenario.Load
-	// Log is what everything is written down in.
+	// Log records everything the clients send and receive.
 	Log *checker.Log
-	// Note receives what is worth knowing and no fault.
-	Note *slog.Logger
+	// Logger receives progress messages.
+	Logger *slog.Logger
 }
 
-// Load is all clients of a run.
+// Load is the set of clients for one scenario.
 type Load struct {
-	cfg      Config
-	began    int64 // Unix seconds
-	owner    *speaker
-	topics   []*topic
-	dialling chan struct{} // a token for each connection that is being made
+	cfg       Config
+	start     int64 // Unix seconds
+	owner     *publisher
+	topics    []*topic
+	dialSlots chan struct{} // semaphore of size maxDials
 
 	stop        context.CancelFunc
-	people      []*subscriber
-	subscribers sync.WaitGroup
-	opened      sync.WaitGroup // one for each subscription that has not had its first EOSE
-	published   atomic.Int64   // numbers events
+	subscribers []*subscriber
+	running     sync.WaitGroup
+	opened      sync.WaitGroup // subscriptions waiting for their first EOSE
+	published   atomic.Int64   // source of unique event content
 	abandoned   atomic.Int64
 }
 
-// topic is what events are published on.
+// topic is a channel or the global topic.
 type topic struct {
-	name     string // the channel's id, or global
+	name     string // channel ID, or global
 	private  bool
 	churners []*subscriber
 }
 
-// kind is that of the topic's events that are kept.
+// kind returns the kind used for the topic's stored events.
 func (t *topic) kind() nostr.Kind {
 	if t.name == global {
 		return nostr.KindText
@@ -80,37 +81,46 @@ func (t *topic) kind() nostr.Kind {
 	return nostr.KindChat
 }
 
-// New returns a load that has done nothing yet.
+// New returns a Load with no connections. Call Prepare next.
 func New(cfg Config) (*Load, error) {
 	key, err := nostr.GenerateSecretKey()
 	if err != nil {
 		return nil, err
 	}
-	l := &Load{cfg: cfg, began: time.Now().Unix(), dialling: make(chan struct{}, dials)}
-	l.owner = &speaker{load: l, key: key}
+	l := &Load{cfg: cfg, start: time.Now().Unix(), dialSlots: make(chan struct{}, maxDials)}
+	l.owner = &publisher{load: l, key: key}
 	return l, nil
 }
 
-// dial makes a connection; not too many are made at once.
+// dial opens an authenticated connection.
 func (l *Load) dial(ctx context.Context, to Gateway, key *nostr.SecretKey) (*client.Conn, error) {
 	select {
-	case l.dialling <- struct{}{}:
+	case l.dialSlots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { <-l.dialling }()
-	return client.Dial(ctx, client.Options{Address: to.Address, Host: l.cfg.Host, Key: key, Now: l.cfg.Log.Now})
+	defer func() { <-l.dialSlots }()
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := client.Dial(ctx, client.Config{URL: "ws://" + l.cfg.Host, Addr: to.Address, Key: key})
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.Authenticate(ctx); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
-// Prepare makes the channels and their members, and returns when every subscription has had its
-// EOSE. Close must be called, also after an error; the subscribers go on until then, whatever
-// becomes of ctx.
+// Prepare creates the channels, starts the subscribers and waits for every first EOSE. The
+// subscribers outlive ctx, so the caller must call Close even after an error.
 func (l *Load) Prepare(ctx context.Context) error {
-	living, stop := context.WithCancel(context.WithoutCancel(ctx))
+	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	l.stop = stop
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
-	// A name that is in use cannot be taken again: channels are those of this key.
+	// Channel IDs cannot be reused, so derive them from this run's key.
 	prefix := "chaos-" + l.owner.key.PubKey().String()[:12] + "-"
 	for i := range l.cfg.Load.Public + l.cfg.Load.Private {
 		t := &topic{name: prefix + strconv.Itoa(i+1), private: i >= l.cfg.Load.Public}
@@ -118,12 +128,13 @@ func (l *Load) Prepare(ctx context.Context) error {
 		if t.private {
 			visibility = "private"
 		}
-		event, err := l.sign(l.owner.key, nostr.KindCreateGroup, t.name, "", nostr.Tag{"name", t.name}, nostr.Tag{visibility})
+		tags := nostr.Tags{{"name", t.name}, {visibility}}
+		event, err := l.sign(l.owner.key, nostr.KindCreateGroup, t.name, "", tags...)
 		if err != nil {
 			return err
 		}
 		if err := l.owner.publish(ctx, event); err != nil {
-			return fmt.Errorf("make a channel: %w", err)
+			return fmt.Errorf("create channel: %w", err)
 		}
 		l.topics = append(l.topics, t)
 	}
@@ -131,8 +142,8 @@ func (l *Load) Prepare(ctx context.Context) error {
 		return err
 	}
 	l.topics = append(l.topics, &topic{name: global})
-	for _, s := range l.people {
-		l.subscribers.Go(func() { s.run(living) })
+	for _, s := range l.subscribers {
+		l.running.Go(func() { s.run(runCtx) })
 	}
 	all := make(chan struct{})
 	go func() {
@@ -143,40 +154,39 @@ func (l *Load) Prepare(ctx context.Context) error {
 	case <-all:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("not every subscriber could subscribe: %w", ctx.Err())
+		return fmt.Errorf("wait for subscriptions to open: %w", ctx.Err())
 	}
 }
 
-// populate makes the subscribers, who do not run yet, and the members of private channels.
+// populate creates the subscribers and adds them to their private channels. It does not start them.
 func (l *Load) populate(ctx context.Context) error {
-	adding, ctx := errgroup.WithContext(ctx)
-	adding.SetLimit(setUp)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(setupConcurrency)
 	for i := range l.cfg.Load.Subscribers {
 		t := l.topics[i%len(l.topics)]
 		s, err := l.newSubscriber(i, t)
 		if err != nil {
 			return err
 		}
-		l.people = append(l.people, s)
+		l.subscribers = append(l.subscribers, s)
 		if !t.private {
 			continue
 		}
 		if len(t.churners) < l.cfg.Load.Churners {
 			t.churners = append(t.churners, s)
 		}
-		adding.Go(func() error { return l.change(ctx, t, s, true) })
+		group.Go(func() error { return l.setMember(ctx, t, s, true) })
 	}
-	return adding.Wait()
+	return group.Wait()
 }
 
-// change adds a reader to a private channel or removes it, and returns when the relay has said that
-// it is so.
-func (l *Load) change(ctx context.Context, t *topic, s *subscriber, member bool) error {
+// setMember adds or removes a channel member and waits for the relay's OK.
+func (l *Load) setMember(ctx context.Context, t *topic, s *subscriber, member bool) error {
 	kind := nostr.KindRemoveUser
 	if member {
 		kind = nostr.KindPutUser
 	}
-	// The content makes it another event than the last one of its sort, even in the same second.
+	// Unique content keeps identical commands in the same second from being deduplicated.
 	event, err := l.sign(l.owner.key, kind, t.name, strconv.FormatInt(l.published.Add(1), 10),
 		nostr.Tag{"p", s.key.PubKey().String()})
 	if err != nil {
@@ -187,16 +197,16 @@ func (l *Load) change(ctx context.Context, t *topic, s *subscriber, member bool)
 	}
 	acknowledged := l.cfg.Log.Changing(s.name, t.name, member)
 	if err := l.owner.publish(ctx, event); err != nil {
-		return fmt.Errorf("change a channel's members: %w", err)
+		return fmt.Errorf("change channel membership: %w", err)
 	}
 	acknowledged()
 	if member {
-		s.joined()
+		s.notifyAdded()
 	}
 	return nil
 }
 
-// sign makes an event of now. channel is its h tag unless it is empty.
+// sign returns a signed event with the current time. An empty channel omits the h tag.
 func (l *Load) sign(
 	key *nostr.SecretKey, kind nostr.Kind, channel, content string, tags ...nostr.Tag,
 ) (*nostr.Event, error) {
@@ -211,17 +221,17 @@ func (l *Load) sign(
 	return event, nil
 }
 
-// Abandoned returns how many events never had an OK.
+// Abandoned returns the number of events that timed out without being accepted.
 func (l *Load) Abandoned() int { return int(l.abandoned.Load()) }
 
-// Close ends all clients and returns when they have ended.
+// Close stops all clients and waits for them. It may be called more than once.
 func (l *Load) Close() {
 	if l.stop != nil {
 		l.stop()
 	}
-	l.subscribers.Wait()
-	for _, s := range l.people {
-		s.forget()
+	l.running.Wait()
+	for _, s := range l.subscribers {
+		s.release()
 	}
 	l.owner.close()
 }

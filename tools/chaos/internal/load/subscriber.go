@@ -9,43 +9,54 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coder/websocket"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
-	"github.com/apiary-relay/apiary/tools/chaos/internal/client"
 )
 
-// overlap is how far before the newest event that it has a client asks again: events of a topic are
-// not accepted in the order in which they were made, nor always delivered in the order in which
-// they were accepted.
-const overlap = 60 * time.Second
+const (
+	// overlap is how far before its newest event a client resubscribes. It is needed because events
+	// are not delivered in created_at order.
+	overlap      = 60 * time.Second
+	writeTimeout = 10 * time.Second
+)
 
-// subscriber is one user with one connection at a time. Only member is used by others than its
-// goroutine.
+// subscriber is one user with one connection at a time. Its goroutine owns all fields except member
+// and added.
 type subscriber struct {
-	load      *Load
-	name      string
-	key       *nostr.SecretKey
-	next      int // gateway to try
-	interests []*interest
+	load *Load
+	name string
+	key  *nostr.SecretKey
+	next int // index of the next gateway to try
+	subs []*subscription
 
-	// member is what the owner has told it last; added wakes it when that becomes true.
+	// member is the expected channel membership. added is signaled when it becomes true.
 	member atomic.Bool
 	added  chan struct{}
 }
 
-// interest is one subscription, over all connections.
-type interest struct {
+// subscription is a logical subscription that survives reconnects.
+type subscription struct {
 	filter  nostr.Filter
 	log     *checker.Subscription
-	newest  int64 // created_at of the newest event that it has; 0 without any
+	newest  int64 // latest created_at received, or 0
 	opened  func()
 	private bool
 
-	// On the connection of the moment.
-	id      string                     // of the REQ that counts; empty when it is not open
-	periods map[string]*checker.Period // of all REQs
-	again   time.Duration              // when it is to be asked for again, on the log's clock; 0 is not at all
+	// State of the current connection.
+	id      string                     // ID of the open REQ, or empty
+	periods map[string]*checker.Period // by REQ ID, including closed ones
+	retryAt time.Duration              // when to resubscribe, on the log's clock; 0 means never
+}
+
+// timedFrame is a frame with its arrival time on the log's clock.
+type timedFrame struct {
+	wire.RelayFrame
+	At time.Duration
 }
 
 func (l *Load) newSubscriber(n int, t *topic) (*subscriber, error) {
@@ -53,30 +64,30 @@ func (l *Load) newSubscriber(n int, t *topic) (*subscriber, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &subscriber{load: l, name: "subscriber " + strconv.Itoa(n+1), key: key, next: n, added: make(chan struct{}, 1)}
+	name := "subscriber " + strconv.Itoa(n+1)
+	s := &subscriber{load: l, name: name, key: key, next: n, added: make(chan struct{}, 1)}
 	channel := nostr.Filter{
 		Kinds: []nostr.Kind{nostr.KindChat, nostr.KindTyping},
 		Tags:  []nostr.TagCondition{{Name: 'h', Values: []string{t.name}}},
 	}
-	s.interest(channel, t)
+	s.addSubscription(channel, t)
 	if n%4 == 0 {
-		s.interest(nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Authors: []nostr.PubKey{l.owner.key.PubKey()}},
-			&topic{name: global})
+		notes := nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Authors: []nostr.PubKey{l.owner.key.PubKey()}}
+		s.addSubscription(notes, &topic{name: global})
 	}
 	return s, nil
 }
 
-func (s *subscriber) interest(filter nostr.Filter, t *topic) {
+func (s *subscriber) addSubscription(filter nostr.Filter, t *topic) {
 	s.load.opened.Add(1)
-	s.interests = append(s.interests, &interest{
+	s.subs = append(s.subs, &subscription{
 		filter: filter, private: t.private, opened: sync.OnceFunc(s.load.opened.Done),
 		log: s.load.cfg.Log.Subscribe(s.name, t.name, t.private),
 	})
 }
 
-// joined tells the subscriber that it is a member of its channel again, as a notification or a
-// friend would.
-func (s *subscriber) joined() {
+// notifyAdded tells the subscriber, out of band, that it was added to its channel.
+func (s *subscriber) notifyAdded() {
 	s.member.Store(true)
 	select {
 	case s.added <- struct{}{}:
@@ -84,123 +95,140 @@ func (s *subscriber) joined() {
 	}
 }
 
-// run connects, over and over, until ctx ends.
+// run connects and reconnects until ctx is done.
 func (s *subscriber) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		gateway := s.load.cfg.Gateways[s.next%len(s.load.cfg.Gateways)]
 		s.next++
-		dialled := s.load.cfg.Log.Now()
+		dialed := s.load.cfg.Log.Now()
 		conn, err := s.load.dial(ctx, gateway, s.key)
 		if err != nil {
-			_ = pause(ctx, retryPause)
+			lifecycle.Sleep(ctx, retryDelay)
 			continue
 		}
-		given := s.converse(ctx, conn, gateway.Name, dialled)
-		conn.Close()
+		frames := make(chan timedFrame, 64)
+		var readErr error // valid once frames is closed
+		go func() {
+			defer close(frames)
+			defer conn.Close()
+			readErr = s.read(ctx, conn, frames)
+		}()
+		timedOut := s.serve(ctx, conn, frames, gateway.Name, dialed)
 		switch {
-		case ctx.Err() != nil || given:
-		case s.load.cfg.Restarts && conn.Restarted():
+		case ctx.Err() != nil || timedOut:
+		case s.load.cfg.Restarts && websocket.CloseStatus(readErr) == websocket.StatusServiceRestart:
 			s.load.cfg.Log.Restarted()
 		default:
-			s.load.cfg.Log.Disconnected(gateway.Name, dialled, s.load.cfg.Log.Now(), conn.Err().Error())
+			s.load.cfg.Log.Disconnected(gateway.Name, dialed, s.load.cfg.Log.Now(), readErr.Error())
 		}
 	}
 }
 
-// converse asks for everything and takes what comes until the connection or ctx ends. It reports
-// whether it was the client that gave the connection up, because nothing could be written to it.
-func (s *subscriber) converse(
-	ctx context.Context, conn *client.Conn, gateway string, dialled time.Duration,
-) (given bool) {
+// read timestamps frames as they arrive, until ctx is done or a read fails.
+func (s *subscriber) read(ctx context.Context, conn *client.Conn, frames chan<- timedFrame) error {
+	for {
+		frame, err := conn.Read(ctx)
+		if err != nil {
+			return err
+		}
+		frames <- timedFrame{frame, s.load.cfg.Log.Now()}
+	}
+}
+
+// serve opens the subscriptions and records frames until the channel is closed. It reports whether
+// a write timed out, in which case the client rather than the relay closed the connection.
+func (s *subscriber) serve(
+	ctx context.Context, conn *client.Conn, frames <-chan timedFrame, gateway string, dialed time.Duration,
+) (timedOut bool) {
 	now := s.load.cfg.Log.Now
 	requests := 0
 	defer func() {
 		if ctx.Err() != nil {
-			return // it is the run that ends
+			return // the end of the run is not a disconnect
 		}
-		for _, i := range s.interests {
-			for _, period := range i.periods {
+		for _, sub := range s.subs {
+			for _, period := range sub.periods {
 				period.Ended(now())
 			}
 		}
 	}()
-	ask := func(i *interest) {
+	request := func(sub *subscription) {
 		requests++
-		i.id, i.again = strconv.Itoa(requests), 0
-		since := s.load.began - 1
-		if i.newest > 0 {
-			since = max(since, i.newest-int64(overlap/time.Second))
+		sub.id, sub.retryAt = strconv.Itoa(requests), 0
+		since := s.load.start - 1
+		if sub.newest > 0 {
+			since = max(since, sub.newest-int64(overlap/time.Second))
 		}
-		filter := i.filter
+		filter := sub.filter
 		filter.Since = &since
-		i.periods[i.id] = i.log.Request(gateway, dialled, since)
-		if err := conn.Request(ctx, i.id, filter); err != nil {
-			i.id = "" // the connection is gone, as Frames will tell
-			given = given || errors.Is(err, context.DeadlineExceeded)
+		sub.periods[sub.id] = sub.log.Request(gateway, dialed, since)
+		writeCtx, cancel := context.WithTimeout(ctx, writeTimeout)
+		defer cancel()
+		if err := conn.Write(writeCtx, wire.AppendReq(nil, sub.id, filter)); err != nil {
+			sub.id = "" // the reader will report the disconnect
+			timedOut = timedOut || errors.Is(err, context.DeadlineExceeded)
 		}
 	}
-	for _, i := range s.interests {
-		i.periods = make(map[string]*checker.Period)
-		ask(i)
+	for _, sub := range s.subs {
+		sub.periods = make(map[string]*checker.Period)
+		request(sub)
 	}
-	tick := time.NewTicker(retryPause)
+	tick := time.NewTicker(retryDelay)
 	defer tick.Stop()
 	for {
 		select {
-		case frame, ok := <-conn.Frames:
+		case frame, ok := <-frames:
 			if !ok {
-				return given
+				return timedOut
 			}
-			s.take(frame)
+			s.record(frame)
 		case <-s.added:
-			for _, i := range s.interests {
-				if i.id == "" && i.private {
-					ask(i)
+			for _, sub := range s.subs {
+				if sub.id == "" && sub.private {
+					request(sub)
 				}
 			}
 		case <-tick.C:
-			for _, i := range s.interests {
-				if i.id == "" && i.again != 0 && i.again <= now() {
-					ask(i)
+			for _, sub := range s.subs {
+				if sub.id == "" && sub.retryAt != 0 && sub.retryAt <= now() {
+					request(sub)
 				}
 			}
-		case <-ctx.Done():
-			return given
 		}
 	}
 }
 
-// take writes a frame down, also one of a REQ that the relay has closed.
-func (s *subscriber) take(frame client.Frame) {
-	for _, i := range s.interests {
-		period := i.periods[frame.SubID]
+// record logs a frame, even if its REQ is already closed.
+func (s *subscriber) record(frame timedFrame) {
+	for _, sub := range s.subs {
+		period := sub.periods[frame.SubID]
 		if period == nil {
 			continue
 		}
-		switch frame.Label { //nolint:exhaustive // the connection gives no others
+		switch frame.Label { //nolint:exhaustive // other frames do not belong to a REQ
 		case wire.LabelEvent:
 			period.Event(frame.EventID, frame.At)
 			if event, err := wire.DecodeEvent(frame.RawEvent, wire.DefaultLimits()); err == nil {
-				i.newest = max(i.newest, event.CreatedAt)
+				sub.newest = max(sub.newest, event.CreatedAt)
 			}
 		case wire.LabelEOSE:
 			period.EOSE(frame.At)
-			i.opened()
+			sub.opened()
 		case wire.LabelClosed:
 			period.Closed(frame.Message, frame.At)
-			if i.id == frame.SubID {
-				i.id = ""
+			if sub.id == frame.SubID {
+				sub.id = ""
 			}
 			if !strings.HasPrefix(frame.Message, "restricted:") || s.member.Load() {
-				i.again = frame.At + retryPause
+				sub.retryAt = frame.At + retryDelay
 			}
 		}
 	}
 }
 
-// forget lets go who waits for the first EOSE of what never was open.
-func (s *subscriber) forget() {
-	for _, i := range s.interests {
-		i.opened()
+// release unblocks the wait for subscriptions that never received EOSE.
+func (s *subscriber) release() {
+	for _, sub := range s.subs {
+		sub.opened()
 	}
 }

@@ -1,28 +1,25 @@
-// Package scenario reads what is to be done to a cluster, and when, from small YAML files.
+// Package scenario parses the YAML files that describe a chaos run.
 //
-//	about: Fan-out nodes die one after the other.
-//	load: {subscribers: 500, rate: 36}      # what is not said has its default, see Load
+//	about: Fan-out nodes are killed one at a time.
+//	load: {subscribers: 500, rate: 36}      # see Load for the defaults
 //	steps:
 //	  - {every: 5s, kill: next fanout}
 //	  - {at: 10s, pause: fanout-1, for: 10s}
 //	  - {at: 5s, every: 20s, cut: gateway to next fanout, for: 5s}
 //
-// Every step is one action on its target, once at a time from the first event on, or every so
-// often. Time is that of the run; steps that begin at the same moment, or while others go on, are
-// done at once. What is still going on at the end of the run is ended there.
+// A step applies one action to a target, once or periodically. Times are relative to the start of
+// publishing. Steps may overlap, and any fault still active when the run ends is lifted.
 //
-//	kill      kill -9; the process is started again at once
-//	wipe      kill -9 of nats, which is started again at once without its data
-//	pause     SIGSTOP, and SIGCONT after "for"
-//	roll      SIGTERM, then start again and wait until it is ready, one process after the other
-//	add       start a process that does not run: a spare fan-out node, or one that was removed
-//	remove    SIGTERM, and stay away
-//	cut       reset the connections "from to to", and all new ones, for "for"
-//	hold      let no byte through on them, as when packets are lost, for "for"
+//	kill      send SIGKILL; the process restarts immediately
+//	wipe      kill NATS and restart it without its data
+//	pause     send SIGSTOP, then SIGCONT after the "for" duration
+//	roll      restart each process gracefully and wait until it is ready
+//	add       start a spare fan-out node or a removed process
+//	remove    send SIGTERM and leave the process stopped
+//	cut       reset a link's existing and new connections for the "for" duration
+//	hold      silently block a link's traffic for the "for" duration
 //
-// Two steps should not cut or hold the same link at a time: the end of either heals it.
-//
-// A target is a process, such as fanout-2, nats or postgres; a service, such as fanout, which means
-// all of its processes; or "next" and a service, which means one of those that run, in turn. The
-// package does nothing but read and has no goroutines.
+// A target is a process ("fanout-2", "nats", "postgres"), every process of a service ("fanout"), or
+// one running process chosen round-robin ("next fanout"). A link is "CLIENT to SERVER", where both
+// are targets. Avoid overlapping faults on one link, because the first to end heals it.
 package scenario

@@ -11,85 +11,87 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// The bounds of a file; they are far above what anybody wants.
+// Limits on a scenario file.
 const (
-	maxFile        = 64 << 10
+	maxFileBytes   = 64 << 10
 	maxSteps       = 32
 	maxSubscribers = 10_000
 	maxChannels    = 64
 	maxPublishers  = 64
 	maxRate        = 1000
-	// maxTopicRate keeps what a client asks for again after a pause below the 500 events that a relay
-	// returns.
+	// maxTopicRate, in events per second, keeps a resubscription's results under the relay's default
+	// limit of 500.
 	maxTopicRate = 5
 )
 
-// Scenario is what is done during one run.
+// Scenario describes the load and faults of one run.
 type Scenario struct {
-	// Name is that of the file, without its extension.
+	// Name is the file name without its extension.
 	Name string `yaml:"-"`
-	// About says in a line what it is good for.
+	// About is a one-line description.
 	About string `yaml:"about"`
-	// Load is who uses the relay meanwhile.
+	// Load describes the clients.
 	Load Load `yaml:"load"`
-	// Steps are what is done, at most 32.
+	// Steps lists up to 32 faults.
 	Steps []Step `yaml:"steps"`
 }
 
-// Load is who uses the relay. Subscribers are spread over the channels; each fourth also listens to
-// what is in no channel. All are members of the private channel that they listen to.
+// Load describes the clients. Subscribers are spread evenly over the channels, and every fourth
+// also subscribes to the global topic.
 type Load struct {
-	// Subscribers is the number of connections that listen, each with a key of its own; 500 by
-	// default.
+	// Subscribers is the number of subscribing connections, each with its own key; 500 by default.
 	Subscribers int `yaml:"subscribers"`
 	// Publishers is the number of connections that publish; 4 by default.
 	Publishers int `yaml:"publishers"`
-	// Rate is how many events are published a second, spread over all topics; 36 by default, at most
-	// five for a topic. Of those in channels one in ten is ephemeral.
+	// Rate is the total events per second, at most 5 per topic; 36 by default. One in ten channel
+	// events is ephemeral.
 	Rate int `yaml:"rate"`
-	// Public and Private are the number of channels of each sort; 4 by default.
+	// Public and Private are the numbers of public and private channels; 4 each by default.
 	Public  int `yaml:"public"`
 	Private int `yaml:"private"`
-	// Churners is how many subscribers of each private channel are removed and added all the while, in
-	// turn; 4 by default. The others stay.
+	// Churners is the number of subscribers per private channel that are repeatedly removed and added
+	// back; 4 by default.
 	Churners int `yaml:"churners"`
-	// Churn is the time from one such change of a channel to the next; 500 ms by default.
+	// Churn is the interval between membership changes in one channel; 500 ms by default.
 	Churn time.Duration `yaml:"churn"`
 }
 
-// Topics is the number of topics that are published to: the channels, and what is in none.
+// Topics returns the number of channels plus one for the global topic.
 func (l *Load) Topics() int { return l.Public + l.Private + 1 }
 
-// Defaults is the load of a scenario that says nothing of it.
+// Defaults returns the default load.
 func Defaults() Load {
 	return Load{
 		Subscribers: 500, Publishers: 4, Rate: 36, Public: 4, Private: 4, Churners: 4, Churn: 500 * time.Millisecond,
 	}
 }
 
-// Check says what is wrong with a load, after it was read or changed.
+// Check returns an error for each field that is out of range.
 func (l *Load) Check() error {
-	within := func(what string, n, least, most int) error {
-		if n < least || n > most {
-			return fmt.Errorf("load: %s must be %d to %d, not %d", what, least, most, n)
+	within := func(field string, n, lo, hi int) error {
+		if n < lo || n > hi {
+			return fmt.Errorf("load: %s must be %d to %d, not %d", field, lo, hi, n)
 		}
 		return nil
 	}
 	err := errors.Join(
-		within("subscribers", l.Subscribers, 1, maxSubscribers), within("publishers", l.Publishers, 1, maxPublishers),
-		within("public", l.Public, 1, maxChannels), within("private", l.Private, 0, maxChannels),
-		within("churners", l.Churners, 0, maxSubscribers), within("rate", l.Rate, 1, min(maxRate, maxTopicRate*l.Topics())),
+		within("subscribers", l.Subscribers, 1, maxSubscribers),
+		within("publishers", l.Publishers, 1, maxPublishers),
+		within("public", l.Public, 1, maxChannels),
+		within("private", l.Private, 0, maxChannels),
+		within("churners", l.Churners, 0, maxSubscribers),
+		within("rate", l.Rate, 1, min(maxRate, maxTopicRate*l.Topics())),
 	)
 	if l.Churn < time.Millisecond {
-		err = errors.Join(err, fmt.Errorf("load: churn must be a time, not %s", l.Churn))
+		err = errors.Join(err, fmt.Errorf("load: churn must be at least 1ms, not %s", l.Churn))
 	}
 	return err
 }
 
-// Parse reads a file. Names of fields that it does not know are errors.
+// Parse decodes and validates a scenario file of up to 64 KiB. Unknown fields are errors.
 func Parse(file string, content []byte) (*Scenario, error) {
-	if len(content) > maxFile {
-		return nil, fmt.Errorf("read %s: more than %d bytes", file, maxFile)
+	if len(content) > maxFileBytes {
+		return nil, fmt.Errorf("read %s: more than %d bytes", file, maxFileBytes)
 	}
 	s := &Scenario{Name: strings.TrimSuffix(path.Base(file), path.Ext(file)), Load: Defaults()}
 	decoder := yaml.NewDecoder(bytes.NewReader(content))

@@ -10,9 +10,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 )
 
-func TestParse(t *testing.T) {
+func TestParse_ValidScenario(t *testing.T) {
 	s, err := scenario.Parse("dir/some-name.yaml", []byte(`
-about: What it is good for.
+about: A description.
 load: {subscribers: 12, churn: 20ms}
 steps:
   - {every: 5s, kill: next fanout}
@@ -23,17 +23,17 @@ steps:
 `))
 	require.NoError(t, err)
 	require.Equal(t, "some-name", s.Name)
-	require.Equal(t, "What it is good for.", s.About)
+	require.Equal(t, "A description.", s.About)
 	require.Equal(t, scenario.Load{
 		Subscribers: 12, Publishers: 4, Rate: 36, Public: 4, Private: 4, Churners: 4, Churn: 20 * time.Millisecond,
 	}, s.Load)
-	var said []string
+	var steps []string
 	for i := range s.Steps {
-		said = append(said, s.Steps[i].String())
+		steps = append(steps, s.Steps[i].String())
 	}
 	require.Equal(t, []string{
 		"kill next fanout", "pause ingest-2", "roll gateway", "cut gateway to next fanout", "kill postgres",
-	}, said)
+	}, steps)
 	require.Equal(t, scenario.Target{Service: "fanout", Next: true}, s.Steps[0].Target())
 	require.Equal(t, scenario.Target{Service: "ingest", Process: "ingest-2"}, s.Steps[1].Target())
 	require.Equal(t, scenario.Target{Service: "gateway"}, s.Steps[2].Target())
@@ -43,23 +43,23 @@ steps:
 	require.Equal(t, scenario.Target{Service: "postgres", Process: "postgres"}, s.Steps[4].Target())
 }
 
-func TestMistakesAreSaid(t *testing.T) {
+func TestParse_Errors(t *testing.T) {
 	for text, want := range map[string]string{
 		"abot: x":                "field abot not found",
 		"load: {subscribers: 0}": "subscribers must be 1 to 10000, not 0",
 		"load: {rate: 46}":       "rate must be 1 to 45, not 46",
-		"load: {churn: 0s}":      "churn must be a time",
-		"steps: [{at: 1s}]":      "step 1: it must say one thing to do",
-		"steps: [{at: 1s, kill: nats, roll: nats}]":                    "one thing to do",
-		"steps: [{kill: nats}]":                                        "it must say when",
-		"steps: [{every: 1ms, kill: nats}]":                            "every 100ms, not more often",
-		"steps: [{at: 1s, pause: fanout-1}]":                           "pause must say for how long",
-		"steps: [{at: 1s, kill: nats, for: 1s}]":                       "kill takes no time",
-		"steps: [{every: 2s, for: 2s, hold: gateway to nats}]":         "must end before it is done again",
-		"steps: [{at: 1s, kill: fanouts}]":                             `"fanouts" is no target`,
-		"steps: [{at: 1s, kill: next fanout-1}]":                       `"next fanout-1" is no target`,
-		"steps: [{at: 1s, cut: gateway, for: 1s}]":                     `"gateway" is no link`,
-		"steps: [{at: 1s, cut: gateway to us, for: 1s}]":               `"us" is no target`,
+		"load: {churn: 0s}":      "churn must be at least 1ms",
+		"steps: [{at: 1s}]":      "step 1: set exactly one action",
+		"steps: [{at: 1s, kill: nats, roll: nats}]":                    "exactly one action",
+		"steps: [{kill: nats}]":                                        "to a positive duration",
+		"steps: [{every: 1ms, kill: nats}]":                            "must be at least 100ms",
+		"steps: [{at: 1s, pause: fanout-1}]":                           "pause requires",
+		"steps: [{at: 1s, kill: nats, for: 1s}]":                       "kill does not accept",
+		"steps: [{every: 2s, for: 2s, hold: gateway to nats}]":         "must be shorter than",
+		"steps: [{at: 1s, kill: fanouts}]":                             `invalid target "fanouts"`,
+		"steps: [{at: 1s, kill: next fanout-1}]":                       `invalid target "next fanout-1"`,
+		"steps: [{at: 1s, cut: gateway, for: 1s}]":                     `invalid link "gateway"`,
+		"steps: [{at: 1s, cut: gateway to us, for: 1s}]":               `invalid target "us"`,
 		"steps: [{at: 1s, roll: postgres}]":                            "postgres can only be killed",
 		"steps: [" + strings.Repeat("{at: 1s, kill: nats},", 33) + "]": "more than 32 steps",
 		strings.Repeat("#", 70_000):                                    "more than 65536 bytes",
@@ -69,7 +69,7 @@ func TestMistakesAreSaid(t *testing.T) {
 	}
 }
 
-func TestTimes(t *testing.T) {
+func TestStep_Times(t *testing.T) {
 	for _, c := range []struct {
 		step scenario.Step
 		want []time.Duration

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Action is what a step does.
+// Action is the type of a step.
 type Action string
 
-// The actions; the package says what each does.
+// The package documentation describes each action.
 const (
 	Kill   Action = "kill"
 	Wipe   Action = "wipe"
@@ -24,16 +24,16 @@ const (
 	Hold   Action = "hold"
 )
 
-// Step is something done at some time.
+// Step is a scheduled fault.
 type Step struct {
-	// At is when it is done first; Every by default. Every is the time from then on to the next; 0 is
+	// At is the first start time and defaults to Every. Every is the repeat interval; 0 runs the step
 	// once.
 	At    time.Duration `yaml:"at"`
 	Every time.Duration `yaml:"every"`
 	// For is how long Pause, Cut and Hold last.
 	For time.Duration `yaml:"for"`
 
-	// One of these is set.
+	// Exactly one action is set.
 	Kill   Target `yaml:"kill"`
 	Wipe   Target `yaml:"wipe"`
 	Pause  Target `yaml:"pause"`
@@ -44,27 +44,26 @@ type Step struct {
 	Hold   Link   `yaml:"hold"`
 }
 
-// leastEvery bounds how often a step is done.
-const leastEvery = 100 * time.Millisecond
+const minInterval = 100 * time.Millisecond
 
-// services are those that a target may name.
+// services lists the valid service names.
 var services = []string{"gateway", "ingest", "fanout", "search", "audit", "workflow", "media", "nats", "postgres"}
 
-// Target is one process or several.
+// Target selects one or more processes.
 type Target struct {
-	// Service is always set. Process is set when it is just that one.
+	// Service is always set. Process is set if the target is one specific process.
 	Service, Process string
-	// Next says that it is one of the service's at a time, in turn.
+	// Next selects one of the service's processes in round-robin order.
 	Next bool
 }
 
 var targetPattern = regexp.MustCompile(`^(next )?([a-z]+)(-[1-9][0-9]?)?$`)
 
-// UnmarshalText reads a target.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (t *Target) UnmarshalText(text []byte) error {
 	m := targetPattern.FindStringSubmatch(string(text))
 	if m == nil || !slices.Contains(services, m[2]) || (m[1] != "" && m[3] != "") {
-		return fmt.Errorf("%q is no target: it is a service (%s), its next process (next fanout), or a process (fanout-1)",
+		return fmt.Errorf("invalid target %q: expected SERVICE, SERVICE-N or next SERVICE, where SERVICE is one of %s",
 			text, strings.Join(services, ", "))
 	}
 	*t = Target{Service: m[2], Next: m[1] != ""}
@@ -74,7 +73,7 @@ func (t *Target) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// String returns the target as it is written.
+// String returns the target in scenario syntax.
 func (t Target) String() string {
 	switch {
 	case t.Process != "":
@@ -85,25 +84,25 @@ func (t Target) String() string {
 	return t.Service
 }
 
-// Link is the connections that some processes make to others.
+// Link selects the connections from one target to another.
 type Link struct{ From, To Target }
 
-// UnmarshalText reads a link.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (l *Link) UnmarshalText(text []byte) error {
 	from, to, ok := strings.Cut(string(text), " to ")
 	if !ok {
-		return fmt.Errorf("%q is no link: it is who connects, \" to \", and to whom", text)
+		return fmt.Errorf("invalid link %q: expected CLIENT to SERVER", text)
 	}
 	return errors.Join(l.From.UnmarshalText([]byte(from)), l.To.UnmarshalText([]byte(to)))
 }
 
-// String returns the link as it is written.
+// String returns the link in scenario syntax.
 func (l Link) String() string { return l.From.String() + " to " + l.To.String() }
 
-// Action returns what the step does.
+// Action returns the step's action. The step must be valid.
 func (s *Step) Action() Action { return s.actions()[0] }
 
-// Target returns to what, unless it is a link.
+// Target returns the affected processes, or the zero Target for Cut and Hold.
 func (s *Step) Target() Target {
 	for _, t := range []Target{s.Kill, s.Wipe, s.Pause, s.Roll, s.Add, s.Remove} {
 		if t != (Target{}) {
@@ -113,7 +112,7 @@ func (s *Step) Target() Target {
 	return Target{}
 }
 
-// Link returns to which link.
+// Link returns the link affected by Cut or Hold, and otherwise the zero Link.
 func (s *Step) Link() Link {
 	if s.Cut != (Link{}) {
 		return s.Cut
@@ -121,7 +120,7 @@ func (s *Step) Link() Link {
 	return s.Hold
 }
 
-// String says what the step does, in a few words.
+// String returns the action and its target.
 func (s *Step) String() string {
 	if s.Link() != (Link{}) {
 		return string(s.Action()) + " " + s.Link().String()
@@ -131,7 +130,7 @@ func (s *Step) String() string {
 
 func (s *Step) actions() []Action {
 	var set []Action
-	for _, of := range []struct {
+	for _, candidate := range []struct {
 		action Action
 		set    bool
 	}{
@@ -144,8 +143,8 @@ func (s *Step) actions() []Action {
 		{Cut, s.Cut != Link{}},
 		{Hold, s.Hold != Link{}},
 	} {
-		if of.set {
-			set = append(set, of.action)
+		if candidate.set {
+			set = append(set, candidate.action)
 		}
 	}
 	return set
@@ -154,20 +153,20 @@ func (s *Step) actions() []Action {
 func (s *Step) check() error {
 	set := s.actions()
 	if len(set) != 1 {
-		return errors.New("it must say one thing to do: kill, wipe, pause, roll, add, remove, cut or hold")
+		return errors.New("set exactly one action: kill, wipe, pause, roll, add, remove, cut or hold")
 	}
-	lasting := set[0] == Pause || set[0] == Cut || set[0] == Hold
+	hasDuration := set[0] == Pause || set[0] == Cut || set[0] == Hold
 	switch {
 	case s.At < 0 || s.Every < 0 || s.At+s.Every == 0:
-		return errors.New("it must say when: at, every or both")
-	case s.Every > 0 && s.Every < leastEvery:
-		return fmt.Errorf("it may be done every %s, not more often", leastEvery)
-	case lasting && s.For <= 0:
-		return fmt.Errorf("%s must say for how long", set[0])
-	case !lasting && s.For != 0:
-		return fmt.Errorf("%s takes no time", set[0])
+		return errors.New(`set "at" or "every" to a positive duration`)
+	case s.Every > 0 && s.Every < minInterval:
+		return fmt.Errorf(`"every" must be at least %s`, minInterval)
+	case hasDuration && s.For <= 0:
+		return fmt.Errorf(`%s requires "for"`, set[0])
+	case !hasDuration && s.For != 0:
+		return fmt.Errorf(`%s does not accept "for"`, set[0])
 	case s.Every > 0 && s.For >= s.Every:
-		return errors.New("it must end before it is done again")
+		return errors.New(`"for" must be shorter than "every"`)
 	case set[0] == Wipe && s.Wipe.Service != "nats":
 		return errors.New("only nats can be wiped")
 	case s.Target().Service == "postgres" && set[0] != Kill:
@@ -176,14 +175,14 @@ func (s *Step) check() error {
 	return nil
 }
 
-// Times returns when the step is done in a run of some length: at times before its end.
-func (s *Step) Times(length time.Duration) []time.Duration {
+// Times returns the step's start times within a run of the given duration.
+func (s *Step) Times(duration time.Duration) []time.Duration {
 	first := s.At
 	if first == 0 {
 		first = s.Every
 	}
 	var times []time.Duration
-	for at := first; at < length; at += s.Every {
+	for at := first; at < duration; at += s.Every {
 		times = append(times, at)
 		if s.Every == 0 {
 			break

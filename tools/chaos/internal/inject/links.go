@@ -1,4 +1,4 @@
-package havoc
+package inject
 
 import (
 	"context"
@@ -8,19 +8,18 @@ import (
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 )
 
-// Links are the connections between processes that can be cut: a proxy for each pair of processes
-// whose link some scenario names. Via is called before anything runs, by one goroutine; everything
-// else by any afterwards.
+// Links holds one fault proxy for each pair of processes whose link a scenario breaks. All Via
+// calls must come from one goroutine, before the first scenario runs.
 type Links struct {
-	ctx     context.Context // of the proxies' life, which Close ends
-	wanted  []pair          // of services
+	ctx     context.Context // passed to new proxies
+	wanted  []pair          // service names
 	proxies map[pair]*faultproxy.Proxy
 }
 
-// pair is who connects, and to whom.
+// pair is a client and the server it connects to.
 type pair struct{ from, to string }
 
-// NewLinks returns what is needed for some scenarios.
+// NewLinks returns the Links that the scenarios need. The caller must call Close.
 func NewLinks(ctx context.Context, scenarios []*scenario.Scenario) *Links {
 	l := &Links{ctx: context.WithoutCancel(ctx), proxies: make(map[pair]*faultproxy.Proxy)}
 	for _, s := range scenarios {
@@ -33,8 +32,8 @@ func NewLinks(ctx context.Context, scenarios []*scenario.Scenario) *Links {
 	return l
 }
 
-// Via returns where a process is to connect in order to reach another at its address; see
-// topology.Config.
+// Via returns the address that process from should dial to reach process to. That is a new proxy if
+// a scenario breaks the link, and address otherwise.
 func (l *Links) Via(from, to, address string) (string, error) {
 	if !slices.Contains(l.wanted, pair{service(from), service(to)}) {
 		return address, nil
@@ -47,7 +46,7 @@ func (l *Links) Via(from, to, address string) (string, error) {
 	return proxy.Addr(), nil
 }
 
-// between returns the proxies between any of some processes and any of others.
+// between returns the proxies that connect the given clients to the given servers.
 func (l *Links) between(from, to []string) []*faultproxy.Proxy {
 	var found []*faultproxy.Proxy
 	for p, proxy := range l.proxies {
@@ -58,14 +57,14 @@ func (l *Links) between(from, to []string) []*faultproxy.Proxy {
 	return found
 }
 
-// heal lets everything through.
+// heal restores every link.
 func (l *Links) heal() {
 	for _, proxy := range l.proxies {
 		proxy.Heal()
 	}
 }
 
-// Close ends all proxies.
+// Close stops all proxies.
 func (l *Links) Close() {
 	for _, proxy := range l.proxies {
 		proxy.Close()
