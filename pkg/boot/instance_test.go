@@ -131,7 +131,7 @@ func TestNewInstance_Errors(t *testing.T) {
 	}
 	for url, want := range map[string]string{
 		"":                              "set --postgres.url",
-		"postgres://%":                  "invalid URL escape",
+		"postgres://%":                  "must be a Postgres URL",
 		"postgres://127.0.0.1:1/apiary": "constructor failed",
 	} {
 		host := unreachableHost()

@@ -606,6 +606,9 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7402"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -625,13 +628,13 @@ metadata:
     helm.sh/chart: apiary-0.1.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
-  APIARY_CREATED_AT_WINDOW: "15m"
   APIARY_DRAIN_TIMEOUT: "45s"
   APIARY_FANOUT_TARGETS: "dns:///apiary-fanout-peers:7402"
+  APIARY_GATEWAY_LISTEN: "0.0.0.0:3000"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
-  APIARY_LIMIT: "500"
-  APIARY_LISTEN: "0.0.0.0:3000"
-  APIARY_MAX_CONTENT: "262144"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -652,14 +655,15 @@ metadata:
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
-  APIARY_EPHEMERAL_MAX_BYTES: "67108864"
-  APIARY_EVENTS_MAX_BYTES: "2147483648"
   APIARY_GRPC_LISTEN: "0.0.0.0:7401"
-  APIARY_MAX_CONTENT: "262144"
-  APIARY_MAX_SKEW: "15m"
+  APIARY_INGEST_EPHEMERAL_STREAM_SIZE: "64MiB"
+  APIARY_INGEST_EVENT_STREAM_SIZE: "2GiB"
+  APIARY_INGEST_PRESENCE_BUCKET_SIZE: "16MiB"
+  APIARY_INGEST_STREAM_REPLICAS: "3"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
   APIARY_PARTITIONS: "64"
-  APIARY_PRESENCE_MAX_BYTES: "16777216"
-  APIARY_STREAM_REPLICAS: "3"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -679,7 +683,10 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7403"
-  APIARY_LIMIT: "500"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
+  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
@@ -890,7 +897,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: c472c98126f8e28f6dfd48236d8dfe55f93c946b760ac7c19bf48d51981d34ab
+        checksum/config: 8bd16151c33824b2cdd10d9454052ff31b3d5e00f7743084cf8274823a0684aa
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -997,7 +1004,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 7ca14e0bd5d677d4a2160818e0df006f944b822f2c704ab9ee11c4dea2f6747c
+        checksum/config: 813e661ae6b2aa0791d5aa099e3c4f4b5be1e41837bff98692932258da017e40
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1104,7 +1111,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 4fd021828f6907a8f341257e653f1bf104d0e99562ac686d11b9cf3ee264a553
+        checksum/config: d8759c6a2239a9165d2d861fcfa50f8b5a977eb1b086ec6751411169ff3b25c5
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1213,7 +1220,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 6a020d2d4a66233a11ce017b4f2dd43cda8a5e28ed2d2b6fb0148faa58be09c0
+        checksum/config: a0a472051521f1384a662937e4925207d33b9a6da049ad895b63384b832b54d2
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

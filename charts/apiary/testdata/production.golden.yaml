@@ -492,6 +492,9 @@ data:
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7402"
   APIARY_LOG_LEVEL: "warn"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -514,18 +517,18 @@ metadata:
     owner: platform
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
-  APIARY_CREATED_AT_WINDOW: "15m"
   APIARY_DRAIN_TIMEOUT: "45s"
   APIARY_FANOUT_TARGETS: "dns:///apiary-fanout-peers:7402"
+  APIARY_GATEWAY_LISTEN: "0.0.0.0:3000"
+  APIARY_GATEWAY_MAX_CONNECTIONS: "50000"
+  APIARY_GATEWAY_TRUSTED_PROXIES: "10.0.0.0/8,192.168.0.0/16"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
-  APIARY_LIMIT: "500"
-  APIARY_LISTEN: "0.0.0.0:3000"
   APIARY_LOG_LEVEL: "warn"
-  APIARY_MAX_CONNECTIONS: "50000"
-  APIARY_MAX_CONTENT: "262144"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
-  APIARY_TRUSTED_PROXIES: "10.0.0.0/8,192.168.0.0/16"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -548,11 +551,12 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7401"
+  APIARY_INGEST_STREAM_REPLICAS: "3"
   APIARY_LOG_LEVEL: "warn"
-  APIARY_MAX_CONTENT: "262144"
-  APIARY_MAX_SKEW: "15m"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
   APIARY_PARTITIONS: "64"
-  APIARY_STREAM_REPLICAS: "3"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -575,8 +579,11 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7403"
-  APIARY_LIMIT: "500"
   APIARY_LOG_LEVEL: "warn"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
+  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
@@ -759,7 +766,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 2b1316878eb9f469de565f598b70ea97ae7fd47848037a1dd2c1fecacf7028a1
+        checksum/config: 58d3dbc4ed660346f36e5ca02858148e3290e5ae9df1f0860b6ca68138753514
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -882,7 +889,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: a23db75478a6f5e8736461f658176c9d7c61015875b2bcfbf74601f11904d031
+        checksum/config: 8d14db967f7aed66c9434572fa412dd1ca8702aa23accdb1a3007095334d936f
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -932,7 +939,7 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
-            - name: APIARY_SELF
+            - name: APIARY_GATEWAY_RELAY_PUBKEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "self"}}
           ports:
             - {name: http, containerPort: 3000}
@@ -1007,7 +1014,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 4cf84705c05173c87575e309c76c93015fd76652f2e706be2888c6bb41de6313
+        checksum/config: a534f288bd45267e65d90a73ff1c6fd41232ec8c3c7ebe4ba27b4c482b6f3eaf
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1059,7 +1066,7 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
-            - name: APIARY_RELAY_KEY
+            - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-key"}}
           ports:
             - {name: grpc, containerPort: 7401}
@@ -1135,7 +1142,7 @@ spec:
         team: chat
         tier: read
       annotations:
-        checksum/config: 2886dd942cf9025a7688a2597879952990b79b83a61ef63038e5aa849ca9e254
+        checksum/config: 2be072f858b1c04c583d081a3ccf89411065d58988e02634c074909e284869f5
         note: reads
     spec:
       automountServiceAccountToken: false

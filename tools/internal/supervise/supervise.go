@@ -27,11 +27,11 @@ type State string
 
 // The states of a child. Stopped and Dead are final.
 const (
-	Starting State = "starting"
+	Starting State = "starting" // started but not yet ready
 	Running  State = "running"
-	Waiting  State = "waiting"
-	Stopped  State = "stopped"
-	Dead     State = "dead"
+	Waiting  State = "waiting" // exited and waiting to restart
+	Stopped  State = "stopped" // terminated by Stop
+	Dead     State = "dead"    // failed to start, or exited with restarts disabled
 )
 
 // Spec describes a child.
