@@ -64,10 +64,10 @@ func TestNewPool_ConnectsLazily(t *testing.T) {
 	require.NotContains(t, err.Error(), "secret")
 	cfg.MaxConns = 0
 	_, err = postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})
-	require.ErrorContains(t, err, "max-conns must be positive, not 0")
+	require.ErrorContains(t, err, "max-conns must be positive, got 0")
 	require.ErrorContains(t, err, "url must be a Postgres URL such as postgres://user@host:5432/database: ")
 	cfg.LockTimeout = -time.Second
-	require.ErrorContains(t, cfg.Validate(), "lock-timeout must not be negative, as -1s is")
+	require.ErrorContains(t, cfg.Validate(), "lock-timeout must be at least 0, got -1s")
 }
 
 func TestIsUnavailable_BrokenConnections(t *testing.T) {
