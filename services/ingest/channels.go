@@ -36,16 +36,16 @@ type chore struct {
 func (s *Service) keepChannels(ctx context.Context, ready func()) error {
 	return s.keep(ctx, ready, channelsInterval, []chore{
 		{"archive quiet channels", channelsPage, func(ctx context.Context) (int, error) {
-			return s.byDatabase(ctx, func(now time.Time) (int, error) { return s.store.ArchiveQuiet(ctx, now, channelsPage) })
+			return s.byDatabase(ctx, func(now time.Time) (int, error) { return s.channels.ArchiveIdle(ctx, now, channelsPage) })
 		}},
 		{
 			"sign channels", channelsPage, func(ctx context.Context) (int, error) {
-				return s.store.SignChannels(ctx, channelsPage)
+				return s.channels.SignSnapshots(ctx, channelsPage)
 			},
 		},
 		{"remove events of deleted channels", channelsPage, func(ctx context.Context) (int, error) {
 			n, err := s.byDatabase(ctx, func(now time.Time) (int, error) {
-				return s.store.SweepDeleted(ctx, now.Add(-deletedGrace), channelsPage)
+				return s.channels.SweepDeleted(ctx, now.Add(-deletedGrace), channelsPage)
 			})
 			if n > 0 {
 				n = channelsPage // it goes from one channel to the next
@@ -61,12 +61,12 @@ func (s *Service) keepRosters(ctx context.Context, ready func()) error {
 	return s.keep(ctx, ready, rostersInterval, []chore{
 		{
 			"sign members of channels", channelsPage, func(ctx context.Context) (int, error) {
-				return s.store.SignMembers(ctx, channelsPage)
+				return s.channels.SignMemberLists(ctx, channelsPage)
 			},
 		},
 		{
 			"sign members of communities", channelsPage, func(ctx context.Context) (int, error) {
-				return s.store.SignRosters(ctx, channelsPage)
+				return s.members.SignMemberLists(ctx, channelsPage)
 			},
 		},
 	})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 )
 
 // Config holds the ingest.* settings. See package config for the struct tags.
@@ -79,8 +79,8 @@ func (c *Config) Validate() error {
 		"batch-size must be at least max-event-size (%d), got %d", c.MaxEventSize, c.BatchSize)
 	check(c.TotalPendingSize >= int64(c.BatchSize),
 		"total-pending-size must be at least batch-size (%d), got %d", c.BatchSize, c.TotalPendingSize)
-	check(isJoinText(c.JoinTerms), "join-terms must be UTF-8 text of at most %d bytes", policy.MaxJoinText)
-	check(isJoinText(c.JoinPrivacy), "join-privacy must be UTF-8 text of at most %d bytes", policy.MaxJoinText)
+	check(isJoinText(c.JoinTerms), "join-terms must be UTF-8 text of at most %d bytes", membership.MaxJoinText)
+	check(isJoinText(c.JoinPrivacy), "join-privacy must be UTF-8 text of at most %d bytes", membership.MaxJoinText)
 	return errors.Join(errs...)
 }
 
@@ -97,14 +97,16 @@ func (c *Config) hasJoinPolicy() bool {
 	return c.JoinTerms != "" || c.JoinPrivacy != "" || c.JoinAgeAttestation
 }
 
-func isJoinText(text string) bool { return len(text) <= policy.MaxJoinText && utf8.ValidString(text) }
+func isJoinText(text string) bool {
+	return len(text) <= membership.MaxJoinText && utf8.ValidString(text)
+}
 
 // joinPolicy returns the conditions for claiming an invite, or nil if there are none.
-func (c *Config) joinPolicy(key *nostr.SecretKey) *policy.JoinPolicy {
+func (c *Config) joinPolicy(key *nostr.SecretKey) *membership.JoinPolicy {
 	if !c.hasJoinPolicy() || key == nil {
 		return nil
 	}
-	return policy.NewJoinPolicy(c.JoinTerms, c.JoinPrivacy, c.JoinAgeAttestation, []byte(key.Hex()))
+	return membership.NewJoinPolicy(c.JoinTerms, c.JoinPrivacy, c.JoinAgeAttestation, []byte(key.Hex()))
 }
 
 // relayKey parses RelayKey. It returns nil if the key is unset.

@@ -8,16 +8,16 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/store"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 // announce tells gateways of an access that was taken. It does not wait, and what is lost is not
 // sent again: gateways ask by themselves every now and then, and when the bus comes back. While the
 // bus is away it is an error, which is logged.
-func (s *Service) announce(ctx context.Context, r store.Revocation) error {
+func (s *Service) announce(ctx context.Context, r txn.Revocation) error {
 	revocation := &busv1.Revocation{AclVersion: r.ACLVersion}
 	switch {
-	case r.Whole:
+	case r.All:
 		revocation.Target = &busv1.Revocation_Community{Community: true}
 	case r.PubKey != nil:
 		revocation.Target = &busv1.Revocation_Pubkey{Pubkey: r.PubKey[:]}

@@ -64,7 +64,7 @@ func (s *Service) drainDeleted(ctx context.Context, ready func()) error {
 func (s *Service) drainStep(ctx context.Context) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	step, err := s.store.DrainCommunity(ctx, s.name, drainLease, drainPage)
+	step, err := s.directory.PurgeCommunity(ctx, s.name, drainLease, drainPage)
 	if err != nil || step.RequestID == "" {
 		return false, err
 	}
@@ -76,7 +76,7 @@ func (s *Service) drainStep(ctx context.Context) (more bool, err error) {
 	if err := s.presence.Purge(ctx, step.Community); err != nil {
 		return false, err
 	}
-	finished, err := s.store.FinishDeletion(ctx, step.RequestID, s.name)
+	finished, err := s.directory.FinishDeletion(ctx, step.RequestID, s.name)
 	if finished {
 		s.log.LogAttrs(ctx, slog.LevelInfo, "community deleted", slog.String("request", step.RequestID))
 	}

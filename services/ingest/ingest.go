@@ -22,16 +22,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/agents"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
-	"github.com/apiary-relay/apiary/services/ingest/internal/invites"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
-	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
@@ -83,7 +83,11 @@ type Service struct {
 	now     func() time.Time
 
 	bus        *bus.Bus
-	store      *store.Store
+	store      *events.Store
+	channels   *channel.Store
+	members    *membership.Store
+	moderation *moderation.Store
+	directory  *directory.Store
 	verifier   *verify.Pool
 	commits    *commit.Queue
 	ephemerals *commit.Queue
@@ -134,19 +138,13 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
-	joins := cfg.joinPolicy(key)
-	s.store = store.New(deps.DB, cfg.Partitions, store.WithKey(key), store.WithMessageBytes(s.messageBytes),
-		store.WithMaxOwned(cfg.CommunitiesPerOwner), store.WithJoinPolicy(joins), store.WithMost(
-			policy.Most{Member: cfg.ChannelsPerMember, Community: cfg.ChannelsPerCommunity},
-			policy.Most{Member: cfg.ConversationsPerMember, Community: cfg.ConversationsPerCommunity}),
-		store.WithRevoked(func(ctx context.Context, r store.Revocation) { _ = s.announce(ctx, r) }), // it has logged
-		store.WithPublish(func(ctx context.Context, row *outbox.Row) { s.publisher.Publish(ctx, row) }))
+	commands := s.buildStores(deps.DB, key)
 	limits := wire.DefaultLimits()
 	limits.Frame = cfg.MaxEventSize
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
 		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now,
-		Policy:  policy.Limits{Content: cfg.MaxContentSize, Skew: cfg.MaxClockSkew},
+		Policy:  policy.Limits{Content: cfg.MaxContentSize, Skew: cfg.MaxClockSkew, Commands: commands},
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})
 	s.presence = presence.New(presence.Config{TTL: cfg.PresenceTTL, Partitions: cfg.Partitions}, presence.Deps{
@@ -155,13 +153,13 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.buildQueues(deps)
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
-		ingestv1.RegisterDirectoryServiceServer(r, directory.New(directory.Deps{
-			Store: s.store, Announce: s.announce, Drain: s.drainLater, MaxOwned: cfg.CommunitiesPerOwner,
-		}))
+		ingestv1.RegisterDirectoryServiceServer(r, &directory.Server{
+			Store: s.directory, Announce: s.announce, WakePurge: s.drainLater,
+		})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
-		ingestv1.RegisterModerationServiceServer(r, moderation.New(s.store, s.now))
-		ingestv1.RegisterInviteServiceServer(r, invites.New(s.store, joins))
-		ingestv1.RegisterAgentServiceServer(r, agents.New(s.store, cfg.AgentsPerOwner))
+		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})
+		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
+		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	}
 	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,

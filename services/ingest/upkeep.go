@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 )
 
 const (
@@ -163,7 +164,7 @@ func (s *Service) remind(ctx context.Context, ready func()) error {
 func (s *Service) endAttestations(ctx context.Context, ready func()) error {
 	return s.keep(ctx, ready, attestationsInterval,
 		[]chore{{"end attestations", attestationsPage, func(ctx context.Context) (int, error) {
-			return s.store.EndAttestations(ctx, attestationsPage)
+			return s.members.ExpireAttestations(ctx, attestationsPage)
 		}}})
 }
 
@@ -208,10 +209,12 @@ func (s *Service) sweepOutdated(ctx context.Context, ready func()) error {
 	ready()
 	for lifecycle.Sleep(ctx, outdatedInterval) {
 		for what, forget := range map[string]func(context.Context, time.Time, int) (int, error){
-			"tokens": s.store.ExpireTokens, "tokens of operators": s.store.ExpireOperatorTokens,
-			"commands": s.store.ForgetCommands, "invites": s.store.ForgetInvites,
-			"channel invites": s.store.ForgetChannelInvites, "timeouts": s.store.ForgetTimeouts,
-			"bans": func(ctx context.Context, _ time.Time, limit int) (int, error) { return s.store.EndBans(ctx, limit) },
+			"tokens": s.moderation.PruneTokens, "tokens of operators": s.moderation.PruneOperatorTokens,
+			"commands": s.store.PruneCommands, "invites": s.members.PruneInvites,
+			"channel invites": s.channels.PruneInvites, "timeouts": s.moderation.PruneTimeouts,
+			"bans": func(ctx context.Context, _ time.Time, limit int) (int, error) {
+				return s.moderation.ExpireBans(ctx, limit)
+			},
 		} {
 			for ctx.Err() == nil {
 				within, cancel := context.WithTimeout(ctx, upkeepTimeout)
@@ -238,7 +241,7 @@ func (s *Service) forgetModeration(ctx context.Context, ready func()) error {
 	if s.cfg.ModerationRetention > 0 {
 		chores = []chore{{"forget moderation", outdatedPage, func(ctx context.Context) (int, error) {
 			return s.byDatabase(ctx, func(now time.Time) (int, error) {
-				return s.store.ForgetActions(ctx, now.Add(-s.cfg.ModerationRetention), outdatedPage)
+				return modlog.Prune(ctx, s.store.DB, now.Add(-s.cfg.ModerationRetention), outdatedPage)
 			})
 		}}}
 	}

@@ -19,9 +19,10 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/store"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -55,9 +56,9 @@ func makeItem(n int, client, author byte, ev nostr.Event) *item {
 	case nostr.KindVanish:
 		c.Vanish = &policy.Vanish{}
 	case nostr.KindPutUser, nostr.KindCreateGroup, nostr.KindRelayAddMember:
-		c.Command = &policy.Command{FollowUps: policy.FollowUpBytes}
+		c.Command = &policy.Command{CommandRules: policy.CommandRules{EmitBytes: policy.MaxEmitBytes}}
 	case nostr.KindOpenConversation:
-		c.Command = &policy.Command{Conversations: true}
+		c.Command = &policy.Command{CommandRules: policy.CommandRules{Lock: ":dm"}}
 	case nostr.KindReaction:
 		if r, ok := policy.ReactionOf(&ev); ok {
 			c.Reaction = &r
@@ -283,9 +284,9 @@ func TestPickProperties(t *testing.T) {
 					o := other.Candidate()
 					require.NotEqual(t, o.Event.ID, c.Event.ID)
 					require.NotContains(t, c.Targets(), o.Event.ID)
-					require.False(t, (changesChannel(o) && c.FollowsTarget()) || (changesChannel(c) && o.FollowsTarget()))
+					require.False(t, (changesChannel(o) && c.InheritsChannel()) || (changesChannel(c) && o.InheritsChannel()))
 					require.False(t, o.Event.PubKey == c.Event.PubKey && (o.Deletion != nil || c.Deletion != nil))
-					require.False(t, o.Whole() || c.Whole())
+					require.False(t, o.LocksCommunity() || c.LocksCommunity())
 					requireApart(t, o, c)
 					requireApart(t, c, o)
 					require.False(t, o.Client() == c.Client() && (o.Deletion != nil || o.Command != nil))
@@ -304,7 +305,7 @@ func TestPickProperties(t *testing.T) {
 
 // requireApart checks that b is not about what a holds.
 func requireApart(t *rapid.T, a, b *policy.Candidate) {
-	if held, ok := a.Holds(); ok {
+	if held, ok := a.ExclusiveLock(); ok {
 		require.NotContains(t, topics(b), held)
 	}
 }
@@ -414,7 +415,7 @@ type refusing struct {
 	items   map[*policy.Candidate]*item
 }
 
-func (r *refusing) Commit(_ context.Context, batch []*policy.Candidate) (store.Result, error) {
+func (r *refusing) Commit(_ context.Context, batch []*policy.Candidate) (events.Result, error) {
 	var list []int
 	for _, c := range batch {
 		list = append(list, r.items[c].n)
@@ -422,10 +423,10 @@ func (r *refusing) Commit(_ context.Context, batch []*policy.Candidate) (store.R
 	r.batches = append(r.batches, list)
 	for _, n := range list {
 		if err := r.err(n); err != nil {
-			return store.Result{}, err
+			return events.Result{}, err
 		}
 	}
-	return store.Result{Verdicts: make([]policy.Verdict, len(batch)), Row: &outbox.Row{ID: int64(len(r.batches))}}, nil
+	return events.Result{Verdicts: make([]policy.Verdict, len(batch)), Row: &outbox.Row{ID: int64(len(r.batches))}}, nil
 }
 
 func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *refusing, published int) {
@@ -491,7 +492,7 @@ func TestOutageIsNotBisected(t *testing.T) {
 // What fails for a reason of its own does not take its neighbours along, be it a fault or a
 // refusal.
 func TestFailuresAreIsolated(t *testing.T) {
-	tooMuch := &store.RefusedError{Verdict: policy.TooMuchFollows}
+	tooMuch := &txn.RejectedError{Verdict: policy.EmitTooLarge}
 	items, _, published := flushWith(t, 8, func(n int) error {
 		switch n {
 		case 2:
@@ -507,7 +508,7 @@ func TestFailuresAreIsolated(t *testing.T) {
 		case 2:
 			require.Equal(t, fault.InternalFault, it.answers[0].Reason)
 		case 5:
-			require.Equal(t, policy.TooMuchFollows, it.answers[0])
+			require.Equal(t, policy.EmitTooLarge, it.answers[0])
 		default:
 			require.Equal(t, policy.Verdict{}, it.answers[0])
 		}
@@ -522,5 +523,21 @@ func BenchmarkPick(b *testing.B) {
 	}
 	for b.Loop() {
 		pick(waiting, Limits{Events: 1024, Bytes: 1 << 20, Topics: 256})
+	}
+}
+
+func TestFlush_IsolatesPersistentConflict(t *testing.T) {
+	items, _, _ := flushWith(t, 8, func(n int) error {
+		if n == 5 {
+			return fmt.Errorf("commit: %w", txn.ErrConflict)
+		}
+		return nil
+	})
+	for _, it := range items {
+		want := policy.Verdict{}
+		if it.n == 5 {
+			want = policy.Overloaded
+		}
+		require.Equal(t, want, it.answers[0], "event %d", it.n)
 	}
 }

@@ -11,14 +11,15 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/store"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Store makes batches durable; *store.Store does.
+// Store makes batches durable; *events.Store does.
 type Store interface {
-	Commit(ctx context.Context, batch []*policy.Candidate) (store.Result, error)
+	Commit(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
 }
 
 // Committer is the flush function of the queue of stored events.
@@ -46,7 +47,7 @@ const maxLinks = 32
 
 // Flush commits a batch and answers its items, each only when its outcome is known. If one event
 // makes the transaction fail, whatever the reason, the batch is split until that event is alone,
-// and only it is refused. A batch that may succeed later is not split.
+// and only it is refused. A batch that fails because of an outage is not split.
 func (c *Committer) Flush(ctx context.Context, batch []Item) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -75,19 +76,20 @@ func (c *Committer) flush(ctx context.Context, batch []Item) {
 	if c.Observe != nil {
 		c.Observe(ctx, len(batch), time.Since(began), err != nil)
 	}
-	var refused *store.RefusedError
+	var refused *txn.RejectedError
 	switch {
 	case err == nil:
 		if result.Row != nil {
 			c.Publish(ctx, result.Row)
 		}
-		if result.Left && c.Left != nil {
+		if result.CleanupPending && c.Left != nil {
 			c.Left()
 		}
 		for i, it := range batch {
-			it.Answer(it.Candidate().Answer(result.Verdicts[i]))
+			it.Answer(result.Verdicts[i])
 		}
-	case store.IsTransient(err) || ctx.Err() != nil:
+	// A conflict that outlasts the retries is probably caused by one event, so it splits the batch.
+	case ctx.Err() != nil, txn.IsTransient(err) && (len(batch) == 1 || !errors.Is(err, txn.ErrConflict)):
 		c.Log.LogAttrs(ctx, slog.LevelWarn, "batch not committed", slog.Int("events", len(batch)), slog.Any("error", err))
 		answer(batch, policy.Overloaded)
 	case len(batch) > 1:

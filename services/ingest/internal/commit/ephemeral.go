@@ -11,9 +11,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
 
 // StateReader reads the state needed to authorize ephemeral events.
@@ -78,7 +78,7 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 	admitted := make(map[uint32][]Item)
 	envelopes := &outbox.Entry{}
 	for _, it := range batch {
-		v := policy.Admit(it.Candidate(), state)
+		v := policy.Authorize(it.Candidate(), state)
 		if v.Accepted() {
 			v = e.Frames.admit(it.Candidate())
 		}
@@ -95,7 +95,7 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 }
 
 func (e *Ephemeral) header(c *policy.Candidate, state *policy.State) *commonv1.Header {
-	h := store.NewHeader(c, e.Partitions)
+	h := events.NewHeader(c, e.Partitions)
 	h.CommunityAclVersion = state.Communities[c.Community].ACLVersion
 	h.ChannelAclVersion = state.Channels[c.ChannelKey()].ACLVersion
 	h.AuthorizedAt = state.ReadAt
@@ -144,7 +144,7 @@ func (e *Ephemeral) accept(ctx context.Context, items []Item) {
 	var announcements []*policy.Candidate
 	var announcing []Item
 	for _, it := range items {
-		if c := it.Candidate(); c.IsAnnouncement() {
+		if c := it.Candidate(); c.IsPresenceUpdate() {
 			announcements, announcing = append(announcements, c), append(announcing, it)
 		} else {
 			it.Answer(policy.Verdict{})

@@ -26,10 +26,10 @@ func NewFrames(perSecond int, now func() time.Time) *Frames {
 }
 
 func (f *Frames) admit(c *policy.Candidate) policy.Verdict {
-	if c.Agency == nil || c.Event.PubKey != c.Agency.Agent {
+	if c.AgentLink == nil || c.Event.PubKey != c.AgentLink.Agent {
 		return policy.Verdict{}
 	}
-	if _, ok := f.agents.Allow(policy.MemberKey{Community: c.Community, PubKey: c.Agency.Agent}, 1, f.now()); !ok {
+	if _, ok := f.agents.Allow(policy.MemberKey{Community: c.Community, PubKey: c.AgentLink.Agent}, 1, f.now()); !ok {
 		return policy.TooManyFrames(f.perSecond)
 	}
 	return policy.Verdict{}

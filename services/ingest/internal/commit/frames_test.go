@@ -17,7 +17,7 @@ func TestFramesOfAnAgentAreBounded(t *testing.T) {
 	send := func(community int64, author, agent string) policy.Verdict {
 		return frames.admit(&policy.Candidate{
 			Submission: policy.Submission{Community: community}, Event: &nostr.Event{PubKey: nostrtest.PubKey(author)},
-			Agency: &policy.Agency{Agent: nostrtest.PubKey(agent), Frame: true},
+			AgentLink: &policy.AgentLink{Agent: nostrtest.PubKey(agent), Frame: true},
 		})
 	}
 	for range 2 {
@@ -35,6 +35,6 @@ func TestFramesOfAnAgentAreBounded(t *testing.T) {
 	unbounded := NewFrames(0, time.Now)
 	for range 1000 {
 		require.Equal(t, policy.Verdict{},
-			unbounded.admit(&policy.Candidate{Event: &nostr.Event{}, Agency: &policy.Agency{Frame: true}}))
+			unbounded.admit(&policy.Candidate{Event: &nostr.Event{}, AgentLink: &policy.AgentLink{Frame: true}}))
 	}
 }

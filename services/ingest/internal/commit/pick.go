@@ -108,7 +108,7 @@ func (p *picker) fits(c *policy.Candidate, n int) bool {
 		return true
 	}
 	more := 0
-	if c.FollowsTarget() && !p.followed[targets(c)[0]] {
+	if c.InheritsChannel() && !p.followed[targets(c)[0]] {
 		more++
 	}
 	for _, t := range topics(c) {
@@ -139,10 +139,10 @@ func topics(c *policy.Candidate) []policy.ChannelKey {
 	if c.Channel != "" {
 		list = append(list, c.ChannelKey())
 	}
-	if held, ok := c.Holds(); ok && !slices.Contains(list, held) {
+	if held, ok := c.ExclusiveLock(); ok && !slices.Contains(list, held) {
 		list = append(list, held)
 	}
-	if counted, ok := c.Creates(); ok {
+	if counted, ok := c.QuotaLock(); ok {
 		list = append(list, counted)
 	}
 	return list
@@ -174,16 +174,16 @@ func (p *picker) conflicts(c *policy.Candidate) bool {
 	if p.ids[c.Key()] || p.deleters[author(c)] || (c.Deletion != nil && p.authors[author(c)]) {
 		return true
 	}
-	if p.whole[c.Community] || (c.Whole() && p.topics[policy.ChannelKey{Community: c.Community}]) {
+	if p.whole[c.Community] || (c.LocksCommunity() && p.topics[policy.ChannelKey{Community: c.Community}]) {
 		return true
 	}
-	if (c.FollowsTarget() && p.changed[c.Community]) || (changesChannel(c) && p.follows[c.Community]) {
+	if (c.InheritsChannel() && p.changed[c.Community]) || (changesChannel(c) && p.follows[c.Community]) {
 		return true
 	}
 	if c.Channel != "" && p.held[c.ChannelKey()] {
 		return true
 	}
-	if held, ok := c.Holds(); ok && (p.held[held] || p.topics[held]) {
+	if held, ok := c.ExclusiveLock(); ok && (p.held[held] || p.topics[held]) {
 		return true
 	}
 	if (c.Deletion != nil && p.wraps[c.Community]) || (isWrap(c) && p.deletions[c.Community]) {
@@ -214,7 +214,7 @@ func (p *picker) add(c *policy.Candidate) {
 		p.deleters[author(c)] = true
 		p.deletions[c.Community] = true
 	}
-	if c.FollowsTarget() {
+	if c.InheritsChannel() {
 		p.followed[targets(c)[0]], p.follows[c.Community] = true, true
 	}
 	p.hold(c)
@@ -225,10 +225,10 @@ func (p *picker) add(c *policy.Candidate) {
 
 // hold keeps what comes later out of the community or channel that the event is alone with.
 func (p *picker) hold(c *policy.Candidate) {
-	if c.Whole() {
+	if c.LocksCommunity() {
 		p.whole[c.Community] = true
 	}
-	if held, ok := c.Holds(); ok {
+	if held, ok := c.ExclusiveLock(); ok {
 		p.held[held] = true
 	}
 }

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -8,92 +9,123 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Agency is what an event that goes between an agent and its owner says of the two (NIP-AO,
-// NIP-AM).
-type Agency struct {
-	// Agent and Owner are what they are said to be.
+// AgentLink is the agent-owner relationship that an observer frame (NIP-AO) or turn metric (NIP-AM)
+// claims.
+type AgentLink struct {
+	// Agent and Owner come from the event. Authorize verifies them.
 	Agent, Owner nostr.PubKey
-	// Frame is set for what is passed on while the agent works, at a rate that is the agent's.
+	// Frame is true for an observer frame, which counts against the agent's rate limit.
 	Frame bool
-	// Drop is set for a frame of a sort that is not known here: it is accepted, for what may come, and
-	// not passed on.
+	// Drop is true for an unknown frame type. For forward compatibility it is accepted but not
+	// delivered.
 	Drop bool
 }
 
-// FrameWindow is how far created_at of an observer frame may be from now, either way.
+// FrameWindow is the maximum clock skew of an observer frame.
 const FrameWindow = 5 * time.Minute
 
-// Answers about what goes between an agent and its owner.
 var (
-	notFramesOwner  = Verdict{fault.Restricted, "observer frame is not authorized for this agent owner"}
-	notMetricsOwner = Verdict{fault.Restricted, "agent-turn-metric is not for the owner of this agent"}
+	frameNotAuthorized  = Verdict{fault.Restricted, "observer frame is not authorized for this agent owner"}
+	metricNotAuthorized = Verdict{fault.Restricted, "agent-turn-metric is not for the owner of this agent"}
 )
 
-// TooManyFrames answers a frame that comes too soon after the others of its agent, which may send
-// so many a second.
+// TooManyFrames rejects a frame that exceeds its agent's rate limit.
 func TooManyFrames(perSecond int) Verdict {
 	return Verdict{fault.RateLimited, fmt.Sprintf("observer frame rate exceeded (%d/sec per agent)", perSecond)}
 }
 
-// IsDropped reports whether an accepted event is not passed on.
-func (c *Candidate) IsDropped() bool { return c.Agency != nil && c.Agency.Drop }
+// IsDropped reports whether the event is accepted without being delivered.
+func (c *Candidate) IsDropped() bool { return c.AgentLink != nil && c.AgentLink.Drop }
 
-// parseFrame reads an observer frame: telemetry goes from an agent to its owner, control from the
-// owner to the agent.
+// parseFrame parses an observer frame. Telemetry goes from agent to owner, and control from owner
+// to agent.
 func (c *Candidate) parseFrame(now time.Time) Verdict {
 	ev := c.Event
 	if !checkTime(ev.CreatedAt, FrameWindow, now).Accepted() {
-		return invalid("observer frame timestamp outside ±5 minute freshness window")
+		return Invalid("observer frame timestamp outside ±5 minute freshness window")
 	}
 	agent, ok := oneKey(ev, "agent")
 	if !ok {
-		return invalid("observer frame must have exactly one agent tag, with a public key")
+		return Invalid("observer frame must have exactly one agent tag, with a public key")
 	}
 	if ev.Tags.Count("frame") != 1 {
-		return invalid("observer frame must have exactly one frame tag")
+		return Invalid("observer frame must have exactly one frame tag")
 	}
-	other, _ := oneKey(ev, "p") // see checkForm
-	c.Agency = &Agency{Agent: agent, Frame: true}
-	switch sort, _ := ev.Tags.First("frame"); {
-	case sort != "telemetry" && sort != "control":
-		c.Agency.Owner, c.Agency.Drop = other, true
-		if other == agent {
-			c.Agency.Owner = ev.PubKey
+	recipient, _ := oneKey(ev, "p") // validated by checkShape
+	c.AgentLink = &AgentLink{Agent: agent, Frame: true}
+	switch frameType, _ := ev.Tags.First("frame"); {
+	case frameType != "telemetry" && frameType != "control":
+		c.AgentLink.Owner, c.AgentLink.Drop = recipient, true
+		if recipient == agent {
+			c.AgentLink.Owner = ev.PubKey
 		}
-	case sort == "telemetry" && ev.PubKey == agent && other != agent:
-		c.Agency.Owner = other
-	case sort == "control" && other == agent && ev.PubKey != agent:
-		c.Agency.Owner = ev.PubKey
+	case frameType == "telemetry" && ev.PubKey == agent && recipient != agent:
+		c.AgentLink.Owner = recipient
+	case frameType == "control" && recipient == agent && ev.PubKey != agent:
+		c.AgentLink.Owner = ev.PubKey
 	default:
-		return notFramesOwner
+		return frameNotAuthorized
 	}
 	return Verdict{}
 }
 
-// parseMetric reads what an agent's turn has used. In which channel that was its owner alone may
-// know.
+// parseMetric parses a turn metric. An h tag is forbidden because only the owner may learn the
+// channel.
 func (c *Candidate) parseMetric() Verdict {
 	agent, ok := oneKey(c.Event, "agent")
 	switch {
 	case !ok || agent != c.Event.PubKey:
-		return invalid("agent-turn-metric must have exactly one agent tag, with its author's key")
+		return Invalid("agent-turn-metric must have exactly one agent tag, with its author's key")
 	case c.Event.Tags.Count("h") > 0:
-		return invalid("agent-turn-metric must not have an h tag")
+		return Invalid("agent-turn-metric must not have an h tag")
 	}
-	owner, _ := oneKey(c.Event, "p") // see checkForm
-	c.Agency = &Agency{Agent: agent, Owner: owner}
+	owner, _ := oneKey(c.Event, "p") // validated by checkShape
+	c.AgentLink = &AgentLink{Agent: agent, Owner: owner}
 	return Verdict{}
 }
 
-// admitAgency takes what goes between an agent and its owner only where the relay knows that they
-// are: the tags alone would let anybody write to anybody.
-func (c *Candidate) admitAgency(st *State) Verdict {
-	owner, ok := st.Owners[MemberKey{c.Community, c.Agency.Agent}]
+// authorizeAgentLink requires a recorded attestation, because anyone can write the tags.
+func (c *Candidate) authorizeAgentLink(st *State) Verdict {
+	owner, ok := st.Owners[MemberKey{c.Community, c.AgentLink.Agent}]
 	switch {
-	case ok && owner == c.Agency.Owner:
+	case ok && owner == c.AgentLink.Owner:
 		return Verdict{}
-	case c.Agency.Frame:
-		return notFramesOwner
+	case c.AgentLink.Frame:
+		return frameNotAuthorized
 	}
-	return notMetricsOwner
+	return metricNotAuthorized
+}
+
+// AddPolicy controls who may add an agent to a channel. The agent sets it in its profile (kind
+// 10100).
+type AddPolicy string
+
+// Add policies. The default is AddAnyone.
+const (
+	AddAnyone    AddPolicy = "anyone"
+	AddOwnerOnly AddPolicy = "owner_only"
+	AddNobody    AddPolicy = "nobody"
+)
+
+// ParseAddPolicy returns the channel_add_policy field of an agent profile's JSON content, or
+// AddAnyone if it is missing.
+func ParseAddPolicy(profile string) AddPolicy {
+	var p struct {
+		Policy AddPolicy `json:"channel_add_policy"`
+	}
+	if json.Unmarshal([]byte(profile), &p) != nil || p.Policy == "" {
+		return AddAnyone
+	}
+	return p.Policy
+}
+
+func checkAgentProfile(content string) Verdict {
+	if !json.Valid([]byte(content)) {
+		return Invalid("kind:10100 content must be valid JSON")
+	}
+	switch ParseAddPolicy(content) {
+	case AddAnyone, AddOwnerOnly, AddNobody:
+		return Verdict{}
+	}
+	return Invalid("channel_add_policy must be anyone, owner_only or nobody")
 }

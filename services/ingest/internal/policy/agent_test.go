@@ -149,23 +149,23 @@ func TestFramesAndMetricsAreRead(t *testing.T) {
 	const wrong = "observer frame is not authorized for this agent owner"
 	for name, c := range map[string]struct {
 		opts []nostrtest.Option
-		want *policy.Agency
+		want *policy.AgentLink
 		msg  string
 	}{
 		"telemetry": {
-			[]nostrtest.Option{p, agent, frame}, &policy.Agency{Agent: bot, Owner: alice, Frame: true}, "",
+			[]nostrtest.Option{p, agent, frame}, &policy.AgentLink{Agent: bot, Owner: alice, Frame: true}, "",
 		},
 		"control": {
 			[]nostrtest.Option{p, of("agent", "alice"), nostrtest.Tag("frame", "control")},
-			&policy.Agency{Agent: alice, Owner: bot, Frame: true}, "",
+			&policy.AgentLink{Agent: alice, Owner: bot, Frame: true}, "",
 		},
 		"of an unknown sort": {
 			[]nostrtest.Option{p, agent, nostrtest.Tag("frame", "song")},
-			&policy.Agency{Agent: bot, Owner: alice, Frame: true, Drop: true}, "",
+			&policy.AgentLink{Agent: bot, Owner: alice, Frame: true, Drop: true}, "",
 		},
 		"unknown, to an agent": {
 			[]nostrtest.Option{p, of("agent", "alice"), nostrtest.Tag("frame", "song")},
-			&policy.Agency{Agent: alice, Owner: bot, Frame: true, Drop: true}, "",
+			&policy.AgentLink{Agent: alice, Owner: bot, Frame: true, Drop: true}, "",
 		},
 		"telemetry by another": {[]nostrtest.Option{p, of("agent", "carol"), frame}, nil, wrong},
 		"telemetry to itself":  {[]nostrtest.Option{of("p", "bot"), agent, frame}, nil, wrong},
@@ -197,7 +197,7 @@ func TestFramesAndMetricsAreRead(t *testing.T) {
 		got, msg := read(t, nostr.KindAgentFrame, append(c.opts, sealed(200))...)
 		require.Equal(t, c.msg, msg, name)
 		if c.want != nil {
-			require.Equal(t, c.want, got.Agency, name)
+			require.Equal(t, c.want, got.AgentLink, name)
 			require.Equal(t, c.want.Drop, got.IsDropped(), name)
 		}
 	}
@@ -206,7 +206,7 @@ func TestFramesAndMetricsAreRead(t *testing.T) {
 
 	got, msg := read(t, nostr.KindTurnMetric, p, agent, sealed(200))
 	require.Empty(t, msg)
-	require.Equal(t, &policy.Agency{Agent: bot, Owner: alice}, got.Agency)
+	require.Equal(t, &policy.AgentLink{Agent: bot, Owner: alice}, got.AgentLink)
 	for want, opts := range map[string][]nostrtest.Option{
 		"agent-turn-metric must have exactly one agent tag, with its author's key": {p, of("agent", "carol"), sealed(200)},
 		"agent-turn-metric must not have an h tag": {
@@ -235,6 +235,6 @@ func TestJobsAreRead(t *testing.T) {
 		require.Equal(t, "an event of a job must reference its request via e tag", msg)
 		c, msg = read(t, k, nostrtest.Tag("e", nostr.ID{1}.String()))
 		require.Empty(t, msg)
-		require.True(t, c.Stands())
+		require.True(t, c.NeedsRelation())
 	}
 }

@@ -1,37 +1,38 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Submission is what a caller offers: an event's bytes and who stands behind them.
+// Submission is a raw event and the identity of the client that sent it.
 type Submission struct {
-	// Community is the tenant that the Host header chose; never 0.
+	// Community is the tenant selected by the Host header. It is never 0.
 	Community int64
-	// Raw is the event's JSON object as it arrived. It is kept as long as the candidate.
+	// Raw is the event's JSON as received. The candidate retains it.
 	Raw []byte
-	// Principal are the authenticated keys, 1 to MaxPrincipal.
+	// Principal holds the connection's authenticated keys, from 1 to MaxPrincipal.
 	Principal []nostr.PubKey
-	// Traceparent is the W3C trace context that travels with the event, empty when it is not sampled.
+	// Traceparent is the W3C trace context, or "" if the event is not sampled.
 	Traceparent string
-	// Gateway identifies the gateway with the connection that it came over, empty if there is none.
+	// Gateway identifies the gateway that holds the client's connection, if there is one.
 	Gateway string
 }
 
-// Client is who sends events to a community. What one sends keeps its order, and clients take
-// turns. A guest that asks to join is another one than the members that share its connection.
+// Client is the unit of ordering and fair queueing. A non-member's join request counts as a
+// separate client from the members on the same connection.
 type Client struct {
 	Community int64
 	Key       nostr.PubKey
 }
 
-// Client identifies who sent the event: by the first key of its principal.
+// Client identifies the sender by the first key of its principal.
 func (s *Submission) Client() Client { return Client{s.Community, s.Principal[0]} }
 
-// MaxPrincipal is how many keys one principal may have.
+// MaxPrincipal is the maximum number of keys in a principal.
 const MaxPrincipal = 16
 
 // Candidate is an event that passed Check.
@@ -39,48 +40,47 @@ type Candidate struct {
 	Submission
 	// Event is the verified event.
 	Event *nostr.Event
-	// Channel is the value of the h tag, a possible channel id; empty for the global topic.
+	// Channel is a well-formed channel ID, or "" for the global topic.
 	Channel string
-	// ExpiresAt is when the event expires in Unix seconds (NIP-40), 0 for never.
+	// ExpiresAt is the NIP-40 expiration in Unix seconds, or 0 for none.
 	ExpiresAt int64
-	// DueAt is when a reminder is to be passed on once more, in Unix seconds (NIP-ER); 0 for never.
+	// DueAt is a reminder's due time in Unix seconds (NIP-ER), or 0 for none.
 	DueAt int64
 	// Deletion is set for kind 5.
 	Deletion *Deletion
 	// Vanish is set for kind 62.
 	Vanish *Vanish
-	// Command is set for the kinds of commands.
+	// Command is set for command kinds.
 	Command *Command
 	// Reaction is set for kind 7 if it names a target.
 	Reaction *Reaction
-	// Reply is set for a message that answers another one.
+	// Reply is set for a message in a thread.
 	Reply *Reply
-	// Reference is the event of its channel that an edit, a vote, a pin, a bookmark or a reminder is
-	// about.
+	// Reference is the target of an edit, vote, pin, bookmark, message reminder or job update.
 	Reference *nostr.ID
-	// Agency is set for what goes between an agent and its owner.
-	Agency *Agency
+	// AgentLink is set for observer frames and turn metrics.
+	AgentLink *AgentLink
 }
 
-// Vanish is a request to vanish (NIP-62): of everything that its author made up to its created_at,
-// and of every gift wrap to the author.
+// Vanish is a NIP-62 request to erase the author's events, and the gift wraps addressed to the
+// author, up to its created_at.
 type Vanish struct {
-	// All is set when every relay is meant.
+	// All is true if the request applies to every relay.
 	All bool
-	// Hosts are the relays that are named, normalised, each once.
+	// Hosts holds the distinct, normalized hosts of the relay tags.
 	Hosts []string
 }
 
-// Deletion is what a deletion request asks for (NIP-09). It binds only events of its own author and
-// gift wraps for it, so addresses of others are left out.
+// Deletion is a NIP-09 request. It applies only to the author's events and to gift wraps addressed
+// to the author.
 type Deletion struct {
-	// IDs are the targets of e tags, each once.
+	// IDs holds the distinct targets of e tags.
 	IDs []nostr.ID
-	// Addresses are the author's own targets of a tags, each once.
+	// Addresses holds the distinct targets of a tags. Other users' addresses are omitted.
 	Addresses []Coordinate
 }
 
-// Coordinate is an address without its author: what an a tag names.
+// Coordinate is a NIP-01 address without its author.
 type Coordinate struct {
 	// Kind is a replaceable or addressable kind.
 	Kind nostr.Kind
@@ -88,11 +88,11 @@ type Coordinate struct {
 	D string
 }
 
-// Addressed reports whether at most one version of the event is kept, and under which coordinate.
+// Addressed returns the event's coordinate; see CoordinateOf.
 func (c *Candidate) Addressed() (Coordinate, bool) { return CoordinateOf(c.Event) }
 
-// CoordinateOf returns under which coordinate a replaceable or addressable event is kept; false for
-// other kinds.
+// CoordinateOf returns the coordinate of a replaceable or addressable event, or false for other
+// kinds.
 func CoordinateOf(ev *nostr.Event) (Coordinate, bool) {
 	switch {
 	case ev.Kind.IsReplaceable():
@@ -103,8 +103,8 @@ func CoordinateOf(ev *nostr.Event) (Coordinate, bool) {
 	return Coordinate{}, false
 }
 
-// Writers are the keys whose rights count for this event: the author's, except that a gift wrap is
-// signed by a throw-away key (NIP-59), so there the principal's.
+// Writers returns the keys whose permissions apply. That is normally the author. A gift wrap is
+// signed with a one-time key (NIP-59), so it uses the principal instead.
 func (c *Candidate) Writers() []nostr.PubKey {
 	if c.Event.Kind.IsGiftWrap() {
 		return c.Principal
@@ -112,7 +112,7 @@ func (c *Candidate) Writers() []nostr.PubKey {
 	return []nostr.PubKey{c.Event.PubKey}
 }
 
-// Parties are the keys of which none may be banned: the writers and the author.
+// Parties returns the keys to check for bans and timeouts: the writers and the author.
 func (c *Candidate) Parties() []nostr.PubKey {
 	writers := c.Writers()
 	if slices.Contains(writers, c.Event.PubKey) {
@@ -121,9 +121,9 @@ func (c *Candidate) Parties() []nostr.PubKey {
 	return append(slices.Clip(writers), c.Event.PubKey)
 }
 
-// Owners are the keys whose request to vanish takes the event with it: its author, and of a gift
-// wrap whom it is for. A request to vanish itself stays, as the record of what was asked.
-func (c *Candidate) Owners() []nostr.PubKey {
+// VanishKeys returns the keys whose vanish requests cover the event: the author and a gift wrap's
+// recipients. Vanish requests themselves are never covered.
+func (c *Candidate) VanishKeys() []nostr.PubKey {
 	if c.Vanish != nil {
 		return nil
 	}
@@ -138,12 +138,11 @@ func (c *Candidate) Owners() []nostr.PubKey {
 	return owners
 }
 
-// maxRecipients is how many recipients of a gift wrap may ask for its deletion beforehand; NIP-59
-// knows one.
+// maxRecipients limits the tombstone lookups for a gift wrap. NIP-59 defines only one recipient.
 const maxRecipients = 16
 
-// Deleters are the keys whose deletion requests bind this event: the author's (NIP-09), and those
-// of a gift wrap's recipients, because its author has thrown the key away (NIP-59).
+// Deleters returns the keys whose deletion requests cover the event: the author (NIP-09) and a gift
+// wrap's recipients (NIP-59).
 func (c *Candidate) Deleters() []nostr.PubKey {
 	keys := []nostr.PubKey{c.Event.PubKey}
 	if c.Event.Kind != nostr.KindGiftWrap {
@@ -160,18 +159,18 @@ func (c *Candidate) Deleters() []nostr.PubKey {
 	return keys
 }
 
-// EnvelopeOverhead is an upper estimate of an envelope's header and framing in bytes.
+// EnvelopeOverhead is an upper bound on an envelope's header and framing, in bytes.
 const EnvelopeOverhead = 384
 
-// Size is what the candidate adds to an outbox row and to a message on the bus, in bytes; an upper
-// estimate.
+// Size returns an upper bound on the bytes that the candidate adds to a bus message, including the
+// events that the relay emits in response.
 func (c *Candidate) Size() int {
 	size := len(c.Raw) + EnvelopeOverhead
 	if c.Command != nil {
-		size += c.Command.FollowUps
+		size += c.Command.EmitBytes
 	}
 	if c.Vanish != nil {
-		size += HiddenBytes
+		size += ConversationEmitBytes
 	}
 	if c.Reply != nil {
 		size += SummaryBytes + EnvelopeOverhead
@@ -182,53 +181,40 @@ func (c *Candidate) Size() int {
 	return size
 }
 
-// IsEphemeral reports whether the event is passed on without the database. A command never is,
-// whatever the range of its kind.
+// IsEphemeral reports whether the event is delivered without a transaction. Commands never are,
+// even if their kind is in the ephemeral range.
 func (c *Candidate) IsEphemeral() bool { return c.Event.Kind.IsEphemeral() && c.Command == nil }
 
-// IsStored reports whether the event is kept and passed on when a transaction accepts it. Of a
-// command that is not, only the id is remembered, for as long as it could be sent again.
+// IsStored reports whether an accepted event is stored and published. For an unstored command, only
+// the ID is recorded.
 func (c *Candidate) IsStored() bool { return kind.Of(c.Event.Kind).Class != kind.Unstored }
 
-// IsAnnouncement reports whether the event announces its author's status to the community. What is
-// said in a channel stays there.
-func (c *Candidate) IsAnnouncement() bool {
+// IsPresenceUpdate reports whether the event is a community-wide presence update. One with an h tag
+// is only delivered to its channel.
+func (c *Candidate) IsPresenceUpdate() bool {
 	return c.Event.Kind == nostr.KindPresence && c.Channel == ""
 }
 
-// Whole reports whether the event holds its whole community, so that it is alone with it in a
-// batch.
-func (c *Candidate) Whole() bool {
-	return c.Vanish != nil || (c.Command != nil && c.Channel == "" && !c.Command.Conversations)
+// LocksCommunity reports whether the event takes the exclusive community lock and must be its
+// community's only event in a batch.
+func (c *Candidate) LocksCommunity() bool {
+	return c.Vanish != nil || (c.Command != nil && c.Channel == "" && c.Command.Lock == "")
 }
 
-// What stands for more than one channel where these are held together is no channel's id.
-const (
-	// conversations stands for all conversations of a community.
-	conversations = ":dm"
-	// creations stands for the channels that are being made in a community.
-	creations = ":new"
-)
-
-// Creates names what an event that would make a channel holds exclusively besides it, so that
-// channels are counted one after the other. It is not alone with it in a batch, which makes its
-// channels in order.
-func (c *Candidate) Creates() (ChannelKey, bool) {
-	if c.Command == nil {
+// QuotaLock returns the key for CommandRules.QuotaLock, if the command has one.
+func (c *Candidate) QuotaLock() (ChannelKey, bool) {
+	if c.Command == nil || c.Command.QuotaLock == "" {
 		return ChannelKey{}, false
 	}
-	_, ok := c.Command.Asks.(*CreateChannel)
-	return ChannelKey{c.Community, creations}, ok
+	return ChannelKey{c.Community, c.Command.QuotaLock}, true
 }
 
-// Holds names the channel that the event holds exclusively, so that it is alone with it in a batch;
-// or what it holds as if it were one. It is false for what holds none, or its whole community.
-func (c *Candidate) Holds() (ChannelKey, bool) {
-	switch {
-	case c.Command == nil || c.Whole():
+// ExclusiveLock returns the channel or named lock that a command takes exclusively. No other event
+// in the batch may use it. The result is false for other events and for commands that lock the
+// community.
+func (c *Candidate) ExclusiveLock() (ChannelKey, bool) {
+	if c.Command == nil || c.LocksCommunity() {
 		return ChannelKey{}, false
-	case c.Command.Conversations:
-		return ChannelKey{c.Community, conversations}, true
 	}
-	return c.ChannelKey(), true
+	return ChannelKey{c.Community, cmp.Or(c.Command.Lock, c.Channel)}, true
 }

@@ -13,31 +13,32 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Limits are the bounds of Check.
+// Limits configures Check.
 type Limits struct {
-	// Content is the greatest size of an event's content in bytes; 0 is no limit.
+	// Content is the maximum content size in bytes, or 0 for no limit.
 	Content int
-	// Skew is how far created_at may be from now, either way; 0 is no limit.
+	// Skew is the maximum difference between created_at and the current time, or 0 for no limit.
 	Skew time.Duration
+	// Commands parses the supported commands. If it is nil, all commands are unsupported.
+	Commands CommandParser
 }
 
-// checks are in the order in which clients are told.
+// checks run in order, and the client sees the first rejection.
 var checks = []func(*Candidate, Limits, time.Time) Verdict{
 	func(c *Candidate, l Limits, now time.Time) Verdict { return checkTime(c.Event.CreatedAt, l.Skew, now) },
 	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkContent(c.Event.Content, l.Content) },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkAuthor() },
-	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkCommand(c.Event.Kind) },
+	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkSupported(c.Event.Kind, l.Commands) },
 	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkExpiry(now) },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkChannel() },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkAddress(c.Event) },
-	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkForm(c.Event) },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkShape(c.Event) },
 	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkKindRules(now) },
-	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.parseCommand(now) },
+	func(c *Candidate, l Limits, now time.Time) Verdict { return c.parseCommand(l.Commands, now) },
 }
 
-// Check decides everything that needs neither the signature nor the database: time, size,
-// authorship, kind, expiry, channel, content. CheckKind and the signature come before it. It
-// returns the candidate if the verdict accepts.
+// Check validates and parses an event without the database. Call it after CheckKind and signature
+// verification. The candidate is nil if the event is rejected.
 func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate, Verdict) {
 	c := &Candidate{Submission: s, Event: ev}
 	for _, check := range checks {
@@ -54,14 +55,14 @@ func checkTime(createdAt int64, skew time.Duration, now time.Time) Verdict {
 	}
 	at, s := now.Unix(), int64(skew/time.Second)
 	if createdAt < at-s || createdAt > at+s {
-		return invalid("event timestamp too far from server time")
+		return Invalid("event timestamp too far from server time")
 	}
 	return Verdict{}
 }
 
 func checkContent(content string, limit int) Verdict {
 	if limit > 0 && len(content) > limit {
-		return invalid(fmt.Sprintf("content exceeds maximum size of %d bytes (got %d)", limit, len(content)))
+		return Invalid(fmt.Sprintf("content exceeds maximum size of %d bytes (got %d)", limit, len(content)))
 	}
 	return Verdict{}
 }
@@ -75,19 +76,19 @@ func (c *Candidate) checkAuthor() Verdict {
 	case c.Event.Kind.IsGiftWrap(), slices.Contains(c.Principal, c.Event.PubKey):
 		return Verdict{}
 	}
-	return invalid("event pubkey does not match authenticated identity")
+	return Invalid("event pubkey does not match authenticated identity")
 }
 
 func (c *Candidate) checkExpiry(now time.Time) Verdict {
 	at, ok := c.Event.Expiration()
 	switch {
 	case !ok && c.Event.Tags.Count("expiration") > 0:
-		// To keep it for ever is not what its author meant.
-		return invalid("expiration is not a Unix timestamp")
+		// Ignoring the tag would keep an event that its author wanted to expire.
+		return Invalid("expiration is not a Unix timestamp")
 	case !ok:
 		return Verdict{}
 	case at <= now.Unix():
-		return invalid("event has expired")
+		return Invalid("event has expired")
 	}
 	c.ExpiresAt = at
 	return Verdict{}
@@ -98,27 +99,35 @@ func (c *Candidate) checkChannel() Verdict {
 	scope := kind.Of(c.Event.Kind).Scope
 	switch {
 	case scope == kind.Global:
-		return Verdict{} // what the tag says means nothing here
+		return Verdict{} // global kinds ignore the h tag
 	case !ok && c.Event.Kind == nostr.KindCreateGroup:
 		c.Channel = newChannelID(c.Event.ID)
 		return Verdict{}
 	case c.Event.Kind == nostr.KindCreateGroup && !nostr.ValidChannelID(h):
-		return invalid("missing or invalid h tag")
+		return Invalid("missing or invalid h tag")
 	case !ok && scope == kind.Channel:
-		return invalid("channel-scoped events must include an h tag")
+		return Invalid("channel-scoped events must include an h tag")
 	case ok && !nostr.ValidChannelID(h):
-		return invalid("h tag is not a channel id")
+		return Invalid("h tag is not a channel id")
 	}
 	c.Channel = h
 	return Verdict{}
 }
 
-// maxAddress is how many bytes the d tag of an addressable event may have.
-const maxAddress = 1024
+// newChannelID derives a UUID from a creation event's ID, so a resubmission refers to the same
+// channel.
+func newChannelID(id nostr.ID) string {
+	u := id[:16]
+	u[6], u[8] = u[6]&0x0f|0x80, u[8]&0x3f|0x80 // version 8 (custom)
+	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+}
+
+// maxDTagBytes is the maximum size of an addressable event's d tag.
+const maxDTagBytes = 1024
 
 func checkAddress(ev *nostr.Event) Verdict {
-	if d := ev.DTag(); len(d) > maxAddress && ev.Kind.IsAddressable() {
-		return invalid(fmt.Sprintf("d tag too long (%d bytes, max %d)", len(d), maxAddress))
+	if d := ev.DTag(); len(d) > maxDTagBytes && ev.Kind.IsAddressable() {
+		return Invalid(fmt.Sprintf("d tag too long (%d bytes, max %d)", len(d), maxDTagBytes))
 	}
 	return Verdict{}
 }
@@ -127,7 +136,7 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 	switch c.Event.Kind {
 	case nostr.KindMetadata:
 		if !json.Valid([]byte(c.Event.Content)) {
-			return invalid("kind:0 content must be valid JSON")
+			return Invalid("kind:0 content must be valid JSON")
 		}
 	case nostr.KindDeletion:
 		return c.parseDeletion()
@@ -135,7 +144,7 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 		return c.parseReaction()
 	case nostr.KindRepost, nostr.KindGenericRepost:
 		if embedsProtected(c.Event.Content) {
-			return invalid("reposts must not embed a protected event")
+			return Invalid("reposts must not embed a protected event")
 		}
 	case nostr.KindVanish:
 		return c.parseVanish()
@@ -163,9 +172,8 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 	return Verdict{}
 }
 
-// parseDeletion reads the targets. A tag that names nothing that can exist is ignored, as clients
-// put all sorts of things there, but a request without any target is refused: to accept it would
-// look like a deletion that worked.
+// parseDeletion parses a deletion's targets. It skips malformed tags, which are common, but rejects
+// a request with no valid target so that it does not appear to succeed.
 func (c *Candidate) parseDeletion() Verdict {
 	d := &Deletion{}
 	named := false
@@ -189,13 +197,13 @@ func (c *Candidate) parseDeletion() Verdict {
 		}
 	}
 	if !named {
-		return invalid("deletion events must reference at least one target via e or a tag")
+		return Invalid("deletion events must reference at least one target via e or a tag")
 	}
 	c.Deletion = d
 	return Verdict{}
 }
 
-// parseAddress reads "kind:pubkey:d" (NIP-01); d may hold colons.
+// parseAddress parses "kind:pubkey:d" (NIP-01). d may contain colons.
 func parseAddress(s string) (Coordinate, nostr.PubKey, bool) {
 	kindText, rest, ok := strings.Cut(s, ":")
 	if !ok {
@@ -213,7 +221,7 @@ func parseAddress(s string) (Coordinate, nostr.PubKey, bool) {
 	kind := nostr.Kind(n)
 	switch {
 	case kind.IsReplaceable():
-		return Coordinate{Kind: kind}, author, true // there is no d to compare
+		return Coordinate{Kind: kind}, author, true // replaceable kinds ignore d
 	case kind.IsAddressable():
 		return Coordinate{Kind: kind, D: d}, author, true
 	}

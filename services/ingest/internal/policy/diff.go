@@ -9,32 +9,30 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Bounds of a diff.
 const (
-	maxDiff   = 61_440 // bytes of content
-	minCommit = 7      // hexadecimal digits, as git abbreviates
+	maxDiffBytes    = 61_440
+	minCommitDigits = 7 // the length of an abbreviated Git hash
 )
 
-// checkDiff refuses a diff (kind 40008) that clients could not attribute: it names a repository and
-// a commit, and what else it says of them has to be readable.
+// checkDiff validates a diff message (kind 40008). The repo and commit tags are required.
 func checkDiff(ev *nostr.Event) Verdict {
 	repo, _ := ev.Tags.First("repo")
 	commit, _ := ev.Tags.First("commit")
 	parent, hasParent := ev.Tags.First("parent-commit")
 	pr, hasPR := ev.Tags.First("pr")
 	switch {
-	case len(ev.Content) > maxDiff:
-		return invalid(fmt.Sprintf("diff exceeds maximum size of %d bytes (got %d)", maxDiff, len(ev.Content)))
+	case len(ev.Content) > maxDiffBytes:
+		return Invalid(fmt.Sprintf("diff exceeds maximum size of %d bytes (got %d)", maxDiffBytes, len(ev.Content)))
 	case !isWebURL(repo):
-		return invalid("diff must have a repo tag with an http or https URL")
+		return Invalid("diff must have a repo tag with an http or https URL")
 	case !isCommit(commit):
-		return invalid("diff must have a commit tag with at least 7 hexadecimal digits")
+		return Invalid("diff must have a commit tag with at least 7 hexadecimal digits")
 	case hasParent && !isCommit(parent):
-		return invalid("parent-commit must have at least 7 hexadecimal digits")
+		return Invalid("parent-commit must have at least 7 hexadecimal digits")
 	case !hasBranches(ev.Tags):
-		return invalid("branch must have a source and a target")
+		return Invalid("branch must have a source and a target")
 	case hasPR && !isPositive(pr):
-		return invalid("pr must be a positive integer")
+		return Invalid("pr must be a positive integer")
 	}
 	return Verdict{}
 }
@@ -45,7 +43,7 @@ func isWebURL(s string) bool {
 }
 
 func isCommit(s string) bool {
-	return len(s) >= minCommit && strings.Trim(s, "0123456789abcdefABCDEF") == ""
+	return len(s) >= minCommitDigits && strings.Trim(s, "0123456789abcdefABCDEF") == ""
 }
 
 func isPositive(s string) bool {
@@ -53,7 +51,7 @@ func isPositive(s string) bool {
 	return err == nil && n > 0
 }
 
-// hasBranches reports whether every branch tag names two.
+// hasBranches reports whether every branch tag has a source and a target.
 func hasBranches(tags nostr.Tags) bool {
 	for t := range tags.All("branch") {
 		if len(t) < 3 || t[1] == "" || t[2] == "" {

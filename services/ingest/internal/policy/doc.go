@@ -1,12 +1,9 @@
-// Package policy decides what may be written. It owns the order of the checks, their texts and the
-// table of kinds that no client may submit. It must never touch the database or the clock: the time
-// is an argument, and what a decision needs to know of communities and channels comes in a State
-// that the store reads inside the transaction.
+// Package policy decides which events may be written. It defines the order of the checks and their
+// client-facing messages. It never accesses the database or the clock.
 //
-// There are two steps. CheckKind and Check need only the event and the submission, and may run
-// anywhere, at any time. Admit needs the State and must run in the transaction that stores the
-// event, under the locks that keep the State true until the commit.
+// CheckKind and Check need only the submission. Authorize also needs a State, and must run in the
+// transaction that stores the event, under the locks that keep the State valid. Rules specific to
+// one command belong to its handler; see package command.
 //
-// Everything is pure and safe for concurrent use as long as the arguments are not changed
-// meanwhile.
+// All functions are safe for concurrent use as long as their arguments are not modified.
 package policy

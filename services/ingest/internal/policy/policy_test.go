@@ -12,13 +12,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
 const community = 7
 
 var (
 	now    = time.Unix(nostrtest.Epoch, 0)
-	limits = policy.Limits{Content: 262144, Skew: 15 * time.Minute}
+	limits = policy.Limits{Content: 262144, Skew: 15 * time.Minute, Commands: storetest.Parser()}
 	idA    = strings.Repeat("a", 64)
 	idB    = strings.Repeat("b", 64)
 )
@@ -534,11 +535,11 @@ func TestAdmit(t *testing.T) {
 		{name: "a kind that is not taken", by: in(open), want: policy.Verdict{
 			Reason: fault.Restricted, Message: "kind 1 is not accepted here",
 		}, change: func(_ *policy.Candidate, s *policy.State) {
-			s.RefusedKinds = map[policy.KindKey]bool{{Community: open, Kind: 1}: true}
+			s.DisallowedKinds = map[policy.KindKey]bool{{Community: open, Kind: 1}: true}
 		}},
 		{name: "outsiders learn nothing of kinds", by: in(closed), want: policy.NotMember,
 			change: func(_ *policy.Candidate, s *policy.State) {
-				s.RefusedKinds = map[policy.KindKey]bool{{Community: closed, Kind: 1}: true}
+				s.DisallowedKinds = map[policy.KindKey]bool{{Community: closed, Kind: 1}: true}
 			}},
 		{name: "a kind that the registry does not know", by: in(open), opts: []nostrtest.Option{nostrtest.Kind(1234)},
 			want: policy.UnknownKind, change: func(_ *policy.Candidate, s *policy.State) {
@@ -583,7 +584,7 @@ func TestAdmit(t *testing.T) {
 			if c.change != nil {
 				c.change(candidate, st)
 			}
-			require.Equal(t, c.want, policy.Admit(candidate, st))
+			require.Equal(t, c.want, policy.Authorize(candidate, st))
 		})
 	}
 }

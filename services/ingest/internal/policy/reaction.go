@@ -8,12 +8,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Reaction is what somebody says of an event (NIP-25). There is at most one of a target, an author
-// and an emoji.
+// Reaction is a NIP-25 reaction. At most one is stored per target, author and emoji.
 type Reaction struct {
-	// Target is the event that it is about.
 	Target nostr.ID
-	// Emoji is the content, + where there is none; 1 to 64 characters.
+	// Emoji is the content, or "+" if that is empty. It has at most 64 characters.
 	Emoji string
 }
 
@@ -22,12 +20,11 @@ const (
 	like        = "+"
 )
 
-// noReactionTarget answers a reaction in a channel to what is missing there, deleted, in another
-// channel or in another community.
-var noReactionTarget = invalid("reaction target event not found")
+// noReactionTarget rejects a channel reaction whose target is not stored in that channel.
+var noReactionTarget = Invalid("reaction target event not found")
 
-// ReactionOf returns what a reaction says and of which event: the one that its last e tag with an
-// id names. It returns false for other kinds, and for a reaction that names no event.
+// ReactionOf parses a reaction. Its target is the last e tag with a valid ID. It returns false for
+// other kinds and if there is no target.
 func ReactionOf(ev *nostr.Event) (Reaction, bool) {
 	if ev.Kind != nostr.KindReaction {
 		return Reaction{}, false
@@ -41,23 +38,23 @@ func ReactionOf(ev *nostr.Event) (Reaction, bool) {
 	return r, named
 }
 
-// parseReaction reads a reaction. One without an h tag may be about an event of another relay, or
-// about no event at all: it is for Settle to find out.
+// parseReaction sets c.Reaction. A reaction without an h tag may have no target, or one on another
+// relay; see ResolveTargets.
 func (c *Candidate) parseReaction() Verdict {
 	if n := utf8.RuneCountInString(c.Event.Content); n > maxReaction {
-		return invalid(fmt.Sprintf("reaction exceeds %d characters (got %d)", maxReaction, n))
+		return Invalid(fmt.Sprintf("reaction exceeds %d characters (got %d)", maxReaction, n))
 	}
 	r, named := ReactionOf(c.Event)
 	switch {
 	case named:
 		c.Reaction = &r
 	case c.Channel != "":
-		return invalid("reaction must reference a target event via e tag")
+		return Invalid("reaction must reference a target event via e tag")
 	}
 	return Verdict{}
 }
 
-func (c *Candidate) admitReaction(st *State) Verdict {
+func (c *Candidate) authorizeReaction(st *State) Verdict {
 	if t, ok := st.target(c.Community, c.Reaction.Target); !ok || t.Channel != c.Channel {
 		return noReactionTarget
 	}

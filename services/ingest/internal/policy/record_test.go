@@ -2,13 +2,12 @@ package policy_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
 // A command that is kept is the record of what was done, which does not vanish by itself. Elsewhere
@@ -22,9 +21,7 @@ func TestTheRecordOfAChannelDoesNotExpire(t *testing.T) {
 	} {
 		ev := nostrtest.Event(t, "alice", nostrtest.Kind(kind), nostrtest.Channel("hall"), nostrtest.Tag("p", bob),
 			nostrtest.Tag("code", "12345678"), later)
-		_, v := policy.Check(policy.Submission{
-			Community: 1, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{ev.PubKey},
-		}, ev, policy.Limits{}, time.Unix(nostrtest.Epoch, 0))
+		_, v := storetest.Check(ev)
 		if kept {
 			require.Equal(t, "the record of a channel cannot expire", v.Message, kind)
 		} else {

@@ -4,31 +4,30 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// referenceRule is what a kind of event asks of the event of its channel that it is about.
+// referenceRule constrains the target of a kind that refers to another event in its channel.
 type referenceRule struct {
-	// unnamed answers an event that names none in an e tag; the zero Verdict takes it.
-	unnamed Verdict
-	// missing answers one whose target is missing, deleted, in another channel or in none.
+	// untagged is the verdict if there is no valid e tag. The zero value makes the tag optional.
+	untagged Verdict
+	// missing is the verdict if the target is not stored in the same channel.
 	missing Verdict
-	// standing is set when judge has to know where the author stands to the target.
-	standing bool
-	// judge decides on the target, nil takes any.
-	judge func(*Candidate, Target, Standing) Verdict
+	// needsRelation is true if authorize uses its Relation argument.
+	needsRelation bool
+	// authorize checks the target. If nil, any target is accepted.
+	authorize func(*Candidate, Target, Relation) Verdict
 }
 
 var (
-	// notEditable answers also an edit of what somebody else wrote, and in a channel that the editor
-	// cannot see.
-	notEditable = invalid("edit target not found or not editable by you")
-	noTarget    = invalid("target event not found")
+	// notEditable covers missing targets, other users' messages and hidden channels.
+	notEditable = Invalid("edit target not found or not editable by you")
+	noTarget    = Invalid("target event not found")
 )
 
 var references = map[nostr.Kind]referenceRule{
 	nostr.KindMessageEdit: {
-		unnamed:  invalid("edit must reference a target event via e tag"),
-		missing:  notEditable,
-		standing: true,
-		judge: func(c *Candidate, t Target, s Standing) Verdict {
+		untagged:      Invalid("edit must reference a target event via e tag"),
+		missing:       notEditable,
+		needsRelation: true,
+		authorize: func(c *Candidate, t Target, s Relation) Verdict {
 			if !IsMessage(t.Kind) || (t.PubKey != c.Event.PubKey && !s.OwnsAuthor) {
 				return notEditable
 			}
@@ -36,27 +35,26 @@ var references = map[nostr.Kind]referenceRule{
 		},
 	},
 	nostr.KindForumVote: {
-		unnamed: invalid("vote must reference a target event via e tag"),
-		missing: invalid("vote target event not found"),
-		judge: func(_ *Candidate, t Target, _ Standing) Verdict {
+		untagged: Invalid("vote must reference a target event via e tag"),
+		missing:  Invalid("vote target event not found"),
+		authorize: func(_ *Candidate, t Target, _ Relation) Verdict {
 			if t.Kind != nostr.KindForumPost && t.Kind != nostr.KindForumComment {
-				return invalid("vote target must be a forum post or comment")
+				return Invalid("vote target must be a forum post or comment")
 			}
 			return Verdict{}
 		},
 	},
-	nostr.KindJobAccepted:     jobAnswer,
-	nostr.KindJobProgress:     jobAnswer,
-	nostr.KindJobResult:       jobAnswer,
-	nostr.KindJobError:        jobAnswer,
+	nostr.KindJobAccepted:     jobUpdate,
+	nostr.KindJobProgress:     jobUpdate,
+	nostr.KindJobResult:       jobUpdate,
+	nostr.KindJobError:        jobUpdate,
 	nostr.KindJobCancel:       jobCancel,
 	nostr.KindMessagePin:      {missing: noTarget},
 	nostr.KindMessageBookmark: {missing: noTarget},
 	nostr.KindMessageReminder: {missing: noTarget},
 }
 
-// parseReference reads which event of its channel an event is about: the one that its first e tag
-// with an id names.
+// parseReference sets c.Reference from the first e tag with a valid ID.
 func (c *Candidate) parseReference() Verdict {
 	rule, ok := references[c.Event.Kind]
 	if !ok {
@@ -68,26 +66,27 @@ func (c *Candidate) parseReference() Verdict {
 			return Verdict{}
 		}
 	}
-	return rule.unnamed
+	return rule.untagged
 }
 
-// Stands reports whether the State has to know where the candidate's author stands to its target.
-func (c *Candidate) Stands() bool { return c.Reference != nil && references[c.Event.Kind].standing }
+// NeedsRelation reports whether Authorize needs the author's Relation to the target.
+func (c *Candidate) NeedsRelation() bool {
+	return c.Reference != nil && references[c.Event.Kind].needsRelation
+}
 
-func (c *Candidate) admitReference(st *State) Verdict {
+func (c *Candidate) authorizeReference(st *State) Verdict {
 	rule := references[c.Event.Kind]
 	t, ok := st.target(c.Community, *c.Reference)
 	switch {
 	case !ok || t.Channel != c.Channel:
 		return rule.missing
-	case rule.judge != nil:
-		return rule.judge(c, t, st.Standings[c.Key()])
+	case rule.authorize != nil:
+		return rule.authorize(c, t, st.Relations[c.Key()])
 	}
 	return Verdict{}
 }
 
-// hideChannel turns the answer to who cannot see the channel into that of an edit whose target is
-// missing.
+// hideChannel gives an edit in a hidden channel the same verdict as an edit of a missing message.
 func hideChannel(c *Candidate, v Verdict) Verdict {
 	if v == NotChannelMember && c.Event.Kind == nostr.KindMessageEdit {
 		return notEditable

@@ -11,11 +11,10 @@ import (
 // allRelays in a relay tag means every relay (NIP-62).
 const allRelays = "ALL_RELAYS"
 
-// maxVanishHosts is how many relays of a request to vanish are looked at.
+// maxVanishHosts is the maximum number of relay tags considered in a vanish request.
 const maxVanishHosts = 512
 
-// parseVanish reads which relays the request is for. Whether this one is among them, the database
-// knows.
+// parseVanish sets c.Vanish. Authorize checks whether one of the hosts belongs to the community.
 func (c *Candidate) parseVanish() Verdict {
 	v := &Vanish{}
 	for t := range c.Event.Tags.All("relay") {
@@ -29,7 +28,7 @@ func (c *Candidate) parseVanish() Verdict {
 		}
 	}
 	if !v.All && len(v.Hosts) == 0 {
-		return NotHere
+		return WrongRelay
 	}
 	c.Vanish = v
 	return Verdict{}
@@ -40,13 +39,13 @@ const protectedTag = "-"
 
 func isProtected(tags nostr.Tags) bool { return tags.Count(protectedTag) > 0 }
 
-// embedsProtected reports whether the content of a repost holds a protected event. The content is
-// what somebody else's client made of it, so nothing is asked of it but that its tags can be found.
+// embedsProtected reports whether a repost's content is a protected event. It is lenient about
+// everything except the tags, because clients serialize reposts differently.
 func embedsProtected(content string) bool {
 	var embedded struct {
 		Tags [][]any `json:"tags"`
 	}
-	// A value of another type is left out of what is read, and what is no JSON embeds nothing.
+	// Unmarshal skips values of the wrong type, and invalid JSON leaves Tags empty.
 	_ = json.Unmarshal([]byte(content), &embedded)
 	return slices.ContainsFunc(embedded.Tags, func(t []any) bool { return len(t) > 0 && t[0] == protectedTag })
 }

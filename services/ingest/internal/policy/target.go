@@ -5,29 +5,28 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
-// Target is a stored event that a candidate is about.
+// Target is a stored event that a candidate reacts, replies or refers to.
 type Target struct {
-	// Kind and PubKey are those of the event.
 	Kind   nostr.Kind
 	PubKey nostr.PubKey
-	// Channel is the h value of the channel that it is in, empty for none.
+	// Channel is the h value of the target's channel, if any.
 	Channel string
-	// Root and Depth are its place in a thread if it is a reply; otherwise the depth is 0.
+	// Root and Depth give a reply's position in its thread. Depth is 0 for other events.
 	Root  nostr.ID
 	Depth int
 }
 
-// Standing is where the author of an event stands to another event, besides being its author.
-type Standing struct {
-	// OwnsAuthor is set for the owner of the agent that has written it (NIP-OA).
+// Relation describes how a candidate's author relates to its target.
+type Relation struct {
+	// OwnsAuthor is true if one of the author's agents wrote the target (NIP-OA).
 	OwnsAuthor bool
-	// Named is set for who is named in one of its p tags, and OwnsNamed for the owner of an agent that
-	// is.
+	// Named is true if the target has a p tag for the author, and OwnsNamed if it has one for one of
+	// the author's agents.
 	Named, OwnsNamed bool
 }
 
-// Targets are the events of which the State has to know whether they are stored, for the candidate
-// to be judged. A deletion's are not among them: it may name what is not there.
+// Targets returns the events that Authorize needs in State.Targets. It excludes a deletion's
+// targets, which need not exist.
 func (c *Candidate) Targets() []nostr.ID {
 	switch {
 	case c.Reaction != nil:
@@ -42,54 +41,52 @@ func (c *Candidate) Targets() []nostr.ID {
 	return nil
 }
 
-// FollowsTarget reports whether the candidate belongs to the channel of its target, whichever that
-// is.
-func (c *Candidate) FollowsTarget() bool { return c.Reaction != nil && c.Channel == "" }
+// InheritsChannel reports whether the candidate is stored in its target's channel.
+func (c *Candidate) InheritsChannel() bool { return c.Reaction != nil && c.Channel == "" }
 
-// Settle returns the candidate in its place: a reply in its thread, and what follows its target in
-// the channel of that. If the author of a reaction may not read the target, or there is none here,
-// the candidate is what it would be without one, an event of no channel: the two make no
-// difference, now or later.
-func Settle(c *Candidate, st *State) *Candidate {
-	settled := *c
+// ResolveTargets returns a copy of c with its thread position or inherited channel filled in. A
+// reaction without an h tag whose target is missing or hidden becomes a plain global event, so the
+// two cases are indistinguishable.
+func ResolveTargets(c *Candidate, st *State) *Candidate {
+	resolved := *c
 	if c.Reply != nil {
-		reply, _ := c.place(st)
-		settled.Reply = &reply
+		reply, _ := c.threadPosition(st)
+		resolved.Reply = &reply
 	}
-	if !c.FollowsTarget() {
-		return &settled
+	if !c.InheritsChannel() {
+		return &resolved
 	}
 	t, ok := st.target(c.Community, c.Reaction.Target)
 	if ok {
-		settled.Channel = t.Channel
-		ok = t.Channel == "" || mayUse(&settled, st)
+		resolved.Channel = t.Channel
+		ok = t.Channel == "" || channelVisible(&resolved, st)
 	}
 	if !ok {
-		settled.Channel, settled.Reaction = "", nil
+		resolved.Channel, resolved.Reaction = "", nil
 	}
-	return &settled
+	return &resolved
 }
 
-// target returns a stored event, unless it is of a kind that is not for everybody in its channel:
-// of those nobody is told whether they are there.
+// target looks up a target. Kinds with restricted readers count as missing, so that their existence
+// is not revealed.
 func (st *State) target(community int64, id nostr.ID) (Target, bool) {
 	t, ok := st.Targets[EventKey{community, id}]
 	return t, ok && kind.Of(t.Kind).Readers == kind.Public
 }
 
-// admitTargets decides whether the candidate's targets allow it. What is stored already passes: its
-// target may have gone since, and it is a duplicate.
-func admitTargets(c *Candidate, st *State) Verdict {
+// authorizeTargets checks c against its targets. A stored event passes, so it is reported as a
+// duplicate even if its target has since been deleted.
+func authorizeTargets(c *Candidate, st *State) Verdict {
 	switch {
 	case st.Stored[c.Key()]:
 		return Verdict{}
 	case c.Reaction != nil:
-		return c.admitReaction(st)
+		return c.authorizeReaction(st)
 	case c.Reply != nil:
-		_, v := c.place(st)
+		_, v := c.threadPosition(st)
 		return v
 	case c.Reference != nil:
-		return c.admitReference(st)
+		return c.authorizeReference(st)
 	}
 	return Verdict{}
 }

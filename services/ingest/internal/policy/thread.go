@@ -4,49 +4,46 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Reply is the place of a message in a thread (NIP-10, marked e tags).
+// Reply is a message's position in a thread (NIP-10 marked e tags).
 type Reply struct {
-	// Parent is the event that is answered.
+	// Parent is the event being replied to.
 	Parent nostr.ID
-	// Root is the thread's first event, which is in no thread itself. Until Settle it is what the
-	// message says, zero if it says nothing.
+	// Root is the thread's first event. Before ResolveTargets, it is the unverified root tag or zero.
 	Root nostr.ID
-	// Depth is 1 for an answer to the root and one more for each step; 0 until Settle.
+	// Depth is 1 for a direct reply to the root. It is 0 before ResolveTargets.
 	Depth int
-	// Broadcast is set if the message is shown among those of its channel besides.
+	// Broadcast requests that the reply also appear in the channel timeline.
 	Broadcast bool
 }
 
-// InThread reports whether the message is shown in its thread alone, and not among those of its
-// channel.
+// InThread reports whether the message appears only in its thread. Only direct replies can be
+// broadcast.
 func (r *Reply) InThread() bool { return r.Depth > 0 && (!r.Broadcast || r.Depth > 1) }
 
-// MaxDepth is how deep a thread may be.
+// MaxDepth is the maximum depth of a reply.
 const MaxDepth = 100
 
-// MaxParticipants is how many authors the relay names in the summary of a thread, and SummaryBytes
-// an upper estimate of that summary's JSON.
 const (
+	// MaxParticipants is the maximum number of authors in a thread summary.
 	MaxParticipants = 10
-	SummaryBytes    = 1536
+	// SummaryBytes is an upper bound on a thread summary's JSON size.
+	SummaryBytes = 1536
 )
 
-// maxSummaries is of how many threads the relay says how many replies one deletion has left.
+// maxSummaries is the maximum number of thread summaries emitted for one deletion.
 const maxSummaries = 32
 
-// Summaries is how many threads the relay may have to summarise because of the deletion.
+// Summaries returns an upper bound on the thread summaries that the deletion causes.
 func (d *Deletion) Summaries() int { return min(len(d.IDs), maxSummaries) }
 
-// Answers about threads.
 var (
-	// noParent answers a reply to what is missing, deleted, in another channel or in none.
-	noParent      = invalid("reply parent not found")
-	wrongRoot     = invalid("root tag does not match thread ancestry")
-	threadTooDeep = invalid("thread depth limit exceeded")
+	// noParent rejects a reply whose parent is not stored in the same channel.
+	noParent      = Invalid("reply parent not found")
+	wrongRoot     = Invalid("root tag does not match thread ancestry")
+	threadTooDeep = Invalid("thread depth limit exceeded")
 )
 
-// IsMessage reports whether events of the kind are messages of a channel, which threads are made
-// of.
+// IsMessage reports whether k is a channel message kind that can be part of a thread.
 func IsMessage(k nostr.Kind) bool {
 	switch k {
 	case nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment:
@@ -56,8 +53,8 @@ func IsMessage(k nostr.Kind) bool {
 	}
 }
 
-// marked returns the value of the first e tag with a marker, and whether there is one.
-func marked(tags nostr.Tags, marker string) (string, bool) {
+// markedTag returns the value of the first e tag with the given marker.
+func markedTag(tags nostr.Tags, marker string) (string, bool) {
 	for t := range tags.All("e") {
 		if len(t) >= 4 && t[3] == marker {
 			return t[1], true
@@ -66,9 +63,9 @@ func marked(tags nostr.Tags, marker string) (string, bool) {
 	return "", false
 }
 
-// parseReply reads a message's place in a thread. A root alone is a reference and no reply.
+// parseReply sets c.Reply. A root marker without a reply marker does not make a reply.
 func (c *Candidate) parseReply() Verdict {
-	parent, ok := marked(c.Event.Tags, "reply")
+	parent, ok := markedTag(c.Event.Tags, "reply")
 	if !ok {
 		return Verdict{}
 	}
@@ -77,7 +74,7 @@ func (c *Candidate) parseReply() Verdict {
 	if r.Parent, err = nostr.ParseID(parent); err != nil {
 		return noParent
 	}
-	if root, ok := marked(c.Event.Tags, "root"); ok {
+	if root, ok := markedTag(c.Event.Tags, "root"); ok {
 		if r.Root, err = nostr.ParseID(root); err != nil {
 			return wrongRoot
 		}
@@ -88,10 +85,10 @@ func (c *Candidate) parseReply() Verdict {
 	return Verdict{}
 }
 
-// place finds where in a thread a reply is. A parent that the relay knows no thread of is a root;
-// or it is from before threads were kept, or only refers to a root, and then it names that in an e
-// tag.
-func (c *Candidate) place(st *State) (Reply, Verdict) {
+// threadPosition computes a reply's root and depth. A parent that is not itself a reply is normally
+// the root. The exception is a parent with an e tag for the root that the reply names, which puts
+// the reply at depth 2.
+func (c *Candidate) threadPosition(st *State) (Reply, Verdict) {
 	r := *c.Reply
 	parent, ok := st.target(c.Community, r.Parent)
 	if !ok || parent.Channel != c.Channel {

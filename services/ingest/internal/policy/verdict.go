@@ -1,62 +1,74 @@
 package policy
 
 import (
+	"encoding/json"
+	"fmt"
+
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
-// Verdict is the answer to one submission. The zero Verdict accepts it.
+// Verdict is the response to one submission. The zero Verdict accepts it.
 type Verdict struct {
-	// Reason is UNSPECIFIED for an accepted event.
+	// Reason is fault.Accepted for an accepted event.
 	Reason fault.Reason
-	// Message is public text without a prefix.
+	// Message is the client-facing text, without the NIP-01 prefix.
 	Message string
 }
 
-// Accepted reports whether the event was stored, or passed on if it is ephemeral, by this
-// submission.
+// Accepted reports whether this submission took effect. It is false for duplicates.
 func (v Verdict) Accepted() bool { return v.Reason == fault.Accepted }
 
-// The verdicts that more than one place gives.
 var (
-	// Duplicate answers an event that is stored already.
+	// Duplicate is the response to an event that is already stored.
 	Duplicate = Verdict{fault.Duplicate, "already have this event"}
-	// Superseded answers a replaceable or addressable event that lost against a stored version.
+	// Superseded is the response to a replaceable or addressable event that loses to a stored version.
 	Superseded = Verdict{fault.Duplicate, "a newer version is stored"}
-	// Overloaded answers when a dependency is down; the same event may be sent again.
+	// Overloaded means that a dependency is unavailable. The client can retry.
 	Overloaded = Verdict{fault.Overloaded, "cannot store events at the moment, try again"}
-	// Undelivered answers an ephemeral event that could not be passed on; it may be sent again.
+	// Undelivered means that an ephemeral event could not be published. The client can retry.
 	Undelivered = Verdict{fault.Overloaded, "cannot deliver events at the moment, try again"}
-	// TooMuchFollows answers what would have the relay sign more than it can pass on together.
-	TooMuchFollows = Verdict{fault.Invalid, "what the relay would have to sign because of this is too large"}
-	// Draining answers what comes in while the process shuts down.
+	// EmitTooLarge rejects a change whose relay-signed events do not fit in a bus message.
+	EmitTooLarge = Verdict{fault.Invalid, "what the relay would have to sign because of this is too large"}
+	// Draining rejects submissions during shutdown.
 	Draining = Verdict{fault.Overloaded, "shutting down, try again"}
-	// Deleted answers an event whose author asked for its deletion (NIP-09).
+	// Deleted rejects an event covered by a deletion request (NIP-09).
 	Deleted = Verdict{fault.Blocked, "event was deleted by its author"}
-	// Protected answers an event that only its author may publish (NIP-70).
+	// Protected rejects a NIP-70 event that was not submitted by its author.
 	Protected = Verdict{fault.AuthRequired, "this event may only be published by its author"}
-	// Banned answers a write by a key that moderators have banned (NIP-86).
+	// Banned rejects a banned user.
 	Banned = Verdict{fault.Blocked, "you are banned from this community"}
-	// BannedEvent answers an event that moderators have removed (NIP-86).
+	// BannedEvent rejects an event that a moderator has removed.
 	BannedEvent = Verdict{fault.Blocked, "event was removed by a moderator"}
-	// Vanished answers an event of a key that asked to vanish, from before it did (NIP-62).
+	// Vanished rejects an event covered by a vanish request (NIP-62).
 	Vanished = Verdict{fault.Blocked, "this key asked to vanish"}
-	// NotHere answers a request to vanish from other relays (NIP-62).
-	NotHere = Verdict{fault.Invalid, "the request to vanish does not name this relay"}
-	// DeletesTooMuch answers a deletion request whose targets are too much for one transaction.
-	DeletesTooMuch = Verdict{fault.Restricted, "deletion covers too many bytes of events, split it"}
-	// ReactionExists answers a second reaction of one author to one event with one emoji.
+	// WrongRelay rejects a vanish request addressed to other relays.
+	WrongRelay = Verdict{fault.Invalid, "the request to vanish does not name this relay"}
+	// DeletionTooLarge rejects a deletion whose targets are too large for one transaction.
+	DeletionTooLarge = Verdict{fault.Restricted, "deletion covers too many bytes of events, split it"}
+	// ReactionExists rejects a second reaction with the same author, target and emoji.
 	ReactionExists = Verdict{fault.Exists, "reaction already exists"}
-	// NotChannelMember answers a write to a channel that is missing or hidden from the author: the two
-	// must not be told apart.
+	// NotChannelMember rejects a write to a missing or hidden channel without revealing which it is.
 	NotChannelMember = Verdict{fault.Restricted, "not a channel member"}
-	// NotMember answers a write to a closed community by an outsider.
+	// ChannelArchived rejects a write to an archived channel.
+	ChannelArchived = Invalid("channel is archived")
+	// NotMember rejects a non-member of a closed community.
 	NotMember = Verdict{fault.Restricted, "not a relay member"}
 )
 
-func invalid(msg string) Verdict {
-	return Verdict{fault.Invalid, msg}
+// Invalid returns a rejection with the "invalid:" prefix.
+func Invalid(msg string) Verdict { return Verdict{fault.Invalid, msg} }
+
+// Restricted returns a rejection with the "restricted:" prefix.
+func Restricted(msg string) Verdict { return Verdict{fault.Restricted, msg} }
+
+// TimedOut rejects a write by a user who is timed out until the given time in Unix seconds.
+func TimedOut(until int64) Verdict {
+	return Restricted(fmt.Sprintf("you are timed out until %d", until))
 }
 
-func unsupported(msg string) Verdict {
-	return Verdict{fault.Unsupported, msg}
+// Response returns an accepting verdict whose message is "response:" followed by fields as JSON, as
+// Buzz clients expect. The values must be strings, numbers or booleans.
+func Response(fields map[string]any) Verdict {
+	body, _ := json.Marshal(fields)
+	return Verdict{Message: "response:" + string(body)}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/store"
 )
 
 const (
@@ -128,7 +128,7 @@ func (s *Service) publish(ctx context.Context, page []departure) error {
 		if !ok || community.Archived {
 			continue // there are no subscribers
 		}
-		h := store.NewHeader(c, s.cfg.Partitions)
+		h := events.NewHeader(c, s.cfg.Partitions)
 		h.CommunityAclVersion, h.AuthorizedAt = community.ACLVersion, state.ReadAt
 		h.Subject = departed[i].pubkey[:]
 		payload, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{{Header: h, Raw: c.Raw}}})

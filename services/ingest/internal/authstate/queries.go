@@ -1,0 +1,118 @@
+package authstate
+
+// Most of these queries take their keys as parallel arrays and return the 1-based ordinals of the
+// keys that match.
+const (
+	// Index: communities_pkey.
+	sqlCommunities = `
+SELECT id, access = 'closed', min_pow, unknown_kinds = 'registry-only', acl_version, archived_at IS NOT NULL, deleting_at IS NOT NULL
+FROM ingest.communities WHERE id = ANY($1::bigint[])`
+
+	// Index: channels_h_key.
+	sqlChannels = `
+SELECT q.n, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.previous_required, c.acl_version
+FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS q (community_id, h, n)
+JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h`
+
+	// Checks closed communities only. Indexes: community_members_pkey, agents_pkey.
+	sqlMembers = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
+WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.community_id AND c.access = 'closed' OFFSET 0)
+    AND EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
+
+	// Checks private channels only. Indexes: channels_h_key, channel_members_pkey.
+	sqlChannelMembers = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::text[], $3::bytea[]) WITH ORDINALITY AS q (community_id, h, pubkey, n)
+JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h AND c.visibility = 'private'
+JOIN ingest.channel_members m ON m.community_id = c.community_id AND m.channel_id = c.id AND m.pubkey = q.pubkey`
+
+	// A community with an empty allow-list accepts every kind. Index: allowed_kinds_pkey.
+	sqlDisallowedKinds = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::integer[]) WITH ORDINALITY AS q (community_id, kind, n)
+WHERE EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.community_id OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.community_id AND a.kind = q.kind OFFSET 0)`
+
+	// Indexes: banned_pubkeys_pkey, agents_pkey.
+	sqlBannedPubKeys = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
+WHERE EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = q.community_id AND b.pubkey = q.pubkey OFFSET 0)`
+
+	// Indexes: timeouts_pkey, agents_pkey.
+	sqlTimedOut = `
+SELECT q.n, ceil(extract(epoch FROM t.expires_at))::bigint
+FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
+CROSS JOIN LATERAL (
+    SELECT max(s.expires_at) AS expires_at FROM ingest.silenced s WHERE s.community_id = q.community_id AND s.pubkey = q.pubkey OFFSET 0
+) AS t
+WHERE t.expires_at IS NOT NULL`
+
+	// Index: agents_pkey.
+	sqlOwners = `
+SELECT q.n, a.owner
+FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
+CROSS JOIN LATERAL (SELECT a.owner FROM ingest.agents a WHERE a.community_id = q.community_id AND a.pubkey = q.pubkey OFFSET 0) AS a`
+
+	// Index: banned_events_pkey.
+	sqlBannedEvents = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
+WHERE EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = q.community_id AND b.id = q.id OFFSET 0)`
+
+	// Index: vanished_pkey.
+	sqlVanished = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::bytea[], $3::bigint[]) WITH ORDINALITY AS q (community_id, pubkey, created_at, n)
+WHERE EXISTS (SELECT FROM ingest.vanished v WHERE v.community_id = q.community_id AND v.pubkey = q.pubkey AND q.created_at <= v.until OFFSET 0)`
+
+	// Index: community_hosts_pkey.
+	sqlHosts = `
+SELECT host, community_id FROM ingest.community_hosts WHERE host = ANY($1::text[]) AND community_id IS NOT NULL`
+
+	// Index: tombstones_pkey.
+	sqlTombstones = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
+WHERE EXISTS (SELECT FROM ingest.tombstones t WHERE t.community_id = q.community_id AND t.id = q.id AND t.pubkey = q.pubkey OFFSET 0)`
+
+	// Index: address_tombstones_pkey.
+	sqlAddressTombstones = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bigint[])
+    WITH ORDINALITY AS q (community_id, kind, pubkey, d, created_at, n)
+WHERE EXISTS (SELECT FROM ingest.address_tombstones t
+    WHERE t.community_id = q.community_id AND t.kind = q.kind AND t.pubkey = q.pubkey AND t.d = q.d AND q.created_at <= t.until OFFSET 0)`
+
+	// Finds commands that were already executed, whether stored or not. Indexes: event_ids_pkey,
+	// commands_pkey.
+	sqlProcessed = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
+WHERE EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0)
+    OR EXISTS (SELECT FROM ingest.commands c WHERE c.community_id = q.community_id AND c.id = q.id OFFSET 0)`
+)
+
+// Finds addresses whose stored version wins over the given one (NIP-01). Index: addresses_pkey.
+const sqlSuperseded = `
+SELECT q.n
+FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bytea[])
+    WITH ORDINALITY AS q (community_id, kind, pubkey, d, created_at, event_id, n)
+WHERE EXISTS (SELECT FROM ingest.addresses a
+    WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
+        AND (a.created_at > q.created_at OR a.created_at = q.created_at AND a.id < q.event_id) OFFSET 0)`
+
+// For small batches, replanning the queries above took as long as the rest of the transaction.
+// These statements switch to cached generic plans and back. A cached plan must not depend on table
+// statistics, so they also force index lookups, and the queries fix their join order with OFFSET 0.
+const (
+	sqlForceGenericPlans = `
+SELECT set_config('plan_cache_mode', 'force_generic_plan', true), set_config('enable_seqscan', 'off', true),
+    set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)`
+
+	sqlResetPlanner = `
+SELECT set_config('plan_cache_mode', NULL, true), set_config('enable_seqscan', NULL, true),
+    set_config('enable_hashjoin', NULL, true), set_config('enable_mergejoin', NULL, true)`
+)

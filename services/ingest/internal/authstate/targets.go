@@ -1,0 +1,156 @@
+package authstate
+
+import (
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+// sqlReadTargets returns one targetRow for each (candidate, target) pair. Its inputs are:
+//
+//   - id: the target's ID.
+//   - own: the candidate's ID.
+//   - writer: the candidate's author if it inherits the target's channel, else NULL.
+//   - root: the root that a reply names if the target is its parent, else NULL.
+//   - by: the candidate's author if its relation to the target matters, else NULL.
+//
+// OFFSET 0 keeps each subquery an index lookup. Statistics lag behind recent writes, so the planner
+// might otherwise scan all of a community's events. Indexes: event_ids_pkey, events_time,
+// vanished_pkey, channels_pkey, channel_members_pkey, replies_pkey, agents_pkey, agents_owner,
+// event_tags_value.
+const sqlReadTargets = `
+SELECT q.n, EXISTS (SELECT FROM ingest.event_ids s WHERE s.community_id = q.community_id AND s.id = q.own OFFSET 0),
+    CASE WHEN e.channel_id IS NULL OR c.id IS NOT NULL THEN e.kind END, e.pubkey,
+    c.h, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.previous_required, c.acl_version,
+    EXISTS (SELECT FROM ingest.channel_members m
+        WHERE m.community_id = q.community_id AND m.channel_id = c.id AND m.pubkey = q.writer OFFSET 0),
+    r.root_id, coalesce(r.depth, 0), EXISTS (SELECT FROM ingest.event_tags t
+        WHERE t.community_id = q.community_id AND t.name = 'e' AND t.value = q.root
+            AND t.created_at = e.created_at AND t.id = q.id OFFSET 0),
+    EXISTS (SELECT FROM ingest.agents a
+        WHERE a.community_id = q.community_id AND a.pubkey = e.pubkey AND a.owner = q.by OFFSET 0),
+    EXISTS (SELECT FROM ingest.event_tags t
+        WHERE t.community_id = q.community_id AND t.name = 'p' AND t.value = convert_to(encode(q.by, 'hex'), 'UTF8')
+            AND t.created_at = e.created_at AND t.id = q.id OFFSET 0),
+    EXISTS (SELECT FROM ingest.agents a
+        WHERE a.owner = q.by AND a.community_id = q.community_id AND EXISTS (SELECT FROM ingest.event_tags t
+            WHERE t.community_id = q.community_id AND t.name = 'p' AND t.value = convert_to(encode(a.pubkey, 'hex'), 'UTF8')
+                AND t.created_at = e.created_at AND t.id = q.id OFFSET 0) OFFSET 0)
+FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::bytea[])
+    WITH ORDINALITY AS q (community_id, id, own, writer, root, by, n)
+LEFT JOIN LATERAL (
+    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0
+) AS i ON true
+LEFT JOIN LATERAL (
+    SELECT e.kind, e.pubkey, e.channel_id, e.created_at FROM ingest.events e
+    WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id
+        AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
+        AND NOT EXISTS (SELECT FROM ingest.vanished v
+            WHERE v.community_id = q.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)
+    OFFSET 0
+) AS e ON true
+LEFT JOIN LATERAL (
+    SELECT c.* FROM ingest.channels c WHERE c.community_id = q.community_id AND c.id = e.channel_id OFFSET 0
+) AS c ON true
+LEFT JOIN LATERAL (
+    SELECT r.root_id, r.depth FROM ingest.replies r
+    WHERE r.community_id = q.community_id AND r.id = q.id AND e.kind IS NOT NULL OFFSET 0
+) AS r ON true`
+
+// queueTargets loads the events that the candidates react, reply or refer to.
+func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
+	st.Targets, st.RootNamed = map[policy.EventKey]policy.Target{}, map[policy.EventKey]bool{}
+	st.Relations = map[policy.EventKey]policy.Relation{}
+	var candidates []*policy.Candidate
+	var communities []int64
+	var ids, own, writers, roots, authors [][]byte
+	for _, c := range q.all {
+		for _, id := range c.Targets() {
+			candidates = append(candidates, c)
+			communities, ids, own = append(communities, c.Community), append(ids, bytesOf(id)), append(own, c.Event.ID[:])
+			var writer, root, author []byte
+			if c.NeedsRelation() {
+				author = c.Event.PubKey[:]
+			}
+			if c.InheritsChannel() {
+				writer = c.Event.PubKey[:]
+			}
+			if c.Reply != nil && id == c.Reply.Parent && !c.Reply.Root.IsZero() {
+				root = postgres.TagKey(c.Reply.Root.String())
+			}
+			writers, roots, authors = append(writers, writer), append(roots, root), append(authors, author)
+		}
+	}
+	if len(candidates) == 0 {
+		return
+	}
+	b.Queue(sqlReadTargets, communities, ids, own, writers, roots, authors).Query(func(rows pgx.Rows) error {
+		for rows.Next() {
+			var r targetRow
+			if err := r.scan(rows); err != nil {
+				return err
+			}
+			r.apply(candidates[r.n-1], nostr.ID(ids[r.n-1]), st)
+		}
+		return rows.Err()
+	})
+}
+
+// targetRow is a row of sqlReadTargets. kind is nil if the target or its channel does not exist. h
+// is nil if the target has no channel.
+type targetRow struct {
+	n                 int64
+	stored            bool
+	kind              *int32
+	pubkey            []byte
+	h                 *string
+	id, acl           *int64
+	private, archived *bool
+	previous          *bool
+	member            bool
+	root              []byte
+	depth             int
+	rootNamed         bool
+	relation          policy.Relation
+}
+
+func (r *targetRow) scan(rows pgx.Rows) error {
+	return rows.Scan(
+		&r.n, &r.stored, &r.kind, &r.pubkey, &r.h, &r.id, &r.private, &r.archived, &r.previous, &r.acl, &r.member,
+		&r.root, &r.depth, &r.rootNamed, &r.relation.OwnsAuthor, &r.relation.Named, &r.relation.OwnsNamed)
+}
+
+func (r *targetRow) apply(c *policy.Candidate, id nostr.ID, st *policy.State) {
+	if r.stored {
+		st.Stored[c.Key()] = true
+	}
+	if r.kind == nil {
+		return
+	}
+	target := policy.Target{Kind: nostr.Kind(*r.kind), PubKey: nostr.PubKey(r.pubkey), Depth: r.depth}
+	if r.root != nil {
+		target.Root = nostr.ID(r.root)
+	}
+	if c.NeedsRelation() {
+		st.Relations[c.Key()] = r.relation
+	}
+	if r.rootNamed {
+		st.RootNamed[c.Key()] = true
+	}
+	if r.h != nil {
+		target.Channel = *r.h
+	}
+	st.Targets[policy.EventKey{Community: c.Community, ID: id}] = target
+	if r.h == nil || !c.InheritsChannel() {
+		return
+	}
+	key := policy.ChannelKey{Community: c.Community, H: *r.h}
+	st.Channels[key] = policy.Channel{
+		ID: *r.id, Private: *r.private, Archived: *r.archived, PreviousRequired: *r.previous, ACLVersion: uint64(*r.acl),
+	}
+	if r.member {
+		st.ChannelMembers[policy.ChannelMemberKey{ChannelKey: key, PubKey: c.Event.PubKey}] = true
+	}
+}

@@ -1,0 +1,184 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Indexes: channel_members_pubkey, channel_invites_pkey.
+	sqlDeleteAllInvitesBy = `
+DELETE FROM ingest.channel_invites i
+USING ingest.channel_members m
+WHERE m.community_id = $1 AND m.pubkey = $2
+    AND i.community_id = $1 AND i.channel_id = m.channel_id AND i.created_by = $2`
+
+	// Removes users $2 from all channels except conversations. For each affected channel, it bumps the
+	// ACL version, schedules a new member list, and returns whether an owner was removed. Indexes:
+	// channel_members_pubkey, channels_pkey.
+	sqlLeaveChannels = `
+WITH gone AS (
+    DELETE FROM ingest.channel_members m
+    USING ingest.channels c
+    WHERE m.community_id = $1 AND m.pubkey = ANY ($2::bytea[]) AND c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
+    RETURNING m.channel_id, m.role
+), left_channels AS (
+    SELECT channel_id, bool_or(role = 'owner') AS owned FROM gone GROUP BY channel_id
+), raised AS (
+    UPDATE ingest.channels c SET acl_version = acl_version + 1, members_due_at = coalesce(members_due_at, now() + make_interval(secs => $3))
+    FROM left_channels l WHERE c.community_id = $1 AND c.id = l.channel_id
+    RETURNING c.id, c.h, l.owned
+)
+SELECT id, h, owned FROM raised ORDER BY id`
+
+	// In each ownerless channel, promotes the longest-serving admin, or else the longest-serving
+	// member. Index: channel_members_pkey.
+	sqlInheritChannels = `
+UPDATE ingest.channel_members m SET role = 'owner'
+FROM unnest($2::bigint[]) AS q (channel_id)
+CROSS JOIN LATERAL (
+    SELECT heir.pubkey FROM ingest.channel_members heir
+    WHERE heir.community_id = $1 AND heir.channel_id = q.channel_id AND heir.role IN ('admin', 'member')
+        AND NOT EXISTS (SELECT FROM ingest.channel_members o
+            WHERE o.community_id = $1 AND o.channel_id = q.channel_id AND o.role = 'owner')
+    ORDER BY heir.role, heir.added_at, heir.pubkey LIMIT 1
+) AS next
+WHERE m.community_id = $1 AND m.channel_id = q.channel_id AND m.pubkey = next.pubkey`
+
+	// Gives the channels that are still ownerless to a community owner not in $3. Skips empty private
+	// channels. Indexes: community_members_pkey, channels_pkey, channel_members_pkey.
+	sqlAdoptChannels = `
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
+SELECT $1, c.id, o.pubkey, 'owner'
+FROM unnest($2::bigint[]) AS q (channel_id)
+JOIN ingest.channels c ON c.community_id = $1 AND c.id = q.channel_id
+CROSS JOIN LATERAL (
+    SELECT pubkey FROM ingest.community_members
+    WHERE community_id = $1 AND role = 'owner' AND pubkey <> ALL ($3::bytea[]) ORDER BY pubkey LIMIT 1) AS o
+WHERE NOT EXISTS (
+        SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id AND m.role = 'owner')
+    AND (c.visibility = 'open'
+        OR EXISTS (SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id))
+ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role`
+
+	// Returns the private channels in $2 that have no members. Indexes: channels_pkey,
+	// channel_members_pkey.
+	sqlAbandonedChannels = `
+SELECT c.id, c.h
+FROM unnest($2::bigint[]) AS q (channel_id)
+JOIN ingest.channels c ON c.community_id = $1 AND c.id = q.channel_id AND c.visibility = 'private'
+WHERE NOT EXISTS (SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id)
+ORDER BY c.id`
+)
+
+const (
+	// maxInlineChannels is the maximum number of channels whose member lists RemoveFromAll signs in
+	// its own transaction. Store.SignMemberLists signs the rest.
+	maxInlineChannels = 16
+	// eventBytes is the approximate JSON size of an event without tags or content.
+	eventBytes = 512
+)
+
+// RemoveFromAll removes users who are leaving the community from all of its channels, and reports
+// whether they were in any. Conversations keep their participants. It requires the exclusive
+// community lock and an emit budget of policy.MaxEmitBytes.
+//
+// A channel that loses its last owner passes to a remaining admin or member, or else to a community
+// owner. An empty private channel is deleted, because it would be unreadable and still occupy its
+// ID.
+func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, error) {
+	pubkeys := make([][]byte, len(keys))
+	for i, key := range keys {
+		pubkeys[i] = key[:]
+		if err := tx.Exec(ctx, "delete member's channel invites", sqlDeleteAllInvitesBy, tx.Community, key[:]); err != nil {
+			return false, err
+		}
+	}
+	rows, err := tx.Conn.Query(ctx, sqlLeaveChannels, tx.Community, pubkeys, policy.MemberListDelay.Seconds())
+	if err != nil {
+		return false, fmt.Errorf("leave channels: %w", err)
+	}
+	var ids, lostOwner []int64
+	var hs []string
+	var id int64
+	var h string
+	var wasOwner bool
+	_, err = pgx.ForEachRow(rows, []any{&id, &h, &wasOwner}, func() error {
+		hs, ids = append(hs, h), append(ids, id)
+		if wasOwner {
+			lostOwner = append(lostOwner, id)
+		}
+		return nil
+	})
+	if err != nil {
+		return false, fmt.Errorf("leave channels: %w", err)
+	}
+	if len(lostOwner) > 0 {
+		if _, err := tx.Conn.Exec(ctx, sqlInheritChannels, tx.Community, lostOwner); err != nil {
+			return false, fmt.Errorf("promote new channel owners: %w", err)
+		}
+	}
+	if len(ids) > 0 {
+		if _, err := tx.Conn.Exec(ctx, sqlAdoptChannels, tx.Community, ids, pubkeys); err != nil {
+			return false, fmt.Errorf("assign channels to community owner: %w", err)
+		}
+		if err := dropAbandoned(ctx, tx, ids); err != nil {
+			return false, err
+		}
+	}
+	return len(ids) > 0, emitMemberLists(ctx, tx, hs[:min(len(hs), maxInlineChannels)])
+}
+
+// dropAbandoned deletes the empty private channels among channels.
+func dropAbandoned(ctx context.Context, tx *txn.Tx, channels []int64) error {
+	type abandoned struct {
+		ID int64
+		H  string
+	}
+	rows, err := tx.Conn.Query(ctx, sqlAbandonedChannels, tx.Community, channels)
+	if err != nil {
+		return fmt.Errorf("find abandoned channels: %w", err)
+	}
+	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[abandoned])
+	if err != nil {
+		return fmt.Errorf("find abandoned channels: %w", err)
+	}
+	for _, c := range list {
+		if err := dropChannel(ctx, tx, c.ID); err != nil {
+			return err
+		}
+		tx.Audit(audit.ChannelDeleted, audit.Channel(c.H).With("cause", "abandoned"))
+	}
+	return nil
+}
+
+// emitMemberLists emits the channels' member lists until the budget runs out. It skips long lists.
+func emitMemberLists(ctx context.Context, tx *txn.Tx, hs []string) error {
+	if tx.Key == nil {
+		return nil
+	}
+	budget := policy.MaxEmitBytes / 2 // leaves space for envelopes and the caller's events
+	for _, h := range hs {
+		ch, err := Load(ctx, tx, h, nostr.PubKey{})
+		if err != nil {
+			return err
+		}
+		if !ch.Exists || ch.Members > policy.MaxInlineMembers {
+			continue
+		}
+		if budget -= ch.Members*txn.MemberBytes + 3*eventBytes; budget < 0 {
+			return nil
+		}
+		if err := emitSnapshot(ctx, tx, ch, membersPart); err != nil {
+			return err
+		}
+	}
+	return nil
+}

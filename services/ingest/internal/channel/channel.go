@@ -1,0 +1,165 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: channels_h_key.
+	sqlChannel = `
+SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private', coalesce(ttl_seconds, 0),
+    previous_required, archived_at IS NOT NULL, ttl_deadline
+FROM ingest.channels WHERE community_id = $1 AND h = $2`
+
+	// Returns the roles of actor $3 and target $4, the owner and member counts, whether one of the
+	// actor's agents owns the channel, and whether the target is the actor's agent. Indexes:
+	// channel_members_pkey, agents_pkey, agents_owner.
+	sqlRoles = `
+SELECT coalesce(max(role) FILTER (WHERE pubkey = $3), ''), coalesce(max(role) FILTER (WHERE pubkey = $4), ''),
+    count(*) FILTER (WHERE role = 'owner'), count(*),
+    EXISTS (SELECT FROM ingest.agents a JOIN ingest.channel_members o
+            ON o.community_id = a.community_id AND o.channel_id = $2 AND o.pubkey = a.pubkey AND o.role = 'owner'
+        WHERE a.owner = $3 AND a.community_id = $1),
+    EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $4 AND a.owner = $3)
+FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2`
+
+	// Index: channels_pkey.
+	sqlBumpACL = `
+UPDATE ingest.channels SET acl_version = acl_version + 1 WHERE community_id = $1 AND id = $2 RETURNING acl_version`
+)
+
+// Role is a member's role in a channel. Non-members have the empty role.
+type Role string
+
+// Channel roles.
+const (
+	RoleOwner  Role = "owner"
+	RoleAdmin  Role = "admin"
+	RoleMember Role = "member"
+	RoleGuest  Role = "guest"
+	RoleBot    Role = "bot"
+)
+
+// Manages reports whether the role may change the channel and its members.
+func (r Role) Manages() bool { return r == RoleOwner || r == RoleAdmin }
+
+// Type is a channel's purpose.
+type Type string
+
+// Channel types. A Direct channel is a conversation.
+const (
+	Stream   Type = "stream"
+	Forum    Type = "forum"
+	Direct   Type = "dm"
+	Workflow Type = "workflow"
+)
+
+// Spec holds a channel's settings.
+type Spec struct {
+	// These fields are shown to members and may be empty.
+	Name, About, Picture, Banner, Topic, Purpose string
+	Type                                         Type
+	// Private hides the channel from non-members.
+	Private bool
+	// TTL is the idle time in seconds after which the channel is archived, or 0 for never.
+	TTL int32
+	// PreviousRequired requires messages to reference earlier events (NIP-29 previous tag).
+	PreviousRequired bool
+}
+
+// Channel is a channel's state together with the roles of a command's actor and target.
+type Channel struct {
+	Spec
+	// H is the channel's ID in h tags.
+	H string
+	// Exists is false if there is no such channel. Only H is set in that case.
+	Exists bool
+	// ID is the database key.
+	ID       int64
+	Archived bool
+	// ActorRole and TargetRole are empty for non-members.
+	ActorRole, TargetRole Role
+	// Owners and Members are counts. Members includes owners.
+	Owners, Members int
+	// OwnsOwner reports whether one of the actor's agents (NIP-OA) owns the channel.
+	OwnsOwner bool
+	// OwnsTarget reports whether the target is one of the actor's agents.
+	OwnsTarget bool
+
+	aclVersion uint64
+	deadline   *time.Time // when the channel is archived if it stays idle; nil for never
+}
+
+var (
+	notInChannel    = policy.Invalid("actor is not an active member")
+	notAuthorized   = policy.Invalid("actor not authorized")
+	fixedMembership = policy.Invalid("the members of a dm do not change")
+)
+
+// Load reads channel h and the roles that tx.Actor and target have in it. A missing channel is not
+// an error.
+func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Channel, error) {
+	ch := &Channel{H: h}
+	err := tx.Conn.QueryRow(ctx, sqlChannel, tx.Community, h).Scan(
+		&ch.ID, &ch.aclVersion, &ch.Name, &ch.About, &ch.Picture, &ch.Banner, &ch.Topic, &ch.Purpose,
+		&ch.Type, &ch.Private, &ch.TTL, &ch.PreviousRequired, &ch.Archived, &ch.deadline)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return ch, nil
+	case err != nil:
+		return nil, fmt.Errorf("read Channel: %w", err)
+	}
+	ch.Exists = true
+	err = tx.Conn.QueryRow(ctx, sqlRoles, tx.Community, ch.ID, tx.Actor[:], target[:]).
+		Scan(&ch.ActorRole, &ch.TargetRole, &ch.Owners, &ch.Members, &ch.OwnsOwner, &ch.OwnsTarget)
+	if err != nil {
+		return nil, fmt.Errorf("read channel roles: %w", err)
+	}
+	updateState(tx, ch)
+	return ch, nil
+}
+
+// updateState copies ch into the batch state, from which envelope headers are built.
+func updateState(tx *txn.Tx, ch *Channel) {
+	tx.State.Channels[policy.ChannelKey{Community: tx.Community, H: ch.H}] = policy.Channel{
+		ID: ch.ID, Private: ch.Private, Archived: ch.Archived, ACLVersion: ch.aclVersion,
+	}
+}
+
+// bumpACL increments the channel's ACL version, which makes fan-out recheck access before it
+// delivers later events.
+func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
+	if err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community, ch.ID).Scan(&ch.aclVersion); err != nil {
+		return fmt.Errorf("bump channel ACL version: %w", err)
+	}
+	updateState(tx, ch)
+	return nil
+}
+
+// canManage reports whether the actor manages the channel or owns an agent that owns it. Owning
+// such an agent does not make a private channel visible.
+func (ch *Channel) canManage() bool { return ch.ActorRole.Manages() || ch.OwnsOwner }
+
+// checkWritable rejects commands in missing, hidden and archived channels. Missing and hidden
+// channels get the same verdict.
+func (ch *Channel) checkWritable(allowArchived bool) policy.Verdict {
+	switch {
+	case ch.hidden():
+		return policy.NotChannelMember
+	case ch.Archived && !allowArchived:
+		return policy.ChannelArchived
+	}
+	return policy.Verdict{}
+}
+
+// hidden reports whether the channel is missing or invisible to the actor.
+func (ch *Channel) hidden() bool { return !ch.Exists || (ch.Private && ch.ActorRole == "") }

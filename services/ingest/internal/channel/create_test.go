@@ -1,0 +1,149 @@
+package channel_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+)
+
+func TestCreate_EmitsStateEvents(t *testing.T) {
+	h := newHall(t, nostrtest.Tag("about", "a < b"), nostrtest.Tag("picture", "p"), nostrtest.Tag("ttl", "3600"),
+		nostrtest.Tag("channel_type", "forum"), nostrtest.Tag("private"))
+	requireSnapshots(h.Fixture, "hall")
+	require.Equal(t, rolesByKey("alice", "owner"), h.members())
+	meta := stateEvent(h.Fixture, "hall", nostr.KindGroupMetadata)
+	for name, want := range map[string]string{
+		"d": "hall", "name": "Hall", "about": "a < b", "picture": "p", "t": "forum", "ttl": "3600",
+	} {
+		got, _ := meta.Tags.First(name)
+		require.Equal(t, want, got, name)
+	}
+	deadline, _ := meta.Tags.First("ttl_deadline")
+	at, err := time.Parse(time.RFC3339, deadline)
+	require.NoError(t, err)
+	require.WithinDuration(t, time.Now().Add(time.Hour), at, time.Minute)
+	require.Equal(t, 5, stateEvent(h.Fixture, "hall", nostr.KindGroupRoles).Tags.Count("role"))
+	require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 44100 AND channel_id IS NULL`))
+	h.refuse("channel already exists", "bob", nostr.KindCreateGroup)
+	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.channels WHERE snapshot_due`))
+}
+
+// The relay chooses the id of a channel whose creator has not, the same one if the creation is sent
+// again.
+func TestCreate_GeneratesID(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	c := f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Tag("name", "Hall"))
+	v, _ := f.Execute(c)
+	require.True(t, v.Accepted())
+	var response struct {
+		Channel string `json:"channel_id"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(strings.TrimPrefix(v.Message, "response:")), &response))
+	require.Regexp(t, `^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, response.Channel)
+	require.Equal(t, rolesByKey("alice", "owner"), membersOf(f, response.Channel))
+	requireSnapshots(f, response.Channel)
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9007 AND channel_id IS NOT NULL`))
+	replay, row := f.Execute(c)
+	require.Equal(t, v, replay)
+	require.Nil(t, row)
+}
+
+func TestCreate_StoresChannelAndOwner(t *testing.T) {
+	f := storetest.New(t)
+	c := f.Candidate("alice", storetest.CreateGroup(nostrtest.Channel("c"), nostrtest.Tag("name", "C"),
+		nostrtest.Tag("about", "a"),
+		nostrtest.Tag("picture", "p"), nostrtest.Tag("private"))...)
+	verdicts, row := f.Commit(c)
+	require.Equal(t, []policy.Verdict{{}}, verdicts)
+	for _, list := range storetest.Envelopes(t, row) {
+		require.Equal(t, "c", list[0].GetHeader().GetChannel())
+		require.EqualValues(t, f.Count(`SELECT acl_version FROM ingest.channels WHERE h = 'c'`),
+			list[0].GetHeader().GetChannelAclVersion())
+	}
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.channels c JOIN ingest.channel_members m ON m.community_id = c.community_id AND m.channel_id = c.id
+JOIN ingest.events e ON e.community_id = c.community_id AND e.channel_id = c.id
+WHERE c.h = 'c' AND c.name = 'C' AND c.about = 'a' AND c.picture = 'p' AND c.visibility = 'private' AND m.role = 'owner' AND m.pubkey = c.created_by`))
+	require.Equal(t, policy.Processed, f.Submit(c), "a retry of the caller's is no second creation")
+	require.Equal(t, "channel already exists",
+		f.Submit(f.Candidate("bob", storetest.CreateGroup(nostrtest.Channel("c"))...)).Message)
+	// Channel ids are unique only in their community.
+	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", directory.AccessOpen), "alice",
+		storetest.CreateGroup(nostrtest.Channel("c"))...))
+}
+
+func TestCreate_ConcurrentRequestsCreateOnce(t *testing.T) {
+	f := storetest.New(t)
+	var group errgroup.Group
+	var mu sync.Mutex
+	accepted := 0
+	for i := range 8 {
+		c := f.Candidate(fmt.Sprint("author ", i), storetest.CreateGroup(nostrtest.Channel("c"))...)
+		group.Go(func() error {
+			result, err := f.Events.Commit(t.Context(), []*policy.Candidate{c})
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil && result.Verdicts[0].Accepted() {
+				accepted++
+			}
+			return err
+		})
+	}
+	require.NoError(t, group.Wait())
+	require.Equal(t, 1, accepted)
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channels`))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channel_members`))
+}
+
+// Fan-out would take what it knows of the deleted channel for what holds in the new one.
+func TestCreate_ReusedIDGetsHigherACLVersion(t *testing.T) {
+	h := newHall(t)
+	for range 3 {
+		h.must("alice", nostr.KindPutUser, storetest.P("bob"))
+		h.must("alice", nostr.KindRemoveUser, storetest.P("bob"))
+	}
+	before := h.channelVersion()
+	h.must("alice", nostr.KindDeleteGroup)
+	h.must("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+	require.Greater(t, h.channelVersion(), before+1, "the deletion has a version as well")
+}
+
+// What the relay signs once is of a channel, not of its id. It is another event, too: who listens
+// has seen the first one, or was not allowed to, and what comes twice is dropped.
+func TestCreate_ReusedIDGetsNewStateEvents(t *testing.T) {
+	h := newHall(t)
+	kinds := []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles}
+	seen := map[nostr.ID]bool{}
+	for _, kind := range kinds {
+		seen[stateEvent(h.Fixture, "hall", kind).ID] = true
+	}
+	h.must("alice", nostr.KindDeleteGroup)
+	h.must("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+	for _, kind := range kinds {
+		require.False(t, seen[stateEvent(h.Fixture, "hall", kind).ID], "kind %d is the same event again", kind)
+	}
+	for range 2 {
+		require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindGroupRoles))
+		requireSnapshots(h.Fixture, "hall")
+		for {
+			n, err := h.Channels.SweepDeleted(t.Context(), time.Now().Add(time.Minute), 100)
+			require.NoError(t, err)
+			if n == 0 {
+				break
+			}
+		}
+	}
+	require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 39003`))
+}

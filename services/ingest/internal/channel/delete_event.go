@@ -1,0 +1,129 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Returns a visible event in the channel, and whether an agent of $4 wrote it. Indexes:
+	// event_ids_pkey, events_time, agents_pkey, vanished_pkey.
+	sqlChannelEvent = `
+SELECT e.raw, EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND a.owner = $4) FROM ingest.event_ids i
+JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
+WHERE i.community_id = $1 AND i.id = $2 AND e.channel_id = $3
+    AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
+    AND NOT EXISTS (SELECT FROM ingest.vanished v
+        WHERE v.community_id = e.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)`
+
+	// Keeps an existing ban unchanged. Index: banned_events_pkey.
+	sqlBanChannelEvent = `
+INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`
+)
+
+// Index: tombstones_pkey.
+const sqlTombstone = `
+INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`
+
+// DeleteEvent is the payload of kind 9005, which deletes one event from a channel.
+type DeleteEvent struct{ Target nostr.ID }
+
+var deleteEventHandler = command.Handler[*DeleteEvent]{
+	Kind:    nostr.KindDeleteEvent,
+	Rules:   policy.CommandRules{EmitBytes: policy.SummaryBytes + policy.EnvelopeOverhead},
+	Parse:   parseDeleteEvent,
+	Execute: deleteEvent,
+	Action:  audit.EventDeleted,
+	Object:  func(tx *txn.Tx, d *DeleteEvent) audit.Object { return audit.Event(d.Target).In(tx.Channel) },
+}
+
+func parseDeleteEvent(c *policy.Candidate) (*DeleteEvent, policy.Verdict) {
+	if c.Event.Tags.Count("e")+c.Event.Tags.Count("a") != 1 {
+		return nil, policy.Invalid("deletion events must reference exactly one target via e tag")
+	}
+	e, _ := c.Event.Tags.First("e")
+	id, err := nostr.ParseID(e)
+	if err != nil {
+		return nil, policy.Invalid("missing or invalid e tag")
+	}
+	return &DeleteEvent{id}, policy.Verdict{}
+}
+
+// TargetEvent describes the event to delete.
+type TargetEvent struct {
+	Author nostr.PubKey
+	Kind   nostr.Kind
+	// Owned reports whether the author is one of the actor's agents (NIP-OA).
+	Owned bool
+}
+
+// notDeletable covers both missing and forbidden targets, so it does not reveal which events exist.
+var notDeletable = policy.Invalid("target event not found or not yours to delete")
+
+// Authorize checks that actor may delete target, which is nil if the channel has no such event.
+// Authors may delete their own events. An agent's owner and the channel's managers may delete only
+// kinds that all members can read. Commands and relay-signed events cannot be deleted.
+func (*DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetEvent) policy.Verdict {
+	if v := ch.checkWritable(false); !v.Accepted() {
+		return v
+	}
+	if target == nil {
+		return notDeletable
+	}
+	rules := kind.Of(target.Kind)
+	switch {
+	case rules.Sender == kind.Command, rules.Sender == kind.Relay:
+		return notDeletable
+	case target.Author == actor:
+		return policy.Verdict{}
+	case rules.Readers == kind.Public && (target.Owned || ch.ActorRole.Manages()):
+		return policy.Verdict{}
+	}
+	return notDeletable
+}
+
+// deleteEvent erases the target and blocks its resubmission: with a tombstone if the actor is the
+// author or the author's owner, and with an event ban otherwise.
+func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdict, error) {
+	actor := tx.Actor
+	ch, err := Load(ctx, tx, tx.Channel, actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	var target *TargetEvent
+	var ev *nostr.Event
+	var raw []byte
+	var owned bool
+	switch err := tx.Conn.QueryRow(ctx, sqlChannelEvent, tx.Community, d.Target[:], ch.ID, actor[:]).Scan(&raw, &owned); {
+	case errors.Is(err, pgx.ErrNoRows):
+	case err != nil:
+		return policy.Verdict{}, fmt.Errorf("look up target event: %w", err)
+	default:
+		ev, err = wire.DecodeEvent(raw, wire.Limits{})
+		if err != nil {
+			return policy.Verdict{}, fmt.Errorf("decode stored event: %w", err)
+		}
+		target = &TargetEvent{Author: ev.PubKey, Kind: ev.Kind, Owned: owned}
+	}
+	if v := d.Authorize(ch, actor, target); !v.Accepted() {
+		return v, nil
+	}
+	tx.Erase(ev)
+	if target.Author == actor || target.Owned {
+		return policy.Verdict{}, tx.Exec(ctx, "insert tombstone", sqlTombstone,
+			tx.Community, ev.ID[:], ev.PubKey[:], tx.Event.ID[:])
+	}
+	return policy.Verdict{}, tx.Exec(ctx, "ban event", sqlBanChannelEvent,
+		tx.Community, ev.ID[:], "deleted in channel "+ch.H, actor[:])
+}

@@ -1,0 +1,261 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Every edit restarts the idle timer. Index: channels_pkey.
+	sqlUpdateChannel = `
+UPDATE ingest.channels SET name = $3, about = $4, picture = $5, banner = $6, topic = $7, purpose = $8,
+    visibility = CASE WHEN $9 THEN 'private' ELSE 'open' END,
+    ttl_seconds = nullif($10, 0), ttl_deadline = now() + make_interval(secs => nullif($10, 0)), previous_required = $11,
+    archived_at = CASE WHEN $12 THEN coalesce(archived_at, now()) END
+WHERE community_id = $1 AND id = $2
+RETURNING ttl_deadline`
+)
+
+// Values of the visibility tag.
+const (
+	visibilityOpen    = "open"
+	visibilityPrivate = "private"
+)
+
+func visibilityName(private bool) string {
+	if private {
+		return visibilityPrivate
+	}
+	return visibilityOpen
+}
+
+const (
+	maxNameBytes = 256
+	maxTextBytes = 4096
+	maxURLBytes  = 2048
+)
+
+// Edit is the payload of kind 9002. Nil fields are left unchanged.
+type Edit struct {
+	Name, About, Picture, Banner, Topic, Purpose *string
+	Private, Archived, PreviousRequired          *bool
+	TTL                                          *int32
+}
+
+var editHandler = command.Handler[*Edit]{
+	Kind:    nostr.KindEditMetadata,
+	Rules:   policy.CommandRules{EmitBytes: policy.MaxEmitBytes},
+	Parse:   parseEdit,
+	Execute: editChannel,
+	Action:  audit.ChannelUpdated,
+	Object: func(tx *txn.Tx, e *Edit) audit.Object {
+		object := audit.Channel(tx.Channel)
+		if e.Private != nil {
+			object = object.With("visibility", visibilityName(*e.Private))
+		}
+		if e.Archived != nil {
+			object = object.With("archived", strconv.FormatBool(*e.Archived))
+		}
+		return object
+	},
+}
+
+func parseEdit(c *policy.Candidate) (*Edit, policy.Verdict) {
+	edit, v := parseFields(c.Event.Tags)
+	if !v.Accepted() {
+		return nil, v
+	}
+	if !edit.needsManager() && edit.Topic == nil && edit.Purpose == nil {
+		return nil, policy.Invalid("an edit must have at least one of name, about, picture, banner, archived, topic, " +
+			"purpose, visibility, ttl")
+	}
+	return edit, policy.Verdict{}
+}
+
+var textTags = []struct {
+	tag string
+	max int
+	set func(*Edit, *string)
+}{
+	{"name", maxNameBytes, func(e *Edit, v *string) { e.Name = v }},
+	{"about", maxTextBytes, func(e *Edit, v *string) { e.About = v }},
+	{"picture", maxURLBytes, func(e *Edit, v *string) { e.Picture = v }},
+	{"banner", maxURLBytes, func(e *Edit, v *string) { e.Banner = v }},
+	{"topic", maxTextBytes, func(e *Edit, v *string) { e.Topic = v }},
+	{"purpose", maxTextBytes, func(e *Edit, v *string) { e.Purpose = v }},
+}
+
+// parseFields parses the settings tags that kinds 9002 and 9007 share.
+func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
+	if tags.Count("parent")+tags.Count("child") > 0 {
+		return nil, policy.Verdict{Reason: fault.Unsupported, Message: "channels have no subgroups"}
+	}
+	edit := &Edit{}
+	for _, f := range textTags {
+		v, ok := tags.First(f.tag)
+		switch {
+		case !ok:
+			continue
+		case len(v) > f.max:
+			return nil, policy.Invalid(fmt.Sprintf("channel %s exceeds %d bytes", f.tag, f.max))
+		case strings.ContainsRune(v, 0): // Postgres text cannot hold NUL
+			return nil, policy.Invalid("channel " + f.tag + " contains a NUL character")
+		}
+		if f.tag == "name" {
+			// Some clients include the # that they display before the name.
+			if v = strings.TrimSpace(strings.TrimLeft(v, "#")); v == "" {
+				return nil, policy.Invalid("channel name is required")
+			}
+		}
+		f.set(edit, &v)
+	}
+	for _, parse := range []func(*Edit, nostr.Tags) policy.Verdict{
+		(*Edit).parseVisibility, (*Edit).parseTTL, (*Edit).parseFlags,
+	} {
+		if v := parse(edit, tags); !v.Accepted() {
+			return nil, v
+		}
+	}
+	return edit, policy.Verdict{}
+}
+
+// parseVisibility accepts both Buzz's visibility tag and NIP-29's private and public flags.
+func (e *Edit) parseVisibility(tags nostr.Tags) policy.Verdict {
+	visibility, ok := tags.First("visibility")
+	private, public := tags.Count("private") > 0, tags.Count("public") > 0
+	switch {
+	case ok && visibility != visibilityOpen && visibility != visibilityPrivate:
+		return policy.Invalid("visibility must be open or private")
+	case ok:
+		private, public = private || visibility == visibilityPrivate, public || visibility == visibilityOpen
+	}
+	if private && public {
+		return policy.Invalid("a channel cannot be both private and public")
+	}
+	if private || public {
+		e.Private = &private
+	}
+	return policy.Verdict{}
+}
+
+func (e *Edit) parseTTL(tags nostr.Tags) policy.Verdict {
+	text, ok := tags.First("ttl")
+	if !ok {
+		return policy.Verdict{}
+	}
+	var ttl int32
+	if text != "" {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || n < 1 || n > math.MaxInt32 {
+			return policy.Invalid("ttl must be a positive number of seconds, or empty for none")
+		}
+		ttl = int32(n)
+	}
+	e.TTL = &ttl
+	return policy.Verdict{}
+}
+
+func (e *Edit) parseFlags(tags nostr.Tags) policy.Verdict {
+	for _, f := range []struct {
+		tag string
+		dst **bool
+	}{{"archived", &e.Archived}, {"previous_required", &e.PreviousRequired}} {
+		text, ok := tags.First(f.tag)
+		if !ok {
+			continue
+		}
+		on := text == "true"
+		if !on && text != "false" {
+			return policy.Invalid(f.tag + " must be true or false")
+		}
+		*f.dst = &on
+	}
+	return policy.Verdict{}
+}
+
+// needsManager reports whether the edit changes anything other than the topic and purpose.
+func (e *Edit) needsManager() bool {
+	return e.Name != nil || e.About != nil || e.Picture != nil || e.Banner != nil || e.Private != nil ||
+		e.Archived != nil || e.PreviousRequired != nil || e.TTL != nil
+}
+
+func (e *Edit) unarchives() bool { return e.Archived != nil && !*e.Archived }
+
+func (e *Edit) apply(s *Spec) {
+	set(&s.Name, e.Name)
+	set(&s.About, e.About)
+	set(&s.Picture, e.Picture)
+	set(&s.Banner, e.Banner)
+	set(&s.Topic, e.Topic)
+	set(&s.Purpose, e.Purpose)
+	set(&s.Private, e.Private)
+	set(&s.TTL, e.TTL)
+	set(&s.PreviousRequired, e.PreviousRequired)
+}
+
+func set[T any](dst *T, v *T) {
+	if v != nil {
+		*dst = *v
+	}
+}
+
+// Authorize checks that the actor may make the edit. Any member may set the topic and purpose.
+func (e *Edit) Authorize(ch *Channel) policy.Verdict {
+	if v := ch.checkWritable(e.unarchives()); !v.Accepted() {
+		return v
+	}
+	switch {
+	case ch.ActorRole == "" && !ch.OwnsOwner:
+		return policy.Invalid("not a member")
+	case e.needsManager() && !ch.canManage():
+		return notAuthorized
+	case ch.Type == Direct && e.Private != nil && !*e.Private:
+		return policy.Invalid("a dm is private")
+	}
+	return policy.Verdict{}
+}
+
+func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, error) {
+	ch, err := Load(ctx, tx, tx.Channel, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := edit.Authorize(ch); !v.Accepted() {
+		return v, nil
+	}
+	before := *ch
+	edit.apply(&ch.Spec)
+	if edit.Archived != nil {
+		ch.Archived = *edit.Archived
+	}
+	err = tx.Conn.QueryRow(ctx, sqlUpdateChannel,
+		tx.Community, ch.ID, ch.Name, ch.About, ch.Picture, ch.Banner, ch.Topic, ch.Purpose,
+		ch.Private, ch.TTL, ch.PreviousRequired, ch.Archived,
+	).Scan(&ch.deadline)
+	if err != nil {
+		return policy.Verdict{}, fmt.Errorf("update channel: %w", err)
+	}
+	if ch.Private != before.Private || ch.Archived != before.Archived {
+		if err := bumpACL(ctx, tx, ch); err != nil {
+			return policy.Verdict{}, err
+		}
+	}
+	emitEditNotices(tx, &before, ch)
+	if before.Archived && !ch.Archived {
+		// Clients resubscribe when they are notified that they were added.
+		if err := notifyMembers(ctx, tx, ch, nostr.KindMemberAdded); err != nil {
+			return policy.Verdict{}, err
+		}
+	}
+	return policy.Verdict{}, emitSnapshot(ctx, tx, ch, metadataPart)
+}

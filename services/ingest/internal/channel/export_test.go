@@ -1,0 +1,8 @@
+package channel
+
+const (
+	MaxInlineChannels = maxInlineChannels
+	MaxMembersListed  = maxMembersListed
+	MaxAdminsListed   = maxAdminsListed
+	MaxNotified       = maxNotified
+)

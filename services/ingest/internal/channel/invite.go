@@ -1,0 +1,147 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: channel_invites_pkey.
+	sqlCountInvites = `SELECT count(*) FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2`
+
+	// Creating an existing code renews it. Index: channel_invites_pkey.
+	sqlPutInvite = `
+INSERT INTO ingest.channel_invites (community_id, channel_id, code_hash, created_by, expires_at) VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE SET created_by = excluded.created_by, expires_at = excluded.expires_at`
+
+	// A code is valid only while its creator manages the channel and is not banned. Indexes:
+	// channel_invites_pkey, channel_members_pkey, agents_pkey, banned_pubkeys_pkey.
+	sqlInviteValid = `
+SELECT i.expires_at > now() FROM ingest.channel_invites i
+JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_id = i.channel_id AND m.pubkey = i.created_by
+    AND m.role IN ('owner', 'admin')
+WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
+    AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = i.community_id AND b.pubkey = i.created_by OFFSET 0)`
+
+	// Scans at most maxInvites rows. Index: channel_invites_pkey.
+	sqlDeleteInvitesBy = `
+DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2 AND created_by = $3`
+
+	// Indexes: channel_invites_expiry, channel_invites_pkey.
+	sqlPruneInvites = `
+DELETE FROM ingest.channel_invites i
+USING (
+    SELECT community_id, channel_id, code_hash FROM ingest.channel_invites
+    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED) AS q
+WHERE i.community_id = q.community_id AND i.channel_id = q.channel_id AND i.code_hash = q.code_hash`
+)
+
+const (
+	// MaxInviteTTL is the default and maximum lifetime of an invite.
+	MaxInviteTTL = 30 * 24 * time.Hour
+	// maxInvites is the limit per channel, including expired invites that have not been pruned.
+	maxInvites = 100
+	// Clients choose the codes, and short ones can be guessed.
+	minCodeBytes = 8
+	maxCodeBytes = 256
+)
+
+// CreateInvite is the payload of kind 9009. Any number of users can join with the code until it
+// expires.
+type CreateInvite struct {
+	Code string
+	// ExpiresAt is in Unix seconds.
+	ExpiresAt int64
+}
+
+var createInviteHandler = command.Handler[*CreateInvite]{
+	Kind:    nostr.KindCreateInvite,
+	Parse:   parseCreateInvite,
+	Execute: createInvite,
+	Action:  audit.InviteCreated,
+	Object:  func(tx *txn.Tx, c *CreateInvite) audit.Object { return audit.Channel(tx.Channel).Until(c.ExpiresAt) },
+}
+
+func parseCreateInvite(c *policy.Candidate) (*CreateInvite, policy.Verdict) {
+	code, _ := c.Event.Tags.First("code")
+	if len(code) < minCodeBytes || len(code) > maxCodeBytes {
+		return nil, policy.Invalid(fmt.Sprintf("an invite needs a code tag of %d to %d bytes", minCodeBytes, maxCodeBytes))
+	}
+	until, v := command.ParseExpiration(c)
+	if !v.Accepted() {
+		return nil, v
+	}
+	invite := &CreateInvite{Code: code, ExpiresAt: c.Event.CreatedAt + int64(MaxInviteTTL/time.Second)}
+	if until != 0 {
+		invite.ExpiresAt = min(invite.ExpiresAt, until)
+	}
+	return invite, policy.Verdict{}
+}
+
+// Authorize checks that the actor may add an invite to a channel that already has open invites.
+func (*CreateInvite) Authorize(ch *Channel, open int) policy.Verdict {
+	if v := ch.checkWritable(false); !v.Accepted() {
+		return v
+	}
+	switch {
+	case !ch.ActorRole.Manages():
+		return notAuthorized
+	case ch.Type == Direct:
+		return fixedMembership
+	case open >= maxInvites:
+		return policy.Restricted("the channel has as many open invites as it may have")
+	}
+	return policy.Verdict{}
+}
+
+func createInvite(ctx context.Context, tx *txn.Tx, c *CreateInvite) (policy.Verdict, error) {
+	actor := tx.Actor
+	ch, err := Load(ctx, tx, tx.Channel, actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	var open int
+	if err := tx.Conn.QueryRow(ctx, sqlCountInvites, tx.Community, ch.ID).Scan(&open); err != nil {
+		return policy.Verdict{}, fmt.Errorf("count channel invites: %w", err)
+	}
+	if v := c.Authorize(ch, open); !v.Accepted() {
+		return v, nil
+	}
+	return policy.Verdict{}, tx.Exec(ctx, "store channel invite", sqlPutInvite,
+		tx.Community, ch.ID, policy.HashInviteCode(c.Code), actor[:], time.Unix(c.ExpiresAt, 0))
+}
+
+func isValidInvite(ctx context.Context, tx *txn.Tx, ch *Channel, code string) (bool, error) {
+	if code == "" || !ch.Exists {
+		return false, nil
+	}
+	var valid bool
+	err := tx.Conn.QueryRow(ctx, sqlInviteValid, tx.Community, ch.ID, policy.HashInviteCode(code)).Scan(&valid)
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		return false, fmt.Errorf("look up channel invite: %w", err)
+	}
+	return valid, nil
+}
+
+// deleteInvitesBy deletes a former manager's invites, so that they do not become valid again after
+// a later promotion.
+func deleteInvitesBy(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey) error {
+	return tx.Exec(ctx, "delete member's channel invites", sqlDeleteInvitesBy, tx.Community, ch.ID, key[:])
+}
+
+// PruneInvites deletes up to limit invites that expired before the given time and returns the
+// number deleted.
+func (s *Store) PruneInvites(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.db.Prune(ctx, "prune channel invites", sqlPruneInvites, before, limit)
+}

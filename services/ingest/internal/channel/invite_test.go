@@ -1,0 +1,107 @@
+package channel_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+)
+
+func TestInvite_AdmitsToPrivateChannel(t *testing.T) {
+	h := newHall(t, nostrtest.Tag("private"))
+	code := func(s string) nostrtest.Option { return nostrtest.Tag("code", s) }
+	h.refuse("not a channel member", "eve", nostr.KindCreateInvite, code("open sesame"))
+	v, row := h.do("alice", nostr.KindCreateInvite, code("open sesame"))
+	require.Equal(t, policy.Verdict{}, v)
+	require.Nil(t, row, "nobody is told the code")
+	h.refuse(channel.JoinDenied.Message, "bob", nostr.KindJoinRequest, code("open barley"))
+	h.must("bob", nostr.KindJoinRequest, code("open sesame"))
+	h.refuse("actor not authorized", "bob", nostr.KindCreateInvite, code("open wheat"))
+	require.Equal(t, rolesByKey("alice", "owner", "bob", "member"), h.members())
+
+	h.must("alice", nostr.KindCreateGroup, nostrtest.Channel("other"), nostrtest.Tag("private"))
+	v, _ = h.Execute(h.Command(h.Community, "carol", nostr.KindJoinRequest, nostrtest.Channel("other"),
+		code("open sesame")))
+	require.Equal(t, channel.JoinDenied, v, "a code of another channel")
+	_, err := h.Admin.Exec(t.Context(), `UPDATE ingest.channel_invites SET expires_at = now() - interval '1 minute'`)
+	require.NoError(t, err)
+	h.refuse(channel.JoinDenied.Message, "carol", nostr.KindJoinRequest, code("open sesame"))
+	n, err := h.Channels.PruneInvites(t.Context(), time.Now(), 10)
+	require.NoError(t, err)
+	require.Equal(t, 1, n)
+}
+
+func TestInvite_RevokedWithCreatorRole(t *testing.T) {
+	admin := nostrtest.Tag("role", "admin")
+	for name, end := range map[string]func(h *hall){
+		"removed": func(h *hall) { h.must("alice", nostr.KindRemoveUser, storetest.P("bob")) },
+		"demoted": func(h *hall) { h.must("alice", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "member")) },
+		"banned": func(h *hall) {
+			h.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+			h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("bob")))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHall(t, nostrtest.Tag("private"))
+			h.must("alice", nostr.KindPutUser, storetest.P("bob"), admin)
+			h.must("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "front door"))
+			h.must("bob", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"))
+			end(h)
+			h.must("alice", nostr.KindPutUser, storetest.P("bob"), admin)
+			v, _ := h.do("mallory", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
+			require.False(t, v.Accepted())
+			h.must("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "front door"))
+		})
+	}
+}
+
+func TestInvite_CapsLifetime(t *testing.T) {
+	h := newHall(t)
+	h.must("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"),
+		nostrtest.Tag("expiration", "250000000000"))
+	rows, err := h.Admin.Query(t.Context(), `SELECT expires_at FROM ingest.channel_invites`)
+	require.NoError(t, err)
+	expires, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[time.Time])
+	require.NoError(t, err)
+	require.WithinDuration(t, time.Now().Add(channel.MaxInviteTTL), expires, time.Minute)
+}
+
+// An agent that has rights of its own has none of them while its owner is banned: neither its codes
+// nor new ones open anything.
+func TestInvite_InvalidWhileCreatorsOwnerIsBanned(t *testing.T) {
+	h := newHall(t, nostrtest.Tag("private"))
+	ctx, bot := t.Context(), nostrtest.PubKey("bot")
+	h.PutMember(h.Community, "bot", policy.RoleAdmin)
+	require.NoError(t, h.Attest(h.Community, "bot", "bob", time.Time{}))
+	h.must("alice", nostr.KindPutUser, storetest.P("bot"), nostrtest.Tag("role", "admin"))
+	h.must("bot", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"))
+	invite, err := h.Members.MintInvite(ctx, h.Community, bot, time.Hour, 0)
+	require.NoError(t, err)
+
+	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+	_, err = h.Members.ClaimInvite(ctx,
+		membership.Claim{Community: h.Community, PubKey: nostrtest.PubKey("mallory"), Code: invite.Code})
+	require.ErrorIs(t, err, membership.ErrInviteInvalid)
+	v, _ := h.do("mallory", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
+	require.Equal(t, channel.JoinDenied, v)
+	_, err = h.Members.MintInvite(ctx, h.Community, bot, time.Hour, 0)
+	require.ErrorIs(t, err, membership.ErrNotModerator)
+	_, err = h.Moderation.Moderate(ctx, moderation.Request{Community: h.Community, Actor: bot},
+		moderation.UnbanPubKey(nostrtest.PubKey("bob")))
+	require.ErrorIs(t, err, membership.ErrNotModerator, "least of all its owner's ban")
+
+	h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("bob")))
+	_, err = h.Members.ClaimInvite(ctx,
+		membership.Claim{Community: h.Community, PubKey: nostrtest.PubKey("carol"), Code: invite.Code})
+	require.NoError(t, err, "what it may do now")
+	h.must("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
+}

@@ -1,0 +1,198 @@
+package channel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Every replica runs these jobs. Each job rechecks its condition under the channel lock, so only
+// one replica acts.
+
+const (
+	// Index: channels_snapshot_due.
+	sqlChannelsDue = `SELECT community_id, h FROM ingest.channels WHERE snapshot_due ORDER BY community_id, id LIMIT $1`
+
+	// Index: channels_pkey.
+	sqlIsSnapshotDue = `SELECT snapshot_due FROM ingest.channels WHERE community_id = $1 AND id = $2`
+
+	// Skips communities that are being deleted. Their lists are never signed and would fill every
+	// page. Indexes: channels_members_due, communities_pkey.
+	sqlChannelMembersDue = `
+SELECT c.community_id, c.h FROM ingest.channels c
+WHERE c.members_due_at <= now() AND EXISTS (SELECT FROM ingest.communities k WHERE k.id = c.community_id AND k.deleting_at IS NULL)
+ORDER BY c.members_due_at LIMIT $1`
+
+	// Index: channels_pkey.
+	sqlAreChannelMembersDue = `
+SELECT coalesce(members_due_at <= now(), false) FROM ingest.channels WHERE community_id = $1 AND id = $2`
+
+	// Index: channels_ttl_deadline.
+	sqlIdleChannels = `
+SELECT community_id, h FROM ingest.channels
+WHERE archived_at IS NULL AND ttl_deadline <= $1 ORDER BY ttl_deadline LIMIT $2`
+
+	// Returns the time of the newest event that is not a system message or a state event. Only a few
+	// of those occur in a row, so the scan is short. Index: events_channel.
+	sqlLastActivity = `
+SELECT created_at FROM ingest.events
+WHERE community_id = $1 AND channel_id = $2 AND kind <> 40099 AND kind NOT BETWEEN 39000 AND 39009
+ORDER BY created_at DESC LIMIT 1`
+
+	// Index: channels_pkey.
+	sqlExtendDeadline = `UPDATE ingest.channels SET ttl_deadline = $3 WHERE community_id = $1 AND id = $2`
+
+	// Index: channels_pkey.
+	sqlArchiveChannel = `UPDATE ingest.channels SET archived_at = now() WHERE community_id = $1 AND id = $2`
+
+	// Index: deleted_channels_time.
+	sqlDeletedChannels = `
+SELECT community_id, channel_id FROM ingest.deleted_channels WHERE deleted_at < $1 ORDER BY deleted_at LIMIT 1`
+
+	// Index: events_channel.
+	sqlChannelEvents = `
+SELECT 1::bigint, community_id, raw FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`
+
+	// Index: deleted_channels_pkey.
+	sqlFinishSweep = `DELETE FROM ingest.deleted_channels WHERE community_id = $1 AND channel_id = $2`
+)
+
+// modify runs fn under the exclusive channel lock. It does nothing if the channel no longer exists
+// or its community is being deleted.
+func (s *Store) modify(ctx context.Context, key policy.ChannelKey, fn func(tx *txn.Tx, ch *Channel) error) error {
+	locks := txn.Locks{}
+	locks.Shared(txn.CommunityLock(key.Community))
+	locks.Exclusive(txn.ChannelLock(key))
+	return s.db.Transact(ctx, locks, func(tx *txn.Tx) error {
+		switch err := tx.Enter(ctx, key.Community); {
+		case errors.Is(err, txn.ErrNoCommunity):
+			return nil
+		case err != nil:
+			return err
+		}
+		ch, err := Load(ctx, tx, key.H, nostr.PubKey{})
+		if err != nil || !ch.Exists {
+			return err
+		}
+		return fn(tx, ch)
+	})
+}
+
+// SignSnapshots signs the state of up to limit channels that changed while the relay had no key. It
+// returns the number of channels found.
+func (s *Store) SignSnapshots(ctx context.Context, limit int) (int, error) {
+	return s.signDue(ctx, sqlChannelsDue, sqlIsSnapshotDue, allParts, limit)
+}
+
+// SignMemberLists signs up to limit deferred member lists that are due and returns the number
+// found.
+func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
+	return s.signDue(ctx, sqlChannelMembersDue, sqlAreChannelMembersDue, membersPart, limit)
+}
+
+// signDue signs parts of each channel returned by findQuery for which isDueQuery still returns
+// true.
+func (s *Store) signDue(
+	ctx context.Context, findQuery, isDueQuery string, parts snapshotParts, limit int,
+) (int, error) {
+	if !s.db.CanSign() {
+		return 0, nil
+	}
+	keys, err := s.queryChannels(ctx, findQuery, limit)
+	for _, key := range keys {
+		err = errors.Join(err, s.modify(ctx, key, func(tx *txn.Tx, ch *Channel) error {
+			var due bool
+			if err := tx.Conn.QueryRow(ctx, isDueQuery, tx.Community, ch.ID).Scan(&due); err != nil || !due {
+				return err
+			}
+			return emitSnapshotNow(ctx, tx, ch, parts)
+		}))
+	}
+	if err != nil {
+		return 0, fmt.Errorf("sign channel state: %w", err)
+	}
+	return len(keys), nil
+}
+
+// ArchiveIdle archives channels that have been idle for their TTL as of now. It examines up to
+// limit channels and returns that number.
+func (s *Store) ArchiveIdle(ctx context.Context, now time.Time, limit int) (int, error) {
+	keys, err := s.queryChannels(ctx, sqlIdleChannels, now, limit)
+	for _, key := range keys {
+		err = errors.Join(err, s.modify(ctx, key, func(tx *txn.Tx, ch *Channel) error {
+			return archiveIfIdle(ctx, tx, ch, now)
+		}))
+	}
+	if err != nil {
+		return 0, fmt.Errorf("archive channels: %w", err)
+	}
+	return len(keys), nil
+}
+
+// archiveIfIdle archives a channel whose deadline has passed, or extends the deadline if there was
+// activity. Checking here saves updating the channel row on every message.
+func archiveIfIdle(ctx context.Context, tx *txn.Tx, ch *Channel, now time.Time) error {
+	if ch.Archived || ch.deadline == nil || ch.deadline.After(now) {
+		return nil
+	}
+	var last int64
+	err := tx.Conn.QueryRow(ctx, sqlLastActivity, tx.Community, ch.ID).Scan(&last)
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		return fmt.Errorf("read last channel activity: %w", err)
+	}
+	if next := time.Unix(min(last, now.Unix()), 0).Add(time.Duration(ch.TTL) * time.Second); next.After(now) {
+		ch.deadline = &next
+		if _, err := tx.Conn.Exec(ctx, sqlExtendDeadline, tx.Community, ch.ID, next); err != nil {
+			return fmt.Errorf("extend channel deadline: %w", err)
+		}
+		return emitSnapshot(ctx, tx, ch, metadataPart)
+	}
+	if _, err := tx.Conn.Exec(ctx, sqlArchiveChannel, tx.Community, ch.ID); err != nil {
+		return fmt.Errorf("archive Channel: %w", err)
+	}
+	ch.Archived = true
+	if err := bumpACL(ctx, tx, ch); err != nil {
+		return err
+	}
+	emitNotice(tx, ch, notice{Type: "channel_auto_archived"})
+	tx.Audit(audit.ChannelUpdated, audit.Channel(ch.H).With("archived", "true").With("cause", "idle"))
+	return emitSnapshot(ctx, tx, ch, metadataPart)
+}
+
+// queryChannels runs a query that returns (community_id, h) rows.
+func (s *Store) queryChannels(ctx context.Context, query string, args ...any) ([]policy.ChannelKey, error) {
+	rows, err := s.db.Pool.Query(ctx, query, args...)
+	if err != nil {
+		return nil, err
+	}
+	return pgx.CollectRows(rows, pgx.RowToStructByPos[policy.ChannelKey])
+}
+
+// SweepDeleted erases up to limit events of one channel that was deleted before the given time. It
+// returns the number erased, but at least 1 if it found a channel, so 0 means that no work remains.
+func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (int, error) {
+	removed := 0
+	var community, channel int64
+	err := s.db.Pool.QueryRow(ctx, sqlDeletedChannels, before).Scan(&community, &channel)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return 0, nil
+	}
+	if err == nil {
+		removed, err = s.db.EraseSelected(ctx, community, sqlChannelEvents, community, channel, limit)
+	}
+	if err == nil && removed < limit {
+		_, err = s.db.Pool.Exec(ctx, sqlFinishSweep, community, channel)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("sweep deleted Channel: %w", err)
+	}
+	return max(removed, 1), nil
+}

@@ -1,0 +1,280 @@
+package channel
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: channel_members_pkey.
+	sqlPutMember = `
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role) VALUES ($1, $2, $3, $4)
+ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role`
+
+	// Returns whether a user has access to the community, the user's owner if it is an agent, and its
+	// agent profile (kind 10100). Indexes: communities_pkey, community_members_pkey, agents_pkey,
+	// banned_pubkeys_pkey, addresses_pkey, events_time.
+	sqlInvitee = `
+SELECT (c.access = 'open' OR EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = c.id AND m.pubkey = $2))
+        AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = $2),
+    (SELECT a.owner FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $2),
+    (SELECT e.raw FROM ingest.addresses a
+        JOIN ingest.events e ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
+        WHERE a.community_id = c.id AND a.kind = 10100 AND a.pubkey = $2 AND a.d = '')
+FROM ingest.communities c WHERE c.id = $1`
+)
+
+// MaxMembers is the maximum number of members per channel.
+const MaxMembers = 10_000
+
+var (
+	// JoinDenied rejects a request to join a private or missing channel without revealing which it is.
+	JoinDenied = policy.Restricted("there is no such channel, or it is private and needs an invite code")
+	// AlreadyMember rejects a join request from a member.
+	AlreadyMember = policy.Verdict{Reason: fault.Exists, Message: "you are already a member of this channel"}
+)
+
+// PutUser is the payload of kind 9000, which adds a member or changes a member's role.
+type PutUser struct {
+	Target nostr.PubKey
+	// Role is optional. If it is empty, an existing member's role is unchanged and a new member gets
+	// RoleMember.
+	Role Role
+}
+
+var putUserHandler = command.Handler[*PutUser]{
+	Kind:    nostr.KindPutUser,
+	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
+	Parse:   parsePutUser,
+	Execute: putUser,
+	Action:  audit.ChannelMemberSet,
+	Object: func(tx *txn.Tx, p *PutUser) audit.Object {
+		return audit.User(p.Target).In(tx.Channel).With("role", string(p.Role))
+	},
+}
+
+func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
+	target, v := parseUser(c)
+	if !v.Accepted() {
+		return nil, v
+	}
+	put := &PutUser{Target: target}
+	role, ok := c.Event.Tags.First("role")
+	// Buzz uses a role tag. NIP-29 puts the role after the key in the p tag.
+	for t := range c.Event.Tags.All("p") {
+		if !ok && len(t) > 2 {
+			role, ok = t[2], true
+		}
+	}
+	if !ok || role == "" {
+		return put, policy.Verdict{}
+	}
+	switch put.Role = Role(role); put.Role {
+	case RoleOwner, RoleAdmin, RoleMember, RoleGuest, RoleBot:
+		return put, policy.Verdict{}
+	}
+	return nil, policy.Invalid("invalid role: " + strconv.QuoteToASCII(role[:min(len(role), 64)]))
+}
+
+// parseUser returns the command's only target. It rejects multiple p tags, because OK would imply
+// that all of them were applied.
+func parseUser(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
+	if c.Event.Tags.Count("p") > 1 {
+		return nostr.PubKey{}, policy.Invalid("one p tag at a time")
+	}
+	return command.ParseTarget(c)
+}
+
+// Authorize checks the actor's permissions; self is true if the actor is the target. Anyone may add
+// members to an open channel, but only managers can grant a manager role.
+func (p *PutUser) Authorize(ch *Channel, self bool) policy.Verdict {
+	if v := ch.checkWritable(false); !v.Accepted() {
+		return v
+	}
+	switch {
+	case ch.Type == Direct && ch.TargetRole == "":
+		return fixedMembership
+	case ch.TargetRole == "" && ch.Private && !ch.ActorRole.Manages():
+		return policy.Invalid("only owners/admins may add private-channel members")
+	case ch.TargetRole == "" && p.Role.Manages() && !ch.ActorRole.Manages():
+		return policy.Invalid("only owners/admins may make others owners/admins")
+	case ch.TargetRole == "" && ch.Members >= MaxMembers:
+		return policy.Restricted("the channel has as many members as it may have")
+	case ch.TargetRole == "":
+		return p.authorizeOwnerChange(ch)
+	case p.Role == "" || p.Role == ch.TargetRole:
+		return p.authorizeReAdd(ch, self)
+	case !ch.ActorRole.Manages():
+		return policy.Invalid("only owners/admins may change an active member's role")
+	case ch.TargetRole == RoleOwner && ch.Owners == 1:
+		return policy.Invalid("cannot demote the last owner — transfer ownership first")
+	}
+	return p.authorizeOwnerChange(ch)
+}
+
+// authorizeReAdd covers adding an existing member. That changes nothing, but success reveals the
+// membership.
+func (*PutUser) authorizeReAdd(ch *Channel, self bool) policy.Verdict {
+	if ch.Private && !self && !ch.ActorRole.Manages() {
+		return policy.Invalid("only owners/admins may add private-channel members")
+	}
+	return policy.Verdict{}
+}
+
+// authorizeOwnerChange allows only owners to grant or revoke ownership.
+func (p *PutUser) authorizeOwnerChange(ch *Channel) policy.Verdict {
+	if (p.Role == RoleOwner || ch.TargetRole == RoleOwner) && ch.ActorRole != RoleOwner {
+		return policy.Invalid("only owners may say who is an owner")
+	}
+	return policy.Verdict{}
+}
+
+func putUser(ctx context.Context, tx *txn.Tx, p *PutUser) (policy.Verdict, error) {
+	actor := tx.Actor
+	ch, err := Load(ctx, tx, tx.Channel, p.Target)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	self := p.Target == actor
+	if v := p.Authorize(ch, self); !v.Accepted() {
+		return v, nil
+	}
+	if ch.TargetRole != "" {
+		if p.Role == "" || p.Role == ch.TargetRole {
+			return policy.Verdict{}, nil
+		}
+		return policy.Verdict{}, setRole(ctx, tx, ch, p.Target, p.Role)
+	}
+	if v, err := authorizeInvitee(ctx, tx, p.Target); err != nil || !v.Accepted() {
+		return v, err
+	}
+	return policy.Verdict{}, addMember(ctx, tx, ch, p.Target, cmp.Or(p.Role, RoleMember))
+}
+
+// authorizeInvitee checks that key has access to the community and that its add policy lets the
+// actor add it to a channel.
+func authorizeInvitee(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verdict, error) {
+	var hasAccess bool
+	var owner, raw []byte
+	if err := tx.Conn.QueryRow(ctx, sqlInvitee, tx.Community, key[:]).Scan(&hasAccess, &owner, &raw); err != nil {
+		return policy.Verdict{}, fmt.Errorf("read add policy: %w", err)
+	}
+	addPolicy := policy.AddAnyone
+	var profile struct {
+		Content string `json:"content"`
+	}
+	if json.Unmarshal(raw, &profile) == nil {
+		addPolicy = policy.ParseAddPolicy(profile.Content)
+	}
+	switch {
+	case !hasAccess:
+		return policy.Invalid("target is not a relay member"), nil
+	case tx.Actor == key:
+		return policy.Verdict{}, nil
+	case addPolicy == policy.AddNobody:
+		return policy.Invalid("policy:nobody — this agent has disabled external channel additions"), nil
+	case addPolicy == policy.AddOwnerOnly && owner == nil:
+		return policy.Invalid("policy:owner_only — this agent has no owner set"), nil
+	case addPolicy == policy.AddOwnerOnly && nostr.PubKey(owner) != tx.Actor:
+		return policy.Invalid(
+			"policy:owner_only — only the agent owner (" + hex.EncodeToString(owner) + ") can add this agent"), nil
+	}
+	return policy.Verdict{}, nil
+}
+
+// Join is the payload of kind 9021.
+type Join struct {
+	// Code is the invite code, if any.
+	Code string
+}
+
+var joinHandler = command.Handler[*Join]{
+	Kind:    nostr.KindJoinRequest,
+	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
+	Parse:   parseJoin,
+	Execute: join,
+	Action:  audit.ChannelJoined,
+	Object:  func(tx *txn.Tx, _ *Join) audit.Object { return audit.User(tx.Actor).In(tx.Channel) },
+}
+
+func parseJoin(c *policy.Candidate) (*Join, policy.Verdict) {
+	code, _ := c.Event.Tags.First("code")
+	return &Join{code}, policy.Verdict{}
+}
+
+// Authorize checks that the actor may join. A private channel requires a valid invite code.
+func (*Join) Authorize(ch *Channel, validCode bool) policy.Verdict {
+	switch {
+	case !ch.Exists, ch.hidden() && !validCode:
+		return JoinDenied
+	case ch.ActorRole != "":
+		return AlreadyMember
+	case ch.Archived:
+		return policy.ChannelArchived
+	case ch.Type == Direct:
+		return fixedMembership
+	case ch.Members >= MaxMembers:
+		return policy.Restricted("the channel has as many members as it may have")
+	}
+	return policy.Verdict{}
+}
+
+func join(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
+	actor := tx.Actor
+	ch, err := Load(ctx, tx, tx.Channel, actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	valid, err := isValidInvite(ctx, tx, ch, j.Code)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := j.Authorize(ch, valid); !v.Accepted() {
+		return v, nil
+	}
+	if err := addMember(ctx, tx, ch, actor, RoleMember); err != nil {
+		return policy.Verdict{}, err
+	}
+	// NIP-29 clients track membership through kind 9000 events.
+	tx.Emit(txn.Draft{Kind: nostr.KindPutUser, Channel: ch.H, Tags: nostr.Tags{
+		{"h", ch.H}, {"p", actor.String(), string(RoleMember)},
+	}})
+	return policy.Verdict{}, nil
+}
+
+// addMember adds a new member and announces it.
+func addMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
+	if err := setRole(ctx, tx, ch, key, role); err != nil {
+		return err
+	}
+	emitNotice(tx, ch, notice{Type: "member_joined", Actor: tx.Actor.String(), Target: key.String()})
+	notify(tx, ch, nostr.KindMemberAdded, key)
+	return nil
+}
+
+// setRole inserts or updates a member.
+func setRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
+	if _, err := tx.Conn.Exec(ctx, sqlPutMember, tx.Community, ch.ID, key[:], role); err != nil {
+		return fmt.Errorf("store channel member: %w", err)
+	}
+	if !role.Manages() {
+		if err := deleteInvitesBy(ctx, tx, ch, key); err != nil {
+			return err
+		}
+	}
+	if err := bumpACL(ctx, tx, ch); err != nil {
+		return err
+	}
+	return emitSnapshot(ctx, tx, ch, membersPart)
+}

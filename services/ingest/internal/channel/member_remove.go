@@ -1,0 +1,140 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: channel_members_pkey.
+	sqlRemoveMember = `
+DELETE FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $3`
+)
+
+// RemoveUser is the payload of kind 9001.
+type RemoveUser struct{ Target nostr.PubKey }
+
+var removeUserHandler = command.Handler[*RemoveUser]{
+	Kind:    nostr.KindRemoveUser,
+	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
+	Parse:   parseRemoveUser,
+	Execute: removeUser,
+	Action:  audit.ChannelMemberRemoved,
+	Object:  func(tx *txn.Tx, r *RemoveUser) audit.Object { return audit.User(r.Target).In(tx.Channel) },
+}
+
+func parseRemoveUser(c *policy.Candidate) (*RemoveUser, policy.Verdict) {
+	target, v := parseUser(c)
+	return &RemoveUser{target}, v
+}
+
+// Authorize checks that the actor may remove the target; self is true if they are the same.
+// Managers may remove members, and any member may remove their own agents.
+func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
+	if self {
+		return authorizeLeave(ch)
+	}
+	if v := ch.checkWritable(false); !v.Accepted() {
+		return v
+	}
+	owns := ch.OwnsTarget && ch.ActorRole != ""
+	switch {
+	case !ch.ActorRole.Manages() && !owns:
+		return notAuthorized
+	case ch.TargetRole == "":
+		return policy.Invalid("target is not an active member")
+	case ch.Type == Direct:
+		return fixedMembership
+	case ch.TargetRole == RoleOwner && ch.Owners == 1:
+		return policy.Invalid("cannot remove the last owner")
+	case ch.TargetRole == RoleOwner && ch.ActorRole != RoleOwner && !owns:
+		return policy.Invalid("only owners may say who is an owner")
+	}
+	return policy.Verdict{}
+}
+
+func removeUser(ctx context.Context, tx *txn.Tx, r *RemoveUser) (policy.Verdict, error) {
+	actor := tx.Actor
+	ch, err := Load(ctx, tx, tx.Channel, r.Target)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := r.Authorize(ch, r.Target == actor); !v.Accepted() {
+		return v, nil
+	}
+	return policy.Verdict{}, removeMember(ctx, tx, ch, r.Target)
+}
+
+// Leave is the payload of kind 9022.
+type Leave struct{}
+
+var leaveHandler = command.Handler[*Leave]{
+	Kind:    nostr.KindLeaveRequest,
+	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
+	Parse:   func(*policy.Candidate) (*Leave, policy.Verdict) { return &Leave{}, policy.Verdict{} },
+	Execute: leave,
+	Action:  audit.ChannelLeft,
+	Object:  func(tx *txn.Tx, _ *Leave) audit.Object { return audit.User(tx.Actor).In(tx.Channel) },
+}
+
+// Authorize checks that the actor may leave. The last owner may not.
+func (*Leave) Authorize(ch *Channel) policy.Verdict { return authorizeLeave(ch) }
+
+func authorizeLeave(ch *Channel) policy.Verdict {
+	if v := ch.checkWritable(false); !v.Accepted() {
+		return v
+	}
+	switch {
+	case ch.ActorRole == "":
+		return notInChannel
+	case ch.Type == Direct:
+		return fixedMembership
+	case ch.ActorRole == RoleOwner && ch.Owners == 1:
+		return policy.Invalid("cannot remove the last owner")
+	}
+	return policy.Verdict{}
+}
+
+func leave(ctx context.Context, tx *txn.Tx, l *Leave) (policy.Verdict, error) {
+	actor := tx.Actor
+	ch, err := Load(ctx, tx, tx.Channel, actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := l.Authorize(ch); !v.Accepted() {
+		return v, nil
+	}
+	if err := removeMember(ctx, tx, ch, actor); err != nil {
+		return policy.Verdict{}, err
+	}
+	// NIP-29 clients track membership through kind 9001 events.
+	tx.Emit(txn.Draft{Kind: nostr.KindRemoveUser, Channel: ch.H, Tags: nostr.Tags{{"h", ch.H}, {"p", actor.String()}}})
+	return policy.Verdict{}, nil
+}
+
+// removeMember removes a member and announces it. The new ACL version keeps later events from
+// reaching the member.
+func removeMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey) error {
+	if _, err := tx.Conn.Exec(ctx, sqlRemoveMember, tx.Community, ch.ID, key[:]); err != nil {
+		return fmt.Errorf("remove channel member: %w", err)
+	}
+	if err := deleteInvitesBy(ctx, tx, ch, key); err != nil {
+		return err
+	}
+	if err := bumpACL(ctx, tx, ch); err != nil {
+		return err
+	}
+	n := notice{Type: "member_removed", Actor: tx.Actor.String(), Target: key.String()}
+	if tx.Actor == key {
+		n.Type = "member_left"
+	}
+	emitNotice(tx, ch, n)
+	notify(tx, ch, nostr.KindMemberRemoved, key)
+	return emitSnapshot(ctx, tx, ch, membersPart)
+}

@@ -1,0 +1,192 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Lists owners, then admins, then other members, each in order of joining. Index:
+	// channel_members_pkey.
+	sqlListMembers = `
+SELECT pubkey, role FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2
+ORDER BY CASE role WHEN 'owner' THEN 0 WHEN 'admin' THEN 1 ELSE 2 END, added_at, pubkey
+LIMIT $3`
+
+	// Index: channels_pkey.
+	sqlMarkSnapshotDue = `UPDATE ingest.channels SET snapshot_due = true WHERE community_id = $1 AND id = $2 AND NOT snapshot_due`
+
+	// Clears the pending full snapshot if $3 is true, and the pending member list if $4 is true.
+	// Index: channels_pkey.
+	sqlClearDue = `
+UPDATE ingest.channels SET snapshot_due = snapshot_due AND NOT $3, members_due_at = CASE WHEN NOT $4 THEN members_due_at END
+WHERE community_id = $1 AND id = $2 AND (snapshot_due AND $3 OR members_due_at IS NOT NULL AND $4)`
+
+	// Only the first change sets the due time, so later changes are signed together with it. Index:
+	// channels_pkey.
+	sqlDeferMembers = `
+UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3)
+WHERE community_id = $1 AND id = $2 AND members_due_at IS NULL`
+)
+
+// These limits keep one change within policy.MaxEmitBytes, even if every byte of the metadata needs
+// escaping. A list entry takes at most 88 bytes and a notification at most 512. NIP-29 allows
+// incomplete lists.
+const (
+	maxMembersListed = 1500
+	maxAdminsListed  = 200
+	maxNotified      = 128
+)
+
+// snapshotParts selects which of a channel's state events to emit.
+type snapshotParts uint8
+
+const (
+	metadataPart snapshotParts = 1 << iota // kind 39000
+	membersPart                            // kinds 39001 to 39003
+	allParts     = metadataPart | membersPart
+)
+
+// roleDescriptions is published as kind 39003.
+var roleDescriptions = []struct {
+	role        Role
+	description string
+}{
+	{RoleOwner, "Runs the channel, appoints its owners and may delete it."},
+	{RoleAdmin, "Changes the channel, its members and their roles, and removes messages."},
+	{RoleMember, "Reads and writes."},
+	{RoleGuest, "Reads and writes, and is marked as a guest."},
+	{RoleBot, "Reads and writes, and is marked as a bot."},
+}
+
+// emitSnapshot emits the channel's state events. It defers long member lists to
+// Store.SignMemberLists. Without a relay key, it defers everything to Store.SignSnapshots.
+func emitSnapshot(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapshotParts) error {
+	if tx.Key == nil {
+		return tx.Exec(ctx, "defer channel snapshot", sqlMarkSnapshotDue, tx.Community, ch.ID)
+	}
+	if parts&membersPart != 0 && ch.Members > policy.MaxInlineMembers {
+		err := tx.Exec(ctx, "defer channel member list", sqlDeferMembers,
+			tx.Community, ch.ID, policy.MemberListDelay.Seconds())
+		if err != nil {
+			return err
+		}
+		parts &^= membersPart
+	}
+	return emitSnapshotNow(ctx, tx, ch, parts)
+}
+
+// emitSnapshotNow emits the channel's state events regardless of the member count.
+func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapshotParts) error {
+	if parts == 0 {
+		return nil
+	}
+	if err := tx.Exec(ctx, "clear pending snapshot", sqlClearDue, tx.Community, ch.ID,
+		parts == allParts, parts&membersPart != 0); err != nil {
+		return err
+	}
+	if parts&membersPart == 0 && ch.Type != Direct {
+		emitMetadata(tx, ch, nil)
+		return nil
+	}
+	list, err := listMembers(ctx, tx, ch, tx.ListLimit(maxMembersListed))
+	if err != nil {
+		return err
+	}
+	if parts&metadataPart != 0 {
+		emitMetadata(tx, ch, list)
+	}
+	if parts&membersPart != 0 {
+		emitMembers(tx, ch, list)
+	}
+	return nil
+}
+
+type member struct {
+	key  nostr.PubKey
+	role Role
+}
+
+func listMembers(ctx context.Context, tx *txn.Tx, ch *Channel, limit int) ([]member, error) {
+	rows, err := tx.Conn.Query(ctx, sqlListMembers, tx.Community, ch.ID, limit)
+	if err != nil {
+		return nil, fmt.Errorf("read channel members: %w", err)
+	}
+	var list []member
+	var key []byte
+	var role Role
+	if _, err := pgx.ForEachRow(rows, []any{&key, &role}, func() error {
+		list = append(list, member{nostr.PubKey(key), role})
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("read channel members: %w", err)
+	}
+	return list, nil
+}
+
+// emitMetadata emits kind 39000. participants is used only for conversations, which have no name.
+func emitMetadata(tx *txn.Tx, ch *Channel, participants []member) {
+	d := txn.Draft{Kind: nostr.KindGroupMetadata, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}, {"name", ch.Name}}}
+	optional := func(name, value string) {
+		if value != "" {
+			d.Tags = append(d.Tags, nostr.Tag{name, value})
+		}
+	}
+	optional("about", ch.About)
+	optional("picture", ch.Picture)
+	optional("banner", ch.Banner)
+	if ch.Private {
+		d.Tags = append(d.Tags, nostr.Tag{"private"}, nostr.Tag{"restricted"}, nostr.Tag{"closed"})
+	} else {
+		d.Tags = append(d.Tags, nostr.Tag{"public"})
+	}
+	if ch.Type == Direct {
+		d.Tags = append(d.Tags, nostr.Tag{"hidden"})
+		for _, m := range participants {
+			d.Tags = append(d.Tags, nostr.Tag{"p", m.key.String()})
+		}
+	}
+	d.Tags = append(d.Tags, nostr.Tag{"t", string(ch.Type)})
+	optional("topic", ch.Topic)
+	optional("purpose", ch.Purpose)
+	if ch.Archived {
+		d.Tags = append(d.Tags, nostr.Tag{"archived", "true"})
+	}
+	if ch.TTL > 0 {
+		d.Tags = append(d.Tags, nostr.Tag{"ttl", strconv.Itoa(int(ch.TTL))})
+	}
+	if ch.deadline != nil && !ch.Archived {
+		d.Tags = append(d.Tags, nostr.Tag{"ttl_deadline", ch.deadline.UTC().Format(time.RFC3339)})
+	}
+	if ch.PreviousRequired {
+		d.Tags = append(d.Tags, nostr.Tag{"previous_required"})
+	}
+	tx.Emit(d)
+}
+
+// emitMembers emits the admin list, the member list and, once per channel, the role descriptions.
+func emitMembers(tx *txn.Tx, ch *Channel, list []member) {
+	admins := txn.Draft{Kind: nostr.KindGroupAdmins, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
+	all := txn.Draft{Kind: nostr.KindGroupMembers, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
+	for i, m := range list {
+		if m.role.Manages() && i < maxAdminsListed {
+			admins.Tags = append(admins.Tags, nostr.Tag{"p", m.key.String(), string(m.role)})
+		}
+		all.Tags = append(all.Tags, nostr.Tag{"p", m.key.String(), "", string(m.role)})
+	}
+	tx.Emit(admins)
+	tx.Emit(all)
+	roles := txn.Draft{Kind: nostr.KindGroupRoles, Channel: ch.H, Once: true, Tags: nostr.Tags{{"d", ch.H}}}
+	for _, r := range roleDescriptions {
+		roles.Tags = append(roles.Tags, nostr.Tag{"role", string(r.role), r.description})
+	}
+	tx.Emit(roles)
+}

@@ -1,0 +1,259 @@
+package channel_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// A relay that gets its key later signs what there is.
+func TestSignSnapshots_CatchesUpAfterKeyIsConfigured(t *testing.T) {
+	h := &hall{Fixture: storetest.New(t)}
+	h.must("alice", nostr.KindCreateGroup)
+	h.must("bob", nostr.KindJoinRequest)
+	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE kind NOT IN (9007, 9021)`))
+	n, err := h.Channels.SignSnapshots(t.Context(), 10)
+	require.NoError(t, err)
+	require.Zero(t, n)
+	h.WithKey()
+	for want := range 2 {
+		n, err = h.Channels.SignSnapshots(t.Context(), 10)
+		require.NoError(t, err)
+		require.Equal(t, 1-want, n)
+	}
+	requireSnapshots(h.Fixture, "hall")
+}
+
+// Lists name as many as fit; who decides is among them.
+func TestSnapshot_TruncatesLongLists(t *testing.T) {
+	h := newHall(t)
+	_, err := h.Admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
+SELECT c.community_id, c.id, sha256(n::text::bytea), CASE WHEN n <= 300 THEN 'admin' ELSE 'member' END
+FROM ingest.channels c, generate_series(1, $1) AS n`, channel.MaxMembers-2)
+	require.NoError(t, err)
+	h.must("bob", nostr.KindJoinRequest)
+	h.MakeListsDue()
+	_, err = h.Channels.SignMemberLists(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"))
+	require.Equal(t, channel.MaxAdminsListed, stateEvent(h.Fixture, "hall", nostr.KindGroupAdmins).Tags.Count("p"))
+	h.refuse("the channel has as many members as it may have", "carol", nostr.KindJoinRequest)
+	h.refuse("the channel has as many members as it may have", "bob", nostr.KindPutUser, storetest.P("carol"))
+	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"),
+		nostrtest.Tag("about", strings.Repeat("x", 4096)))
+	row := h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
+	require.Len(t, emitted(t, row, nostr.KindMemberAdded), channel.MaxNotified)
+
+	escaped := func(n int) string { return strings.Repeat("\x01", n) }
+	_, err = h.Admin.Exec(t.Context(), `UPDATE ingest.channels SET snapshot_due = true,
+name = $1, about = $2, topic = $2, purpose = $2, picture = $3, banner = $3`, escaped(256), escaped(4096), escaped(2048))
+	require.NoError(t, err)
+	n, err := h.Channels.SignSnapshots(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, 1, n)
+	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"))
+}
+
+// Of a large channel the list is signed once for all that changes in a while, by one replica, and
+// says what is true then. What changed is said at once.
+func TestSignMemberLists_CoalescesChanges(t *testing.T) {
+	h := newHall(t)
+	h.AddMembers(policy.MaxInlineMembers, "member")
+	first := stateEvent(h.Fixture, "hall", nostr.KindGroupMembers)
+
+	var due int64
+	for _, name := range []string{"bob", "carol", "dave"} {
+		c := h.Command(h.Community, name, nostr.KindJoinRequest, nostrtest.Channel("hall"))
+		require.LessOrEqual(t, c.Size(), len(c.Raw)+policy.EnvelopeOverhead+policy.MemberEmitBytes)
+		v, row := h.Execute(c)
+		require.Equal(t, policy.Verdict{}, v)
+		require.Zero(t, h.CountPublished(row, nostr.KindGroupMembers, nostr.KindGroupAdmins))
+		require.Equal(t, 3, h.CountPublished(row, nostr.KindSystemMessage, nostr.KindMemberAdded, nostr.KindPutUser))
+		var at int64
+		require.NoError(t, h.Admin.QueryRow(t.Context(), `
+SELECT (extract(epoch FROM members_due_at) * 1000000)::bigint FROM ingest.channels WHERE members_due_at <= now() + interval '3 s'`).Scan(&at))
+		require.True(t, due == 0 || due == at, "the first change sets the time")
+		due = at
+	}
+	h.must("carol", nostr.KindLeaveRequest)
+	require.Equal(t, first.ID, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).ID)
+	h.DelayLists(3600)
+	require.Zero(t, h.SignLists(), "it is not the time")
+
+	h.MakeListsDue()
+	require.Equal(t, 1, h.SignLists())
+	requireSnapshots(h.Fixture, "hall")
+	second := stateEvent(h.Fixture, "hall", nostr.KindGroupMembers)
+	require.Greater(t, second.CreatedAt, first.CreatedAt)
+	require.Zero(t, h.SignLists(), "it is as it should be")
+
+	h.must("erin", nostr.KindJoinRequest)
+	h.MakeListsDue()
+	require.Equal(t, 1, h.SignLists())
+	requireSnapshots(h.Fixture, "hall")
+	require.Greater(t, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).CreatedAt, second.CreatedAt)
+}
+
+// A channel that is small again is signed at once, and nothing is left to be done for it.
+func TestSnapshot_SignsShortenedListInline(t *testing.T) {
+	h := newHall(t)
+	h.AddMembers(policy.MaxInlineMembers, "member")
+	h.must("bob", nostr.KindJoinRequest)
+	require.Equal(t, 1, pendingLists(h.Fixture))
+	_, err := h.Admin.Exec(t.Context(), `DELETE FROM ingest.channel_members WHERE role = 'member' AND pubkey <> $1`,
+		storetest.Key("bob"))
+	require.NoError(t, err)
+	h.must("carol", nostr.KindJoinRequest)
+	require.Zero(t, pendingLists(h.Fixture))
+	requireSnapshots(h.Fixture, "hall")
+}
+
+// A replica that dies while it signs leaves the list to be signed.
+func TestSignMemberLists_StaysDueAfterFailure(t *testing.T) {
+	h := newHall(t)
+	h.AddMembers(policy.MaxInlineMembers, "member")
+	h.must("bob", nostr.KindJoinRequest)
+	h.PutMember(h.Community, "bob", policy.RoleMember)
+	h.MakeListsDue()
+	dies := h.Replica().LimitMessages(1)
+	_, err := dies.Channels.SignMemberLists(t.Context(), 10)
+	require.Error(t, err)
+	_, err = dies.Members.SignMemberLists(t.Context(), 10)
+	require.Error(t, err)
+	require.Equal(t, 2, h.SignLists())
+	requireSnapshots(h.Fixture, "hall")
+	require.Len(t, h.MemberList(h.Community), policy.MaxInlineMembers+2)
+}
+
+// Where the bus takes only small messages the lists are cut, and do not stay due for ever.
+func TestSignMemberLists_TruncatesToMessageSize(t *testing.T) {
+	h := newHall(t)
+	h.AddMembers(1000, "member")
+	h.must("bob", nostr.KindJoinRequest)
+	h.PutMember(h.Community, "bob", policy.RoleMember)
+	h.MakeListsDue()
+	h.LimitMessages(64 << 10)
+	_, err := h.Channels.SignMemberLists(t.Context(), 10)
+	require.NoError(t, err)
+	_, err = h.Members.SignMemberLists(t.Context(), 10)
+	require.NoError(t, err)
+	require.Greater(t, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"), 100)
+	require.Greater(t, len(h.MemberList(h.Community)), 100)
+}
+
+// What is due in a community that is being deleted is found no more, so that it holds up no other.
+func TestSignMemberLists_SkipsDeletedCommunities(t *testing.T) {
+	h := newHall(t)
+	h.AddMembers(policy.MaxInlineMembers, "member")
+	h.must("bob", nostr.KindJoinRequest)
+	h.MakeListsDue()
+	_, err := h.Admin.Exec(t.Context(), `UPDATE ingest.communities SET archived_at = now(), deleting_at = now()`)
+	require.NoError(t, err)
+	n, err := h.Channels.SignMemberLists(t.Context(), 10)
+	require.NoError(t, err)
+	require.Zero(t, n)
+}
+
+// What was signed of a channel is only part of what is due.
+func TestSnapshot_StaysDueAfterPartialUpdate(t *testing.T) {
+	h := &hall{Fixture: storetest.New(t)}
+	h.must("alice", nostr.KindCreateGroup)
+	h.WithKey()
+	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("name", "Hall"))
+	n, err := h.Channels.SignSnapshots(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, 1, n)
+	requireSnapshots(h.Fixture, "hall")
+}
+
+// The change of one member that has the most signed fits into what a batch reserves for it.
+func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	long := strings.Repeat("x", nostr.MaxChannelID)
+	v, _ := f.Execute(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel(long)))
+	require.Equal(t, policy.Verdict{}, v)
+	f.AddMembers(policy.MaxInlineMembers-2, "owner")
+	// so that what the roles mean is signed again, too
+	for _, table := range []string{"events", "event_tags", "addresses"} {
+		_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.`+table+` WHERE kind IN (33534, 39003)`)
+		require.NoError(t, err)
+	}
+	for _, c := range []*policy.Candidate{
+		f.Command(f.Community, "bob", nostr.KindJoinRequest, nostrtest.Channel(long)),
+		f.Command(f.Community, "owner", nostr.KindRelayAddMember, storetest.P("bob")),
+		f.Command(f.Community, "bob", nostr.KindLeaveRequest, nostrtest.Channel(long)),
+		f.Command(f.Community, "alice", nostr.KindPutUser, nostrtest.Channel(long), storetest.P("bob")),
+		f.Command(f.Community, "alice", nostr.KindRemoveUser, nostrtest.Channel(long), storetest.P("bob")),
+	} {
+		require.Equal(t, policy.MemberEmitBytes, c.Command.EmitBytes)
+		v, row := f.Execute(c)
+		require.Equal(t, policy.Verdict{}, v)
+		require.NotZero(t, f.CountPublished(row, nostr.KindGroupMembers, nostr.KindRelayMembers), "at once")
+		for _, m := range row.Messages {
+			require.LessOrEqual(t, len(m.Data), c.Size())
+		}
+	}
+	_, err := f.Admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
+SELECT community_id, id, $1, 'owner' FROM ingest.channels`, storetest.Key("carol"))
+	require.NoError(t, err)
+	c := f.Command(f.Community, "dave", nostr.KindJoinRequest, nostrtest.Channel(long))
+	_, row := f.Execute(c)
+	require.Equal(t, policy.MaxInlineMembers+1, stateEvent(f, long, nostr.KindGroupMembers).Tags.Count("p"),
+		"the longest that is signed at once")
+	for _, m := range row.Messages {
+		require.LessOrEqual(t, len(m.Data), c.Size())
+	}
+}
+
+// The change that has the most signed fits into what a batch reserves for it, envelopes included.
+func TestEmitBudget_FitsLargestEdit(t *testing.T) {
+	h := newHall(t)
+	_, err := h.Admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
+SELECT c.community_id, c.id, sha256(n::text::bytea), 'member' FROM ingest.channels c, generate_series(1, 2000) AS n`)
+	require.NoError(t, err)
+	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
+
+	escaped := func(n int) string { return strings.Repeat("\x01", n) }
+	c := h.Command(h.Community, "alice", nostr.KindEditMetadata, nostrtest.Channel("hall"),
+		nostrtest.Tag("archived", "false"),
+		nostrtest.Tag("name", escaped(256)), nostrtest.Tag("about", escaped(4096)), nostrtest.Tag("topic", escaped(4096)),
+		nostrtest.Tag("purpose", escaped(4096)), nostrtest.Tag("picture", escaped(2048)),
+		nostrtest.Tag("banner", escaped(2048)))
+	verdict, row := h.Execute(c)
+	require.Equal(t, policy.Verdict{}, verdict)
+	require.Len(t, emitted(t, row, nostr.KindMemberAdded), channel.MaxNotified)
+	require.LessOrEqual(t, row.Size(), c.Size()+policy.MaxEmitBytes, "with the state in two partitions")
+	for _, m := range row.Messages {
+		require.LessOrEqual(t, len(m.Data), c.Size())
+	}
+}
+
+// No message is committed that is larger than may be published, whoever asks for the change.
+func TestCommit_RejectsOversizedBusMessage(t *testing.T) {
+	h := newHall(t)
+	rows, events := h.OutboxRows(), h.Count(`SELECT count(*) FROM ingest.events`)
+	h.LimitMessages(700)
+	var refused *txn.RejectedError
+	_, err := h.Events.Commit(t.Context(), []*policy.Candidate{
+		h.Command(h.Community, "alice", nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P("bob")),
+	})
+	require.ErrorAs(t, err, &refused)
+	_, err = h.Directory.PutMember(t.Context(), h.Community, nostrtest.PubKey("dave"), policy.RoleAdmin)
+	require.ErrorAs(t, err, &refused)
+	require.Equal(t, policy.EmitTooLarge, refused.Verdict)
+	require.NotContains(t, h.members(), "bob")
+	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.community_members WHERE role = 'admin'`))
+	require.Equal(t, rows, h.OutboxRows())
+	require.Equal(t, events, h.Count(`SELECT count(*) FROM ingest.events`))
+	h.LimitMessages(1 << 20)
+	h.must("alice", nostr.KindPutUser, storetest.P("bob"))
+	require.Equal(t, rows+1, h.OutboxRows())
+}

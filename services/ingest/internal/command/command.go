@@ -1,0 +1,163 @@
+// Package command is the registry of command kinds. A command is an event that asks the relay to
+// change state, such as adding a member. It executes in the transaction of its batch.
+//
+// To add a kind, write a Handler in the feature's package and pass it to Register. The kind's row
+// in pkg/nostr/kind must have Sender set to Command. That row also determines whether the event is
+// stored and whether it needs an h tag.
+//
+// The caller of Execute has already handled locking, bans, timeouts, closed communities, duplicates
+// and stale versions of addressable commands. Channel access is the handler's responsibility.
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Handler implements one command kind. P is the parsed payload. The callbacks after Parse run again
+// if the transaction is retried, so they must have no effects outside it.
+type Handler[P any] struct {
+	Kind nostr.Kind
+	// Rules selects the command's locks, its size budget and its exemptions.
+	Rules policy.CommandRules
+
+	// Parse validates the event without database access. It must not modify c. Required.
+	Parse func(c *policy.Candidate) (P, policy.Verdict)
+	// Precheck runs before any lock is taken. A command that it rejects takes no exclusive lock and is
+	// not executed, so unauthorized senders cannot stall the community. Its view can be stale, so
+	// Execute must repeat the check. Required if the command can lock the whole community.
+	Precheck func(ctx context.Context, r txn.Reader, p P) (policy.Verdict, error)
+	// Execute authorizes and applies the command. It must finish all checks before it writes, because
+	// a rejection does not roll back the shared transaction. An accepting verdict can carry an OK
+	// message; see policy.Response. Required.
+	Execute func(ctx context.Context, tx *txn.Tx, p P) (policy.Verdict, error)
+	// Replay responds to a command that was already executed, for clients that missed the first
+	// response. It must not write. If nil, the response is policy.Processed.
+	Replay func(ctx context.Context, tx *txn.Tx, p P) (policy.Verdict, error)
+
+	// Action is written to the audit log whenever Execute accepts. Required.
+	Action audit.Action
+	// Object returns the audit record's object. It runs after Execute. Required.
+	Object func(tx *txn.Tx, p P) audit.Object
+}
+
+// Registry maps kinds to handlers. The zero value is empty. It is safe for concurrent use once
+// registration is complete.
+type Registry struct {
+	handlers map[nostr.Kind]handler
+	onVanish []func(context.Context, *txn.Tx) error
+}
+
+// handler is a Handler of any payload type.
+type handler interface {
+	parse(c *policy.Candidate) (*policy.Command, policy.Verdict)
+	precheck(ctx context.Context, r txn.Reader, payload any) (policy.Verdict, error)
+	execute(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error)
+	replay(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error)
+}
+
+// Register adds h to r. Like http.ServeMux.Handle, it panics if h is invalid or its kind is already
+// registered, so the mistake surfaces at startup.
+func Register[P any](r *Registry, h Handler[P]) {
+	if err := h.validate(r); err != nil {
+		panic(fmt.Sprintf("register command kind %d: %v", h.Kind, err))
+	}
+	if r.handlers == nil {
+		r.handlers = map[nostr.Kind]handler{}
+	}
+	r.handlers[h.Kind] = h
+}
+
+func (h Handler[P]) validate(r *Registry) error {
+	switch rules := kind.Of(h.Kind); {
+	case rules.Sender != kind.Command:
+		return errors.New("pkg/nostr/kind does not list it as a command")
+	case r.Supports(h.Kind):
+		return errors.New("already registered")
+	case h.Parse == nil || h.Execute == nil:
+		return errors.New("missing Parse or Execute")
+	case h.Action == "" || h.Object == nil:
+		return errors.New("missing audit Action or Object")
+	case h.Precheck == nil && h.Rules.Lock == "" && rules.Scope != kind.Channel:
+		return errors.New("a command that can lock the whole community needs a Precheck")
+	case nostr.ValidChannelID(h.Rules.Lock) || nostr.ValidChannelID(h.Rules.QuotaLock):
+		return errors.New("lock names must not be valid channel IDs; start them with a colon")
+	}
+	return nil
+}
+
+func (h Handler[P]) parse(c *policy.Candidate) (*policy.Command, policy.Verdict) {
+	payload, v := h.Parse(c)
+	return &policy.Command{CommandRules: h.Rules, Payload: payload}, v
+}
+
+func (h Handler[P]) precheck(ctx context.Context, r txn.Reader, payload any) (policy.Verdict, error) {
+	if h.Precheck == nil {
+		return policy.Verdict{}, nil
+	}
+	return h.Precheck(ctx, r, payload.(P))
+}
+
+func (h Handler[P]) execute(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error) {
+	v, err := h.Execute(ctx, tx, payload.(P))
+	if err == nil && v.Accepted() {
+		tx.Audit(h.Action, h.Object(tx, payload.(P)))
+	}
+	return v, err
+}
+
+func (h Handler[P]) replay(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error) {
+	if h.Replay == nil {
+		return policy.Processed, nil
+	}
+	return h.Replay(ctx, tx, payload.(P))
+}
+
+// Supports reports whether k has a handler.
+func (r *Registry) Supports(k nostr.Kind) bool { return r.handlers[k] != nil }
+
+// Parse parses c, whose kind must be supported.
+func (r *Registry) Parse(c *policy.Candidate) (*policy.Command, policy.Verdict) {
+	return r.handlers[c.Event.Kind].parse(c)
+}
+
+// Precheck runs the pre-lock check of a parsed command.
+func (r *Registry) Precheck(ctx context.Context, conn *pgx.Conn, c *policy.Candidate) (policy.Verdict, error) {
+	reader := txn.Reader{Conn: conn, Community: c.Community, Actor: c.Event.PubKey}
+	return r.handlers[c.Event.Kind].precheck(ctx, reader, c.Command.Payload)
+}
+
+// Execute executes a parsed command and audits it if it is accepted.
+func (r *Registry) Execute(ctx context.Context, tx *txn.Tx, c *policy.Candidate) (policy.Verdict, error) {
+	return r.handlers[c.Event.Kind].execute(ctx, tx, c.Command.Payload)
+}
+
+// Replay returns the response to a command that was already executed.
+func (r *Registry) Replay(ctx context.Context, tx *txn.Tx, c *policy.Candidate) (policy.Verdict, error) {
+	return r.handlers[c.Event.Kind].replay(ctx, tx, c.Command.Payload)
+}
+
+// OnVanish registers fn to remove a feature's per-user state when tx.Actor requests to vanish
+// (NIP-62). It runs under the exclusive community lock and must be idempotent.
+func (r *Registry) OnVanish(fn func(ctx context.Context, tx *txn.Tx) error) {
+	r.onVanish = append(r.onVanish, fn)
+}
+
+// Vanish calls the functions registered with OnVanish.
+func (r *Registry) Vanish(ctx context.Context, tx *txn.Tx) error {
+	for _, fn := range r.onVanish {
+		if err := fn(ctx, tx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

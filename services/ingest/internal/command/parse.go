@@ -1,0 +1,28 @@
+package command
+
+import (
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+// maxTimestamp is 9999-12-31T23:59:59Z in Unix seconds.
+const maxTimestamp = 253402300799
+
+// ParseTarget returns the public key in the first p tag.
+func ParseTarget(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
+	p, _ := c.Event.Tags.First("p")
+	key, err := nostr.ParsePubKey(p)
+	if err != nil {
+		return key, policy.Invalid("missing or invalid p tag")
+	}
+	return key, policy.Verdict{}
+}
+
+// ParseExpiration returns the expiration tag in Unix seconds, or 0 if there is none. policy.Check
+// has already rejected times in the past.
+func ParseExpiration(c *policy.Candidate) (int64, policy.Verdict) {
+	if c.ExpiresAt > maxTimestamp {
+		return 0, policy.Invalid("expiration is too far away")
+	}
+	return c.ExpiresAt, policy.Verdict{}
+}

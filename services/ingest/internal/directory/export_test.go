@@ -1,0 +1,7 @@
+package directory
+
+const (
+	SQLForceIndexScans = sqlForceIndexScans
+)
+
+var PurgeStatements = purgeStatements

@@ -1,0 +1,294 @@
+package directory_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// keptTables outlive their community, for a reason each.
+var keptTables = []string{
+	// so that who asks again hears what became of it; it names nothing that the community held
+	"ingest.community_deletions",
+	"commitlog.purges", // deleted when each service acknowledges
+}
+
+// communityTables are all tables of all schemas that keep something of communities.
+func communityTables(f *storetest.Fixture) []string {
+	f.T.Helper()
+	rows, err := f.Admin.Query(f.T.Context(), `
+SELECT n.nspname || '.' || c.relname FROM pg_class c
+JOIN pg_namespace n ON n.oid = c.relnamespace
+JOIN pg_attribute a ON a.attrelid = c.oid AND a.attname = 'community_id' AND NOT a.attisdropped
+WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+ORDER BY 1`)
+	require.NoError(f.T, err)
+	all, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	require.NoError(f.T, err)
+	require.Greater(f.T, len(all), 25)
+	return slices.DeleteFunc(all, func(t string) bool { return slices.Contains(keptTables, t) })
+}
+
+// column is a column that a row must have a value for.
+type column struct{ name, kind string }
+
+// value is something that the column takes, different for each n.
+func (c column) value(f *storetest.Fixture, community int64, n int) any {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d/%d", c.name, community, n))
+	switch c.name {
+	case "community_id":
+		return community
+	case "channel_id":
+		return f.Count(fmt.Sprintf(`SELECT id FROM ingest.channels WHERE community_id = %d ORDER BY id OFFSET %d LIMIT 1`,
+			community, n))
+	case "role":
+		return "member"
+	case "status":
+		return "resolved"
+	case "network":
+		return fmt.Sprintf("10.0.%d.0/24", n)
+	}
+	switch c.kind {
+	case "bytea":
+		return sum[:]
+	case "text":
+		return fmt.Sprintf("text-%d-%d", community, n)
+	case "timestamp with time zone":
+		return time.Now().Add(time.Hour)
+	case "boolean":
+		return true
+	case "tsvector":
+		return "word"
+	case "bigint", "integer", "smallint":
+		return n + 1
+	}
+	require.Fail(f.T, "no value for "+c.name+" "+c.kind, "teach this test a value, so that the table is filled")
+	return nil
+}
+
+// fill adds rows of a community to a table.
+func fillTable(f *storetest.Fixture, table string, community int64, rows int) error {
+	schema, name, _ := strings.Cut(table, ".")
+	found, err := f.Admin.Query(f.T.Context(), `
+SELECT column_name, data_type FROM information_schema.columns
+WHERE table_schema = $1 AND table_name = $2 AND is_nullable = 'NO' AND column_default IS NULL AND is_identity = 'NO'
+    OR table_schema = $1 AND table_name = $2 AND column_name = 'community_id'`, schema, name)
+	require.NoError(f.T, err)
+	columns, err := pgx.CollectRows(found, func(r pgx.CollectableRow) (c column, err error) {
+		return c, r.Scan(&c.name, &c.kind)
+	})
+	require.NoError(f.T, err)
+	for n := range rows {
+		names, places, args := []string{}, []string{}, []any{}
+		for i, c := range columns {
+			names, places = append(names, c.name), append(places, fmt.Sprintf("$%d", i+1))
+			args = append(args, c.value(f, community, n))
+		}
+		if _, err := f.Admin.Exec(f.T.Context(),
+			"INSERT INTO "+table+" ("+strings.Join(names, ",")+") VALUES ("+strings.Join(places, ",")+")", args...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rowsOf counts the rows of a community, by table.
+func rowCounts(f *storetest.Fixture, community int64) map[string]int {
+	f.T.Helper()
+	counts := map[string]int{}
+	for _, table := range communityTables(f) {
+		counts[table] = f.Count(fmt.Sprintf(`SELECT count(*) FROM %s WHERE community_id = %d`, table, community))
+	}
+	return counts
+}
+
+// archiveAndDelete has a community of owner deleted.
+func archiveAndDelete(f *storetest.Fixture, community int64, host, request string) {
+	f.T.Helper()
+	_, _, err := f.Directory.ArchiveCommunity(f.T.Context(), community, nil)
+	require.NoError(f.T, err)
+	d, err := f.Directory.DeleteCommunity(f.T.Context(), directory.Ref{Host: host}, nostrtest.PubKey("owner"), request)
+	require.NoError(f.T, err)
+	require.False(f.T, d.Finished)
+}
+
+// drain drains until nothing is left to do, and returns how many steps that took.
+func purge(f *storetest.Fixture, replica string, limit int) (steps int) {
+	f.T.Helper()
+	for {
+		step, err := f.Directory.PurgeCommunity(f.T.Context(), replica, time.Minute, limit)
+		require.NoError(f.T, err)
+		if step.RequestID == "" {
+			return steps
+		}
+		require.LessOrEqual(f.T, step.Removed, limit)
+		steps++
+		if step.Empty {
+			finished, err := f.Directory.FinishDeletion(f.T.Context(), step.RequestID, replica)
+			require.NoError(f.T, err)
+			require.True(f.T, finished)
+		}
+	}
+}
+
+// A table that keeps something of communities, in whichever schema, is emptied: a new one that
+// drains does not know, or whose schema lends no function, fails here.
+func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
+	f := storetest.New(t)
+	other := f.NewCommunity("other.example", directory.AccessClosed)
+	const rows = 5
+	for _, community := range []int64{f.Community, other} {
+		require.NoError(t, fillTable(f, "ingest.channels", community, rows)) // others refer to them
+		for _, table := range communityTables(f) {
+			switch table {
+			case "ingest.channels":
+			case "ingest.community_hosts": // which has one, and keeps it from others
+			default:
+				require.NoError(t, fillTable(f, table, community, rows), table)
+			}
+		}
+	}
+	for table, n := range rowCounts(f, f.Community) {
+		require.NotZero(t, n, table)
+	}
+	before := rowCounts(f, other)
+	archiveAndDelete(f, f.Community, "one.example", "request-1")
+	require.Greater(t, purge(f, "replica", 3), 40, "it goes in small steps")
+	for table, n := range rowCounts(f, f.Community) {
+		require.Zero(t, n, table)
+	}
+	require.Zero(t, f.Count(fmt.Sprintf(`SELECT count(*) FROM ingest.communities WHERE id = %d`, f.Community)))
+	require.Equal(t, before, rowCounts(f, other), "nothing of another is touched")
+}
+
+// The statements go through indexes that begin with the community, however many rows of others
+// there are.
+func TestPurgeCommunity_UsesIndexes(t *testing.T) {
+	f := storetest.New(t)
+	conn, err := f.Events.Pool.Acquire(t.Context())
+	require.NoError(t, err)
+	defer conn.Release()
+	_, err = conn.Exec(t.Context(), strings.ReplaceAll(directory.SQLForceIndexScans, ", true)", ", false)"))
+	require.NoError(t, err)
+	for _, statement := range directory.PurgeStatements {
+		rows, err := conn.Query(t.Context(), "EXPLAIN "+strings.NewReplacer("$1", "1::bigint", "$2", "10").Replace(statement))
+		require.NoError(t, err, statement)
+		lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
+		require.NoError(t, err)
+		require.NotContains(t, strings.Join(lines, "\n"), "Seq Scan", statement)
+	}
+}
+
+func TestPurgeCommunity_LeaseFailsOver(t *testing.T) {
+	f := storetest.New(t)
+	for n := range 10 {
+		f.MustAccept(f.Candidate(fmt.Sprint("author ", n), nostrtest.Content("hello")))
+	}
+	archiveAndDelete(f, f.Community, "one.example", "request-1")
+	step, err := f.Directory.PurgeCommunity(t.Context(), "first", time.Minute, 5)
+	require.NoError(t, err)
+	require.Equal(t, 5, step.Removed)
+	none, err := f.Directory.PurgeCommunity(t.Context(), "second", time.Minute, 5)
+	require.NoError(t, err)
+	require.Empty(t, none.RequestID, "the first has it in hand")
+	d, err := f.Directory.DeleteCommunity(t.Context(), directory.Ref{Host: "one.example"},
+		nostrtest.PubKey("owner"), "request-1")
+	require.NoError(t, err)
+	require.True(t, d.Started)
+	require.EqualValues(t, 5, d.Removed)
+
+	// It was killed; its lease ends.
+	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.community_deletions SET lease_until = now() - interval '1 second'`)
+	require.NoError(t, err)
+	step, err = f.Directory.PurgeCommunity(t.Context(), "second", time.Minute, 5)
+	require.NoError(t, err)
+	require.Equal(t, "request-1", step.RequestID)
+	// It was not dead, only late: it finishes nothing any more, and finds nothing to do.
+	finished, err := f.Directory.FinishDeletion(t.Context(), "request-1", "first")
+	require.NoError(t, err)
+	require.False(t, finished)
+	none, err = f.Directory.PurgeCommunity(t.Context(), "first", time.Minute, 5)
+	require.NoError(t, err)
+	require.Empty(t, none.RequestID)
+
+	purge(f, "second", 1000)
+	d, err = f.Directory.DeleteCommunity(t.Context(), directory.Ref{Host: "one.example"},
+		nostrtest.PubKey("owner"), "request-1")
+	require.NoError(t, err)
+	require.True(t, d.Finished)
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events`))
+}
+
+func TestDeleteCommunity_IdempotentAndRetiresHosts(t *testing.T) {
+	f := storetest.New(t)
+	owner, ref := nostrtest.PubKey("owner"), directory.Ref{Host: "one.example"}
+	remove := func(ref directory.Ref, by nostr.PubKey, request string) error {
+		_, err := f.Directory.DeleteCommunity(t.Context(), ref, by, request)
+		return err
+	}
+	require.ErrorIs(t, remove(ref, owner, "request-1"), directory.ErrNotArchived)
+	_, _, err := f.Directory.ArchiveCommunity(t.Context(), f.Community, &owner)
+	require.NoError(t, err)
+	require.ErrorIs(t, remove(ref, nostrtest.PubKey("mallory"), "request-1"), txn.ErrNoCommunity)
+	require.ErrorIs(t, remove(directory.Ref{Host: "missing.example"}, owner, "request-1"), txn.ErrNoCommunity)
+	uuid := queryString(f, `SELECT uuid::text FROM ingest.communities`)
+	require.NoError(t, remove(ref, owner, "request-1"))
+	require.NoError(t, remove(ref, owner, "request-1"))
+	require.NoError(t, remove(directory.Ref{UUID: uuid}, owner, "request-1"))
+	require.ErrorIs(t, remove(ref, owner, "request-2"), directory.ErrDeletionConflict)
+	require.ErrorIs(t, remove(ref, nostrtest.PubKey("mallory"), "request-1"), txn.ErrNoCommunity)
+	_, err = f.Directory.UnarchiveCommunity(t.Context(), f.Community, &owner)
+	require.ErrorIs(t, err, txn.ErrNoCommunity, "there is no way back")
+	_, err = f.Directory.PutMember(t.Context(), f.Community, nostrtest.PubKey("bob"), policy.RoleMember)
+	require.ErrorIs(t, err, txn.ErrNoCommunity, "no row is added any more")
+
+	purge(f, "replica", 1000)
+	require.NoError(t, remove(ref, owner, "request-1"), "who asks again hears that it is done")
+	require.NoError(t, remove(directory.Ref{UUID: uuid}, owner, "request-1"))
+	require.ErrorIs(t, remove(ref, owner, "request-2"), txn.ErrNoCommunity)
+
+	// Its host is nobody's until it is released.
+	made := directory.Spec{Host: "one.example", Access: directory.AccessOpen}
+	var taken *directory.HostError
+	_, err = f.Directory.CreateCommunity(t.Context(), made)
+	require.ErrorAs(t, err, &taken)
+	require.True(t, taken.Retired)
+	_, err = f.Directory.CommunityByHost(t.Context(), "one.example")
+	require.ErrorIs(t, err, txn.ErrNoCommunity)
+	made.Owner, made.Existing = &owner, directory.RotateOwner
+	_, err = f.Directory.CreateCommunity(t.Context(), made)
+	require.ErrorAs(t, err, &taken)
+	made.Owner, made.Existing = nil, directory.KeepExisting
+	_, err = f.Directory.CreateCommunity(t.Context(),
+		directory.Spec{Host: "new.example", Aliases: []string{"one.example"}, Access: directory.AccessOpen})
+	require.ErrorAs(t, err, &taken)
+	require.Equal(t, 0, f.Count(`SELECT count(*) FROM ingest.communities`), "nothing is made halfway")
+	for _, was := range []bool{true, false} {
+		released, err := f.Directory.ReleaseHost(t.Context(), "one.example")
+		require.NoError(t, err)
+		require.Equal(t, was, released)
+	}
+	again, err := f.Directory.CreateCommunity(t.Context(), made)
+	require.NoError(t, err)
+	require.True(t, again.Created)
+	require.NotEqual(t, f.Community, again.ID)
+	require.NotEqual(t, uuid, again.UUID)
+	_, err = f.Directory.ReleaseHost(t.Context(), "one.example")
+	require.ErrorAs(t, err, &taken)
+	require.ErrorContains(t, err, "still has its community")
+	require.ErrorIs(t, remove(ref, owner, "request-1"), directory.ErrDeletionConflict,
+		"the id is that of the community before")
+}

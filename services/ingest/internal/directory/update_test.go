@@ -1,0 +1,114 @@
+package directory_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+func TestACLVersion_ChangesOnlyWithAccess(t *testing.T) {
+	f := storetest.New(t)
+	bob := nostrtest.PubKey("bob")
+	version := func(v uint64, err error) uint64 {
+		t.Helper()
+		require.NoError(t, err)
+		return v
+	}
+	name := "renamed"
+	require.EqualValues(t, 1, version(f.Directory.UpdateCommunity(t.Context(), f.Community,
+		directory.Update{Name: &name})),
+		"a name is no access")
+	require.EqualValues(t, 1, version(f.Directory.UpdateCommunity(t.Context(), f.Community,
+		directory.Update{Access: new(directory.AccessOpen)})), "it is open already")
+	require.EqualValues(t, 2, version(f.Directory.UpdateCommunity(t.Context(), f.Community,
+		directory.Update{Access: new(directory.AccessClosed)})))
+	require.EqualValues(t, 3, version(f.Directory.PutMember(t.Context(), f.Community, bob, "member")))
+	require.EqualValues(t, 3, version(f.Directory.PutMember(t.Context(), f.Community, bob, "member")))
+	require.EqualValues(t, 4, version(f.Directory.PutMember(t.Context(), f.Community, bob, "admin")))
+	for _, was := range []bool{true, false} {
+		done, err := f.Directory.RemoveMember(t.Context(), f.Community, bob)
+		require.NoError(t, err)
+		require.Equal(t, directory.Removal{ACLVersion: 5, Removed: was}, done)
+	}
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.communities WHERE name = 'renamed' AND access = 'closed'`))
+}
+
+// A community is closed to its members: one that has none would be closed to everybody.
+func TestUpdateCommunity_CannotCloseWithoutMembers(t *testing.T) {
+	f := storetest.New(t)
+	made, err := f.Directory.CreateCommunity(t.Context(),
+		directory.Spec{Host: "nobody.example", Access: directory.AccessOpen})
+	require.NoError(t, err)
+	_, err = f.Directory.UpdateCommunity(t.Context(), made.ID,
+		directory.Update{Access: new(directory.AccessClosed), Name: new("renamed")})
+	require.ErrorIs(t, err, directory.ErrNoMembers)
+	require.Zero(t, f.Count(fmt.Sprintf(`SELECT count(*) FROM ingest.communities WHERE id = %d AND (name = 'renamed' OR access = 'closed')`, made.ID)),
+		"what is refused changes nothing")
+	_, err = f.Directory.PutMember(t.Context(), made.ID, nostrtest.PubKey("alice"), policy.RoleOwner)
+	require.NoError(t, err)
+	_, err = f.Directory.UpdateCommunity(t.Context(), made.ID, directory.Update{Access: new(directory.AccessClosed)})
+	require.NoError(t, err)
+}
+
+// A community that takes only the kinds of the registry refuses others until it takes them again.
+func TestUpdateCommunity_RestrictsUnknownKinds(t *testing.T) {
+	f := storetest.New(t)
+	unknown := func(content string) *policy.Candidate {
+		return f.Candidate("bob", nostrtest.Kind(1234), nostrtest.Content(content))
+	}
+	set := func(to string) {
+		version, err := f.Directory.UpdateCommunity(t.Context(), f.Community, directory.Update{UnknownKinds: &to})
+		require.NoError(t, err)
+		require.EqualValues(t, 1, version, "nothing of it is access")
+	}
+	f.MustAccept(unknown("at first"))
+	set(directory.UnknownKindsRegistryOnly)
+	require.Equal(t, policy.UnknownKind, f.Submit(unknown("then")))
+	f.MustAccept(f.Candidate("bob"))
+	_, err := f.Directory.UpdateCommunity(t.Context(), f.Community, directory.Update{Name: new("renamed")})
+	require.NoError(t, err)
+	require.Equal(t, policy.UnknownKind, f.Submit(unknown("still")))
+	set(directory.UnknownKindsAllow)
+	f.MustAccept(unknown("again"))
+}
+
+// TestWhatIsRevokedFromAll has gateways look at everybody's sockets when they may have lost what
+// let them in.
+func TestAccessChange_RevokesAllConnections(t *testing.T) {
+	f := storetest.New(t)
+	revocations := f.RecordRevocations()
+	all := func() txn.Revocation {
+		return txn.Revocation{Community: f.Community, All: true, ACLVersion: f.ACLVersion(f.Community)}
+	}
+	for name, change := range map[string]directory.Update{
+		"closed": {Access: new(directory.AccessClosed)}, "without agents": {Agents: new(directory.AgentsRefuse)},
+	} {
+		*revocations = nil
+		_, err := f.Directory.UpdateCommunity(t.Context(), f.Community, change)
+		require.NoError(t, err)
+		require.Equal(t, []txn.Revocation{all()}, *revocations, name)
+	}
+	_, err := f.Directory.AddHost(t.Context(), f.Community, "alias.example")
+	require.NoError(t, err)
+	*revocations = nil
+	before := f.ACLVersion(f.Community)
+	require.NoError(t, f.Directory.RemoveHost(t.Context(), f.Community, "alias.example"))
+	require.Greater(t, f.ACLVersion(f.Community), before, "or a replica that is behind would be believed")
+	require.Equal(t, []txn.Revocation{all()}, *revocations)
+	*revocations = nil
+	before = f.ACLVersion(f.Community)
+	require.ErrorIs(t, f.Directory.RemoveHost(t.Context(), f.Community, "alias.example"), txn.ErrNoCommunity)
+	require.Equal(t, before, f.ACLVersion(f.Community))
+	require.Empty(t, *revocations)
+	_, err = f.Directory.UpdateCommunity(t.Context(), f.Community,
+		directory.Update{Name: new("Two"), Access: new(directory.AccessClosed)})
+	require.NoError(t, err)
+	require.Empty(t, *revocations)
+}

@@ -1,0 +1,101 @@
+package events_test
+
+import (
+	"encoding/base64"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+)
+
+// of is a tag with the key of somebody.
+func keyTag(tag, name string) nostrtest.Option {
+	return nostrtest.Tag(tag, nostrtest.PubKey(name).String())
+}
+
+// sealed looks like something encrypted.
+var encryptedContent = nostrtest.Content(base64.StdEncoding.EncodeToString(append([]byte{2}, make([]byte, 200)...)))
+
+func TestTurnMetric_RequiresAttestedOwner(t *testing.T) {
+	f := storetest.New(t)
+	metric := func(owner, content string) *policy.Candidate {
+		return f.Candidate("bot", nostrtest.Kind(nostr.KindTurnMetric), keyTag("p", owner), keyTag("agent", "bot"),
+			encryptedContent,
+			nostrtest.Tag("n", content))
+	}
+	refused := policy.Verdict{Reason: fault.Restricted, Message: "agent-turn-metric is not for the owner of this agent"}
+	require.Equal(t, refused, f.Submit(metric("bob", "1")), "the tags alone prove nothing")
+	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
+	f.MustAccept(metric("bob", "1"))
+	require.Equal(t, refused, f.Submit(metric("carol", "2")))
+}
+
+func TestJob_AuthorizesUpdates(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("hall")
+	f.CreateChannel("den", nostrtest.Tag("private"))
+	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
+	require.NoError(t, f.Attest(f.Community, "idle", "carol", time.Time{}))
+	for _, channel := range []string{"", "hall"} {
+		in := func(h string, opts ...nostrtest.Option) []nostrtest.Option {
+			if h == "" {
+				return opts
+			}
+			return append(opts, nostrtest.Channel(h))
+		}
+		request := f.Candidate("alice", in(channel, nostrtest.Kind(nostr.KindJobRequest), keyTag("p", "bot"))...)
+		f.MustAccept(request)
+		about := func(author string, kind nostr.Kind, h string) *policy.Candidate {
+			return f.Candidate(author, in(h, nostrtest.Kind(kind), nostrtest.Tag("e", request.Event.ID.String()))...)
+		}
+		refused := policy.Verdict{Reason: fault.Invalid, Message: "job request not found, or not yours to answer"}
+		for _, kind := range []nostr.Kind{
+			nostr.KindJobAccepted, nostr.KindJobProgress, nostr.KindJobResult, nostr.KindJobError,
+		} {
+			verdicts, _ := f.Commit(about("bot", kind, channel), about("alice", kind, channel), about("bob", kind, channel),
+				about("idle", kind, channel))
+			require.Equal(t, []policy.Verdict{{}, refused, refused, refused}, verdicts, "kind %d", kind)
+		}
+		verdicts, _ := f.Commit(about("alice", nostr.KindJobCancel, channel), about("bob", nostr.KindJobCancel, channel),
+			about("bot", nostr.KindJobCancel, channel), about("carol", nostr.KindJobCancel, channel))
+		require.Equal(t, []policy.Verdict{{}, {}, refused, refused}, verdicts)
+		elsewhere := map[string]string{"": "hall", "hall": ""}[channel]
+		require.Equal(t, refused, f.Submit(about("bot", nostr.KindJobProgress, elsewhere)), "in another place")
+		other := f.Candidate("alice", in(channel, nostrtest.Content("no job"), keyTag("p", "bot"))...)
+		f.MustAccept(other)
+		require.Equal(t, refused, f.Submit(f.Candidate("bot",
+			in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", other.Event.ID.String()))...)))
+		require.Equal(t, refused, f.Submit(f.Candidate("bot",
+			in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", nostr.ID{7}.String()))...)))
+	}
+}
+
+// Readers find out about the audience of an event by its mark, which goes with the event.
+func TestCommit_IndexesAudienceMark(t *testing.T) {
+	f := storetest.New(t)
+	persona := func(name string, opts ...nostrtest.Option) *policy.Candidate {
+		return f.Candidate("alice", append(opts, nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", name))...)
+	}
+	shared, hidden := persona("shared", nostrtest.Tag("shared", "true")), persona("hidden")
+	require.NoError(t, f.Attest(f.Community, "alice", "bob", time.Time{}))
+	metric := f.Candidate("alice", nostrtest.Kind(nostr.KindTurnMetric), keyTag("p", "bob"), keyTag("agent", "alice"),
+		encryptedContent)
+	f.MustAccept(shared, hidden, metric)
+	marked := func(c *policy.Candidate, mark string) int {
+		return f.Count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1 AND name = $2 AND value = $3`, c.Event.ID[:],
+			kind.MarkName, []byte(mark))
+	}
+	require.Equal(t, 1, marked(shared, kind.MarkPublic))
+	require.Zero(t, marked(hidden, kind.MarkPublic))
+	require.Equal(t, 1, marked(metric, nostrtest.PubKey("bob").String()))
+
+	f.MustAccept(f.Candidate("alice", nostrtest.Kind(5), nostrtest.Tag("e", shared.Event.ID.String())))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1`, shared.Event.ID[:]))
+}

@@ -1,0 +1,279 @@
+package events_test
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/placement"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// clock returns the time by the database, in microseconds since the Unix epoch.
+func databaseTime(f *storetest.Fixture) (now int64) {
+	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), events.SQLClock).Scan(&now))
+	return now
+}
+
+func TestCommit_StoresRowsAndFillsHeaders(t *testing.T) {
+	f := storetest.New(t)
+	f.MustAccept(f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("general"))...))
+	note := f.Candidate("alice", nostrtest.Content("hello"), nostrtest.Tag("t", "a"), nostrtest.Tag("t", "a", "again"),
+		nostrtest.Tag("t", "b"), nostrtest.Tag("T", "a"), nostrtest.Tag("e"), nostrtest.Tag("title", "no letter"),
+		nostrtest.Tag("r", padded("http://")),
+		nostrtest.Tag("x", ""), nostrtest.Tag("n", "a\x00b"))
+	note.Traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+	chat := f.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("general"), nostrtest.Tag("expiration", "1800000000"))
+	verdicts, row := f.Commit(note, chat)
+	require.Equal(t, []policy.Verdict{{}, {}}, verdicts)
+
+	var raw []byte
+	var kind, created, expires int64
+	var channel *int64
+	require.NoError(t, f.Admin.QueryRow(t.Context(),
+		`SELECT raw, kind, created_at, channel_id, expires_at FROM ingest.events WHERE id = $1`, chat.Event.ID[:]).
+		Scan(&raw, &kind, &created, &channel, &expires))
+	require.Equal(t, string(chat.Raw), string(raw))
+	require.Equal(t, []int64{9, nostrtest.Epoch, 1800000000}, []int64{kind, created, expires})
+	require.NotNil(t, channel)
+
+	rows, err := f.Admin.Query(t.Context(), `SELECT name, value FROM ingest.event_tags WHERE id = $1`, note.Event.ID[:])
+	require.NoError(t, err)
+	got := []string{}
+	for rows.Next() {
+		var name string
+		var value []byte
+		require.NoError(t, rows.Scan(&name, &value))
+		got = append(got, name+"="+string(value))
+	}
+	require.ElementsMatch(t, []string{
+		"t=a", "t=b", "T=a", "r=" + string(postgres.TagKey(padded("http://"))), "x=", "n=a\x00b",
+	}, got)
+
+	// The headers.
+	global, local := placement.Partition(f.Community, "", storetest.Partitions),
+		placement.Partition(f.Community, "general", storetest.Partitions)
+	require.NotEqual(t, global, local, "the test needs two partitions")
+	sent := storetest.Envelopes(t, row)
+	require.Len(t, sent, 2)
+	require.Len(t, sent[global], 1)
+	require.Len(t, sent[local], 1)
+	var xid uint64
+	require.NoError(t, f.Admin.QueryRow(t.Context(), `SELECT commit_xid FROM ingest.events WHERE id = $1`,
+		note.Event.ID[:]).Scan(&xid))
+	system, err := postgres.SystemIdentifier(t.Context(), f.Admin)
+	require.NoError(t, err)
+	h := sent[global][0].GetHeader()
+	require.Equal(t, string(note.Raw), string(sent[global][0].GetRaw()))
+	require.Equal(t, note.Event.ID[:], h.GetId())
+	require.Equal(t, note.Event.PubKey[:], h.GetPubkey())
+	require.Equal(t, nostrtest.Epoch, h.GetCreatedAt())
+	require.Equal(t, uint32(1), h.GetKind())
+	require.Equal(t, f.Community, h.GetCommunity())
+	require.Empty(t, h.GetChannel())
+	require.Equal(t, global, h.GetPartition())
+	require.Equal(t, uint64(1), h.GetCommunityAclVersion())
+	require.Zero(t, h.GetChannelAclVersion())
+	require.Equal(t, xid, h.GetCommitXid())
+	require.Equal(t, system, h.GetDatabaseId())
+	require.Equal(t, row.CreatedAt.UnixMicro(), h.GetBegunAt())
+	require.Greater(t, h.GetAuthorizedAt(), h.GetBegunAt(), "after the locks and what was claimed")
+	require.Equal(t, h.GetAuthorizedAt(), sent[local][0].GetHeader().GetAuthorizedAt())
+	require.Equal(t, note.Traceparent, h.GetTraceparent())
+	h = sent[local][0].GetHeader()
+	require.Equal(t, "general", h.GetChannel())
+	require.EqualValues(t, f.Count(`SELECT acl_version FROM ingest.channels WHERE h = 'general'`),
+		h.GetChannelAclVersion())
+	require.Equal(t, xid, h.GetCommitXid())
+}
+
+func TestCommit_KeepsOrderWithinPartition(t *testing.T) {
+	f := storetest.New(t)
+	var batch []*policy.Candidate
+	for i := range 20 {
+		batch = append(batch, f.Candidate("alice", nostrtest.Content(strconv.Itoa(i))))
+	}
+	_, row := f.Commit(batch...)
+	for _, list := range storetest.Envelopes(t, row) {
+		require.Len(t, list, len(batch))
+		for i, e := range list {
+			require.Equal(t, batch[i].Event.ID[:], e.GetHeader().GetId())
+		}
+	}
+}
+
+func TestCommit_DetectsDuplicates(t *testing.T) {
+	f := storetest.New(t)
+	first, second := f.Candidate("alice", nostrtest.Content("1")), f.Candidate("alice", nostrtest.Content("2"))
+	f.MustAccept(first)
+	verdicts, row := f.Commit(first, second)
+	require.Equal(t, []policy.Verdict{policy.Duplicate, {}}, verdicts)
+	require.Len(t, storetest.Envelopes(t, row), 1)
+	verdicts, row = f.Commit(first, second)
+	require.Equal(t, []policy.Verdict{policy.Duplicate, policy.Duplicate}, verdicts)
+	require.Nil(t, row, "nothing stored, nothing to publish")
+	f.RequireStored(first, second)
+
+	// The same event in another community is another event.
+	other := f.NewCommunity("two.example", directory.AccessOpen)
+	f.MustAccept(f.CandidateIn(other, "alice", nostrtest.Content("1")))
+}
+
+func TestCommit_KeepsNewestReplaceable(t *testing.T) {
+	f := storetest.New(t)
+	at := func(created int64, content string) *policy.Candidate {
+		return f.Candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(created), nostrtest.Content(content),
+			nostrtest.Tag("r", content))
+	}
+	old, middle, recent := at(1, "old"), at(2, "middle"), at(3, "recent")
+	f.MustAccept(middle)
+	require.Equal(t, policy.Superseded, f.Submit(old))
+	require.Equal(t, policy.Duplicate, f.Submit(middle))
+	f.MustAccept(recent)
+	f.RequireStored(recent)
+	require.Equal(t, policy.Superseded, f.Submit(middle), "a version that was replaced does not come back")
+	f.RequireStored(recent)
+
+	// On a tie the lowest id wins, whatever comes first.
+	a, b := at(4, "a"), at(4, "b")
+	low, high := a, b
+	if strings.Compare(storetest.HexID(a), storetest.HexID(b)) > 0 {
+		low, high = b, a
+	}
+	f.MustAccept(high, low)
+	require.Equal(t, policy.Superseded, f.Submit(high))
+	f.RequireStored(low)
+
+	// Another kind, another author and another community are other addresses.
+	others := []*policy.Candidate{
+		f.Candidate("alice", nostrtest.Kind(10003)), f.Candidate("bob", nostrtest.Kind(10002)),
+		f.CandidateIn(f.NewCommunity("two.example", directory.AccessOpen), "alice", nostrtest.Kind(10002)),
+	}
+	verdicts, _ := f.Commit(others...)
+	require.Equal(t, []policy.Verdict{{}, {}, {}}, verdicts)
+	f.RequireStored(append(others, low)...)
+}
+
+func TestCommit_KeepsNewestPerAddress(t *testing.T) {
+	f := storetest.New(t)
+	at := func(created int64, d string) *policy.Candidate {
+		return f.Candidate("alice", nostrtest.Kind(30023), nostrtest.CreatedAt(created), nostrtest.Tag("d", d))
+	}
+	x1, x2, y, none := at(1, "x"), at(2, "x"), at(1, "y"), f.Candidate("alice", nostrtest.Kind(30023))
+	long1, long2 := at(1, padded("d")[:1000]), at(2, padded("d")[:1000])
+	verdicts, _ := f.Commit(x1, y, none, long1)
+	require.Equal(t, []policy.Verdict{{}, {}, {}, {}}, verdicts)
+	verdicts, _ = f.Commit(x2, long2)
+	require.Equal(t, []policy.Verdict{{}, {}}, verdicts)
+	f.RequireStored(x2, y, none, long2)
+}
+
+func TestCommit_ReturnsVerdictPerCandidate(t *testing.T) {
+	f := storetest.New(t)
+	closed := f.NewCommunity("closed.example", directory.AccessClosed)
+	f.MustAccept(
+		f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("private"), nostrtest.Tag("private"))...),
+		f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("open"))...),
+	)
+	chat := func(author, h string) *policy.Candidate {
+		return f.Candidate(author, nostrtest.Kind(9), nostrtest.Channel(h))
+	}
+	batch := []*policy.Candidate{
+		chat("alice", "open"), chat("alice", "private"), chat("alice", "none"), chat("owner", "private"),
+		f.CandidateIn(closed, "alice"), f.CandidateIn(closed, "owner"), f.CandidateIn(424242, "alice"),
+		f.Candidate("alice", storetest.CreateGroup(nostrtest.Channel("open"))...),
+	}
+	verdicts, row := f.Commit(batch...)
+	require.Equal(t, []policy.Verdict{
+		{},
+		policy.NotChannelMember, policy.NotChannelMember,
+		{},
+		policy.NotMember,
+		{},
+		policy.NotMember,
+		channel.AlreadyExists,
+	}, verdicts)
+	n := 0
+	for _, list := range storetest.Envelopes(t, row) {
+		n += len(list)
+	}
+	require.Equal(t, 3, n)
+
+	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET archived_at = now() WHERE h = 'open'`)
+	require.NoError(t, err)
+	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "channel is archived"},
+		f.Submit(f.Candidate("alice", nostrtest.Kind(9), nostrtest.Channel("open"), nostrtest.Content("2"))))
+}
+
+func TestCommit_ConstraintViolationIsPermanent(t *testing.T) {
+	f := storetest.New(t)
+	_, err := f.Admin.Exec(t.Context(),
+		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (raw NOT LIKE '%poison%'::bytea)`)
+	require.NoError(t, err)
+	good, bad := f.Candidate("alice", nostrtest.Content("good")), f.Candidate("alice", nostrtest.Content("poison"))
+	_, err = f.Events.Commit(t.Context(), []*policy.Candidate{good, bad})
+	require.Error(t, err)
+	require.False(t, txn.IsTransient(err))
+	f.RequireStored()
+	f.MustAccept(good)
+}
+
+// An event that had to wait, for a change of who is a member or for another event, counts as
+// committed after the wait: what ended meanwhile is over for it.
+func TestCommit_AuthorizedAtFollowsLockWaits(t *testing.T) {
+	for event, wait := range map[string]func(f *storetest.Fixture, c *policy.Candidate) (release func()){
+		"advisory": func(f *storetest.Fixture, _ *policy.Candidate) func() {
+			return f.HoldLock(txn.CommunityLock(f.Community), true)
+		},
+		"transactionid": func(f *storetest.Fixture, c *policy.Candidate) func() { // of somebody who stores the same event
+			tx, err := f.Admin.Begin(f.T.Context())
+			require.NoError(f.T, err)
+			_, err = tx.Exec(f.T.Context(), events.SQLReserveIDs, []int64{f.Community}, [][]byte{c.Event.ID[:]},
+				[]int64{c.Event.CreatedAt})
+			require.NoError(f.T, err)
+			return func() { require.NoError(f.T, tx.Rollback(f.T.Context())) }
+		},
+	} {
+		t.Run(event, func(t *testing.T) {
+			f := storetest.New(t)
+			c := f.Candidate("alice", nostrtest.Content("late"))
+			release := wait(f, c)
+			done := make(chan *outbox.Row, 1)
+			go func() {
+				result, err := f.Events.Commit(t.Context(), []*policy.Candidate{c})
+				if err != nil {
+					t.Error(err)
+				}
+				done <- result.Row
+			}()
+			f.AwaitWaiters(event, 1)
+			ended := databaseTime(f)
+			release()
+			for _, list := range storetest.Envelopes(t, <-done) {
+				require.Greater(t, list[0].GetHeader().GetAuthorizedAt(), ended)
+				require.LessOrEqual(t, list[0].GetHeader().GetAuthorizedAt(), databaseTime(f))
+			}
+		})
+	}
+}
+
+// What is not stored says as well when it was judged.
+func TestReadState_SetsReadAt(t *testing.T) {
+	f := storetest.New(t)
+	before := databaseTime(f)
+	state, err := f.Events.ReadState(t.Context(), []*policy.Candidate{f.Candidate("alice")})
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, state.ReadAt, before)
+	require.LessOrEqual(t, state.ReadAt, databaseTime(f))
+}

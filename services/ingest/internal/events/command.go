@@ -1,0 +1,94 @@
+package events
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// A conflict can only be an expired row that has not been pruned. Index: commands_pkey.
+	sqlRecordCommand = `
+INSERT INTO ingest.commands (community_id, id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
+
+	// Indexes: commands_expiry, commands_pkey.
+	sqlPruneCommands = `
+DELETE FROM ingest.commands c
+USING (
+    SELECT community_id, id FROM ingest.commands
+    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED) AS q
+WHERE c.community_id = q.community_id AND c.id = q.id`
+)
+
+// precheck runs the commands' pre-lock checks.
+func (t *transaction) precheck(ctx context.Context, conn *pgx.Conn) (err error) {
+	for _, e := range t.entries {
+		if e.Command == nil {
+			continue
+		}
+		if e.precheck, err = t.cfg.Commands.Precheck(ctx, conn, e.Candidate); err != nil {
+			return fmt.Errorf("precheck kind %d: %w", e.Event.Kind, err)
+		}
+	}
+	return nil
+}
+
+// execute runs the batch's commands and vanish hooks in order.
+func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
+	for _, e := range t.entries { // does not visit the emitted events that the loop appends
+		if e.Command == nil && e.Vanish == nil {
+			continue
+		}
+		tx := t.newTx(conn)
+		tx.Community, tx.Actor, tx.Event, tx.Channel = e.Community, e.Event.PubKey, e.Event, e.Channel
+		if err := t.executeEntry(ctx, tx, e); err != nil {
+			return fmt.Errorf("execute kind %d: %w", e.Event.Kind, err)
+		}
+	}
+	return nil
+}
+
+func (t *transaction) executeEntry(ctx context.Context, tx *txn.Tx, e *entry) (err error) {
+	switch {
+	case e.verdict == policy.Processed:
+		e.replay, err = t.cfg.Commands.Replay(ctx, tx, e.Candidate)
+		return err
+	case !e.verdict.Accepted():
+		return nil
+	case e.Vanish != nil:
+		if err := t.cfg.Commands.Vanish(ctx, tx); err != nil {
+			return err
+		}
+		return t.applyEffects(ctx, tx, e.Traceparent, policy.ConversationEmitBytes)
+	case e.Command.NeedsKey && tx.Key == nil:
+		e.verdict = policy.NoKey
+		return nil
+	case !e.precheck.Accepted():
+		e.verdict = e.precheck
+		return nil
+	}
+	if e.verdict, err = t.cfg.Commands.Execute(ctx, tx, e.Candidate); err != nil || !e.verdict.Accepted() {
+		return err
+	}
+	e.mustCommit = true
+	e.channel = t.state.Channels[e.ChannelKey()] // the command may have created or changed it
+	return t.applyEffects(ctx, tx, e.Traceparent, e.Command.EmitBytes)
+}
+
+// queueRecordCommand records the ID of an unstored command for as long as it could be resubmitted.
+func queueRecordCommand(b *pgx.Batch, e *entry) {
+	expires := time.Unix(e.Event.CreatedAt, 0).Add(policy.CommandRetention)
+	b.Queue(sqlRecordCommand, e.Community, e.Event.ID[:], expires)
+}
+
+// PruneCommands deletes up to limit command IDs that expired before the given time and returns the
+// number deleted.
+func (s *Store) PruneCommands(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.Prune(ctx, "prune command IDs", sqlPruneCommands, before, limit)
+}

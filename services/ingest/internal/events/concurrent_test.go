@@ -1,0 +1,277 @@
+package events_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// TestConcurrentVersions commits 64 versions of each of many addresses on two replicas at once, in
+// batches that hold one version of each.
+func TestCommit_NewestConcurrentVersionWins(t *testing.T) {
+	const versions, addresses = 64, 20
+	f := storetest.New(t)
+	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
+	batches, best := make([][]*policy.Candidate, versions), make([]*policy.Candidate, addresses)
+	for i := range versions {
+		for d := range addresses {
+			v := f.Candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(d)),
+				nostrtest.Tag("t", strconv.Itoa(i)),
+				nostrtest.CreatedAt(int64(i/2)), nostrtest.Content(strconv.Itoa(i)))
+			batches[i] = append(batches[i], v)
+			if best[d] == nil || events.Newer(v.Event.CreatedAt, v.Event.ID, best[d].Event.CreatedAt, best[d].Event.ID) {
+				best[d] = v
+			}
+		}
+	}
+	rand.Shuffle(versions, func(i, j int) { batches[i], batches[j] = batches[j], batches[i] })
+	var group errgroup.Group
+	for i, batch := range batches {
+		group.Go(func() error {
+			result, err := stores[i%2].Events.Commit(t.Context(), batch)
+			if err != nil {
+				return err
+			}
+			for d, v := range result.Verdicts {
+				if !v.Accepted() && (v != policy.Superseded || batch[d] == best[d]) {
+					return fmt.Errorf("version %d of %d: %v", i, d, v)
+				}
+			}
+			return nil
+		})
+	}
+	require.NoError(t, group.Wait())
+	f.RequireStored(best...)
+}
+
+// TestVersionWaitsForTheOneBefore lets a newer version commit while another one is being decided
+// on.
+func TestCommit_WaitsForConcurrentVersion(t *testing.T) {
+	f := storetest.New(t)
+	at := func(created int64) *policy.Candidate {
+		return f.Candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(created))
+	}
+	newest := at(3)
+	f.MustAccept(at(1))
+	tx, err := f.Admin.Begin(t.Context())
+	require.NoError(t, err)
+	defer tx.Rollback(context.WithoutCancel(t.Context()))
+	_, err = tx.Exec(t.Context(), `UPDATE ingest.addresses SET created_at = 3, id = $1`, newest.Event.ID[:])
+	require.NoError(t, err)
+	verdict := make(chan policy.Verdict, 1)
+	go func() {
+		if result, err := f.Events.Commit(t.Context(), []*policy.Candidate{at(2)}); err == nil {
+			verdict <- result.Verdicts[0]
+		}
+		close(verdict)
+	}()
+	f.AwaitWaiters("transactionid", 1)
+	require.NoError(t, tx.Commit(t.Context()))
+	require.Equal(t, policy.Superseded, <-verdict)
+}
+
+func TestCommit_AcceptsConcurrentDuplicatesOnce(t *testing.T) {
+	f := storetest.New(t)
+	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
+	// Both replicas get the same events, in opposite order: locks are taken in an order of their own.
+	var batch, reversed []*policy.Candidate
+	for i := range 100 {
+		kind := nostrtest.Kind(1)
+		if i%3 == 0 {
+			kind = nostrtest.Kind(30023)
+		}
+		batch = append(batch, f.Candidate("alice", kind, nostrtest.Tag("d", strconv.Itoa(i)),
+			nostrtest.Content(strconv.Itoa(i))))
+		reversed = append([]*policy.Candidate{batch[i]}, reversed...)
+	}
+	var group errgroup.Group
+	accepted := make([]int, 2)
+	for i, list := range [][]*policy.Candidate{batch, reversed} {
+		group.Go(func() error {
+			result, err := stores[i].Events.Commit(t.Context(), list)
+			for _, v := range result.Verdicts {
+				if v.Accepted() {
+					accepted[i]++
+				}
+			}
+			return err
+		})
+	}
+	require.NoError(t, group.Wait())
+	require.Equal(t, len(batch), accepted[0]+accepted[1], "each accepted once")
+	f.RequireStored(batch...)
+}
+
+// TestDeletionRacesItsTarget runs a deletion and the insertion of its target at the same moment on
+// two replicas: whatever comes first, the target is gone in the end.
+func TestDeletion_WinsRaceWithTarget(t *testing.T) {
+	f := storetest.New(t)
+	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
+	for i := range 40 {
+		var target, request *policy.Candidate
+		if i%2 == 0 {
+			target = f.Candidate("alice", nostrtest.Content(fmt.Sprint("target ", i)), nostrtest.Tag("t", "x"))
+			request = f.Candidate("alice", storetest.Deletion(storetest.E(target), nostrtest.Content(strconv.Itoa(i)))...)
+		} else {
+			target = f.Candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(i)))
+			request = f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", strconv.Itoa(i)))...)
+		}
+		var group errgroup.Group
+		var verdict policy.Verdict
+		group.Go(func() error {
+			result, err := stores[0].Events.Commit(t.Context(), []*policy.Candidate{target})
+			if err == nil {
+				verdict = result.Verdicts[0]
+			}
+			return err
+		})
+		group.Go(func() error {
+			_, err := stores[1].Events.Commit(t.Context(), []*policy.Candidate{request})
+			return err
+		})
+		require.NoError(t, group.Wait())
+		if !verdict.Accepted() {
+			require.Equal(t, policy.Deleted, verdict)
+		}
+		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, target.Event.ID[:]), "round %d", i)
+		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1`, target.Event.ID[:]), "round %d", i)
+	}
+	require.Equal(t, 40, f.Count(`SELECT count(*) FROM ingest.events`))
+}
+
+// TestDeletionWaitsForBatchesInFlight proves the exclusion itself: while a batch of the community
+// holds its lock, a deletion waits, and the other way round.
+func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
+	f := storetest.New(t)
+	target := f.Candidate("alice", nostrtest.Content("target"))
+	request := f.Candidate("alice", storetest.Deletion(storetest.E(target))...)
+
+	release := f.HoldLock(txn.CommunityLock(f.Community), false)
+	done := make(chan error, 1)
+	go func() {
+		_, err := f.Events.Commit(t.Context(), []*policy.Candidate{request})
+		done <- err
+	}()
+	f.AwaitWaiters("advisory", 1)
+	release()
+	require.NoError(t, <-done)
+
+	release = f.HoldLock(txn.CommunityLock(f.Community), true)
+	go func() {
+		_, err := f.Events.Commit(t.Context(), []*policy.Candidate{target})
+		done <- err
+	}()
+	f.AwaitWaiters("advisory", 1)
+	// Batches of other communities and batches that share do not wait.
+	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", directory.AccessOpen), "alice"))
+	release()
+	require.NoError(t, <-done)
+	f.RequireStored(request, f.CandidateIn(2, "alice"))
+}
+
+// TestNothingCommitsUnderAnOlderVersion removes and adds a member while batches are committed on
+// two replicas, and then holds every event against the history of versions: an event with version v
+// was committed before version v+1 was.
+func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
+	f := storetest.New(t)
+	closed := f.NewCommunity("closed.example", directory.AccessClosed)
+	_, err := f.Directory.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
+	require.NoError(t, err)
+
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	type outcome struct {
+		version  uint64
+		xid      uint64
+		accepted bool
+	}
+	var mu sync.Mutex
+	var outcomes []outcome
+	var writers errgroup.Group
+	for i, s := range []*storetest.Fixture{f.Replica(), f.Replica()} {
+		writers.Go(func() error {
+			for n := 0; ctx.Err() == nil; n++ {
+				batch := []*policy.Candidate{f.CandidateIn(closed, "alice", nostrtest.Content(fmt.Sprint(i, " ", n)))}
+				result, err := s.Events.Commit(t.Context(), batch)
+				if err != nil {
+					return err
+				}
+				o := outcome{accepted: result.Verdicts[0].Accepted()}
+				if o.accepted {
+					for _, list := range storetest.Envelopes(t, result.Row) {
+						o.version, o.xid = list[0].GetHeader().GetCommunityAclVersion(), list[0].GetHeader().GetCommitXid()
+					}
+				}
+				mu.Lock()
+				outcomes = append(outcomes, o)
+				mu.Unlock()
+			}
+			return nil
+		})
+	}
+	// removed maps the version of each removal to a snapshot taken right after it: what that snapshot
+	// does not see was committed later.
+	type snapshot struct {
+		xmax uint64
+		text string
+	}
+	removals := map[uint64]snapshot{}
+	for range 15 {
+		done, err := f.Directory.RemoveMember(t.Context(), closed, nostrtest.PubKey("alice"))
+		require.NoError(t, err)
+		var s snapshot
+		require.NoError(t, f.Admin.QueryRow(t.Context(),
+			`SELECT pg_snapshot_xmax(pg_current_snapshot()), pg_current_snapshot()::text`).Scan(&s.xmax, &s.text))
+		removals[done.ACLVersion] = s
+		_, err = f.Directory.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
+		require.NoError(t, err)
+	}
+	stop()
+	require.NoError(t, writers.Wait())
+	refused, checked := 0, 0
+	for _, o := range outcomes {
+		if !o.accepted {
+			refused++
+			continue
+		}
+		for version, s := range removals {
+			require.NotEqual(t, version, o.version, "accepted in a state where the author was no member")
+			if o.version >= version {
+				continue
+			}
+			checked++
+			require.Equal(t, 1, f.Count(`SELECT pg_visible_in_snapshot($1::text::xid8, $2::text::pg_snapshot)::int`,
+				strconv.FormatUint(o.xid, 10), s.text),
+				"an event of version %d was committed after the removal that made version %d", o.version, version)
+		}
+	}
+	t.Logf("%d events, %d refused, %d comparisons", len(outcomes), refused, checked)
+	require.NotZero(t, checked)
+}
+
+// TestRemovalWaitsForBatchesInFlight holds a batch between reading and commit.
+func TestModify_WaitsForBatchesInFlight(t *testing.T) {
+	f := storetest.New(t)
+	release := f.HoldLock(txn.CommunityLock(f.Community), false)
+	done := make(chan error, 1)
+	go func() {
+		_, err := f.Directory.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("owner"))
+		done <- err
+	}()
+	f.AwaitWaiters("advisory", 1)
+	release()
+	require.NoError(t, <-done)
+}

@@ -1,0 +1,167 @@
+package events
+
+import (
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+const (
+	// Returns the targets that the author may delete: the author's own events, and gift wraps
+	// addressed to the author (NIP-59). Deletions, vanish requests and NIP-29 commands are permanent.
+	// raw is NULL once the running total exceeds $4 bytes. Indexes: event_ids_pkey, events_time,
+	// event_tags_value.
+	sqlDeletionTargets = `
+SELECT q.n, e.community_id,
+    CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $4 THEN e.raw END
+FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
+JOIN ingest.event_ids i ON i.community_id = q.community_id AND i.id = q.id
+JOIN ingest.events e
+    ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
+WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey OR (e.kind = 1059 AND EXISTS (
+    SELECT FROM ingest.event_tags p
+    WHERE p.community_id = e.community_id AND p.name = 'p' AND p.value = convert_to(encode(q.pubkey, 'hex'), 'UTF8')
+        AND p.created_at = e.created_at AND p.id = e.id)))`
+
+	// Returns the targeted addresses' versions created up to $6. raw is NULL once the running total
+	// exceeds $5 bytes. Indexes: addresses_pkey, events_time.
+	sqlDeletionTargetVersions = `
+SELECT q.n, e.community_id,
+    CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $5 THEN e.raw END
+FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
+    WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
+JOIN ingest.addresses a
+    ON a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
+JOIN ingest.events e
+    ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
+WHERE a.created_at <= $6`
+
+	// Returns the channel of the first target that is stored, belongs to the author and has a channel.
+	// Targets given by ID come first. OFFSET 0 forces index lookups. Indexes: event_ids_pkey,
+	// addresses_pkey, events_time, channels_pkey.
+	sqlDeletionChannel = `
+SELECT c.h, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.acl_version
+FROM (
+    SELECT false AS by_address, q.n, q.id, i.created_at
+    FROM unnest($3::bytea[]) WITH ORDINALITY AS q (id, n)
+    CROSS JOIN LATERAL (
+        SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0
+    ) AS i
+    UNION ALL
+    SELECT true, q.n, a.id, a.created_at
+    FROM unnest($4::integer[], $5::bytea[]) WITH ORDINALITY AS q (kind, d, n)
+    CROSS JOIN LATERAL (
+        SELECT a.id, a.created_at FROM ingest.addresses a
+        WHERE a.community_id = $1 AND a.kind = q.kind AND a.pubkey = $2 AND a.d = q.d OFFSET 0
+    ) AS a
+) AS t
+CROSS JOIN LATERAL (
+    SELECT e.channel_id FROM ingest.events e
+    WHERE e.community_id = $1 AND e.created_at = t.created_at AND e.id = t.id AND e.pubkey = $2 OFFSET 0
+) AS e
+CROSS JOIN LATERAL (
+    SELECT c.* FROM ingest.channels c WHERE c.community_id = $1 AND c.id = e.channel_id OFFSET 0
+) AS c
+ORDER BY t.by_address, t.n LIMIT 1`
+
+	// Index: tombstones_pkey.
+	sqlInsertTombstones = `
+INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id)
+SELECT community_id, id, pubkey, $4 FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) AS q (community_id, id, pubkey)
+ON CONFLICT DO NOTHING`
+
+	// A later deletion covers everything that an earlier one did. Index: address_tombstones_pkey.
+	sqlInsertAddressTombstones = `
+INSERT INTO ingest.address_tombstones (community_id, kind, pubkey, d, until, deletion_id)
+SELECT community_id, kind, pubkey, d, $5, $6
+FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[]) AS q (community_id, kind, pubkey, d)
+ON CONFLICT (community_id, kind, pubkey, d) DO UPDATE
+SET until = excluded.until, deletion_id = excluded.deletion_id
+WHERE address_tombstones.until < excluded.until`
+)
+
+// queueDeletionTargets reads the events that each deletion (NIP-09) will erase. It rejects a
+// deletion whose targets exceed limit bytes, counted separately by ID and by address. The exclusive
+// community lock keeps the result valid.
+func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
+	for _, e := range deletions {
+		queueDeletionChannel(b, e)
+		collect := collectWithinLimit(
+			func(_ int, st storedEvent) { e.erase = append(e.erase, st) },
+			func() { e.verdict = policy.DeletionTooLarge },
+		)
+		if len(e.Deletion.IDs) > 0 {
+			communities, ids, pubkeys := deletionColumns(e)
+			b.Queue(sqlDeletionTargets, communities, ids, pubkeys, limit).Query(collect)
+		}
+		if len(e.Deletion.Addresses) > 0 {
+			a := deletionAddresses(e)
+			b.Queue(sqlDeletionTargetVersions, a.communities, a.kinds, a.pubkeys, a.ds, limit, e.Event.CreatedAt).Query(collect)
+		}
+	}
+}
+
+func deletionColumns(e *entry) (communities []int64, ids, pubkeys [][]byte) {
+	for _, id := range e.Deletion.IDs {
+		communities = append(communities, e.Community)
+		ids = append(ids, bytesOf(id))
+		pubkeys = append(pubkeys, e.Event.PubKey[:])
+	}
+	return communities, ids, pubkeys
+}
+
+func deletionAddresses(e *entry) *addressColumns {
+	a := newAddressColumns(len(e.Deletion.Addresses))
+	for _, at := range e.Deletion.Addresses {
+		a.add(addressAt(e.Community, e.Event.PubKey, at))
+	}
+	return a
+}
+
+// queueDeletionChannel assigns a deletion without an h tag to its target's channel, so that the
+// target's readers receive it. The author need not still be a member. The exclusive community lock
+// covers the channel.
+func queueDeletionChannel(b *pgx.Batch, e *entry) {
+	if e.Channel != "" {
+		return
+	}
+	a := deletionAddresses(e)
+	_, ids, _ := deletionColumns(e)
+	b.Queue(sqlDeletionChannel, e.Community, e.Event.PubKey[:], ids, a.kinds, a.ds).Query(func(rows pgx.Rows) error {
+		var h string
+		var channel policy.Channel
+		var acl int64
+		_, err := pgx.ForEachRow(rows, []any{&h, &channel.ID, &channel.Private, &channel.Archived, &acl}, func() error {
+			channel.ACLVersion = uint64(acl)
+			moved := *e.Candidate
+			moved.Channel = h
+			e.Candidate, e.channel = &moved, channel
+			return nil
+		})
+		return err
+	})
+}
+
+func queueTombstones(b *pgx.Batch, e *entry) {
+	if len(e.Deletion.IDs) > 0 {
+		communities, ids, pubkeys := deletionColumns(e)
+		b.Queue(sqlInsertTombstones, communities, ids, pubkeys, e.Event.ID[:])
+	}
+	if len(e.Deletion.Addresses) > 0 {
+		a := deletionAddresses(e)
+		b.Queue(sqlInsertAddressTombstones, a.communities, a.kinds, a.pubkeys, a.ds, e.Event.CreatedAt, e.Event.ID[:])
+	}
+}
+
+// auditDeletion writes one audit record for each event that a deletion erases.
+func (t *transaction) auditDeletion(e *entry) {
+	seen := make(map[nostr.ID]bool, len(e.erase)) // an event can be targeted by both ID and address
+	for _, st := range e.erase {
+		if !seen[st.id] {
+			seen[st.id] = true
+			t.audit(e, audit.EventDeleted, audit.Event(st.id).In(st.channel))
+		}
+	}
+}

@@ -1,0 +1,224 @@
+package events_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/placement"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+)
+
+func TestDeletion_ByID(t *testing.T) {
+	f := storetest.New(t)
+	mine := f.Candidate("alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"), nostrtest.Tag("r", padded("http://")))
+	kept := f.Candidate("alice", nostrtest.Content("kept"), nostrtest.Tag("t", "x"))
+	other := f.Candidate("bob", nostrtest.Content("bob's"), nostrtest.Tag("t", "x"))
+	early := f.Candidate("alice", nostrtest.Content("comes after its deletion"))
+	f.MustAccept(mine, kept, other)
+	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine), storetest.E(other), storetest.E(early))...)
+	f.MustAccept(request)
+	f.RequireStored(kept, other, request)
+
+	for _, gone := range []*policy.Candidate{mine, early} {
+		require.Equal(t, policy.Deleted, f.Submit(gone))
+	}
+	require.Equal(t, policy.Duplicate, f.Submit(other), "a request binds only its author's events")
+	require.Equal(t, policy.Duplicate, f.Submit(request))
+	f.RequireStored(kept, other, request)
+
+	// In another community nothing was deleted.
+	second := f.NewCommunity("two.example", directory.AccessOpen)
+	f.MustAccept(f.CandidateIn(second, "alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"),
+		nostrtest.Tag("r", padded("http://"))))
+}
+
+func TestDeletion_IgnoresOtherUsersTombstone(t *testing.T) {
+	f := storetest.New(t)
+	ev := f.Candidate("alice", nostrtest.Content("hello"))
+	request := f.Candidate("mallory", storetest.Deletion(storetest.E(ev))...)
+	f.MustAccept(request, ev)
+	f.RequireStored(request, ev)
+}
+
+func TestDeletion_CannotBeDeleted(t *testing.T) {
+	f := storetest.New(t)
+	note := f.Candidate("alice", nostrtest.Content("hello"))
+	first := f.Candidate("alice", storetest.Deletion(storetest.E(note))...)
+	second := f.Candidate("alice", storetest.Deletion(storetest.E(first))...)
+	f.MustAccept(note, first, second)
+	f.RequireStored(first, second)
+	// Nor one that comes later.
+	third := f.Candidate("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("third"))...)
+	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(third))...), third)
+}
+
+func TestDeletion_ByAddress(t *testing.T) {
+	f := storetest.New(t)
+	article := func(author, d string, created int64) *policy.Candidate {
+		return f.Candidate(author, nostrtest.Kind(30023), nostrtest.Tag("d", d), nostrtest.CreatedAt(created))
+	}
+	mine, later, otherD := article("alice", "x", nostrtest.Epoch), article("alice", "later", nostrtest.Epoch+1),
+		article("alice", "y", 1)
+	bobs := article("bob", "x", 1)
+	relays := f.Candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(1))
+	longD := article("alice", padded("d")[:1000], 1)
+	f.MustAccept(mine, later, otherD, bobs, relays, longD)
+	request := f.Candidate("alice",
+		storetest.Deletion(aTag("alice", "30023", "x"), aTag("alice", "30023", "later"), aTag("bob", "30023", "x"),
+			aTag("alice", "10002", ""), aTag("alice", "30023", padded("d")[:1000]))...)
+	f.MustAccept(request)
+	f.RequireStored(later, otherD, bobs, request)
+
+	require.Equal(t, policy.Deleted, f.Submit(mine))
+	require.Equal(t, policy.Deleted, f.Submit(article("alice", "x", 5)), "every version up to the request")
+	require.Equal(t, policy.Deleted, f.Submit(article("alice", "later", nostrtest.Epoch)),
+		"covered, though a newer version stays")
+	revived := article("alice", "x", nostrtest.Epoch+1)
+	f.MustAccept(revived)
+
+	// An earlier request does not take back what a later one covers.
+	f.MustAccept(f.Candidate("alice", nostrtest.Kind(5), nostrtest.CreatedAt(3), aTag("alice", "30023", "x")))
+	require.Equal(t, policy.Deleted, f.Submit(article("alice", "x", 6)))
+}
+
+func TestDeletion_ByIDFreesAddress(t *testing.T) {
+	f := storetest.New(t)
+	v1 := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("{}"), nostrtest.CreatedAt(1))
+	v2 := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("[]"), nostrtest.CreatedAt(2))
+	f.MustAccept(v1, v2)
+	request := f.Candidate("alice", storetest.Deletion(storetest.E(v2))...)
+	f.MustAccept(request)
+	f.RequireStored(request)
+	require.Equal(t, policy.Deleted, f.Submit(v2))
+	f.MustAccept(v1)
+	f.RequireStored(request, v1)
+}
+
+func TestDeletion_SharesBatchWithOtherAuthors(t *testing.T) {
+	f := storetest.New(t)
+	old := f.Candidate("alice", nostrtest.Content("old"))
+	f.MustAccept(old)
+	request, bobs := f.Candidate("alice", storetest.Deletion(storetest.E(old))...),
+		f.Candidate("bob", nostrtest.Content("new"))
+	verdicts, row := f.Commit(request, bobs)
+	require.Equal(t, []policy.Verdict{{}, {}}, verdicts)
+	for _, list := range storetest.Envelopes(t, row) {
+		require.Len(t, list, 2, "requests are passed on like all events")
+	}
+	f.RequireStored(request, bobs)
+}
+
+// A gift wrap's author has thrown the key away, so the recipient may have it deleted (NIP-59),
+// before it comes too.
+func TestDeletion_ByGiftWrapRecipient(t *testing.T) {
+	f := storetest.New(t)
+	wrap := func(content string, opts ...nostrtest.Option) *policy.Candidate {
+		return f.Candidate("throw-away",
+			append(opts, nostrtest.Kind(1059), nostrtest.Content(content),
+				nostrtest.Tag("p", nostrtest.PubKey("alice").String()))...)
+	}
+	mine, early, kept := wrap("mine"), wrap("early"), wrap("kept")
+	note := f.Candidate("bob", nostrtest.Content("names alice"), nostrtest.Tag("p", nostrtest.PubKey("alice").String()))
+	f.MustAccept(mine, kept, note)
+	outsider := f.Candidate("bob", storetest.Deletion(storetest.E(mine), storetest.E(kept), storetest.E(early))...)
+	f.MustAccept(outsider)
+	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine), storetest.E(early), storetest.E(note))...)
+	f.MustAccept(request)
+	f.RequireStored(kept, note, outsider, request)
+	for _, gone := range []*policy.Candidate{mine, early} {
+		require.Equal(t, policy.Deleted, f.Submit(gone))
+	}
+	require.Equal(t, policy.Duplicate, f.Submit(kept))
+	require.Equal(t, policy.Duplicate, f.Submit(note))
+
+	second := f.NewCommunity("two.example", directory.AccessOpen)
+	f.MustAccept(f.CandidateIn(second, "throw-away", nostrtest.Kind(1059), nostrtest.Content("mine"),
+		nostrtest.Tag("p", nostrtest.PubKey("alice").String())))
+}
+
+// What one request covers is read while the community waits: it has to be split.
+func TestDeletion_RejectsOversizedTargets(t *testing.T) {
+	f := storetest.New(t)
+	large := func(name string, opts ...nostrtest.Option) *policy.Candidate {
+		return f.Candidate("alice", append(opts, nostrtest.Content(name+strings.Repeat("x", 10_000)))...)
+	}
+	one, two, three := large("one"), large("two"), large("three")
+	article := large("article", nostrtest.Kind(30023), nostrtest.Tag("d", "x"))
+	neighbour := f.Candidate("bob")
+	f.MustAccept(one, two, three, article)
+	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 25_000 })
+
+	request := f.Candidate("alice", storetest.Deletion(storetest.E(one), storetest.E(two), storetest.E(three))...)
+	require.Equal(t, policy.DeletionTooLarge, f.Submit(request))
+	verdicts, _ := f.Commit(request, neighbour)
+	require.Equal(t, []policy.Verdict{policy.DeletionTooLarge, {}}, verdicts)
+	f.RequireStored(one, two, three, article, neighbour)
+
+	// Nothing remains of it: it may come again when there is less to do.
+	part := f.Candidate("alice", storetest.Deletion(storetest.E(one), storetest.E(two))...)
+	f.MustAccept(part)
+	f.MustAccept(request)
+	f.RequireStored(article, neighbour, part, request)
+
+	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 5_000 })
+	byAddress := f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...)
+	require.Equal(t, policy.DeletionTooLarge, f.Submit(byAddress))
+	f.RequireStored(article, neighbour, part, request)
+	before := f.Candidate("alice",
+		storetest.Deletion(aTag("alice", "30023", "x"), nostrtest.CreatedAt(nostrtest.Epoch-1))...)
+	f.MustAccept(before)
+	f.RequireStored(article, neighbour, part, request, before)
+}
+
+// A deletion without an h tag belongs to the channel of what it deletes.
+func TestDeletion_InheritsTargetChannel(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("general")
+	f.CreateChannel("secret", nostrtest.Tag("private"))
+	note, message, hidden := f.Candidate("alice", nostrtest.Content("note")), f.Chat("alice", "general", "hello"),
+		f.Chat("owner", "secret", "psst")
+	article := f.Candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Channel("general"))
+	bobs := f.Chat("bob", "general", "mine")
+	f.MustAccept(note, message, hidden, article, bobs)
+	loose := newReaction(f, "alice", "+", storetest.E(bobs))
+	f.MustAccept(loose)
+	_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.channel_members`)
+	require.NoError(t, err)
+	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET acl_version = CASE h WHEN 'secret' THEN 7 ELSE 1 END`)
+	require.NoError(t, err)
+	for _, c := range []struct {
+		name    string
+		request *policy.Candidate
+		h       string
+		version uint64
+	}{
+		{"of another's message", f.Candidate("alice", storetest.Deletion(storetest.E(bobs))...), "", 0},
+		{
+			"of what is not here", f.Candidate("alice", storetest.Deletion(nostrtest.Tag("e", strings.Repeat("ab", 32)))...), "",
+			0,
+		},
+		{
+			"of a reaction that has followed its target", f.Candidate("alice", storetest.Deletion(storetest.E(loose))...),
+			"general", 1,
+		},
+		{
+			"of a note and a message", f.Candidate("alice",
+				storetest.Deletion(storetest.E(bobs), storetest.E(note), storetest.E(message))...), "general", 1,
+		},
+		{"by address", f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...), "general", 1},
+		{"where the author was a member once", f.Candidate("owner", storetest.Deletion(storetest.E(hidden))...), "secret", 7},
+	} {
+		verdicts, row := f.Commit(c.request)
+		require.Equal(t, []policy.Verdict{{}}, verdicts, c.name)
+		require.Equal(t, c.h, f.StoredIn(c.request), c.name)
+		sent := storetest.Envelopes(t, row)[placement.Partition(f.Community, c.h, storetest.Partitions)]
+		require.Len(t, sent, 1, c.name)
+		require.Equal(t, c.h, sent[0].GetHeader().GetChannel(), c.name)
+		require.Equal(t, c.version, sent[0].GetHeader().GetChannelAclVersion(), c.name)
+	}
+}

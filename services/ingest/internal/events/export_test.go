@@ -1,0 +1,11 @@
+package events
+
+const (
+	SQLClock            = sqlClock
+	SQLReserveIDs       = sqlReserveIDs
+	SQLLockWithTargets  = sqlLockWithTargets
+	VanishPage          = vanishPage
+	NonBatchPoolDivisor = nonBatchPoolDivisor
+)
+
+var Newer = newer

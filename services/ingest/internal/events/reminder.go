@@ -1,0 +1,173 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// A conflict is a row left behind by an earlier copy of the event. Index: reminders_pkey.
+	sqlScheduleReminders = `
+INSERT INTO ingest.reminders (community_id, due_at, id, created_at)
+SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::bytea[], $4::bigint[]) ON CONFLICT DO NOTHING`
+
+	// Index: reminders_pkey.
+	sqlCancelReminders = `
+DELETE FROM ingest.reminders r
+USING unnest($1::bigint[], $2::bigint[], $3::bytea[]) AS q (community_id, due_at, id)
+WHERE r.community_id = q.community_id AND r.due_at = q.due_at AND r.id = q.id`
+
+	// Returns the communities with due reminders, most overdue first. Archived communities are
+	// skipped. Indexes: reminders_due, communities_pkey.
+	sqlRemindCommunities = `
+SELECT community_id FROM (
+    SELECT r.community_id, r.due_at FROM ingest.reminders r
+    WHERE r.due_at <= $1 AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = r.community_id AND c.archived_at IS NULL)
+    ORDER BY r.due_at LIMIT $2) AS due
+GROUP BY community_id ORDER BY min(due_at)`
+
+	// Locks and returns due reminders, skipping those locked by another transaction. size includes $5
+	// bytes of envelope overhead, and is 0 if the event is deleted, expired or vanished. raw is NULL
+	// in that case, and also once the running total exceeds $4, except for the first event. Indexes:
+	// reminders_pkey, events_time.
+	sqlDueReminders = `
+WITH due AS MATERIALIZED (
+    SELECT community_id, due_at, id, created_at FROM ingest.reminders
+    WHERE community_id = $1 AND due_at <= $2 ORDER BY due_at, id LIMIT $3 FOR UPDATE SKIP LOCKED
+), found AS (
+    SELECT d.due_at, d.id, e.raw, coalesce(octet_length(e.raw) + $5, 0) AS size,
+        sum(coalesce(octet_length(e.raw) + $5, 0)) OVER (ORDER BY d.due_at, d.id ROWS UNBOUNDED PRECEDING) AS total
+    FROM due d
+    LEFT JOIN ingest.events e ON e.community_id = d.community_id AND e.created_at = d.created_at AND e.id = d.id
+        AND (e.expires_at IS NULL OR e.expires_at > $2)
+        AND NOT EXISTS (SELECT FROM ingest.vanished v
+            WHERE v.community_id = e.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at)
+)
+SELECT due_at, id, size, CASE WHEN total <= $4 OR total = size THEN raw END FROM found ORDER BY due_at, id`
+)
+
+// reminderColumns holds ingest.reminders rows as array parameters.
+type reminderColumns struct {
+	communities, dueAt []int64
+	ids                [][]byte
+}
+
+func (c *reminderColumns) add(community, dueAt int64, id []byte) {
+	c.communities, c.dueAt, c.ids = append(c.communities, community), append(c.dueAt, dueAt), append(c.ids, id)
+}
+
+// queueReminders schedules the reminders that are due in the future. One that is already due is
+// published only once, like any new event.
+func (t *transaction) queueReminders(b *pgx.Batch, accepted []*entry) {
+	var c reminderColumns
+	var created []int64
+	for _, e := range accepted {
+		if e.DueAt > t.begunAt/1e6 {
+			c.add(e.Community, e.DueAt, e.Event.ID[:])
+			created = append(created, e.Event.CreatedAt)
+		}
+	}
+	if len(c.ids) > 0 {
+		b.Queue(sqlScheduleReminders, c.communities, c.dueAt, c.ids, created)
+	}
+}
+
+// queueCancel unschedules the reminders among erased events.
+func queueCancel(b *pgx.Batch, list []storedEvent) {
+	var c reminderColumns
+	for _, st := range list {
+		if st.dueAt != 0 {
+			c.add(st.community, st.dueAt, bytesOf(st.id))
+		}
+	}
+	c.queueCancel(b)
+}
+
+func (c *reminderColumns) queueCancel(b *pgx.Batch) {
+	if len(c.ids) > 0 {
+		b.Queue(sqlCancelReminders, c.communities, c.dueAt, c.ids)
+	}
+}
+
+// Remind republishes the reminders (NIP-ER) that are due at now, unchanged. It examines up to limit
+// reminders per community, so more may remain if found is at least limit. A reminder is unscheduled
+// in the transaction that logs it, so exactly one replica publishes it.
+func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (published, found int, err error) {
+	communities, err := s.QueryIDs(ctx, sqlRemindCommunities, now.Unix(), limit)
+	for _, community := range communities {
+		p, f, remindErr := s.remind(ctx, community, now, limit)
+		published, found, err = published+p, found+f, errors.Join(err, remindErr)
+	}
+	if err != nil {
+		return published, found, fmt.Errorf("publish reminders: %w", err)
+	}
+	return published, found, nil
+}
+
+// remind publishes one bus message of a community's reminders. The shared lock keeps the envelopes'
+// ACL version current until the commit.
+func (s *Store) remind(
+	ctx context.Context, community int64, now time.Time, limit int,
+) (published, found int, err error) {
+	locks := txn.Locks{}
+	locks.Shared(txn.CommunityLock(community))
+	err = s.transact(ctx, locks, func(t *transaction, tx *txn.Tx) error {
+		published, found = 0, 0
+		switch err := tx.Enter(ctx, community); {
+		case errors.Is(err, txn.ErrNoCommunity), err == nil && tx.CommunityState().Archived:
+			return nil
+		case err != nil:
+			return err
+		}
+		var done reminderColumns
+		budget := min(policy.MaxEmitBytes, tx.MaxMessageBytes)
+		rows, err := tx.Conn.Query(ctx, sqlDueReminders, community, now.Unix(), limit, budget, policy.EnvelopeOverhead)
+		if err != nil {
+			return err
+		}
+		var dueAt, size int64
+		var id, raw []byte
+		if _, err := pgx.ForEachRow(rows, []any{&dueAt, &id, &size, &raw}, func() error {
+			found++
+			if raw == nil && size > 0 {
+				return nil // over budget; leave it for the next call
+			}
+			done.add(community, dueAt, append([]byte(nil), id...))
+			if raw == nil || int(size) > tx.MaxMessageBytes {
+				return nil // the event is gone, or the bus limit was lowered after it was accepted
+			}
+			return t.addDue(community, raw, dueAt)
+		}); err != nil {
+			return err
+		}
+		published = len(t.due)
+		b := &pgx.Batch{}
+		done.queueCancel(b)
+		return tx.Conn.SendBatch(ctx, b).Close()
+	})
+	if err != nil {
+		return 0, 0, err
+	}
+	return published, found, nil
+}
+
+func (t *transaction) addDue(community int64, raw []byte, dueAt int64) error {
+	raw = append([]byte(nil), raw...)
+	ev, err := wire.DecodeEvent(raw, wire.Limits{})
+	if err != nil {
+		return fmt.Errorf("decode reminder: %w", err)
+	}
+	e := &entry{Candidate: &policy.Candidate{Event: ev}, dueAt: dueAt}
+	e.Community, e.Raw, e.Principal = community, raw, []nostr.PubKey{ev.PubKey}
+	t.due = append(t.due, e)
+	return nil
+}

@@ -1,0 +1,117 @@
+package events
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Returns the creation time and channel of the stored version at each address. Indexes:
+	// addresses_pkey, events_time.
+	sqlSignedVersions = `
+SELECT q.n, a.created_at, coalesce(e.channel_id, 0)
+FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
+    WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
+JOIN ingest.addresses a
+    ON a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
+LEFT JOIN LATERAL (
+    SELECT e.channel_id FROM ingest.events e
+    WHERE e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id OFFSET 0
+) AS e ON true`
+)
+
+// Index: event_ids_pkey.
+const sqlIDExists = `SELECT EXISTS (SELECT FROM ingest.event_ids WHERE community_id = $1 AND id = $2)`
+
+// sign signs tx's drafts and appends them as accepted entries. created_at is the transaction time,
+// increased if necessary to supersede the previous version or to make the ID unique. sign returns a
+// *txn.RejectedError if the events exceed budget bytes.
+func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, budget int) error {
+	if len(tx.Effects.Drafts) == 0 {
+		return nil
+	}
+	previous, err := previousVersions(ctx, tx)
+	if err != nil {
+		return err
+	}
+	size := 0
+	for i, d := range tx.Effects.Drafts {
+		e := &entry{Candidate: &policy.Candidate{Channel: d.Channel}}
+		e.Community, e.Traceparent, e.Principal = tx.Community, traceparent, []nostr.PubKey{tx.Key.PubKey()}
+		e.channel = t.state.Channels[e.ChannelKey()]
+		if d.Once && previous[i].createdAt > 0 && previous[i].channel == e.channel.ID {
+			continue
+		}
+		e.mustCommit = true
+		e.Event = &nostr.Event{
+			Kind: d.Kind, Tags: d.Tags, Content: d.Content, CreatedAt: max(tx.Now, previous[i].createdAt+1),
+		}
+		if e.Event.Kind.IsRegular() {
+			if err := t.makeUnique(ctx, tx, e.Event); err != nil {
+				return err
+			}
+		}
+		if err := e.Event.Sign(tx.Key); err != nil {
+			return err
+		}
+		e.Raw = e.Event.AppendJSON(nil)
+		if size += len(e.Raw) + policy.EnvelopeOverhead; size > budget {
+			return &txn.RejectedError{Verdict: policy.EmitTooLarge}
+		}
+		t.entries = append(t.entries, e)
+	}
+	return nil
+}
+
+// signedVersion is the stored version of a relay-signed event, or zero if there is none.
+type signedVersion struct{ createdAt, channel int64 }
+
+// previousVersions returns the stored version that each draft would replace.
+func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) {
+	list := make([]signedVersion, len(tx.Effects.Drafts))
+	a := newAddressColumns(len(tx.Effects.Drafts))
+	for _, d := range tx.Effects.Drafts {
+		at, _ := d.Coordinate()
+		at.Kind = d.Kind // a regular kind matches no row
+		a.add(addressAt(tx.Community, tx.Key.PubKey(), at))
+	}
+	rows, err := tx.Conn.Query(ctx, sqlSignedVersions, a.communities, a.kinds, a.pubkeys, a.ds)
+	if err != nil {
+		return nil, fmt.Errorf("read versions of relay-signed events: %w", err)
+	}
+	var n int64
+	var v signedVersion
+	if _, err := pgx.ForEachRow(rows, []any{&n, &v.createdAt, &v.channel}, func() error {
+		list[n-1] = v
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("read versions of relay-signed events: %w", err)
+	}
+	return list, nil
+}
+
+// makeUnique increments created_at until ev's ID is unused. The same change can happen twice within
+// a second.
+func (t *transaction) makeUnique(ctx context.Context, tx *txn.Tx, ev *nostr.Event) error {
+	ev.PubKey = tx.Key.PubKey()
+	for ; ; ev.CreatedAt++ {
+		key := policy.EventKey{Community: tx.Community, ID: ev.ComputeID()}
+		if slices.ContainsFunc(t.entries, func(e *entry) bool { return e.Key() == key }) {
+			continue
+		}
+		var exists bool
+		if err := tx.Conn.QueryRow(ctx, sqlIDExists, key.Community, key.ID[:]).Scan(&exists); err != nil {
+			return fmt.Errorf("check ID of relay-signed event: %w", err)
+		}
+		if !exists {
+			return nil
+		}
+	}
+}

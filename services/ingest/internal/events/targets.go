@@ -1,0 +1,90 @@
+package events
+
+import (
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Takes locks $1 in modes $2, plus shared locks on the channels of events ($3, $4), all in
+	// ascending order. Returns the keys. The key expression must match txn.ChannelLock. OFFSET 0
+	// forces lookups by event_ids_pkey, events_time and channels_pkey.
+	sqlLockWithTargets = `
+SELECT key, CASE WHEN exclusive THEN pg_advisory_xact_lock(key)::text ELSE pg_advisory_xact_lock_shared(key)::text END
+FROM (
+    SELECT key, bool_or(exclusive) AS exclusive
+    FROM (
+        SELECT key, exclusive FROM unnest($1::bigint[], $2::boolean[]) AS l (key, exclusive)
+        UNION ALL
+        SELECT 2::bigint << 56
+            | ('x' || encode(substr(sha256(int8send(c.community_id) || convert_to(c.h, 'UTF8')), 1, 7), 'hex'))::bit(56)::bigint,
+            false
+        FROM unnest($3::bigint[], $4::bytea[]) AS q (community_id, id)
+        CROSS JOIN LATERAL (
+            SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0
+        ) AS i
+        CROSS JOIN LATERAL (
+            SELECT e.channel_id FROM ingest.events e
+            WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
+        ) AS e
+        CROSS JOIN LATERAL (
+            SELECT c.community_id, c.h FROM ingest.channels c
+            WHERE c.community_id = q.community_id AND c.id = e.channel_id OFFSET 0
+        ) AS c
+    ) AS each_lock (key, exclusive)
+    GROUP BY key ORDER BY key
+) AS sorted`
+)
+
+// inheritingEntries returns the entries that inherit their target's channel.
+func (t *transaction) inheritingEntries() []*entry {
+	var list []*entry
+	for _, e := range t.entries {
+		if e.InheritsChannel() {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// queueLocks takes locks, plus the locks of the channels that entries inherit.
+func (t *transaction) queueLocks(b *pgx.Batch, locks txn.Locks) {
+	inheriting := t.inheritingEntries()
+	if len(inheriting) == 0 {
+		locks.Queue(b)
+		return
+	}
+	communities, ids := make([]int64, len(inheriting)), make([][]byte, len(inheriting))
+	for i, e := range inheriting {
+		communities[i], ids[i] = e.Community, bytesOf(e.Reaction.Target)
+	}
+	keys, exclusive := locks.Columns()
+	t.locked = make(map[int64]bool, len(keys)+len(inheriting))
+	b.Queue(sqlLockWithTargets, keys, exclusive, communities, ids).Query(func(rows pgx.Rows) error {
+		var key int64
+		_, err := pgx.ForEachRow(rows, []any{&key, nil}, func() error {
+			t.locked[key] = true
+			return nil
+		})
+		return err
+	})
+}
+
+// resolveTargets assigns replies to their threads and reactions to their targets' channels. It
+// returns txn.ErrConflict if a target was stored after queueLocks ran, because that target's
+// channel is not locked.
+func (t *transaction) resolveTargets() error {
+	for _, e := range t.entries {
+		if len(e.Targets()) == 0 {
+			continue
+		}
+		inherits := e.InheritsChannel()
+		e.Candidate = policy.ResolveTargets(e.Candidate, &t.state)
+		if inherits && e.Channel != "" && !t.locked[txn.ChannelLock(e.ChannelKey())] {
+			return txn.ErrConflict
+		}
+	}
+	return nil
+}

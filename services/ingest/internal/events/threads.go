@@ -1,0 +1,155 @@
+package events
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+const (
+	// Inserts replies, adds the new ones to the counts of their parent and root in key order, and
+	// returns the updated counts. summary_at becomes $10, or one second past its old value if that is
+	// later. Indexes: replies_pkey, reply_counts_pkey.
+	sqlInsertReplies = `
+WITH made AS (
+    INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
+    SELECT community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, nullif(expires_at, 0)
+    FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::smallint[], $6::boolean[], $7::bytea[], $8::bigint[], $9::bigint[])
+        AS q (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
+    ON CONFLICT DO NOTHING
+    RETURNING community_id, root_id, parent_id
+), more AS (
+    SELECT community_id, id, sum(replies) AS replies, sum(descendants) AS descendants
+    FROM (
+        SELECT community_id, parent_id, 1, 0 FROM made
+        UNION ALL
+        SELECT community_id, root_id, 0, 1 FROM made
+    ) AS each_reply (community_id, id, replies, descendants)
+    GROUP BY community_id, id
+)
+INSERT INTO ingest.reply_counts AS c (community_id, id, replies, descendants, summary_at)
+SELECT community_id, id, replies, descendants, $10::bigint FROM more ORDER BY community_id, id
+ON CONFLICT (community_id, id) DO UPDATE
+SET replies = c.replies + excluded.replies, descendants = c.descendants + excluded.descendants,
+    summary_at = greatest(excluded.summary_at, c.summary_at + 1)
+RETURNING community_id, id, replies, descendants, summary_at`
+
+	// Deletes replies and decrements the counts. A count row is deleted once both its event and its
+	// last reply are gone. Requires the exclusive channel or community lock. Indexes: replies_pkey,
+	// reply_counts_pkey, event_ids_pkey.
+	sqlEraseReplies = `
+WITH gone AS (
+    DELETE FROM ingest.replies r USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
+    WHERE r.community_id = q.community_id AND r.id = q.id
+    RETURNING r.community_id, r.root_id, r.parent_id
+), less AS (
+    SELECT community_id, id, sum(replies) AS replies, sum(descendants) AS descendants
+    FROM (
+        SELECT community_id, parent_id, 1, 0 FROM gone
+        UNION ALL
+        SELECT community_id, root_id, 0, 1 FROM gone
+    ) AS each_reply (community_id, id, replies, descendants)
+    GROUP BY community_id, id
+), rest AS (
+    SELECT less.*, c.replies = less.replies AND c.descendants = less.descendants AND NOT EXISTS (
+        SELECT FROM ingest.event_ids i WHERE i.community_id = c.community_id AND i.id = c.id) AS ended
+    FROM less JOIN ingest.reply_counts c ON c.community_id = less.community_id AND c.id = less.id
+), ended AS (
+    DELETE FROM ingest.reply_counts c USING rest
+    WHERE rest.ended AND c.community_id = rest.community_id AND c.id = rest.id
+)
+UPDATE ingest.reply_counts c
+SET replies = c.replies - less.replies, descendants = c.descendants - less.descendants,
+    summary_at = greatest($3::bigint, c.summary_at + 1)
+FROM rest AS less
+WHERE NOT less.ended AND c.community_id = less.community_id AND c.id = less.id
+RETURNING c.community_id, c.id, c.replies, c.descendants, c.summary_at, less.descendants > 0`
+
+	// Deletes the count rows of erased events that have no replies left. Index: reply_counts_pkey.
+	sqlEraseReplyCounts = `
+DELETE FROM ingest.reply_counts c USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
+WHERE c.community_id = q.community_id AND c.id = q.id AND c.replies = 0 AND c.descendants = 0`
+)
+
+// replyCount is a row returned by sqlInsertReplies or sqlEraseReplies. Only the latter sets root.
+type replyCount struct {
+	community            int64
+	id                   []byte
+	replies, descendants int
+	at                   int64
+	root                 bool
+}
+
+func (c *replyCount) columns() []any {
+	return []any{&c.community, &c.id, &c.replies, &c.descendants, &c.at, &c.root}
+}
+
+func (c *replyCount) key() policy.EventKey {
+	return policy.EventKey{Community: c.community, ID: nostr.ID(c.id)}
+}
+
+// queueReplies adds replies to their threads. Duplicates are not counted twice.
+func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
+	var replies []*entry
+	for _, e := range entries {
+		if e.Reply != nil && e.Reply.Depth > 0 {
+			replies = append(replies, e)
+		}
+	}
+	if len(replies) == 0 {
+		return
+	}
+	slices.SortFunc(replies, compareIDs)
+	n := len(replies)
+	communities, ids, roots, parents := make([]int64, n), make([][]byte, n), make([][]byte, n), make([][]byte, n)
+	depths, broadcasts, pubkeys := make([]int16, n), make([]bool, n), make([][]byte, n)
+	created, expires := make([]int64, n), make([]int64, n)
+	for i, e := range replies {
+		communities[i], ids[i] = e.Community, e.Event.ID[:]
+		roots[i], parents[i] = bytesOf(e.Reply.Root), bytesOf(e.Reply.Parent)
+		depths[i], broadcasts[i], pubkeys[i] = int16(e.Reply.Depth), e.Reply.Broadcast, e.Event.PubKey[:]
+		created[i], expires[i] = e.Event.CreatedAt, e.ExpiresAt
+	}
+	insert := b.Queue(sqlInsertReplies,
+		communities, ids, roots, parents, depths, broadcasts, pubkeys, created, expires, t.begunAt/1e6)
+	if t.cfg.Key == nil {
+		return
+	}
+	isRoot := map[policy.EventKey]bool{}
+	for _, e := range replies {
+		isRoot[policy.EventKey{Community: e.Community, ID: e.Reply.Root}] = true
+	}
+	insert.Query(func(rows pgx.Rows) error {
+		var c replyCount
+		_, err := pgx.ForEachRow(rows, c.columns()[:5], func() error {
+			if isRoot[c.key()] {
+				t.recordThread(c.key(), c.replies, c.descendants, c.at)
+			}
+			return nil
+		})
+		return err
+	})
+	t.queueThreads(b, slices.Collect(maps.Keys(isRoot)))
+}
+
+// queueEraseReplies removes messages from their threads.
+func queueEraseReplies(b *pgx.Batch, list []storedEvent) {
+	if communities, ids := messageColumns(list); len(ids) > 0 {
+		b.Queue(sqlEraseReplies, communities, ids, 0)
+		b.Queue(sqlEraseReplyCounts, communities, ids)
+	}
+}
+
+// messageColumns returns the keys of the events that can be part of a thread.
+func messageColumns(list []storedEvent) (communities []int64, ids [][]byte) {
+	for _, st := range list {
+		if st.message {
+			communities, ids = append(communities, st.community), append(ids, bytesOf(st.id))
+		}
+	}
+	return communities, ids
+}

@@ -1,0 +1,141 @@
+package events
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Transact runs fn in a transaction that holds locks. It commits fn's writes together with the
+// effects queued on the Tx, and then publishes them. fn must call Tx.Enter before it changes a
+// community, and can be called again after a conflict.
+func (s *Store) Transact(ctx context.Context, locks txn.Locks, fn func(*txn.Tx) error) error {
+	return s.transact(ctx, locks, func(_ *transaction, tx *txn.Tx) error { return fn(tx) })
+}
+
+func (s *Store) transact(ctx context.Context, locks txn.Locks, fn func(*transaction, *txn.Tx) error) error {
+	var t *transaction
+	err := s.withSlot(ctx, func(conn *pgx.Conn) error {
+		t = s.newTransaction(nil)
+		b := &pgx.Batch{}
+		t.begin(b, locks)
+		if err := conn.SendBatch(ctx, b).Close(); err != nil {
+			return fmt.Errorf("acquire locks: %w", err)
+		}
+		tx := t.newTx(conn)
+		if err := fn(t, tx); err != nil {
+			return err
+		}
+		if err := t.applyEffects(ctx, tx, "", policy.MaxEmitBytes); err != nil {
+			return err
+		}
+		if err := t.reserve(ctx, conn); err != nil {
+			return err
+		}
+		return t.write(ctx, conn)
+	})
+	if err != nil {
+		return err
+	}
+	t.announceRevocations(ctx)
+	if t.row != nil && s.cfg.Publish != nil {
+		s.cfg.Publish(ctx, t.row)
+	}
+	return nil
+}
+
+// Modify runs fn on behalf of actor, holding the community lock and extraLocks exclusively. It
+// returns the community's resulting ACL version. See Transact.
+func (s *Store) Modify(
+	ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error, extraLocks ...int64,
+) (uint64, error) {
+	locks := txn.Locks{}
+	locks.Exclusive(txn.CommunityLock(community))
+	for _, key := range extraLocks {
+		locks.Exclusive(key)
+	}
+	var version uint64
+	err := s.Transact(ctx, locks, func(tx *txn.Tx) error {
+		tx.Actor = actor
+		if err := tx.Enter(ctx, community); err != nil {
+			return err
+		}
+		err := fn(tx)
+		version = tx.CommunityState().ACLVersion
+		return err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("modify community: %w", err)
+	}
+	return version, nil
+}
+
+// ModifyActive is like Modify but returns txn.ErrNoCommunity for an archived community. Use it for
+// requests from the community's users.
+func (s *Store) ModifyActive(
+	ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error,
+) (uint64, error) {
+	return s.Modify(ctx, community, actor, func(tx *txn.Tx) error {
+		if tx.CommunityState().Archived {
+			return txn.ErrNoCommunity
+		}
+		return fn(tx)
+	})
+}
+
+// Precheck runs fn without locks, so that an RPC can reject unauthorized callers before it calls
+// Modify.
+func (s *Store) Precheck(ctx context.Context, community int64, actor nostr.PubKey, fn func(txn.Reader) error) error {
+	return s.withSlot(ctx, func(conn *pgx.Conn) error {
+		return fn(txn.Reader{Conn: conn, Community: community, Actor: actor})
+	})
+}
+
+// withSlot calls Retry within the pool's share for non-batch work.
+func (s *Store) withSlot(ctx context.Context, fn func(*pgx.Conn) error) error {
+	if err := s.slots.Acquire(ctx, 1); err != nil {
+		return fmt.Errorf("wait for a connection slot: %w", err)
+	}
+	defer s.slots.Release(1)
+	return s.Retry(ctx, fn)
+}
+
+func (t *transaction) newTx(conn *pgx.Conn) *txn.Tx {
+	return &txn.Tx{
+		Reader: txn.Reader{Conn: conn},
+		Key:    t.cfg.Key, Now: t.begunAt / 1e6, MaxMessageBytes: t.cfg.MaxMessageBytes(), State: &t.state,
+	}
+}
+
+// applyEffects adds tx's effects to the transaction. budget is the number of bytes reserved for the
+// events that tx emits.
+func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent string, budget int) error {
+	t.log.AddAudit(tx.Effects.Audit...)
+	t.revocations = append(t.revocations, tx.Effects.Revocations...)
+	for _, ev := range tx.Effects.Erased {
+		list := []storedEvent{newStoredEvent(tx.Community, ev)}
+		if err := t.detachReplies(ctx, tx.Conn, list, 1); err != nil {
+			return err
+		}
+		if err := erase(ctx, tx.Conn, list); err != nil {
+			return fmt.Errorf("erase event: %w", err)
+		}
+	}
+	return t.sign(ctx, tx, traceparent, budget)
+}
+
+// announceRevocations must be called only after the commit.
+func (t *transaction) announceRevocations(ctx context.Context) {
+	if t.cfg.OnRevoke == nil {
+		return
+	}
+	for _, r := range t.revocations {
+		r.ACLVersion = t.state.Communities[r.Community].ACLVersion
+		t.cfg.OnRevoke(ctx, r)
+	}
+}

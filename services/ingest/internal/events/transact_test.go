@@ -1,0 +1,87 @@
+package events_test
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Within a second a member may come and go many times: each list replaces the one before, and each
+// delta is an event of its own.
+func TestEmit_RepeatedChangesGetDistinctEvents(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	alice := nostrtest.PubKey("alice")
+	for range 3 {
+		f.PutMember(f.Community, "alice", policy.RoleMember)
+		_, err := f.Directory.RemoveMember(t.Context(), f.Community, alice)
+		require.NoError(t, err)
+	}
+	require.Equal(t, map[string]string{nostrtest.PubKey("owner").String(): "owner"}, f.MemberList(f.Community))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 13534`))
+	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 8000`))
+	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 8001`))
+	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 33534`))
+}
+
+// What does not fit is the refusal of the change alone, and leaves nothing behind. Envelopes count.
+func TestEmit_RollsBackOverBudget(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	small := policy.MaxEmitBytes / (policy.EnvelopeOverhead + 300)
+	try := func(n int) error {
+		_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
+			for i := range n {
+				tx.Emit(txn.Draft{Kind: nostr.KindSystemMessage, Content: strconv.Itoa(i)})
+			}
+			return tx.BumpACL(t.Context())
+		})
+		return err
+	}
+	before := f.ACLVersion(f.Community)
+	var refused *txn.RejectedError
+	require.ErrorAs(t, try(small+10), &refused)
+	require.Equal(t, policy.EmitTooLarge, refused.Verdict)
+	require.Equal(t, before, f.ACLVersion(f.Community))
+	require.NoError(t, try(small/2))
+}
+
+// However many changes wait for a community, batches of the others find a connection.
+func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	other := f.NewCommunity("two.example", directory.AccessOpen)
+	release := f.HoldLock(txn.CommunityLock(f.Community), true)
+	most := int(f.Events.Pool.Config().MaxConns)
+	var waiting sync.WaitGroup
+	for i := range 2 * most {
+		key := nostrtest.PubKey("key " + strconv.Itoa(i))
+		waiting.Go(func() {
+			_, err := f.Directory.PutMember(t.Context(), f.Community, key, policy.RoleMember)
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	require.Eventually(t, func() bool {
+		return f.Count(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) >= max(most/events.NonBatchPoolDivisor,
+			1)
+	}, 10*time.Second, time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	for i := range 10 {
+		_, err := f.Events.Commit(ctx, []*policy.Candidate{f.CandidateIn(other, "alice", nostrtest.Content(strconv.Itoa(i)))})
+		require.NoError(t, err)
+	}
+	release()
+	waiting.Wait()
+}

@@ -1,0 +1,237 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Returns the attestationState for agent $2, owner $3 and expiration $4. Counts the owner's agents
+	// up to $5. Indexes: communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey,
+	// agents_owner.
+	sqlAttestationState = `
+SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
+    EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = $2)
+        OR EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = $3),
+    EXISTS (SELECT FROM ingest.community_members m WHERE m.community_id = c.id AND m.pubkey = $3),
+    known.owner, known.owner = $3 AND (known.until IS NULL OR coalesce(known.until >= $4, false)),
+    EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $3)
+        OR EXISTS (SELECT FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = c.id),
+    (SELECT count(*) FROM (SELECT FROM ingest.agents a WHERE a.owner = $3 AND a.community_id = c.id LIMIT $5) AS counted)
+FROM ingest.communities c
+LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = $2
+WHERE c.id = $1 AND c.archived_at IS NULL`
+
+	// Keeps the later expiration, because the agent could present that attestation again. Index:
+	// agents_pkey.
+	sqlAttest = `
+INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES ($1, $2, $3, $4)
+ON CONFLICT (community_id, pubkey) DO UPDATE
+SET until = CASE WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL ELSE greatest(agents.until, excluded.until) END`
+
+	// Returns an owner's agents and whether each one is a member in its own right. Indexes:
+	// agents_owner, community_members_pkey.
+	sqlAgentsOf = `
+SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0)
+FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1
+ORDER BY a.pubkey`
+
+	// Index: agents_until.
+	sqlExpiredAttestations = `
+SELECT community_id FROM ingest.agents WHERE until > '-infinity' AND until <= now()
+GROUP BY community_id ORDER BY min(until) LIMIT $1`
+
+	// Marks expired attestations as handled by setting until to -infinity. Indexes: agents_until,
+	// agents_pkey.
+	sqlExpireAttestations = `
+UPDATE ingest.agents a SET until = '-infinity'
+FROM (
+    SELECT pubkey FROM ingest.agents
+    WHERE until > '-infinity' AND until <= now() AND community_id = $1 ORDER BY until LIMIT $2
+) AS q
+WHERE a.community_id = $1 AND a.pubkey = q.pubkey
+RETURNING a.pubkey`
+)
+
+// Errors returned by Attest.
+var (
+	ErrNotMember     = errors.New("owner is not a member")
+	ErrOtherOwner    = errors.New("agent has another owner")
+	ErrNestedAgent   = errors.New("an agent cannot own agents")
+	ErrTooManyAgents = errors.New("too many agents")
+)
+
+// Attestation is an owner's verified statement that a key belongs to one of their agents (NIP-OA).
+type Attestation struct {
+	Community int64
+	// Agent and Owner must differ.
+	Agent, Owner nostr.PubKey
+	// Until is the expiration, or the zero Time for none.
+	Until time.Time
+}
+
+// attestationState holds the facts needed to accept or reject an attestation.
+type attestationState struct {
+	version              uint64        // the community's ACL version
+	closed, admitsAgents bool          // community settings
+	banned               bool          // the agent or the owner is banned
+	member               bool          // the owner is a member
+	nested               bool          // the owner is an agent, or the agent owns agents
+	owner                *nostr.PubKey // the agent's recorded owner, if any
+	covered              bool          // a recorded attestation lasts at least as long
+	agents               int           // the owner's agent count, capped at the limit
+}
+
+func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, maxAgents int) (attestationState, error) {
+	var st attestationState
+	var version int64
+	var owner []byte
+	var covered *bool
+	err := conn.QueryRow(ctx, sqlAttestationState, a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until), maxAgents).
+		Scan(&version, &st.closed, &st.admitsAgents, &st.banned, &st.member, &owner, &covered, &st.nested, &st.agents)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return st, txn.ErrNoCommunity
+	case err != nil:
+		return st, fmt.Errorf("read attestation state: %w", err)
+	}
+	st.version, st.covered = uint64(version), covered != nil && *covered
+	if owner != nil {
+		st.owner = new(nostr.PubKey(owner))
+	}
+	return st, nil
+}
+
+// check returns the reason to reject a, or nil.
+func (st *attestationState) check(a Attestation, maxAgents int) error {
+	switch {
+	case st.banned:
+		return ErrBanned
+	case st.closed && !st.member:
+		return ErrNotMember
+	case st.owner != nil && *st.owner != a.Owner:
+		return ErrOtherOwner
+	case st.nested:
+		return ErrNestedAgent
+	case st.owner == nil && st.agents >= maxAgents:
+		return ErrTooManyAgents
+	}
+	return nil
+}
+
+// Attest records an attestation and returns the ACL version from which it applies. maxAgents is the
+// limit per owner. It can return txn.ErrNoCommunity, ErrBanned, ErrNotMember, ErrOtherOwner,
+// ErrNestedAgent and ErrTooManyAgents.
+//
+// Agents attest on every connection, so repeated and rejected attestations are handled without the
+// community lock.
+func (s *Store) Attest(ctx context.Context, a Attestation, maxAgents int) (uint64, error) {
+	var st attestationState
+	err := s.db.Retry(ctx, func(conn *pgx.Conn) (err error) {
+		st, err = readAttestationState(ctx, conn, a, maxAgents)
+		return err
+	})
+	if err == nil {
+		err = st.check(a, maxAgents)
+	}
+	if err != nil || st.covered {
+		return st.version, err
+	}
+	return s.db.ModifyActive(ctx, a.Community, a.Agent, func(tx *txn.Tx) error { return attest(ctx, tx, a, maxAgents) })
+}
+
+func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error {
+	st, err := readAttestationState(ctx, tx.Conn, a, maxAgents)
+	if err == nil {
+		err = st.check(a, maxAgents)
+	}
+	if err != nil || st.covered {
+		return err
+	}
+	if _, err := tx.Conn.Exec(ctx, sqlAttest, a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until)); err != nil {
+		return fmt.Errorf("store attestation: %w", err)
+	}
+	tx.Audit(audit.AgentAttested, audit.User(a.Agent).With("owner", a.Owner.String()).Until(a.Until.Unix()))
+	if !st.closed || !st.admitsAgents {
+		return nil // the attestation grants no access
+	}
+	return tx.BumpACL(ctx)
+}
+
+// nullTime maps the zero Time to SQL NULL.
+func nullTime(t time.Time) any {
+	if t.IsZero() {
+		return nil
+	}
+	return t
+}
+
+// agentsOf returns an owner's agents, and the subset that are not members in their own right.
+// Attest bounds their number.
+func agentsOf(ctx context.Context, tx *txn.Tx, owner nostr.PubKey) (all, dependent []nostr.PubKey, err error) {
+	rows, err := tx.Conn.Query(ctx, sqlAgentsOf, tx.Community, owner[:])
+	if err != nil {
+		return nil, nil, fmt.Errorf("read agents: %w", err)
+	}
+	var key []byte
+	var member bool
+	if _, err := pgx.ForEachRow(rows, []any{&key, &member}, func() error {
+		all = append(all, nostr.PubKey(key))
+		if !member {
+			dependent = append(dependent, nostr.PubKey(key))
+		}
+		return nil
+	}); err != nil {
+		return nil, nil, fmt.Errorf("read agents: %w", err)
+	}
+	return all, dependent, nil
+}
+
+func collectKeys(rows pgx.Rows) ([]nostr.PubKey, error) {
+	keys, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (nostr.PubKey, error) {
+		var key []byte
+		err := row.Scan(&key)
+		return nostr.PubKey(key), err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read agent keys: %w", err)
+	}
+	return keys, nil
+}
+
+// ExpireAttestations processes up to limit expired attestations in each of up to limit communities,
+// and returns the number of communities. In a closed community it revokes the agents' connections
+// and bumps the ACL version to invalidate cached access.
+func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) {
+	communities, err := s.db.QueryIDs(ctx, sqlExpiredAttestations, limit)
+	if err != nil {
+		return 0, fmt.Errorf("find expired attestations: %w", err)
+	}
+	for _, community := range communities {
+		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+			rows, err := tx.Conn.Query(ctx, sqlExpireAttestations, community, limit)
+			if err != nil {
+				return err
+			}
+			expired, err := collectKeys(rows)
+			if err != nil || len(expired) == 0 || !tx.CommunityState().Closed {
+				return err
+			}
+			for _, agent := range expired {
+				tx.Revoke(agent)
+			}
+			return tx.BumpACL(ctx)
+		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
+			return 0, fmt.Errorf("expire attestations: %w", err)
+		}
+	}
+	return len(communities), nil
+}

@@ -1,0 +1,260 @@
+package membership
+
+import (
+	"context"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+var (
+	// TargetBanned rejects adding or promoting a banned user.
+	TargetBanned = policy.Invalid("target is banned: lift the ban first")
+	// Left is the OK response to a leave request.
+	Left = policy.Verdict{Message: "info: you have left this relay"}
+
+	notOwner     = policy.Invalid("actor not authorized: must be owner")
+	notModerator = policy.Invalid("actor not authorized: must be admin or owner")
+	notAMember   = policy.Invalid("target is not a relay member")
+)
+
+// RequireModerator returns a command.Handler.Precheck that responds with rejection unless the
+// author is an owner or admin.
+func RequireModerator[P any](rejection policy.Verdict) func(context.Context, txn.Reader, P) (policy.Verdict, error) {
+	return func(ctx context.Context, r txn.Reader, _ P) (policy.Verdict, error) {
+		if role, err := r.Role(ctx, r.Actor); err != nil || !role.Moderates() {
+			return rejection, err
+		}
+		return policy.Verdict{}, nil
+	}
+}
+
+// parseRole parses the role tag, which is required if fallback is empty. Commands cannot grant
+// ownership.
+func parseRole(c *policy.Candidate, fallback policy.Role) (policy.Role, policy.Verdict) {
+	role, ok := c.Event.Tags.First("role")
+	switch {
+	case !ok && fallback != "":
+		return fallback, policy.Verdict{}
+	case policy.Role(role) == policy.RoleAdmin, policy.Role(role) == policy.RoleMember:
+		return policy.Role(role), policy.Verdict{}
+	case policy.Role(role) == policy.RoleOwner:
+		return "", policy.Invalid("the owner role cannot be granted")
+	}
+	return "", policy.Invalid("role must be admin or member")
+}
+
+// AddMember is the payload of kind 9030. An existing member's role is left unchanged.
+type AddMember struct {
+	Target nostr.PubKey
+	Role   policy.Role
+}
+
+var addMemberHandler = command.Handler[*AddMember]{
+	Kind:     nostr.KindRelayAddMember,
+	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MemberEmitBytes},
+	Parse:    parseAddMember,
+	Precheck: RequireModerator[*AddMember](notModerator),
+	Execute:  addMember,
+	Action:   audit.MemberAdded,
+	Object: func(_ *txn.Tx, a *AddMember) audit.Object {
+		return audit.User(a.Target).With("requested_role", string(a.Role))
+	},
+}
+
+func parseAddMember(c *policy.Candidate) (*AddMember, policy.Verdict) {
+	target, v := command.ParseTarget(c)
+	if !v.Accepted() {
+		return nil, v
+	}
+	role, v := parseRole(c, policy.RoleMember)
+	return &AddMember{target, role}, v
+}
+
+func (a *AddMember) authorize(actor policy.Role) policy.Verdict {
+	switch {
+	case !actor.Moderates():
+		return notModerator
+	case a.Role == policy.RoleAdmin && actor != policy.RoleOwner:
+		return policy.Invalid("actor not authorized: only an owner can grant the admin role")
+	}
+	return policy.Verdict{}
+}
+
+func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, error) {
+	actor, err := tx.Role(ctx, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := a.authorize(actor); !v.Accepted() {
+		return v, nil
+	}
+	entry := modlog.Entry{Action: modlog.Allow, PubKey: a.Target[:], Subject: string(a.Role)}
+	switch target, err := tx.Role(ctx, a.Target); {
+	case err != nil:
+		return policy.Verdict{}, err
+	case target != "":
+		entry.Subject = string(target)
+		return policy.Verdict{}, modlog.Append(ctx, tx, entry)
+	}
+	if banned, err := tx.IsBanned(ctx, a.Target); err != nil || banned {
+		return TargetBanned, err
+	}
+	if err := Put(ctx, tx, a.Target, a.Role); err != nil {
+		return policy.Verdict{}, err
+	}
+	return policy.Verdict{}, modlog.Append(ctx, tx, entry)
+}
+
+// RemoveMember is the payload of kind 9031. Owners can remove admins and members; admins can remove
+// members.
+type RemoveMember struct{ Target nostr.PubKey }
+
+var removeMemberHandler = command.Handler[*RemoveMember]{
+	Kind:     nostr.KindRelayRemoveMember,
+	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:    parseRemoveMember,
+	Precheck: RequireModerator[*RemoveMember](notModerator),
+	Execute:  removeMember,
+	Action:   audit.MemberRemoved,
+	Object:   func(_ *txn.Tx, r *RemoveMember) audit.Object { return audit.User(r.Target) },
+}
+
+func parseRemoveMember(c *policy.Candidate) (*RemoveMember, policy.Verdict) {
+	target, v := command.ParseTarget(c)
+	return &RemoveMember{target}, v
+}
+
+func (r *RemoveMember) authorize(author nostr.PubKey, actor, target policy.Role) policy.Verdict {
+	switch {
+	case !actor.Moderates():
+		return notModerator
+	case author == r.Target:
+		return policy.Invalid("actor not authorized: cannot remove yourself")
+	case target == "":
+		return notAMember
+	case target == policy.RoleOwner:
+		return policy.Invalid("actor not authorized: cannot remove an owner")
+	case target == policy.RoleAdmin && actor != policy.RoleOwner:
+		return policy.Invalid("actor not authorized: only an owner can remove an admin")
+	}
+	return policy.Verdict{}
+}
+
+func removeMember(ctx context.Context, tx *txn.Tx, r *RemoveMember) (policy.Verdict, error) {
+	actor, target, err := Roles(ctx, tx, r.Target)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := r.authorize(tx.Actor, actor, target); !v.Accepted() {
+		return v, nil
+	}
+	admittedBy, err := Kick(ctx, tx, r.Target)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	return KickResponse(admittedBy), modlog.Append(ctx, tx, modlog.Entry{Action: modlog.Kick, PubKey: r.Target[:]})
+}
+
+// ChangeRole is the payload of kind 9032. Only owners can change roles.
+type ChangeRole struct {
+	Target nostr.PubKey
+	Role   policy.Role
+}
+
+var changeRoleHandler = command.Handler[*ChangeRole]{
+	Kind:     nostr.KindRelayChangeRole,
+	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MemberEmitBytes},
+	Parse:    parseChangeRole,
+	Precheck: RequireModerator[*ChangeRole](notOwner),
+	Execute:  changeRole,
+	Action:   audit.MemberRoleChanged,
+	Object:   func(_ *txn.Tx, r *ChangeRole) audit.Object { return audit.User(r.Target).With("role", string(r.Role)) },
+}
+
+func parseChangeRole(c *policy.Candidate) (*ChangeRole, policy.Verdict) {
+	target, v := command.ParseTarget(c)
+	if !v.Accepted() {
+		return nil, v
+	}
+	role, v := parseRole(c, "")
+	return &ChangeRole{target, role}, v
+}
+
+func (r *ChangeRole) authorize(author nostr.PubKey, actor, target policy.Role) policy.Verdict {
+	switch {
+	case actor != policy.RoleOwner:
+		return notOwner
+	case author == r.Target:
+		return policy.Invalid("actor not authorized: cannot change your own role")
+	case target == "":
+		return notAMember
+	case target == policy.RoleOwner:
+		return policy.Invalid("actor not authorized: cannot change the role of an owner")
+	}
+	return policy.Verdict{}
+}
+
+func changeRole(ctx context.Context, tx *txn.Tx, r *ChangeRole) (policy.Verdict, error) {
+	actor, target, err := Roles(ctx, tx, r.Target)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := r.authorize(tx.Actor, actor, target); !v.Accepted() {
+		return v, nil
+	}
+	// An agent stays a member while it is banned through its owner. It must not become a moderator.
+	if r.Role.Moderates() {
+		if banned, err := tx.IsBanned(ctx, r.Target); err != nil || banned {
+			return TargetBanned, err
+		}
+	}
+	if err := Put(ctx, tx, r.Target, r.Role); err != nil {
+		return policy.Verdict{}, err
+	}
+	return policy.Verdict{}, modlog.Append(ctx, tx,
+		modlog.Entry{Action: modlog.Role, PubKey: r.Target[:], Subject: string(r.Role)})
+}
+
+// Leave is the payload of kind 28936. Owners cannot leave.
+type Leave struct{}
+
+var leaveHandler = command.Handler[*Leave]{
+	Kind:     nostr.KindRelayLeaveRequest,
+	Rules:    policy.CommandRules{NeedsKey: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:    parseLeave,
+	Precheck: authorizeLeave,
+	Execute:  leave,
+	Action:   audit.MemberLeft,
+	Object:   func(tx *txn.Tx, _ *Leave) audit.Object { return audit.User(tx.Actor) },
+}
+
+func parseLeave(c *policy.Candidate) (*Leave, policy.Verdict) {
+	if c.Event.Tags.Count("-") == 0 {
+		return nil, policy.Invalid(`a leave request must have a "-" tag`)
+	}
+	return &Leave{}, policy.Verdict{}
+}
+
+func authorizeLeave(ctx context.Context, r txn.Reader, _ *Leave) (policy.Verdict, error) {
+	switch role, err := r.Role(ctx, r.Actor); {
+	case err != nil:
+		return policy.Verdict{}, err
+	case role == "":
+		return policy.Invalid("you are not a relay member"), nil
+	case role == policy.RoleOwner:
+		return policy.Invalid("relay owner cannot leave"), nil
+	}
+	return policy.Verdict{}, nil
+}
+
+func leave(ctx context.Context, tx *txn.Tx, l *Leave) (policy.Verdict, error) {
+	if v, err := authorizeLeave(ctx, tx.Reader, l); err != nil || !v.Accepted() {
+		return v, err
+	}
+	return Left, Remove(ctx, tx, tx.Actor)
+}

@@ -1,0 +1,207 @@
+package membership
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: invites_pkey.
+	sqlCountInvites = `SELECT count(*) FROM ingest.invites WHERE community_id = $1`
+
+	sqlInsertInvite = `
+INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at, max_uses)
+VALUES ($1, $2, $3, $4, now() + make_interval(secs => $5), nullif($6, 0))
+RETURNING expires_at`
+
+	// Always returns one row, even for an unknown code. A code is valid only while its creator is a
+	// moderator and is not banned. Indexes: invites_pkey, community_members_pkey, agents_pkey,
+	// banned_pubkeys_pkey.
+	sqlCheckClaim = `
+SELECT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = $2),
+    coalesce((SELECT m.role FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = $2), ''),
+    coalesce(i.role, ''), coalesce(i.expires_at <= now(), false), coalesce(i.uses >= i.max_uses, false)
+FROM (SELECT) AS one
+LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
+    AND EXISTS (SELECT FROM ingest.community_members c
+        WHERE c.community_id = $1 AND c.pubkey = i.created_by AND c.role IN ('owner', 'admin'))
+    AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = i.created_by OFFSET 0)`
+
+	// Scans at most MaxInvites rows. Index: invites_pkey.
+	sqlDeleteInvitesBy = `DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`
+
+	// Index: invites_pkey.
+	sqlUseInvite = `UPDATE ingest.invites SET uses = uses + 1 WHERE community_id = $1 AND code_hash = $2`
+
+	// Indexes: invites_expiry, invites_pkey.
+	sqlPruneInvites = `
+DELETE FROM ingest.invites i
+USING (
+    SELECT community_id, code_hash FROM ingest.invites
+    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED) AS q
+WHERE i.community_id = q.community_id AND i.code_hash = q.code_hash`
+)
+
+// MaxInvites is the maximum number of invites per community, including expired ones that have not
+// been pruned.
+const MaxInvites = 1000
+
+// codePrefix distinguishes stored codes from the self-verifying codes of Buzz-compatible relays.
+const codePrefix = "v2."
+
+// Errors returned by MintInvite and ClaimInvite.
+var (
+	ErrInviteInvalid  = errors.New("invite not found")
+	ErrInviteExpired  = errors.New("invite has expired")
+	ErrInviteUsedUp   = errors.New("invite has no uses left")
+	ErrAlreadyMember  = errors.New("user is already a member")
+	ErrPolicyRequired = errors.New("join policy not accepted")
+	ErrTooManyInvites = errors.New("too many open invites")
+)
+
+// Invite is a newly created invite.
+type Invite struct {
+	// Code is the secret to give to invitees. Only its hash is stored.
+	Code      string
+	ExpiresAt time.Time
+	// Event carries the code as an unstored, relay-signed kind 28935 event. It is nil without a relay
+	// key.
+	Event *nostr.Event
+}
+
+// inviteObject identifies an invite in the audit log by a prefix of its hash. Codes are random, so
+// this links claims to their invite without revealing the code.
+func inviteObject(code string) audit.Object {
+	return audit.Object{Type: "invite", ID: hex.EncodeToString(policy.HashInviteCode(code)[:8])}
+}
+
+// MintInvite creates an invite that is valid for ttl and for the given number of uses; 0 means
+// unlimited uses. It can return ErrNotModerator and ErrTooManyInvites.
+func (s *Store) MintInvite(
+	ctx context.Context, community int64, actor nostr.PubKey, ttl time.Duration, uses int,
+) (Invite, error) {
+	var random [18]byte
+	_, _ = rand.Read(random[:])
+	invite := Invite{Code: codePrefix + base64.RawURLEncoding.EncodeToString(random[:])}
+	_, err := AsModerator(ctx, s.db, community, actor, func(tx *txn.Tx) error {
+		var open int
+		if err := tx.Conn.QueryRow(ctx, sqlCountInvites, community).Scan(&open); err != nil {
+			return err
+		}
+		if open >= MaxInvites {
+			return ErrTooManyInvites
+		}
+		err := tx.Conn.QueryRow(ctx, sqlInsertInvite,
+			community, policy.HashInviteCode(invite.Code), policy.RoleMember, actor[:], ttl.Seconds(), uses,
+		).Scan(&invite.ExpiresAt)
+		if err != nil {
+			return err
+		}
+		tx.Audit(audit.InviteCreated,
+			inviteObject(invite.Code).Until(invite.ExpiresAt.Unix()).With("max_uses", strconv.Itoa(uses)))
+		if tx.Key == nil {
+			return nil
+		}
+		invite.Event = &nostr.Event{
+			Kind: nostr.KindRelayInvite, CreatedAt: tx.Now, Tags: nostr.Tags{{"-"}, {"claim", invite.Code}},
+		}
+		return invite.Event.Sign(tx.Key)
+	})
+	if err != nil {
+		return Invite{}, fmt.Errorf("mint invite: %w", err)
+	}
+	return invite, nil
+}
+
+// Claim is a user's request to join with an invite.
+type Claim struct {
+	Community int64
+	PubKey    nostr.PubKey
+	// Code is the invite code. Receipt is the result of JoinPolicy.Accept, if any.
+	Code, Receipt string
+}
+
+// ClaimInvite adds a member and returns the member's role. It can return ErrInviteInvalid,
+// ErrInviteExpired, ErrInviteUsedUp, ErrPolicyRequired and ErrBanned. For an existing member it
+// returns the current role and ErrAlreadyMember.
+//
+// Anyone can call it, so it validates the claim before it takes the community lock.
+func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
+	var role policy.Role
+	err := s.db.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
+		role, err = s.checkClaim(ctx, r, c.Code, c.Receipt)
+		return err
+	})
+	if err == nil {
+		_, err = s.db.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) (err error) {
+			tx.Audit(audit.InviteClaimed, inviteObject(c.Code))
+			role, err = s.claim(ctx, tx, c.Code, c.Receipt)
+			return err
+		})
+	}
+	if err != nil {
+		return role, fmt.Errorf("claim invite: %w", err)
+	}
+	return role, nil
+}
+
+// checkClaim returns the role that the code would give the actor, or one of ClaimInvite's errors.
+func (s *Store) checkClaim(ctx context.Context, r txn.Reader, code, receipt string) (policy.Role, error) {
+	var banned, expired, usedUp bool
+	var current, granted policy.Role
+	err := r.Conn.QueryRow(ctx, sqlCheckClaim, r.Community, r.Actor[:], policy.HashInviteCode(code)).
+		Scan(&banned, &current, &granted, &expired, &usedUp)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("look up invite: %w", err)
+	case banned:
+		return "", ErrBanned
+	case current != "":
+		return current, ErrAlreadyMember
+	case granted == "":
+		return "", ErrInviteInvalid
+	case expired:
+		return "", ErrInviteExpired
+	case usedUp:
+		return "", ErrInviteUsedUp
+	case s.joinPolicy != nil && !s.joinPolicy.Verify(r.Community, code, receipt):
+		return "", ErrPolicyRequired
+	}
+	return granted, nil
+}
+
+// claim validates the code, consumes one use and adds the actor as a member.
+func (s *Store) claim(ctx context.Context, tx *txn.Tx, code, receipt string) (policy.Role, error) {
+	role, err := s.checkClaim(ctx, tx.Reader, code, receipt)
+	if err != nil {
+		return role, err
+	}
+	if _, err := tx.Conn.Exec(ctx, sqlUseInvite, tx.Community, policy.HashInviteCode(code)); err != nil {
+		return "", fmt.Errorf("use invite: %w", err)
+	}
+	return role, Put(ctx, tx, tx.Actor, role)
+}
+
+// deleteInvitesBy deletes a former moderator's invites, so that they do not become valid again
+// after a later promotion.
+func deleteInvitesBy(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
+	return tx.Exec(ctx, "delete member's invites", sqlDeleteInvitesBy, tx.Community, pubkey[:])
+}
+
+// PruneInvites deletes up to limit invites that expired before the given time and returns the
+// number deleted.
+func (s *Store) PruneInvites(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.db.Prune(ctx, "prune invites", sqlPruneInvites, before, limit)
+}

@@ -1,0 +1,134 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Lists owners, then admins, then members, each in order of joining. Index:
+	// community_members_pkey.
+	sqlListMembers = `
+SELECT pubkey, role FROM ingest.community_members WHERE community_id = $1
+ORDER BY CASE role WHEN 'owner' THEN 0 WHEN 'admin' THEN 1 ELSE 2 END, added_at, pubkey
+LIMIT $2`
+
+	// Index: communities_members_due.
+	sqlListsDue = `SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`
+
+	// A second replica blocks on the row and then finds that the list is no longer due. Index:
+	// communities_pkey.
+	sqlClaimList = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at <= now()`
+
+	// Only the first change sets the due time, so later changes are signed together with it. Index:
+	// communities_pkey.
+	sqlDeferList = `
+UPDATE ingest.communities SET members_due_at = now() + make_interval(secs => $2) WHERE id = $1 AND members_due_at IS NULL`
+
+	// Index: communities_pkey.
+	sqlClearDue = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at IS NOT NULL`
+)
+
+// maxListed keeps the member list, at up to 90 bytes per entry, within policy.MaxEmitBytes. NIP-43
+// allows an incomplete list.
+const maxListed = 2500
+
+// roleDescriptions is published as kind 33534.
+var roleDescriptions = []struct {
+	role               policy.Role
+	label, description string
+}{
+	{policy.RoleOwner, "Owner", "Runs the community and appoints its admins."},
+	{policy.RoleAdmin, "Admin", "Invites and removes members, and moderates."},
+	{policy.RoleMember, "Member", "Reads and writes."},
+}
+
+// updateList emits the member list, or defers it to Store.SignMemberLists if it is long.
+func updateList(ctx context.Context, tx *txn.Tx) error {
+	if tx.Key == nil {
+		return nil
+	}
+	list, err := memberTags(ctx, tx, policy.MaxInlineMembers+1)
+	if err != nil {
+		return err
+	}
+	if len(list) > policy.MaxInlineMembers {
+		return tx.Exec(ctx, "defer member list", sqlDeferList, tx.Community, policy.MemberListDelay.Seconds())
+	}
+	if err := tx.Exec(ctx, "clear pending member list", sqlClearDue, tx.Community); err != nil {
+		return err
+	}
+	emitList(tx, list)
+	return nil
+}
+
+// memberTags returns a member tag for each of up to limit members.
+func memberTags(ctx context.Context, tx *txn.Tx, limit int) (nostr.Tags, error) {
+	rows, err := tx.Conn.Query(ctx, sqlListMembers, tx.Community, limit)
+	if err != nil {
+		return nil, fmt.Errorf("list members: %w", err)
+	}
+	var list nostr.Tags
+	var pubkey []byte
+	var role string
+	if _, err := pgx.ForEachRow(rows, []any{&pubkey, &role}, func() error {
+		list = append(list, nostr.Tag{"member", nostr.PubKey(pubkey).String(), role})
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("list members: %w", err)
+	}
+	return list, nil
+}
+
+// emitList emits the member list (kind 13534) and, once per community, the role descriptions.
+func emitList(tx *txn.Tx, list nostr.Tags) {
+	tx.Emit(txn.Draft{Kind: nostr.KindRelayMembers, Tags: append(nostr.Tags{{"-"}}, list...)})
+	for _, r := range roleDescriptions {
+		tx.Emit(txn.Draft{Kind: nostr.KindRelayRole, Once: true, Tags: nostr.Tags{
+			{"-"}, {"d", string(r.role)}, {"label", r.label}, {"description", r.description},
+		}})
+	}
+}
+
+// SignMemberLists signs up to limit deferred member lists that are due and returns the number
+// found. It takes the community lock in shared mode, which excludes membership changes without
+// blocking writers.
+func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
+	if !s.db.CanSign() {
+		return 0, nil
+	}
+	due, err := s.db.QueryIDs(ctx, sqlListsDue, limit)
+	for _, community := range due {
+		locks := txn.Locks{}
+		locks.Shared(txn.CommunityLock(community))
+		err = errors.Join(err, s.db.Transact(ctx, locks, func(tx *txn.Tx) error {
+			tag, err := tx.Conn.Exec(ctx, sqlClaimList, community)
+			if err != nil || tag.RowsAffected() == 0 {
+				return err
+			}
+			switch err := tx.Enter(ctx, community); {
+			case errors.Is(err, txn.ErrNoCommunity):
+				return nil
+			case err != nil:
+				return err
+			}
+			list, err := memberTags(ctx, tx, tx.ListLimit(maxListed))
+			if err != nil {
+				return err
+			}
+			emitList(tx, list)
+			return nil
+		}))
+	}
+	if err != nil {
+		return 0, fmt.Errorf("sign community member lists: %w", err)
+	}
+	return len(due), nil
+}

@@ -1,0 +1,176 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Returns true for an insert, false for a role change, and no row if nothing changed. Index:
+	// community_members_pkey.
+	sqlPutMember = `
+INSERT INTO ingest.community_members (community_id, pubkey, role) VALUES ($1, $2, $3)
+ON CONFLICT (community_id, pubkey) DO UPDATE SET role = excluded.role
+WHERE community_members.role <> excluded.role
+RETURNING xmax = 0`
+
+	// Index: community_members_pkey.
+	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
+
+	// Returns the owner through whom a non-member agent has access. Indexes: agents_pkey,
+	// communities_pkey, community_members_pkey, banned_pubkeys_pkey.
+	sqlAdmittedBy = `
+SELECT a.owner FROM ingest.agents a
+WHERE a.community_id = $1 AND a.pubkey = $2
+    AND EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = $1 AND m.pubkey = $2 OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = $2 OFFSET 0)`
+)
+
+var (
+	// ErrNotModerator means that the actor is not an owner or admin of the community, or is banned.
+	ErrNotModerator = errors.New("actor is not a moderator")
+	// ErrBanned means that the user is banned from the community.
+	ErrBanned = errors.New("user is banned")
+)
+
+// AsModerator runs fn under the exclusive community lock and returns the resulting ACL version. It
+// returns ErrNotModerator unless actor is an owner or admin. It also checks this before locking, so
+// unauthorized callers cannot stall the community.
+func AsModerator(
+	ctx context.Context, db *events.Store, community int64, actor nostr.PubKey, fn func(*txn.Tx) error,
+) (uint64, error) {
+	err := db.Precheck(ctx, community, actor, func(r txn.Reader) error { return requireModerator(ctx, r) })
+	if err != nil {
+		return 0, err
+	}
+	return db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
+		if err := requireModerator(ctx, tx.Reader); err != nil {
+			return err
+		}
+		return fn(tx)
+	})
+}
+
+func requireModerator(ctx context.Context, r txn.Reader) error {
+	role, err := r.Role(ctx, r.Actor)
+	if err != nil {
+		return err
+	}
+	// An agent keeps its own role while it is banned through its owner.
+	banned, err := r.IsBanned(ctx, r.Actor)
+	if err == nil && (banned || !role.Moderates()) {
+		return ErrNotModerator
+	}
+	return err
+}
+
+// Roles returns the community roles of tx.Actor and of the user with the given key.
+func Roles(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (actor, target policy.Role, err error) {
+	if actor, err = tx.Role(ctx, tx.Actor); err != nil {
+		return "", "", err
+	}
+	target, err = tx.Role(ctx, key)
+	return actor, target, err
+}
+
+// Put adds a member or changes a member's role. If anything changed, it emits the NIP-43 events and
+// bumps the ACL version.
+func Put(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role) error {
+	changed, err := Upsert(ctx, tx, pubkey, role)
+	if err != nil || !changed {
+		return err
+	}
+	return tx.BumpACL(ctx)
+}
+
+// Upsert is like Put but does not bump the ACL version, for use in a community that was just
+// created. It reports whether anything changed.
+func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role) (bool, error) {
+	var added bool
+	err := tx.Conn.QueryRow(ctx, sqlPutMember, tx.Community, pubkey[:], role).Scan(&added)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("store member: %w", err)
+	}
+	if added {
+		tx.Emit(txn.Draft{Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}}})
+	}
+	if !added && !role.Moderates() {
+		if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
+			return false, err
+		}
+	}
+	return true, updateList(ctx, tx)
+}
+
+// Remove removes a user from the community and its channels and deletes the user's invites. Agents
+// that depend on the user for access leave their channels too. Remove revokes the agents'
+// connections but not the user's, so a user who leaves still receives the response.
+func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
+	if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
+		return err
+	}
+	agents, dependent, err := agentsOf(ctx, tx, pubkey)
+	if err != nil {
+		return err
+	}
+	inChannels, err := channel.RemoveFromAll(ctx, tx, append(dependent, pubkey))
+	if err != nil {
+		return err
+	}
+	for _, agent := range agents {
+		tx.Revoke(agent)
+	}
+	tag, err := tx.Conn.Exec(ctx, sqlRemoveMember, tx.Community, pubkey[:])
+	if err != nil {
+		return fmt.Errorf("remove member: %w", err)
+	}
+	wasMember := tag.RowsAffected() > 0
+	if wasMember {
+		tx.Emit(txn.Draft{Kind: nostr.KindRelayMemberRemoved, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}}})
+		if err := updateList(ctx, tx); err != nil {
+			return err
+		}
+	}
+	if !wasMember && !inChannels {
+		return nil
+	}
+	return tx.BumpACL(ctx)
+}
+
+// Kick calls Remove and, in a closed community, revokes the user's connections. If the user is an
+// agent that still has access to a closed community through its owner, Kick returns that owner.
+func Kick(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (admittedBy *nostr.PubKey, err error) {
+	if err := Remove(ctx, tx, pubkey); err != nil || !tx.CommunityState().Closed {
+		return nil, err
+	}
+	tx.Revoke(pubkey)
+	var owner []byte
+	switch err := tx.Conn.QueryRow(ctx, sqlAdmittedBy, tx.Community, pubkey[:]).Scan(&owner); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("check access through owner: %w", err)
+	}
+	return new(nostr.PubKey(owner)), nil
+}
+
+// KickResponse returns the OK response for a result of Kick. An owner in the response tells the
+// moderator that the agent keeps its access until it is banned or its owner is removed.
+func KickResponse(admittedBy *nostr.PubKey) policy.Verdict {
+	if admittedBy == nil {
+		return policy.Verdict{}
+	}
+	return policy.Response(map[string]any{"admitted_by": admittedBy.String()})
+}

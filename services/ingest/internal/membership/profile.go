@@ -1,0 +1,125 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"unicode"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: community_members_pkey.
+	sqlHasModerator = `
+SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND role IN ('owner', 'admin'))`
+
+	// Index: communities_pkey.
+	sqlSetIcon = `UPDATE ingest.communities SET icon = $2 WHERE id = $1`
+)
+
+const (
+	maxIconURLBytes  = 2048
+	maxIconDataBytes = 96 << 10
+)
+
+// NoRepliesInChannel rejects thread_replies_in_channel=true. Channel windows never include thread
+// replies.
+var NoRepliesInChannel = policy.Restricted("this relay does not show thread replies in channels")
+
+// SetProfile is the payload of kind 9033, which edits the community's profile.
+type SetProfile struct {
+	// Icon is an http, https or data URL. An empty string clears the icon and nil leaves it unchanged.
+	Icon *string
+	// Display is true if the command has a thread_replies_in_channel tag.
+	Display bool
+}
+
+var setProfileHandler = command.Handler[*SetProfile]{
+	Kind:     nostr.KindRelaySetProfile,
+	Rules:    policy.CommandRules{AllowTimedOut: true},
+	Parse:    parseSetProfile,
+	Precheck: authorizeProfile,
+	Execute:  setProfile,
+	Action:   audit.CommunityUpdated,
+	Object:   func(*txn.Tx, *SetProfile) audit.Object { return audit.Community().With("setting", "profile") },
+}
+
+// parseSetProfile parses the command. A command without tags clears the icon, as older clients
+// expect.
+func parseSetProfile(c *policy.Candidate) (*SetProfile, policy.Verdict) {
+	icon, hasIcon := c.Event.Tags.First("icon")
+	replies, display := c.Event.Tags.First("thread_replies_in_channel")
+	switch {
+	case !hasIcon && !display && len(c.Event.Tags) > 0:
+		return nil, policy.Invalid("missing icon or thread_replies_in_channel tag")
+	case !isIcon(icon):
+		return nil, policy.Invalid("icon must be an http or https URL, or an image as a data URL")
+	}
+	if display {
+		switch strings.ToLower(replies) {
+		case "false", "0", "no", "off":
+		case "true", "1", "yes", "on":
+			return nil, NoRepliesInChannel
+		default:
+			return nil, policy.Invalid("thread_replies_in_channel must be true or false")
+		}
+	}
+	p := &SetProfile{Display: display}
+	if hasIcon || !display {
+		p.Icon = &icon
+	}
+	return p, policy.Verdict{}
+}
+
+func isIcon(icon string) bool {
+	switch {
+	case icon == "":
+		return true
+	case strings.ContainsFunc(icon, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }):
+		return false
+	case strings.HasPrefix(icon, "data:"):
+		return strings.HasPrefix(icon, "data:image/") && len(icon) <= maxIconDataBytes
+	}
+	u, err := url.Parse(icon)
+	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != "" && len(icon) <= maxIconURLBytes
+}
+
+// authorizeProfile requires a moderator, except that anyone may set the icon of a community that
+// has none.
+func authorizeProfile(ctx context.Context, r txn.Reader, p *SetProfile) (policy.Verdict, error) {
+	actor, err := r.Role(ctx, r.Actor)
+	if err != nil || actor.Moderates() {
+		return policy.Verdict{}, err
+	}
+	var hasModerator bool
+	if err := r.Conn.QueryRow(ctx, sqlHasModerator, r.Community).Scan(&hasModerator); err != nil {
+		return policy.Verdict{}, fmt.Errorf("check for moderators: %w", err)
+	}
+	if hasModerator || p.Display {
+		return notModerator, nil
+	}
+	return policy.Verdict{}, nil
+}
+
+func setProfile(ctx context.Context, tx *txn.Tx, p *SetProfile) (policy.Verdict, error) {
+	v, err := authorizeProfile(ctx, tx.Reader, p)
+	if err != nil || !v.Accepted() || p.Icon == nil {
+		return v, err
+	}
+	if _, err := tx.Conn.Exec(ctx, sqlSetIcon, tx.Community, *p.Icon); err != nil {
+		return policy.Verdict{}, fmt.Errorf("set icon: %w", err)
+	}
+	// Only changes by moderators belong in the moderation log.
+	actor, err := tx.Role(ctx, tx.Actor)
+	if err != nil || !actor.Moderates() {
+		return policy.Verdict{}, err
+	}
+	return policy.Verdict{}, modlog.Append(ctx, tx, modlog.Entry{Action: modlog.Describe})
+}

@@ -1,0 +1,303 @@
+package moderation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strconv"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Indexes: event_ids_pkey, events_time.
+const sqlEvent = `
+SELECT e.raw FROM ingest.event_ids i
+JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
+WHERE i.community_id = $1 AND i.id = $2`
+
+const (
+	// Index: banned_events_pkey.
+	sqlBanEvent = `
+INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES ($1, $2, $3, $4)
+ON CONFLICT DO NOTHING`
+
+	// Index: banned_events_pkey.
+	sqlUnbanEvent = `DELETE FROM ingest.banned_events WHERE community_id = $1 AND id = $2`
+
+	// Index: allowed_kinds_pkey.
+	sqlAllowKind = `INSERT INTO ingest.allowed_kinds (community_id, kind) VALUES ($1, $2) ON CONFLICT DO NOTHING`
+
+	// Index: allowed_kinds_pkey.
+	sqlDisallowKind = `DELETE FROM ingest.allowed_kinds WHERE community_id = $1 AND kind = $2`
+
+	// Index: blocked_networks_pkey.
+	sqlCountNetworks = `SELECT count(*) FROM ingest.blocked_networks WHERE community_id = $1 AND network <> $2`
+
+	// Index: blocked_networks_pkey.
+	sqlBlockNetwork = `
+INSERT INTO ingest.blocked_networks (community_id, network, reason, decided_by) VALUES ($1, $2, $3, $4)
+ON CONFLICT DO NOTHING`
+
+	// Index: blocked_networks_pkey.
+	sqlUnblockNetwork = `DELETE FROM ingest.blocked_networks WHERE community_id = $1 AND network = $2`
+
+	// A NULL argument leaves its column unchanged. Index: communities_pkey.
+	sqlUpdateSettings = `
+UPDATE ingest.communities
+SET name = coalesce($2, name), description = coalesce($3, description), icon = coalesce($4, icon), min_pow = coalesce($5, min_pow)
+WHERE id = $1`
+)
+
+// MaxNetworks is the maximum number of blocked networks per community. Every gateway keeps them in
+// memory.
+const MaxNetworks = 1024
+
+// ErrTooManyNetworks means that the community already blocks MaxNetworks networks.
+var ErrTooManyNetworks = errors.New("too many blocked networks")
+
+// OwnerBanned rejects allowing an agent that would remain banned through its owner.
+var OwnerBanned = policy.Invalid("target is banned with its owner: lift that ban first")
+
+// Request identifies the caller of a NIP-86 method.
+type Request struct {
+	Community int64
+	Actor     nostr.PubKey
+	// Reason is optional. It appears in the moderation log and in ban lists.
+	Reason string
+}
+
+// Result is the outcome of a NIP-86 method.
+type Result struct {
+	// ACLVersion is the community's ACL version after the change.
+	ACLVersion uint64
+	// AdmittedBy is the owner through whom a removed agent still has access, if any.
+	AdmittedBy *nostr.PubKey
+}
+
+// Change is a NIP-86 method with its arguments. Every Change is idempotent.
+type Change struct {
+	entry  modlog.Entry
+	action audit.Action
+	object audit.Object
+	apply  func(ctx context.Context, tx *changeTx) error
+}
+
+// changeTx is the transaction in which a Change is applied.
+type changeTx struct {
+	*txn.Tx
+	reason string
+	result *Result
+}
+
+// Moderate applies c and records it in the moderation and audit logs. It can return
+// membership.ErrNotModerator, ErrTooManyNetworks, txn.ErrNoCommunity and a *txn.RejectedError.
+func (s *Store) Moderate(ctx context.Context, req Request, c Change) (result Result, err error) {
+	c.entry.Reason = req.Reason
+	result.ACLVersion, err = membership.AsModerator(ctx, s.db, req.Community, req.Actor, func(tx *txn.Tx) error {
+		if err := c.apply(ctx, &changeTx{Tx: tx, reason: req.Reason, result: &result}); err != nil {
+			return err
+		}
+		tx.Audit(c.action, c.object)
+		return modlog.Append(ctx, tx, c.entry)
+	})
+	return result, err
+}
+
+// asError converts a rejection to a *txn.RejectedError.
+func asError(v policy.Verdict, err error) error {
+	if err == nil && !v.Accepted() {
+		return &txn.RejectedError{Verdict: v}
+	}
+	return err
+}
+
+// BanPubKey permanently bans a user and removes the user from the community and its channels.
+func BanPubKey(pubkey nostr.PubKey) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Ban, PubKey: pubkey[:]},
+		action: audit.UserBanned, object: audit.User(pubkey),
+		apply: func(ctx context.Context, tx *changeTx) error {
+			if err := asError(authorizeWithAgents(ctx, tx.Tx, pubkey)); err != nil {
+				return err
+			}
+			return ban(ctx, tx.Tx, &Sanction{Target: pubkey, Reason: tx.reason})
+		},
+	}
+}
+
+// UnbanPubKey lifts a user's ban. It does not restore membership.
+func UnbanPubKey(pubkey nostr.PubKey) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Unban, PubKey: pubkey[:]},
+		action: audit.UserUnbanned, object: audit.User(pubkey),
+		apply: func(ctx context.Context, tx *changeTx) error { return unban(ctx, tx.Tx, pubkey) },
+	}
+}
+
+// AllowPubKey lifts a user's ban and adds the user as a member. An existing member's role is
+// unchanged. It fails with OwnerBanned for the agent of a banned owner.
+func AllowPubKey(pubkey nostr.PubKey) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Allow, PubKey: pubkey[:]},
+		action: audit.UserAllowed, object: audit.User(pubkey),
+		apply: func(ctx context.Context, tx *changeTx) error {
+			if err := unban(ctx, tx.Tx, pubkey); err != nil {
+				return err
+			}
+			role, err := tx.Role(ctx, pubkey)
+			if err != nil || role != "" {
+				return err
+			}
+			switch banned, err := tx.IsBanned(ctx, pubkey); {
+			case err != nil:
+				return err
+			case banned:
+				return &txn.RejectedError{Verdict: OwnerBanned}
+			}
+			return membership.Put(ctx, tx.Tx, pubkey, policy.RoleMember)
+		},
+	}
+}
+
+// UnallowPubKey removes a user from the community and its channels.
+func UnallowPubKey(pubkey nostr.PubKey) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Kick, PubKey: pubkey[:]},
+		action: audit.MemberRemoved, object: audit.User(pubkey),
+		apply: func(ctx context.Context, tx *changeTx) error {
+			err := asError(authorize(ctx, tx.Tx, pubkey))
+			if err == nil {
+				tx.result.AdmittedBy, err = membership.Kick(ctx, tx.Tx, pubkey)
+			}
+			return err
+		},
+	}
+}
+
+// BanEvent deletes an event if it is stored, blocks its resubmission and closes the reports about
+// it.
+func BanEvent(id nostr.ID) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Delete, Event: id[:]},
+		action: audit.EventBanned, object: audit.Event(id),
+		apply: func(ctx context.Context, tx *changeTx) error { return banEvent(ctx, tx.Tx, id, tx.reason) },
+	}
+}
+
+func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) error {
+	b := &pgx.Batch{}
+	b.Queue(sqlEvent, tx.Community, id[:]).Query(func(rows pgx.Rows) error {
+		var raw []byte
+		_, err := pgx.ForEachRow(rows, []any{&raw}, func() error {
+			ev, err := wire.DecodeEvent(raw, wire.Limits{})
+			if err == nil {
+				tx.Erase(ev)
+			}
+			return err
+		})
+		return err
+	})
+	b.Queue(sqlBanEvent, tx.Community, id[:], reason, tx.Actor[:])
+	b.Queue(sqlDecideReports, tx.Community, id[:], tx.Actor[:])
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return fmt.Errorf("ban event: %w", err)
+	}
+	return nil
+}
+
+// AllowEvent lifts an event's ban and closes the reports about it.
+func AllowEvent(id nostr.ID) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.AllowEvent, Event: id[:]},
+		action: audit.EventAllowed, object: audit.Event(id),
+		apply: func(ctx context.Context, tx *changeTx) error {
+			b := &pgx.Batch{}
+			b.Queue(sqlUnbanEvent, tx.Community, id[:])
+			b.Queue(sqlDecideReports, tx.Community, id[:], tx.Actor[:])
+			return tx.Conn.SendBatch(ctx, b).Close()
+		},
+	}
+}
+
+// AllowKind adds a kind to the allow-list. A non-empty list excludes all other kinds.
+func AllowKind(k nostr.Kind) Change {
+	return kindChange(k, modlog.AllowKind, audit.KindAllowed, sqlAllowKind)
+}
+
+// DisallowKind removes a kind from the allow-list. An empty list allows every kind.
+func DisallowKind(k nostr.Kind) Change {
+	return kindChange(k, modlog.DisallowKind, audit.KindDisallowed, sqlDisallowKind)
+}
+
+func kindChange(k nostr.Kind, logAction string, action audit.Action, query string) Change {
+	number := strconv.Itoa(int(k))
+	return Change{
+		entry:  modlog.Entry{Action: logAction, Subject: number},
+		action: action, object: audit.Object{Type: "kind", ID: number},
+		apply: func(ctx context.Context, tx *changeTx) error {
+			return tx.Exec(ctx, "update allowed kinds", query, tx.Community, int32(k))
+		},
+	}
+}
+
+// BlockNetwork denies access from a network, which must be masked and not IPv4-mapped.
+func BlockNetwork(network netip.Prefix) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Block, Subject: network.String()},
+		action: audit.NetworkBlocked, object: audit.Network(network),
+		apply: func(ctx context.Context, tx *changeTx) error {
+			var others int
+			if err := tx.Conn.QueryRow(ctx, sqlCountNetworks, tx.Community, network).Scan(&others); err != nil {
+				return err
+			}
+			if others >= MaxNetworks {
+				return ErrTooManyNetworks
+			}
+			tx.RevokeNetwork(network)
+			return tx.Exec(ctx, "block network", sqlBlockNetwork, tx.Community, network, tx.reason, tx.Actor[:])
+		},
+	}
+}
+
+// UnblockNetwork undoes BlockNetwork.
+func UnblockNetwork(network netip.Prefix) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Unblock, Subject: network.String()},
+		action: audit.NetworkUnblocked, object: audit.Network(network),
+		apply: func(ctx context.Context, tx *changeTx) error {
+			return tx.Exec(ctx, "unblock network", sqlUnblockNetwork, tx.Community, network)
+		},
+	}
+}
+
+// Settings holds the community settings that moderators can change. Nil fields are left unchanged.
+type Settings struct {
+	// Name, About and Icon appear in the NIP-11 document.
+	Name, About, Icon *string
+	// MinPow is the minimum proof-of-work difficulty in bits (NIP-13), from 0 to 64.
+	MinPow *int16
+}
+
+// UpdateSettings changes the community's settings.
+func UpdateSettings(s Settings) Change {
+	object := audit.Community().With("setting", "profile")
+	if s.MinPow != nil {
+		object = audit.Community().With("min_pow", strconv.Itoa(int(*s.MinPow)))
+	}
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Describe},
+		action: audit.CommunityUpdated, object: object,
+		apply: func(ctx context.Context, tx *changeTx) error {
+			return tx.Exec(ctx, "update settings", sqlUpdateSettings, tx.Community, s.Name, s.About, s.Icon, s.MinPow)
+		},
+	}
+}

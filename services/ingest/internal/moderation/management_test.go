@@ -1,0 +1,243 @@
+package moderation_test
+
+import (
+	"context"
+	"net/netip"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// TestManagementIsLogged has every change of NIP-86 in the log.
+func TestModerate_LogsEveryChange(t *testing.T) {
+	f := storetest.New(t)
+	bob := nostrtest.PubKey("bob")
+	network := netip.MustParsePrefix("192.0.2.0/24")
+	changes := []moderation.Change{
+		moderation.BanPubKey(bob), moderation.UnbanPubKey(bob), moderation.AllowPubKey(bob), moderation.UnallowPubKey(bob),
+		moderation.BanEvent(nostr.ID{1}),
+		moderation.AllowEvent(nostr.ID{1}),
+		moderation.AllowKind(1), moderation.DisallowKind(1), moderation.BlockNetwork(network),
+		moderation.UnblockNetwork(network),
+		moderation.UpdateSettings(moderation.Settings{Name: new("One")}),
+	}
+	for _, c := range changes {
+		f.Moderate(c)
+	}
+	require.Equal(t, len(changes), f.Count(`
+SELECT count(DISTINCT action) FROM ingest.moderation_actions WHERE actor = $1 AND command_id IS NULL AND reason = 'because'`,
+		storetest.Key("owner")))
+}
+
+func TestModerate_RequiresModerator(t *testing.T) {
+	f := storetest.New(t)
+	second := f.NewCommunity("two.example", directory.AccessOpen)
+	for name, role := range map[string]policy.Role{"admin": "admin", "member": "member"} {
+		_, err := f.Directory.PutMember(t.Context(), f.Community, nostrtest.PubKey(name), role)
+		require.NoError(t, err)
+	}
+	for _, c := range []struct {
+		name      string
+		community int64
+		allowed   bool
+	}{
+		{"owner", f.Community, true},
+		{"admin", f.Community, true},
+		{"member", f.Community, false},
+		{"stranger", f.Community, false},
+		{"admin", second, false},
+		{"owner", 999, false},
+	} {
+		_, err := f.Moderation.Moderate(t.Context(),
+			moderation.Request{Community: c.community, Actor: nostrtest.PubKey(c.name)}, moderation.AllowKind(1))
+		if c.allowed {
+			require.NoError(t, err, c.name)
+			continue
+		}
+		require.ErrorIs(t, err, membership.ErrNotModerator, c.name)
+	}
+	for _, change := range []moderation.Change{
+		moderation.BanPubKey(nostrtest.PubKey("owner")), moderation.UnallowPubKey(nostrtest.PubKey("owner")),
+	} {
+		_, err := f.Moderation.Moderate(t.Context(),
+			moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("admin")}, change)
+		var refused *txn.RejectedError
+		require.ErrorAs(t, err, &refused)
+		require.Equal(t, moderation.OwnerProtected, refused.Verdict)
+	}
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`))
+}
+
+func TestBanPubKey_BlocksWritesAndIsIdempotent(t *testing.T) {
+	f := storetest.New(t)
+	bob := nostrtest.PubKey("bob")
+	note := func(content string) *policy.Candidate { return f.Candidate("bob", nostrtest.Content(content)) }
+	wrap := f.Candidate("throw-away", nostrtest.Kind(1059), storetest.P("alice"))
+	wrap.Principal = []nostr.PubKey{nostrtest.PubKey("alice"), bob}
+	require.EqualValues(t, 2, f.Moderate(moderation.AllowPubKey(bob)))
+	require.EqualValues(t, 2, f.Moderate(moderation.AllowPubKey(bob)), "a member already")
+	f.MustAccept(note("1"))
+
+	require.EqualValues(t, 3, f.Moderate(moderation.BanPubKey(bob)))
+	require.EqualValues(t, 3, f.Moderate(moderation.BanPubKey(bob)))
+	require.Equal(t, policy.Banned, f.Submit(note("2")))
+	require.Equal(t, policy.Banned, f.Submit(wrap), "a throw-away key hides nobody")
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.community_members`))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE reason = 'because' AND decided_by = $1`,
+		storetest.Key("owner")))
+	st, err := f.Events.ReadState(t.Context(), []*policy.Candidate{note("2")})
+	require.NoError(t, err)
+	require.Equal(t, policy.Banned, policy.Authorize(note("2"), st), "ephemeral events as well")
+
+	require.EqualValues(t, 4, f.Moderate(moderation.UnbanPubKey(bob)))
+	require.EqualValues(t, 4, f.Moderate(moderation.UnbanPubKey(bob)))
+	f.MustAccept(note("2"))
+	require.EqualValues(t, 5, f.Moderate(moderation.BanPubKey(bob)), "also of somebody who is no member")
+	require.EqualValues(t, 6, f.Moderate(moderation.AllowPubKey(bob)))
+	f.MustAccept(note("3"), wrap)
+	require.EqualValues(t, 7, f.Moderate(moderation.UnallowPubKey(bob)))
+	require.EqualValues(t, 7, f.Moderate(moderation.UnallowPubKey(bob)))
+	f.MustAccept(note("4")) // it is an open community
+}
+
+func TestAllowPubKey_KeepsExistingRole(t *testing.T) {
+	f := storetest.New(t)
+	require.EqualValues(t, 1, f.Moderate(moderation.AllowPubKey(nostrtest.PubKey("owner"))))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.community_members WHERE role = 'owner'`))
+}
+
+// TestABanWaitsForBatchesInFlight bans a key whose event is between its judgement and its commit.
+func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
+	f := storetest.New(t)
+	tx, err := f.Admin.Begin(t.Context())
+	require.NoError(t, err)
+	defer tx.Rollback(context.WithoutCancel(t.Context()))
+	_, err = tx.Exec(t.Context(), `SELECT pg_advisory_xact_lock_shared($1)`, txn.CommunityLock(f.Community))
+	require.NoError(t, err)
+	done := make(chan error, 1)
+	go func() {
+		_, err := f.Moderation.Moderate(t.Context(),
+			moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("owner")},
+			moderation.BanPubKey(nostrtest.PubKey("bob")))
+		done <- err
+	}()
+	require.Eventually(t, func() bool { // Postgres tells nobody who begins to wait
+		return f.Count(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) == 1
+	}, 30*time.Second, 5*time.Millisecond)
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`))
+	require.NoError(t, tx.Commit(t.Context()))
+	require.NoError(t, <-done)
+	require.Equal(t, policy.Banned, f.Submit(f.Candidate("bob")))
+}
+
+func TestBanEvent_ErasesAndBlocksEvent(t *testing.T) {
+	f := storetest.New(t)
+	second := f.NewCommunity("two.example", directory.AccessOpen)
+	bad := f.Candidate("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
+	kept, elsewhere := f.Candidate("bob"),
+		f.CandidateIn(second, "bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
+	never := f.Candidate("alice", nostrtest.Content("never seen"))
+	f.MustAccept(bad, kept, elsewhere)
+	require.EqualValues(t, 1, f.Moderate(moderation.BanEvent(bad.Event.ID)))
+	require.EqualValues(t, 1, f.Moderate(moderation.BanEvent(bad.Event.ID)))
+	f.Moderate(moderation.BanEvent(never.Event.ID))
+	f.RequireStored(kept, elsewhere)
+	require.Equal(t, policy.BannedEvent, f.Submit(bad))
+	require.Equal(t, policy.BannedEvent, f.Submit(never))
+	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.banned_events WHERE reason = 'because'`))
+	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.decided_reports`))
+
+	f.Moderate(moderation.AllowEvent(bad.Event.ID))
+	f.Moderate(moderation.AllowEvent(kept.Event.ID))
+	f.MustAccept(bad)
+	f.RequireStored(kept, elsewhere, bad)
+	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.decided_reports`))
+
+	// What is reported again after a decision, since it was edited, is decided on again.
+	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.decided_reports SET decided_at = now() - interval '1 day'`)
+	require.NoError(t, err)
+	f.Moderate(moderation.AllowEvent(kept.Event.ID))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.decided_reports WHERE decided_at > now() - interval '1 hour' AND target_id = $1`, kept.Event.ID[:]))
+}
+
+func TestAllowKind_ExcludesOtherKinds(t *testing.T) {
+	f := storetest.New(t)
+	second := f.NewCommunity("two.example", directory.AccessOpen)
+	reaction := func(community int64, content string) *policy.Candidate {
+		return f.CandidateIn(community, "bob", nostrtest.Kind(7), nostrtest.Content(content))
+	}
+	f.Moderate(moderation.AllowKind(1))
+	f.Moderate(moderation.AllowKind(1))
+	f.MustAccept(f.Candidate("bob"), reaction(second, "+"))
+	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "kind 7 is not accepted here"},
+		f.Submit(reaction(f.Community, "+")))
+	f.Moderate(moderation.AllowKind(7))
+	f.MustAccept(reaction(f.Community, "+"))
+	f.Moderate(moderation.DisallowKind(1))
+	f.Moderate(moderation.DisallowKind(7))
+	f.MustAccept(reaction(f.Community, "-"), f.Candidate("bob", nostrtest.Content("again")))
+}
+
+func TestBlockNetwork_EnforcesLimit(t *testing.T) {
+	f := storetest.New(t)
+	network := netip.MustParsePrefix("192.0.2.0/24")
+	f.Moderate(moderation.BlockNetwork(network))
+	f.Moderate(moderation.BlockNetwork(network))
+	f.Moderate(moderation.BlockNetwork(netip.MustParsePrefix("2001:db8::/32")))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.blocked_networks WHERE network = '192.0.2.0/24' AND reason = 'because'`))
+	_, err := f.Admin.Exec(t.Context(), `
+INSERT INTO ingest.blocked_networks (community_id, network, decided_by)
+SELECT $1, ('10.' || n / 256 || '.' || n % 256 || '.0/24')::cidr, '' FROM generate_series(1, $2::integer) AS n`, f.Community, moderation.MaxNetworks-2)
+	require.NoError(t, err)
+	f.Moderate(moderation.BlockNetwork(network)) // it is there already
+	m := moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("owner")}
+	_, err = f.Moderation.Moderate(t.Context(), m, moderation.BlockNetwork(netip.MustParsePrefix("198.51.100.1/32")))
+	require.ErrorIs(t, err, moderation.ErrTooManyNetworks)
+	f.Moderate(moderation.UnblockNetwork(network))
+	f.Moderate(moderation.UnblockNetwork(network))
+	f.Moderate(moderation.BlockNetwork(netip.MustParsePrefix("198.51.100.1/32")))
+	require.Equal(t, moderation.MaxNetworks, f.Count(`SELECT count(*) FROM ingest.blocked_networks`))
+}
+
+func TestUpdateSettings_KeepsOtherFields(t *testing.T) {
+	f := storetest.New(t)
+	f.Moderate(moderation.UpdateSettings(moderation.Settings{Name: new("One")}))
+	f.Moderate(moderation.UpdateSettings(moderation.Settings{About: new("About")}))
+	f.Moderate(moderation.UpdateSettings(moderation.Settings{Icon: new("https://one.example/i.png")}))
+	require.EqualValues(t, 1, f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(4))})),
+		"nothing of it is access")
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.communities
+WHERE name = 'One' AND description = 'About' AND icon = 'https://one.example/i.png' AND min_pow = 4`))
+}
+
+// TestMinPow mines events, which takes some tries for a few bits.
+func TestUpdateSettings_EnforcesMinPow(t *testing.T) {
+	f := storetest.New(t)
+	f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(4))}))
+	mine := func(target string, enough func(bits int) bool) *policy.Candidate {
+		for n := 0; ; n++ {
+			if c := f.Candidate("bob", nostrtest.Tag("nonce", strconv.Itoa(n), target)); enough(c.Event.ID.LeadingZeroBits()) {
+				return c
+			}
+		}
+	}
+	good := func(bits int) bool { return bits >= 4 }
+	f.MustAccept(mine("4", good), mine("", good))
+	require.Equal(t, policy.Verdict{Reason: fault.Pow, Message: "committed difficulty 3 is less than 4"},
+		f.Submit(mine("3", good)))
+	require.Equal(t, policy.Verdict{Reason: fault.Pow, Message: "difficulty 0 is less than 4"},
+		f.Submit(mine("4", func(bits int) bool { return bits == 0 })))
+}

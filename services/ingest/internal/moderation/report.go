@@ -1,0 +1,253 @@
+package moderation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Indexes: event_ids_pkey, events_time.
+	sqlReport = `
+SELECT e.raw FROM ingest.event_ids i
+JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
+WHERE i.community_id = $1 AND i.id = $2 AND e.kind = 1984`
+
+	// Indexes: event_ids_pkey, events_time.
+	sqlAuthor = `
+SELECT e.pubkey FROM ingest.event_ids i
+JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
+WHERE i.community_id = $1 AND i.id = $2`
+
+	// Replaces an earlier decision. Index: report_decisions_pkey.
+	sqlDecideReport = `
+INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT (community_id, report_id) DO UPDATE
+SET status = excluded.status, action = excluded.action, decided_by = excluded.decided_by, decided_at = excluded.decided_at`
+
+	// Closes all reports filed so far about one event. Index: decided_reports_pkey.
+	sqlDecideReports = `
+INSERT INTO ingest.decided_reports (community_id, target_id, decided_by) VALUES ($1, $2, $3)
+ON CONFLICT (community_id, target_id) DO UPDATE SET decided_by = excluded.decided_by, decided_at = excluded.decided_at`
+)
+
+// ReportStatus is the outcome of a report.
+type ReportStatus string
+
+// Report statuses. An escalated report still awaits a decision.
+const (
+	ReportResolved  ReportStatus = "resolved"
+	ReportDismissed ReportStatus = "dismissed"
+	ReportEscalated ReportStatus = "escalated"
+)
+
+// ReportAction is the action taken against a reported event or its author.
+type ReportAction string
+
+// Report actions.
+const (
+	ReportDelete   ReportAction = "delete"
+	ReportKick     ReportAction = "kick"
+	ReportBan      ReportAction = "ban"
+	ReportTimeout  ReportAction = "timeout"
+	ReportDismiss  ReportAction = "dismiss"
+	ReportEscalate ReportAction = "escalate"
+)
+
+var (
+	// ReportNotFound rejects a decision on an unknown report.
+	ReportNotFound = policy.Invalid("report not found")
+	// ReportHasNoEvent rejects the delete action for a report that references no event.
+	ReportHasNoEvent = policy.Invalid("the report names no event")
+	// ReportHasNoUser rejects a sanction for a report that identifies no user.
+	ReportHasNoUser = policy.Invalid("the report names nobody")
+)
+
+// ResolveReport is the payload of kind 9044, which decides a report (NIP-56) and applies the
+// action.
+type ResolveReport struct {
+	Report nostr.ID
+	Status ReportStatus
+	Action ReportAction
+	Reason string
+	// Until is the expiration of a ban or timeout in Unix seconds, or 0 for none.
+	Until int64
+}
+
+var resolveReportHandler = command.Handler[*ResolveReport]{
+	Kind:     nostr.KindResolveReport,
+	Rules:    policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:    parseResolveReport,
+	Precheck: membership.RequireModerator[*ResolveReport](ModeratorsOnly),
+	Execute:  resolveReport,
+	Action:   audit.ReportResolved,
+	Object: func(_ *txn.Tx, r *ResolveReport) audit.Object {
+		return audit.Event(r.Report).With("status", string(r.Status)).With("action", string(r.Action))
+	},
+}
+
+func parseResolveReport(c *policy.Candidate) (*ResolveReport, policy.Verdict) {
+	text, _ := c.Event.Tags.First("report")
+	report, err := nostr.ParseID(text)
+	if err != nil {
+		return nil, policy.Invalid("missing or invalid report tag")
+	}
+	reason, v := parseReason(c)
+	if !v.Accepted() {
+		return nil, v
+	}
+	r := &ResolveReport{Report: report, Reason: reason}
+	status, _ := c.Event.Tags.First("status")
+	if r.Status = ReportStatus(status); r.Status != ReportResolved && r.Status != ReportDismissed {
+		return nil, policy.Invalid("status must be resolved or dismissed")
+	}
+	action, _ := c.Event.Tags.First("action")
+	r.Action = ReportAction(action)
+	switch {
+	case !slices.Contains([]ReportAction{
+		ReportDelete, ReportKick, ReportBan, ReportTimeout, ReportDismiss, ReportEscalate,
+	}, r.Action):
+		return nil, policy.Invalid("action must be delete, kick, ban, timeout, dismiss or escalate")
+	case r.Status == ReportDismissed && r.Action != ReportDismiss:
+		return nil, policy.Invalid("a dismissed report has the action dismiss")
+	case r.Action == ReportTimeout:
+		r.Until, v = parseTimeoutEnd(c)
+	case r.Action == ReportBan:
+		r.Until, v = command.ParseExpiration(c)
+	case r.Action == ReportEscalate:
+		r.Status = ReportEscalated
+	}
+	return r, v
+}
+
+func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Verdict, error) {
+	actor, err := tx.Role(ctx, tx.Actor)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, err
+	case !actor.Moderates():
+		return ModeratorsOnly, nil
+	}
+	target, found, err := readReportTarget(ctx, tx, r.Report)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, err
+	case !found:
+		return ReportNotFound, nil
+	}
+	verdict, err := applyReportAction(ctx, tx, r, target)
+	if err != nil || !verdict.Accepted() {
+		return verdict, err
+	}
+	if _, err := tx.Conn.Exec(ctx, sqlDecideReport, tx.Community, r.Report[:], r.Status, r.Action,
+		tx.Actor[:]); err != nil {
+		return policy.Verdict{}, fmt.Errorf("store report decision: %w", err)
+	}
+	if target.event != nil && r.Status != ReportEscalated {
+		if _, err := tx.Conn.Exec(ctx, sqlDecideReports, tx.Community, target.event[:], tx.Actor[:]); err != nil {
+			return policy.Verdict{}, fmt.Errorf("close reports: %w", err)
+		}
+	}
+	entry := modlog.Entry{Action: string(r.Action), Report: r.Report[:], Reason: r.Reason, Until: r.Until}
+	if target.event != nil {
+		entry.Event = target.event[:]
+	}
+	if target.pubkey != nil {
+		entry.PubKey = target.pubkey[:]
+	}
+	return verdict, modlog.Append(ctx, tx, entry)
+}
+
+// applyReportAction applies the action and audits it separately, so that a search of the audit log
+// by user or event finds it.
+func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target reportTarget) (policy.Verdict, error) {
+	switch r.Action {
+	case ReportDelete:
+		if target.event == nil {
+			return ReportHasNoEvent, nil
+		}
+		tx.Audit(audit.EventBanned, audit.Event(*target.event))
+		return policy.Verdict{}, banEvent(ctx, tx, *target.event, r.Reason)
+	case ReportDismiss, ReportEscalate:
+		return policy.Verdict{}, nil
+	case ReportKick, ReportBan, ReportTimeout:
+	}
+	if target.pubkey == nil {
+		return ReportHasNoUser, nil
+	}
+	s := &Sanction{Target: *target.pubkey, Reason: r.Reason, Until: r.Until}
+	check := authorizeWithAgents
+	if r.Action == ReportKick { // agents that are members themselves are not kicked
+		check = authorize
+	}
+	if v, err := check(ctx, tx, s.Target); err != nil || !v.Accepted() {
+		return v, err
+	}
+	switch r.Action {
+	case ReportKick:
+		tx.Audit(audit.MemberRemoved, sanctionObject(tx, s))
+		admittedBy, err := membership.Kick(ctx, tx, s.Target)
+		return membership.KickResponse(admittedBy), err
+	case ReportTimeout:
+		tx.Audit(audit.UserTimedOut, sanctionObject(tx, s))
+		return policy.Verdict{}, timeOut(ctx, tx, s)
+	default:
+		tx.Audit(audit.UserBanned, sanctionObject(tx, s))
+		return policy.Verdict{}, ban(ctx, tx, s)
+	}
+}
+
+// reportTarget is the reported event and user. Either may be nil.
+type reportTarget struct {
+	event  *nostr.ID
+	pubkey *nostr.PubKey
+}
+
+// readReportTarget looks up a report. The reporter's p tag is untrusted, so the user is taken from
+// the reported event if that is still stored.
+func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target reportTarget, found bool, err error) {
+	var raw []byte
+	switch err := tx.Conn.QueryRow(ctx, sqlReport, tx.Community, report[:]).Scan(&raw); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return target, false, nil
+	case err != nil:
+		return target, false, fmt.Errorf("read report: %w", err)
+	}
+	ev, err := wire.DecodeEvent(raw, wire.Limits{})
+	if err != nil {
+		return target, false, fmt.Errorf("decode report: %w", err)
+	}
+	if text, ok := ev.Tags.First("p"); ok {
+		if key, err := nostr.ParsePubKey(text); err == nil {
+			target.pubkey = &key
+		}
+	}
+	text, _ := ev.Tags.First("e")
+	id, err := nostr.ParseID(text)
+	if err != nil {
+		return target, true, nil //nolint:nilerr // the report references no event
+	}
+	target.event = &id
+	var author []byte
+	switch err := tx.Conn.QueryRow(ctx, sqlAuthor, tx.Community, id[:]).Scan(&author); {
+	case errors.Is(err, pgx.ErrNoRows): // fall back to the p tag
+	case err != nil:
+		return target, false, fmt.Errorf("read author: %w", err)
+	default:
+		key := nostr.PubKey(author)
+		target.pubkey = &key
+	}
+	return target, true, nil
+}

@@ -1,0 +1,166 @@
+package moderation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Returns the highest moderator role among an owner's agents. Indexes: agents_owner,
+	// community_members_pkey.
+	sqlAgentRole = `
+SELECT m.role FROM ingest.agents a
+JOIN ingest.community_members m ON m.community_id = a.community_id AND m.pubkey = a.pubkey AND m.role IN ('owner', 'admin')
+WHERE a.owner = $2 AND a.community_id = $1
+ORDER BY m.role DESC LIMIT 1`
+
+	// Replaces an existing ban. Index: banned_pubkeys_pkey.
+	sqlBanPubKey = `
+INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by, expires_at)
+VALUES ($1, $2, $3, $4, to_timestamp(nullif($5::bigint, 0)))
+ON CONFLICT (community_id, pubkey) DO UPDATE
+SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at, expires_at = excluded.expires_at`
+
+	// Index: banned_pubkeys_pkey.
+	sqlUnbanPubKey = `DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`
+
+	// Replaces an existing timeout. Index: timeouts_pkey.
+	sqlTimeOut = `
+INSERT INTO ingest.timeouts (community_id, pubkey, reason, decided_by, expires_at) VALUES ($1, $2, $3, $4, to_timestamp($5::bigint))
+ON CONFLICT (community_id, pubkey) DO UPDATE
+SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at, expires_at = excluded.expires_at`
+
+	// Index: banned_pubkeys_expiry.
+	sqlExpiredBans = `
+SELECT community_id FROM ingest.banned_pubkeys WHERE expires_at <= now() GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`
+
+	// Index: banned_pubkeys_pkey.
+	sqlDeleteExpiredBans = `DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now()`
+
+	// Indexes: timeouts_expiry, timeouts_pkey.
+	sqlPruneTimeouts = `
+DELETE FROM ingest.timeouts t
+USING (
+    SELECT community_id, pubkey FROM ingest.timeouts
+    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED) AS q
+WHERE t.community_id = q.community_id AND t.pubkey = q.pubkey`
+)
+
+var (
+	// ModeratorsOnly rejects an actor who is not an owner or admin.
+	ModeratorsOnly = policy.Restricted("moderator access required")
+	// OwnerProtected rejects a sanction against an owner.
+	OwnerProtected = policy.Restricted("an owner cannot be removed, banned or timed out")
+	// AdminProtected rejects an admin's sanction against an admin.
+	AdminProtected = policy.Restricted("only an owner can remove, ban or time out an admin")
+)
+
+// authorizeRoles checks that actor outranks target. This also keeps moderators from sanctioning
+// themselves.
+func authorizeRoles(actor, target policy.Role) policy.Verdict {
+	switch {
+	case !actor.Moderates():
+		return ModeratorsOnly
+	case target == policy.RoleOwner:
+		return OwnerProtected
+	case target == policy.RoleAdmin && actor != policy.RoleOwner:
+		return AdminProtected
+	}
+	return policy.Verdict{}
+}
+
+// authorize checks that the actor may sanction target.
+func authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
+	actorRole, targetRole, err := membership.Roles(ctx, tx, target)
+	return authorizeRoles(actorRole, targetRole), err
+}
+
+// authorizeWithAgents checks that the actor may sanction target and all of target's agents, which
+// inherit bans and timeouts.
+func authorizeWithAgents(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
+	v, err := authorize(ctx, tx, target)
+	if err != nil || !v.Accepted() {
+		return v, err
+	}
+	var agent policy.Role
+	switch err := tx.Conn.QueryRow(ctx, sqlAgentRole, tx.Community, target[:]).Scan(&agent); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return v, nil
+	case err != nil:
+		return v, fmt.Errorf("read agent roles: %w", err)
+	}
+	actor, err := tx.Role(ctx, tx.Actor)
+	return authorizeRoles(actor, agent), err
+}
+
+// ban removes the target from the community and its channels, and denies it access.
+func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
+	if err := membership.Remove(ctx, tx, s.Target); err != nil {
+		return err
+	}
+	wasBanned, err := tx.IsBanned(ctx, s.Target)
+	if err != nil {
+		return err
+	}
+	if _, err := tx.Conn.Exec(ctx, sqlBanPubKey, tx.Community, s.Target[:], s.Reason, tx.Actor[:], s.Until); err != nil {
+		return fmt.Errorf("store ban: %w", err)
+	}
+	tx.Revoke(s.Target)
+	if wasBanned {
+		return nil
+	}
+	return tx.BumpACL(ctx)
+}
+
+func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
+	tag, err := tx.Conn.Exec(ctx, sqlUnbanPubKey, tx.Community, pubkey[:])
+	if err != nil {
+		return fmt.Errorf("lift ban: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil
+	}
+	return tx.BumpACL(ctx)
+}
+
+// timeOut denies the target write access.
+func timeOut(ctx context.Context, tx *txn.Tx, s *Sanction) error {
+	return tx.Exec(ctx, "store timeout", sqlTimeOut, tx.Community, s.Target[:], s.Reason, tx.Actor[:], s.Until)
+}
+
+// ExpireBans deletes expired bans in up to limit communities and bumps their ACL versions to
+// invalidate cached access. It returns the number of communities.
+func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
+	communities, err := s.db.QueryIDs(ctx, sqlExpiredBans, limit)
+	if err != nil {
+		return 0, fmt.Errorf("find expired bans: %w", err)
+	}
+	for _, community := range communities {
+		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+			tag, err := tx.Conn.Exec(ctx, sqlDeleteExpiredBans, community)
+			if err != nil || tag.RowsAffected() == 0 {
+				return err
+			}
+			return tx.BumpACL(ctx)
+		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
+			return 0, fmt.Errorf("expire bans: %w", err)
+		}
+	}
+	return len(communities), nil
+}
+
+// PruneTimeouts deletes up to limit timeouts that ended before the given time and returns the
+// number deleted.
+func (s *Store) PruneTimeouts(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.db.Prune(ctx, "prune timeouts", sqlPruneTimeouts, before, limit)
+}

@@ -1,0 +1,236 @@
+package moderation_test
+
+import (
+	"fmt"
+	"net/netip"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+func TestSanction_RequiresHigherRole(t *testing.T) {
+	f := storetest.New(t)
+	closed := f.NewClosedCommunity()
+	soon := storetest.Expiration(time.Now().Add(time.Hour))
+	for _, kind := range []nostr.Kind{nostr.KindBan, nostr.KindTimeout, nostr.KindUnban} {
+		for _, c := range []struct {
+			by, against string
+			want        policy.Verdict
+		}{
+			{"bob", "carol", moderation.ModeratorsOnly},
+			{"bob", "bob", moderation.ModeratorsOnly},
+			{"admin", "owner", moderation.OwnerProtected},
+			{"admin", "second", moderation.AdminProtected},
+			{"admin", "admin", moderation.AdminProtected},
+			{"owner", "owner", moderation.OwnerProtected},
+		} {
+			v, _ := f.Execute(f.Command(closed, c.by, kind, storetest.P(c.against), soon))
+			require.Equal(t, c.want, v, "kind %d: %s against %s", kind, c.by, c.against)
+		}
+	}
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.moderation_actions`), "what was refused is no action")
+	for _, who := range []string{"bob", "second"} {
+		v, _ := f.Execute(f.Command(closed, "owner", nostr.KindBan, storetest.P(who)))
+		require.Equal(t, policy.Verdict{}, v)
+	}
+	v, _ := f.Execute(f.Command(f.Community, "admin", nostr.KindBan, storetest.P("bob")))
+	require.Equal(t, moderation.ModeratorsOnly, v, "who moderates elsewhere")
+}
+
+// TestABanDoesNotReachAbove keeps an admin from taking away an owner's or an admin's rights through
+// who owns that key.
+func TestSanction_CannotReachModeratorThroughOwner(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	closed := f.NewClosedCommunity()
+	require.NoError(t, f.Attest(closed, "enrolled", "bob", time.Time{}))
+	for role, want := range map[policy.Role]policy.Verdict{
+		policy.RoleAdmin: moderation.AdminProtected, policy.RoleOwner: moderation.OwnerProtected,
+	} {
+		f.PutMember(closed, "enrolled", role)
+		for _, kind := range []nostr.Kind{nostr.KindBan, nostr.KindTimeout} {
+			until := nostrtest.Tag("expiration", strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10))
+			v, _ := f.Execute(f.Command(closed, "admin", kind, storetest.P("bob"), until))
+			require.Equal(t, want, v, "%s %d", role, kind)
+		}
+		require.NotEqual(t, policy.Banned, f.Submit(f.CandidateIn(closed, "enrolled")))
+	}
+}
+
+// TestABanRacesARole has an admin ban the owner of an agent that an owner makes an admin meanwhile:
+// whichever comes first, the other is refused, so that no admin is ever under a ban.
+func TestBan_SerializesWithPromotion(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	closed := f.NewClosedCommunity()
+	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
+	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
+	wants := [][]policy.Verdict{{{}, membership.TargetBanned}, {moderation.AdminProtected, {}}}
+	for round := range 4 {
+		f.ModerateIn(closed, moderation.UnbanPubKey(nostrtest.PubKey("bob")))
+		f.PutMember(closed, "bob", policy.RoleMember)
+		f.PutMember(closed, "bot", policy.RoleMember)
+		again := nostrtest.Tag("n", strconv.Itoa(round))
+		commands := []*policy.Candidate{
+			f.Command(closed, "admin", nostr.KindBan, storetest.P("bob"), again),
+			f.Command(closed, "owner", nostr.KindRelayChangeRole, storetest.P("bot"), nostrtest.Tag("role", "admin"), again),
+		}
+		first := round % 2
+		verdicts := make([]policy.Verdict, len(commands))
+		var group errgroup.Group
+		release := f.HoldLock(txn.CommunityLock(closed), true)
+		for waiting, which := range []int{first, 1 - first} {
+			group.Go(func() error {
+				result, err := stores[which].Events.Commit(t.Context(), commands[which:which+1])
+				if err == nil {
+					verdicts[which] = result.Verdicts[0]
+				}
+				return err
+			})
+			f.AwaitWaiters("advisory", waiting+1)
+		}
+		release()
+		require.NoError(t, group.Wait())
+		require.Equal(t, wants[first], verdicts)
+	}
+}
+
+func TestBan_RemovesRevokesAndLogs(t *testing.T) {
+	f := storetest.New(t)
+	revocations, closed := f.RecordRevocations(), f.NewClosedCommunity()
+	version := f.ACLVersion(closed)
+	ban := f.Command(closed, "admin", nostr.KindBan, storetest.P("bob"), nostrtest.Tag("reason", "rude"))
+	v, _ := f.Execute(ban)
+	require.Equal(t, policy.Verdict{}, v)
+	bob := nostrtest.PubKey("bob")
+	require.Equal(t, []txn.Revocation{{Community: closed, PubKey: &bob, ACLVersion: version + 1}}, *revocations)
+	require.Equal(t, policy.Banned, f.Submit(f.CandidateIn(closed, "bob")))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members WHERE pubkey = $1`, bob[:]))
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.moderation_actions
+WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AND pubkey = $4 AND reason = 'rude' AND expires_at IS NULL`,
+		closed, storetest.Key("admin"), ban.Event.ID[:], bob[:]))
+
+	v, _ = f.Execute(ban)
+	require.Equal(t, policy.Processed, v)
+	require.Len(t, *revocations, 1)
+
+	// Membership does not lift the ban, whoever grants it; NIP-86's allowpubkey means both.
+	v, _ = f.Execute(f.WithKey().Command(closed, "admin", nostr.KindRelayAddMember, storetest.P("bob")))
+	require.Equal(t, membership.TargetBanned, v)
+	_, err := f.Directory.PutMember(t.Context(), closed, bob, policy.RoleMember)
+	require.ErrorIs(t, err, membership.ErrBanned)
+	f.ModerateIn(closed, moderation.AllowPubKey(bob))
+	f.MustAccept(f.CandidateIn(closed, "bob"))
+
+	v, _ = f.Execute(f.Command(closed, "admin", nostr.KindBan, storetest.P("bob")))
+	require.Equal(t, policy.Verdict{}, v)
+	v, _ = f.Execute(f.Command(closed, "admin", nostr.KindUnban, storetest.P("bob")))
+	require.Equal(t, policy.Verdict{}, v)
+	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bob", nostrtest.Content("again"))),
+		"that does not make a member")
+}
+
+// TestABanEnds has a ban that is over: by itself, and with a new access version once it is swept.
+func TestBan_Expires(t *testing.T) {
+	f := storetest.New(t)
+	v, _ := f.Execute(f.Command(f.Community, "owner", nostr.KindBan, storetest.P("bob"),
+		storetest.Expiration(time.Now().Add(time.Hour))))
+	require.Equal(t, policy.Verdict{}, v)
+	require.Equal(t, policy.Banned, f.Submit(f.Candidate("bob")))
+	n, err := f.Moderation.ExpireBans(t.Context(), 10)
+	require.NoError(t, err)
+	require.Zero(t, n)
+
+	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.banned_pubkeys SET expires_at = now()`)
+	require.NoError(t, err)
+	f.MustAccept(f.Candidate("bob"))
+	version := f.ACLVersion(f.Community)
+	for _, want := range []int{1, 0} {
+		n, err = f.Moderation.ExpireBans(t.Context(), 10)
+		require.NoError(t, err)
+		require.Equal(t, want, n)
+		require.Equal(t, version+1, f.ACLVersion(f.Community))
+	}
+}
+
+func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	closed, end := f.NewClosedCommunity(), time.Now().Add(time.Hour)
+	v, _ := f.Execute(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end)))
+	require.Equal(t, policy.Verdict{}, v)
+	silenced := policy.TimedOut(end.Unix())
+	require.Equal(t, fmt.Sprintf("you are timed out until %d", end.Unix()), silenced.Message)
+	require.Equal(t, silenced, f.Submit(f.CandidateIn(closed, "bob")))
+	leave := f.Command(closed, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-"))
+	require.Equal(t, silenced, f.Submit(leave))
+	typing := f.CandidateIn(closed, "bob", nostrtest.Kind(20002))
+	st, err := f.Events.ReadState(t.Context(), []*policy.Candidate{typing})
+	require.NoError(t, err)
+	require.Equal(t, silenced, policy.Authorize(typing, st), "ephemeral events as well")
+	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Kind(nostr.KindReport), storetest.P("carol")),
+		f.CandidateIn(closed, "carol"))
+
+	// A moderator who was silenced may still moderate.
+	v, _ = f.Execute(f.Command(closed, "owner", nostr.KindTimeout, storetest.P("admin"), storetest.Expiration(end)))
+	require.Equal(t, policy.Verdict{}, v)
+	require.Equal(t, silenced, f.Submit(f.CandidateIn(closed, "admin")))
+	for _, who := range []string{"bob", "admin"} {
+		v, _ = f.Execute(f.Command(closed, "admin", nostr.KindUntimeout, storetest.P(who)))
+		require.Equal(t, policy.Verdict{}, v)
+		f.MustAccept(f.CandidateIn(closed, who, nostrtest.Content("back")))
+	}
+	v, _ = f.Execute(f.Command(closed, "bob", nostr.KindUntimeout, storetest.P("bob")))
+	require.Equal(t, moderation.ModeratorsOnly, v)
+
+	v, _ = f.Execute(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end),
+		nostrtest.Tag("reason", "again")))
+	require.Equal(t, policy.Verdict{}, v)
+	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.timeouts SET expires_at = now()`)
+	require.NoError(t, err)
+	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Content("it is over")))
+	n, err := f.Moderation.PruneTimeouts(t.Context(), time.Now().Add(time.Minute), 10)
+	require.NoError(t, err)
+	require.Equal(t, 1, n)
+	require.Equal(t, 5, f.Count(`SELECT count(*) FROM ingest.moderation_actions WHERE action IN ('timeout', 'untimeout')`))
+}
+
+// TestWhatIsRevoked is told of what takes access, and of nothing else.
+func TestRemoval_RevokesOnlyLostAccess(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	revocations, closed := f.RecordRevocations(), f.NewClosedCommunity()
+	bob, network := nostrtest.PubKey("bob"), netip.MustParsePrefix("192.0.2.0/24")
+	for _, community := range []int64{f.Community, closed} {
+		f.PutMember(community, "bob", policy.RoleMember)
+		f.ModerateIn(community, moderation.UnallowPubKey(bob))
+		f.PutMember(community, "bob", policy.RoleMember)
+		_, err := f.Directory.RemoveMember(t.Context(), community, bob)
+		require.NoError(t, err)
+		f.PutMember(community, "bob", policy.RoleMember)
+		v, _ := f.Execute(f.Command(community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
+		require.Equal(t, policy.Verdict{}, v)
+	}
+	require.Len(t, *revocations, 3, "an open community takes everybody")
+	for _, r := range *revocations {
+		require.Equal(t, closed, r.Community)
+		require.Equal(t, bob, *r.PubKey)
+	}
+	f.PutMember(closed, "bob", policy.RoleMember)
+	*revocations = nil
+	v, _ := f.Execute(f.Command(closed, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")))
+	require.Equal(t, membership.Left, v)
+	require.Empty(t, *revocations, "who leaves shall get the answer")
+	f.Moderate(moderation.BlockNetwork(network))
+	require.Equal(t, []txn.Revocation{
+		{Community: f.Community, Network: network, ACLVersion: f.ACLVersion(f.Community)},
+	}, *revocations)
+}

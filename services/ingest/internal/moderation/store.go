@@ -1,0 +1,27 @@
+// Package moderation implements bans, timeouts, report resolution (NIP-56) and the NIP-86
+// management calls. It also provides replay protection for the NIP-98 tokens that authenticate HTTP
+// requests.
+//
+// A function that takes a txn.Tx requires the exclusive community lock. Moderation works without a
+// relay key, but removed members are then not announced.
+package moderation
+
+import (
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+)
+
+// Store provides the moderation operations. It is safe for concurrent use.
+type Store struct{ db *events.Store }
+
+// New returns a Store that writes through db.
+func New(db *events.Store) *Store { return &Store{db: db} }
+
+// Register adds the moderation commands to r.
+func Register(r *command.Registry) {
+	command.Register(r, banHandler)
+	command.Register(r, unbanHandler)
+	command.Register(r, timeoutHandler)
+	command.Register(r, untimeoutHandler)
+	command.Register(r, resolveReportHandler)
+}

@@ -1,0 +1,84 @@
+// Package modlog maintains the moderation log that owners and admins read through the relay. Unlike
+// the audit log, it includes the moderator's free-text reason.
+package modlog
+
+import (
+	"context"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: moderation_actions_pkey.
+	sqlAppend = `
+INSERT INTO ingest.moderation_actions (community_id, action, actor, command_id, pubkey, event_id, report_id, subject, reason, expires_at)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, to_timestamp(nullif($10::bigint, 0)))`
+
+	// Deletes up to $2 entries older than $1 but keeps each community's newest $3. It scans in ID
+	// order, which approximates time order. Index: moderation_actions_pkey.
+	sqlPrune = `
+DELETE FROM ingest.moderation_actions a
+USING (
+    SELECT old.community_id, old.id
+    FROM ingest.communities c
+    CROSS JOIN LATERAL (
+        SELECT m.id FROM ingest.moderation_actions m WHERE m.community_id = c.id ORDER BY m.id DESC OFFSET $3 LIMIT 1
+    ) AS newest
+    CROSS JOIN LATERAL (
+        SELECT m.community_id, m.id, m.decided_at FROM ingest.moderation_actions m
+        WHERE m.community_id = c.id AND m.id <= newest.id ORDER BY m.id LIMIT $2
+    ) AS old
+    WHERE old.decided_at < $1
+    LIMIT $2
+) AS q
+WHERE a.community_id = q.community_id AND a.id = q.id`
+)
+
+// Action names. Resolving a report logs the report's action instead.
+const (
+	Ban          = "ban"
+	Unban        = "unban"
+	Timeout      = "timeout"
+	Untimeout    = "untimeout"
+	Allow        = "allow"
+	Kick         = "kick"
+	Role         = "role"
+	Delete       = "delete"
+	AllowEvent   = "allow-event"
+	AllowKind    = "allow-kind"
+	DisallowKind = "disallow-kind"
+	Block        = "block"
+	Unblock      = "unblock"
+	Describe     = "describe"
+)
+
+// Entry is one moderation decision.
+type Entry struct {
+	Action string
+	// PubKey, Event and Report identify the targets. Unused ones are nil.
+	PubKey, Event, Report []byte
+	// Subject is an additional argument, such as a role, a kind or a network.
+	Subject string
+	// Reason is the moderator's explanation, if any.
+	Reason string
+	// Until is the expiration in Unix seconds, or 0 for none.
+	Until int64
+}
+
+// Append logs a decision made by tx.Actor.
+func Append(ctx context.Context, tx *txn.Tx, e Entry) error {
+	var commandID []byte
+	if tx.Event != nil {
+		commandID = tx.Event.ID[:]
+	}
+	return tx.Exec(ctx, "append to moderation log", sqlAppend,
+		tx.Community, e.Action, tx.Actor[:], commandID, e.PubKey, e.Event, e.Report, e.Subject, e.Reason, e.Until)
+}
+
+// Prune deletes up to limit entries older than before and returns the number deleted. It keeps each
+// community's newest tenant.MaxModerationList entries.
+func Prune(ctx context.Context, db txn.DB, before time.Time, limit int) (int, error) {
+	return db.Prune(ctx, "prune moderation log", sqlPrune, before, limit, tenant.MaxModerationList)
+}

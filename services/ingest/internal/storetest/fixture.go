@@ -1,0 +1,154 @@
+// Package storetest runs ingest's feature packages against a real Postgres database in tests. Users
+// are identified by their nostrtest names. Helpers fail the test on error.
+package storetest
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Partitions is the partition count of every Fixture.
+const Partitions = 64
+
+// Config holds the settings that tests can change with Fixture.Configure.
+type Config struct {
+	Events     events.Config
+	Channels   channel.Config
+	JoinPolicy *membership.JoinPolicy
+	MaxOwned   int
+}
+
+// Fixture is one ingest replica's stores on a database that belongs to the test.
+type Fixture struct {
+	T testing.TB
+	// Admin is a connection pool with unrestricted access.
+	Admin *pgxpool.Pool
+	// Community is the default community for helpers.
+	Community int64
+
+	Commands   *command.Registry
+	Events     *events.Store
+	Channels   *channel.Store
+	Members    *membership.Store
+	Moderation *moderation.Store
+	Directory  *directory.Store
+
+	pool *pgxpool.Pool
+	cfg  Config
+}
+
+// New returns a Fixture without a relay key. Its default community is open, has the host
+// one.example and is owned by "owner".
+func New(tb testing.TB) *Fixture {
+	tb.Helper()
+	f := &Fixture{T: tb, pool: pgtest.NewAs(tb, "apiary_ingest"), Admin: pgtest.New(tb)}
+	f.build()
+	f.Community = f.NewCommunity("one.example", directory.AccessOpen)
+	return f
+}
+
+func (f *Fixture) build() {
+	f.Commands = &command.Registry{}
+	f.cfg.Events.Partitions, f.cfg.Events.Commands = Partitions, f.Commands
+	f.Events = events.New(f.pool, f.cfg.Events)
+	f.Channels = channel.New(f.Events, f.cfg.Channels)
+	f.Members = membership.New(f.Events, f.cfg.JoinPolicy)
+	f.Moderation = moderation.New(f.Events)
+	f.Directory = directory.New(f.Events, f.cfg.MaxOwned)
+	register(f.Commands, f.Channels, f.Members)
+}
+
+func register(r *command.Registry, channels *channel.Store, members *membership.Store) {
+	channels.Register(r)
+	members.Register(r)
+	moderation.Register(r)
+}
+
+// Parser returns a parser for all commands. It needs no database.
+func Parser() policy.CommandParser {
+	r := &command.Registry{}
+	register(r, channel.New(nil, channel.Config{}), membership.New(nil, nil))
+	return r
+}
+
+// Check runs policy.Check on an event submitted by its author to community 1 at nostrtest.Epoch.
+func Check(ev *nostr.Event) (*policy.Candidate, policy.Verdict) {
+	s := policy.Submission{Community: 1, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{ev.PubKey}}
+	return policy.Check(s, ev, policy.Limits{Commands: Parser()}, time.Unix(nostrtest.Epoch, 0))
+}
+
+// Configure changes the settings and rebuilds the stores, like a restart.
+func (f *Fixture) Configure(change func(*Config)) *Fixture {
+	change(&f.cfg)
+	f.build()
+	return f
+}
+
+// WithKey configures the relay key "relay".
+func (f *Fixture) WithKey() *Fixture {
+	return f.Configure(func(c *Config) { c.Events.Key = nostrtest.Key("relay") })
+}
+
+// LimitMessages sets the maximum size of a bus message, in bytes.
+func (f *Fixture) LimitMessages(size int) *Fixture {
+	return f.Configure(func(c *Config) { c.Events.MaxMessageBytes = func() int { return size } })
+}
+
+// OnPublish sets the receiver of outbox rows from transactions other than batches.
+func (f *Fixture) OnPublish(fn func(*outbox.Row)) {
+	f.Configure(func(c *Config) { c.Events.Publish = func(_ context.Context, row *outbox.Row) { fn(row) } })
+}
+
+// RecordRevocations returns a slice that collects all revocations from now on.
+func (f *Fixture) RecordRevocations() *[]txn.Revocation {
+	var all []txn.Revocation
+	f.Configure(func(c *Config) {
+		c.Events.OnRevoke = func(_ context.Context, r txn.Revocation) { all = append(all, r) }
+	})
+	return &all
+}
+
+// Replica returns another replica with the same database and settings, and its own connections.
+func (f *Fixture) Replica() *Fixture {
+	replica := *f
+	replica.pool = pgtest.NewAs(f.T, "apiary_ingest")
+	replica.build()
+	return &replica
+}
+
+// Key returns a user's public key as a query parameter or request field.
+func Key(name string) []byte {
+	key := nostrtest.PubKey(name)
+	return key[:]
+}
+
+// indexedTags returns the number of ingest.event_tags rows that ev should have.
+func indexedTags(ev *nostr.Event) int {
+	distinct := map[[2]string]bool{}
+	for _, tag := range ev.Tags {
+		if len(tag) > 1 && nostr.IsIndexed(tag[0]) {
+			distinct[[2]string(tag)] = true
+		}
+	}
+	if _, ok := kind.Mark(ev); ok {
+		return len(distinct) + 1
+	}
+	return len(distinct)
+}

@@ -1,0 +1,49 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+// MemberBytes is an upper bound on the JSON that one member adds to a channel's admin and member
+// lists combined.
+const MemberBytes = 2 * 96
+
+// Draft is an event for the relay to sign.
+type Draft struct {
+	Kind    nostr.Kind
+	Tags    nostr.Tags
+	Content string
+	// Channel is the h value of the channel to store and deliver the event in, or "" for the global
+	// topic. It does not add an h tag.
+	Channel string
+	// Once skips an addressable draft if a version is already stored. A version left over from a
+	// deleted channel with the same h value does not count.
+	Once bool
+}
+
+// Coordinate returns the draft's coordinate, or false if its kind is neither replaceable nor
+// addressable.
+func (d Draft) Coordinate() (policy.Coordinate, bool) {
+	return policy.CoordinateOf(&nostr.Event{Kind: d.Kind, Tags: d.Tags})
+}
+
+// Emit queues an event for the relay to sign, store and publish in this transaction. It replaces an
+// earlier draft with the same coordinate. Without a relay key it does nothing.
+func (tx *Tx) Emit(d Draft) {
+	if tx.Key == nil {
+		return
+	}
+	if at, ok := d.Coordinate(); ok {
+		tx.Effects.Drafts = slices.DeleteFunc(tx.Effects.Drafts, func(earlier Draft) bool {
+			other, ok := earlier.Coordinate()
+			return ok && other == at
+		})
+	}
+	tx.Effects.Drafts = append(tx.Effects.Drafts, d)
+}
+
+// ListLimit lowers limit, if necessary, to the number of list members that fit in one bus message.
+func (tx *Tx) ListLimit(limit int) int { return min(limit, max(tx.MaxMessageBytes/2/MemberBytes, 1)) }

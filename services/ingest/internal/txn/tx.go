@@ -1,0 +1,178 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+const (
+	// Index: community_members_pkey.
+	sqlRole = `SELECT role FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
+
+	// Indexes: banned_pubkeys_pkey, agents_pkey.
+	sqlIsBanned = `SELECT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)`
+
+	// Index: communities_pkey.
+	sqlBumpACL = `
+UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURNING acl_version`
+)
+
+// Reader queries one community on behalf of an actor. On its own, as in a pre-lock check, it holds
+// no locks: its results can be stale and it must not be used to write.
+type Reader struct {
+	Conn      *pgx.Conn
+	Community int64
+	// Actor is the command's author or the RPC's caller. It is zero for background jobs and for
+	// operator calls made without a key.
+	Actor nostr.PubKey
+}
+
+// Role returns a user's role in the community, or "" for a non-member.
+func (r Reader) Role(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
+	var role policy.Role
+	err := r.Conn.QueryRow(ctx, sqlRole, r.Community, pubkey[:]).Scan(&role)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return "", nil
+	case err != nil:
+		return "", fmt.Errorf("read role: %w", err)
+	}
+	return role, nil
+}
+
+// IsBanned reports whether a user is banned, either directly or as the agent of a banned owner.
+func (r Reader) IsBanned(ctx context.Context, pubkey nostr.PubKey) (banned bool, err error) {
+	if err := r.Conn.QueryRow(ctx, sqlIsBanned, r.Community, pubkey[:]).Scan(&banned); err != nil {
+		return false, fmt.Errorf("check ban: %w", err)
+	}
+	return banned, nil
+}
+
+// Tx is one command's or RPC's view of an open transaction. The commands of a batch each get their
+// own Tx but share the database transaction. Package events creates a Tx and applies its Effects. A
+// Tx is not safe for concurrent use.
+type Tx struct {
+	Reader
+	// Event is the command being executed and Channel is its channel's h value, if it has one. Both
+	// are zero in RPCs and background jobs.
+	Event   *nostr.Event
+	Channel string
+	// Key is the relay's signing key, or nil if none is configured.
+	Key *nostr.SecretKey
+	// Now is the transaction's start time in Unix seconds, by the database clock.
+	Now int64
+	// MaxMessageBytes is the size limit of one bus message.
+	MaxMessageBytes int
+	// State is shared by the whole batch. Envelope headers take their ACL versions from it.
+	State *policy.State
+	// Effects is filled by Emit, Erase, Audit and the Revoke methods.
+	Effects Effects
+
+	aclBumped bool
+}
+
+// Effects is the work that a Tx leaves for package events. It is discarded on rollback.
+type Effects struct {
+	Drafts      []Draft
+	Erased      []*nostr.Event
+	Audit       []*busv1.AuditRecord
+	Revocations []Revocation
+}
+
+// Enter binds tx to a community that it has locked or just created, and loads that community's
+// state. It returns ErrNoCommunity if the community is being deleted, so that no rows are added
+// during the purge. A nonexistent community is not an error: it has no members, so authorization
+// fails instead.
+func (tx *Tx) Enter(ctx context.Context, community int64) error {
+	tx.Community = community
+	b := &pgx.Batch{}
+	authstate.QueueCommunity(b, tx.State, community)
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return fmt.Errorf("read community: %w", err)
+	}
+	if tx.CommunityState().Deleting {
+		return ErrNoCommunity
+	}
+	return nil
+}
+
+// CommunityState returns the community's settings as first read by the transaction, and its current
+// ACL version.
+func (tx *Tx) CommunityState() policy.Community { return tx.State.Communities[tx.Community] }
+
+// Exec runs a statement and discards its result. op describes the operation in errors.
+func (tx *Tx) Exec(ctx context.Context, op, query string, args ...any) error {
+	if _, err := tx.Conn.Exec(ctx, query, args...); err != nil {
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	return nil
+}
+
+// BumpACL increments the community's ACL version, at most once per Tx. Later events carry the new
+// version, which makes fan-out recheck access before delivering them. It requires the exclusive
+// community lock.
+func (tx *Tx) BumpACL(ctx context.Context) error {
+	if tx.aclBumped {
+		return nil
+	}
+	tx.aclBumped = true
+	var version int64
+	err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community).Scan(&version)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return ErrNoCommunity
+	}
+	if err != nil {
+		return fmt.Errorf("bump ACL version: %w", err)
+	}
+	c := tx.State.Communities[tx.Community]
+	c.ACLVersion = uint64(version)
+	tx.State.Communities[tx.Community] = c
+	return nil
+}
+
+// Audit writes an audit record, attributed to tx.Actor, in this transaction.
+func (tx *Tx) Audit(action audit.Action, object audit.Object) {
+	tx.Effects.Audit = append(tx.Effects.Audit, audit.NewRecord(tx.Community, tx.Actor, tx.Event, action, object))
+}
+
+// Erase deletes a stored event and its dependent rows after the handler returns. It does not
+// prevent resubmission. It requires the exclusive lock on the event's channel or community.
+func (tx *Tx) Erase(ev *nostr.Event) { tx.Effects.Erased = append(tx.Effects.Erased, ev) }
+
+// Revocation tells gateways which connections to revalidate after a commit. Exactly one of PubKey,
+// Network and All is set.
+type Revocation struct {
+	Community int64
+	// PubKey selects one user's connections.
+	PubKey *nostr.PubKey
+	// Network selects connections from a blocked network.
+	Network netip.Prefix
+	// All selects every connection to the community.
+	All bool
+	// ACLVersion is the community's ACL version after the commit.
+	ACLVersion uint64
+}
+
+// Revoke makes gateways revalidate a user's connections after the commit.
+func (tx *Tx) Revoke(pubkey nostr.PubKey) { tx.revoke(Revocation{PubKey: &pubkey}) }
+
+// RevokeNetwork makes gateways revalidate connections from a network after the commit.
+func (tx *Tx) RevokeNetwork(network netip.Prefix) { tx.revoke(Revocation{Network: network}) }
+
+// RevokeAll makes gateways revalidate all of the community's connections after the commit.
+func (tx *Tx) RevokeAll() { tx.revoke(Revocation{All: true}) }
+
+func (tx *Tx) revoke(r Revocation) {
+	r.Community = tx.Community
+	tx.Effects.Revocations = append(tx.Effects.Revocations, r)
+}

@@ -1,0 +1,42 @@
+package ingest
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// buildStores creates the feature stores and returns the registry of their commands.
+func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.Registry {
+	commands := &command.Registry{}
+	s.store = events.New(db, events.Config{
+		Partitions:      s.cfg.Partitions,
+		Commands:        commands,
+		Key:             key,
+		MaxMessageBytes: s.messageBytes,
+		Publish:         func(ctx context.Context, row *outbox.Row) { s.publisher.Publish(ctx, row) },
+		OnRevoke:        func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
+	})
+	s.channels = channel.New(s.store, channel.Config{
+		Channels:      channel.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity},
+		Conversations: channel.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity},
+	})
+	s.members = membership.New(s.store, s.cfg.joinPolicy(key))
+	s.moderation = moderation.New(s.store)
+	s.directory = directory.New(s.store, s.cfg.CommunitiesPerOwner)
+
+	s.channels.Register(commands)
+	s.members.Register(commands)
+	moderation.Register(commands)
+	return commands
+}
