@@ -12,36 +12,37 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// twins are two communities of the same people: alice owns both, bob is a member of both.
-type twins struct {
+// communityPair is two communities with the same users: Alice owns both and Bob is a member of
+// both.
+type communityPair struct {
 	*testing.T
 	c          *e2e.Cluster
 	hosts      [2]string
 	alice, bob [2]*e2e.Client
 }
 
-// newTwins makes the communities, which no other case may name alike.
-func newTwins(t *testing.T, c *e2e.Cluster, name string) *twins {
+// newCommunityPair creates the communities. name must be unique across test cases.
+func newCommunityPair(t *testing.T, c *e2e.Cluster, name string) *communityPair {
 	t.Helper()
-	x := &twins{T: t, c: c}
+	x := &communityPair{T: t, c: c}
 	for i, side := range []string{"left", "right"} {
-		x.hosts[i] = c.CreateCommunity(t, side+"."+name+".example", who(t, "alice"))
-		c.PutMember(t, x.hosts[i], who(t, "bob"))
-		x.alice[i] = e2e.DialHost(t, c.Gateway(0), x.hosts[i], who(t, "alice"))
-		x.bob[i] = e2e.DialHost(t, c.Gateway(1), x.hosts[i], who(t, "bob"))
+		x.hosts[i] = c.CreateCommunity(t, side+"."+name+".example", user(t, "alice"))
+		c.PutMember(t, x.hosts[i], user(t, "bob"))
+		x.alice[i] = e2e.DialHost(t, c.Gateway(0), x.hosts[i], user(t, "alice"))
+		x.bob[i] = e2e.DialHost(t, c.Gateway(1), x.hosts[i], user(t, "bob"))
 	}
 	return x
 }
 
-func twoProfiles(t *testing.T, c *e2e.Cluster) {
+func testProfilesPerCommunity(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	x := newTwins(t, c, "profiles")
+	x := newCommunityPair(t, c, "profiles")
 	var profiles [2]*nostr.Event
 	for i := range profiles {
 		profiles[i] = x.alice[i].MustPublish(nostrtest.Kind(nostr.KindMetadata),
 			nostrtest.Content(`{"name":"Alice of `+x.hosts[i]+`"}`))
 	}
-	profile := by(who(t, "alice"))
+	profile := byAuthor(user(t, "alice"))
 	profile.Kinds = []nostr.Kind{nostr.KindMetadata}
 	for i, want := range profiles {
 		require.Equal(t, []*nostr.Event{want}, x.bob[i].Query(profile))
@@ -49,32 +50,31 @@ func twoProfiles(t *testing.T, c *e2e.Cluster) {
 	}
 }
 
-// named asks the gateway at url who has a name at a host (NIP-05).
-func named(t *testing.T, url, host, name string) string {
+// lookupName returns the NIP-05 response for name at host.
+func lookupName(t *testing.T, url, host, name string) string {
 	t.Helper()
-	status, answer := e2e.HTTP(t, http.MethodGet, url, host, "/.well-known/nostr.json?name="+name, nil, "")
-	require.Equal(t, http.StatusOK, status, answer)
-	return answer
+	status, response := e2e.HTTP(t, http.MethodGet, url, host, "/.well-known/nostr.json?name="+name, nil, "")
+	require.Equal(t, http.StatusOK, status, response)
+	return response
 }
 
-func twoNames(t *testing.T, c *e2e.Cluster) {
+func testNamesPerCommunity(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	x := newTwins(t, c, "local-part")
+	x := newCommunityPair(t, c, "local-part")
 	for i, client := range []*e2e.Client{x.alice[0], x.bob[1]} {
 		client.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"sam@`+x.hosts[i]+`"}`))
 	}
 	for i, name := range []string{"alice", "bob"} {
-		key := nostrtest.PubKey(who(t, name)).String()
+		key := nostrtest.PubKey(user(t, name)).String()
 		want := `{"names":{"sam":"` + key + `"},"relays":{"` + key + `":["ws://` + x.hosts[i] + `"]}}`
-		require.Eventually(t, func() bool { return named(t, c.Gateway(i), x.hosts[i], "sam") == want }, time.Minute,
-			20*time.Millisecond,
-			"profiles are indexed a moment later")
+		indexed := func() bool { return lookupName(t, c.Gateway(i), x.hosts[i], "sam") == want }
+		require.Eventually(t, indexed, time.Minute, 20*time.Millisecond, "profile was not indexed")
 	}
 }
 
-func oneChannelTwice(t *testing.T, c *e2e.Cluster) {
+func testSameChannelIDInTwoCommunities(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	x := newTwins(t, c, "one-channel")
+	x := newCommunityPair(t, c, "one-channel")
 	const h = "6d1c4bd3-6f0a-4d8f-9d43-1f1f6c1c8c55"
 	var messages [2]*nostr.Event
 	for i := range messages {
@@ -83,16 +83,16 @@ func oneChannelTwice(t *testing.T, c *e2e.Cluster) {
 			nostrtest.Content("on "+x.hosts[i]))
 	}
 	for i, want := range messages {
-		got := query(t, c.Gateway(1), x.hosts[i], who(t, "bob"), `[{"kinds":[9],"#h":["`+h+`"]}]`)
+		got := queryHTTP(t, c.Gateway(1), x.hosts[i], user(t, "bob"), `[{"kinds":[9],"#h":["`+h+`"]}]`)
 		require.Equal(t, []*nostr.Event{want}, got)
 	}
 }
 
-func presenceOfTwo(t *testing.T, c *e2e.Cluster) {
+func testLiveEventsPerCommunity(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	x := newTwins(t, c, "presence-of-two")
+	x := newCommunityPair(t, c, "presence-of-two")
 	h := channelID(t)
-	typing := in(h)
+	typing := inChannel(h)
 	typing.Kinds = []nostr.Kind{nostr.KindTyping}
 	var subs [2]*e2e.Sub
 	for i, status := range []string{"online", "away"} {
@@ -102,13 +102,13 @@ func presenceOfTwo(t *testing.T, c *e2e.Cluster) {
 	}
 	var last [2]*nostr.Event
 	for i, status := range []string{"online", "away"} {
-		require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(who(t, "alice")): status},
-			said(t, x.bob[i].Query(present(who(t, "alice")))))
+		require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(user(t, "alice")): status},
+			statuses(t, x.bob[i].Query(presenceFilter(user(t, "alice")))))
 		last[i] = x.alice[i].MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
 			nostrtest.Content("on "+x.hosts[i]))
 	}
 	for i, s := range subs {
-		require.Equal(t, last[i], s.Next(), "and nothing of the other community before it")
+		require.Equal(t, last[i], s.Next(), "an event leaked from the other community")
 		again := x.alice[i].MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
 			nostrtest.Content("again on "+x.hosts[i]))
 		require.Equal(t, again, s.Next())

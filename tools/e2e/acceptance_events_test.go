@@ -13,88 +13,89 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-func connectAndAuthenticate(t *testing.T, c *e2e.Cluster) {
+func testConnectAndAuthenticate(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	url := c.Gateway(0)
-	astray := e2e.Connect(t, url, who(t, "alice"))
-	require.False(t, astray.Authenticate("wss://elsewhere.example").OK)
+	wrongRelay := e2e.Connect(t, url, user(t, "alice"))
+	require.False(t, wrongRelay.Authenticate("wss://elsewhere.example").OK)
 
-	alice := e2e.Connect(t, url, who(t, "alice"))
+	alice := e2e.Connect(t, url, user(t, "alice"))
 	require.Equal(t, e2e.Verdict{OK: true}, alice.Authenticate(url))
-	require.Empty(t, alice.Query(by(who(t, "alice"))))
+	require.Empty(t, alice.Query(byAuthor(user(t, "alice"))))
 	alice.Shutdown()
 }
 
-func unauthenticated(t *testing.T, c *e2e.Cluster) {
+func testUnauthenticated(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	stranger := e2e.Connect(t, c.Gateway(0), who(t, "alice"))
-	event := stranger.Sign(nostrtest.Content("hello"))
-	verdict := stranger.Publish(event)
+	anonymous := e2e.Connect(t, c.Gateway(0), user(t, "alice"))
+	event := anonymous.Sign(nostrtest.Content("hello"))
+	verdict := anonymous.Publish(event)
 	require.False(t, verdict.OK)
 	require.Regexp(t, "^auth-required: ", verdict.Message)
-	require.Regexp(t, "^auth-required: ", stranger.RequireRejected(by(who(t, "alice"))))
+	require.Regexp(t, "^auth-required: ", anonymous.RequireRejected(byAuthor(user(t, "alice"))))
 
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	require.Empty(t, alice.Query(nostr.Filter{IDs: []nostr.ID{event.ID}}), "it was stored all the same")
-	require.True(t, alice.Publish(event).OK, "it was refused for another reason")
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	require.Empty(t, alice.Query(nostr.Filter{IDs: []nostr.ID{event.ID}}), "the rejected event was stored")
+	require.True(t, alice.Publish(event).OK, "the event must be valid once authenticated")
 }
 
-func sendAndReceive(t *testing.T, c *e2e.Cluster) {
+func testSendAndReceive(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newHall(t, c)
+	h := newChannel(t, c)
 	s := h.owner.Subscribe(h.chat())
-	bob := h.dial("bob") // no member
-	message := h.must(bob, nostr.KindChat, nostrtest.Content("hello"))
+	bob := h.dial("bob") // not a channel member
+	message := h.mustPublish(bob, nostr.KindChat, nostrtest.Content("hello"))
 	require.Equal(t, message, s.Next())
 }
 
-func largeEvent(t *testing.T, c *e2e.Cluster) {
+func testLargeEvent(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newHall(t, c)
+	h := newChannel(t, c)
 	s := h.dial("bob").Subscribe(h.chat())
-	large := h.must(h.owner, nostr.KindChat, nostrtest.Content(strings.Repeat("large ", 70_000/6)))
+	large := h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content(strings.Repeat("large ", 70_000/6)))
 	require.Equal(t, large, s.Next())
-	after := h.must(h.owner, nostr.KindChat, nostrtest.Content("small"))
+	after := h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("small"))
 	require.Equal(t, after, s.Next())
 }
 
-func filtersByKind(t *testing.T, c *e2e.Cluster) {
+func testFiltersByKind(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newHall(t, c)
+	h := newChannel(t, c)
 	s := h.owner.Subscribe(h.chat())
-	all := in(h.h)
+	all := inChannel(h.id)
 	all.Kinds = []nostr.Kind{nostr.KindChat, nostr.KindStreamMessageV2}
 	both := h.owner.Subscribe(all)
-	first := h.must(h.owner, nostr.KindChat, nostrtest.Content("first"))
-	other := h.must(h.owner, nostr.KindStreamMessageV2, nostrtest.Content("of another kind"))
-	second := h.must(h.owner, nostr.KindChat, nostrtest.Content("second"))
+	first := h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("first"))
+	other := h.mustPublish(h.owner, nostr.KindStreamMessageV2, nostrtest.Content("different kind"))
+	second := h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("second"))
 	require.Equal(t, []*nostr.Event{first, other, second}, []*nostr.Event{both.Next(), both.Next(), both.Next()})
 	require.Equal(t, []*nostr.Event{first, second}, []*nostr.Event{s.Next(), s.Next()})
 }
 
-func closeStops(t *testing.T, c *e2e.Cluster) {
+func testCloseStopsDelivery(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newHall(t, c)
+	h := newChannel(t, c)
 	bob := h.dial("bob")
 	closed, open := bob.Subscribe(h.chat()), bob.Subscribe(h.chat())
-	first := h.must(h.owner, nostr.KindChat, nostrtest.Content("first"))
+	first := h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("first"))
 	require.Equal(t, first, closed.Next())
 	require.Equal(t, first, open.Next())
 	closed.Close()
-	require.Empty(t, bob.Query(by(who(t, "bob"))), "frames of a connection are taken in order")
-	require.Equal(t, h.must(h.owner, nostr.KindChat, nostrtest.Content("second")), open.Next())
-	require.Equal(t, h.must(h.owner, nostr.KindChat, nostrtest.Content("third")), open.Next())
+	// Frames are handled in order, so this round trip ensures that the CLOSE took effect.
+	require.Empty(t, bob.Query(byAuthor(user(t, "bob"))))
+	require.Equal(t, h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("second")), open.Next())
+	require.Equal(t, h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("third")), open.Next())
 	closed.RequireEmpty()
 }
 
-func concurrentClients(t *testing.T, c *e2e.Cluster) {
+func testConcurrentClients(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	var subs []*e2e.Sub
 	for i, name := range []string{"bob", "carol", "dave"} {
-		subs = append(subs, e2e.Dial(t, c.Gateway(i), who(t, name)).Subscribe(by(who(t, "alice"))))
+		subs = append(subs, e2e.Dial(t, c.Gateway(i), user(t, name)).Subscribe(byAuthor(user(t, "alice"))))
 	}
-	subs = append(subs, alice.Subscribe(by(who(t, "alice"))))
+	subs = append(subs, alice.Subscribe(byAuthor(user(t, "alice"))))
 	first, second := alice.MustPublish(nostrtest.Content("first")), alice.MustPublish(nostrtest.Content("second"))
 	for _, s := range subs {
 		require.Empty(t, s.Stored)
@@ -103,46 +104,46 @@ func concurrentClients(t *testing.T, c *e2e.Cluster) {
 	}
 }
 
-func storedBeforeEOSE(t *testing.T, c *e2e.Cluster) {
+func testStoredBeforeEOSE(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newHall(t, c)
-	message := h.must(h.owner, nostr.KindChat, nostrtest.Content("hello"))
+	h := newChannel(t, c)
+	message := h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("hello"))
 	s := h.dial("bob").Subscribe(h.chat())
 	require.Equal(t, []*nostr.Event{message}, s.Stored)
-	again := h.must(h.owner, nostr.KindChat, nostrtest.Content("and live"))
-	require.Equal(t, again, s.Next(), "and only once")
+	again := h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("live"))
+	require.Equal(t, again, s.Next(), "the stored event was repeated")
 }
 
-func ephemeral(t *testing.T, c *e2e.Cluster) {
+func testEphemeral(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newHall(t, c)
+	h := newChannel(t, c)
 	bob := h.dial("bob")
-	presence := in(h.h)
+	presence := inChannel(h.id)
 	presence.Kinds = []nostr.Kind{nostr.KindPresence}
-	channel, global := bob.Subscribe(presence), bob.Subscribe(by(who(t, "owner")))
-	event := h.must(h.owner, nostr.KindPresence, nostrtest.Content("here"))
+	channel, global := bob.Subscribe(presence), bob.Subscribe(byAuthor(user(t, "owner")))
+	event := h.mustPublish(h.owner, nostr.KindPresence, nostrtest.Content("here"))
 	require.Equal(t, event, channel.Next())
 	require.Empty(t, bob.Query(presence))
-	event = h.owner.MustPublish(nostrtest.Kind(20_100), nostrtest.Content("passing by"))
+	event = h.owner.MustPublish(nostrtest.Kind(20_100), nostrtest.Content("ephemeral"))
 	require.Equal(t, event, global.Next())
 	require.Empty(t, bob.Query(nostr.Filter{IDs: []nostr.ID{event.ID}}))
 }
 
-func authIsNoEvent(t *testing.T, c *e2e.Cluster) {
+func testAuthEventRejected(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	s := e2e.Dial(t, c.Gateway(1), who(t, "bob")).Subscribe(by(who(t, "alice")))
-	proof := nostrtest.Auth(t, who(t, "alice"), "challenge", c.Gateway(0), time.Now().Unix())
-	require.Equal(t, e2e.Verdict{Message: "invalid: AUTH events cannot be submitted"}, alice.Publish(proof))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	s := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(byAuthor(user(t, "alice")))
+	authEvent := nostrtest.Auth(t, user(t, "alice"), "challenge", c.Gateway(0), time.Now().Unix())
+	require.Equal(t, e2e.Verdict{Message: "invalid: AUTH events cannot be submitted"}, alice.Publish(authEvent))
 	require.Equal(t, alice.MustPublish(nostrtest.Content("marker")), s.Next())
 }
 
-func subscriptionLimit(t *testing.T, c *e2e.Cluster) {
+func testSubscriptionLimit(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	const limit = 1024 // which NIP-11 states, see relayInfo
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
+	const limit = 1024 // as advertised in NIP-11
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	numbered := func(i int) nostr.Filter {
-		f := by(who(t, "alice"))
+		f := byAuthor(user(t, "alice"))
 		f.Tags, f.Limit = []nostr.TagCondition{{Name: 't', Values: []string{strconv.Itoa(i)}}}, new(int)
 		return f
 	}
@@ -158,48 +159,48 @@ func subscriptionLimit(t *testing.T, c *e2e.Cluster) {
 	}
 }
 
-func pubkeyMismatch(t *testing.T, c *e2e.Cluster) {
+func testPubkeyMismatch(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
+	alice, bob := e2e.Dial(t, c.Gateway(0), user(t, "alice")), e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	foreign := bob.Sign(nostrtest.Content("mine"))
 	require.Equal(t, e2e.Verdict{Message: "invalid: event pubkey does not match authenticated identity"},
 		alice.Publish(foreign))
-	require.Empty(t, bob.Query(by(who(t, "bob"))))
+	require.Empty(t, bob.Query(byAuthor(user(t, "bob"))))
 	require.True(t, bob.Publish(foreign).OK)
 }
 
-func emptySubscription(t *testing.T, c *e2e.Cluster) {
+func testEmptySubscription(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newHall(t, c)
+	h := newChannel(t, c)
 	now := time.Now().Unix()
 	fresh := h.chat()
 	fresh.Since = &now
 	s := h.owner.Subscribe(fresh)
 	require.Empty(t, s.Stored)
-	require.Equal(t, h.must(h.owner, nostr.KindChat), s.Next())
+	require.Equal(t, h.mustPublish(h.owner, nostr.KindChat), s.Next())
 }
 
-func anyFilterWill(t *testing.T, c *e2e.Cluster) {
+func testFiltersAreAlternatives(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newHall(t, c)
-	message := h.must(h.owner, nostr.KindChat, nostrtest.Content("hello"))
+	h := newChannel(t, c)
+	message := h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("hello"))
 	wrong := h.chat()
-	wrong.Authors = by(who(t, "nobody")).Authors
+	wrong.Authors = byAuthor(user(t, "other")).Authors
 	bob := h.dial("bob")
 	require.Empty(t, bob.Query(wrong))
 	for _, filters := range [][]nostr.Filter{{wrong, h.chat()}, {h.chat(), wrong}, {h.chat(), h.chat()}} {
 		s := bob.Subscribe(filters...)
-		require.Equal(t, []*nostr.Event{message}, s.Stored, "once")
+		require.Equal(t, []*nostr.Event{message}, s.Stored, "an event must be sent once, however many filters match")
 		s.Close()
 	}
 }
 
-func emptyKinds(t *testing.T, c *e2e.Cluster) {
+func testEmptyKinds(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	alice.MustPublish(nostrtest.Content("hello"))
-	nothing := alice.SubscribeRaw(`{"kinds":[],"authors":["` + nostrtest.PubKey(who(t, "alice")).String() + `"]}`)
-	all := alice.SubscribeRaw(`{"authors":["` + nostrtest.PubKey(who(t, "alice")).String() + `"]}`)
+	nothing := alice.SubscribeRaw(`{"kinds":[],"authors":["` + nostrtest.PubKey(user(t, "alice")).String() + `"]}`)
+	all := alice.SubscribeRaw(`{"authors":["` + nostrtest.PubKey(user(t, "alice")).String() + `"]}`)
 	require.Empty(t, nothing.Stored)
 	require.Len(t, all.Stored, 1)
 	require.Equal(t, alice.MustPublish(nostrtest.Content("again")), all.Next())

@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-func relayInfo(t *testing.T, c *e2e.Cluster) {
+func testRelayInfo(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	status, text := e2e.HTTP(t, http.MethodGet, c.Gateway(0), "localhost", "/info", nil, "")
 	require.Equal(t, http.StatusOK, status)
@@ -33,74 +33,74 @@ func relayInfo(t *testing.T, c *e2e.Cluster) {
 	require.True(t, info.Limitation.AuthRequired)
 }
 
-func rostersAreTheRelays(t *testing.T, c *e2e.Cluster) {
+func testMemberListIsRelayOnly(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host := c.CreateCommunity(t, "roster.example", who(t, "owner"))
-	name := who(t, "alice")
+	host := c.CreateCommunity(t, "roster.example", user(t, "owner"))
+	name := user(t, "alice")
 	c.PutMember(t, host, name)
 	alice := e2e.DialHost(t, c.Gateway(0), host, name)
-	roster := alice.Sign(nostrtest.Kind(nostr.KindRelayMembers), nostrtest.Tag("-"),
+	memberList := alice.Sign(nostrtest.Kind(nostr.KindRelayMembers), nostrtest.Tag("-"),
 		nostrtest.Tag("member", nostrtest.PubKey(name).String(), "owner"))
-	require.Equal(t, e2e.Verdict{Message: "restricted: relay-only kind"}, alice.Publish(roster))
-	answer := post(t, c.Gateway(1), host, name, roster)
-	require.GreaterOrEqual(t, answer.Status, http.StatusBadRequest)
-	require.Equal(t, "restricted: relay-only kind", answer.Error)
+	require.Equal(t, e2e.Verdict{Message: "restricted: relay-only kind"}, alice.Publish(memberList))
+	response := postEvent(t, c.Gateway(1), host, name, memberList)
+	require.GreaterOrEqual(t, response.Status, http.StatusBadRequest)
+	require.Equal(t, "restricted: relay-only kind", response.Error)
 	for _, list := range alice.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindRelayMembers}}) {
 		require.Equal(t, nostrtest.PubKey(e2e.RelayKey), list.PubKey)
 	}
 }
 
-// claim uses an invite code.
-func claim(t *testing.T, url, host, name, code string) (status int, answer map[string]any) {
+// claimInvite redeems an invite code over HTTP.
+func claimInvite(t *testing.T, url, host, name, code string) (status int, response map[string]any) {
 	t.Helper()
-	return callAPI(t, url, host, name, "/api/invites/claim", `{"code":"`+code+`"}`)
+	return postJSON(t, url, host, name, "/api/invites/claim", `{"code":"`+code+`"}`)
 }
 
-func mintAndClaim(t *testing.T, c *e2e.Cluster) {
+func testMintAndClaim(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host := c.CreateCommunity(t, "mint.example", who(t, "owner"))
-	code := mint(t, c.Gateway(0), host, who(t, "owner"), `{}`)
-	status, answer := claim(t, c.Gateway(1), host, who(t, "bob"), code)
-	require.Equal(t, http.StatusOK, status, answer)
-	require.Equal(t, "joined", answer["status"])
-	require.Equal(t, "member", answer["role"])
-	require.Equal(t, host, answer["host"])
-	e2e.DialHost(t, c.Gateway(1), host, who(t, "bob")).MustPublish(nostrtest.Content("here I am"))
-	status, answer = claim(t, c.Gateway(0), host, who(t, "bob"), code)
-	require.Equal(t, http.StatusOK, status, answer)
-	require.Equal(t, "already_member", answer["status"])
+	host := c.CreateCommunity(t, "mint.example", user(t, "owner"))
+	code := createInvite(t, c.Gateway(0), host, user(t, "owner"), `{}`)
+	status, response := claimInvite(t, c.Gateway(1), host, user(t, "bob"), code)
+	require.Equal(t, http.StatusOK, status, response)
+	require.Equal(t, "joined", response["status"])
+	require.Equal(t, "member", response["role"])
+	require.Equal(t, host, response["host"])
+	e2e.DialHost(t, c.Gateway(1), host, user(t, "bob")).MustPublish(nostrtest.Content("here I am"))
+	status, response = claimInvite(t, c.Gateway(0), host, user(t, "bob"), code)
+	require.Equal(t, http.StatusOK, status, response)
+	require.Equal(t, "already_member", response["status"])
 }
 
-func claimOfNothing(t *testing.T, c *e2e.Cluster) {
+func testClaimInvalidCode(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host := c.CreateCommunity(t, "garbage.example", who(t, "owner"))
-	status, answer := claim(t, c.Gateway(0), host, who(t, "bob"), "garbage.code")
+	host := c.CreateCommunity(t, "garbage.example", user(t, "owner"))
+	status, response := claimInvite(t, c.Gateway(0), host, user(t, "bob"), "garbage.code")
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, map[string]any{"error": "invite_invalid"}, answer)
+	require.Equal(t, map[string]any{"error": "invite_invalid"}, response)
 }
 
-func mintingIsForManagers(t *testing.T, c *e2e.Cluster) {
+func testInviteRequiresAdmin(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host := c.CreateCommunity(t, "managers.example", who(t, "owner"))
-	c.PutMember(t, host, who(t, "member"))
+	host := c.CreateCommunity(t, "managers.example", user(t, "owner"))
+	c.PutMember(t, host, user(t, "member"))
 	for _, name := range []string{"member", "outsider"} {
-		status, answer := callAPI(t, c.Gateway(0), host, who(t, name), "/api/invites", `{}`)
+		status, response := postJSON(t, c.Gateway(0), host, user(t, name), "/api/invites", `{}`)
 		require.Equal(t, http.StatusForbidden, status, name)
-		require.NotContains(t, answer, "code")
+		require.NotContains(t, response, "code")
 	}
-	owner := e2e.DialHost(t, c.Gateway(0), host, who(t, "owner"))
-	order(t, owner, nostr.KindRelayChangeRole, against(who(t, "member")), nostrtest.Tag("role", "admin"))
-	mint(t, c.Gateway(1), host, who(t, "member"), `{}`)
+	owner := e2e.DialHost(t, c.Gateway(0), host, user(t, "owner"))
+	mustCommand(t, owner, nostr.KindRelayChangeRole, pTag(user(t, "member")), nostrtest.Tag("role", "admin"))
+	createInvite(t, c.Gateway(1), host, user(t, "member"), `{}`)
 }
 
-func codesStayAtHome(t *testing.T, c *e2e.Cluster) {
+func testInviteIsPerCommunity(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host := c.CreateCommunity(t, "home.example", who(t, "owner"))
-	other := c.CreateCommunity(t, "abroad.example", who(t, "owner"))
-	code := mint(t, c.Gateway(0), host, who(t, "owner"), `{}`)
-	status, answer := claim(t, c.Gateway(1), other, who(t, "bob"), code)
+	host := c.CreateCommunity(t, "home.example", user(t, "owner"))
+	other := c.CreateCommunity(t, "abroad.example", user(t, "owner"))
+	code := createInvite(t, c.Gateway(0), host, user(t, "owner"), `{}`)
+	status, response := claimInvite(t, c.Gateway(1), other, user(t, "bob"), code)
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, map[string]any{"error": "invite_invalid"}, answer, "as of one that was never made")
-	status, answer = claim(t, c.Gateway(1), host, who(t, "bob"), code)
-	require.Equal(t, http.StatusOK, status, answer)
+	require.Equal(t, map[string]any{"error": "invite_invalid"}, response, "the code must look unknown")
+	status, response = claimInvite(t, c.Gateway(1), host, user(t, "bob"), code)
+	require.Equal(t, http.StatusOK, status, response)
 }

@@ -20,61 +20,60 @@ import (
 
 const notAMember = "restricted: not a relay member"
 
-// attestedBy is the tag by which an owner attests an agent.
+// attestedBy adds a NIP-OA attestation to an event.
 func attestedBy(t *testing.T, owner, agent, conditions string) nostrtest.Option {
 	t.Helper()
 	return nostrtest.Tag(e2e.Attestation(t, owner, agent, conditions)...)
 }
 
-// agentsOfMembers are let into a closed community for as long as their owner is, and not a moment
-// longer.
-func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
+// An agent has access to a closed community exactly as long as its owner does.
+func testAgentAccessFollowsOwner(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice, bob, bot := who(t, "alice"), who(t, "bob"), who(t, "bot")
+	alice, bob, bot := user(t, "alice"), user(t, "bob"), user(t, "bot")
 	host := c.CreateCommunity(t, "agents.example", alice)
 	c.PutMember(t, host, bob)
 	url := "ws://" + host
 	now := time.Now().Unix()
 
-	for what, opts := range map[string][]nostrtest.Option{
-		"nothing":            {},
-		"another agent's":    {attestedBy(t, bob, who(t, "other"), "")},
-		"two":                {attestedBy(t, bob, bot, ""), attestedBy(t, bob, bot, "")},
-		"what has ended":     {attestedBy(t, bob, bot, "created_at<"+strconv.FormatInt(now, 10))},
-		"what has not begun": {attestedBy(t, bob, bot, "created_at>"+strconv.FormatInt(now+3600, 10))},
-		"conditions that are none": {
+	for desc, opts := range map[string][]nostrtest.Option{
+		"no attestation":   {},
+		"wrong agent":      {attestedBy(t, bob, user(t, "other"), "")},
+		"two attestations": {attestedBy(t, bob, bot, ""), attestedBy(t, bob, bot, "")},
+		"expired":          {attestedBy(t, bob, bot, "created_at<"+strconv.FormatInt(now, 10))},
+		"not yet valid":    {attestedBy(t, bob, bot, "created_at>"+strconv.FormatInt(now+3600, 10))},
+		"malformed conditions": {
 			nostrtest.Tag("auth", nostrtest.PubKey(bob).String(), "kind=01", e2e.Attestation(t, bob, bot, "")[3]),
 		},
-		"the signature of somebody": {
+		"wrong signer": {
 			nostrtest.Tag("auth", nostrtest.PubKey(alice).String(), "", e2e.Attestation(t, bob, bot, "")[3]),
 		},
 	} {
-		guest := e2e.ConnectHost(t, c.Gateway(0), host, bot)
-		require.True(t, guest.Authenticate(url, opts...).OK, what)
-		require.Equal(t, notAMember, guest.RequireRejected(by(alice)), what)
+		unattested := e2e.ConnectHost(t, c.Gateway(0), host, bot)
+		require.True(t, unattested.Authenticate(url, opts...).OK, desc)
+		require.Equal(t, notAMember, unattested.RequireRejected(byAuthor(alice)), desc)
 	}
-	stranger := e2e.ConnectHost(t, c.Gateway(0), host, bot)
-	verdict := stranger.Authenticate(url, attestedBy(t, who(t, "mallory"), bot, ""))
+	foreignAgent := e2e.ConnectHost(t, c.Gateway(0), host, bot)
+	verdict := foreignAgent.Authenticate(url, attestedBy(t, user(t, "mallory"), bot, ""))
 	require.False(t, verdict.OK)
 	require.Equal(t, notAMember, verdict.Message)
 
 	owner := e2e.DialHost(t, c.Gateway(0), host, alice)
 	agents := []*e2e.Client{e2e.DialAgent(t, c.Gateway(0), host, bot, bob)}
-	agents = append(agents, e2e.DialHost(t, c.Gateway(1), host, bot)) // it is known now, everywhere
+	agents = append(agents, e2e.DialHost(t, c.Gateway(1), host, bot)) // every gateway now knows its owner
 	var subs []*e2e.Sub
 	for _, agent := range agents {
-		subs = append(subs, agent.Subscribe(by(alice)))
+		subs = append(subs, agent.Subscribe(byAuthor(alice)))
 		agent.MustPublish(nostrtest.Content(strconv.Itoa(len(subs))))
 	}
 	event := owner.MustPublish(nostrtest.Content("hello agents"))
 	for _, sub := range subs {
 		require.Equal(t, event, sub.Next())
 	}
-	require.Len(t, owner.Query(by(bot)), 2)
+	require.Len(t, owner.Query(byAuthor(bot)), 2)
 
 	c.RemoveMember(t, host, bob)
 	for i, agent := range agents {
-		revoked(t, agent, subs[i], notAMember)
+		requireRevoked(t, agent, subs[i], notAMember)
 	}
 	verdict = e2e.ConnectHost(t, c.Gateway(1), host, bot).Authenticate(url, attestedBy(t, bob, bot, ""))
 	require.False(t, verdict.OK)
@@ -82,11 +81,11 @@ func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 
 	c.PutMember(t, host, bob)
 	agent := e2e.DialAgent(t, c.Gateway(1), host, bot, bob)
-	sub := agent.Subscribe(by(alice))
-	require.Equal(t, []*nostr.Event{event}, agent.Query(by(alice)))
-	order(t, owner, nostr.KindBan, against(bob))
-	revoked(t, agent, sub, youAreBanned)
-	for _, name := range []string{bot, who(t, "newer")} {
+	sub := agent.Subscribe(byAuthor(alice))
+	require.Equal(t, []*nostr.Event{event}, agent.Query(byAuthor(alice)))
+	mustCommand(t, owner, nostr.KindBan, pTag(bob))
+	requireRevoked(t, agent, sub, youAreBanned)
+	for _, name := range []string{bot, user(t, "newer")} {
 		again := e2e.ConnectHost(t, c.Gateway(0), host, name)
 		verdict := again.Authenticate(url, attestedBy(t, bob, name, ""))
 		require.False(t, verdict.OK)
@@ -96,21 +95,20 @@ func agentsOfMembers(t *testing.T, c *e2e.Cluster) {
 	}
 }
 
-// boundedAgents get nothing that is written after the end of their attestation, and lose their
-// socket soon after it.
-func boundedAgents(t *testing.T, c *e2e.Cluster) {
+// When its attestation expires, an agent stops receiving events and is soon disconnected.
+func testAttestationExpiry(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice, bot := who(t, "alice"), who(t, "bot")
+	alice, bot := user(t, "alice"), user(t, "bot")
 	host := c.CreateCommunity(t, "bounded.example", alice)
 	end := time.Now().Add(4 * time.Second).Truncate(time.Second)
 	agent := e2e.ConnectHost(t, c.Gateway(0), host, bot)
 	require.True(t, agent.Authenticate("ws://"+host,
 		attestedBy(t, alice, bot, "created_at<"+strconv.FormatInt(end.Unix(), 10))).OK)
-	sub := agent.Subscribe(by(alice))
+	sub := agent.Subscribe(byAuthor(alice))
 	owner := e2e.DialHost(t, c.Gateway(1), host, alice)
-	require.Equal(t, owner.MustPublish(nostrtest.Content("while it holds")), sub.Next())
+	require.Equal(t, owner.MustPublish(nostrtest.Content("before expiry")), sub.Next())
 
-	// Nothing has been told when it ends, and the agent listens on: what is written now is the test.
+	// Expiry sends no revocation message. Publish across it to check that delivery stops anyway.
 	pace := time.NewTicker(10 * time.Millisecond)
 	defer pace.Stop()
 	var entitled []*nostr.Event
@@ -121,7 +119,7 @@ func boundedAgents(t *testing.T, c *e2e.Cluster) {
 			entitled = append(entitled, event)
 		}
 		if written.After(end.Add(100 * time.Millisecond)) {
-			break // later than that the sweep may be first
+			break // after this, the expiry sweep may close the connection first
 		}
 		<-pace.C
 	}
@@ -129,7 +127,7 @@ func boundedAgents(t *testing.T, c *e2e.Cluster) {
 		require.Equal(t, event, sub.Next())
 	}
 	frame := sub.NextFrame()
-	if frame.Label == wire.LabelEvent { // one may have been under way when it ended
+	if frame.Label == wire.LabelEvent { // one event may have been in flight at expiry
 		frame = sub.NextFrame()
 	}
 	require.Equal(t, wire.LabelClosed, frame.Label)
@@ -138,13 +136,13 @@ func boundedAgents(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 	require.Equal(t, notAMember, reason)
 	require.WithinRange(t, time.Now(), end, end.Add(10*time.Second),
-		"not when ingest or the gateway would look at everything")
+		"the disconnect must not wait for periodic revalidation")
 }
 
-// agentsOverHTTP show whose they are in the proof, or in a header.
-func agentsOverHTTP(t *testing.T, c *e2e.Cluster) {
+// Over HTTP, the attestation may be in the NIP-98 token or in a header.
+func testAgentsOverHTTP(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := who(t, "alice")
+	alice := user(t, "alice")
 	host := c.CreateCommunity(t, "agents-http.example", alice)
 	body := `[{"authors":["` + nostrtest.PubKey(alice).String() + `"]}]`
 	query := func(gateway int, name string, header []string, more ...nostr.Tag) int {
@@ -155,7 +153,7 @@ func agentsOverHTTP(t *testing.T, c *e2e.Cluster) {
 		status, _ := e2e.HTTP(t, http.MethodPost, c.Gateway(gateway), host, "/query", all, body)
 		return status
 	}
-	for i, show := range []func(name string) ([]string, []nostr.Tag){
+	for i, attest := range []func(name string) ([]string, []nostr.Tag){
 		func(name string) ([]string, []nostr.Tag) {
 			return nil, []nostr.Tag{e2e.Attestation(t, alice, name, "")}
 		},
@@ -163,96 +161,98 @@ func agentsOverHTTP(t *testing.T, c *e2e.Cluster) {
 			return []string{e2e.AttestationHeader(t, e2e.Attestation(t, alice, name, ""))}, nil
 		},
 	} {
-		name := who(t, "bot"+strconv.Itoa(i))
-		header, tags := show(name)
+		name := user(t, "bot"+strconv.Itoa(i))
+		header, tags := attest(name)
 		require.Equal(t, http.StatusForbidden, query(0, name, nil))
 		require.Equal(t, http.StatusForbidden, query(0, name, append(header, header...), append(tags, tags...)...),
-			"two are none")
-		require.Equal(t, http.StatusForbidden, query(0, who(t, "thief"), header, tags...), "it is for one agent")
+			"duplicate attestations must be ignored")
+		require.Equal(t, http.StatusForbidden, query(0, user(t, "thief"), header, tags...), "attested for another key")
 		require.Equal(t, http.StatusOK, query(0, name, header, tags...))
-		require.Equal(t, http.StatusOK, query(1, name, nil), "and known from then on")
+		require.Equal(t, http.StatusOK, query(1, name, nil), "the attestation must persist")
 	}
-	bot := e2e.DialHost(t, c.Gateway(0), host, who(t, "bot1"))
-	p := post(t, c.Gateway(1), host, who(t, "bot1"), bot.Sign())
+	bot := e2e.DialHost(t, c.Gateway(0), host, user(t, "bot1"))
+	p := postEvent(t, c.Gateway(1), host, user(t, "bot1"), bot.Sign())
 	require.Equal(t, http.StatusOK, p.Status, p.Error)
 }
 
-// sealed looks like something encrypted; text keeps two of them apart.
-func sealed(text string) nostrtest.Option {
+// encrypted sets content that looks like a NIP-44 payload and is unique to text.
+func encrypted(text string) nostrtest.Option {
 	return nostrtest.Content(base64.StdEncoding.EncodeToString(append([]byte{2}, fmt.Appendf(nil, "%120s", text)...)))
 }
 
-// toP filters on a kind and whom a p tag names.
-func toP(kind nostr.Kind, name string) nostr.Filter {
+// kindAddressedTo returns a filter on one kind and one p tag.
+func kindAddressedTo(kind nostr.Kind, name string) nostr.Filter {
 	return nostr.Filter{
 		Kinds: []nostr.Kind{kind},
 		Tags:  []nostr.TagCondition{{Name: 'p', Values: []string{nostrtest.PubKey(name).String()}}},
 	}
 }
 
-// frames go live between an agent and its owner, and nowhere else.
-func frames(t *testing.T, c *e2e.Cluster) {
+// Observer frames are delivered live, and only between an agent and its owner.
+func testObserverFrames(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	bot, bob := who(t, "bot"), who(t, "bob")
+	bot, bob := user(t, "bot"), user(t, "bob")
 	agent := e2e.Connect(t, c.Gateway(0), bot)
 	require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
 	owner := e2e.Dial(t, c.Gateway(1), bob)
-	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
-	frame := func(by *e2e.Client, to, of, sort string) *nostr.Event {
-		return by.Sign(nostrtest.Kind(nostr.KindAgentFrame), against(to),
-			nostrtest.Tag("agent", nostrtest.PubKey(of).String()),
-			nostrtest.Tag("frame", sort), sealed(sort))
+	mallory := e2e.Dial(t, c.Gateway(1), user(t, "mallory"))
+	frame := func(sender *e2e.Client, to, agentName, frameType string) *nostr.Event {
+		return sender.Sign(nostrtest.Kind(nostr.KindAgentFrame), pTag(to),
+			nostrtest.Tag("agent", nostrtest.PubKey(agentName).String()),
+			nostrtest.Tag("frame", frameType), encrypted(frameType))
 	}
 	const gated = "restricted: p-gated events require #p matching your pubkey"
-	require.Equal(t, gated, mallory.RequireRejected(toP(nostr.KindAgentFrame, bob)))
+	require.Equal(t, gated, mallory.RequireRejected(kindAddressedTo(nostr.KindAgentFrame, bob)))
 	require.Equal(t, gated, mallory.RequireRejected(nostr.Filter{Kinds: []nostr.Kind{nostr.KindAgentFrame}}))
-	atOwner, atAgent := owner.Subscribe(toP(nostr.KindAgentFrame, bob)), agent.Subscribe(toP(nostr.KindAgentFrame, bot))
-	wide := mallory.Subscribe(by(bot, bob))
+	atOwner, atAgent := owner.Subscribe(kindAddressedTo(nostr.KindAgentFrame, bob)),
+		agent.Subscribe(kindAddressedTo(nostr.KindAgentFrame, bot))
+	wide := mallory.Subscribe(byAuthor(bot, bob))
 
-	for what, event := range map[string]*nostr.Event{
-		"to somebody else":  frame(agent, who(t, "mallory"), bot, "telemetry"),
-		"of no agent":       frame(owner, who(t, "mallory"), who(t, "mallory"), "control"),
-		"of another owner":  frame(mallory, bot, bot, "control"),
-		"in the wrong way":  frame(owner, bot, bot, "telemetry"),
-		"by another agent":  frame(mallory, bob, who(t, "mallory"), "telemetry"),
-		"about its owner":   frame(agent, bob, bob, "control"),
-		"of an agent's own": frame(agent, bot, bot, "control"),
+	for desc, event := range map[string]*nostr.Event{
+		"wrong recipient":    frame(agent, user(t, "mallory"), bot, "telemetry"),
+		"not an agent":       frame(owner, user(t, "mallory"), user(t, "mallory"), "control"),
+		"not the owner":      frame(mallory, bot, bot, "control"),
+		"wrong direction":    frame(owner, bot, bot, "telemetry"),
+		"unrelated sender":   frame(mallory, bob, user(t, "mallory"), "telemetry"),
+		"controls its owner": frame(agent, bob, bob, "control"),
+		"controls itself":    frame(agent, bot, bot, "control"),
 	} {
 		client := map[nostr.PubKey]*e2e.Client{
 			agent.Sign().PubKey: agent, owner.Sign().PubKey: owner, mallory.Sign().PubKey: mallory,
 		}[event.PubKey]
 		verdict := client.Publish(event)
-		require.False(t, verdict.OK, what)
-		require.Equal(t, "restricted: observer frame is not authorized for this agent owner", verdict.Message, what)
+		require.False(t, verdict.OK, desc)
+		require.Equal(t, "restricted: observer frame is not authorized for this agent owner", verdict.Message, desc)
 	}
-	require.True(t, agent.Publish(frame(agent, bob, bot, "song")).OK, "what may come is accepted, and not passed on")
+	// Unknown frame types are accepted but not delivered.
+	require.True(t, agent.Publish(frame(agent, bob, bot, "song")).OK)
 	telemetry, control := frame(agent, bob, bot, "telemetry"), frame(owner, bot, bot, "control")
 	require.True(t, agent.Publish(telemetry).OK)
 	require.Equal(t, telemetry, atOwner.Next())
 	require.True(t, owner.Publish(control).OK)
 	require.Equal(t, control, atAgent.Next())
 	marker := owner.MustPublish(nostrtest.Content("marker"))
-	require.Equal(t, marker, wide.Next(), "nobody else gets any")
-	require.Empty(t, owner.Query(toP(nostr.KindAgentFrame, bob)), "none is kept")
-	require.Zero(t, owner.Count(toP(nostr.KindAgentFrame, bob)))
+	require.Equal(t, marker, wide.Next(), "a frame leaked to a third party")
+	require.Empty(t, owner.Query(kindAddressedTo(nostr.KindAgentFrame, bob)), "frames must not be stored")
+	require.Zero(t, owner.Count(kindAddressedTo(nostr.KindAgentFrame, bob)))
 
 	host := strings.TrimPrefix(c.Gateway(0), "ws://")
-	p := post(t, c.Gateway(0), host, bot, frame(agent, bob, bot, "telemetry"))
+	p := postEvent(t, c.Gateway(0), host, bot, frame(agent, bob, bot, "telemetry"))
 	require.Equal(t, http.StatusBadRequest, p.Status)
 	require.Equal(t, "invalid: kind 24200 is only accepted via WebSocket", p.Error)
 }
 
-// metrics are read by the agent's owner, whichever door one knocks at.
-func metrics(t *testing.T, c *e2e.Cluster) {
+// Only the agent's owner can read its turn metrics, on every read path.
+func testTurnMetrics(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	bot, bob, eve := who(t, "bot"), who(t, "bob"), who(t, "eve")
+	bot, bob, eve := user(t, "bot"), user(t, "bob"), user(t, "eve")
 	agent := e2e.Connect(t, c.Gateway(0), bot)
 	require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
 	owner, mallory := e2e.Dial(t, c.Gateway(1), bob), e2e.Dial(t, c.Gateway(0), eve)
-	live, wide := owner.Subscribe(toP(nostr.KindTurnMetric, bob)), mallory.Subscribe(by(bot))
+	live, wide := owner.Subscribe(kindAddressedTo(nostr.KindTurnMetric, bob)), mallory.Subscribe(byAuthor(bot))
 	metric := func(to string) *nostr.Event {
-		return agent.Sign(nostrtest.Kind(nostr.KindTurnMetric), against(to),
-			nostrtest.Tag("agent", nostrtest.PubKey(bot).String()), sealed("metric"))
+		return agent.Sign(nostrtest.Kind(nostr.KindTurnMetric), pTag(to),
+			nostrtest.Tag("agent", nostrtest.PubKey(bot).String()), encrypted("metric"))
 	}
 	verdict := agent.Publish(metric(eve))
 	require.False(t, verdict.OK)
@@ -263,55 +263,48 @@ func metrics(t *testing.T, c *e2e.Cluster) {
 
 	byID := nostr.Filter{IDs: []nostr.ID{event.ID}}
 	host := strings.TrimPrefix(c.Gateway(0), "ws://")
-	for name, reads := range map[string]bool{bob: true, eve: false, bot: false} {
+	for name, canRead := range map[string]bool{bob: true, eve: false, bot: false} {
 		client := map[string]*e2e.Client{bob: owner, eve: mallory, bot: agent}[name]
 		var want []*nostr.Event
-		if reads {
+		if canRead {
 			want = []*nostr.Event{event}
 		}
-		for _, f := range []nostr.Filter{byID, by(bot), {Authors: by(bot).Authors, Search: "metric"}} {
+		for _, f := range []nostr.Filter{byID, byAuthor(bot), {Authors: byAuthor(bot).Authors, Search: "metric"}} {
 			if f.Search != "" {
-				require.Empty(t, client.Query(f), "nobody finds it by its text")
+				require.Empty(t, client.Query(f), "metrics must not be searchable")
 				continue
 			}
 			require.Equal(t, want, client.Query(f))
 			require.Equal(t, uint64(len(want)), client.Count(f))
 		}
-		for path, answers := range map[string][2]string{
+		for path, responses := range map[string][2]string{
 			"/query": {`[]`, `[` + string(nostrtest.Raw(event)) + `]`}, "/count": {`{"count":0}`, `{"count":1}`},
 		} {
-			want := answers[0]
-			if reads {
-				want = answers[1]
+			want := responses[0]
+			if canRead {
+				want = responses[1]
 			}
-			status, answer := asks(t, c.Gateway(1), host, name, path, `[{"ids":["`+event.ID.String()+`"]}]`)
+			status, response := e2e.Post(t, c.Gateway(1), host, name, path, `[{"ids":["`+event.ID.String()+`"]}]`)
 			require.Equal(t, http.StatusOK, status)
-			require.Equal(t, want, answer)
-			status, _ = asks(t, c.Gateway(1), host, name, path,
+			require.Equal(t, want, response)
+			status, _ = e2e.Post(t, c.Gateway(1), host, name, path,
 				`[{"kinds":[44200],"#p":["`+nostrtest.PubKey(bob).String()+`"]}]`)
-			require.Equal(t, map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[reads], status)
-			status, _ = asks(t, c.Gateway(1), host, name, path, `[{"kinds":[44200],"ids":["`+event.ID.String()+`"]}]`)
-			require.Equal(t, http.StatusForbidden, status, "also by its id")
+			require.Equal(t, map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[canRead], status)
+			status, _ = e2e.Post(t, c.Gateway(1), host, name, path, `[{"kinds":[44200],"ids":["`+event.ID.String()+`"]}]`)
+			require.Equal(t, http.StatusForbidden, status, "an ID does not replace the #p constraint")
 		}
 	}
 	marker := agent.MustPublish(nostrtest.Content("marker"))
-	require.Equal(t, marker, wide.Next(), "others get none live")
+	require.Equal(t, marker, wide.Next(), "the metric leaked to a third party")
 }
 
-// asks posts a body to a path of host.
-func asks(t *testing.T, url, host, name, path, body string) (status int, answer string) {
+// An owner can edit and delete its agent's messages, cancel its jobs and add it to channels.
+func testOwnerManagesAgent(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	return e2e.HTTP(t, http.MethodPost, url, host, path,
-		http.Header{"Authorization": {e2e.Token(t, host, name, path, body)}}, body)
-}
-
-// ownersAct on what their agents say and own.
-func ownersAct(t *testing.T, c *e2e.Cluster) {
-	t.Helper()
-	bot, bob, h := who(t, "bot"), who(t, "bob"), channelID(t)
+	bot, bob, h := user(t, "bot"), user(t, "bob"), channelID(t)
 	agent := e2e.Connect(t, c.Gateway(0), bot)
 	require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
-	owner, carol := e2e.Dial(t, c.Gateway(1), bob), e2e.Dial(t, c.Gateway(1), who(t, "carol"))
+	owner, carol := e2e.Dial(t, c.Gateway(1), bob), e2e.Dial(t, c.Gateway(1), user(t, "carol"))
 	carol.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("name", "hall"))
 	message := agent.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("42"))
 	edit := []nostrtest.Option{
@@ -320,32 +313,32 @@ func ownersAct(t *testing.T, c *e2e.Cluster) {
 	}
 	verdict := carol.Publish(carol.Sign(edit...))
 	require.Equal(t, "invalid: edit target not found or not editable by you", verdict.Message)
-	sub := carol.Subscribe(in(h))
+	sub := carol.Subscribe(inChannel(h))
 	edited := owner.MustPublish(edit...)
 	require.Equal(t, edited, sub.Next())
 
-	request := carol.MustPublish(nostrtest.Kind(nostr.KindJobRequest), nostrtest.Channel(h), against(bot),
+	request := carol.MustPublish(nostrtest.Kind(nostr.KindJobRequest), nostrtest.Channel(h), pTag(bot),
 		nostrtest.Content("sum up"))
-	about := nostrtest.Tag("e", request.ID.String())
-	agent.MustPublish(nostrtest.Kind(nostr.KindJobAccepted), nostrtest.Channel(h), about)
-	verdict = carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindJobResult), nostrtest.Channel(h), about))
+	requestTag := nostrtest.Tag("e", request.ID.String())
+	agent.MustPublish(nostrtest.Kind(nostr.KindJobAccepted), nostrtest.Channel(h), requestTag)
+	verdict = carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindJobResult), nostrtest.Channel(h), requestTag))
 	require.Equal(t, "invalid: job request not found, or not yours to answer", verdict.Message)
-	owner.MustPublish(nostrtest.Kind(nostr.KindJobCancel), nostrtest.Channel(h), about)
+	owner.MustPublish(nostrtest.Kind(nostr.KindJobCancel), nostrtest.Channel(h), requestTag)
 
 	agent.MustPublish(nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"owner_only"}`))
-	verdict = carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(h), against(bot)))
+	verdict = carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(h), pTag(bot)))
 	require.False(t, verdict.OK)
 	require.Contains(t, verdict.Message,
 		"policy:owner_only — only the agent owner ("+nostrtest.PubKey(bob).String()+") can add this agent")
-	order(t, owner, nostr.KindPutUser, nostrtest.Channel(h), against(bot))
-	order(t, owner, nostr.KindDeleteEvent, nostrtest.Channel(h), nostrtest.Tag("e", message.ID.String()))
+	mustCommand(t, owner, nostr.KindPutUser, nostrtest.Channel(h), pTag(bot))
+	mustCommand(t, owner, nostr.KindDeleteEvent, nostrtest.Channel(h), nostrtest.Tag("e", message.ID.String()))
 	require.Empty(t, carol.Query(nostr.Filter{IDs: []nostr.ID{message.ID}}))
 }
 
-// quotas of agents hold over all their connections.
-func quotas(t *testing.T, c *e2e.Cluster) {
+// An agent's quota is shared by all its connections.
+func testAgentQuota(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	bot, bob := who(t, "bot"), who(t, "bob")
+	bot, bob := user(t, "bot"), user(t, "bob")
 	dial := func() *e2e.Client {
 		agent := e2e.Connect(t, c.Gateway(0), bot)
 		require.True(t, agent.Authenticate(c.Gateway(0), attestedBy(t, bob, bot, "")).OK)
@@ -364,7 +357,7 @@ func quotas(t *testing.T, c *e2e.Cluster) {
 	require.Regexp(t, `^rate-limited: quota exceeded; retry in \d+s$`, verdict.Message)
 	require.GreaterOrEqual(t, sent, 120)
 	require.True(t, agents[0].Publish(agents[0].Sign(nostrtest.Kind(nostr.KindTyping))).OK,
-		"what is not kept is not counted")
+		"ephemeral events do not count toward the quota")
 	owner := e2e.Dial(t, c.Gateway(0), bob)
 	owner.MustPublish(nostrtest.Content("people have no such quota"))
 }

@@ -14,10 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// stream publishes events one after the other, in a goroutine, until it has n that are accepted. It
-// goes on whatever dies. The ids come out as the events are accepted; the channel is closed at the
-// end.
-func stream(t *testing.T, alice *e2e.Client, url func() string, n int) <-chan string {
+// publishAsync publishes n events in the background, retrying through failures. It sends each
+// accepted ID on the returned channel and then closes it.
+func publishAsync(t *testing.T, alice *e2e.Client, url func() string, n int) <-chan string {
 	t.Helper()
 	accepted := make(chan string, n)
 	go func() {
@@ -36,19 +35,19 @@ func stream(t *testing.T, alice *e2e.Client, url func() string, n int) <-chan st
 	return accepted
 }
 
-// survive publishes all the while that fault and then repair are done. Everything that was
-// acknowledged must be stored, and the subscriber, whose own gateway lives, must get everything
-// once.
+// requireNoLoss publishes while fault and repair run. Every acknowledged event must be stored and
+// delivered exactly once.
 //
-// url is where the publisher connects, over and over.
-func survive(t *testing.T, c *e2e.Cluster, url func() string, subscriber int, fault, repair func()) {
+// url returns the gateway for each of the publisher's connections. subscriber is the index of a
+// gateway that stays up.
+func requireNoLoss(t *testing.T, c *e2e.Cluster, url func() string, subscriber int, fault, repair func()) {
 	t.Helper()
 	const phase = 12
-	alice := e2e.Dial(t, url(), who(t, "alice"))
-	bob := e2e.Dial(t, c.Gateway(subscriber), who(t, "bob"))
-	s := bob.Subscribe(by(who(t, "alice")))
+	alice := e2e.Dial(t, url(), user(t, "alice"))
+	bob := e2e.Dial(t, c.Gateway(subscriber), user(t, "bob"))
+	s := bob.Subscribe(byAuthor(user(t, "alice")))
 
-	published := stream(t, alice, url, 3*phase)
+	published := publishAsync(t, alice, url, 3*phase)
 	var accepted []string
 	take := func(n int) {
 		for range n {
@@ -66,37 +65,38 @@ func survive(t *testing.T, c *e2e.Cluster, url func() string, subscriber int, fa
 	for range accepted {
 		got = append(got, s.Next().ID.String())
 	}
-	require.ElementsMatch(t, accepted, got, "what the subscriber got")
-	last := bob.Sign(nostrtest.Kind(20_001)) // ephemeral: not even stored, only a mark on another author
-	mark := bob.Subscribe(by(who(t, "bob")))
+	require.ElementsMatch(t, accepted, got, "delivered events")
+	last := bob.Sign(nostrtest.Kind(20_001)) // an ephemeral marker that follows any duplicates
+	mark := bob.Subscribe(byAuthor(user(t, "bob")))
 	_, err := bob.PublishWithRetry(func() string { return c.Gateway(subscriber) }, last)
 	require.NoError(t, err)
 	require.Equal(t, last.ID, mark.Next().ID)
 	s.RequireEmpty()
 
-	stored := bob.QueryUntil(func(events []*nostr.Event) bool { return len(events) >= len(accepted) }, by(who(t, "alice")))
-	require.ElementsMatch(t, accepted, ids(stored), "what is stored")
+	stored := bob.QueryUntil(func(events []*nostr.Event) bool { return len(events) >= len(accepted) },
+		byAuthor(user(t, "alice")))
+	require.ElementsMatch(t, accepted, ids(stored), "stored events")
 }
 
-// surviveKill kills a node and starts it again; as long as others do its work, some is done without
-// it.
-func surviveKill(t *testing.T, c *e2e.Cluster, victim string) {
+// requireNoLossOnKill kills and restarts a node. If the service has other replicas, publishing must
+// also work while the node is down.
+func requireNoLossOnKill(t *testing.T, c *e2e.Cluster, victim string) {
 	t.Helper()
 	publisher, subscriber := 0, 1
 	if victim == "gateway-2" {
-		publisher, subscriber = 1, 0 // the subscriber's own gateway lives
+		publisher, subscriber = 1, 0 // keep the subscriber's gateway up
 	}
 	tries := 0
-	url := func() string { // as a balancer would, the second try goes to the other gateway
+	url := func() string { // fail over like a load balancer
 		tries++
 		if strings.HasPrefix(victim, "gateway") && tries > 1 {
 			return c.Gateway(subscriber)
 		}
 		return c.Gateway(publisher)
 	}
-	survive(t, c, url, subscriber, func() { c.Kill(t, victim) }, func() {
+	requireNoLoss(t, c, url, subscriber, func() { c.Kill(t, victim) }, func() {
 		if c.Replicas(victim) > 1 {
-			witness := e2e.Dial(t, c.Gateway(subscriber), who(t, "witness"))
+			witness := e2e.Dial(t, c.Gateway(subscriber), user(t, "witness"))
 			_, err := witness.PublishWithRetry(func() string { return c.Gateway(subscriber) }, witness.Sign())
 			require.NoError(t, err)
 		}
@@ -104,52 +104,51 @@ func surviveKill(t *testing.T, c *e2e.Cluster, victim string) {
 	})
 }
 
-func TestKilledNodesLoseNothing(t *testing.T) {
+func TestCluster_SurvivesKillOfAnyReplica(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2))
 	for _, victim := range c.Nodes() {
-		t.Run(victim, func(t *testing.T) { surviveKill(t, c, victim) })
+		t.Run(victim, func(t *testing.T) { requireNoLossOnKill(t, c, victim) })
 	}
 }
 
-// With one replica of each, nobody can take over, and still nothing is lost.
-func TestKilledOnlyReplicasLoseNothing(t *testing.T) {
+func TestCluster_SurvivesKillOfOnlyReplica(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2))
 	for _, victim := range []string{"ingest-1", "fanout-1", "search-1"} {
-		t.Run(victim, func(t *testing.T) { surviveKill(t, c, victim) })
+		t.Run(victim, func(t *testing.T) { requireNoLossOnKill(t, c, victim) })
 	}
 }
 
-func TestNATSMayComeAndGo(t *testing.T) {
+func TestCluster_SurvivesNATSRestart(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2))
-	survive(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
-		witness := e2e.Dial(t, c.Gateway(1), who(t, "witness"))
-		witness.MustPublish(nostrtest.Content("accepted while NATS is away"))
+	requireNoLoss(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
+		witness := e2e.Dial(t, c.Gateway(1), user(t, "witness"))
+		witness.MustPublish(nostrtest.Content("accepted while NATS is down"))
 		c.NATS().Restart(t)
 	})
 }
 
-func TestNATSMayLoseItsData(t *testing.T) {
+func TestCluster_SurvivesNATSDataLoss(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
-	survive(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
+	requireNoLoss(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
 		c.NATS().RestartEmpty(t)
 	})
 }
 
-// What was published while no fan-out node ran is in no stream when one does again.
-func TestWhatNoStreamHoldsComesFromPostgres(t *testing.T) {
+// NATS loses an event before any fan-out node has consumed it.
+func TestCluster_RecoversLostEventsFromPostgres(t *testing.T) {
 	c, db := e2e.New(t), pgtest.New(t)
 	await := func(condition string) {
-		require.Eventually(t, func() (holds bool) {
-			return db.QueryRow(t.Context(), condition).Scan(&holds) == nil && holds
+		require.Eventually(t, func() (ok bool) {
+			return db.QueryRow(t.Context(), condition).Scan(&ok) == nil && ok
 		}, time.Minute, 10*time.Millisecond, condition)
 	}
 	await(`SELECT epoch > 0 FROM ingest.journal_state`)
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	s := e2e.Dial(t, c.Gateway(0), who(t, "bob")).Subscribe(by(who(t, "alice")))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	s := e2e.Dial(t, c.Gateway(0), user(t, "bob")).Subscribe(byAuthor(user(t, "alice")))
 	require.Equal(t, alice.MustPublish(nostrtest.Content("before")).ID, s.Next().ID)
 
 	c.Kill(t, "fanout-1")
-	lost := alice.MustPublish(nostrtest.Content("only in the stream that is lost"))
+	lost := alice.MustPublish(nostrtest.Content("lost by NATS"))
 	await(`SELECT count(*) = 0 FROM ingest.outbox`)
 	c.NATS().RestartEmpty(t)
 	after := alice.MustPublish(nostrtest.Content("after"))
@@ -159,9 +158,9 @@ func TestWhatNoStreamHoldsComesFromPostgres(t *testing.T) {
 	s.RequireEmpty()
 }
 
-func TestAllInOneComesBackWithEverything(t *testing.T) {
+func TestAllInOne_KeepsEventsAcrossCrash(t *testing.T) {
 	c := e2e.AllInOne(t)
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	var accepted []string
 	for i := range 20 {
 		accepted = append(accepted, alice.MustPublish(nostrtest.Content(strconv.Itoa(i))).ID.String())
@@ -169,18 +168,18 @@ func TestAllInOneComesBackWithEverything(t *testing.T) {
 	c.Kill(t, "apiary")
 	<-alice.Done()
 	c.Restart(t, "apiary")
-	bob := e2e.DialWithRetry(t, c.Gateway(0), who(t, "bob"))
-	s := bob.Subscribe(by(who(t, "alice")))
+	bob := e2e.DialWithRetry(t, c.Gateway(0), user(t, "bob"))
+	s := bob.Subscribe(byAuthor(user(t, "alice")))
 	require.ElementsMatch(t, accepted, ids(s.Stored))
 
-	alice = e2e.DialWithRetry(t, c.Gateway(0), who(t, "alice"))
+	alice = e2e.DialWithRetry(t, c.Gateway(0), user(t, "alice"))
 	require.Equal(t, alice.MustPublish(nostrtest.Content("after")).ID, s.Next().ID)
 }
 
-func TestOneTraceFromGatewayToFanout(t *testing.T) {
+func TestTrace_SpansGatewayToFanout(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Traced())
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	s := e2e.Dial(t, c.Gateway(1), who(t, "bob")).Subscribe(by(who(t, "alice")))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	s := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(byAuthor(user(t, "alice")))
 	event := alice.MustPublish(nostrtest.Content("traced"))
 	require.Equal(t, event.ID, s.Next().ID)
 	c.AwaitTrace(t, "gateway.event", "ingest.publish", "fanout.match")

@@ -12,17 +12,17 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// feeds are those of one key in two communities, in channels of the same name: each shows what is
-// its own, and nothing of a channel that the key may not read.
-func feeds(t *testing.T, c *e2e.Cluster) {
+// Two communities have the same users and channel IDs. Each feed must contain only its own
+// community's events, from channels that the user can read.
+func testFeeds(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	const h = "feeds"
-	toBob := pubkey(who(t, "bob"))
+	toBob := pTag(user(t, "bob"))
 	now := time.Now().Unix()
-	said := map[string][]*nostr.Event{}
+	published := map[string][]*nostr.Event{}
 	for i, host := range []string{"feeds-a.example", "feeds-b.example"} {
-		c.CreateCommunity(t, host, who(t, "alice"))
-		alice := e2e.DialHost(t, c.Gateway(i), host, who(t, "alice"))
+		c.CreateCommunity(t, host, user(t, "alice"))
+		alice := e2e.DialHost(t, c.Gateway(i), host, user(t, "alice"))
 		alice.MustPublish(nostrtest.Kind(nostr.KindRelayAddMember), toBob)
 		for _, channel := range []string{h, h + "-private"} {
 			opts := []nostrtest.Option{nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(channel)}
@@ -31,23 +31,23 @@ func feeds(t *testing.T, c *e2e.Cluster) {
 			}
 			alice.MustPublish(opts...)
 		}
-		say := func(channel string, kind nostr.Kind, ago int64, opts ...nostrtest.Option) *nostr.Event {
+		send := func(channel string, kind nostr.Kind, ago int64, opts ...nostrtest.Option) *nostr.Event {
 			return alice.MustPublish(append(opts, nostrtest.Kind(kind), nostrtest.Channel(channel), nostrtest.CreatedAt(now-ago),
 				nostrtest.Content(host))...)
 		}
-		said[host] = []*nostr.Event{
-			say(h, nostr.KindChat, 0, toBob), say(h, nostr.KindForumComment, 1, toBob), // mentions
-			say(h, nostr.KindMessageReminder, 2, toBob),               // needs action
-			say(h, nostr.KindChat, 3), say(h, nostr.KindForumPost, 4), // activity, as is the first
+		published[host] = []*nostr.Event{
+			send(h, nostr.KindChat, 0, toBob), send(h, nostr.KindForumComment, 1, toBob), // mentions
+			send(h, nostr.KindMessageReminder, 2, toBob),                // needs action
+			send(h, nostr.KindChat, 3), send(h, nostr.KindForumPost, 4), // activity, like the first mention
 		}
-		say(h+"-private", nostr.KindChat, 0, toBob)
-		say(h+"-private", nostr.KindMessageReminder, 0, toBob)
-		say(h, nostr.KindChat, 5, pubkey(who(t, "alice")))
+		send(h+"-private", nostr.KindChat, 0, toBob)
+		send(h+"-private", nostr.KindMessageReminder, 0, toBob)
+		send(h, nostr.KindChat, 5, pTag(user(t, "alice")))
 	}
-	for host, want := range said {
+	for host, want := range published {
 		feed := func(fields string) []*nostr.Event {
 			t.Helper()
-			return query(t, c.Gateway(1), host, who(t, "bob"), `[{`+fields+`}]`)
+			return queryHTTP(t, c.Gateway(1), host, user(t, "bob"), `[{`+fields+`}]`)
 		}
 		require.Equal(t, want[:2], feed(`"feed_types":["mentions"]`))
 		require.Equal(t, want[2:3], feed(`"feed_types":["needs_action"]`))

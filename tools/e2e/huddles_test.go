@@ -11,33 +11,34 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// huddles has two talk in private: what they tell of it is in the conversation that it belongs to,
-// stored and live, and their reactions are live only. Nobody else learns of it.
-func huddles(t *testing.T, c *e2e.Cluster) {
+// Huddle events are visible only within their conversation. Reactions are delivered live but not
+// stored.
+func testHuddles(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice, bob := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "bob"))
-	eve := e2e.Dial(t, c.Gateway(1), who(t, "eve"))
+	alice, bob := e2e.Dial(t, c.Gateway(0), user(t, "alice")), e2e.Dial(t, c.Gateway(1), user(t, "bob"))
+	eve := e2e.Dial(t, c.Gateway(1), user(t, "eve"))
 	h := openConversation(t, alice, "bob").Channel
-	life := in(h)
-	life.Kinds = []nostr.Kind{
+	huddleEvents := inChannel(h)
+	huddleEvents.Kinds = []nostr.Kind{
 		nostr.KindHuddleStarted, nostr.KindHuddleJoined, nostr.KindHuddleLeft, nostr.KindHuddleEnded,
 		nostr.KindHuddleGuidelines, nostr.KindHuddleReaction,
 	}
-	own, outside, outsideAll := bob.Subscribe(life), eve.Subscribe(life), eve.Subscribe(by(who(t, "alice"), who(t, "eve")))
-	tell := func(by *e2e.Client, kind nostr.Kind) *nostr.Event {
+	own, outside := bob.Subscribe(huddleEvents), eve.Subscribe(huddleEvents)
+	outsideAll := eve.Subscribe(byAuthor(user(t, "alice"), user(t, "eve")))
+	send := func(client *e2e.Client, kind nostr.Kind) *nostr.Event {
 		t.Helper()
-		ev := by.MustPublish(nostrtest.Kind(kind), nostrtest.Channel(h), unique())
+		ev := client.MustPublish(nostrtest.Kind(kind), nostrtest.Channel(h), unique())
 		require.Equal(t, ev, own.Next())
 		return ev
 	}
 	want := []*nostr.Event{
-		tell(alice, nostr.KindHuddleGuidelines), tell(alice, nostr.KindHuddleStarted), tell(bob, nostr.KindHuddleJoined),
-		tell(bob, nostr.KindHuddleLeft), tell(alice, nostr.KindHuddleEnded),
+		send(alice, nostr.KindHuddleGuidelines), send(alice, nostr.KindHuddleStarted), send(bob, nostr.KindHuddleJoined),
+		send(bob, nostr.KindHuddleLeft), send(alice, nostr.KindHuddleEnded),
 	}
-	reaction := tell(alice, nostr.KindHuddleReaction)
-	require.ElementsMatch(t, want, alice.Query(life))
+	reaction := send(alice, nostr.KindHuddleReaction)
+	require.ElementsMatch(t, want, alice.Query(huddleEvents))
 
-	for _, kind := range life.Kinds {
+	for _, kind := range huddleEvents.Kinds {
 		verdict := alice.Publish(alice.Sign(nostrtest.Kind(kind)))
 		require.Equal(t, e2e.Verdict{Message: "invalid: channel-scoped events must include an h tag"}, verdict,
 			"kind %d", kind)
@@ -46,9 +47,9 @@ func huddles(t *testing.T, c *e2e.Cluster) {
 			"kind %d", kind)
 		require.False(t, hidden.OK, "kind %d", kind)
 	}
-	answer := post(t, c.Gateway(0), "localhost", who(t, "alice"), reaction)
-	require.Equal(t, http.StatusBadRequest, answer.Status)
-	require.Empty(t, eve.Query(by(who(t, "alice"))))
+	response := postEvent(t, c.Gateway(0), "localhost", user(t, "alice"), reaction)
+	require.Equal(t, http.StatusBadRequest, response.Status)
+	require.Empty(t, eve.Query(byAuthor(user(t, "alice"))))
 	marker := eve.MustPublish(nostrtest.Content("marker"))
 	require.Equal(t, marker, outsideAll.Next())
 	outside.RequireEmpty()

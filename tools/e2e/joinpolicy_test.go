@@ -12,28 +12,26 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// Whoever joins with an invite accepts the operator's terms first, over HTTP and over the
-// WebSocket.
-func TestJoinPolicy(t *testing.T) {
+func TestJoinPolicy_MustBeAcceptedBeforeJoining(t *testing.T) {
 	terms := e2e.JoinTerms("# Be <kind>")
-	t.Run("all in one", func(t *testing.T) { joinPolicy(t, e2e.AllInOne(t, terms)) })
-	t.Run("split", func(t *testing.T) { joinPolicy(t, e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), terms)) })
+	t.Run("all in one", func(t *testing.T) { testJoinPolicy(t, e2e.AllInOne(t, terms)) })
+	t.Run("split", func(t *testing.T) { testJoinPolicy(t, e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), terms)) })
 }
 
-func joinPolicy(t *testing.T, c *e2e.Cluster) {
+func testJoinPolicy(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host, other := c.CreateCommunity(t, "terms.example", who(t, "owner")),
-		c.CreateCommunity(t, "elsewhere.example", who(t, "owner"))
-	code := mint(t, c.Gateway(0), host, who(t, "owner"), `{"max_uses":2}`)
-	status, answer := claim(t, c.Gateway(1), host, who(t, "bob"), "garbage.code")
+	host := c.CreateCommunity(t, "terms.example", user(t, "owner"))
+	other := c.CreateCommunity(t, "elsewhere.example", user(t, "owner"))
+	code := createInvite(t, c.Gateway(0), host, user(t, "owner"), `{"max_uses":2}`)
+	status, response := claimInvite(t, c.Gateway(1), host, user(t, "bob"), "garbage.code")
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, "invite_invalid", answer["error"])
-	status, answer = claim(t, c.Gateway(1), host, who(t, "bob"), code)
+	require.Equal(t, "invite_invalid", response["error"])
+	status, response = claimInvite(t, c.Gateway(1), host, user(t, "bob"), code)
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, "join_policy_required", answer["error"])
+	require.Equal(t, "join_policy_required", response["error"])
 
-	// What there is to accept anybody may read.
-	var asked struct {
+	// The policy is readable without authentication.
+	var current struct {
 		Policy struct {
 			Terms   string `json:"terms_markdown"`
 			Age     bool   `json:"age_attestation_required"`
@@ -42,30 +40,30 @@ func joinPolicy(t *testing.T, c *e2e.Cluster) {
 	}
 	status, text := e2e.HTTP(t, http.MethodGet, c.Gateway(1), host, "/api/join-policy", nil, "")
 	require.Equal(t, http.StatusOK, status)
-	require.NoError(t, json.Unmarshal([]byte(text), &asked))
-	require.Equal(t, "# Be <kind>", asked.Policy.Terms)
-	require.True(t, asked.Policy.Age)
+	require.NoError(t, json.Unmarshal([]byte(text), &current))
+	require.Equal(t, "# Be <kind>", current.Policy.Terms)
+	require.True(t, current.Policy.Age)
 	status, text = e2e.HTTP(t, http.MethodGet, c.Gateway(0), host, "/terms", nil, "")
 	require.Equal(t, http.StatusOK, status)
 	require.Contains(t, text, "# Be &lt;kind&gt;")
 	status, text = e2e.HTTP(t, http.MethodGet, c.Gateway(0), host, "/privacy", nil, "")
 	require.Equal(t, http.StatusNotFound, status)
 	require.JSONEq(t, `{"error":"join_policy_not_configured"}`, text)
-	status, _ = e2e.HTTP(t, http.MethodGet, c.Gateway(0), "nobody.example", "/terms", nil, "")
+	status, _ = e2e.HTTP(t, http.MethodGet, c.Gateway(0), "unknown.example", "/terms", nil, "")
 	require.Equal(t, http.StatusNotFound, status)
 
 	accept := func(host, version string, age bool) (int, string) {
 		body, err := json.Marshal(map[string]any{"code": code, "policy_version": version, "age_confirmed": age})
 		require.NoError(t, err)
 		status, text := e2e.HTTP(t, http.MethodPost, c.Gateway(1), host, "/api/invites/accept-policy", nil, string(body))
-		var answer struct{ Receipt string }
+		var response struct{ Receipt string }
 		if status == http.StatusOK {
-			require.NoError(t, json.Unmarshal([]byte(text), &answer), text)
-			return status, answer.Receipt
+			require.NoError(t, json.Unmarshal([]byte(text), &response), text)
+			return status, response.Receipt
 		}
 		return status, text
 	}
-	status, text = accept(host, asked.Policy.Version, false)
+	status, text = accept(host, current.Policy.Version, false)
 	require.Equal(t, http.StatusBadRequest, status)
 	require.JSONEq(t, `{"error":"join_policy_not_accepted","reason":"age"}`, text)
 	for _, age := range []bool{true, false} {
@@ -73,24 +71,24 @@ func joinPolicy(t *testing.T, c *e2e.Cluster) {
 		require.Equal(t, http.StatusBadRequest, status)
 		require.JSONEq(t, `{"error":"join_policy_not_accepted","reason":"policy_version"}`, text)
 	}
-	status, elsewhere := accept(other, asked.Policy.Version, true)
+	status, elsewhere := accept(other, current.Policy.Version, true)
 	require.Equal(t, http.StatusOK, status)
-	status, receipt := accept(host, asked.Policy.Version, true)
+	status, receipt := accept(host, current.Policy.Version, true)
 	require.Equal(t, http.StatusOK, status)
 
-	with := func(name, receipt string) (int, map[string]any) {
-		return callAPI(t, c.Gateway(0), host, who(t, name), "/api/invites/claim",
+	claimWith := func(name, receipt string) (int, map[string]any) {
+		return postJSON(t, c.Gateway(0), host, user(t, name), "/api/invites/claim",
 			`{"code":"`+code+`","policy_receipt":"`+receipt+`"}`)
 	}
-	status, answer = with("bob", elsewhere)
+	status, response = claimWith("bob", elsewhere)
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, "join_policy_required", answer["error"])
-	status, answer = with("bob", receipt)
-	require.Equal(t, http.StatusOK, status, answer)
-	require.Equal(t, "joined", answer["status"])
-	e2e.DialHost(t, c.Gateway(1), host, who(t, "bob")).MustPublish(nostrtest.Content("I am kind"))
+	require.Equal(t, "join_policy_required", response["error"])
+	status, response = claimWith("bob", receipt)
+	require.Equal(t, http.StatusOK, status, response)
+	require.Equal(t, "joined", response["status"])
+	e2e.DialHost(t, c.Gateway(1), host, user(t, "bob")).MustPublish(nostrtest.Content("I am kind"))
 
-	carol := e2e.ConnectHost(t, c.Gateway(1), host, who(t, "carol"))
+	carol := e2e.ConnectHost(t, c.Gateway(1), host, user(t, "carol"))
 	require.True(t, carol.Authenticate("ws://"+host).OK)
 	join := func(tags ...nostrtest.Option) e2e.Verdict {
 		return carol.Publish(carol.Sign(append(tags, nostrtest.Kind(nostr.KindRelayJoinRequest),

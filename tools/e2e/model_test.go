@@ -17,51 +17,50 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// stateKinds are what the relay signs of a channel.
+// stateKinds are the kinds of relay-signed channel state.
 var stateKinds = []nostr.Kind{
 	nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles,
 }
 
-// actor is somebody who sends commands through any gateway, and watches a channel through one.
+// actor is a user who sends commands through either gateway and subscribes through one.
 type actor struct {
 	name, key string
-	by        []*e2e.Client // through each gateway
-	watch     *e2e.Client   // one of them
-	// state listens for the channel's state, as clients do without an h tag, messages for what is said
-	// in it.
+	clients   []*e2e.Client // one per gateway
+	watch     *e2e.Client   // the client that subscribes
+	// state receives channel state, filtered by d tag. messages receives chat messages.
 	state, messages *e2e.Sub
 }
 
 func newActor(t *testing.T, c *e2e.Cluster, name string, watch int) *actor {
 	t.Helper()
-	a := &actor{name: name, key: nostrtest.PubKey(who(t, name)).String()}
+	a := &actor{name: name, key: nostrtest.PubKey(user(t, name)).String()}
 	for i := range 2 {
-		a.by = append(a.by, e2e.Dial(t, c.Gateway(i), who(t, name)))
+		a.clients = append(a.clients, e2e.Dial(t, c.Gateway(i), user(t, name)))
 	}
-	a.watch = a.by[watch]
+	a.watch = a.clients[watch]
 	return a
 }
 
-// stateOf filters on the state of a channel.
-func stateOf(h string) nostr.Filter {
+// stateFilter returns a filter for a channel's state.
+func stateFilter(h string) nostr.Filter {
 	return nostr.Filter{Kinds: stateKinds, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h}}}}
 }
 
 // listen opens the subscriptions for a channel.
 func (a *actor) listen(h string) {
-	live := stateOf(h)
+	live := stateFilter(h)
 	live.Limit = new(int)
 	a.state = a.watch.Subscribe(live)
-	a.listenAgain(h)
+	a.subscribeMessages(h)
 }
 
-func (a *actor) listenAgain(h string) {
-	live := in(h)
+func (a *actor) subscribeMessages(h string) {
+	live := inChannel(h)
 	live.Kinds, live.Limit = []nostr.Kind{nostr.KindChat}, new(int)
 	a.messages = a.watch.Subscribe(live)
 }
 
-// leave closes the subscriptions. Nothing may have come that was not expected.
+// leave closes the subscriptions and requires that they have no unexpected frames.
 func (a *actor) leave() {
 	for _, s := range []*e2e.Sub{a.state, a.messages} {
 		s.RequireEmpty()
@@ -69,8 +68,8 @@ func (a *actor) leave() {
 	}
 }
 
-// requireLive checks what comes of a step, to who may read: what the relay has signed, and a
-// message. Who could before and cannot now is told.
+// requireLive checks what the actor receives after a step: state updates and messages if it has
+// access, or CLOSED if it just lost access.
 func (a *actor) requireLive(
 	t *rapid.T, h string, before *channelmodel.Channel, s *channelmodel.Step, sent *nostr.Event,
 ) {
@@ -79,7 +78,7 @@ func (a *actor) requireLive(
 			frame := a.messages.NextFrame()
 			require.Equal(t, wire.LabelClosed, frame.Label, "%s lost the channel and got %s", a.name, frame.RawEvent)
 			require.Equal(t, "restricted: channel access revoked", frame.Message)
-			a.listenAgain(h)
+			a.subscribeMessages(h)
 		}
 		return
 	}
@@ -97,11 +96,11 @@ func (a *actor) requireLive(
 	require.Equal(t, s.Signed, kinds)
 }
 
-// requireStored checks what an actor finds of the channel.
+// requireStored checks the actor's view of the stored channel state against the model.
 func (a *actor) requireStored(t *rapid.T, h string, m *channelmodel.Channel) {
-	stored := a.watch.Query(stateOf(h))
+	stored := a.watch.Query(stateFilter(h))
 	if !m.Visible(a.key) {
-		require.Empty(t, stored, "%s cannot know of the channel", a.name)
+		require.Empty(t, stored, "%s must not see the channel", a.name)
 		return
 	}
 	got := map[nostr.Kind]nostr.Tags{}
@@ -113,10 +112,9 @@ func (a *actor) requireStored(t *rapid.T, h string, m *channelmodel.Channel) {
 	require.Equal(t, m.State(h), got)
 }
 
-// Random commands of four keys through two ingest replicas, one behind each gateway, do what the
-// model says: after each step everybody has got live, and one of them, at the end each, finds the
-// state that the model has, or nothing if the channel is not there for them.
-func TestChannelsAreAsTheModelSays(t *testing.T) {
+// Four users send random commands through two ingest replicas. Verdicts, live events and stored
+// state must match the model after every step.
+func TestChannels_MatchModel(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2), e2e.Paired())
 	var actors []*actor
@@ -143,7 +141,7 @@ func TestChannelsAreAsTheModelSays(t *testing.T) {
 			for _, tag := range s.Tags {
 				opts = append(opts, nostrtest.Tag(tag...))
 			}
-			client := channelmodel.Pick(rt, "replica", a.by...)
+			client := channelmodel.Pick(rt, "replica", a.clients...)
 			event := client.Sign(opts...)
 			verdict := client.Publish(event)
 			require.Equal(rt, s.Allowed, verdict.OK, "kind %d by %s: %s", s.Kind, a.name, verdict.Message)
@@ -160,31 +158,31 @@ func TestChannelsAreAsTheModelSays(t *testing.T) {
 	})
 }
 
-// However many owners leave, demote and remove each other at the same time through two ingest
-// replicas, one of them stays.
-func TestTheLastOwnerStays(t *testing.T) {
+// Owners concurrently leave, step down and remove each other through two ingest replicas.
+func TestChannels_KeepLastOwnerUnderRaces(t *testing.T) {
 	const owners, attempts, duels = 8, 64, 32
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Paired())
-	h := newHall(t, c)
-	name := func(i int) string { return who(t, "owner-"+strconv.Itoa(i%owners)) }
-	var clients [owners][2]*e2e.Client // through each gateway
+	h := newChannel(t, c)
+	name := func(i int) string { return user(t, "owner-"+strconv.Itoa(i%owners)) }
+	var clients [owners][2]*e2e.Client // one per gateway
 	for i := range clients {
-		h.must(h.owner, nostr.KindPutUser, pubkey(name(i)), nostrtest.Tag("role", "owner"))
+		h.mustPublish(h.owner, nostr.KindPutUser, pTag(name(i)), nostrtest.Tag("role", "owner"))
 		for gateway := range 2 {
 			clients[i][gateway] = e2e.Dial(t, c.Gateway(gateway), name(i))
 		}
 	}
-	h.must(h.owner, nostr.KindLeaveRequest)
-	// attempt has the i-th owner try to be none any more, or to remove another, in the i-th way.
+	h.mustPublish(h.owner, nostr.KindLeaveRequest)
+	// attempt prepares a command in which owner i leaves, removes an owner or steps down, depending on
+	// i.
 	attempt := func(i, removes, gateway int, serial string) func() bool {
-		opts := []nostrtest.Option{nostrtest.Channel(h.h), nostrtest.Tag("serial", serial)}
+		opts := []nostrtest.Option{nostrtest.Channel(h.id), nostrtest.Tag("serial", serial)}
 		switch i % 3 {
 		case 0:
 			opts = append(opts, nostrtest.Kind(nostr.KindLeaveRequest))
 		case 1:
-			opts = append(opts, nostrtest.Kind(nostr.KindRemoveUser), pubkey(name(removes)))
+			opts = append(opts, nostrtest.Kind(nostr.KindRemoveUser), pTag(name(removes)))
 		case 2:
-			opts = append(opts, nostrtest.Kind(nostr.KindPutUser), pubkey(name(i)), nostrtest.Tag("role", "guest"))
+			opts = append(opts, nostrtest.Kind(nostr.KindPutUser), pTag(name(i)), nostrtest.Tag("role", "guest"))
 		}
 		client := clients[i%owners][gateway]
 		event := client.Sign(opts...)
@@ -210,30 +208,30 @@ func TestTheLastOwnerStays(t *testing.T) {
 		})
 	}
 	all.Wait()
-	require.GreaterOrEqual(t, accepted.Load(), int32(owners-1), "all but one could go")
+	require.GreaterOrEqual(t, accepted.Load(), int32(owners-1), "all but one owner must be able to leave")
 	require.Len(t, ownersNow(), 1)
 
-	// Two owners at a time, so that the last one is at stake each time.
+	// Race exactly two owners, so that every round tests the last-owner rule.
 	last := 0
 	for nostrtest.PubKey(name(last)).String() != ownersNow()[0] {
 		last++
 	}
 	for duel := range duels {
 		other := (last + 1 + duel%(owners-1)) % owners
-		h.must(clients[last][0], nostr.KindPutUser, pubkey(name(other)), nostrtest.Tag("role", "owner"),
+		h.mustPublish(clients[last][0], nostr.KindPutUser, pTag(name(other)), nostrtest.Tag("role", "owner"),
 			nostrtest.Tag("duel", strconv.Itoa(duel)))
 		tries := [2]func() bool{
 			attempt(last, last, 0, "duel "+strconv.Itoa(duel)), attempt(other, other, 1, "duel "+strconv.Itoa(duel)),
 		}
-		var gone [2]bool
+		var succeeded [2]bool
 		var both sync.WaitGroup
 		for i, try := range tries {
-			both.Go(func() { gone[i] = try() })
+			both.Go(func() { succeeded[i] = try() })
 		}
 		both.Wait()
-		require.NotEqual(t, gone[0], gone[1], "one goes, the other stays")
+		require.NotEqual(t, succeeded[0], succeeded[1], "exactly one attempt must succeed")
 		require.Len(t, ownersNow(), 1)
-		if gone[0] {
+		if succeeded[0] {
 			last = other
 		}
 	}

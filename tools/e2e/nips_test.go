@@ -16,68 +16,68 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-func protectedEvents(t *testing.T, c *e2e.Cluster) {
+func testProtectedEvents(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	mallory := e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	mallory := e2e.Dial(t, c.Gateway(1), user(t, "mallory"))
 	event := alice.Sign(nostrtest.Tag("-"), nostrtest.Content("for here only"))
-	require.False(t, mallory.Publish(event).OK, "by somebody else")
+	require.False(t, mallory.Publish(event).OK, "published by another user")
 	require.True(t, alice.Publish(event).OK)
-	wrap := nostrtest.Event(t, who(t, "throw-away"), nostrtest.Kind(nostr.KindGiftWrap),
+	wrap := nostrtest.Event(t, user(t, "throw-away"), nostrtest.Kind(nostr.KindGiftWrap),
 		nostrtest.CreatedAt(time.Now().Unix()), nostrtest.Tag("-"))
-	require.False(t, mallory.Publish(wrap).OK, "a gift wrap by somebody else")
+	require.False(t, mallory.Publish(wrap).OK, "protected gift wrap from another key")
 	require.False(t, mallory.Publish(mallory.Sign(nostrtest.Kind(6), nostrtest.Content(string(nostrtest.Raw(event))))).OK,
-		"a repost of it")
-	require.Equal(t, []*nostr.Event{event}, mallory.Query(by(who(t, "alice"))))
+		"repost of a protected event")
+	require.Equal(t, []*nostr.Event{event}, mallory.Query(byAuthor(user(t, "alice"))))
 }
 
-func management(t *testing.T, c *e2e.Cluster) {
+func testManagement(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host := c.CreateCommunity(t, "managed.example", who(t, "alice"))
-	c.PutMember(t, host, who(t, "bob"))
+	host := c.CreateCommunity(t, "managed.example", user(t, "alice"))
+	c.PutMember(t, host, user(t, "bob"))
 	url, other := c.Gateway(0), c.Gateway(1)
 	do := func(method, params string) {
 		t.Helper()
-		status, answer := e2e.Manage(t, url, host, who(t, "alice"), method, params)
-		require.Equal(t, http.StatusOK, status, answer)
-		require.JSONEq(t, `{"result":true}`, answer)
+		status, response := e2e.Manage(t, url, host, user(t, "alice"), method, params)
+		require.Equal(t, http.StatusOK, status, response)
+		require.JSONEq(t, `{"result":true}`, response)
 	}
 	list := func(method string) string {
 		t.Helper()
-		status, answer := e2e.Manage(t, other, host, who(t, "alice"), method, `[]`)
-		require.Equal(t, http.StatusOK, status, answer)
-		return answer
+		status, response := e2e.Manage(t, other, host, user(t, "alice"), method, `[]`)
+		require.Equal(t, http.StatusOK, status, response)
+		return response
 	}
-	alice := e2e.DialHost(t, url, host, who(t, "alice"))
-	bob := e2e.DialHost(t, other, host, who(t, "bob"))
-	bad, key := bob.MustPublish(nostrtest.Content("bad")), nostrtest.PubKey(who(t, "bob")).String()
+	alice := e2e.DialHost(t, url, host, user(t, "alice"))
+	bob := e2e.DialHost(t, other, host, user(t, "bob"))
+	bad, key := bob.MustPublish(nostrtest.Content("bad")), nostrtest.PubKey(user(t, "bob")).String()
 
-	status, answer := e2e.Manage(t, url, host, who(t, "bob"), "banpubkey", `["`+key+`"]`)
-	require.Equal(t, http.StatusForbidden, status, answer)
-	status, answer = e2e.Manage(t, url, host, who(t, "stranger"), "supportedmethods", `[]`)
-	require.Equal(t, http.StatusForbidden, status, answer)
+	status, response := e2e.Manage(t, url, host, user(t, "bob"), "banpubkey", `["`+key+`"]`)
+	require.Equal(t, http.StatusForbidden, status, response)
+	status, response = e2e.Manage(t, url, host, user(t, "nonmember"), "supportedmethods", `[]`)
+	require.Equal(t, http.StatusForbidden, status, response)
 
-	// An event that was banned is gone, and does not come back from anybody.
+	// A banned event is removed and cannot be published again.
 	do("banevent", `["`+bad.ID.String()+`","off topic"]`)
-	require.Empty(t, alice.Query(by(who(t, "bob"))))
+	require.Empty(t, alice.Query(byAuthor(user(t, "bob"))))
 	require.False(t, bob.Publish(bad).OK)
 	require.JSONEq(t, `{"result":[{"id":"`+bad.ID.String()+`","reason":"off topic"}]}`, list("listbannedevents"))
 
-	// A key that was banned neither writes nor reads nor connects.
+	// A banned key cannot write, read or authenticate.
 	do("banpubkey", `["`+key+`","spam"]`)
 	require.JSONEq(t, `{"result":[{"pubkey":"`+key+`","reason":"spam"}]}`, list("listbannedpubkeys"))
 	if verdict, err := bob.TryPublish(bob.Sign()); err == nil {
 		require.False(t, verdict.OK)
 	}
-	if stored, err := bob.TryQuery(by(who(t, "alice"))); err == nil {
+	if stored, err := bob.TryQuery(byAuthor(user(t, "alice"))); err == nil {
 		require.Empty(t, stored)
 	}
-	require.False(t, e2e.ConnectHost(t, other, host, who(t, "bob")).Authenticate("ws://"+host).OK)
+	require.False(t, e2e.ConnectHost(t, other, host, user(t, "bob")).Authenticate("ws://"+host).OK)
 	do("allowpubkey", `["`+key+`"]`)
 	require.JSONEq(t, `{"result":[]}`, list("listbannedpubkeys"))
-	e2e.DialHost(t, other, host, who(t, "bob")).MustPublish(nostrtest.Content("better"))
+	e2e.DialHost(t, other, host, user(t, "bob")).MustPublish(nostrtest.Content("better"))
 
-	// Only some kinds.
+	// An allow-list rejects all other kinds.
 	do("allowkind", `[1]`)
 	require.JSONEq(t, `{"result":[1]}`, list("listallowedkinds"))
 	require.False(t, alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindReaction),
@@ -93,79 +93,79 @@ func management(t *testing.T, c *e2e.Cluster) {
 	}, time.Minute, 100*time.Millisecond)
 }
 
-func proofOfWork(t *testing.T, c *e2e.Cluster) {
+func testProofOfWork(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	host := c.CreateCommunity(t, "work.example", who(t, "alice"))
-	alice := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice"))
+	host := c.CreateCommunity(t, "work.example", user(t, "alice"))
+	alice := e2e.DialHost(t, c.Gateway(0), host, user(t, "alice"))
 	alice.MustPublish(nostrtest.Content("free"))
-	status, answer := e2e.Manage(t, c.Gateway(1), host, who(t, "alice"), "changerelayminpow", `[8]`)
-	require.Equal(t, http.StatusOK, status, answer)
-	var idle *nostr.Event
-	for i := 0; idle == nil || idle.ID[0] == 0; i++ {
-		idle = alice.Sign(nostrtest.Tag("nonce", strconv.Itoa(i), "8"))
+	status, response := e2e.Manage(t, c.Gateway(1), host, user(t, "alice"), "changerelayminpow", `[8]`)
+	require.Equal(t, http.StatusOK, status, response)
+	var unmined *nostr.Event
+	for i := 0; unmined == nil || unmined.ID[0] == 0; i++ {
+		unmined = alice.Sign(nostrtest.Tag("nonce", strconv.Itoa(i), "8"))
 	}
-	require.Regexp(t, "^pow: ", alice.Publish(idle).Message)
-	worked := idle
-	for i := 0; worked.ID[0] != 0; i++ {
-		worked = alice.Sign(nostrtest.Tag("nonce", strconv.Itoa(i), "8"))
+	require.Regexp(t, "^pow: ", alice.Publish(unmined).Message)
+	mined := unmined
+	for i := 0; mined.ID[0] != 0; i++ {
+		mined = alice.Sign(nostrtest.Tag("nonce", strconv.Itoa(i), "8"))
 	}
-	require.True(t, alice.Publish(worked).OK)
+	require.True(t, alice.Publish(mined).OK)
 }
 
-func textSearch(t *testing.T, c *e2e.Cluster) {
+func testTextSearch(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	bob := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	h := channelID(t)
 	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
-	said := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
+	message := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h),
 		nostrtest.Content("what makes honey hexagonal?"))
 	found := alice.MustPublish(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "comb"),
 		nostrtest.Content("the hexagonal comb is full of honey"))
-	alice.MustPublish(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "nothing"), nostrtest.Content("nothing to see"))
-	filter := by(who(t, "alice"))
+	alice.MustPublish(nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "nothing"),
+		nostrtest.Content("nothing to see"))
+	filter := byAuthor(user(t, "alice"))
 	filter.Search = "hexagonal honey"
-	// The index follows the stream.
+	// Wait for asynchronous indexing.
 	got := bob.QueryUntil(func(events []*nostr.Event) bool { return len(events) > 1 }, filter)
-	require.ElementsMatch(t, []*nostr.Event{found, said}, got)
-	filter.Tags, filter.Kinds = in(h).Tags, []nostr.Kind{nostr.KindChat}
-	// A search is of stored events: it stays open, and nothing comes.
+	require.ElementsMatch(t, []*nostr.Event{found, message}, got)
+	filter.Tags, filter.Kinds = inChannel(h).Tags, []nostr.Kind{nostr.KindChat}
+	// A search subscription stays open but receives no live events.
 	s := bob.Subscribe(filter)
-	require.Equal(t, []*nostr.Event{said}, s.Stored)
+	require.Equal(t, []*nostr.Event{message}, s.Stored)
 	alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content("hexagonal honey again"))
 	s.RequireEmpty()
 	filter.Search = strings.Repeat("x", 257)
 	require.Regexp(t, "^invalid: ", bob.RequireRejected(filter))
 }
 
-// mixedSearch asks for what a search finds and for other events in one request, through every door.
-func mixedSearch(t *testing.T, c *e2e.Cluster) {
+func testMixedSearch(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	plain, search := nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}}, nostr.Filter{Search: "honey"}
 	const refusal = "mixed search and non-search filters not supported"
 	require.Equal(t, "invalid: "+refusal, alice.RequireRejected(search, plain))
 	body := "[" + string(search.AppendJSON(nil)) + "," + string(plain.AppendJSON(nil)) + "]"
 	for _, path := range []string{"/query", "/count"} {
-		status, answer := ask(t, c.Gateway(1), "localhost", who(t, "alice"), path, body)
+		status, response := e2e.Post(t, c.Gateway(1), "localhost", user(t, "alice"), path, body)
 		require.Equal(t, http.StatusBadRequest, status)
-		require.JSONEq(t, `{"error":"`+refusal+`"}`, answer)
+		require.JSONEq(t, `{"error":"`+refusal+`"}`, response)
 	}
 }
 
-func emptySearch(t *testing.T, c *e2e.Cluster) {
+func testEmptySearch(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	nothing := nostr.Filter{Search: "xyzzyplughnobodysaysthis"}
 	require.Empty(t, alice.Subscribe(nothing).Stored)
 	require.Zero(t, alice.Count(nothing))
-	require.Empty(t, query(t, c.Gateway(1), "localhost", who(t, "alice"), "["+string(nothing.AppendJSON(nil))+"]"))
+	require.Empty(t, queryHTTP(t, c.Gateway(1), "localhost", user(t, "alice"), "["+string(nothing.AppendJSON(nil))+"]"))
 }
 
-func sketches(t *testing.T, c *e2e.Cluster) {
+func testCountHLL(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	bob := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	note := alice.MustPublish(nostrtest.Content("like me"))
 	for _, client := range []*e2e.Client{alice, bob} {
 		client.MustPublish(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", note.ID.String()), nostrtest.Content("+"))
@@ -182,32 +182,32 @@ func sketches(t *testing.T, c *e2e.Cluster) {
 			set++
 		}
 	}
-	require.Contains(t, []int{1, 2}, set, "one for each author, unless they share it")
-	_, hll = bob.CountHLL(by(who(t, "alice")))
+	require.Contains(t, []int{1, 2}, set, "want one register per author, unless they collide")
+	_, hll = bob.CountHLL(byAuthor(user(t, "alice")))
 	require.Nil(t, hll)
 }
 
-func signedRequests(t *testing.T, c *e2e.Cluster) {
+func testSignedRequests(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	event := alice.MustPublish(nostrtest.Content("over HTTP"))
-	author := by(who(t, "alice"))
+	author := byAuthor(user(t, "alice"))
 	body := "[" + string(author.AppendJSON(nil)) + "]"
 	post := func(url, path, token string) (int, string) {
 		return e2e.HTTP(t, http.MethodPost, url, "localhost", path, http.Header{"Authorization": {token}}, body)
 	}
-	token := e2e.Token(t, "localhost", who(t, "bob"), "/query", body)
-	status, answer := post(c.Gateway(0), "/query", token)
-	require.Equal(t, http.StatusOK, status, answer)
+	token := e2e.Token(t, "localhost", user(t, "bob"), "/query", body)
+	status, response := post(c.Gateway(0), "/query", token)
+	require.Equal(t, http.StatusOK, status, response)
 	var got []json.RawMessage
-	require.NoError(t, json.Unmarshal([]byte(answer), &got))
+	require.NoError(t, json.Unmarshal([]byte(response), &got))
 	require.Len(t, got, 1)
 	require.JSONEq(t, string(nostrtest.Raw(event)), string(got[0]))
 	for i := range 2 {
-		status, answer = post(c.Gateway(i), "/query", token)
-		require.Equal(t, http.StatusUnauthorized, status, "a token is for one request, at any gateway: %s", answer)
+		status, response = post(c.Gateway(i), "/query", token)
+		require.Equal(t, http.StatusUnauthorized, status, "replayed token: %s", response)
 	}
-	status, answer = post(c.Gateway(1), "/count", e2e.Token(t, "localhost", who(t, "bob"), "/count", body))
-	require.Equal(t, http.StatusOK, status, answer)
-	require.JSONEq(t, `{"count":1}`, answer)
+	status, response = post(c.Gateway(1), "/count", e2e.Token(t, "localhost", user(t, "bob"), "/count", body))
+	require.Equal(t, http.StatusOK, status, response)
+	require.JSONEq(t, `{"count":1}`, response)
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// present filters on the presence of users.
-func present(names ...string) nostr.Filter {
-	f := by(names...)
+// presenceFilter returns a filter for the named users' presence.
+func presenceFilter(names ...string) nostr.Filter {
+	f := byAuthor(names...)
 	f.Kinds = []nostr.Kind{nostr.KindPresence}
 	return f
 }
@@ -30,10 +30,10 @@ func announce(c *e2e.Client, status string) *nostr.Event {
 	return c.MustPublish(nostrtest.Kind(nostr.KindPresence), nostrtest.Content(status))
 }
 
-// said returns what an answer says of a user, whom it is about, or who has signed it.
-func said(t *testing.T, events []*nostr.Event) map[nostr.PubKey]string {
+// statuses validates relay-signed presence events and returns each user's status.
+func statuses(t *testing.T, events []*nostr.Event) map[nostr.PubKey]string {
 	t.Helper()
-	statuses := make(map[nostr.PubKey]string)
+	byUser := make(map[nostr.PubKey]string)
 	for _, e := range events {
 		require.Equal(t, nostr.KindPresence, e.Kind)
 		require.Equal(t, nostrtest.PubKey(e2e.RelayKey), e.PubKey, "signed by the relay")
@@ -42,21 +42,22 @@ func said(t *testing.T, events []*nostr.Event) map[nostr.PubKey]string {
 		require.True(t, ok)
 		subject, err := nostr.ParsePubKey(value)
 		require.NoError(t, err)
-		require.NotContains(t, statuses, subject, "each once")
-		statuses[subject] = e.Content
+		require.NotContains(t, byUser, subject, "duplicate presence event")
+		byUser[subject] = e.Content
 	}
-	return statuses
+	return byUser
 }
 
-// requireDeparture waits for the relay to say that a user has left.
-func requireDeparture(t *testing.T, s *e2e.Sub, name string) {
+// requireOffline waits for the relay to report that a user went offline.
+func requireOffline(t *testing.T, s *e2e.Sub, name string) {
 	t.Helper()
-	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(name): "offline"}, said(t, []*nostr.Event{nextOf(s, name)}))
+	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(name): "offline"},
+		statuses(t, []*nostr.Event{nextAbout(s, name)}))
 }
 
-// nextOf returns the next live event that one of the users has signed, or the relay about them:
-// users of other cases leave whenever they like.
-func nextOf(s *e2e.Sub, names ...string) *nostr.Event {
+// nextAbout returns the next event from or about one of the users. It skips offline events left
+// over from other test cases.
+func nextAbout(s *e2e.Sub, names ...string) *nostr.Event {
 	for {
 		event := s.Next()
 		about, _ := event.Tags.First("p")
@@ -69,55 +70,56 @@ func nextOf(s *e2e.Sub, names ...string) *nostr.Event {
 	}
 }
 
-func presence(t *testing.T, c *e2e.Cluster) {
+func testPresence(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice, bob := who(t, "alice"), who(t, "bob")
+	alice, bob := user(t, "alice"), user(t, "bob")
 	watcher := e2e.Dial(t, c.Gateway(1), bob)
-	require.Empty(t, watcher.Query(present(alice)))
-	// Whoever asks for alice's presence, for anybody's, or for what is about her, hears of it.
-	everybody := nostr.Filter{Kinds: []nostr.Kind{nostr.KindPresence}, Limit: new(int)}
-	about := everybody
+	require.Empty(t, watcher.Query(presenceFilter(alice)))
+	// Presence matches by author, by p tag, or by kind alone.
+	allUsers := nostr.Filter{Kinds: []nostr.Kind{nostr.KindPresence}, Limit: new(int)}
+	about := allUsers
 	about.Tags = []nostr.TagCondition{{Name: 'p', Values: []string{nostrtest.PubKey(alice).String()}}}
-	subs := []*e2e.Sub{watcher.Subscribe(present(alice)), watcher.Subscribe(about)}
+	subs := []*e2e.Sub{watcher.Subscribe(presenceFilter(alice)), watcher.Subscribe(about)}
 
 	first, second := e2e.Dial(t, c.Gateway(0), alice), e2e.Dial(t, c.Gateway(1), alice)
 	event := announce(first, "online")
 	require.Equal(t, event, subs[0].Next())
 	online := map[nostr.PubKey]string{nostrtest.PubKey(alice): "online"}
-	require.Equal(t, online, said(t, watcher.Query(present(alice))), "at once, wherever it is asked")
-	require.EqualValues(t, 1, watcher.Count(present(alice)))
+	require.Equal(t, online, statuses(t, watcher.Query(presenceFilter(alice))), "must be visible immediately")
+	require.EqualValues(t, 1, watcher.Count(presenceFilter(alice)))
 
-	all := watcher.Subscribe(everybody)
+	all := watcher.Subscribe(allUsers)
 	require.Empty(t, all.Stored)
 	first.Close()
-	// Another connection is there, although it has never announced anything: alice stays. What bob
-	// announces comes after anything that could have been said of her.
+	// Alice stays online through her second connection. An offline event would arrive before this
+	// marker.
 	marker := announce(watcher, "marker")
-	require.Equal(t, marker, nextOf(all, alice, bob))
-	require.Equal(t, online, said(t, watcher.Query(present(alice))))
+	require.Equal(t, marker, nextAbout(all, alice, bob))
+	require.Equal(t, online, statuses(t, watcher.Query(presenceFilter(alice))))
 
 	second.Close()
 	for _, s := range append(subs, all) {
-		requireDeparture(t, s, alice)
+		requireOffline(t, s, alice)
 	}
-	require.Empty(t, watcher.Query(present(alice)))
-	require.Zero(t, watcher.Count(present(alice)))
+	require.Empty(t, watcher.Query(presenceFilter(alice)))
+	require.Zero(t, watcher.Count(presenceFilter(alice)))
 
-	// Who comes back silently is not present: what was announced has ended with the last connection.
+	// Reconnecting does not restore the old status.
 	third := e2e.Dial(t, c.Gateway(0), alice)
-	require.Empty(t, third.Query(present(alice)))
+	require.Empty(t, third.Query(presenceFilter(alice)))
 	announce(third, "away")
-	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(alice): "away"}, said(t, watcher.Query(present(alice))))
+	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(alice): "away"},
+		statuses(t, watcher.Query(presenceFilter(alice))))
 }
 
-func latestStatus(t *testing.T, c *e2e.Cluster) {
+func testLatestStatus(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice := who(t, "alice")
+	alice := user(t, "alice")
 	first, second := e2e.Dial(t, c.Gateway(0), alice), e2e.Dial(t, c.Gateway(1), alice)
-	watcher := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
-	status := func() string { return said(t, watcher.Query(present(alice)))[nostrtest.PubKey(alice)] }
+	watcher := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
+	status := func() string { return statuses(t, watcher.Query(presenceFilter(alice)))[nostrtest.PubKey(alice)] }
 	for i, step := range []struct {
-		by            *e2e.Client
+		client        *e2e.Client
 		content, want string
 	}{
 		{first, "online", "online"},
@@ -127,54 +129,53 @@ func latestStatus(t *testing.T, c *e2e.Cluster) {
 		{first, " online\n", "online"},
 		{second, strings.Repeat("é", 100), strings.Repeat("é", 64)},
 	} {
-		announce(step.by, step.content)
+		announce(step.client, step.content)
 		require.Equal(t, step.want, status(), "step %d", i)
 	}
-	// What was said last on one connection holds as long as another one is there.
+	// A status outlives its connection while the user has another one.
 	announce(first, "away")
 	first.Close()
 	require.Equal(t, "away", status())
 
-	// In a channel, it is said to that channel only.
+	// Presence sent to a channel does not change the user's status.
 	h := channelID(t)
 	second.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
 	second.MustPublish(nostrtest.Kind(nostr.KindPresence), nostrtest.Channel(h), nostrtest.Content("here"))
 	require.Equal(t, "away", status())
-	f := in(h)
+	f := inChannel(h)
 	f.Kinds = []nostr.Kind{nostr.KindPresence}
 	require.Empty(t, watcher.Query(f))
 }
 
-func bulkPresence(t *testing.T, c *e2e.Cluster) {
+func testBulkPresence(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	var names []string
 	want := make(map[nostr.PubKey]string)
 	for i := range 12 {
-		name := who(t, fmt.Sprint("user", i))
+		name := user(t, fmt.Sprint("user", i))
 		names = append(names, name)
-		if user := e2e.Dial(t, c.Gateway(i), name); i%3 > 0 {
+		if conn := e2e.Dial(t, c.Gateway(i), name); i%3 > 0 {
 			want[nostrtest.PubKey(name)] = fmt.Sprint("status ", i)
-			announce(user, want[nostrtest.PubKey(name)])
+			announce(conn, want[nostrtest.PubKey(name)])
 		}
 	}
-	watcher := e2e.Dial(t, c.Gateway(1), who(t, "watcher"))
-	require.Equal(t, want, said(t, watcher.Query(present(names...))))
+	watcher := e2e.Dial(t, c.Gateway(1), user(t, "watcher"))
+	require.Equal(t, want, statuses(t, watcher.Query(presenceFilter(names...))))
 
-	// Filters are OR-ed, and other kinds are answered from what is stored.
-	snapshot, profile := present(names[1], names[2]), by(who(t, "watcher"))
+	// One request can combine presence filters with filters for stored events.
+	snapshot, profile := presenceFilter(names[1], names[2]), byAuthor(user(t, "watcher"))
 	snapshot.Kinds = []nostr.Kind{nostr.KindPresenceSnapshot}
 	profile.Kinds = []nostr.Kind{nostr.KindMetadata}
 	stored := watcher.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content("{}"))
-	got := watcher.Query(snapshot, profile, present(names[2], names[4]))
+	got := watcher.Query(snapshot, profile, presenceFilter(names[2], names[4]))
 	require.Equal(t, stored, got[len(got)-1])
-	require.Len(t, said(t, got[:len(got)-1]), 3)
-	require.EqualValues(t, 4, watcher.Count(snapshot, profile, present(names[2], names[4])))
-	two := 2
-	limited := present(names...)
-	limited.Limit = &two
+	require.Len(t, statuses(t, got[:len(got)-1]), 3)
+	require.EqualValues(t, 4, watcher.Count(snapshot, profile, presenceFilter(names[2], names[4])))
+	limited := presenceFilter(names...)
+	limited.Limit = new(2)
 	require.Len(t, watcher.Query(limited), 2)
 	past := time.Now().Unix() - 60
-	before := present(names...)
+	before := presenceFilter(names...)
 	before.Until = &past
 	require.Empty(t, watcher.Query(before))
 
@@ -186,66 +187,67 @@ func bulkPresence(t *testing.T, c *e2e.Cluster) {
 
 	body := fmt.Sprintf(`[{"kinds":[40902],"authors":["%s","%s"]}]`, nostrtest.PubKey(names[0]),
 		nostrtest.PubKey(names[1]))
-	status, answer := e2e.HTTP(t, http.MethodPost, c.Gateway(0), "localhost", "/query",
-		http.Header{"Authorization": {e2e.Token(t, "localhost", who(t, "watcher"), "/query", body)}}, body)
-	require.Equal(t, http.StatusOK, status, answer)
+	status, response := e2e.Post(t, c.Gateway(0), "localhost", user(t, "watcher"), "/query", body)
+	require.Equal(t, http.StatusOK, status, response)
 	var events []struct {
 		Kind    int
 		Content string
 	}
-	require.NoError(t, json.Unmarshal([]byte(answer), &events))
+	require.NoError(t, json.Unmarshal([]byte(response), &events))
 	require.Len(t, events, 1)
 	require.Equal(t, "status 1", events[0].Content)
 	require.Equal(t, 20001, events[0].Kind)
 }
 
-func presenceIsSealed(t *testing.T, c *e2e.Cluster) {
+func testPresencePerCommunity(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice, bob := who(t, "alice"), who(t, "bob")
+	alice, bob := user(t, "alice"), user(t, "bob")
 	other := c.CreateCommunity(t, "presence.example", alice)
 	c.PutMember(t, other, bob)
 	there, here := e2e.DialHost(t, c.Gateway(0), other, alice), e2e.Dial(t, c.Gateway(1), alice)
 	bobThere, bobHere := e2e.DialHost(t, c.Gateway(1), other, bob), e2e.Dial(t, c.Gateway(0), bob)
-	subThere, subHere := bobThere.Subscribe(present(alice)), bobHere.Subscribe(present(alice))
+	subThere, subHere := bobThere.Subscribe(presenceFilter(alice)), bobHere.Subscribe(presenceFilter(alice))
 	announce(there, "away")
-	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(alice): "away"}, said(t, bobThere.Query(present(alice))))
-	require.Empty(t, bobHere.Query(present(alice)))
+	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(alice): "away"},
+		statuses(t, bobThere.Query(presenceFilter(alice))))
+	require.Empty(t, bobHere.Query(presenceFilter(alice)))
 	announced := announce(here, "online")
-	require.Equal(t, announced, subHere.Next(), "and nothing of the other community before it")
+	require.Equal(t, announced, subHere.Next(), "presence leaked from the other community")
 
 	require.Equal(t, "away", subThere.Next().Content)
 	there.Close()
-	requireDeparture(t, subThere, alice)
-	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(alice): "online"}, said(t, bobHere.Query(present(alice))))
+	requireOffline(t, subThere, alice)
+	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(alice): "online"},
+		statuses(t, bobHere.Query(presenceFilter(alice))))
 
-	// Somebody who was removed is told nothing, even while the connection lives.
+	// A removed member receives no presence, even before the connection closes.
 	back := e2e.DialHost(t, c.Gateway(0), other, alice)
 	announce(back, "online")
 	require.Equal(t, "online", subThere.Next().Content)
 	c.RemoveMember(t, other, bob)
-	if stored, err := bobThere.TryQuery(present(alice)); err == nil {
+	if stored, err := bobThere.TryQuery(presenceFilter(alice)); err == nil {
 		require.Empty(t, stored)
 	}
 	back.Close()
 	here.Close()
-	requireDeparture(t, subHere, alice)
+	requireOffline(t, subHere, alice)
 	for frame := range subThere.Drain() {
-		require.Empty(t, frame.RawEvent, "after the removal")
+		require.Empty(t, frame.RawEvent, "received an event after removal")
 	}
 }
 
-func typing(t *testing.T, c *e2e.Cluster) {
+func testTyping(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice, mallory := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "mallory"))
+	alice, mallory := e2e.Dial(t, c.Gateway(0), user(t, "alice")), e2e.Dial(t, c.Gateway(1), user(t, "mallory"))
 	h := channelID(t)
 	alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h), nostrtest.Tag("private"))
-	f := in(h)
+	f := inChannel(h)
 	f.Kinds = []nostr.Kind{nostr.KindTyping}
 	member, outsider := alice.Subscribe(f), mallory.Subscribe(f)
-	global := mallory.Subscribe(by(who(t, "alice"), who(t, "mallory")))
+	global := mallory.Subscribe(byAuthor(user(t, "alice"), user(t, "mallory")))
 	event := alice.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h))
 	require.Equal(t, event, member.Next())
-	require.Empty(t, alice.Query(f), "never stored")
+	require.Empty(t, alice.Query(f), "typing indicators must not be stored")
 
 	hidden := mallory.Publish(mallory.Sign(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h)))
 	missing := mallory.Publish(mallory.Sign(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel("no-such-channel")))
@@ -253,20 +255,22 @@ func typing(t *testing.T, c *e2e.Cluster) {
 	require.Regexp(t, "^restricted: ", hidden.Message)
 
 	marker := mallory.MustPublish(nostrtest.Content("marker"))
-	require.Equal(t, marker, global.Next(), "and nothing from the channel before it")
-	require.Equal(t, alice.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content("again")).ID,
+	require.Equal(t, marker, global.Next(), "a channel event leaked")
+	require.Equal(t, alice.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h),
+		nostrtest.Content("again")).ID,
 		member.Next().ID)
 	outsider.RequireEmpty()
 
-	// Somebody who was removed neither sees who types nor is seen.
-	host := c.CreateCommunity(t, "typing.example", who(t, "alice"))
-	c.PutMember(t, host, who(t, "bob"))
-	owner, bob := e2e.DialHost(t, c.Gateway(0), host, who(t, "alice")), e2e.DialHost(t, c.Gateway(1), host, who(t, "bob"))
+	// A removed member can neither send nor receive typing indicators.
+	host := c.CreateCommunity(t, "typing.example", user(t, "alice"))
+	c.PutMember(t, host, user(t, "bob"))
+	owner := e2e.DialHost(t, c.Gateway(0), host, user(t, "alice"))
+	bob := e2e.DialHost(t, c.Gateway(1), host, user(t, "bob"))
 	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h))
 	own, seen := owner.Subscribe(f), bob.Subscribe(f)
 	require.Equal(t, bob.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h)).ID, own.Next().ID)
 	seen.Next()
-	c.RemoveMember(t, host, who(t, "bob"))
+	c.RemoveMember(t, host, user(t, "bob"))
 	for i := range 3 {
 		typed := owner.MustPublish(nostrtest.Kind(nostr.KindTyping), nostrtest.Channel(h), nostrtest.Content(strconv.Itoa(i)))
 		require.Equal(t, typed.ID, own.Next().ID)
@@ -275,58 +279,57 @@ func typing(t *testing.T, c *e2e.Cluster) {
 		require.Regexp(t, "^restricted: ", verdict.Message)
 	}
 	for frame := range seen.Drain() {
-		require.Empty(t, frame.RawEvent, "after the removal")
+		require.Empty(t, frame.RawEvent, "received an event after removal")
 	}
 }
 
-// A gateway that dies tells nobody: its records expire.
-func TestUsersOfAKilledGatewayLeave(t *testing.T) {
+func TestPresence_ExpiresAfterGatewayCrash(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(3), e2e.Ingests(2))
-	alice, carol := who(t, "alice"), who(t, "carol")
-	watcher := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
+	alice, carol := user(t, "alice"), user(t, "carol")
+	watcher := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	announce(e2e.Dial(t, c.Gateway(0), alice), "online")
 	announce(e2e.Dial(t, c.Gateway(0), carol), "online")
 	e2e.Dial(t, c.Gateway(2), carol)
-	s := watcher.Subscribe(present(alice, carol))
-	require.Len(t, said(t, s.Stored), 2)
+	s := watcher.Subscribe(presenceFilter(alice, carol))
+	require.Len(t, statuses(t, s.Stored), 2)
 
 	c.Kill(t, "gateway-1")
-	require.Len(t, said(t, watcher.Query(present(alice, carol))), 2, "not before the time is over")
-	requireDeparture(t, s, alice)
+	require.Len(t, statuses(t, watcher.Query(presenceFilter(alice, carol))), 2, "presence expired too early")
+	requireOffline(t, s, alice)
 	require.Equal(t, map[nostr.PubKey]string{nostrtest.PubKey(carol): "online"},
-		said(t, watcher.Query(present(alice, carol))))
-	// The other one's connection holds, over more than the time that what is not repeated lives.
+		statuses(t, watcher.Query(presenceFilter(alice, carol))))
+	// Carol's second connection has kept her online beyond the TTL.
 	c.Kill(t, "gateway-3")
-	requireDeparture(t, s, carol)
-	require.Empty(t, watcher.Query(present(alice, carol)))
+	requireOffline(t, s, carol)
+	require.Empty(t, watcher.Query(presenceFilter(alice, carol)))
 	s.RequireEmpty()
 }
 
-// What NATS has lost gateways report again; meanwhile an answer is an error, and never that nobody
-// is there.
-func TestPresenceWithoutNATS(t *testing.T) {
+// During the outage, queries must fail rather than report users as offline. Afterward, gateways
+// restore the lost state.
+func TestPresence_RecoversFromNATSOutage(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
-	alice := who(t, "alice")
-	watcher := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
+	alice := user(t, "alice")
+	watcher := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	announce(e2e.Dial(t, c.Gateway(0), alice), "online")
-	require.Len(t, watcher.Query(present(alice)), 1)
+	require.Len(t, watcher.Query(presenceFilter(alice)), 1)
 
 	c.NATS().Stop(t)
-	_, err := watcher.TryQuery(present(alice))
+	_, err := watcher.TryQuery(presenceFilter(alice))
 	require.ErrorContains(t, err, "error: presence is temporarily unavailable, try again")
-	watcher.MustPublish(nostrtest.Content("messages go on"))
+	watcher.MustPublish(nostrtest.Content("publishing still works"))
 
 	c.NATS().Restart(t)
 	online := func(events []*nostr.Event) bool { return len(events) == 1 && events[0].Content == "online" }
-	watcher.QueryUntil(online, present(alice))
+	watcher.QueryUntil(online, presenceFilter(alice))
 	bucket := c.NATS().Connect(t)
-	require.Eventually(t, func() bool { // nothing tells when a gateway reports
+	require.Eventually(t, func() bool { // wait for the gateway's next report
 		state, err := bucket.BucketState(t.Context(), subject.BucketPresence, time.Now())
 		return err == nil && state.Messages == 2
 	}, time.Minute, 50*time.Millisecond)
-	for _, name := range []string{"ingest-1", "ingest-2"} { // which knew it by themselves
+	for _, name := range []string{"ingest-1", "ingest-2"} { // discard their in-memory copies
 		c.Kill(t, name)
 		c.Restart(t, name)
 	}
-	watcher.QueryUntil(online, present(alice))
+	watcher.QueryUntil(online, presenceFilter(alice))
 }

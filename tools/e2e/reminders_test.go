@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// remindIn is a reminder that is due in so many seconds.
+// remindIn returns the options for a reminder that is due after the given number of seconds.
 func remindIn(seconds int, d string, opts ...nostrtest.Option) []nostrtest.Option {
 	at := strconv.FormatInt(time.Now().Unix()+int64(seconds), 10)
 	return append([]nostrtest.Option{
@@ -22,57 +22,57 @@ func remindIn(seconds int, d string, opts ...nostrtest.Option) []nostrtest.Optio
 	}, opts...)
 }
 
-// reminders looks at what comes when reminders are due, and to whom: the same event again, on every
-// subscription of its author that was there before, and to nobody else by whatever filter.
-func reminders(t *testing.T, c *e2e.Cluster) {
+// A due reminder is delivered again to each of its author's subscriptions, unless it was completed,
+// snoozed or deleted.
+func testReminders(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	alice, again := e2e.Dial(t, c.Gateway(0), who(t, "alice")), e2e.Dial(t, c.Gateway(1), who(t, "alice"))
-	bob := e2e.Dial(t, c.Gateway(1), who(t, "bob"))
+	alice, again := e2e.Dial(t, c.Gateway(0), user(t, "alice")), e2e.Dial(t, c.Gateway(1), user(t, "alice"))
+	bob := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
 	own := nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindReminder}, Authors: []nostr.PubKey{nostrtest.PubKey(who(t, "alice"))},
+		Kinds: []nostr.Kind{nostr.KindReminder}, Authors: []nostr.PubKey{nostrtest.PubKey(user(t, "alice"))},
 	}
-	subs := []*e2e.Sub{alice.Subscribe(own), again.Subscribe(own), alice.Subscribe(own, by(who(t, "alice")))}
-	bobs := bob.Subscribe(by(who(t, "alice")))
-	come := func(want *nostr.Event) {
+	subs := []*e2e.Sub{alice.Subscribe(own), again.Subscribe(own), alice.Subscribe(own, byAuthor(user(t, "alice")))}
+	bobs := bob.Subscribe(byAuthor(user(t, "alice")))
+	requireDelivered := func(want *nostr.Event) {
 		t.Helper()
 		for _, s := range subs {
 			require.Equal(t, want, s.Next())
 		}
 	}
 
-	toBob := pubkey(who(t, "bob"))
+	toBob := pTag(user(t, "bob"))
 	tea := alice.MustPublish(remindIn(6, "tea", toBob)...)
-	come(tea)
+	requireDelivered(tea)
 	done := alice.MustPublish(remindIn(6, "done")...)
-	come(done)
+	requireDelivered(done)
 	snoozed := alice.MustPublish(remindIn(6, "snoozed")...)
-	come(snoozed)
+	requireDelivered(snoozed)
 	deleted := alice.MustPublish(remindIn(6, "deleted")...)
-	come(deleted)
+	requireDelivered(deleted)
 	second := alice.MustPublish(remindIn(9, "second")...)
-	come(second)
+	requireDelivered(second)
 	later := nostrtest.CreatedAt(time.Now().Unix() + 2)
-	come(alice.MustPublish(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "done"), later))
-	come(alice.MustPublish(remindIn(3600, "snoozed", later)...))
+	requireDelivered(alice.MustPublish(nostrtest.Kind(nostr.KindReminder), nostrtest.Tag("d", "done"), later))
+	requireDelivered(alice.MustPublish(remindIn(3600, "snoozed", later)...))
 	deletion := alice.MustPublish(nostrtest.Kind(nostr.KindDeletion),
-		nostrtest.Tag("a", "30300:"+nostrtest.PubKey(who(t, "alice")).String()+":deleted"), later)
+		nostrtest.Tag("a", "30300:"+nostrtest.PubKey(user(t, "alice")).String()+":deleted"), later)
 	require.Equal(t, deletion, subs[2].Next())
 
-	come(tea)
+	requireDelivered(tea)
 	late := again.Subscribe(own)
-	require.Len(t, late.Stored, 4, "what has come is stored as before")
-	come(second)
+	require.Len(t, late.Stored, 4, "delivered reminders must remain stored")
+	requireDelivered(second)
 	require.Equal(t, second, late.Next())
 	for _, s := range append(subs, late) {
 		s.RequireEmpty()
 	}
 
-	// Nobody else learns of it: not live, not by its id, not by a count, nor by what it names.
+	// Other users cannot see reminders on any read path.
 	require.Equal(t, deletion, bobs.Next())
 	bobs.RequireEmpty()
 	for name, f := range map[string]nostr.Filter{
-		"by id": {IDs: []nostr.ID{tea.ID}}, "by author": by(who(t, "alice")),
-		"by p": {Tags: []nostr.TagCondition{{Name: 'p', Values: []string{nostrtest.PubKey(who(t, "bob")).String()}}}},
+		"by id": {IDs: []nostr.ID{tea.ID}}, "by author": byAuthor(user(t, "alice")),
+		"by p": {Tags: []nostr.TagCondition{{Name: 'p', Values: []string{nostrtest.PubKey(user(t, "bob")).String()}}}},
 		"by d": {Tags: []nostr.TagCondition{{Name: 'd', Values: []string{"tea"}}}},
 	} {
 		for _, e := range bob.Query(f) {
@@ -81,28 +81,27 @@ func reminders(t *testing.T, c *e2e.Cluster) {
 	}
 	require.Zero(t, bob.Count(nostr.Filter{IDs: []nostr.ID{tea.ID}}))
 	byID := `[{"ids":["` + tea.ID.String() + `"]}]`
-	require.Equal(t, []*nostr.Event{tea}, query(t, c.Gateway(0), "localhost", who(t, "alice"), byID))
-	require.Empty(t, query(t, c.Gateway(0), "localhost", who(t, "bob"), byID))
-	status, answer := ask(t, c.Gateway(0), "localhost", who(t, "bob"), "/query", `[{"kinds":[30300]}]`)
+	require.Equal(t, []*nostr.Event{tea}, queryHTTP(t, c.Gateway(0), "localhost", user(t, "alice"), byID))
+	require.Empty(t, queryHTTP(t, c.Gateway(0), "localhost", user(t, "bob"), byID))
+	status, response := e2e.Post(t, c.Gateway(0), "localhost", user(t, "bob"), "/query", `[{"kinds":[30300]}]`)
 	require.Equal(t, http.StatusForbidden, status)
-	require.Contains(t, answer, "author-only kinds require authors=[self]")
+	require.Contains(t, response, "author-only kinds require authors=[self]")
 	require.Equal(t, "restricted: author-only kinds require authors=[self]", bob.RequireRejected(own))
 	verdict := alice.Publish(alice.Sign(remindIn(1, "")...))
 	require.Equal(t, "invalid: empty d tag", verdict.Message)
 }
 
-// Whichever replica of ingest dies, and while all are away, each reminder comes once: at its time,
-// or as soon as there is somebody to pass it on.
-func TestRemindersOutliveWhoPassesThemOn(t *testing.T) {
+// Each reminder must fire exactly once, even if it becomes due while no ingest replica is running.
+func TestReminders_SurviveIngestCrashes(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
-	alice := e2e.Dial(t, c.Gateway(0), who(t, "alice"))
-	s := e2e.Dial(t, c.Gateway(1), who(t, "alice")).Subscribe(nostr.Filter{
-		Kinds: []nostr.Kind{nostr.KindReminder}, Authors: []nostr.PubKey{nostrtest.PubKey(who(t, "alice"))},
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	s := e2e.Dial(t, c.Gateway(1), user(t, "alice")).Subscribe(nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindReminder}, Authors: []nostr.PubKey{nostrtest.PubKey(user(t, "alice"))},
 	})
-	const each, waves = 10, 4
+	const perWave, waves = 10, 4
 	awaited := map[nostr.ID]bool{}
 	for wave := range waves {
-		for i := range each {
+		for i := range perWave {
 			event := alice.MustPublish(remindIn(8+wave, strconv.Itoa(wave)+"-"+strconv.Itoa(i))...)
 			require.Equal(t, event.ID, s.Next().ID)
 			awaited[event.ID] = true
@@ -112,18 +111,18 @@ func TestRemindersOutliveWhoPassesThemOn(t *testing.T) {
 		t.Helper()
 		for range n {
 			id := s.Next().ID
-			require.True(t, awaited[id], "it is due, and comes once")
+			require.True(t, awaited[id], "unexpected or duplicate reminder")
 			delete(awaited, id)
 		}
 	}
-	take(each / 2)
+	take(perWave / 2)
 	c.Kill(t, "ingest-1")
-	take(each)
+	take(perWave)
 	c.Restart(t, "ingest-1")
 	c.Kill(t, "ingest-2")
-	take(each)
+	take(perWave)
 	c.Kill(t, "ingest-1")
-	<-time.After(time.Second) // all are due, and nobody is there
+	<-time.After(time.Second) // let the rest become due during the outage
 	c.Restart(t, "ingest-1")
 	c.Restart(t, "ingest-2")
 	take(len(awaited))

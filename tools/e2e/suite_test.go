@@ -13,7 +13,6 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// The suite waits more than it computes: the two topologies run side by side.
 func TestAllInOne(t *testing.T) {
 	t.Parallel()
 	suite(t, e2e.AllInOne(t))

@@ -87,19 +87,7 @@ func (inj *Injector) Run(ctx context.Context, steps []scenario.Step, duration ti
 	return err
 }
 
-// until waits for a moment, or reports false when ctx ends first.
-func until(ctx context.Context, moment time.Time) bool {
-	timer := time.NewTimer(time.Until(moment))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// step does something once and returns when it is over, or ended at the end of ctx.
+// step executes a step once and waits for the fault to end. Canceling ctx ends it early.
 func (inj *Injector) step(ctx context.Context, s *scenario.Step) error {
 	switch s.Action() {
 	case scenario.Cut, scenario.Hold:
