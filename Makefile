@@ -86,9 +86,9 @@ conformance: go ## Hold any relay to the NIPs (URL=ws://…)
 conformance-local: postgres build nats-server ## Hold the all-in-one and a split cluster to the NIPs; starts them itself
 	@go run ./tools/conformance/cmd/conformance local $(ARGS)
 
-walkthrough: postgres ## Type what services/docs/walkthrough.md shows and compare what comes out
+walkthrough: postgres ## Type what services/docs/getting-started/walkthrough.md shows and compare what comes out
 	@$(MAKE) -s bin/apiary
-	@go run ./tools/walk --bin bin services/docs/walkthrough.md
+	@go run ./tools/walk --bin bin services/docs/getting-started/walkthrough.md
 
 bench: postgres build ## Measure this machine: a table, then one RESULT line
 	@bin/bench $(ARGS)

@@ -53,7 +53,8 @@ func TestSummarizeScaling_RequiresEvenShares(t *testing.T) {
 	res := pubsub.Result{Deliveries: 1000, Elapsed: 2 * time.Second}
 	before := []counters{{time.Second, 100}, {time.Second, 0}, {cpu: time.Second}}
 	after := []counters{
-		{time.Second + time.Millisecond, 600}, {time.Second + 2*time.Millisecond, 500},
+		{time.Second + time.Millisecond, 600},
+		{time.Second + 2*time.Millisecond, 500},
 		{cpu: time.Second + 5*time.Millisecond},
 	}
 	got, err := summarizeScaling(res, before, after)

@@ -57,7 +57,7 @@ func (h *hostile) flags(name string) *flag.FlagSet {
 }
 
 // hostileResult is the RESULT line. The ratios are informational. They compare the victim's p99
-// with that of a control relay on the same machine, which cancels out machine-wide CPU contention.
+// with a control relay on the same machine, which cancels out machine-wide CPU contention.
 type hostileResult struct {
 	HostileMB    float64 `json:"hostile_mb"`
 	Seed         uint64  `json:"seed"`

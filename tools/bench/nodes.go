@@ -85,12 +85,14 @@ func (f *fanout) measureScaling(ctx context.Context, table io.Writer) (all []sca
 func (f *fanout) measureCluster(ctx context.Context, n int) (got scalingResult, err error) {
 	// Disable topic spreading, because moving a topic causes a replay that would skew the result.
 	cluster, err := target.StartCluster(ctx,
-		local.Config{Bin: f.scaling.bin, NATSServer: f.scaling.natsServer, Replicas: map[string]int{"fanout": n},
+		local.Config{
+			Bin: f.scaling.bin, NATSServer: f.scaling.natsServer, Replicas: map[string]int{"fanout": n},
 			Environment: []string{
 				"APIARY_GATEWAY_EVENT_RATE=0", "APIARY_GATEWAY_REQ_RATE=0", "APIARY_GATEWAY_READ_RATE=0",
 				"APIARY_GATEWAY_IP_READ_RATE=0",
 				"APIARY_GATEWAY_SPREAD_DELIVERIES=0", "APIARY_GATEWAY_SPREAD_SUBSCRIPTIONS=0",
-			}})
+			},
+		})
 	if err != nil {
 		return got, err
 	}

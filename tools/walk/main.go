@@ -1,6 +1,6 @@
 // Command walk runs the commands of a page and compares what they print with what the page shows:
 //
-//	walk --bin bin services/docs/walkthrough.md
+//	walk --bin bin services/docs/getting-started/walkthrough.md
 //
 // Fenced blocks of the language console are what somebody types at a terminal: lines that begin
 // with "$ " are commands, those after them that begin with "> " go on with one, and all others are

@@ -61,7 +61,8 @@ func TestFilterFlags_MergesValuesOfSameTag(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []nostr.ID{{7}, {8}}, filter.IDs)
 	require.Equal(t, []nostr.TagCondition{
-		{Name: 'h', Values: []string{"den"}}, {Name: 'p', Values: []string{alice.String(), "x"}},
+		{Name: 'h', Values: []string{"den"}},
+		{Name: 'p', Values: []string{alice.String(), "x"}},
 		{Name: 't', Values: []string{"bees"}},
 	}, filter.Tags)
 }

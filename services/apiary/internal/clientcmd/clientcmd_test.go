@@ -151,6 +151,20 @@ func TestListen_StopsWhenAuthenticationFails(t *testing.T) {
 		"listen as "+cfg.Key.PubKey().String()+": authentication failed: restricted: not a member")
 }
 
+func TestListen_ReportsRevocationOnce(t *testing.T) {
+	cfg := startRelay(t, func(r relaytest.Conn) {
+		r.Authenticate()
+		req := r.Read()
+		r.Send(wire.AppendNotice(nil, "maintenance soon"))
+		r.Send(wire.AppendNotice(nil, "blocked: banned"))
+		r.Send(wire.AppendClosed(nil, req.SubID, "blocked: banned"))
+		r.Wait()
+	})
+	var stderr strings.Builder
+	require.ErrorContains(t, Listen(t.Context(), cfg, nostr.Filter{}, 0, Output{Stderr: &stderr}), "blocked: banned")
+	require.Equal(t, "notice: maintenance soon\n", stderr.String())
+}
+
 func TestListen_StopsWhenOutputFails(t *testing.T) {
 	cfg := startRelay(t, serveEvents(nil, note(t, "hello", 1)))
 	reader, writer := io.Pipe()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -39,7 +40,12 @@ func Listen(ctx context.Context, cfg client.Config, filter nostr.Filter, history
 	if err != nil {
 		return err
 	}
-	cfg.OnNotice = func(message string) { fmt.Fprintf(out.Stderr, "notice: %s\n", Printable(message)) }
+	cfg.OnNotice = func(message string) {
+		// The relay also sends a revocation as CLOSED, which Listen returns as its error.
+		if !strings.HasPrefix(message, "blocked:") && !strings.HasPrefix(message, "restricted:") {
+			fmt.Fprintf(out.Stderr, "notice: %s\n", Printable(message))
+		}
+	}
 	l := &listener{
 		cfg: cfg, filter: filter, history: history, out: out,
 		backoff: newBackoff(), seen: seen, newest: time.Now().Unix(),
