@@ -173,6 +173,9 @@ func TestServe_EndToEnd(t *testing.T) {
 	require.Equal(t, 1, code, "a host without a community")
 	require.Contains(t, stderr, "no community at")
 	closeCommunity(t, dir, first.url)
+	// A scrape fails if two services export the same series.
+	admin := regexp.MustCompile(`http://\S+`).FindString(first.banner)
+	require.Contains(t, get(t, admin+"/metrics"), "apiary_ingest_")
 	first.stop()
 	_, stderr, code = apiary(t, dir, "healthcheck", "--data", "data")
 	require.Equal(t, 1, code)
@@ -181,7 +184,7 @@ func TestServe_EndToEnd(t *testing.T) {
 	second := serve(t, dir, "--ingest.join-terms", "Be kind.", "--ingest.join-age-attestation",
 		"--gateway.operator-hosts", "operator.example", "--gateway.operator-keys", publicKey(t, dir))
 	require.NotRegexp(t, "Generated|Created", second.banner, "the keys and community must be reused")
-	requireTerms(t, second.url, "Be kind.")
+	require.Contains(t, get(t, "http"+strings.TrimPrefix(second.url, "ws")+"/api/join-policy"), "Be kind.")
 	createViaOperatorAPI(t, dir, second.url)
 	joinByPolicy(t, dir, second.url)
 	requireStored(t, dir, second.url)
@@ -216,18 +219,18 @@ func requireStored(t *testing.T, dir, url string) {
 	require.Contains(t, stdout, "hello, hive")
 }
 
-// requireTerms checks that the join policy contains terms.
-func requireTerms(t *testing.T, url, terms string) {
+// get returns the body of a successful GET request.
+func get(t *testing.T, url string) string {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
-		"http"+strings.TrimPrefix(url, "ws")+"/api/join-policy", http.NoBody)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
 	require.NoError(t, err)
 	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
 	require.NoError(t, err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	require.Contains(t, string(body), terms)
+	require.Equal(t, http.StatusOK, response.StatusCode, string(body))
+	return string(body)
 }
 
 // createViaOperatorAPI creates team.example with a header from "apiary client authorize".
