@@ -128,25 +128,25 @@ func (c *Config) Validate() error {
 }
 
 const (
-	// batchEvents bounds one message to ingest, besides its bytes.
+	// batchEvents is the maximum number of events in one message to ingest.
 	batchEvents = 256
-	// submitWindow is what ingest needs to be busy, and no more: in what waits here connections take
-	// turns, in what ingest has only keys do.
+	// submitWindow is the maximum number of events in flight to ingest. It is just enough to keep
+	// ingest busy, because the gateway queues fairly by connection and ingest only by key.
 	submitWindow = 1024
-	// controlFrames and controlBytes bound what is never dropped; reading stops at half of it.
+	// Limits of the queue for frames that are never dropped. Reading pauses when it is half full.
 	controlFrames = 4096
 	controlBytes  = 8 << 20
-	// flushFrames and flushBytes bound one vectored write.
+	// Limits of one vectored write.
 	flushFrames = 64
 	flushBytes  = 1 << 20
-	// maxKeys is how many keys may authenticate on one connection.
+	// maxKeys is the maximum number of keys authenticated on one connection.
 	maxKeys = 16
-	// maxCounts is how many COUNTs of one connection may be open.
+	// maxCounts is the maximum number of pending COUNT requests per connection.
 	maxCounts = 32
-	// spareConnections is how many TCP connections there may be besides upgraded ones.
+	// spareConnections is the number of plain HTTP connections allowed beyond MaxConnections.
 	spareConnections = 1024
-	// knownHosts is how many hosts the directory remembers.
-	knownHosts = 4096
+	// hostCacheSize is the maximum number of cached host lookups.
+	hostCacheSize = 4096
 
 	// callTime is less than the HTTP server's writeTimeout, so that there is an answer.
 	callRead = 10 * time.Second
@@ -154,13 +154,12 @@ const (
 	// maxAnswer is the size of the largest answer to a call; with MaxCalls it bounds their memory.
 	maxAnswer = 4 << 20
 
-	// reportKeys is how many connected keys one report names, by contract; reportPause the time
-	// between two, and reportRetry after one that failed. reportRefresh is when a key is reported
-	// again, until ingest has said more.
-	reportKeys    = 512
-	reportPause   = 100 * time.Millisecond
-	reportRetry   = time.Second
-	reportRefresh = time.Minute
+	// Presence reports: the maximum keys per report, the delays after a success and a failure, and the
+	// refresh interval to use until ingest supplies one.
+	reportKeys     = 512
+	reportInterval = 100 * time.Millisecond
+	reportRetry    = time.Second
+	reportRefresh  = time.Minute
 
 	slowInterval = time.Second
 	closeTimeout = 10 * time.Second
@@ -212,7 +211,8 @@ func (c *Config) revalidate() revalidate.Config {
 
 func (c *Config) presence(id string) presence.Config {
 	return presence.Config{
-		Gateway: id, Page: reportKeys, Pause: reportPause, Retry: reportRetry, Timeout: c.RPCTimeout, Refresh: reportRefresh,
+		Gateway: id, Page: reportKeys, Pause: reportInterval, Retry: reportRetry, Timeout: c.RPCTimeout,
+		Refresh: reportRefresh,
 	}
 }
 
@@ -252,8 +252,7 @@ func (c *Config) bridge() httpapi.Config {
 	}
 }
 
-// operators are the keys that may use the operators' API, and the hosts where it is, normalised.
-// Validate has found them well-formed.
+// operators returns the parsed operator keys and normalized hostnames. c must be valid.
 func (c *Config) operators() (keys map[nostr.PubKey]bool, hosts []string) {
 	keys = make(map[nostr.PubKey]bool, len(c.OperatorKeys))
 	for _, text := range c.OperatorKeys {
@@ -270,5 +269,5 @@ func (c *Config) operators() (keys map[nostr.PubKey]bool, hosts []string) {
 }
 
 func (c *Config) directory() edge.DirectoryConfig {
-	return edge.DirectoryConfig{TTL: c.HostCacheTTL, Hosts: knownHosts, CallTimeout: c.RPCTimeout}
+	return edge.DirectoryConfig{TTL: c.HostCacheTTL, Hosts: hostCacheSize, CallTimeout: c.RPCTimeout}
 }

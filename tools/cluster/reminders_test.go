@@ -34,9 +34,11 @@ func TestReminders_SurviveKilledIngest(t *testing.T) {
 			"not_before="+strconv.FormatInt(at.Unix(), 10)).CombinedOutput()
 		require.NoError(t, err, string(output))
 		require.Equal(t, name, next(), "a reminder is also delivered when it is published")
+		// Within 5 seconds of the due time, the listener treats both deliveries as the same one.
+		require.Greater(t, time.Until(at), 6*time.Second, "test setup was too slow")
 	}
 	const reminders = 12
-	pending, due := map[string]bool{}, time.Now().Add(15*time.Second) // leaves time to publish them all first
+	pending, due := map[string]bool{}, time.Now().Add(25*time.Second) // leaves time to publish them all first
 	for i := range reminders {
 		name := strconv.Itoa(i)
 		remind(name, due.Add(time.Duration(i)*300*time.Millisecond))
@@ -54,6 +56,6 @@ func TestReminders_SurviveKilledIngest(t *testing.T) {
 	for _, name := range []string{"ingest-1", "ingest-2"} {
 		r.process(name, func(p topology.ProcessState) bool { return p.State == supervise.Running && p.Restarts == 1 })
 	}
-	remind("last", time.Now().Add(10*time.Second))
+	remind("last", time.Now().Add(15*time.Second))
 	require.Equal(t, "last", next(), "duplicate reminder")
 }

@@ -257,7 +257,7 @@ func createViaOperatorAPI(t *testing.T, dir, url string) {
 }
 
 var acceptLine = regexp.MustCompile(
-	`(?m)^Who has read that and accepts it adds: (--accept-policy [0-9a-f]+ --confirm-age)$`)
+	`(?m)^To accept, run the command again with (--accept-policy [0-9a-f]+ --confirm-age)$`)
 
 // joinByPolicy checks that joining team.example requires accepting the current policy version.
 func joinByPolicy(t *testing.T, dir, url string) {
@@ -274,13 +274,13 @@ func joinByPolicy(t *testing.T, dir, url string) {
 		}
 		_, stderr, code = join("bob")
 		require.Equal(t, 1, code)
-		require.Contains(t, stderr, "apiary: the relay has a policy that whoever joins accepts first\n    terms   "+
+		require.Contains(t, stderr, "apiary: you must accept the relay's join policy\n    terms   "+
 			" http://team.example/terms\n    age ")
 		hint := acceptLine.FindStringSubmatch(stderr)
 		require.NotNil(t, hint, stderr)
 		_, stderr, code = join("bob", "--accept-policy", "0000", "--confirm-age")
 		require.Equal(t, 1, code)
-		require.Contains(t, stderr, "another one now than the one that was accepted")
+		require.Contains(t, stderr, "not the current join policy")
 		stdout, stderr, code := join("bob", strings.Fields(hint[1])...)
 		require.Zero(t, code, stderr)
 		require.Equal(t, "joined "+scheme+"://team.example\n", stdout)
