@@ -5,7 +5,8 @@ package authstate
 const (
 	// Index: communities_pkey.
 	sqlCommunities = `
-SELECT id, access = 'closed', min_pow, unknown_kinds = 'registry-only', acl_version, archived_at IS NOT NULL, deleting_at IS NOT NULL
+SELECT id, access = 'closed', min_pow, unknown_kinds = 'registry-only', acl_version, archived_at IS NOT NULL,
+    deleting_at IS NOT NULL
 FROM ingest.communities WHERE id = ANY($1::bigint[])`
 
 	// Index: channels_h_key.
@@ -33,7 +34,8 @@ JOIN ingest.channel_members m ON m.community_id = c.community_id AND m.channel_i
 SELECT q.n
 FROM unnest($1::bigint[], $2::integer[]) WITH ORDINALITY AS q (community_id, kind, n)
 WHERE EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.community_id OFFSET 0)
-    AND NOT EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.community_id AND a.kind = q.kind OFFSET 0)`
+    AND NOT EXISTS (SELECT FROM ingest.allowed_kinds a
+        WHERE a.community_id = q.community_id AND a.kind = q.kind OFFSET 0)`
 
 	// Indexes: banned_pubkeys_pkey, agents_pkey.
 	sqlBannedPubKeys = `
@@ -46,7 +48,8 @@ WHERE EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = q.community_id 
 SELECT q.n, ceil(extract(epoch FROM t.expires_at))::bigint
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
 CROSS JOIN LATERAL (
-    SELECT max(s.expires_at) AS expires_at FROM ingest.silenced s WHERE s.community_id = q.community_id AND s.pubkey = q.pubkey OFFSET 0
+    SELECT max(s.expires_at) AS expires_at FROM ingest.silenced s
+    WHERE s.community_id = q.community_id AND s.pubkey = q.pubkey OFFSET 0
 ) AS t
 WHERE t.expires_at IS NOT NULL`
 
@@ -54,7 +57,8 @@ WHERE t.expires_at IS NOT NULL`
 	sqlOwners = `
 SELECT q.n, a.owner
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
-CROSS JOIN LATERAL (SELECT a.owner FROM ingest.agents a WHERE a.community_id = q.community_id AND a.pubkey = q.pubkey OFFSET 0) AS a`
+CROSS JOIN LATERAL (SELECT a.owner FROM ingest.agents a
+    WHERE a.community_id = q.community_id AND a.pubkey = q.pubkey OFFSET 0) AS a`
 
 	// Index: banned_events_pkey.
 	sqlBannedEvents = `
@@ -66,7 +70,8 @@ WHERE EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = q.commun
 	sqlVanished = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[], $3::bigint[]) WITH ORDINALITY AS q (community_id, pubkey, created_at, n)
-WHERE EXISTS (SELECT FROM ingest.vanished v WHERE v.community_id = q.community_id AND v.pubkey = q.pubkey AND q.created_at <= v.until OFFSET 0)`
+WHERE EXISTS (SELECT FROM ingest.vanished v
+    WHERE v.community_id = q.community_id AND v.pubkey = q.pubkey AND q.created_at <= v.until OFFSET 0)`
 
 	// Index: community_hosts_pkey.
 	sqlHosts = `
@@ -76,7 +81,8 @@ SELECT host, community_id FROM ingest.community_hosts WHERE host = ANY($1::text[
 	sqlTombstones = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
-WHERE EXISTS (SELECT FROM ingest.tombstones t WHERE t.community_id = q.community_id AND t.id = q.id AND t.pubkey = q.pubkey OFFSET 0)`
+WHERE EXISTS (SELECT FROM ingest.tombstones t
+    WHERE t.community_id = q.community_id AND t.id = q.id AND t.pubkey = q.pubkey OFFSET 0)`
 
 	// Index: address_tombstones_pkey.
 	sqlAddressTombstones = `
@@ -84,7 +90,8 @@ SELECT q.n
 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bigint[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, created_at, n)
 WHERE EXISTS (SELECT FROM ingest.address_tombstones t
-    WHERE t.community_id = q.community_id AND t.kind = q.kind AND t.pubkey = q.pubkey AND t.d = q.d AND q.created_at <= t.until OFFSET 0)`
+    WHERE t.community_id = q.community_id AND t.kind = q.kind AND t.pubkey = q.pubkey AND t.d = q.d
+        AND q.created_at <= t.until OFFSET 0)`
 
 	// Finds commands that were already executed, whether stored or not. Indexes: event_ids_pkey,
 	// commands_pkey.

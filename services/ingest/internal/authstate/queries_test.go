@@ -13,12 +13,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-// compared finds in a plan a key that is not looked up.
+// scanPattern matches a plan that filters on a key instead of looking it up.
 var scanPattern = regexp.MustCompile(`Seq Scan|hashed|Filter: .*\bq\.(community_id|id|pubkey|h|d|kind)\b`)
 
-// The plans that are kept find rows by their whole keys, also when they are made while Postgres
-// knows the tables to be empty: anybody can add thousands of tombstones before it looks at them
-// again.
+// The plans must be good even if they were cached while the tables were empty. Any user can add
+// thousands of tombstones before the next ANALYZE.
 func TestGenericPlans_LookUpByKey(t *testing.T) {
 	tx, err := pgtest.New(t).Begin(t.Context())
 	require.NoError(t, err)
@@ -35,7 +34,7 @@ func TestGenericPlans_LookUpByKey(t *testing.T) {
 		require.NoError(t, err)
 		plan := string(bytes.Join(slices.Concat(results[1].Rows...), []byte("\n")))
 		if scanPattern.MatchString(plan) {
-			t.Errorf("rows are read in order to be compared:\n%s", plan)
+			t.Errorf("plan filters rows instead of looking them up:\n%s", plan)
 		}
 	}
 }

@@ -27,12 +27,14 @@ WHERE m.community_id = $1 AND m.pubkey = $2
 WITH gone AS (
     DELETE FROM ingest.channel_members m
     USING ingest.channels c
-    WHERE m.community_id = $1 AND m.pubkey = ANY ($2::bytea[]) AND c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
+    WHERE m.community_id = $1 AND m.pubkey = ANY ($2::bytea[]) AND c.community_id = $1 AND c.id = m.channel_id
+        AND c.type <> 'dm'
     RETURNING m.channel_id, m.role
 ), left_channels AS (
     SELECT channel_id, bool_or(role = 'owner') AS owned FROM gone GROUP BY channel_id
 ), raised AS (
-    UPDATE ingest.channels c SET acl_version = acl_version + 1, members_due_at = coalesce(members_due_at, now() + make_interval(secs => $3))
+    UPDATE ingest.channels c SET acl_version = acl_version + 1,
+        members_due_at = coalesce(members_due_at, now() + make_interval(secs => $3))
     FROM left_channels l WHERE c.community_id = $1 AND c.id = l.channel_id
     RETURNING c.id, c.h, l.owned
 )

@@ -13,33 +13,31 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// A channel that nobody may change any more, or nobody may even read, would be lost together with
-// its id.
 func TestRemoveFromAll_ReassignsOrDeletesOwnerlessChannels(t *testing.T) {
 	for name, tt := range map[string]struct {
 		private bool
-		others  []string // and their roles
+		others  []string // name and role pairs
 		want    map[string]string
 	}{
-		"a member before guests and bots": {
+		"member inherits": {
 			true, []string{"bot", "bot", "guest", "guest", "bob", "member"},
 			rolesByKey("bot", "bot", "guest", "guest", "bob", "owner"),
 		},
-		"guests and bots": {
+		"only guests and bots remain": {
 			true, []string{"bot", "bot", "guest", "guest"}, rolesByKey("bot", "bot", "guest", "guest", "owner", "owner"),
 		},
-		"the community's owner as a guest": {true, []string{"owner", "guest"}, rolesByKey("owner", "owner")},
-		"open to everybody":                {false, nil, rolesByKey("owner", "owner")},
-		"nobody":                           {true, nil, rolesByKey()},
+		"community owner is a guest": {true, []string{"owner", "guest"}, rolesByKey("owner", "owner")},
+		"empty open channel":         {false, nil, rolesByKey("owner", "owner")},
+		"empty private channel":      {true, nil, rolesByKey()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var opts []nostrtest.Option
 			if tt.private {
 				opts = append(opts, nostrtest.Tag("private"))
 			}
-			h := newHall(t, opts...)
+			h := newChannelFixture(t, opts...)
 			for i := 0; i < len(tt.others); i += 2 {
-				h.must("alice", nostr.KindPutUser, storetest.P(tt.others[i]), nostrtest.Tag("role", tt.others[i+1]))
+				h.mustSend("alice", nostr.KindPutUser, storetest.P(tt.others[i]), nostrtest.Tag("role", tt.others[i+1]))
 			}
 			h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
 			require.Equal(t, tt.want, h.members())
@@ -48,19 +46,18 @@ func TestRemoveFromAll_ReassignsOrDeletesOwnerlessChannels(t *testing.T) {
 				return
 			}
 			require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.deleted_channels`))
-			h.must("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+			h.mustSend("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
 			requireSnapshots(h.Fixture, "hall")
 			require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindGroupRoles))
 		})
 	}
 }
 
-// Whoever leaves the community leaves its channels, and they do not lose their last owner with it.
 func TestRemoveFromAll_UpdatesMemberLists(t *testing.T) {
-	h := newHall(t)
-	h.must("alice", nostr.KindPutUser, storetest.P("bob"))
-	h.must("alice", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "admin"))
-	h.must("alice", nostr.KindPutUser, storetest.P("dave"), nostrtest.Tag("role", "bot"))
+	h := newChannelFixture(t)
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "admin"))
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("dave"), nostrtest.Tag("role", "bot"))
 	before := h.channelVersion()
 	_, err := h.Directory.RemoveMember(t.Context(), h.Community, nostrtest.PubKey("alice"))
 	require.NoError(t, err)
@@ -72,12 +69,11 @@ func TestRemoveFromAll_UpdatesMemberLists(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Equal(t, rolesByKey("dave", "bot", "owner", "owner"), h.members(),
-		"a bot inherits nothing: the owner of the community does")
+		"the community owner inherits instead of a bot")
 	requireSnapshots(h.Fixture, "hall")
 
 	for i := range channel.MaxInlineChannels + 2 {
-		v, _ := h.Execute(h.Command(h.Community, "erin", nostr.KindCreateGroup,
-			nostrtest.Channel("room-"+string(rune('a'+i)))))
+		v := h.Submit(h.Command(h.Community, "erin", nostr.KindCreateGroup, nostrtest.Channel("room-"+string(rune('a'+i)))))
 		require.Equal(t, policy.Verdict{}, v)
 	}
 	_, err = h.Directory.RemoveMember(t.Context(), h.Community, nostrtest.PubKey("erin"))

@@ -16,7 +16,8 @@ import (
 const (
 	// Index: channels_h_key.
 	sqlChannel = `
-SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private', coalesce(ttl_seconds, 0),
+SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private',
+    coalesce(ttl_seconds, 0),
     previous_required, archived_at IS NOT NULL, ttl_deadline
 FROM ingest.channels WHERE community_id = $1 AND h = $2`
 

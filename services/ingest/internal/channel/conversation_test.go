@@ -21,10 +21,10 @@ import (
 )
 
 func TestOpenConversation_EmitsStateEvents(t *testing.T) {
-	f := newTalk(t)
-	c := f.ask("alice", nostr.KindOpenConversation, pTags("bob", "carol", "bob", "alice")...)
+	f := newCommandFixture(t)
+	c := f.newCommand("alice", nostr.KindOpenConversation, pTags("bob", "carol", "bob", "alice")...)
 	v, row := f.Execute(c)
-	o := readOpened(t, v)
+	o := parseOpenResponse(t, v)
 	require.True(t, o.Created)
 	require.Regexp(t, `^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, o.Channel)
 	require.Equal(t, rolesByKey("alice", "member", "bob", "member", "carol", "member"), membersOf(f.Fixture, o.Channel))
@@ -38,7 +38,7 @@ func TestOpenConversation_EmitsStateEvents(t *testing.T) {
 	require.Equal(t, "dm", typ)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channels WHERE snapshot_due`))
 
-	var said, added []*nostr.Event
+	var notices, added []*nostr.Event
 	for _, list := range storetest.Envelopes(t, row) {
 		for _, e := range list {
 			ev, err := wire.DecodeEvent(e.GetRaw(), wire.DefaultLimits())
@@ -46,48 +46,48 @@ func TestOpenConversation_EmitsStateEvents(t *testing.T) {
 			switch ev.Kind {
 			case nostr.KindSystemMessage:
 				require.Equal(t, o.Channel, e.GetHeader().GetChannel())
-				said = append(said, ev)
+				notices = append(notices, ev)
 			case nostr.KindMemberAdded:
 				require.Empty(t, e.GetHeader().GetChannel())
 				h, _ := ev.Tags.First("h")
 				require.Equal(t, o.Channel, h)
 				added = append(added, ev)
 			case nostr.KindOpenConversation:
-				require.Empty(t, e.GetHeader().GetChannel(), "who opened it is nobody else's business")
+				require.Empty(t, e.GetHeader().GetChannel(), "the command must not be delivered to the conversation")
 			default:
 			}
 		}
 	}
 	require.Len(t, added, 3)
-	require.Len(t, said, 1)
+	require.Len(t, notices, 1)
 	var notice struct {
 		Type, Actor  string
 		Participants []string
 	}
-	require.NoError(t, json.Unmarshal([]byte(said[0].Content), &notice))
+	require.NoError(t, json.Unmarshal([]byte(notices[0].Content), &notice))
 	require.Equal(t, "dm_created", notice.Type)
 	require.Equal(t, nostrtest.PubKey("alice").String(), notice.Actor)
 	require.ElementsMatch(t, []string{
 		nostrtest.PubKey("alice").String(), nostrtest.PubKey("bob").String(), nostrtest.PubKey("carol").String(),
 	}, notice.Participants)
 
-	// Whoever repeats it is told which one it was.
+	// A replay returns the conversation's ID.
 	v, row = f.Execute(c)
 	require.Equal(t, channel.Opened(o.Channel, false), v)
 	require.Nil(t, row)
 }
 
 func TestOpenConversation_OnePerParticipantSet(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	both := f.open("alice", "bob")
-	v, row := f.Execute(f.ask("bob", nostr.KindOpenConversation, storetest.P("alice")))
+	v, row := f.Execute(f.newCommand("bob", nostr.KindOpenConversation, storetest.P("alice")))
 	require.Equal(t, channel.Opened(both, false), v)
-	require.Len(t, row.Messages, 1, "nothing is signed")
+	require.Len(t, row.Messages, 1, "nothing must be emitted")
 	all := f.open("alice", "bob", "carol")
 	require.NotEqual(t, both, all)
 	require.Equal(t, all, f.open("carol", "alice", "bob"))
 
-	// It is another one in another community.
+	// The same participants get a different conversation in another community.
 	here := f.Community
 	f.Community = f.NewCommunity("two.example", directory.AccessOpen)
 	require.NotEqual(t, both, f.open("alice", "bob"))
@@ -96,39 +96,37 @@ func TestOpenConversation_OnePerParticipantSet(t *testing.T) {
 }
 
 func TestAddToConversation_OpensNewConversation(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	both := f.open("alice", "bob")
 	add := func(by, h string, more ...string) policy.Verdict {
-		v, _ := f.Execute(f.ask(by, nostr.KindAddToConversation, append(pTags(more...), nostrtest.Channel(h))...))
-		return v
+		return f.Submit(f.newCommand(by, nostr.KindAddToConversation, append(pTags(more...), nostrtest.Channel(h))...))
 	}
 	v := add("bob", both, "carol")
-	o := readOpened(t, v)
+	o := parseOpenResponse(t, v)
 	require.True(t, o.Created)
 	require.NotEqual(t, both, o.Channel)
 	require.Equal(t, rolesByKey("alice", "member", "bob", "member"), membersOf(f.Fixture, both),
-		"the other one is as it was")
+		"the original must be unchanged")
 	require.Equal(t, rolesByKey("alice", "member", "bob", "member", "carol", "member"), membersOf(f.Fixture, o.Channel))
 	require.Equal(t, channel.Opened(o.Channel, false), add("alice", both, "carol"))
-	require.Equal(t, channel.Opened(both, false), add("alice", both, "bob"), "nobody is added")
+	require.Equal(t, channel.Opened(both, false), add("alice", both, "bob"), "no new participant")
 
 	require.Equal(t, channel.NotInConversation, add("carol", both, "dave"))
 	require.Equal(t, channel.NotInConversation, add("carol", "no-such-channel", "dave"))
 	require.Equal(t, channel.TooManyParticipants, add("alice", o.Channel, "1", "2", "3", "4", "5", "6", "7"))
 	require.True(t, add("alice", o.Channel, "1", "2", "3", "4", "5", "6").Accepted())
 
-	v, _ = f.Execute(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
+	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
 	require.True(t, v.Accepted())
-	v, _ = f.Execute(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("cellar"),
+	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("cellar"),
 		nostrtest.Tag("private")))
 	require.True(t, v.Accepted())
 	require.Equal(t, "channel is not a DM", add("bob", "hall", "dave").Message)
 	require.Equal(t, channel.NotInConversation, add("bob", "cellar", "dave"))
 }
 
-// Nobody comes or goes: neither by the commands of channels, nor with the community.
 func TestConversation_HasFixedParticipants(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	f.PutMember(f.Community, "bob", policy.RoleMember)
 	h := f.open("alice", "bob")
 	version := f.Count(`SELECT acl_version FROM ingest.channels WHERE h = $1`, h)
@@ -156,7 +154,7 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 		{"carol", nostr.KindHideConversation, nil, channel.NotInConversation.Message},
 		{"owner", nostr.KindDeleteGroup, nil, policy.NotChannelMember.Message},
 	} {
-		v, row := f.Execute(f.ask(c.by, c.kind, append(c.opts, nostrtest.Channel(h))...))
+		v, row := f.Execute(f.newCommand(c.by, c.kind, append(c.opts, nostrtest.Channel(h))...))
 		require.Equal(t, c.want, v.Message, "%s %d", c.by, c.kind)
 		require.Nil(t, row)
 	}
@@ -167,46 +165,45 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 	requireSnapshots(f.Fixture, h)
 	require.Equal(t, version, f.Count(`SELECT acl_version FROM ingest.channels WHERE h = $1`, h))
 
-	require.Equal(t, h, f.open("alice", "bob"), "what was said can be read on")
-	v, _ := f.Execute(f.ask("alice", nostr.KindOpenConversation, pTags("bob", "carol")...))
-	require.Equal(t, "target is not a relay member", v.Message, "no other one is made with somebody who is banned")
-	v, _ = f.Execute(f.ask("bob", nostr.KindOpenConversation, storetest.P("alice")))
+	require.Equal(t, h, f.open("alice", "bob"), "the existing conversation can still be opened")
+	v := f.Submit(f.newCommand("alice", nostr.KindOpenConversation, pTags("bob", "carol")...))
+	require.Equal(t, "target is not a relay member", v.Message, "a new conversation cannot include a banned user")
+	v = f.Submit(f.newCommand("bob", nostr.KindOpenConversation, storetest.P("alice")))
 	require.Equal(t, policy.Banned, v)
 }
 
 func TestOpenConversation_ChecksParticipants(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	f.Community = f.NewCommunity("closed.example", directory.AccessClosed)
 	f.PutMember(f.Community, "alice", policy.RoleMember)
 	f.PutMember(f.Community, "bob", policy.RoleMember)
 	try := func(by string, with ...string) policy.Verdict {
-		v, _ := f.Execute(f.ask(by, nostr.KindOpenConversation, pTags(with...)...))
-		return v
+		return f.Submit(f.newCommand(by, nostr.KindOpenConversation, pTags(with...)...))
 	}
 	require.Equal(t, policy.NotMember, try("stranger", "alice"))
 	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "target is not a relay member"},
 		try("alice", "bob", "stranger"))
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channels`))
-	require.True(t, readOpened(t, try("alice", "bob")).Created)
+	require.True(t, parseOpenResponse(t, try("alice", "bob")).Created)
 
 	f.MustAccept(f.CandidateIn(f.Community, "bob", nostrtest.Kind(nostr.KindAgentProfile),
 		nostrtest.Content(`{"channel_add_policy":"nobody"}`)))
 	f.PutMember(f.Community, "carol", policy.RoleMember)
-	require.Contains(t, try("carol", "bob").Message, "policy:nobody",
-		"what an agent says of channels holds for conversations")
-	require.True(t, readOpened(t, try("bob", "carol")).Created)
+	require.Contains(t, try("carol", "bob").Message, "policy:nobody", "the add policy applies to conversations")
+	require.True(t, parseOpenResponse(t, try("bob", "carol")).Created)
 
 	require.NoError(t, f.Attest(f.Community, "bot", "alice", time.Time{}))
 	f.MustAccept(f.CandidateIn(f.Community, "bot", nostrtest.Kind(nostr.KindAgentProfile),
 		nostrtest.Content(`{"channel_add_policy":"owner_only"}`)))
 	require.Contains(t, try("carol", "bot").Message, "policy:owner_only")
 	require.Contains(t, try("carol", "alice", "bot").Message, "policy:owner_only")
-	require.True(t, readOpened(t, try("alice", "carol", "bot")).Created)
-	require.False(t, readOpened(t, try("carol", "bot", "alice")).Created, "who is in one opens it, whoever made it")
+	require.True(t, parseOpenResponse(t, try("alice", "carol", "bot")).Created)
+	require.False(t, parseOpenResponse(t, try("carol", "bot", "alice")).Created,
+		"any participant can open an existing conversation")
 }
 
 func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	bob, carol := f.open("alice", "bob"), f.open("alice", "carol")
 	require.Nil(t, f.hiddenBy("alice"))
 	v, row := f.hide("alice", bob)
@@ -214,20 +211,20 @@ func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
 	require.Equal(t, "response:{}", v.Message)
 	for _, list := range storetest.Envelopes(t, row) {
 		for _, e := range list {
-			require.Empty(t, e.GetHeader().GetChannel(), "who is in it is told nothing")
+			require.Empty(t, e.GetHeader().GetChannel(), "other participants must not be notified")
 		}
 	}
 	require.Equal(t, []string{bob}, f.hiddenBy("alice"))
 	v, row = f.hide("alice", bob)
 	require.Equal(t, channel.Hidden, v)
-	require.Len(t, row.Messages, 1, "nothing is signed again")
+	require.Len(t, row.Messages, 1, "an unchanged list must not be emitted again")
 	f.hide("alice", carol)
 	require.Equal(t, []string{bob, carol}, f.hiddenBy("alice"))
 	require.Nil(t, f.hiddenBy("bob"))
 	f.hide("bob", bob)
 	require.Equal(t, []string{bob}, f.hiddenBy("bob"))
 
-	// Only its viewer brings it back.
+	// Only the user who hid a conversation can unhide it.
 	f.MustAccept(f.Chat("bob", bob, "are you there?"))
 	require.Equal(t, bob, f.open("bob", "alice"))
 	require.Equal(t, []string{}, f.hiddenBy("bob"))
@@ -240,7 +237,7 @@ func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
 		require.Equal(t, channel.NotInConversation, v)
 		require.Nil(t, row)
 	}
-	v, _ = f.Execute(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
+	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
 	require.True(t, v.Accepted())
 	v, _ = f.hide("alice", "hall")
 	require.Equal(t, "channel is not a DM", v.Message)
@@ -248,19 +245,22 @@ func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
 	f.Configure(func(c *storetest.Config) { c.Events.Key = nil })
 	v, _ = f.hide("bob", bob)
 	require.Equal(t, policy.NoKey, v)
-	require.True(t, readOpened(t, f.Submit(f.ask("bob", nostr.KindOpenConversation, storetest.P("carol")))).Created)
+	require.True(t, parseOpenResponse(t,
+		f.Submit(f.newCommand("bob", nostr.KindOpenConversation, storetest.P("carol")))).Created)
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channels WHERE snapshot_due AND type = 'dm'`))
 }
 
 func TestHideConversation_EnforcesLimit(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	bob := f.open("alice", "bob")
 	alice := nostrtest.PubKey("alice")
 	_, err := f.Admin.Exec(t.Context(), `
 WITH made AS (
     INSERT INTO ingest.channels (community_id, h, type, visibility, participants, snapshot_due, created_by)
-    SELECT $1, lpad(n::text, 36, 'x'), 'dm', 'private', sha256(n::text::bytea), false, $2 FROM generate_series(1, $3) AS n RETURNING id)
-INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, hidden_at) SELECT $1, id, $2, 'member', now() FROM made`,
+    SELECT $1, lpad(n::text, 36, 'x'), 'dm', 'private', sha256(n::text::bytea), false, $2
+    FROM generate_series(1, $3) AS n RETURNING id)
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, hidden_at) SELECT $1, id, $2, 'member',
+    now() FROM made`,
 		f.Community, alice[:], channel.MaxHidden-1)
 	require.NoError(t, err)
 	carol := f.open("alice", "carol")
@@ -281,25 +281,25 @@ INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, hidd
 	require.Equal(t, channel.Hidden, v)
 }
 
-// Whoever vanishes leaves nothing of what it hid, and stays in what others read on.
 func TestVanish_ClearsHiddenConversations(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	h := f.open("alice", "bob")
 	f.hide("alice", h)
 	f.hide("bob", h)
-	v, _ := f.Execute(f.Command(f.Community, "alice", nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS")))
+	v := f.Submit(f.Command(f.Community, "alice", nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS")))
 	require.Equal(t, policy.Verdict{}, v)
 	require.Equal(t, []string{}, f.hiddenBy("alice"))
 	require.Equal(t, []string{h}, f.hiddenBy("bob"))
 	alice := nostrtest.PubKey("alice")
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE pubkey = $1`, alice[:]), "the request itself")
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.events WHERE pubkey = $1`, alice[:]), "only the vanish request remains")
 	require.Equal(t, rolesByKey("alice", "member", "bob", "member"), membersOf(f.Fixture, h))
 }
 
-// Everybody opens the same conversation at the same time through two replicas, and one hides many
-// at once: there is one conversation, and what is signed is what the database has.
+// Through two replicas, all participants open the same conversation concurrently, and then one user
+// hides many conversations concurrently.
 func TestConversation_ConsistentUnderConcurrency(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
 	names := []string{"alice", "bob", "carol"}
 	others := map[string][]string{"alice": {"carol", "bob"}, "bob": {"alice", "carol"}, "carol": {"alice", "bob"}}
@@ -307,7 +307,7 @@ func TestConversation_ConsistentUnderConcurrency(t *testing.T) {
 	var group errgroup.Group
 	for i := range verdicts {
 		by := names[i%3]
-		c := f.ask(by, nostr.KindOpenConversation, pTags(others[by]...)...)
+		c := f.newCommand(by, nostr.KindOpenConversation, pTags(others[by]...)...)
 		group.Go(func() error {
 			result, err := stores[i%2].Events.Commit(t.Context(), []*policy.Candidate{c})
 			if err == nil {
@@ -319,7 +319,7 @@ func TestConversation_ConsistentUnderConcurrency(t *testing.T) {
 	require.NoError(t, group.Wait())
 	ids, created := map[string]bool{}, 0
 	for _, v := range verdicts {
-		o := readOpened(t, v)
+		o := parseOpenResponse(t, v)
 		ids[o.Channel] = true
 		if o.Created {
 			created++
@@ -334,7 +334,7 @@ func TestConversation_ConsistentUnderConcurrency(t *testing.T) {
 	for i := range 12 {
 		h := f.open("alice", fmt.Sprint("friend ", i))
 		want[h] = true
-		hide = append(hide, f.ask("alice", nostr.KindHideConversation, nostrtest.Channel(h)))
+		hide = append(hide, f.newCommand("alice", nostr.KindHideConversation, nostrtest.Channel(h)))
 	}
 	for i, c := range hide {
 		group.Go(func() error {

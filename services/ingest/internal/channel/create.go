@@ -24,7 +24,8 @@ WITH made AS (
         nullif($11, 0), now() + make_interval(secs => nullif($11, 0)), $12, $13, $14)
     RETURNING id, acl_version, ttl_deadline
 ), owner AS (
-    INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role) SELECT $1, made.id, $14, 'owner' FROM made
+    INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role) SELECT $1, made.id, $14, 'owner'
+    FROM made
 )
 SELECT id, acl_version, ttl_deadline FROM made`
 )

@@ -19,7 +19,7 @@ import (
 )
 
 func TestCreate_EmitsStateEvents(t *testing.T) {
-	h := newHall(t, nostrtest.Tag("about", "a < b"), nostrtest.Tag("picture", "p"), nostrtest.Tag("ttl", "3600"),
+	h := newChannelFixture(t, nostrtest.Tag("about", "a < b"), nostrtest.Tag("picture", "p"), nostrtest.Tag("ttl", "3600"),
 		nostrtest.Tag("channel_type", "forum"), nostrtest.Tag("private"))
 	requireSnapshots(h.Fixture, "hall")
 	require.Equal(t, rolesByKey("alice", "owner"), h.members())
@@ -36,16 +36,14 @@ func TestCreate_EmitsStateEvents(t *testing.T) {
 	require.WithinDuration(t, time.Now().Add(time.Hour), at, time.Minute)
 	require.Equal(t, 5, stateEvent(h.Fixture, "hall", nostr.KindGroupRoles).Tags.Count("role"))
 	require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 44100 AND channel_id IS NULL`))
-	h.refuse("channel already exists", "bob", nostr.KindCreateGroup)
+	h.mustReject("channel already exists", "bob", nostr.KindCreateGroup)
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.channels WHERE snapshot_due`))
 }
 
-// The relay chooses the id of a channel whose creator has not, the same one if the creation is sent
-// again.
 func TestCreate_GeneratesID(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	c := f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Tag("name", "Hall"))
-	v, _ := f.Execute(c)
+	v := f.Submit(c)
 	require.True(t, v.Accepted())
 	var response struct {
 		Channel string `json:"channel_id"`
@@ -63,8 +61,7 @@ func TestCreate_GeneratesID(t *testing.T) {
 func TestCreate_StoresChannelAndOwner(t *testing.T) {
 	f := storetest.New(t)
 	c := f.Candidate("alice", storetest.CreateGroup(nostrtest.Channel("c"), nostrtest.Tag("name", "C"),
-		nostrtest.Tag("about", "a"),
-		nostrtest.Tag("picture", "p"), nostrtest.Tag("private"))...)
+		nostrtest.Tag("about", "a"), nostrtest.Tag("picture", "p"), nostrtest.Tag("private"))...)
 	verdicts, row := f.Commit(c)
 	require.Equal(t, []policy.Verdict{{}}, verdicts)
 	for _, list := range storetest.Envelopes(t, row) {
@@ -73,13 +70,15 @@ func TestCreate_StoresChannelAndOwner(t *testing.T) {
 			list[0].GetHeader().GetChannelAclVersion())
 	}
 	require.Equal(t, 1, f.Count(`
-SELECT count(*) FROM ingest.channels c JOIN ingest.channel_members m ON m.community_id = c.community_id AND m.channel_id = c.id
+SELECT count(*) FROM ingest.channels c JOIN ingest.channel_members m ON m.community_id = c.community_id
+    AND m.channel_id = c.id
 JOIN ingest.events e ON e.community_id = c.community_id AND e.channel_id = c.id
-WHERE c.h = 'c' AND c.name = 'C' AND c.about = 'a' AND c.picture = 'p' AND c.visibility = 'private' AND m.role = 'owner' AND m.pubkey = c.created_by`))
-	require.Equal(t, policy.Processed, f.Submit(c), "a retry of the caller's is no second creation")
+WHERE c.h = 'c' AND c.name = 'C' AND c.about = 'a' AND c.picture = 'p' AND c.visibility = 'private'
+    AND m.role = 'owner' AND m.pubkey = c.created_by`))
+	require.Equal(t, policy.Processed, f.Submit(c), "a replay must not execute again")
 	require.Equal(t, "channel already exists",
 		f.Submit(f.Candidate("bob", storetest.CreateGroup(nostrtest.Channel("c"))...)).Message)
-	// Channel ids are unique only in their community.
+	// Channel IDs are unique per community.
 	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", directory.AccessOpen), "alice",
 		storetest.CreateGroup(nostrtest.Channel("c"))...))
 }
@@ -107,32 +106,31 @@ func TestCreate_ConcurrentRequestsCreateOnce(t *testing.T) {
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channel_members`))
 }
 
-// Fan-out would take what it knows of the deleted channel for what holds in the new one.
+// If versions restarted, fan-out would apply the deleted channel's cached access to the new one.
 func TestCreate_ReusedIDGetsHigherACLVersion(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	for range 3 {
-		h.must("alice", nostr.KindPutUser, storetest.P("bob"))
-		h.must("alice", nostr.KindRemoveUser, storetest.P("bob"))
+		h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
+		h.mustSend("alice", nostr.KindRemoveUser, storetest.P("bob"))
 	}
 	before := h.channelVersion()
-	h.must("alice", nostr.KindDeleteGroup)
-	h.must("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
-	require.Greater(t, h.channelVersion(), before+1, "the deletion has a version as well")
+	h.mustSend("alice", nostr.KindDeleteGroup)
+	h.mustSend("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+	require.Greater(t, h.channelVersion(), before+1, "the deletion also bumps the version")
 }
 
-// What the relay signs once is of a channel, not of its id. It is another event, too: who listens
-// has seen the first one, or was not allowed to, and what comes twice is dropped.
+// The state events need new IDs, or subscribers would drop them as duplicates.
 func TestCreate_ReusedIDGetsNewStateEvents(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	kinds := []nostr.Kind{nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupRoles}
 	seen := map[nostr.ID]bool{}
 	for _, kind := range kinds {
 		seen[stateEvent(h.Fixture, "hall", kind).ID] = true
 	}
-	h.must("alice", nostr.KindDeleteGroup)
-	h.must("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
+	h.mustSend("alice", nostr.KindDeleteGroup)
+	h.mustSend("bob", nostr.KindCreateGroup, nostrtest.Tag("name", "Second"))
 	for _, kind := range kinds {
-		require.False(t, seen[stateEvent(h.Fixture, "hall", kind).ID], "kind %d is the same event again", kind)
+		require.False(t, seen[stateEvent(h.Fixture, "hall", kind).ID], "kind %d reuses an event ID", kind)
 	}
 	for range 2 {
 		require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindGroupRoles))

@@ -20,7 +20,8 @@ const (
 	// Returns a visible event in the channel, and whether an agent of $4 wrote it. Indexes:
 	// event_ids_pkey, events_time, agents_pkey, vanished_pkey.
 	sqlChannelEvent = `
-SELECT e.raw, EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND a.owner = $4) FROM ingest.event_ids i
+SELECT e.raw, EXISTS (SELECT FROM ingest.agents a
+    WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND a.owner = $4) FROM ingest.event_ids i
 JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
 WHERE i.community_id = $1 AND i.id = $2 AND e.channel_id = $3
     AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))

@@ -13,51 +13,49 @@ import (
 )
 
 func TestDeleteEvent_ErasesAndBlocksTarget(t *testing.T) {
-	h := newHall(t)
-	h.must("alice", nostr.KindPutUser, storetest.P("bob"))
+	h := newChannelFixture(t)
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
 	e := func(c *policy.Candidate) nostrtest.Option { return nostrtest.Tag("e", c.Event.ID.String()) }
-	chat := func(who, text string) *policy.Candidate {
-		c := h.Candidate(who, nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Content(text))
+	chat := func(author, text string) *policy.Candidate {
+		c := h.Candidate(author, nostrtest.Kind(9), nostrtest.Channel("hall"), nostrtest.Content(text))
 		h.MustAccept(c)
 		return c
 	}
 	own, others, outside := chat("bob", "own"), chat("carol", "others"), h.Candidate("carol", nostrtest.Content("outside"))
 	h.MustAccept(outside)
-	h.refuse("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent, e(others))
-	h.refuse("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent, e(outside))
-	h.refuse("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent,
+	h.mustReject("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent, e(others))
+	h.mustReject("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent, e(outside))
+	h.mustReject("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent,
 		nostrtest.Tag("e", stateEvent(h.Fixture, "hall", nostr.KindGroupMetadata).ID.String()))
-	h.must("bob", nostr.KindDeleteEvent, e(own))
-	h.must("alice", nostr.KindDeleteEvent, e(others))
+	h.mustSend("bob", nostr.KindDeleteEvent, e(own))
+	h.mustSend("alice", nostr.KindDeleteEvent, e(others))
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9`))
 	require.Equal(t, policy.Deleted, h.Submit(own))
 	require.Equal(t, policy.BannedEvent, h.Submit(others))
-	h.refuse("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent, e(own))
+	h.mustReject("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent, e(own))
 }
 
-// Of what is in a channel and not for everybody there, those whom it is not for learn nothing by
-// trying to act on it.
+// Commands and previous tags must not reveal that an event with restricted readers exists.
 func TestDeleteEvent_HidesRestrictedTargets(t *testing.T) {
-	h := newHall(t)
-	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("previous_required", "true"))
+	h := newChannelFixture(t)
+	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("previous_required", "true"))
 	first := nostrtest.Tag("previous", stateEvent(h.Fixture, "hall", nostr.KindGroupMetadata).ID.String()[:8])
 	hidden := h.Candidate("carol", nostrtest.Kind(nostr.KindDirectMessage), nostrtest.Channel("hall"),
 		storetest.P("dave"), first)
 	h.MustAccept(hidden)
 	e := nostrtest.Tag("e", hidden.Event.ID.String())
-	for _, who := range []string{"bob", "alice"} {
-		h.refuse("target event not found or not yours to delete", who, nostr.KindDeleteEvent, e)
+	for _, author := range []string{"bob", "alice"} {
+		h.mustReject("target event not found or not yours to delete", author, nostr.KindDeleteEvent, e)
 	}
-	said := h.Submit(h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
+	verdict := h.Submit(h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
 		nostrtest.Tag("previous", hidden.Event.ID.String()[:8])))
 	require.Equal(t, "messages here must refer to earlier events of the channel, and to no others (previous tag)",
-		said.Message)
-	h.must("carol", nostr.KindDeleteEvent, e)
+		verdict.Message)
+	h.mustSend("carol", nostr.KindDeleteEvent, e)
 }
 
-// What has expired, or whose author has vanished, is missing also while it is still stored.
 func TestDeleteEvent_IgnoresExpiredAndVanishedTargets(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	expired, vanished := h.Chat("carol", "hall", "expired"), h.Chat("dave", "hall", "vanished")
 	h.MustAccept(expired, vanished)
 	_, err := h.Admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = 1 WHERE id = $1`, expired.Event.ID[:])
@@ -67,15 +65,13 @@ func TestDeleteEvent_IgnoresExpiredAndVanishedTargets(t *testing.T) {
 		h.Community, vanished.Event.PubKey[:], vanished.Event.CreatedAt)
 	require.NoError(t, err)
 	for _, c := range []*policy.Candidate{expired, vanished} {
-		h.refuse("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent,
+		h.mustReject("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent,
 			nostrtest.Tag("e", c.Event.ID.String()))
 	}
 }
 
-// What was done in a channel stays on its record, also against the will of who did it: members read
-// there who added whom.
 func TestDeletion_KeepsChannelCommands(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	add := h.Command(h.Community, "alice", nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P("bob"))
 	h.Execute(add)
 	message := h.Chat("alice", "hall", "hello")
@@ -84,11 +80,10 @@ func TestDeletion_KeepsChannelCommands(t *testing.T) {
 		h.Submit(h.Candidate("alice", storetest.Deletion(storetest.E(add), storetest.E(message))...)))
 	require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, add.Event.ID[:]))
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, message.Event.ID[:]))
-	v, _ := h.Execute(add)
+	v := h.Submit(add)
 	require.Equal(t, policy.Processed, v)
 }
 
-// Whoever may not delete an event of a channel is not told why.
 func TestDeleteEvent_ForbiddenLooksLikeMissing(t *testing.T) {
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
 	record := func(author nostr.PubKey) *channel.TargetEvent {

@@ -21,17 +21,21 @@ const (
 
 	// Creating an existing code renews it. Index: channel_invites_pkey.
 	sqlPutInvite = `
-INSERT INTO ingest.channel_invites (community_id, channel_id, code_hash, created_by, expires_at) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE SET created_by = excluded.created_by, expires_at = excluded.expires_at`
+INSERT INTO ingest.channel_invites (community_id, channel_id, code_hash, created_by, expires_at)
+VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE
+SET created_by = excluded.created_by, expires_at = excluded.expires_at`
 
 	// A code is valid only while its creator manages the channel and is not banned. Indexes:
 	// channel_invites_pkey, channel_members_pkey, agents_pkey, banned_pubkeys_pkey.
 	sqlInviteValid = `
 SELECT i.expires_at > now() FROM ingest.channel_invites i
-JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_id = i.channel_id AND m.pubkey = i.created_by
+JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_id = i.channel_id
+    AND m.pubkey = i.created_by
     AND m.role IN ('owner', 'admin')
 WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
-    AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = i.community_id AND b.pubkey = i.created_by OFFSET 0)`
+    AND NOT EXISTS (SELECT FROM ingest.barred b
+        WHERE b.community_id = i.community_id AND b.pubkey = i.created_by OFFSET 0)`
 
 	// Scans at most maxInvites rows. Index: channel_invites_pkey.
 	sqlDeleteInvitesBy = `

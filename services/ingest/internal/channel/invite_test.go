@@ -17,24 +17,23 @@ import (
 )
 
 func TestInvite_AdmitsToPrivateChannel(t *testing.T) {
-	h := newHall(t, nostrtest.Tag("private"))
+	h := newChannelFixture(t, nostrtest.Tag("private"))
 	code := func(s string) nostrtest.Option { return nostrtest.Tag("code", s) }
-	h.refuse("not a channel member", "eve", nostr.KindCreateInvite, code("open sesame"))
-	v, row := h.do("alice", nostr.KindCreateInvite, code("open sesame"))
+	h.mustReject("not a channel member", "eve", nostr.KindCreateInvite, code("open sesame"))
+	v, row := h.send("alice", nostr.KindCreateInvite, code("open sesame"))
 	require.Equal(t, policy.Verdict{}, v)
-	require.Nil(t, row, "nobody is told the code")
-	h.refuse(channel.JoinDenied.Message, "bob", nostr.KindJoinRequest, code("open barley"))
-	h.must("bob", nostr.KindJoinRequest, code("open sesame"))
-	h.refuse("actor not authorized", "bob", nostr.KindCreateInvite, code("open wheat"))
+	require.Nil(t, row, "the code must not be published")
+	h.mustReject(channel.JoinDenied.Message, "bob", nostr.KindJoinRequest, code("open barley"))
+	h.mustSend("bob", nostr.KindJoinRequest, code("open sesame"))
+	h.mustReject("actor not authorized", "bob", nostr.KindCreateInvite, code("open wheat"))
 	require.Equal(t, rolesByKey("alice", "owner", "bob", "member"), h.members())
 
-	h.must("alice", nostr.KindCreateGroup, nostrtest.Channel("other"), nostrtest.Tag("private"))
-	v, _ = h.Execute(h.Command(h.Community, "carol", nostr.KindJoinRequest, nostrtest.Channel("other"),
-		code("open sesame")))
-	require.Equal(t, channel.JoinDenied, v, "a code of another channel")
+	h.mustSend("alice", nostr.KindCreateGroup, nostrtest.Channel("other"), nostrtest.Tag("private"))
+	v = h.Submit(h.Command(h.Community, "carol", nostr.KindJoinRequest, nostrtest.Channel("other"), code("open sesame")))
+	require.Equal(t, channel.JoinDenied, v, "code for another channel")
 	_, err := h.Admin.Exec(t.Context(), `UPDATE ingest.channel_invites SET expires_at = now() - interval '1 minute'`)
 	require.NoError(t, err)
-	h.refuse(channel.JoinDenied.Message, "carol", nostr.KindJoinRequest, code("open sesame"))
+	h.mustReject(channel.JoinDenied.Message, "carol", nostr.KindJoinRequest, code("open sesame"))
 	n, err := h.Channels.PruneInvites(t.Context(), time.Now(), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
@@ -42,31 +41,33 @@ func TestInvite_AdmitsToPrivateChannel(t *testing.T) {
 
 func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 	admin := nostrtest.Tag("role", "admin")
-	for name, end := range map[string]func(h *hall){
-		"removed": func(h *hall) { h.must("alice", nostr.KindRemoveUser, storetest.P("bob")) },
-		"demoted": func(h *hall) { h.must("alice", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "member")) },
-		"banned": func(h *hall) {
+	for name, end := range map[string]func(h *channelFixture){
+		"removed": func(h *channelFixture) { h.mustSend("alice", nostr.KindRemoveUser, storetest.P("bob")) },
+		"demoted": func(h *channelFixture) {
+			h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "member"))
+		},
+		"banned": func(h *channelFixture) {
 			h.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
 			h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("bob")))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newHall(t, nostrtest.Tag("private"))
-			h.must("alice", nostr.KindPutUser, storetest.P("bob"), admin)
-			h.must("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "front door"))
-			h.must("bob", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"))
+			h := newChannelFixture(t, nostrtest.Tag("private"))
+			h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), admin)
+			h.mustSend("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "front door"))
+			h.mustSend("bob", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"))
 			end(h)
-			h.must("alice", nostr.KindPutUser, storetest.P("bob"), admin)
-			v, _ := h.do("mallory", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
+			h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), admin)
+			v, _ := h.send("mallory", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
 			require.False(t, v.Accepted())
-			h.must("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "front door"))
+			h.mustSend("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "front door"))
 		})
 	}
 }
 
 func TestInvite_CapsLifetime(t *testing.T) {
-	h := newHall(t)
-	h.must("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"),
+	h := newChannelFixture(t)
+	h.mustSend("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"),
 		nostrtest.Tag("expiration", "250000000000"))
 	rows, err := h.Admin.Query(t.Context(), `SELECT expires_at FROM ingest.channel_invites`)
 	require.NoError(t, err)
@@ -75,15 +76,13 @@ func TestInvite_CapsLifetime(t *testing.T) {
 	require.WithinDuration(t, time.Now().Add(channel.MaxInviteTTL), expires, time.Minute)
 }
 
-// An agent that has rights of its own has none of them while its owner is banned: neither its codes
-// nor new ones open anything.
 func TestInvite_InvalidWhileCreatorsOwnerIsBanned(t *testing.T) {
-	h := newHall(t, nostrtest.Tag("private"))
+	h := newChannelFixture(t, nostrtest.Tag("private"))
 	ctx, bot := t.Context(), nostrtest.PubKey("bot")
 	h.PutMember(h.Community, "bot", policy.RoleAdmin)
 	require.NoError(t, h.Attest(h.Community, "bot", "bob", time.Time{}))
-	h.must("alice", nostr.KindPutUser, storetest.P("bot"), nostrtest.Tag("role", "admin"))
-	h.must("bot", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"))
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("bot"), nostrtest.Tag("role", "admin"))
+	h.mustSend("bot", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"))
 	invite, err := h.Members.MintInvite(ctx, h.Community, bot, time.Hour, 0)
 	require.NoError(t, err)
 
@@ -91,17 +90,17 @@ func TestInvite_InvalidWhileCreatorsOwnerIsBanned(t *testing.T) {
 	_, err = h.Members.ClaimInvite(ctx,
 		membership.Claim{Community: h.Community, PubKey: nostrtest.PubKey("mallory"), Code: invite.Code})
 	require.ErrorIs(t, err, membership.ErrInviteInvalid)
-	v, _ := h.do("mallory", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
+	v, _ := h.send("mallory", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
 	require.Equal(t, channel.JoinDenied, v)
 	_, err = h.Members.MintInvite(ctx, h.Community, bot, time.Hour, 0)
 	require.ErrorIs(t, err, membership.ErrNotModerator)
 	_, err = h.Moderation.Moderate(ctx, moderation.Request{Community: h.Community, Actor: bot},
 		moderation.UnbanPubKey(nostrtest.PubKey("bob")))
-	require.ErrorIs(t, err, membership.ErrNotModerator, "least of all its owner's ban")
+	require.ErrorIs(t, err, membership.ErrNotModerator, "the agent must not be able to unban its owner")
 
 	h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("bob")))
 	_, err = h.Members.ClaimInvite(ctx,
 		membership.Claim{Community: h.Community, PubKey: nostrtest.PubKey("carol"), Code: invite.Code})
-	require.NoError(t, err, "what it may do now")
-	h.must("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
+	require.NoError(t, err, "the invite is valid again after the unban")
+	h.mustSend("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
 }

@@ -2,14 +2,12 @@ package channel_test
 
 import (
 	"encoding/json"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
-	"pgregory.net/rapid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -23,45 +21,45 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// hall is a fixture with a channel called hall of alice.
-type hall struct {
+// channelFixture has a channel with the ID "hall", owned by alice.
+type channelFixture struct {
 	*storetest.Fixture
 	serial int
 }
 
-func newHall(t *testing.T, opts ...nostrtest.Option) *hall {
+func newChannelFixture(t *testing.T, opts ...nostrtest.Option) *channelFixture {
 	t.Helper()
-	h := &hall{Fixture: storetest.New(t).WithKey()}
-	h.must("alice", nostr.KindCreateGroup, append(opts, nostrtest.Tag("name", "Hall"))...)
+	h := &channelFixture{Fixture: storetest.New(t).WithKey()}
+	h.mustSend("alice", nostr.KindCreateGroup, append(opts, nostrtest.Tag("name", "Hall"))...)
 	return h
 }
 
-// do has somebody send a command to the hall. No two are the same event.
-func (h *hall) do(who string, kind nostr.Kind, opts ...nostrtest.Option) (policy.Verdict, *outbox.Row) {
+// send executes a command in the channel. A serial tag makes each event unique.
+func (h *channelFixture) send(author string, kind nostr.Kind, opts ...nostrtest.Option) (policy.Verdict, *outbox.Row) {
 	h.T.Helper()
 	h.serial++
 	opts = append(opts, nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)))
-	return h.Execute(h.Command(h.Community, who, kind, opts...))
+	return h.Execute(h.Command(h.Community, author, kind, opts...))
 }
 
-func (h *hall) must(who string, kind nostr.Kind, opts ...nostrtest.Option) *outbox.Row {
+func (h *channelFixture) mustSend(author string, kind nostr.Kind, opts ...nostrtest.Option) *outbox.Row {
 	h.T.Helper()
-	v, row := h.do(who, kind, opts...)
+	v, row := h.send(author, kind, opts...)
 	require.Equal(h.T, policy.Verdict{}, v)
 	return row
 }
 
-func (h *hall) refuse(message, who string, kind nostr.Kind, opts ...nostrtest.Option) {
+func (h *channelFixture) mustReject(message, author string, kind nostr.Kind, opts ...nostrtest.Option) {
 	h.T.Helper()
-	v, row := h.do(who, kind, opts...)
+	v, row := h.send(author, kind, opts...)
 	require.Equal(h.T, message, v.Message)
 	require.False(h.T, v.Accepted())
 	require.Nil(h.T, row)
 }
 
-func (h *hall) members() map[string]string { return membersOf(h.Fixture, "hall") }
+func (h *channelFixture) members() map[string]string { return membersOf(h.Fixture, "hall") }
 
-// membersOf returns the roles that the database has, by key.
+// membersOf returns a channel's stored roles by hex public key.
 func membersOf(f *storetest.Fixture, h string) map[string]string {
 	f.T.Helper()
 	rows, err := f.Admin.Query(f.T.Context(), `
@@ -79,7 +77,7 @@ WHERE c.h = $1 AND c.community_id = $2`, h, f.Community)
 	return got
 }
 
-// holding makes what membersOf returns from names.
+// rolesByKey converts name and role pairs to the form that membersOf returns.
 func rolesByKey(pairs ...string) map[string]string {
 	want := map[string]string{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -88,7 +86,7 @@ func rolesByKey(pairs ...string) map[string]string {
 	return want
 }
 
-func (h *hall) channelVersion() uint64 {
+func (h *channelFixture) channelVersion() uint64 {
 	h.T.Helper()
 	var v uint64
 	require.NoError(h.T, h.Admin.QueryRow(h.T.Context(),
@@ -96,8 +94,7 @@ func (h *hall) channelVersion() uint64 {
 	return v
 }
 
-// state returns the one stored event of a kind that the relay has signed for a channel; nil if
-// there is none.
+// stateEvent returns a channel's relay-signed event of the given kind, or nil if there is none.
 func stateEvent(f *storetest.Fixture, h string, kind nostr.Kind) *nostr.Event {
 	f.T.Helper()
 	rows, err := f.Admin.Query(f.T.Context(), `
@@ -106,7 +103,7 @@ WHERE c.h = $1 AND e.kind = $2 AND c.community_id = $3`, h, kind, f.Community)
 	require.NoError(f.T, err)
 	var found *nostr.Event
 	for rows.Next() {
-		require.Nil(f.T, found, "one version")
+		require.Nil(f.T, found, "more than one version is stored")
 		var raw []byte
 		require.NoError(f.T, rows.Scan(&raw))
 		found, err = wire.DecodeEvent(raw, wire.DefaultLimits())
@@ -118,7 +115,7 @@ WHERE c.h = $1 AND e.kind = $2 AND c.community_id = $3`, h, kind, f.Community)
 	return found
 }
 
-// requireSnapshots checks that what the relay has signed of a channel is what the database has.
+// requireSnapshots checks that a channel's state events match its rows.
 func requireSnapshots(f *storetest.Fixture, h string) {
 	f.T.Helper()
 	admins, listed := map[string]string{}, map[string]string{}
@@ -138,7 +135,8 @@ func requireSnapshots(f *storetest.Fixture, h string) {
 	require.Equal(f.T, membersOf(f, h), listed)
 	var private, archived bool
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `
-SELECT visibility = 'private', archived_at IS NOT NULL FROM ingest.channels WHERE h = $1 AND community_id = $2`, h, f.Community).Scan(&private, &archived))
+SELECT visibility = 'private', archived_at IS NOT NULL FROM ingest.channels WHERE h = $1 AND community_id = $2`,
+		h, f.Community).Scan(&private, &archived))
 	meta := stateEvent(f, h, nostr.KindGroupMetadata).Tags
 	require.Equal(f.T, private, meta.Count("private") == 1)
 	require.Equal(f.T, private, meta.Count("closed") == 1)
@@ -146,7 +144,7 @@ SELECT visibility = 'private', archived_at IS NOT NULL FROM ingest.channels WHER
 	require.Equal(f.T, archived, meta.Count("archived") == 1)
 }
 
-// said returns what follow-ups of some kinds say: their kind, their content, and whom they name.
+// emittedEvent is the kind, decoded content and first p tag of a relay-signed event.
 type emittedEvent struct {
 	kind    nostr.Kind
 	content map[string]any
@@ -185,136 +183,24 @@ func decodeEmitted(t *testing.T, e *commonv1.Envelope, kinds []nostr.Kind) (list
 	return list
 }
 
-// circle is what the model knows of the conversations of a closed community.
-type circle struct {
-	members map[string]bool     // of the community, by name
-	ids     map[string]string   // of conversations, by their names, sorted and joined
-	in      map[string][]string // who is in one, by id
-	hidden  map[string][]string // what is hidden, by name, the first one first
-}
-
-// open says whether somebody may open the conversation of some, and forgets that it hides it.
-func (m *circle) open(actor string, with []string) bool {
-	h, exists := m.ids[strings.Join(with, ",")]
-	if !m.members[actor] || (!exists && slices.ContainsFunc(with, func(name string) bool { return !m.members[name] })) {
-		return false
-	}
-	m.hidden[actor] = slices.DeleteFunc(m.hidden[actor], func(id string) bool { return id == h })
-	return true
-}
-
-// isIn reports whether somebody may use a conversation.
-func (m *circle) isIn(actor, h string) bool {
-	return m.members[actor] && slices.Contains(m.in[h], actor)
-}
-
-func (m *circle) hide(actor, h string) bool {
-	if !m.isIn(actor, h) {
-		return false
-	}
-	if !slices.Contains(m.hidden[actor], h) {
-		m.hidden[actor] = append(m.hidden[actor], h)
-	}
-	return true
-}
-
-// setOf sorts names, each once.
-func setOf(names ...string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(names)))
-}
-
-// step is one thing that somebody does.
-func (f *talk) step(rt *rapid.T, m *circle, names []string, s *storetest.Fixture) {
-	actor := rapid.SampledFrom(names).Draw(rt, "actor")
-	others := rapid.SliceOfNDistinct(rapid.SampledFrom(names), 1, len(names), rapid.ID).Draw(rt, "others")
-	others = setOf(slices.DeleteFunc(others, func(name string) bool { return name == actor })...)
-	ids := []string{"no-such-channel"}
-	for _, h := range m.ids {
-		ids = append(ids, h)
-	}
-	slices.Sort(ids[1:]) // random: which one is drawn does not matter
-	h := rapid.SampledFrom(ids).Draw(rt, "conversation")
-	do := func(kind nostr.Kind, allowed bool, opts ...nostrtest.Option) policy.Verdict {
-		result, err := s.Events.Commit(f.T.Context(), []*policy.Candidate{f.ask(actor, kind, opts...)})
-		require.NoError(rt, err)
-		v := result.Verdicts[0]
-		require.Equal(rt, allowed, v.Accepted(), "kind %d by %s: %s", kind, actor, v.Message)
-		return v
-	}
-	switch command := rapid.IntRange(0, 9).Draw(rt, "command"); {
-	case command == 0:
-		_, err := s.Directory.RemoveMember(f.T.Context(), f.Community, nostrtest.PubKey(actor))
-		require.NoError(rt, err)
-		m.members[actor] = false
-	case command == 1:
-		_, err := s.Directory.PutMember(f.T.Context(), f.Community, nostrtest.PubKey(actor), policy.RoleMember)
-		require.NoError(rt, err)
-		m.members[actor] = true
-	case command < 5:
-		do(nostr.KindHideConversation, m.hide(actor, h), nostrtest.Channel(h))
-	case len(others) == 0:
-	case command < 8:
-		with := setOf(append(others, actor)...)
-		f.opened(rt, m, with, do(nostr.KindOpenConversation, m.open(actor, with), pTags(others...)...))
-	default:
-		with := setOf(append(slices.Clone(m.in[h]), others...)...)
-		allowed := m.isIn(actor, h) && m.open(actor, with)
-		f.opened(rt, m, with, do(nostr.KindAddToConversation, allowed, append(pTags(others...), nostrtest.Channel(h))...))
-	}
-}
-
-// opened checks what is told of a conversation that was opened, if it was.
-func (f *talk) opened(rt *rapid.T, m *circle, with []string, v policy.Verdict) {
-	if !v.Accepted() {
-		return
-	}
-	name := strings.Join(with, ",")
-	h, exists := m.ids[name]
-	o := readOpened(f.T, v)
-	require.Equal(rt, !exists, o.Created)
-	if exists {
-		require.Equal(rt, h, o.Channel)
-		return
-	}
-	require.NotContains(rt, m.in, o.Channel)
-	m.ids[name], m.in[o.Channel] = o.Channel, with
-}
-
-// requireCircle checks that the community is as the model says.
-func (f *talk) requireCircle(rt *rapid.T, m *circle) {
-	require.Equal(rt, len(m.ids), f.Count(`SELECT count(*) FROM ingest.channels WHERE community_id = $1`, f.Community))
-	for h, with := range m.in {
-		var pairs []string
-		for _, name := range with {
-			pairs = append(pairs, name, "member")
-		}
-		require.Equal(rt, rolesByKey(pairs...), membersOf(f.Fixture, h))
-		requireSnapshots(f.Fixture, h)
-	}
-	for name := range m.members {
-		require.ElementsMatch(rt, m.hidden[name], f.hiddenBy(name), name)
-	}
-}
-
-// talk is a fixture in which conversations are opened.
-type talk struct {
+// commandFixture builds distinct commands for a relay that has a key.
+type commandFixture struct {
 	*storetest.Fixture
 	serial int
 }
 
-func newTalk(t *testing.T) *talk {
+func newCommandFixture(t *testing.T) *commandFixture {
 	t.Helper()
-	return &talk{Fixture: storetest.New(t).WithKey()}
+	return &commandFixture{Fixture: storetest.New(t).WithKey()}
 }
 
-// ask makes a command that is like no other.
-func (f *talk) ask(by string, kind nostr.Kind, opts ...nostrtest.Option) *policy.Candidate {
+// newCommand returns a command with a unique serial tag.
+func (f *commandFixture) newCommand(by string, kind nostr.Kind, opts ...nostrtest.Option) *policy.Candidate {
 	f.T.Helper()
 	f.serial++
 	return f.Command(f.Community, by, kind, append(opts, nostrtest.Tag("serial", strconv.Itoa(f.serial)))...)
 }
 
-// ps makes p tags.
 func pTags(names ...string) (opts []nostrtest.Option) {
 	for _, name := range names {
 		opts = append(opts, storetest.P(name))
@@ -322,34 +208,34 @@ func pTags(names ...string) (opts []nostrtest.Option) {
 	return opts
 }
 
-// opened is what an author is told.
-type opened struct {
+// openResponse is the body of the OK response to kinds 41010 and 41011.
+type openResponse struct {
 	Channel string `json:"channel_id"`
 	Created bool   `json:"created"`
 }
 
-func readOpened(tb testing.TB, v policy.Verdict) (o opened) {
+func parseOpenResponse(tb testing.TB, v policy.Verdict) (o openResponse) {
 	tb.Helper()
 	require.True(tb, v.Accepted(), v.Message)
 	require.NoError(tb, json.Unmarshal([]byte(strings.TrimPrefix(v.Message, "response:")), &o))
 	return o
 }
 
-// open opens a conversation and returns its id.
-func (f *talk) open(by string, with ...string) string {
+// open opens a conversation and returns its ID.
+func (f *commandFixture) open(by string, with ...string) string {
 	f.T.Helper()
-	v, _ := f.Execute(f.ask(by, nostr.KindOpenConversation, pTags(with...)...))
-	return readOpened(f.T, v).Channel
+	v := f.Submit(f.newCommand(by, nostr.KindOpenConversation, pTags(with...)...))
+	return parseOpenResponse(f.T, v).Channel
 }
 
-func (f *talk) hide(by, h string) (policy.Verdict, *outbox.Row) {
+func (f *commandFixture) hide(by, h string) (policy.Verdict, *outbox.Row) {
 	f.T.Helper()
-	return f.Execute(f.ask(by, nostr.KindHideConversation, nostrtest.Channel(h)))
+	return f.Execute(f.newCommand(by, nostr.KindHideConversation, nostrtest.Channel(h)))
 }
 
-// hiddenBy returns what the relay has signed of the conversations that somebody hides; nil if it
-// has signed nothing.
-func (f *talk) hiddenBy(viewer string) (list []string) {
+// hiddenBy returns the IDs in a user's signed list of hidden conversations, or nil if there is no
+// list.
+func (f *commandFixture) hiddenBy(viewer string) (list []string) {
 	f.T.Helper()
 	key := nostrtest.PubKey(viewer)
 	rows, err := f.Admin.Query(f.T.Context(), `
@@ -357,7 +243,7 @@ SELECT e.raw FROM ingest.events e JOIN ingest.addresses a USING (community_id, i
 WHERE a.community_id = $1 AND a.kind = 30622 AND a.d = convert_to(encode($2, 'hex'), 'UTF8')`, f.Community, key[:])
 	require.NoError(f.T, err)
 	for rows.Next() {
-		require.Nil(f.T, list, "one version")
+		require.Nil(f.T, list, "more than one version is stored")
 		var raw []byte
 		require.NoError(f.T, rows.Scan(&raw))
 		ev, err := wire.DecodeEvent(raw, wire.DefaultLimits())
@@ -378,5 +264,6 @@ WHERE a.community_id = $1 AND a.kind = 30622 AND a.d = convert_to(encode($2, 'he
 func pendingLists(f *storetest.Fixture) int {
 	f.T.Helper()
 	return f.Count(`
-SELECT (SELECT count(*) FROM ingest.channels WHERE members_due_at IS NOT NULL) + (SELECT count(*) FROM ingest.communities WHERE members_due_at IS NOT NULL)`)
+SELECT (SELECT count(*) FROM ingest.channels WHERE members_due_at IS NOT NULL)
+    + (SELECT count(*) FROM ingest.communities WHERE members_due_at IS NOT NULL)`)
 }

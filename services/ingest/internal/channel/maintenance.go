@@ -28,7 +28,8 @@ const (
 	// page. Indexes: channels_members_due, communities_pkey.
 	sqlChannelMembersDue = `
 SELECT c.community_id, c.h FROM ingest.channels c
-WHERE c.members_due_at <= now() AND EXISTS (SELECT FROM ingest.communities k WHERE k.id = c.community_id AND k.deleting_at IS NULL)
+WHERE c.members_due_at <= now()
+    AND EXISTS (SELECT FROM ingest.communities k WHERE k.id = c.community_id AND k.deleting_at IS NULL)
 ORDER BY c.members_due_at LIMIT $1`
 
 	// Index: channels_pkey.

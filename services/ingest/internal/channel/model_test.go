@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// access is what the database has of who may do what in a channel.
+// accessState is a channel's stored access settings.
 type accessState struct {
 	exists, private, archived bool
 	version                   int64
@@ -28,7 +28,9 @@ type accessState struct {
 func readAccess(f *storetest.Fixture, h string) accessState {
 	f.T.Helper()
 	rows, err := f.Admin.Query(f.T.Context(), `
-SELECT visibility = 'private', archived_at IS NOT NULL, acl_version FROM ingest.channels WHERE h = $1 AND community_id = $2`, h, f.Community)
+SELECT visibility = 'private', archived_at IS NOT NULL, acl_version FROM ingest.channels
+WHERE h = $1 AND community_id = $2`,
+		h, f.Community)
 	require.NoError(f.T, err)
 	var a accessState
 	for rows.Next() {
@@ -40,9 +42,8 @@ SELECT visibility = 'private', archived_at IS NOT NULL, acl_version FROM ingest.
 	return a
 }
 
-// TestChannelsAreAsTheModelSays sends random commands of several keys through two replicas, and
-// compares the verdicts, the members, and what the relay has signed with a model, after each. What
-// clients see of it is compared in tools/e2e.
+// Random commands go through two replicas. After each one, the verdict, members and signed events
+// must match the model. tools/e2e checks the same model from the client's side.
 func TestCommands_MatchModel(t *testing.T) {
 	t.Parallel()
 	f := storetest.New(t).WithKey()
@@ -72,7 +73,7 @@ func TestCommands_MatchModel(t *testing.T) {
 			require.Equal(rt, s.Allowed, result.Verdicts[0].Accepted(), "kind %d by %s: %s", s.Kind, actor,
 				result.Verdicts[0].Message)
 			if !s.Allowed {
-				require.Nil(rt, result.Row, "nothing follows from what is refused")
+				require.Nil(rt, result.Row, "a rejected command must publish nothing")
 			}
 			m = s.After
 			after := readAccess(f, h)
@@ -87,23 +88,21 @@ func TestCommands_MatchModel(t *testing.T) {
 			}
 			if before.exists && (before.private != after.private || before.archived != after.archived ||
 				!maps.Equal(before.roles, after.roles)) {
-				require.Greater(rt, after.version, before.version, "who may read has changed")
+				require.Greater(rt, after.version, before.version, "an access change must bump the ACL version")
 			}
 		}
 	})
 }
 
-// However many owners leave, demote and remove each other at the same time on two replicas, one of
-// them stays.
 func TestCommands_KeepLastOwnerUnderConcurrency(t *testing.T) {
 	const owners, attempts = 8, 64
 	f := storetest.New(t).WithKey()
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
 	name := func(i int) string { return "owner " + strconv.Itoa(i%owners) }
-	v, _ := f.Execute(f.Command(f.Community, name(0), nostr.KindCreateGroup, nostrtest.Channel("hall")))
+	v := f.Submit(f.Command(f.Community, name(0), nostr.KindCreateGroup, nostrtest.Channel("hall")))
 	require.True(t, v.Accepted())
 	for i := 1; i < owners; i++ {
-		v, _ := f.Execute(f.Command(f.Community, name(0), nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P(name(i)),
+		v := f.Submit(f.Command(f.Community, name(0), nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P(name(i)),
 			nostrtest.Tag("role", "owner")))
 		require.True(t, v.Accepted())
 	}

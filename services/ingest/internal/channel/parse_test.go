@@ -35,10 +35,10 @@ func TestParse_ChannelCommands(t *testing.T) {
 			}, "",
 		},
 		{
-			"named as it is shown", 9007, []nostrtest.Option{tag("name", "#general")},
+			"name with # prefix", 9007, []nostrtest.Option{tag("name", "#general")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Stream, Name: "general"}}, "",
 		},
-		{"named with nothing", 9007, []nostrtest.Option{tag("name", "#")}, nil, "channel name is required"},
+		{"empty name", 9007, []nostrtest.Option{tag("name", "#")}, nil, "channel name is required"},
 		{
 			"private", 9007, []nostrtest.Option{tag("private")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Stream, Private: true}}, "",
@@ -56,21 +56,21 @@ func TestParse_ChannelCommands(t *testing.T) {
 			"a channel cannot be both private and public",
 		},
 		{
-			"a forum", 9007, []nostrtest.Option{tag("channel_type", "forum")},
+			"forum", 9007, []nostrtest.Option{tag("channel_type", "forum")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Forum}}, "",
 		},
-		{"a conversation", 9007, []nostrtest.Option{tag("channel_type", "dm")}, nil, "a dm is opened with kind 41010"},
+		{"conversation", 9007, []nostrtest.Option{tag("channel_type", "dm")}, nil, "a dm is opened with kind 41010"},
 		{
-			"an odd type", 9007, []nostrtest.Option{tag("channel_type", "x")}, nil,
+			"invalid type", 9007, []nostrtest.Option{tag("channel_type", "x")}, nil,
 			"channel_type must be stream, forum or workflow",
 		},
 
 		{
-			"nothing to edit", 9002, nil, nil,
+			"empty edit", 9002, nil, nil,
 			"an edit must have at least one of name, about, picture, banner, archived, topic, purpose, visibility, ttl",
 		},
 		{
-			"an edit", 9002,
+			"edit", 9002,
 			[]nostrtest.Option{
 				tag("topic", "t"), tag("purpose", ""), tag("archived", "true"), tag("public"), tag("ttl", ""),
 				tag("previous_required", "false"),
@@ -79,21 +79,21 @@ func TestParse_ChannelCommands(t *testing.T) {
 				Topic: text("t"), Purpose: text(""), Archived: &yes, Private: &no, TTL: ttl(0), PreviousRequired: &no,
 			}, "",
 		},
-		{"an odd archived", 9002, []nostrtest.Option{tag("archived", "yes")}, nil, "archived must be true or false"},
+		{"invalid archived", 9002, []nostrtest.Option{tag("archived", "yes")}, nil, "archived must be true or false"},
 		{
-			"an odd visibility", 9002, []nostrtest.Option{tag("visibility", "secret")}, nil,
+			"invalid visibility", 9002, []nostrtest.Option{tag("visibility", "secret")}, nil,
 			"visibility must be open or private",
 		},
 		{
-			"a negative ttl", 9002, []nostrtest.Option{tag("ttl", "-1")}, nil,
+			"negative ttl", 9002, []nostrtest.Option{tag("ttl", "-1")}, nil,
 			"ttl must be a positive number of seconds, or empty for none",
 		},
 		{
-			"a ttl beyond all", 9002, []nostrtest.Option{tag("ttl", "2147483648")}, nil,
+			"ttl overflow", 9002, []nostrtest.Option{tag("ttl", "2147483648")}, nil,
 			"ttl must be a positive number of seconds, or empty for none",
 		},
-		{"a subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil, "channels have no subgroups"},
-		{"a deletion of the channel", 9008, nil, &channel.Delete{}, ""},
+		{"subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil, "channels have no subgroups"},
+		{"delete channel", 9008, nil, &channel.Delete{}, ""},
 
 		{"put", 9000, []nostrtest.Option{p}, &channel.PutUser{Target: alice}, ""},
 		{
@@ -101,18 +101,18 @@ func TestParse_ChannelCommands(t *testing.T) {
 			&channel.PutUser{Target: alice, Role: channel.RoleBot}, "",
 		},
 		{
-			"put with a role as NIP-29 has it", 9000, []nostrtest.Option{tag("p", alice.String(), "admin")},
+			"put with NIP-29 role", 9000, []nostrtest.Option{tag("p", alice.String(), "admin")},
 			&channel.PutUser{Target: alice, Role: channel.RoleAdmin}, "",
 		},
-		{"put with an odd role", 9000, []nostrtest.Option{p, tag("role", "king")}, nil, `invalid role: "king"`},
-		{"put nobody", 9000, nil, nil, "missing or invalid p tag"},
-		{"put two", 9000, []nostrtest.Option{p, p}, nil, "one p tag at a time"},
+		{"put with invalid role", 9000, []nostrtest.Option{p, tag("role", "king")}, nil, `invalid role: "king"`},
+		{"put without target", 9000, nil, nil, "missing or invalid p tag"},
+		{"put with two targets", 9000, []nostrtest.Option{p, p}, nil, "one p tag at a time"},
 		{"remove", 9001, []nostrtest.Option{p}, &channel.RemoveUser{Target: alice}, ""},
 		{"join", 9021, []nostrtest.Option{tag("code", "secret")}, &channel.Join{Code: "secret"}, ""},
 		{"leave", 9022, nil, &channel.Leave{}, ""},
 		{"delete", 9005, []nostrtest.Option{tag("e", nostr.ID{1}.String())}, &channel.DeleteEvent{Target: nostr.ID{1}}, ""},
-		{"delete nothing", 9005, nil, nil, "deletion events must reference exactly one target via e tag"},
-		{"delete what cannot be", 9005, []nostrtest.Option{tag("e", "x")}, nil, "missing or invalid e tag"},
+		{"delete without target", 9005, nil, nil, "deletion events must reference exactly one target via e tag"},
+		{"delete with malformed target", 9005, []nostrtest.Option{tag("e", "x")}, nil, "missing or invalid e tag"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			ev := nostrtest.Event(t, "bob", append(c.opts, nostrtest.Kind(c.kind), nostrtest.Tag("h", "c"))...)
@@ -124,7 +124,7 @@ func TestParse_ChannelCommands(t *testing.T) {
 			}
 			require.Equal(t, policy.Verdict{}, v)
 			require.Equal(t, c.want, got.Command.Payload)
-			require.False(t, got.LocksCommunity(), "it holds its channel alone")
+			require.False(t, got.LocksCommunity(), "a channel command locks only its channel")
 		})
 	}
 }
@@ -140,7 +140,7 @@ func TestParse_ConversationCommands(t *testing.T) {
 	}
 	eight, keys := many(8)
 	nine, _ := many(9)
-	few, most := "pubkeys must contain at least 1 other participant",
+	tooFew, tooMany := "pubkeys must contain at least 1 other participant",
 		"pubkeys must contain at most 8 other participants (9 total)"
 	for _, c := range []struct {
 		name string
@@ -149,27 +149,29 @@ func TestParse_ConversationCommands(t *testing.T) {
 		want any
 		msg  string
 	}{
-		{"nobody", 41010, nil, nil, few},
-		{"oneself", 41010, []nostrtest.Option{p("alice")}, nil, few},
+		{"no participants", 41010, nil, nil, tooFew},
+		{"only the author", 41010, []nostrtest.Option{p("alice")}, nil, tooFew},
 		{
-			"one twice, and oneself", 41010, []nostrtest.Option{p("bob"), p("alice"), p("bob")},
+			"duplicates and author", 41010, []nostrtest.Option{p("bob"), p("alice"), p("bob")},
 			&channel.OpenConversation{Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
 		},
-		{"the most", 41010, append(eight, p("alice"), p("friend 0")), &channel.OpenConversation{Others: keys}, ""},
-		{"too many", 41010, nine, nil, most},
-		{"no key", 41010, []nostrtest.Option{nostrtest.Tag("p", "bob")}, nil, "missing or invalid p tag"},
-		{"an empty p", 41010, []nostrtest.Option{p("bob"), nostrtest.Tag("p")}, nil, "missing or invalid p tag"},
-		{"to nothing", 41011, []nostrtest.Option{p("bob")}, nil, "missing or invalid h tag"},
 		{
-			"to what is no channel", 41011, []nostrtest.Option{p("bob"), nostrtest.Channel(":dm")}, nil,
+			"maximum participants", 41010, append(eight, p("alice"), p("friend 0")), &channel.OpenConversation{Others: keys}, "",
+		},
+		{"too many participants", 41010, nine, nil, tooMany},
+		{"malformed key", 41010, []nostrtest.Option{nostrtest.Tag("p", "bob")}, nil, "missing or invalid p tag"},
+		{"empty p tag", 41010, []nostrtest.Option{p("bob"), nostrtest.Tag("p")}, nil, "missing or invalid p tag"},
+		{"add without h tag", 41011, []nostrtest.Option{p("bob")}, nil, "missing or invalid h tag"},
+		{
+			"add with invalid h tag", 41011, []nostrtest.Option{p("bob"), nostrtest.Channel(":dm")}, nil,
 			"missing or invalid h tag",
 		},
-		{"nobody more", 41011, []nostrtest.Option{nostrtest.Channel("dm")}, nil, few},
+		{"add without participants", 41011, []nostrtest.Option{nostrtest.Channel("dm")}, nil, tooFew},
 		{
-			"one more", 41011, []nostrtest.Option{nostrtest.Channel("dm"), p("bob")},
+			"add one participant", 41011, []nostrtest.Option{nostrtest.Channel("dm"), p("bob")},
 			&channel.OpenConversation{Base: "dm", Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
 		},
-		{"hide nothing", 41012, nil, nil, "missing or invalid h tag"},
+		{"hide without h tag", 41012, nil, nil, "missing or invalid h tag"},
 		{"hide", 41012, []nostrtest.Option{nostrtest.Channel("dm")}, &channel.HideConversation{H: "dm"}, ""},
 	} {
 		ev := nostrtest.Event(t, "alice", append(c.opts, nostrtest.Kind(c.kind))...)
@@ -184,6 +186,6 @@ func TestParse_ConversationCommands(t *testing.T) {
 		key, ok := got.ExclusiveLock()
 		require.True(t, ok, c.name)
 		require.Equal(t, int64(1), key.Community)
-		require.False(t, nostr.ValidChannelID(key.H), "no channel can be meant")
+		require.False(t, nostr.ValidChannelID(key.H), "the lock name must not collide with a channel")
 	}
 }

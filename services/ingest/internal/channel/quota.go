@@ -24,13 +24,15 @@ SELECT
     (SELECT count(*) FROM (
         SELECT FROM maker CROSS JOIN unnest($3::text[]) AS t (type)
         CROSS JOIN LATERAL (
-            SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = $1 AND c.created_by = maker.key LIMIT $4
+            SELECT FROM ingest.channels c
+            WHERE c.type = t.type AND c.community_id = $1 AND c.created_by = maker.key LIMIT $4
         ) AS c LIMIT $4) AS made),
     (SELECT count(*) FROM (
         SELECT FROM unnest($3::text[]) AS t (type)
         CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = $1 LIMIT $5) AS c
         LIMIT $5) AS made),
-    EXISTS (SELECT FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role IN ('owner', 'admin'))`
+    EXISTS (SELECT FROM ingest.community_members m
+        WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role IN ('owner', 'admin'))`
 )
 
 // Quota limits the number of channels or conversations, including archived ones. Zero means

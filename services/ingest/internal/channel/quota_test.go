@@ -17,32 +17,31 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// Refusals, of what there may be so many of.
-func memberQuotaReached(n int, what string) policy.Verdict {
+func memberQuotaReached(n int, operation string) policy.Verdict {
 	return policy.Verdict{
-		Reason: fault.Restricted, Message: fmt.Sprintf("you and your agents have made %d %s, as many as you may", n, what),
+		Reason: fault.Restricted, Message: fmt.Sprintf("you and your agents have made %d %s, as many as you may", n,
+			operation),
 	}
 }
 
-func communityQuotaReached(n int, what string) policy.Verdict {
+func communityQuotaReached(n int, operation string) policy.Verdict {
 	return policy.Verdict{
-		Reason: fault.Restricted, Message: fmt.Sprintf("the community has %d %s, as many as it may have", n, what),
+		Reason: fault.Restricted, Message: fmt.Sprintf("the community has %d %s, as many as it may have", n, operation),
 	}
 }
 
-// A key makes so many channels, together with its agents; owners and admins of the community make
-// as many as that may have.
+// A user's agents share the user's quota. Moderators are limited only by the community quota.
 func TestQuota_LimitsChannels(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	f.Configure(func(c *storetest.Config) {
 		c.Channels.Channels = channel.Quota{Member: 3, Community: 7}
 	})
-	mine := memberQuotaReached(3, "channels")
-	made := 0
+	overQuota := memberQuotaReached(3, "channels")
+	created := 0
 	create := func(by string) (string, policy.Verdict) {
-		made++
-		h := fmt.Sprint("hall-", made)
-		return h, f.Submit(f.ask(by, nostr.KindCreateGroup, nostrtest.Channel(h), nostrtest.Tag("name", h)))
+		created++
+		h := fmt.Sprint("hall-", created)
+		return h, f.Submit(f.newCommand(by, nostr.KindCreateGroup, nostrtest.Channel(h), nostrtest.Tag("name", h)))
 	}
 	require.NoError(t, f.Attest(f.Community, "bot", "alice", time.Time{}))
 	require.NoError(t, f.Attest(f.Community, "robot", "alice", time.Time{}))
@@ -54,16 +53,17 @@ func TestQuota_LimitsChannels(t *testing.T) {
 	}
 	for _, by := range []string{"alice", "bot", "robot"} {
 		h, v := create(by)
-		require.Equal(t, mine, v)
+		require.Equal(t, overQuota, v)
 		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channels WHERE h = $1`, h))
-		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channel_members WHERE channel_id NOT IN (SELECT id FROM ingest.channels)`))
+		require.Zero(t, f.Count(`
+SELECT count(*) FROM ingest.channel_members WHERE channel_id NOT IN (SELECT id FROM ingest.channels)`))
 	}
 	require.Equal(t, channel.AlreadyExists,
-		f.Submit(f.ask("alice", nostr.KindCreateGroup, nostrtest.Channel(first), nostrtest.Tag("name", "x"))),
-		"what was answered before is answered as before")
-	require.True(t, f.Submit(f.ask("alice", nostr.KindDeleteGroup, nostrtest.Channel(first))).Accepted())
+		f.Submit(f.newCommand("alice", nostr.KindCreateGroup, nostrtest.Channel(first), nostrtest.Tag("name", "x"))),
+		"the duplicate check precedes the quota check")
+	require.True(t, f.Submit(f.newCommand("alice", nostr.KindDeleteGroup, nostrtest.Channel(first))).Accepted())
 	_, v = create("robot")
-	require.True(t, v.Accepted(), "there is room for one: %s", v.Message)
+	require.True(t, v.Accepted(), "the deletion must free quota: %s", v.Message)
 
 	f.PutMember(f.Community, "admin", policy.RoleAdmin)
 	for range 4 {
@@ -75,30 +75,29 @@ func TestQuota_LimitsChannels(t *testing.T) {
 		_, v = create(by)
 		require.Equal(t, full, v)
 	}
-	f.open("alice", "bob") // is no channel
+	f.open("alice", "bob") // conversations have their own quota
 	other := f.NewCommunity("two.example", directory.AccessOpen)
 	require.True(t, f.Submit(f.Command(other, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall"),
 		nostrtest.Tag("name", "x"))).Accepted())
 }
 
-// Whoever opens a conversation first has made it; the others of it have not. One that is there
-// opens as ever.
+// A conversation counts only against the user who created it. Existing ones can always be reopened.
 func TestQuota_LimitsConversations(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	f.Configure(func(c *storetest.Config) {
 		c.Channels.Channels = channel.Quota{Member: 1, Community: 1}
 		c.Channels.Conversations = channel.Quota{Member: 2, Community: 4}
 	})
 	open := func(by string, with ...string) policy.Verdict {
-		return f.Submit(f.ask(by, nostr.KindOpenConversation, pTags(with...)...))
+		return f.Submit(f.newCommand(by, nostr.KindOpenConversation, pTags(with...)...))
 	}
 	require.NoError(t, f.Attest(f.Community, "bot", "alice", time.Time{}))
 	h := f.open("alice", "bob")
 	f.open("bot", "bob")
-	mine := memberQuotaReached(2, "conversations")
-	require.Equal(t, mine, open("alice", "carol"))
-	require.Equal(t, mine, open("bot", "carol"))
-	require.Equal(t, mine, f.Submit(f.ask("alice", nostr.KindAddToConversation,
+	overQuota := memberQuotaReached(2, "conversations")
+	require.Equal(t, overQuota, open("alice", "carol"))
+	require.Equal(t, overQuota, open("bot", "carol"))
+	require.Equal(t, overQuota, f.Submit(f.newCommand("alice", nostr.KindAddToConversation,
 		append(pTags("carol"), nostrtest.Channel(h))...)))
 	require.Equal(t, h, f.open("alice", "bob"))
 	f.open("bob", "carol")
@@ -107,10 +106,8 @@ func TestQuota_LimitsConversations(t *testing.T) {
 	require.Equal(t, h, f.open("bob", "alice"))
 }
 
-// However many replicas make channels and conversations at once, there are never more than there
-// may be.
 func TestQuota_ExactUnderConcurrency(t *testing.T) {
-	f := newTalk(t)
+	f := newCommandFixture(t)
 	stores := []*storetest.Fixture{f.Replica(), f.Replica(), f.Replica()}
 	for _, s := range stores {
 		s.Configure(func(c *storetest.Config) {
@@ -123,19 +120,19 @@ func TestQuota_ExactUnderConcurrency(t *testing.T) {
 	for i := range 30 {
 		by := []string{"alice", "bot", "carol"}[i%3]
 		batch := []*policy.Candidate{
-			f.ask(by, nostr.KindCreateGroup, nostrtest.Channel(fmt.Sprint("a-", i)), nostrtest.Tag("name", "x")),
-			f.ask(by, nostr.KindCreateGroup, nostrtest.Channel(fmt.Sprint("b-", i)), nostrtest.Tag("name", "x")),
+			f.newCommand(by, nostr.KindCreateGroup, nostrtest.Channel(fmt.Sprint("a-", i)), nostrtest.Tag("name", "x")),
+			f.newCommand(by, nostr.KindCreateGroup, nostrtest.Channel(fmt.Sprint("b-", i)), nostrtest.Tag("name", "x")),
 		}
-		talk := []*policy.Candidate{f.ask(by, nostr.KindOpenConversation, pTags(fmt.Sprint("friend ", i))...)}
-		for _, together := range [][]*policy.Candidate{batch, talk} {
+		conversations := []*policy.Candidate{f.newCommand(by, nostr.KindOpenConversation, pTags(fmt.Sprint("friend ", i))...)}
+		for _, candidates := range [][]*policy.Candidate{batch, conversations} {
 			group.Go(func() error {
-				_, err := stores[i%len(stores)].Events.Commit(t.Context(), together)
+				_, err := stores[i%len(stores)].Events.Commit(t.Context(), candidates)
 				return err
 			})
 		}
 	}
 	require.NoError(t, group.Wait())
-	of := func(kind string, names ...string) (n int) {
+	createdBy := func(kind string, names ...string) (n int) {
 		for _, name := range names {
 			key := nostrtest.PubKey(name)
 			n += f.Count(`SELECT count(*) FROM ingest.channels WHERE (type = 'dm') = $1 AND created_by = $2`,
@@ -143,10 +140,10 @@ func TestQuota_ExactUnderConcurrency(t *testing.T) {
 		}
 		return n
 	}
-	require.Equal(t, 9, of("", "alice", "bot", "carol"))
-	require.LessOrEqual(t, of("", "alice", "bot"), 5)
-	require.LessOrEqual(t, of("", "carol"), 5)
-	require.Equal(t, 7, of("dm", "alice", "bot", "carol"))
-	require.LessOrEqual(t, of("dm", "alice", "bot"), 4)
-	require.LessOrEqual(t, of("dm", "carol"), 4)
+	require.Equal(t, 9, createdBy("", "alice", "bot", "carol"))
+	require.LessOrEqual(t, createdBy("", "alice", "bot"), 5)
+	require.LessOrEqual(t, createdBy("", "carol"), 5)
+	require.Equal(t, 7, createdBy("dm", "alice", "bot", "carol"))
+	require.LessOrEqual(t, createdBy("dm", "alice", "bot"), 4)
+	require.LessOrEqual(t, createdBy("dm", "carol"), 4)
 }

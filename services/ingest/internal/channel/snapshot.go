@@ -22,12 +22,14 @@ ORDER BY CASE role WHEN 'owner' THEN 0 WHEN 'admin' THEN 1 ELSE 2 END, added_at,
 LIMIT $3`
 
 	// Index: channels_pkey.
-	sqlMarkSnapshotDue = `UPDATE ingest.channels SET snapshot_due = true WHERE community_id = $1 AND id = $2 AND NOT snapshot_due`
+	sqlMarkSnapshotDue = `
+UPDATE ingest.channels SET snapshot_due = true WHERE community_id = $1 AND id = $2 AND NOT snapshot_due`
 
 	// Clears the pending full snapshot if $3 is true, and the pending member list if $4 is true.
 	// Index: channels_pkey.
 	sqlClearDue = `
-UPDATE ingest.channels SET snapshot_due = snapshot_due AND NOT $3, members_due_at = CASE WHEN NOT $4 THEN members_due_at END
+UPDATE ingest.channels
+SET snapshot_due = snapshot_due AND NOT $3, members_due_at = CASE WHEN NOT $4 THEN members_due_at END
 WHERE community_id = $1 AND id = $2 AND (snapshot_due AND $3 OR members_due_at IS NOT NULL AND $4)`
 
 	// Only the first change sets the due time, so later changes are signed together with it. Index:

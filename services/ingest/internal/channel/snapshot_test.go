@@ -14,11 +14,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// A relay that gets its key later signs what there is.
 func TestSignSnapshots_CatchesUpAfterKeyIsConfigured(t *testing.T) {
-	h := &hall{Fixture: storetest.New(t)}
-	h.must("alice", nostr.KindCreateGroup)
-	h.must("bob", nostr.KindJoinRequest)
+	h := &channelFixture{Fixture: storetest.New(t)}
+	h.mustSend("alice", nostr.KindCreateGroup)
+	h.mustSend("bob", nostr.KindJoinRequest)
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE kind NOT IN (9007, 9021)`))
 	n, err := h.Channels.SignSnapshots(t.Context(), 10)
 	require.NoError(t, err)
@@ -32,24 +31,23 @@ func TestSignSnapshots_CatchesUpAfterKeyIsConfigured(t *testing.T) {
 	requireSnapshots(h.Fixture, "hall")
 }
 
-// Lists name as many as fit; who decides is among them.
 func TestSnapshot_TruncatesLongLists(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	_, err := h.Admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 SELECT c.community_id, c.id, sha256(n::text::bytea), CASE WHEN n <= 300 THEN 'admin' ELSE 'member' END
 FROM ingest.channels c, generate_series(1, $1) AS n`, channel.MaxMembers-2)
 	require.NoError(t, err)
-	h.must("bob", nostr.KindJoinRequest)
+	h.mustSend("bob", nostr.KindJoinRequest)
 	h.MakeListsDue()
 	_, err = h.Channels.SignMemberLists(t.Context(), 10)
 	require.NoError(t, err)
 	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"))
 	require.Equal(t, channel.MaxAdminsListed, stateEvent(h.Fixture, "hall", nostr.KindGroupAdmins).Tags.Count("p"))
-	h.refuse("the channel has as many members as it may have", "carol", nostr.KindJoinRequest)
-	h.refuse("the channel has as many members as it may have", "bob", nostr.KindPutUser, storetest.P("carol"))
-	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"),
+	h.mustReject("the channel has as many members as it may have", "carol", nostr.KindJoinRequest)
+	h.mustReject("the channel has as many members as it may have", "bob", nostr.KindPutUser, storetest.P("carol"))
+	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"),
 		nostrtest.Tag("about", strings.Repeat("x", 4096)))
-	row := h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
+	row := h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
 	require.Len(t, emitted(t, row, nostr.KindMemberAdded), channel.MaxNotified)
 
 	escaped := func(n int) string { return strings.Repeat("\x01", n) }
@@ -62,10 +60,8 @@ name = $1, about = $2, topic = $2, purpose = $2, picture = $3, banner = $3`, esc
 	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"))
 }
 
-// Of a large channel the list is signed once for all that changes in a while, by one replica, and
-// says what is true then. What changed is said at once.
 func TestSignMemberLists_CoalescesChanges(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	h.AddMembers(policy.MaxInlineMembers, "member")
 	first := stateEvent(h.Fixture, "hall", nostr.KindGroupMembers)
 
@@ -79,65 +75,63 @@ func TestSignMemberLists_CoalescesChanges(t *testing.T) {
 		require.Equal(t, 3, h.CountPublished(row, nostr.KindSystemMessage, nostr.KindMemberAdded, nostr.KindPutUser))
 		var at int64
 		require.NoError(t, h.Admin.QueryRow(t.Context(), `
-SELECT (extract(epoch FROM members_due_at) * 1000000)::bigint FROM ingest.channels WHERE members_due_at <= now() + interval '3 s'`).Scan(&at))
-		require.True(t, due == 0 || due == at, "the first change sets the time")
+SELECT (extract(epoch FROM members_due_at) * 1000000)::bigint FROM ingest.channels
+WHERE members_due_at <= now() + interval '3 s'`).Scan(&at))
+		require.True(t, due == 0 || due == at, "later changes must not move the due time")
 		due = at
 	}
-	h.must("carol", nostr.KindLeaveRequest)
+	h.mustSend("carol", nostr.KindLeaveRequest)
 	require.Equal(t, first.ID, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).ID)
 	h.DelayLists(3600)
-	require.Zero(t, h.SignLists(), "it is not the time")
+	require.Zero(t, h.SignLists(), "not due yet")
 
 	h.MakeListsDue()
 	require.Equal(t, 1, h.SignLists())
 	requireSnapshots(h.Fixture, "hall")
 	second := stateEvent(h.Fixture, "hall", nostr.KindGroupMembers)
 	require.Greater(t, second.CreatedAt, first.CreatedAt)
-	require.Zero(t, h.SignLists(), "it is as it should be")
+	require.Zero(t, h.SignLists(), "already signed")
 
-	h.must("erin", nostr.KindJoinRequest)
+	h.mustSend("erin", nostr.KindJoinRequest)
 	h.MakeListsDue()
 	require.Equal(t, 1, h.SignLists())
 	requireSnapshots(h.Fixture, "hall")
 	require.Greater(t, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).CreatedAt, second.CreatedAt)
 }
 
-// A channel that is small again is signed at once, and nothing is left to be done for it.
 func TestSnapshot_SignsShortenedListInline(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	h.AddMembers(policy.MaxInlineMembers, "member")
-	h.must("bob", nostr.KindJoinRequest)
+	h.mustSend("bob", nostr.KindJoinRequest)
 	require.Equal(t, 1, pendingLists(h.Fixture))
 	_, err := h.Admin.Exec(t.Context(), `DELETE FROM ingest.channel_members WHERE role = 'member' AND pubkey <> $1`,
 		storetest.Key("bob"))
 	require.NoError(t, err)
-	h.must("carol", nostr.KindJoinRequest)
+	h.mustSend("carol", nostr.KindJoinRequest)
 	require.Zero(t, pendingLists(h.Fixture))
 	requireSnapshots(h.Fixture, "hall")
 }
 
-// A replica that dies while it signs leaves the list to be signed.
 func TestSignMemberLists_StaysDueAfterFailure(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	h.AddMembers(policy.MaxInlineMembers, "member")
-	h.must("bob", nostr.KindJoinRequest)
+	h.mustSend("bob", nostr.KindJoinRequest)
 	h.PutMember(h.Community, "bob", policy.RoleMember)
 	h.MakeListsDue()
-	dies := h.Replica().LimitMessages(1)
-	_, err := dies.Channels.SignMemberLists(t.Context(), 10)
+	failing := h.Replica().LimitMessages(1)
+	_, err := failing.Channels.SignMemberLists(t.Context(), 10)
 	require.Error(t, err)
-	_, err = dies.Members.SignMemberLists(t.Context(), 10)
+	_, err = failing.Members.SignMemberLists(t.Context(), 10)
 	require.Error(t, err)
 	require.Equal(t, 2, h.SignLists())
 	requireSnapshots(h.Fixture, "hall")
 	require.Len(t, h.MemberList(h.Community), policy.MaxInlineMembers+2)
 }
 
-// Where the bus takes only small messages the lists are cut, and do not stay due for ever.
 func TestSignMemberLists_TruncatesToMessageSize(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	h.AddMembers(1000, "member")
-	h.must("bob", nostr.KindJoinRequest)
+	h.mustSend("bob", nostr.KindJoinRequest)
 	h.PutMember(h.Community, "bob", policy.RoleMember)
 	h.MakeListsDue()
 	h.LimitMessages(64 << 10)
@@ -149,11 +143,10 @@ func TestSignMemberLists_TruncatesToMessageSize(t *testing.T) {
 	require.Greater(t, len(h.MemberList(h.Community)), 100)
 }
 
-// What is due in a community that is being deleted is found no more, so that it holds up no other.
 func TestSignMemberLists_SkipsDeletedCommunities(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	h.AddMembers(policy.MaxInlineMembers, "member")
-	h.must("bob", nostr.KindJoinRequest)
+	h.mustSend("bob", nostr.KindJoinRequest)
 	h.MakeListsDue()
 	_, err := h.Admin.Exec(t.Context(), `UPDATE ingest.communities SET archived_at = now(), deleting_at = now()`)
 	require.NoError(t, err)
@@ -162,26 +155,24 @@ func TestSignMemberLists_SkipsDeletedCommunities(t *testing.T) {
 	require.Zero(t, n)
 }
 
-// What was signed of a channel is only part of what is due.
 func TestSnapshot_StaysDueAfterPartialUpdate(t *testing.T) {
-	h := &hall{Fixture: storetest.New(t)}
-	h.must("alice", nostr.KindCreateGroup)
+	h := &channelFixture{Fixture: storetest.New(t)}
+	h.mustSend("alice", nostr.KindCreateGroup)
 	h.WithKey()
-	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("name", "Hall"))
+	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("name", "Hall"))
 	n, err := h.Channels.SignSnapshots(t.Context(), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 	requireSnapshots(h.Fixture, "hall")
 }
 
-// The change of one member that has the most signed fits into what a batch reserves for it.
 func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	long := strings.Repeat("x", nostr.MaxChannelID)
-	v, _ := f.Execute(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel(long)))
+	v := f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel(long)))
 	require.Equal(t, policy.Verdict{}, v)
 	f.AddMembers(policy.MaxInlineMembers-2, "owner")
-	// so that what the roles mean is signed again, too
+	// Force the role descriptions to be signed again.
 	for _, table := range []string{"events", "event_tags", "addresses"} {
 		_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.`+table+` WHERE kind IN (33534, 39003)`)
 		require.NoError(t, err)
@@ -196,7 +187,8 @@ func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
 		require.Equal(t, policy.MemberEmitBytes, c.Command.EmitBytes)
 		v, row := f.Execute(c)
 		require.Equal(t, policy.Verdict{}, v)
-		require.NotZero(t, f.CountPublished(row, nostr.KindGroupMembers, nostr.KindRelayMembers), "at once")
+		require.NotZero(t, f.CountPublished(row, nostr.KindGroupMembers, nostr.KindRelayMembers),
+			"must take effect immediately")
 		for _, m := range row.Messages {
 			require.LessOrEqual(t, len(m.Data), c.Size())
 		}
@@ -207,53 +199,50 @@ SELECT community_id, id, $1, 'owner' FROM ingest.channels`, storetest.Key("carol
 	c := f.Command(f.Community, "dave", nostr.KindJoinRequest, nostrtest.Channel(long))
 	_, row := f.Execute(c)
 	require.Equal(t, policy.MaxInlineMembers+1, stateEvent(f, long, nostr.KindGroupMembers).Tags.Count("p"),
-		"the longest that is signed at once")
+		"the longest list that is signed inline")
 	for _, m := range row.Messages {
 		require.LessOrEqual(t, len(m.Data), c.Size())
 	}
 }
 
-// The change that has the most signed fits into what a batch reserves for it, envelopes included.
 func TestEmitBudget_FitsLargestEdit(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	_, err := h.Admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 SELECT c.community_id, c.id, sha256(n::text::bytea), 'member' FROM ingest.channels c, generate_series(1, 2000) AS n`)
 	require.NoError(t, err)
-	h.must("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
+	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
 
 	escaped := func(n int) string { return strings.Repeat("\x01", n) }
 	c := h.Command(h.Community, "alice", nostr.KindEditMetadata, nostrtest.Channel("hall"),
-		nostrtest.Tag("archived", "false"),
-		nostrtest.Tag("name", escaped(256)), nostrtest.Tag("about", escaped(4096)), nostrtest.Tag("topic", escaped(4096)),
-		nostrtest.Tag("purpose", escaped(4096)), nostrtest.Tag("picture", escaped(2048)),
-		nostrtest.Tag("banner", escaped(2048)))
+		nostrtest.Tag("archived", "false"), nostrtest.Tag("name", escaped(256)), nostrtest.Tag("about", escaped(4096)),
+		nostrtest.Tag("topic", escaped(4096)), nostrtest.Tag("purpose", escaped(4096)),
+		nostrtest.Tag("picture", escaped(2048)), nostrtest.Tag("banner", escaped(2048)))
 	verdict, row := h.Execute(c)
 	require.Equal(t, policy.Verdict{}, verdict)
 	require.Len(t, emitted(t, row, nostr.KindMemberAdded), channel.MaxNotified)
-	require.LessOrEqual(t, row.Size(), c.Size()+policy.MaxEmitBytes, "with the state in two partitions")
+	require.LessOrEqual(t, row.Size(), c.Size()+policy.MaxEmitBytes, "state events count twice, once per partition")
 	for _, m := range row.Messages {
 		require.LessOrEqual(t, len(m.Data), c.Size())
 	}
 }
 
-// No message is committed that is larger than may be published, whoever asks for the change.
 func TestCommit_RejectsOversizedBusMessage(t *testing.T) {
-	h := newHall(t)
+	h := newChannelFixture(t)
 	rows, events := h.OutboxRows(), h.Count(`SELECT count(*) FROM ingest.events`)
 	h.LimitMessages(700)
-	var refused *txn.RejectedError
+	var rejected *txn.RejectedError
 	_, err := h.Events.Commit(t.Context(), []*policy.Candidate{
 		h.Command(h.Community, "alice", nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P("bob")),
 	})
-	require.ErrorAs(t, err, &refused)
+	require.ErrorAs(t, err, &rejected)
 	_, err = h.Directory.PutMember(t.Context(), h.Community, nostrtest.PubKey("dave"), policy.RoleAdmin)
-	require.ErrorAs(t, err, &refused)
-	require.Equal(t, policy.EmitTooLarge, refused.Verdict)
+	require.ErrorAs(t, err, &rejected)
+	require.Equal(t, policy.EmitTooLarge, rejected.Verdict)
 	require.NotContains(t, h.members(), "bob")
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.community_members WHERE role = 'admin'`))
 	require.Equal(t, rows, h.OutboxRows())
 	require.Equal(t, events, h.Count(`SELECT count(*) FROM ingest.events`))
 	h.LimitMessages(1 << 20)
-	h.must("alice", nostr.KindPutUser, storetest.P("bob"))
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
 	require.Equal(t, rows+1, h.OutboxRows())
 }

@@ -19,8 +19,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// An archived community is one that does not exist, for whoever writes, and for those who moderate
-// it.
 func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	other := f.NewCommunity("other.example", directory.AccessOpen)
@@ -59,7 +57,6 @@ func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 	f.MustAccept(f.Candidate("alice", nostrtest.Content("back")))
 }
 
-// Nothing commits after an archival under the version before it, whatever was on its way.
 func TestArchiveCommunity_WaitsForBatchesInFlight(t *testing.T) {
 	f := storetest.New(t)
 	var group errgroup.Group

@@ -18,7 +18,8 @@ import (
 const (
 	// Indexes: community_deletions_pkey, community_deletions_community_id_key.
 	sqlDeletion = `
-SELECT request_id, community_id, uuid::text, owner, hosts, requested_at, lease_until > '-infinity', removed, finished_at IS NOT NULL
+SELECT request_id, community_id, uuid::text, owner, hosts, requested_at, lease_until > '-infinity', removed,
+    finished_at IS NOT NULL
 FROM ingest.community_deletions WHERE request_id = $1 OR community_id = $2
 ORDER BY request_id = $1 DESC LIMIT 1`
 

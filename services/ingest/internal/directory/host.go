@@ -14,7 +14,8 @@ import (
 
 const (
 	// A host without a community is retired. Index: community_hosts_pkey.
-	sqlHosts = `SELECT host, coalesce(community_id, 0), is_primary FROM ingest.community_hosts WHERE host = ANY($1::text[])`
+	sqlHosts = `
+SELECT host, coalesce(community_id, 0), is_primary FROM ingest.community_hosts WHERE host = ANY($1::text[])`
 
 	// Index: community_hosts_community.
 	sqlCountHosts = `SELECT count(*) FROM ingest.community_hosts WHERE community_id = $1`

@@ -16,24 +16,24 @@ import (
 func TestHosts_AddRemoveAndLimit(t *testing.T) {
 	f := storetest.New(t)
 	f.NewCommunity("other.example", directory.AccessOpen)
-	made, err := f.Directory.CreateCommunity(t.Context(), directory.Spec{
+	created, err := f.Directory.CreateCommunity(t.Context(), directory.Spec{
 		Host: "three.example", Aliases: []string{"drei.example", "three.example"}, Name: "Three", Description: "The third.",
 		Access: directory.AccessOpen,
 	})
 	require.NoError(t, err)
-	require.Equal(t, []string{"three.example", "drei.example"}, made.Hosts)
-	require.Equal(t, "The third.", made.Description)
+	require.Equal(t, []string{"three.example", "drei.example"}, created.Hosts)
+	require.Equal(t, "The third.", created.Description)
 	id, err := f.Directory.CommunityByHost(t.Context(), "drei.example")
 	require.NoError(t, err)
-	require.Equal(t, made.ID, id)
+	require.Equal(t, created.ID, id)
 
-	for _, was := range []bool{true, false} {
-		added, err := f.Directory.AddHost(t.Context(), made.ID, "trois.example")
+	for _, want := range []bool{true, false} {
+		added, err := f.Directory.AddHost(t.Context(), created.ID, "trois.example")
 		require.NoError(t, err)
-		require.Equal(t, was, added)
+		require.Equal(t, want, added)
 	}
 	var taken *directory.HostError
-	_, err = f.Directory.AddHost(t.Context(), made.ID, "other.example")
+	_, err = f.Directory.AddHost(t.Context(), created.ID, "other.example")
 	require.ErrorAs(t, err, &taken)
 	require.False(t, taken.Retired)
 	_, err = f.Directory.CreateCommunity(t.Context(),
@@ -41,38 +41,38 @@ func TestHosts_AddRemoveAndLimit(t *testing.T) {
 	require.ErrorAs(t, err, &taken)
 	require.Equal(t, "trois.example", taken.Host)
 
-	require.ErrorIs(t, f.Directory.RemoveHost(t.Context(), made.ID, "three.example"), directory.ErrPrimaryHost)
+	require.ErrorIs(t, f.Directory.RemoveHost(t.Context(), created.ID, "three.example"), directory.ErrPrimaryHost)
 	require.ErrorIs(t, f.Directory.RemoveHost(t.Context(), f.Community, "trois.example"), txn.ErrNoCommunity)
-	require.NoError(t, f.Directory.RemoveHost(t.Context(), made.ID, "trois.example"))
-	require.ErrorIs(t, f.Directory.RemoveHost(t.Context(), made.ID, "trois.example"), txn.ErrNoCommunity)
+	require.NoError(t, f.Directory.RemoveHost(t.Context(), created.ID, "trois.example"))
+	require.ErrorIs(t, f.Directory.RemoveHost(t.Context(), created.ID, "trois.example"), txn.ErrNoCommunity)
 	c, retired, err := f.Directory.Host(t.Context(), "drei.example")
 	require.NoError(t, err)
 	require.False(t, retired)
-	require.Equal(t, made.UUID, c.UUID)
+	require.Equal(t, created.UUID, c.UUID)
 	c, retired, err = f.Directory.Host(t.Context(), "trois.example")
 	require.NoError(t, err)
 	require.False(t, retired)
 	require.Nil(t, c)
 
-	for n := len(made.Hosts); n < directory.MaxHosts; n++ {
-		_, err := f.Directory.AddHost(t.Context(), made.ID, fmt.Sprintf("n%d.example", n))
+	for n := len(created.Hosts); n < directory.MaxHosts; n++ {
+		_, err := f.Directory.AddHost(t.Context(), created.ID, fmt.Sprintf("n%d.example", n))
 		require.NoError(t, err)
 	}
-	_, err = f.Directory.AddHost(t.Context(), made.ID, "one-too-many.example")
+	_, err = f.Directory.AddHost(t.Context(), created.ID, "one-too-many.example")
 	require.ErrorIs(t, err, directory.ErrTooManyHosts)
 	require.Equal(t, directory.MaxHosts,
 		f.Count(fmt.Sprintf(`SELECT count(*) FROM ingest.community_hosts WHERE community_id = %d`,
-			made.ID)))
-	added, err := f.Directory.AddHost(t.Context(), made.ID, "drei.example")
+			created.ID)))
+	added, err := f.Directory.AddHost(t.Context(), created.ID, "drei.example")
 	require.NoError(t, err)
-	require.False(t, added, "to have it already is no harm")
+	require.False(t, added, "re-adding a host succeeds at the limit")
 }
 
 func TestCreateCommunity_ConcurrentRequestsCreateOnce(t *testing.T) {
 	f := storetest.New(t)
 	var group errgroup.Group
 	var mu sync.Mutex
-	ids, made := map[int64]bool{}, 0
+	ids, created := map[int64]bool{}, 0
 	for range 8 {
 		group.Go(func() error {
 			c, err := f.Directory.CreateCommunity(t.Context(),
@@ -81,15 +81,15 @@ func TestCreateCommunity_ConcurrentRequestsCreateOnce(t *testing.T) {
 			defer mu.Unlock()
 			ids[c.ID] = true
 			if c.Created {
-				made++
+				created++
 			}
 			return err
 		})
 	}
 	require.NoError(t, group.Wait())
 	require.Len(t, ids, 1)
-	require.Equal(t, 1, made)
-	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.communities`), "no community without a host is left behind")
+	require.Equal(t, 1, created)
+	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.communities`), "losing requests must roll back")
 	_, err := f.Directory.CommunityByHost(t.Context(), "missing.example")
 	require.ErrorIs(t, err, txn.ErrNoCommunity)
 }

@@ -11,7 +11,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// text runs a query for one text.
+// queryString runs a query that returns one string.
 func queryString(f *storetest.Fixture, query string) (text string) {
 	f.T.Helper()
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), query).Scan(&text))

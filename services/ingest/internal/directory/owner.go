@@ -24,7 +24,8 @@ WHERE m.pubkey = $1 AND m.role = 'owner'`
 
 	// Index: community_members_pkey.
 	sqlFirstOwner = `
-SELECT pubkey FROM ingest.community_members WHERE community_id = $1 AND role = 'owner' ORDER BY added_at, pubkey LIMIT 1`
+SELECT pubkey FROM ingest.community_members
+WHERE community_id = $1 AND role = 'owner' ORDER BY added_at, pubkey LIMIT 1`
 )
 
 var (

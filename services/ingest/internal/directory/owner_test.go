@@ -22,39 +22,42 @@ func TestTransferCommunity_ReplacesOwner(t *testing.T) {
 	f := storetest.New(t)
 	owner, bob, carol := nostrtest.PubKey("owner"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
 	role := func(k nostr.PubKey) string {
-		return queryString(f, fmt.Sprintf(`SELECT coalesce((SELECT role FROM ingest.community_members WHERE pubkey = '\x%s' AND community_id = %d), '')`, k, f.Community))
+		return queryString(f, fmt.Sprintf(`
+SELECT coalesce((SELECT role FROM ingest.community_members WHERE pubkey = '\x%s' AND community_id = %d), '')`,
+			k, f.Community))
 	}
 	_, err := f.Directory.TransferCommunity(t.Context(), f.Community, bob, &carol)
 	require.ErrorIs(t, err, directory.ErrOwnerConflict)
 	require.Empty(t, role(bob))
-	done, err := f.Directory.TransferCommunity(t.Context(), f.Community, bob, &owner)
+	result, err := f.Directory.TransferCommunity(t.Context(), f.Community, bob, &owner)
 	require.NoError(t, err)
-	require.True(t, done.Changed)
-	require.Equal(t, &owner, done.Previous)
+	require.True(t, result.Changed)
+	require.Equal(t, &owner, result.Previous)
 	require.Equal(t, []string{"owner", "member"}, []string{role(bob), role(owner)})
-	done, err = f.Directory.TransferCommunity(t.Context(), f.Community, bob, &owner)
+	result, err = f.Directory.TransferCommunity(t.Context(), f.Community, bob, &owner)
 	require.NoError(t, err)
-	require.False(t, done.Changed, "to ask again changes nothing")
+	require.False(t, result.Changed, "a repeated transfer is a no-op")
 
-	// A community that is made again for another owner goes to that one, and the one before stays an
-	// admin.
-	made, err := f.Directory.CreateCommunity(t.Context(),
-		directory.Spec{Host: "one.example", Access: directory.AccessOpen, Owner: &carol, Existing: directory.RotateOwner})
+	// RotateOwner transfers an existing community and demotes the previous owner to admin.
+	created, err := f.Directory.CreateCommunity(t.Context(), directory.Spec{
+		Host: "one.example", Access: directory.AccessOpen, Owner: &carol, Existing: directory.RotateOwner,
+	})
 	require.NoError(t, err)
-	require.False(t, made.Created)
-	require.Equal(t, &carol, made.Owner)
+	require.False(t, created.Created)
+	require.Equal(t, &carol, created.Owner)
 	require.Equal(t, []string{"owner", "admin"}, []string{role(carol), role(bob)})
-	_, err = f.Directory.CreateCommunity(t.Context(),
-		directory.Spec{Host: "one.example", Access: directory.AccessOpen, Owner: &carol, Existing: directory.RejectExisting})
+	_, err = f.Directory.CreateCommunity(t.Context(), directory.Spec{
+		Host: "one.example", Access: directory.AccessOpen, Owner: &carol, Existing: directory.RejectExisting,
+	})
 	require.ErrorIs(t, err, directory.ErrCommunityExists)
-	made, err = f.Directory.CreateCommunity(t.Context(),
+	created, err = f.Directory.CreateCommunity(t.Context(),
 		directory.Spec{Host: "one.example", Name: "other", Access: directory.AccessClosed, Owner: &bob})
 	require.NoError(t, err)
-	require.Equal(t, []string{"name", "access", "owner"}, made.Differences)
-	made, err = f.Directory.CreateCommunity(t.Context(),
+	require.Equal(t, []string{"name", "access", "owner"}, created.Differences)
+	created, err = f.Directory.CreateCommunity(t.Context(),
 		directory.Spec{Host: "one.example", Name: "one.example", Access: directory.AccessOpen, Owner: &carol})
 	require.NoError(t, err)
-	require.Empty(t, made.Differences)
+	require.Empty(t, created.Differences)
 
 	_, err = f.Moderation.Moderate(t.Context(), moderation.Request{Community: f.Community, Actor: carol},
 		moderation.BanPubKey(owner))
@@ -67,59 +70,60 @@ func TestTransferCommunity_ReplacesOwner(t *testing.T) {
 	}
 	disown()
 	_, err = f.Directory.TransferCommunity(t.Context(), f.Community, carol, &bob)
-	require.ErrorIs(t, err, directory.ErrNoOwner, "who is expected to own it does not")
-	done, err = f.Directory.TransferCommunity(t.Context(), f.Community, carol, nil)
+	require.ErrorIs(t, err, directory.ErrNoOwner, "an owner was expected but there is none")
+	result, err = f.Directory.TransferCommunity(t.Context(), f.Community, carol, nil)
 	require.NoError(t, err)
-	require.True(t, done.Changed)
-	require.Nil(t, done.Previous)
-	require.Equal(t, "owner", role(carol), "nobody was expected, and nobody is what there was")
+	require.True(t, result.Changed)
+	require.Nil(t, result.Previous)
+	require.Equal(t, "owner", role(carol), "an ownerless community can be transferred")
 	disown()
-	_, err = f.Directory.CreateCommunity(t.Context(),
-		directory.Spec{Host: "one.example", Access: directory.AccessOpen, Owner: &carol, Existing: directory.RotateOwner})
+	_, err = f.Directory.CreateCommunity(t.Context(), directory.Spec{
+		Host: "one.example", Access: directory.AccessOpen, Owner: &carol, Existing: directory.RotateOwner,
+	})
 	require.NoError(t, err)
-	require.Equal(t, "owner", role(carol), "one that belonged to nobody belongs to who is named")
+	require.Equal(t, "owner", role(carol), "RotateOwner assigns an ownerless community")
 }
 
-// However many calls come at once, nobody owns more communities than allowed.
 func TestOwnerQuota_ExactUnderConcurrency(t *testing.T) {
 	f := storetest.New(t)
 	f.Configure(func(c *storetest.Config) { c.MaxOwned = 3 })
 	alice := nostrtest.PubKey("alice")
 	var group errgroup.Group
-	var refused atomic.Int64
+	var rejected atomic.Int64
 	for n := range 8 {
 		group.Go(func() error {
 			_, err := f.Directory.CreateCommunity(t.Context(),
 				directory.Spec{Host: fmt.Sprintf("n%d.example", n), Access: directory.AccessOpen, Owner: &alice})
-			var many *directory.OwnerQuotaError
-			if errors.As(err, &many) {
-				refused.Add(1)
+			var quotaErr *directory.OwnerQuotaError
+			if errors.As(err, &quotaErr) {
+				rejected.Add(1)
 				return nil
 			}
 			return err
 		})
 	}
 	require.NoError(t, group.Wait())
-	require.EqualValues(t, 5, refused.Load())
-	var many *directory.OwnerQuotaError
+	require.EqualValues(t, 5, rejected.Load())
+	var quotaErr *directory.OwnerQuotaError
 	_, err := f.Directory.TransferCommunity(t.Context(), f.Community, alice, nil)
-	require.ErrorAs(t, err, &many)
+	require.ErrorAs(t, err, &quotaErr)
 	_, err = f.Directory.PutMember(t.Context(), f.Community, alice, policy.RoleOwner)
-	require.ErrorAs(t, err, &many)
-	_, err = f.Directory.CreateCommunity(t.Context(),
-		directory.Spec{Host: "one.example", Access: directory.AccessOpen, Owner: &alice, Existing: directory.RotateOwner})
-	require.ErrorAs(t, err, &many)
+	require.ErrorAs(t, err, &quotaErr)
+	_, err = f.Directory.CreateCommunity(t.Context(), directory.Spec{
+		Host: "one.example", Access: directory.AccessOpen, Owner: &alice, Existing: directory.RotateOwner,
+	})
+	require.ErrorAs(t, err, &quotaErr)
 	owned, err := f.Directory.ListOwned(t.Context(), alice)
 	require.NoError(t, err)
 	require.Len(t, owned, 3)
 	_, err = f.Directory.PutMember(t.Context(), owned[0].ID, alice, policy.RoleOwner)
-	require.NoError(t, err, "what it owns it may own")
+	require.NoError(t, err, "existing ownership is not counted twice")
 
-	// An archived one counts, one that is being deleted does not.
+	// An archived community counts against the quota, but one being deleted does not.
 	_, _, err = f.Directory.ArchiveCommunity(t.Context(), owned[0].ID, &alice)
 	require.NoError(t, err)
 	_, err = f.Directory.TransferCommunity(t.Context(), f.Community, alice, nil)
-	require.ErrorAs(t, err, &many)
+	require.ErrorAs(t, err, &quotaErr)
 	_, err = f.Directory.DeleteCommunity(t.Context(), directory.Ref{Host: owned[0].Host()}, alice, "request")
 	require.NoError(t, err)
 	_, err = f.Directory.TransferCommunity(t.Context(), f.Community, alice, nil)

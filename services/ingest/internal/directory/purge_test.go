@@ -19,14 +19,15 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// keptTables outlive their community, for a reason each.
+// keptTables lists the tables whose rows outlive their community.
 var keptTables = []string{
-	// so that who asks again hears what became of it; it names nothing that the community held
+	// Lets a repeated request report completion. It holds no content.
 	"ingest.community_deletions",
 	"commitlog.purges", // deleted when each service acknowledges
 }
 
-// communityTables are all tables of all schemas that keep something of communities.
+// communityTables returns the tables in all schemas that have a community_id column, except
+// keptTables.
 func communityTables(f *storetest.Fixture) []string {
 	f.T.Helper()
 	rows, err := f.Admin.Query(f.T.Context(), `
@@ -42,10 +43,10 @@ ORDER BY 1`)
 	return slices.DeleteFunc(all, func(t string) bool { return slices.Contains(keptTables, t) })
 }
 
-// column is a column that a row must have a value for.
+// column is a required column and its data type.
 type column struct{ name, kind string }
 
-// value is something that the column takes, different for each n.
+// value returns a valid value for the column in row n.
 func (c column) value(f *storetest.Fixture, community int64, n int) any {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d/%d", c.name, community, n))
 	switch c.name {
@@ -75,11 +76,11 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 	case "bigint", "integer", "smallint":
 		return n + 1
 	}
-	require.Fail(f.T, "no value for "+c.name+" "+c.kind, "teach this test a value, so that the table is filled")
+	require.Fail(f.T, "no value for "+c.name+" "+c.kind, "add a case to column.value")
 	return nil
 }
 
-// fill adds rows of a community to a table.
+// fillTable inserts generated rows for a community.
 func fillTable(f *storetest.Fixture, table string, community int64, rows int) error {
 	schema, name, _ := strings.Cut(table, ".")
 	found, err := f.Admin.Query(f.T.Context(), `
@@ -92,20 +93,21 @@ WHERE table_schema = $1 AND table_name = $2 AND is_nullable = 'NO' AND column_de
 	})
 	require.NoError(f.T, err)
 	for n := range rows {
-		names, places, args := []string{}, []string{}, []any{}
+		names, placeholders, args := []string{}, []string{}, []any{}
 		for i, c := range columns {
-			names, places = append(names, c.name), append(places, fmt.Sprintf("$%d", i+1))
+			names, placeholders = append(names, c.name), append(placeholders, fmt.Sprintf("$%d", i+1))
 			args = append(args, c.value(f, community, n))
 		}
 		if _, err := f.Admin.Exec(f.T.Context(),
-			"INSERT INTO "+table+" ("+strings.Join(names, ",")+") VALUES ("+strings.Join(places, ",")+")", args...); err != nil {
+			"INSERT INTO "+table+" ("+strings.Join(names, ",")+") VALUES ("+strings.Join(placeholders, ",")+")",
+			args...); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// rowsOf counts the rows of a community, by table.
+// rowCounts returns a community's row count per table.
 func rowCounts(f *storetest.Fixture, community int64) map[string]int {
 	f.T.Helper()
 	counts := map[string]int{}
@@ -115,7 +117,6 @@ func rowCounts(f *storetest.Fixture, community int64) map[string]int {
 	return counts
 }
 
-// archiveAndDelete has a community of owner deleted.
 func archiveAndDelete(f *storetest.Fixture, community int64, host, request string) {
 	f.T.Helper()
 	_, _, err := f.Directory.ArchiveCommunity(f.T.Context(), community, nil)
@@ -125,7 +126,7 @@ func archiveAndDelete(f *storetest.Fixture, community int64, host, request strin
 	require.False(f.T, d.Finished)
 }
 
-// drain drains until nothing is left to do, and returns how many steps that took.
+// purge runs all pending deletions to completion and returns the number of steps.
 func purge(f *storetest.Fixture, replica string, limit int) (steps int) {
 	f.T.Helper()
 	for {
@@ -144,18 +145,17 @@ func purge(f *storetest.Fixture, replica string, limit int) (steps int) {
 	}
 }
 
-// A table that keeps something of communities, in whichever schema, is emptied: a new one that
-// drains does not know, or whose schema lends no function, fails here.
+// This test fails if a new table with a community_id column is not purged.
 func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 	f := storetest.New(t)
 	other := f.NewCommunity("other.example", directory.AccessClosed)
 	const rows = 5
 	for _, community := range []int64{f.Community, other} {
-		require.NoError(t, fillTable(f, "ingest.channels", community, rows)) // others refer to them
+		require.NoError(t, fillTable(f, "ingest.channels", community, rows)) // other tables reference channels
 		for _, table := range communityTables(f) {
 			switch table {
 			case "ingest.channels":
-			case "ingest.community_hosts": // which has one, and keeps it from others
+			case "ingest.community_hosts": // already has a row
 			default:
 				require.NoError(t, fillTable(f, table, community, rows), table)
 			}
@@ -166,16 +166,14 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 	}
 	before := rowCounts(f, other)
 	archiveAndDelete(f, f.Community, "one.example", "request-1")
-	require.Greater(t, purge(f, "replica", 3), 40, "it goes in small steps")
+	require.Greater(t, purge(f, "replica", 3), 40, "the purge must proceed in small steps")
 	for table, n := range rowCounts(f, f.Community) {
 		require.Zero(t, n, table)
 	}
 	require.Zero(t, f.Count(fmt.Sprintf(`SELECT count(*) FROM ingest.communities WHERE id = %d`, f.Community)))
-	require.Equal(t, before, rowCounts(f, other), "nothing of another is touched")
+	require.Equal(t, before, rowCounts(f, other), "other communities must be unchanged")
 }
 
-// The statements go through indexes that begin with the community, however many rows of others
-// there are.
 func TestPurgeCommunity_UsesIndexes(t *testing.T) {
 	f := storetest.New(t)
 	conn, err := f.Events.Pool.Acquire(t.Context())
@@ -203,20 +201,20 @@ func TestPurgeCommunity_LeaseFailsOver(t *testing.T) {
 	require.Equal(t, 5, step.Removed)
 	none, err := f.Directory.PurgeCommunity(t.Context(), "second", time.Minute, 5)
 	require.NoError(t, err)
-	require.Empty(t, none.RequestID, "the first has it in hand")
+	require.Empty(t, none.RequestID, "the first replica holds the lease")
 	d, err := f.Directory.DeleteCommunity(t.Context(), directory.Ref{Host: "one.example"},
 		nostrtest.PubKey("owner"), "request-1")
 	require.NoError(t, err)
 	require.True(t, d.Started)
 	require.EqualValues(t, 5, d.Removed)
 
-	// It was killed; its lease ends.
+	// The first replica stalls and its lease expires.
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.community_deletions SET lease_until = now() - interval '1 second'`)
 	require.NoError(t, err)
 	step, err = f.Directory.PurgeCommunity(t.Context(), "second", time.Minute, 5)
 	require.NoError(t, err)
 	require.Equal(t, "request-1", step.RequestID)
-	// It was not dead, only late: it finishes nothing any more, and finds nothing to do.
+	// When the first replica resumes, it can neither finish nor continue.
 	finished, err := f.Directory.FinishDeletion(t.Context(), "request-1", "first")
 	require.NoError(t, err)
 	require.False(t, finished)
@@ -251,37 +249,37 @@ func TestDeleteCommunity_IdempotentAndRetiresHosts(t *testing.T) {
 	require.ErrorIs(t, remove(ref, owner, "request-2"), directory.ErrDeletionConflict)
 	require.ErrorIs(t, remove(ref, nostrtest.PubKey("mallory"), "request-1"), txn.ErrNoCommunity)
 	_, err = f.Directory.UnarchiveCommunity(t.Context(), f.Community, &owner)
-	require.ErrorIs(t, err, txn.ErrNoCommunity, "there is no way back")
+	require.ErrorIs(t, err, txn.ErrNoCommunity, "deletion cannot be undone")
 	_, err = f.Directory.PutMember(t.Context(), f.Community, nostrtest.PubKey("bob"), policy.RoleMember)
-	require.ErrorIs(t, err, txn.ErrNoCommunity, "no row is added any more")
+	require.ErrorIs(t, err, txn.ErrNoCommunity, "no rows can be added during deletion")
 
 	purge(f, "replica", 1000)
-	require.NoError(t, remove(ref, owner, "request-1"), "who asks again hears that it is done")
+	require.NoError(t, remove(ref, owner, "request-1"), "a repeated request succeeds after completion")
 	require.NoError(t, remove(directory.Ref{UUID: uuid}, owner, "request-1"))
 	require.ErrorIs(t, remove(ref, owner, "request-2"), txn.ErrNoCommunity)
 
-	// Its host is nobody's until it is released.
-	made := directory.Spec{Host: "one.example", Access: directory.AccessOpen}
+	// The host is unavailable until it is released.
+	spec := directory.Spec{Host: "one.example", Access: directory.AccessOpen}
 	var taken *directory.HostError
-	_, err = f.Directory.CreateCommunity(t.Context(), made)
+	_, err = f.Directory.CreateCommunity(t.Context(), spec)
 	require.ErrorAs(t, err, &taken)
 	require.True(t, taken.Retired)
 	_, err = f.Directory.CommunityByHost(t.Context(), "one.example")
 	require.ErrorIs(t, err, txn.ErrNoCommunity)
-	made.Owner, made.Existing = &owner, directory.RotateOwner
-	_, err = f.Directory.CreateCommunity(t.Context(), made)
+	spec.Owner, spec.Existing = &owner, directory.RotateOwner
+	_, err = f.Directory.CreateCommunity(t.Context(), spec)
 	require.ErrorAs(t, err, &taken)
-	made.Owner, made.Existing = nil, directory.KeepExisting
+	spec.Owner, spec.Existing = nil, directory.KeepExisting
 	_, err = f.Directory.CreateCommunity(t.Context(),
 		directory.Spec{Host: "new.example", Aliases: []string{"one.example"}, Access: directory.AccessOpen})
 	require.ErrorAs(t, err, &taken)
-	require.Equal(t, 0, f.Count(`SELECT count(*) FROM ingest.communities`), "nothing is made halfway")
-	for _, was := range []bool{true, false} {
+	require.Equal(t, 0, f.Count(`SELECT count(*) FROM ingest.communities`), "failed creations must leave no rows")
+	for _, want := range []bool{true, false} {
 		released, err := f.Directory.ReleaseHost(t.Context(), "one.example")
 		require.NoError(t, err)
-		require.Equal(t, was, released)
+		require.Equal(t, want, released)
 	}
-	again, err := f.Directory.CreateCommunity(t.Context(), made)
+	again, err := f.Directory.CreateCommunity(t.Context(), spec)
 	require.NoError(t, err)
 	require.True(t, again.Created)
 	require.NotEqual(t, f.Community, again.ID)
@@ -290,5 +288,5 @@ func TestDeleteCommunity_IdempotentAndRetiresHosts(t *testing.T) {
 	require.ErrorAs(t, err, &taken)
 	require.ErrorContains(t, err, "still has its community")
 	require.ErrorIs(t, remove(ref, owner, "request-1"), directory.ErrDeletionConflict,
-		"the id is that of the community before")
+		"the request ID belongs to the previous community")
 }

@@ -18,7 +18,8 @@ const (
 	sqlUpdateCommunity = `
 WITH old AS (SELECT access, agents FROM ingest.communities WHERE id = $1)
 UPDATE ingest.communities c
-SET name = coalesce($2, c.name), description = coalesce($6, c.description), access = coalesce($3, c.access), unknown_kinds = coalesce($4, c.unknown_kinds),
+SET name = coalesce($2, c.name), description = coalesce($6, c.description), access = coalesce($3, c.access),
+    unknown_kinds = coalesce($4, c.unknown_kinds),
     agents = coalesce($5, c.agents)
 FROM old WHERE c.id = $1
 RETURNING c.access <> old.access OR c.agents <> old.agents`

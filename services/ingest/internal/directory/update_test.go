@@ -23,41 +23,39 @@ func TestACLVersion_ChangesOnlyWithAccess(t *testing.T) {
 	}
 	name := "renamed"
 	require.EqualValues(t, 1, version(f.Directory.UpdateCommunity(t.Context(), f.Community,
-		directory.Update{Name: &name})),
-		"a name is no access")
+		directory.Update{Name: &name})), "renaming does not affect access")
 	require.EqualValues(t, 1, version(f.Directory.UpdateCommunity(t.Context(), f.Community,
-		directory.Update{Access: new(directory.AccessOpen)})), "it is open already")
+		directory.Update{Access: new(directory.AccessOpen)})), "already open")
 	require.EqualValues(t, 2, version(f.Directory.UpdateCommunity(t.Context(), f.Community,
 		directory.Update{Access: new(directory.AccessClosed)})))
 	require.EqualValues(t, 3, version(f.Directory.PutMember(t.Context(), f.Community, bob, "member")))
 	require.EqualValues(t, 3, version(f.Directory.PutMember(t.Context(), f.Community, bob, "member")))
 	require.EqualValues(t, 4, version(f.Directory.PutMember(t.Context(), f.Community, bob, "admin")))
-	for _, was := range []bool{true, false} {
-		done, err := f.Directory.RemoveMember(t.Context(), f.Community, bob)
+	for _, want := range []bool{true, false} {
+		result, err := f.Directory.RemoveMember(t.Context(), f.Community, bob)
 		require.NoError(t, err)
-		require.Equal(t, directory.Removal{ACLVersion: 5, Removed: was}, done)
+		require.Equal(t, directory.Removal{ACLVersion: 5, Removed: want}, result)
 	}
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.communities WHERE name = 'renamed' AND access = 'closed'`))
 }
 
-// A community is closed to its members: one that has none would be closed to everybody.
 func TestUpdateCommunity_CannotCloseWithoutMembers(t *testing.T) {
 	f := storetest.New(t)
-	made, err := f.Directory.CreateCommunity(t.Context(),
+	created, err := f.Directory.CreateCommunity(t.Context(),
 		directory.Spec{Host: "nobody.example", Access: directory.AccessOpen})
 	require.NoError(t, err)
-	_, err = f.Directory.UpdateCommunity(t.Context(), made.ID,
+	_, err = f.Directory.UpdateCommunity(t.Context(), created.ID,
 		directory.Update{Access: new(directory.AccessClosed), Name: new("renamed")})
 	require.ErrorIs(t, err, directory.ErrNoMembers)
-	require.Zero(t, f.Count(fmt.Sprintf(`SELECT count(*) FROM ingest.communities WHERE id = %d AND (name = 'renamed' OR access = 'closed')`, made.ID)),
-		"what is refused changes nothing")
-	_, err = f.Directory.PutMember(t.Context(), made.ID, nostrtest.PubKey("alice"), policy.RoleOwner)
+	require.Zero(t, f.Count(fmt.Sprintf(`
+SELECT count(*) FROM ingest.communities WHERE id = %d AND (name = 'renamed' OR access = 'closed')`, created.ID)),
+		"a rejected update must roll back")
+	_, err = f.Directory.PutMember(t.Context(), created.ID, nostrtest.PubKey("alice"), policy.RoleOwner)
 	require.NoError(t, err)
-	_, err = f.Directory.UpdateCommunity(t.Context(), made.ID, directory.Update{Access: new(directory.AccessClosed)})
+	_, err = f.Directory.UpdateCommunity(t.Context(), created.ID, directory.Update{Access: new(directory.AccessClosed)})
 	require.NoError(t, err)
 }
 
-// A community that takes only the kinds of the registry refuses others until it takes them again.
 func TestUpdateCommunity_RestrictsUnknownKinds(t *testing.T) {
 	f := storetest.New(t)
 	unknown := func(content string) *policy.Candidate {
@@ -66,7 +64,7 @@ func TestUpdateCommunity_RestrictsUnknownKinds(t *testing.T) {
 	set := func(to string) {
 		version, err := f.Directory.UpdateCommunity(t.Context(), f.Community, directory.Update{UnknownKinds: &to})
 		require.NoError(t, err)
-		require.EqualValues(t, 1, version, "nothing of it is access")
+		require.EqualValues(t, 1, version, "this change must not bump the ACL version")
 	}
 	f.MustAccept(unknown("at first"))
 	set(directory.UnknownKindsRegistryOnly)
@@ -79,8 +77,6 @@ func TestUpdateCommunity_RestrictsUnknownKinds(t *testing.T) {
 	f.MustAccept(unknown("again"))
 }
 
-// TestWhatIsRevokedFromAll has gateways look at everybody's sockets when they may have lost what
-// let them in.
 func TestAccessChange_RevokesAllConnections(t *testing.T) {
 	f := storetest.New(t)
 	revocations := f.RecordRevocations()
@@ -100,7 +96,7 @@ func TestAccessChange_RevokesAllConnections(t *testing.T) {
 	*revocations = nil
 	before := f.ACLVersion(f.Community)
 	require.NoError(t, f.Directory.RemoveHost(t.Context(), f.Community, "alias.example"))
-	require.Greater(t, f.ACLVersion(f.Community), before, "or a replica that is behind would be believed")
+	require.Greater(t, f.ACLVersion(f.Community), before, "gateways need a new version to detect stale lookups")
 	require.Equal(t, []txn.Revocation{all()}, *revocations)
 	*revocations = nil
 	before = f.ACLVersion(f.Community)

@@ -19,7 +19,8 @@ const (
 	// system identifier is cheap to read, and can change when the pool reconnects.
 	sqlTransaction = `
 SELECT pg_current_xact_id()::text::bigint, (SELECT system_identifier FROM pg_control_system()),
-    (extract(epoch FROM transaction_timestamp()) * 1000000)::bigint, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint`
+    (extract(epoch FROM transaction_timestamp()) * 1000000)::bigint,
+        (extract(epoch FROM clock_timestamp()) * 1000000)::bigint`
 
 	// Returns the current time in Unix microseconds.
 	sqlClock = `SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint`

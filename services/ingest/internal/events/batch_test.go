@@ -20,7 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// clock returns the time by the database, in microseconds since the Unix epoch.
+// databaseTime returns the database's time in Unix microseconds.
 func databaseTime(f *storetest.Fixture) (now int64) {
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), events.SQLClock).Scan(&now))
 	return now
@@ -30,9 +30,8 @@ func TestCommit_StoresRowsAndFillsHeaders(t *testing.T) {
 	f := storetest.New(t)
 	f.MustAccept(f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("general"))...))
 	note := f.Candidate("alice", nostrtest.Content("hello"), nostrtest.Tag("t", "a"), nostrtest.Tag("t", "a", "again"),
-		nostrtest.Tag("t", "b"), nostrtest.Tag("T", "a"), nostrtest.Tag("e"), nostrtest.Tag("title", "no letter"),
-		nostrtest.Tag("r", padded("http://")),
-		nostrtest.Tag("x", ""), nostrtest.Tag("n", "a\x00b"))
+		nostrtest.Tag("t", "b"), nostrtest.Tag("T", "a"), nostrtest.Tag("e"), nostrtest.Tag("title", "not indexed"),
+		nostrtest.Tag("r", padded("http://")), nostrtest.Tag("x", ""), nostrtest.Tag("n", "a\x00b"))
 	note.Traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	chat := f.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("general"), nostrtest.Tag("expiration", "1800000000"))
 	verdicts, row := f.Commit(note, chat)
@@ -61,7 +60,7 @@ func TestCommit_StoresRowsAndFillsHeaders(t *testing.T) {
 		"t=a", "t=b", "T=a", "r=" + string(postgres.TagKey(padded("http://"))), "x=", "n=a\x00b",
 	}, got)
 
-	// The headers.
+	// Check the envelope headers.
 	global, local := placement.Partition(f.Community, "", storetest.Partitions),
 		placement.Partition(f.Community, "general", storetest.Partitions)
 	require.NotEqual(t, global, local, "the test needs two partitions")
@@ -88,7 +87,7 @@ func TestCommit_StoresRowsAndFillsHeaders(t *testing.T) {
 	require.Equal(t, xid, h.GetCommitXid())
 	require.Equal(t, system, h.GetDatabaseId())
 	require.Equal(t, row.CreatedAt.UnixMicro(), h.GetBegunAt())
-	require.Greater(t, h.GetAuthorizedAt(), h.GetBegunAt(), "after the locks and what was claimed")
+	require.Greater(t, h.GetAuthorizedAt(), h.GetBegunAt(), "authorized_at must follow the locks and reservations")
 	require.Equal(t, h.GetAuthorizedAt(), sent[local][0].GetHeader().GetAuthorizedAt())
 	require.Equal(t, note.Traceparent, h.GetTraceparent())
 	h = sent[local][0].GetHeader()
@@ -125,7 +124,7 @@ func TestCommit_DetectsDuplicates(t *testing.T) {
 	require.Nil(t, row, "nothing stored, nothing to publish")
 	f.RequireStored(first, second)
 
-	// The same event in another community is another event.
+	// Duplicates are detected per community.
 	other := f.NewCommunity("two.example", directory.AccessOpen)
 	f.MustAccept(f.CandidateIn(other, "alice", nostrtest.Content("1")))
 }
@@ -142,10 +141,10 @@ func TestCommit_KeepsNewestReplaceable(t *testing.T) {
 	require.Equal(t, policy.Duplicate, f.Submit(middle))
 	f.MustAccept(recent)
 	f.RequireStored(recent)
-	require.Equal(t, policy.Superseded, f.Submit(middle), "a version that was replaced does not come back")
+	require.Equal(t, policy.Superseded, f.Submit(middle), "a replaced version must not be restored")
 	f.RequireStored(recent)
 
-	// On a tie the lowest id wins, whatever comes first.
+	// On a tie the lower ID wins, regardless of arrival order.
 	a, b := at(4, "a"), at(4, "b")
 	low, high := a, b
 	if strings.Compare(storetest.HexID(a), storetest.HexID(b)) > 0 {
@@ -155,7 +154,7 @@ func TestCommit_KeepsNewestReplaceable(t *testing.T) {
 	require.Equal(t, policy.Superseded, f.Submit(high))
 	f.RequireStored(low)
 
-	// Another kind, another author and another community are other addresses.
+	// Kind, author and community are all part of the address.
 	others := []*policy.Candidate{
 		f.Candidate("alice", nostrtest.Kind(10003)), f.Candidate("bob", nostrtest.Kind(10002)),
 		f.CandidateIn(f.NewCommunity("two.example", directory.AccessOpen), "alice", nostrtest.Kind(10002)),
@@ -229,14 +228,13 @@ func TestCommit_ConstraintViolationIsPermanent(t *testing.T) {
 	f.MustAccept(good)
 }
 
-// An event that had to wait, for a change of who is a member or for another event, counts as
-// committed after the wait: what ended meanwhile is over for it.
+// Access that expires while an event waits for a lock must not apply to that event.
 func TestCommit_AuthorizedAtFollowsLockWaits(t *testing.T) {
 	for event, wait := range map[string]func(f *storetest.Fixture, c *policy.Candidate) (release func()){
 		"advisory": func(f *storetest.Fixture, _ *policy.Candidate) func() {
 			return f.HoldLock(txn.CommunityLock(f.Community), true)
 		},
-		"transactionid": func(f *storetest.Fixture, c *policy.Candidate) func() { // of somebody who stores the same event
+		"transactionid": func(f *storetest.Fixture, c *policy.Candidate) func() { // a concurrent insert of the same event
 			tx, err := f.Admin.Begin(f.T.Context())
 			require.NoError(f.T, err)
 			_, err = tx.Exec(f.T.Context(), events.SQLReserveIDs, []int64{f.Community}, [][]byte{c.Event.ID[:]},
@@ -268,7 +266,6 @@ func TestCommit_AuthorizedAtFollowsLockWaits(t *testing.T) {
 	}
 }
 
-// What is not stored says as well when it was judged.
 func TestReadState_SetsReadAt(t *testing.T) {
 	f := storetest.New(t)
 	before := databaseTime(f)

@@ -13,8 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// BenchmarkCommit stores batches of channel messages of 500 bytes with two tags, over one
-// connection at a time, and reports events per second.
+// BenchmarkCommit measures throughput on one connection for 500-byte channel messages with two
+// tags.
 func BenchmarkCommit(b *testing.B) {
 	for _, size := range []int{1, 8, 64, 256, 1024} {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
@@ -24,12 +24,12 @@ func BenchmarkCommit(b *testing.B) {
 			for i := range 10 {
 				f.MustAccept(f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("c"+strconv.Itoa(i)))...))
 			}
-			// Signed once; every round gets ids of its own, which nobody looks at here.
+			// Sign once and vary the IDs in each round. Commit does not verify them.
 			template := make([]*policy.Candidate, size)
 			for i := range template {
 				template[i] = f.Candidate("author "+strconv.Itoa(i%50), nostrtest.Kind(9),
-					nostrtest.Channel("c"+strconv.Itoa(i%10)),
-					nostrtest.Tag("p", strings.Repeat("a", 64)), nostrtest.Content(strings.Repeat("x", 120)+strconv.Itoa(i)))
+					nostrtest.Channel("c"+strconv.Itoa(i%10)), nostrtest.Tag("p", strings.Repeat("a", 64)),
+					nostrtest.Content(strings.Repeat("x", 120)+strconv.Itoa(i)))
 			}
 			round := 0
 			for b.Loop() {
@@ -53,8 +53,8 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
-// BenchmarkCommitAbout is BenchmarkCommit of events that are about a message: replies, with the
-// summaries of their threads, and reactions that follow it into its channel.
+// BenchmarkCommit_WithTargets measures replies, including thread summaries, and reactions that
+// inherit their channel.
 func BenchmarkCommit_WithTargets(b *testing.B) {
 	const size, channels = 256, 10
 	f := storetest.New(b).WithKey()
@@ -74,7 +74,7 @@ func BenchmarkCommit_WithTargets(b *testing.B) {
 			return newReaction(f, "author "+strconv.Itoa(i), "+", storetest.E(target))
 		},
 	} {
-		round := 0 // over all runs
+		round := 0 // shared across runs to keep IDs unique
 		b.Run(name, func(b *testing.B) {
 			list := make([]*policy.Candidate, size)
 			for i := range list {

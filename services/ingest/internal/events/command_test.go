@@ -19,17 +19,16 @@ import (
 
 func TestPruneCommands_KeepsReplayableIDs(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	v, _ := f.Execute(f.Command(f.Community, "owner", nostr.KindRelayAddMember, storetest.P("alice")))
+	v := f.Submit(f.Command(f.Community, "owner", nostr.KindRelayAddMember, storetest.P("alice")))
 	require.True(t, v.Accepted())
 	n, err := f.Events.PruneCommands(t.Context(), time.Now(), 10)
 	require.NoError(t, err)
-	require.Zero(t, n, "it could be sent again")
+	require.Zero(t, n, "the command can still be replayed")
 	n, err = f.Events.PruneCommands(t.Context(), time.Now().Add(policy.CommandRetention+time.Second), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 }
 
-// Nor for those who would moderate and are no moderators.
 func TestPrecheck_UnauthorizedTakesNoExclusiveLock(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -19,8 +19,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// TestConcurrentVersions commits 64 versions of each of many addresses on two replicas at once, in
-// batches that hold one version of each.
 func TestCommit_NewestConcurrentVersionWins(t *testing.T) {
 	const versions, addresses = 64, 20
 	f := storetest.New(t)
@@ -29,8 +27,7 @@ func TestCommit_NewestConcurrentVersionWins(t *testing.T) {
 	for i := range versions {
 		for d := range addresses {
 			v := f.Candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", strconv.Itoa(d)),
-				nostrtest.Tag("t", strconv.Itoa(i)),
-				nostrtest.CreatedAt(int64(i/2)), nostrtest.Content(strconv.Itoa(i)))
+				nostrtest.Tag("t", strconv.Itoa(i)), nostrtest.CreatedAt(int64(i/2)), nostrtest.Content(strconv.Itoa(i)))
 			batches[i] = append(batches[i], v)
 			if best[d] == nil || events.Newer(v.Event.CreatedAt, v.Event.ID, best[d].Event.CreatedAt, best[d].Event.ID) {
 				best[d] = v
@@ -57,8 +54,6 @@ func TestCommit_NewestConcurrentVersionWins(t *testing.T) {
 	f.RequireStored(best...)
 }
 
-// TestVersionWaitsForTheOneBefore lets a newer version commit while another one is being decided
-// on.
 func TestCommit_WaitsForConcurrentVersion(t *testing.T) {
 	f := storetest.New(t)
 	at := func(created int64) *policy.Candidate {
@@ -86,7 +81,8 @@ func TestCommit_WaitsForConcurrentVersion(t *testing.T) {
 func TestCommit_AcceptsConcurrentDuplicatesOnce(t *testing.T) {
 	f := storetest.New(t)
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
-	// Both replicas get the same events, in opposite order: locks are taken in an order of their own.
+	// The replicas get the events in opposite orders, which would deadlock if rows were locked in
+	// batch order.
 	var batch, reversed []*policy.Candidate
 	for i := range 100 {
 		kind := nostrtest.Kind(1)
@@ -111,12 +107,10 @@ func TestCommit_AcceptsConcurrentDuplicatesOnce(t *testing.T) {
 		})
 	}
 	require.NoError(t, group.Wait())
-	require.Equal(t, len(batch), accepted[0]+accepted[1], "each accepted once")
+	require.Equal(t, len(batch), accepted[0]+accepted[1], "each event must be accepted exactly once")
 	f.RequireStored(batch...)
 }
 
-// TestDeletionRacesItsTarget runs a deletion and the insertion of its target at the same moment on
-// two replicas: whatever comes first, the target is gone in the end.
 func TestDeletion_WinsRaceWithTarget(t *testing.T) {
 	f := storetest.New(t)
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
@@ -152,8 +146,6 @@ func TestDeletion_WinsRaceWithTarget(t *testing.T) {
 	require.Equal(t, 40, f.Count(`SELECT count(*) FROM ingest.events`))
 }
 
-// TestDeletionWaitsForBatchesInFlight proves the exclusion itself: while a batch of the community
-// holds its lock, a deletion waits, and the other way round.
 func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 	f := storetest.New(t)
 	target := f.Candidate("alice", nostrtest.Content("target"))
@@ -175,16 +167,15 @@ func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 		done <- err
 	}()
 	f.AwaitWaiters("advisory", 1)
-	// Batches of other communities and batches that share do not wait.
+	// Other communities are not blocked.
 	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", directory.AccessOpen), "alice"))
 	release()
 	require.NoError(t, <-done)
 	f.RequireStored(request, f.CandidateIn(2, "alice"))
 }
 
-// TestNothingCommitsUnderAnOlderVersion removes and adds a member while batches are committed on
-// two replicas, and then holds every event against the history of versions: an event with version v
-// was committed before version v+1 was.
+// Two replicas commit while a member is repeatedly removed and re-added. Every event with ACL
+// version v must have committed before version v+1 did.
 func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 	f := storetest.New(t)
 	closed := f.NewCommunity("closed.example", directory.AccessClosed)
@@ -222,8 +213,7 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 			return nil
 		})
 	}
-	// removed maps the version of each removal to a snapshot taken right after it: what that snapshot
-	// does not see was committed later.
+	// removals maps each removal's ACL version to a snapshot taken just after it.
 	type snapshot struct {
 		xmax uint64
 		text string
@@ -241,14 +231,14 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 	}
 	stop()
 	require.NoError(t, writers.Wait())
-	refused, checked := 0, 0
+	rejected, checked := 0, 0
 	for _, o := range outcomes {
 		if !o.accepted {
-			refused++
+			rejected++
 			continue
 		}
 		for version, s := range removals {
-			require.NotEqual(t, version, o.version, "accepted in a state where the author was no member")
+			require.NotEqual(t, version, o.version, "event accepted while its author was not a member")
 			if o.version >= version {
 				continue
 			}
@@ -258,11 +248,10 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 				"an event of version %d was committed after the removal that made version %d", o.version, version)
 		}
 	}
-	t.Logf("%d events, %d refused, %d comparisons", len(outcomes), refused, checked)
+	t.Logf("%d events, %d rejected, %d comparisons", len(outcomes), rejected, checked)
 	require.NotZero(t, checked)
 }
 
-// TestRemovalWaitsForBatchesInFlight holds a batch between reading and commit.
 func TestModify_WaitsForBatchesInFlight(t *testing.T) {
 	f := storetest.New(t)
 	release := f.HoldLock(txn.CommunityLock(f.Community), false)

@@ -24,14 +24,14 @@ func TestDeletion_ByID(t *testing.T) {
 	f.MustAccept(request)
 	f.RequireStored(kept, other, request)
 
-	for _, gone := range []*policy.Candidate{mine, early} {
-		require.Equal(t, policy.Deleted, f.Submit(gone))
+	for _, erased := range []*policy.Candidate{mine, early} {
+		require.Equal(t, policy.Deleted, f.Submit(erased))
 	}
-	require.Equal(t, policy.Duplicate, f.Submit(other), "a request binds only its author's events")
+	require.Equal(t, policy.Duplicate, f.Submit(other), "a deletion applies only to its author's events")
 	require.Equal(t, policy.Duplicate, f.Submit(request))
 	f.RequireStored(kept, other, request)
 
-	// In another community nothing was deleted.
+	// The tombstone does not apply to other communities.
 	second := f.NewCommunity("two.example", directory.AccessOpen)
 	f.MustAccept(f.CandidateIn(second, "alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"),
 		nostrtest.Tag("r", padded("http://"))))
@@ -52,7 +52,7 @@ func TestDeletion_CannotBeDeleted(t *testing.T) {
 	second := f.Candidate("alice", storetest.Deletion(storetest.E(first))...)
 	f.MustAccept(note, first, second)
 	f.RequireStored(first, second)
-	// Nor one that comes later.
+	// A tombstone does not block a deletion that arrives later, either.
 	third := f.Candidate("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("third"))...)
 	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(third))...), third)
 }
@@ -75,13 +75,13 @@ func TestDeletion_ByAddress(t *testing.T) {
 	f.RequireStored(later, otherD, bobs, request)
 
 	require.Equal(t, policy.Deleted, f.Submit(mine))
-	require.Equal(t, policy.Deleted, f.Submit(article("alice", "x", 5)), "every version up to the request")
+	require.Equal(t, policy.Deleted, f.Submit(article("alice", "x", 5)), "all older versions are covered")
 	require.Equal(t, policy.Deleted, f.Submit(article("alice", "later", nostrtest.Epoch)),
-		"covered, though a newer version stays")
+		"covered even though a newer version is stored")
 	revived := article("alice", "x", nostrtest.Epoch+1)
 	f.MustAccept(revived)
 
-	// An earlier request does not take back what a later one covers.
+	// An older request does not shorten the tombstone.
 	f.MustAccept(f.Candidate("alice", nostrtest.Kind(5), nostrtest.CreatedAt(3), aTag("alice", "30023", "x")))
 	require.Equal(t, policy.Deleted, f.Submit(article("alice", "x", 6)))
 }
@@ -108,17 +108,17 @@ func TestDeletion_SharesBatchWithOtherAuthors(t *testing.T) {
 	verdicts, row := f.Commit(request, bobs)
 	require.Equal(t, []policy.Verdict{{}, {}}, verdicts)
 	for _, list := range storetest.Envelopes(t, row) {
-		require.Len(t, list, 2, "requests are passed on like all events")
+		require.Len(t, list, 2, "the request must be published")
 	}
 	f.RequireStored(request, bobs)
 }
 
-// A gift wrap's author has thrown the key away, so the recipient may have it deleted (NIP-59),
-// before it comes too.
+// A gift wrap is signed with a one-time key, so its recipient can delete it (NIP-59), even in
+// advance.
 func TestDeletion_ByGiftWrapRecipient(t *testing.T) {
 	f := storetest.New(t)
 	wrap := func(content string, opts ...nostrtest.Option) *policy.Candidate {
-		return f.Candidate("throw-away",
+		return f.Candidate("one-time",
 			append(opts, nostrtest.Kind(1059), nostrtest.Content(content),
 				nostrtest.Tag("p", nostrtest.PubKey("alice").String()))...)
 	}
@@ -130,18 +130,17 @@ func TestDeletion_ByGiftWrapRecipient(t *testing.T) {
 	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine), storetest.E(early), storetest.E(note))...)
 	f.MustAccept(request)
 	f.RequireStored(kept, note, outsider, request)
-	for _, gone := range []*policy.Candidate{mine, early} {
-		require.Equal(t, policy.Deleted, f.Submit(gone))
+	for _, erased := range []*policy.Candidate{mine, early} {
+		require.Equal(t, policy.Deleted, f.Submit(erased))
 	}
 	require.Equal(t, policy.Duplicate, f.Submit(kept))
 	require.Equal(t, policy.Duplicate, f.Submit(note))
 
 	second := f.NewCommunity("two.example", directory.AccessOpen)
-	f.MustAccept(f.CandidateIn(second, "throw-away", nostrtest.Kind(1059), nostrtest.Content("mine"),
+	f.MustAccept(f.CandidateIn(second, "one-time", nostrtest.Kind(1059), nostrtest.Content("mine"),
 		nostrtest.Tag("p", nostrtest.PubKey("alice").String())))
 }
 
-// What one request covers is read while the community waits: it has to be split.
 func TestDeletion_RejectsOversizedTargets(t *testing.T) {
 	f := storetest.New(t)
 	large := func(name string, opts ...nostrtest.Option) *policy.Candidate {
@@ -149,33 +148,32 @@ func TestDeletion_RejectsOversizedTargets(t *testing.T) {
 	}
 	one, two, three := large("one"), large("two"), large("three")
 	article := large("article", nostrtest.Kind(30023), nostrtest.Tag("d", "x"))
-	neighbour := f.Candidate("bob")
+	neighbor := f.Candidate("bob")
 	f.MustAccept(one, two, three, article)
 	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 25_000 })
 
 	request := f.Candidate("alice", storetest.Deletion(storetest.E(one), storetest.E(two), storetest.E(three))...)
 	require.Equal(t, policy.DeletionTooLarge, f.Submit(request))
-	verdicts, _ := f.Commit(request, neighbour)
+	verdicts, _ := f.Commit(request, neighbor)
 	require.Equal(t, []policy.Verdict{policy.DeletionTooLarge, {}}, verdicts)
-	f.RequireStored(one, two, three, article, neighbour)
+	f.RequireStored(one, two, three, article, neighbor)
 
-	// Nothing remains of it: it may come again when there is less to do.
+	// The rejected request left no ID behind, so it succeeds once fewer targets remain.
 	part := f.Candidate("alice", storetest.Deletion(storetest.E(one), storetest.E(two))...)
 	f.MustAccept(part)
 	f.MustAccept(request)
-	f.RequireStored(article, neighbour, part, request)
+	f.RequireStored(article, neighbor, part, request)
 
 	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 5_000 })
 	byAddress := f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...)
 	require.Equal(t, policy.DeletionTooLarge, f.Submit(byAddress))
-	f.RequireStored(article, neighbour, part, request)
+	f.RequireStored(article, neighbor, part, request)
 	before := f.Candidate("alice",
 		storetest.Deletion(aTag("alice", "30023", "x"), nostrtest.CreatedAt(nostrtest.Epoch-1))...)
 	f.MustAccept(before)
-	f.RequireStored(article, neighbour, part, request, before)
+	f.RequireStored(article, neighbor, part, request, before)
 }
 
-// A deletion without an h tag belongs to the channel of what it deletes.
 func TestDeletion_InheritsTargetChannel(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
@@ -185,8 +183,8 @@ func TestDeletion_InheritsTargetChannel(t *testing.T) {
 	article := f.Candidate("alice", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Channel("general"))
 	bobs := f.Chat("bob", "general", "mine")
 	f.MustAccept(note, message, hidden, article, bobs)
-	loose := newReaction(f, "alice", "+", storetest.E(bobs))
-	f.MustAccept(loose)
+	untagged := newReaction(f, "alice", "+", storetest.E(bobs))
+	f.MustAccept(untagged)
 	_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.channel_members`)
 	require.NoError(t, err)
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET acl_version = CASE h WHEN 'secret' THEN 7 ELSE 1 END`)
@@ -197,21 +195,22 @@ func TestDeletion_InheritsTargetChannel(t *testing.T) {
 		h       string
 		version uint64
 	}{
-		{"of another's message", f.Candidate("alice", storetest.Deletion(storetest.E(bobs))...), "", 0},
+		{"another user's message", f.Candidate("alice", storetest.Deletion(storetest.E(bobs))...), "", 0},
 		{
-			"of what is not here", f.Candidate("alice", storetest.Deletion(nostrtest.Tag("e", strings.Repeat("ab", 32)))...), "",
+			"missing target", f.Candidate("alice", storetest.Deletion(nostrtest.Tag("e", strings.Repeat("ab", 32)))...), "",
 			0,
 		},
 		{
-			"of a reaction that has followed its target", f.Candidate("alice", storetest.Deletion(storetest.E(loose))...),
+			"reaction with an inherited channel", f.Candidate("alice", storetest.Deletion(storetest.E(untagged))...),
 			"general", 1,
 		},
 		{
-			"of a note and a message", f.Candidate("alice",
-				storetest.Deletion(storetest.E(bobs), storetest.E(note), storetest.E(message))...), "general", 1,
+			"global note and channel message",
+			f.Candidate("alice", storetest.Deletion(storetest.E(bobs), storetest.E(note), storetest.E(message))...), "general",
+			1,
 		},
 		{"by address", f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...), "general", 1},
-		{"where the author was a member once", f.Candidate("owner", storetest.Deletion(storetest.E(hidden))...), "secret", 7},
+		{"author is a former member", f.Candidate("owner", storetest.Deletion(storetest.E(hidden))...), "secret", 7},
 	} {
 		verdicts, row := f.Commit(c.request)
 		require.Equal(t, []policy.Verdict{{}}, verdicts, c.name)

@@ -14,17 +14,18 @@ import (
 func TestEnsurePartitions_CreatesMonthlyTables(t *testing.T) {
 	f := storetest.New(t)
 	from := time.Date(2023, time.November, 30, 23, 59, 0, 0, time.UTC)
-	made, err := f.Events.EnsurePartitions(t.Context(), from, 3)
+	created, err := f.Events.EnsurePartitions(t.Context(), from, 3)
 	require.NoError(t, err)
-	require.Equal(t, 6, made, "events and tags of three months")
-	made, err = f.Events.EnsurePartitions(t.Context(), from, 3)
+	require.Equal(t, 6, created, "events and tags of three months")
+	created, err = f.Events.EnsurePartitions(t.Context(), from, 3)
 	require.NoError(t, err)
-	require.Zero(t, made)
+	require.Zero(t, created)
 
 	f.MustAccept(f.Candidate("alice", nostrtest.Tag("t", "x")), f.Candidate("alice", nostrtest.CreatedAt(1)))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events_y2023m11`))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.event_tags_y2023m11`))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events_default`), "what is far off")
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.events_default`), "out-of-range events use the default partition")
 }
 
 func TestCommit_ReplacesAcrossPartitions(t *testing.T) {
@@ -59,7 +60,7 @@ func TestSweepExpired_ErasesInPages(t *testing.T) {
 	for {
 		removed, err := f.Events.SweepExpired(t.Context(), time.Unix(nostrtest.Epoch+20, 0), 1)
 		require.NoError(t, err)
-		require.LessOrEqual(t, removed, 2, "one of each community")
+		require.LessOrEqual(t, removed, 2, "at most one per community")
 		if total += removed; removed == 0 {
 			break
 		}

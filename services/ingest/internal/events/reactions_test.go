@@ -23,8 +23,6 @@ import (
 
 var noReactionTarget = policy.Verdict{Reason: fault.Invalid, Message: "reaction target event not found"}
 
-// A reaction without an h tag belongs to the channel of its target: stored there, passed on there,
-// under the channel's access version.
 func TestReaction_InheritsTargetChannel(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
@@ -41,17 +39,17 @@ func TestReaction_InheritsTargetChannel(t *testing.T) {
 		h        string
 		version  uint64
 	}{
-		{"of a message", newReaction(f, "bob", "+", storetest.E(message)), "general", 1},
-		{"of a hidden message, by a member", newReaction(f, "owner", "+", storetest.E(hidden)), "secret", 7},
+		{"channel message", newReaction(f, "bob", "+", storetest.E(message)), "general", 1},
+		{"private message, member", newReaction(f, "owner", "+", storetest.E(hidden)), "secret", 7},
 		{
-			"the last e tag counts, of those that name an event",
+			"last valid e tag wins",
 			newReaction(f, "bob", "-", storetest.E(note), storetest.E(message), nostrtest.Tag("e", "nonsense"),
 				nostrtest.Tag("e")), "general", 1,
 		},
-		{"of a note", newReaction(f, "bob", "+", storetest.E(note)), "", 0},
-		{"by a stranger to the channel", newReaction(f, "bob", "+", storetest.E(hidden)), "", 0},
-		{"of what is not here", newReaction(f, "bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32))), "", 0},
-		{"of nothing", newReaction(f, "bob", "x"), "", 0},
+		{"global note", newReaction(f, "bob", "+", storetest.E(note)), "", 0},
+		{"private message, non-member", newReaction(f, "bob", "+", storetest.E(hidden)), "", 0},
+		{"missing target", newReaction(f, "bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32))), "", 0},
+		{"no target", newReaction(f, "bob", "x"), "", 0},
 	} {
 		verdicts, row := f.Commit(c.reaction)
 		require.Equal(t, []policy.Verdict{{}}, verdicts, c.name)
@@ -64,7 +62,6 @@ func TestReaction_InheritsTargetChannel(t *testing.T) {
 	}
 }
 
-// In a channel a reaction needs a target that is there; why there is none is not told.
 func TestReaction_RequiresTargetInChannel(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
@@ -91,12 +88,12 @@ func TestReaction_RequiresTargetInChannel(t *testing.T) {
 		"missing":              nostrtest.Tag("e", strings.Repeat("ab", 32)),
 		"in another channel":   storetest.E(elsewhere),
 		"hidden":               storetest.E(hidden),
-		"in no channel":        storetest.E(note),
+		"global":               storetest.E(note),
 		"deleted":              storetest.E(deleted),
 		"expired":              storetest.E(expired),
-		"of a key that left":   storetest.E(vanished),
-		"for its parties":      storetest.E(wrap),
-		"of another community": storetest.E(foreign),
+		"vanished author":      storetest.E(vanished),
+		"restricted readers":   storetest.E(wrap),
+		"in another community": storetest.E(foreign),
 	} {
 		require.Equal(t, noReactionTarget, f.Submit(newReaction(f, "bob", "+", target, nostrtest.Channel("general"))), name)
 	}
@@ -111,24 +108,24 @@ func TestReaction_UniquePerAuthorAndEmoji(t *testing.T) {
 	first := newReaction(f, "bob", "+", storetest.E(message))
 	f.MustAccept(first)
 	for name, again := range map[string]*policy.Candidate{
-		"the same":            newReaction(f, "bob", "+", storetest.E(message), at(1)),
-		"empty is a like":     newReaction(f, "bob", "", storetest.E(message), at(2)),
-		"with its channel":    newReaction(f, "bob", "+", storetest.E(message), nostrtest.Channel("general")),
-		"after another e tag": newReaction(f, "bob", "+", storetest.E(note), storetest.E(message)),
+		"same emoji":            newReaction(f, "bob", "+", storetest.E(message), at(1)),
+		"empty content means +": newReaction(f, "bob", "", storetest.E(message), at(2)),
+		"with h tag":            newReaction(f, "bob", "+", storetest.E(message), nostrtest.Channel("general")),
+		"after another e tag":   newReaction(f, "bob", "+", storetest.E(note), storetest.E(message)),
 	} {
 		require.Equal(t, policy.ReactionExists, f.Submit(again), name)
 	}
 	others := []*policy.Candidate{
 		newReaction(f, "bob", "-", storetest.E(message)), newReaction(f, "carol", "+", storetest.E(message)),
 		newReaction(f, "bob", "+", storetest.E(note)),
-		newReaction(f, "bob", "a\x00b", storetest.E(message)), // an emoji that Postgres has no text for
+		newReaction(f, "bob", "a\x00b", storetest.E(message)), // not valid as Postgres text
 		newReaction(f, "bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32))),
 		newReaction(f, "bob", "+", nostrtest.Tag("e", strings.Repeat("ab", 32)), at(1)),
 	}
 	f.MustAccept(others...)
 	require.Equal(t, policy.Duplicate, f.Submit(first))
 
-	// In one batch the one is accepted, and its neighbour is not harmed.
+	// Of two equal reactions in one batch, exactly one is accepted. Other events are unaffected.
 	batch := []*policy.Candidate{
 		newReaction(f, "dave", "+", storetest.E(message)), newReaction(f, "dave", "+", storetest.E(message), at(1)),
 		f.Candidate("dave"),
@@ -137,9 +134,9 @@ func TestReaction_UniquePerAuthorAndEmoji(t *testing.T) {
 	require.ElementsMatch(t, []policy.Verdict{{}, policy.ReactionExists}, verdicts[:2])
 	require.Equal(t, policy.Verdict{}, verdicts[2])
 	require.Equal(t, f.Count(`SELECT count(*) FROM ingest.events`), f.Count(`SELECT count(*) FROM ingest.event_ids`),
-		"what was refused left its id")
+		"a rejected event must not leave its ID behind")
 
-	// A deletion frees the place; what is refused as deleted does not take it again.
+	// After a deletion the user can react again, but only with a new event.
 	request := f.Candidate("bob", storetest.Deletion(storetest.E(first))...)
 	f.MustAccept(request)
 	require.Equal(t, policy.Deleted, f.Submit(first))
@@ -148,16 +145,15 @@ func TestReaction_UniquePerAuthorAndEmoji(t *testing.T) {
 	require.Equal(t, policy.ReactionExists, f.Submit(newReaction(f, "bob", "+", storetest.E(message), at(4))))
 }
 
-// What is stored already is a duplicate, whatever became of its target.
 func TestReaction_DuplicateAfterTargetDeleted(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
 	message := f.Chat("alice", "general", "hello")
-	loose, bound := newReaction(f, "bob", "+", storetest.E(message)),
+	untagged, tagged := newReaction(f, "bob", "+", storetest.E(message)),
 		newReaction(f, "carol", "+", storetest.E(message), nostrtest.Channel("general"))
-	f.MustAccept(message, loose, bound, f.Candidate("alice", storetest.Deletion(storetest.E(message))...))
-	require.Equal(t, policy.Duplicate, f.Submit(loose))
-	require.Equal(t, policy.Duplicate, f.Submit(bound))
+	f.MustAccept(message, untagged, tagged, f.Candidate("alice", storetest.Deletion(storetest.E(message))...))
+	require.Equal(t, policy.Duplicate, f.Submit(untagged))
+	require.Equal(t, policy.Duplicate, f.Submit(tagged))
 }
 
 func TestReaction_UniqueUnderConcurrency(t *testing.T) {
@@ -175,7 +171,7 @@ func TestReaction_UniqueUnderConcurrency(t *testing.T) {
 			for round := range rounds {
 				batch := make([]*policy.Candidate, keys)
 				for k := range batch {
-					author := (k*(i*2-1) + keys) % keys // the replicas go through them in opposite order
+					author := (k*(i*2-1) + keys) % keys // the replicas use opposite orders
 					batch[k] = newReaction(f, strconv.Itoa(author), "+", storetest.E(message), nostrtest.CreatedAt(int64(round*2+i)))
 				}
 				result, err := s.Events.Commit(t.Context(), batch)
@@ -200,8 +196,6 @@ func TestReaction_UniqueUnderConcurrency(t *testing.T) {
 	require.Equal(t, keys+2, f.Count(`SELECT count(*) FROM ingest.event_ids`))
 }
 
-// TestReactionHoldsTheChannel: whoever changes a channel's access waits for reactions that belong
-// there, and they for whoever changes it, although the channel is known only by the target.
 func TestReaction_LocksInheritedChannel(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
@@ -223,7 +217,6 @@ func TestReaction_LocksInheritedChannel(t *testing.T) {
 	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "channel is archived"}, <-verdict)
 }
 
-// What is in a channel that was deleted is there for nobody, although it is removed later.
 func TestReaction_IgnoresTargetInDeletedChannel(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
@@ -232,15 +225,15 @@ func TestReaction_IgnoresTargetInDeletedChannel(t *testing.T) {
 	_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.channels`)
 	require.NoError(t, err)
 	for i := range 2 {
-		loose := newReaction(f, "bob", "+", storetest.E(message), nostrtest.CreatedAt(int64(i)))
-		f.MustAccept(loose)
-		require.Empty(t, f.StoredIn(loose))
+		untagged := newReaction(f, "bob", "+", storetest.E(message), nostrtest.CreatedAt(int64(i)))
+		f.MustAccept(untagged)
+		require.Empty(t, f.StoredIn(untagged))
 	}
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.reactions`))
 }
 
-// A reaction that follows its target into a channel brings the channel's rules along for nobody
-// else in the batch.
+// Loading a reaction's inherited channel must not overwrite the settings that other events in the
+// batch rely on.
 func TestReaction_KeepsChannelRulesForBatch(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
@@ -248,14 +241,13 @@ func TestReaction_KeepsChannelRulesForBatch(t *testing.T) {
 	f.MustAccept(message)
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET previous_required = true`)
 	require.NoError(t, err)
-	alone, _ := f.Commit(f.Chat("carol", "general", "refers to nothing"))
+	alone, _ := f.Commit(f.Chat("carol", "general", "no previous tag"))
 	require.False(t, alone[0].Accepted())
 	verdicts, _ := f.Commit(newReaction(f, "bob", "+", storetest.E(message)),
-		f.Chat("carol", "general", "refers to nothing"))
+		f.Chat("carol", "general", "no previous tag"))
 	require.Equal(t, []policy.Verdict{{}, alone[0]}, verdicts)
 }
 
-// Postgres makes the same keys of channels as channelLock.
 func TestLockWithTargets_MatchesChannelLock(t *testing.T) {
 	f := storetest.New(t)
 	var communities []int64

@@ -31,7 +31,8 @@ WHERE r.community_id = q.community_id AND r.due_at = q.due_at AND r.id = q.id`
 	sqlRemindCommunities = `
 SELECT community_id FROM (
     SELECT r.community_id, r.due_at FROM ingest.reminders r
-    WHERE r.due_at <= $1 AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = r.community_id AND c.archived_at IS NULL)
+    WHERE r.due_at <= $1
+        AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = r.community_id AND c.archived_at IS NULL)
     ORDER BY r.due_at LIMIT $2) AS due
 GROUP BY community_id ORDER BY min(due_at)`
 

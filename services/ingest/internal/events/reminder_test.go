@@ -20,10 +20,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// due is when the reminders of these tests are due.
+// due is the due time used by the reminder tests.
 var due = time.Unix(time.Now().Add(time.Hour).Unix(), 0)
 
-// reminder signs a reminder of alice's.
+// newReminder returns a reminder by alice.
 func newReminder(f *storetest.Fixture, d string, at time.Time, opts ...nostrtest.Option) *policy.Candidate {
 	f.T.Helper()
 	return f.Command(f.Community, "alice", nostr.KindReminder, append([]nostrtest.Option{
@@ -31,19 +31,19 @@ func newReminder(f *storetest.Fixture, d string, at time.Time, opts ...nostrtest
 	}, opts...)...)
 }
 
-// remind passes on what is due at a time, and returns it.
+// remind runs Remind at the given time and returns the published envelopes.
 func remind(f *storetest.Fixture, at time.Time) (list []*commonv1.Envelope) {
 	f.T.Helper()
 	var rows []*outbox.Row
 	f.OnPublish(func(row *outbox.Row) { rows = append(rows, row) })
-	passed, _, err := f.Events.Remind(f.T.Context(), at, 100)
+	published, _, err := f.Events.Remind(f.T.Context(), at, 100)
 	require.NoError(f.T, err)
 	for _, row := range rows {
 		for _, l := range storetest.Envelopes(f.T, row) {
 			list = append(list, l...)
 		}
 	}
-	require.Len(f.T, list, passed)
+	require.Len(f.T, list, published)
 	return list
 }
 
@@ -51,17 +51,16 @@ func scheduledReminders(f *storetest.Fixture) int {
 	return f.Count(`SELECT count(*) FROM ingest.reminders`)
 }
 
-// A reminder is passed on once more when it is due, by one replica, as it was signed.
 func TestRemind_PublishesOnce(t *testing.T) {
 	f := storetest.New(t)
 	r := newReminder(f, "tea", due)
 	f.MustAccept(r)
-	f.PutMember(f.Community, "bob", policy.RoleMember) // the community has another version since
+	f.PutMember(f.Community, "bob", policy.RoleMember) // bumps the ACL version
 	require.Equal(t, policy.Duplicate, f.Submit(r))
 	require.Empty(t, remind(f, due.Add(-time.Second)))
 
 	before := f.OutboxRows()
-	var passed atomic.Int64
+	var published atomic.Int64
 	var replicas sync.WaitGroup
 	for range 3 {
 		other := f.Replica()
@@ -70,12 +69,12 @@ func TestRemind_PublishesOnce(t *testing.T) {
 			if err != nil {
 				t.Error(err)
 			}
-			passed.Add(int64(n))
+			published.Add(int64(n))
 		})
 	}
 	replicas.Wait()
-	require.EqualValues(t, 1, passed.Load())
-	require.Equal(t, before+1, f.OutboxRows(), "nobody published it, so it waits in the outbox")
+	require.EqualValues(t, 1, published.Load())
+	require.Equal(t, before+1, f.OutboxRows(), "the row must be in the outbox")
 	require.Zero(t, scheduledReminders(f))
 	require.Empty(t, remind(f, due.Add(time.Hour)))
 
@@ -97,7 +96,6 @@ func TestRemind_PublishesOnce(t *testing.T) {
 	f.RequireStored(r)
 }
 
-// A replica that has a reminder in hand and dies leaves it to the others.
 func TestRemind_SurvivesReplicaCrash(t *testing.T) {
 	f := storetest.New(t)
 	f.MustAccept(newReminder(f, "tea", due), newReminder(f, "cake", due))
@@ -105,20 +103,19 @@ func TestRemind_SurvivesReplicaCrash(t *testing.T) {
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), `SELECT FROM ingest.reminders ORDER BY id LIMIT 1 FOR UPDATE`)
 	require.NoError(t, err)
-	require.Len(t, remind(f, due), 1, "the others are not waited for")
+	require.Len(t, remind(f, due), 1, "the locked reminder must be skipped")
 	require.NoError(t, tx.Conn().Close(t.Context()))
 	_ = tx.Rollback(t.Context())
 	require.Eventually(t, func() bool { return len(remind(f, due)) == 1 }, 10*time.Second, time.Millisecond,
-		"until the server has noticed")
+		"the reminder must be published once its lock is released")
 }
 
-// A reminder that was replaced, deleted or has expired does not come, nor does that of who is gone.
 func TestRemind_SkipsCanceledReminders(t *testing.T) {
 	alice := nostrtest.PubKey("alice").String()
 	after := func(r *policy.Candidate) nostrtest.Option { return nostrtest.CreatedAt(r.Event.CreatedAt + 1) }
 	for name, c := range map[string]struct {
 		then func(f *storetest.Fixture, r *policy.Candidate)
-		left int // reminders that are still awaited
+		left int // reminders still scheduled
 		opts []nostrtest.Option
 	}{
 		"done": {then: func(f *storetest.Fixture, r *policy.Candidate) {
@@ -127,26 +124,26 @@ func TestRemind_SkipsCanceledReminders(t *testing.T) {
 		"snoozed": {left: 1, then: func(f *storetest.Fixture, r *policy.Candidate) {
 			f.MustAccept(newReminder(f, "tea", due.Add(2*time.Hour), after(r)))
 		}},
-		"deleted by its address": {then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"deleted by address": {then: func(f *storetest.Fixture, r *policy.Candidate) {
 			f.MustAccept(f.Command(f.Community, "alice", nostr.KindDeletion,
 				nostrtest.Tag("a", "30300:"+alice+":tea"), after(r)))
 		}},
-		"deleted by its id": {then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"deleted by ID": {then: func(f *storetest.Fixture, r *policy.Candidate) {
 			f.MustAccept(f.Command(f.Community, "alice", nostr.KindDeletion, nostrtest.Tag("e", r.Event.ID.String()), after(r)))
 		}},
 		"removed by a moderator": {then: func(f *storetest.Fixture, r *policy.Candidate) {
 			f.Moderate(moderation.BanEvent(r.Event.ID))
 		}},
-		"of a key that has vanished": {then: func(f *storetest.Fixture, r *policy.Candidate) {
+		"author vanished": {then: func(f *storetest.Fixture, r *policy.Candidate) {
 			f.MustAccept(f.Command(f.Community, "alice", nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS"), after(r)))
 		}},
-		"of a key that is vanishing": {then: func(f *storetest.Fixture, _ *policy.Candidate) {
+		"vanish sweep pending": {then: func(f *storetest.Fixture, _ *policy.Candidate) {
 			_, err := f.Admin.Exec(f.T.Context(), `INSERT INTO ingest.vanished (community_id, pubkey, until, request_id)
 SELECT community_id, pubkey, created_at, id FROM ingest.events`)
 			require.NoError(f.T, err)
 		}},
 		"expired": {opts: []nostrtest.Option{nostrtest.Tag("expiration", strconv.FormatInt(due.Unix()+1, 10))}},
-		"gone without a trace": {then: func(f *storetest.Fixture, _ *policy.Candidate) {
+		"event row missing": {then: func(f *storetest.Fixture, _ *policy.Candidate) {
 			_, err := f.Admin.Exec(f.T.Context(), `DELETE FROM ingest.events`)
 			require.NoError(f.T, err)
 		}},
@@ -167,7 +164,6 @@ SELECT community_id, pubkey, created_at, id FROM ingest.events`)
 	}
 }
 
-// What is due when it is accepted has come with that. Another community's is another.
 func TestCommit_SchedulesOnlyFutureReminders(t *testing.T) {
 	f := storetest.New(t)
 	f.MustAccept(newReminder(f, "tea", time.Now().Add(-time.Minute)), newReminder(f, "x", time.Unix(0, 0)))
@@ -179,7 +175,6 @@ func TestCommit_SchedulesOnlyFutureReminders(t *testing.T) {
 	require.Len(t, remind(f, due), 2)
 }
 
-// However many are due, no message is larger than may be published.
 func TestRemind_RespectsMessageSize(t *testing.T) {
 	f := storetest.New(t)
 	large := nostrtest.Content(strings.Repeat("x", 150<<10))
@@ -194,24 +189,24 @@ func TestRemind_RespectsMessageSize(t *testing.T) {
 	})
 	total := 0
 	for range 5 {
-		passed, found, err := f.Events.Remind(t.Context(), due, 4)
+		published, found, err := f.Events.Remind(t.Context(), due, 4)
 		require.NoError(t, err)
-		require.LessOrEqual(t, passed, found)
-		total += passed
+		require.LessOrEqual(t, published, found)
+		total += published
 	}
 	require.Equal(t, 6, total)
 	require.Equal(t, 4, messages)
 
 	f.MustAccept(newReminder(f, "small", due), newReminder(f, "grown", due, large))
 	f.LimitMessages(100 << 10)
-	passed, _, err := f.Events.Remind(t.Context(), due, 10)
+	published, _, err := f.Events.Remind(t.Context(), due, 10)
 	require.NoError(t, err)
-	if passed == 0 { // the large one was first
-		passed, _, err = f.Events.Remind(t.Context(), due, 10)
+	if published == 0 { // the oversized reminder came first
+		published, _, err = f.Events.Remind(t.Context(), due, 10)
 		require.NoError(t, err)
 	}
 	_, _, err = f.Events.Remind(t.Context(), due, 10)
 	require.NoError(t, err)
-	require.Equal(t, 1, passed, "what the bus does not take any more is left to who asks for it")
+	require.Equal(t, 1, published, "the reminder that exceeds the new limit must be dropped")
 	require.Zero(t, scheduledReminders(f))
 }

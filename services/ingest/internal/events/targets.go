@@ -19,7 +19,8 @@ FROM (
         SELECT key, exclusive FROM unnest($1::bigint[], $2::boolean[]) AS l (key, exclusive)
         UNION ALL
         SELECT 2::bigint << 56
-            | ('x' || encode(substr(sha256(int8send(c.community_id) || convert_to(c.h, 'UTF8')), 1, 7), 'hex'))::bit(56)::bigint,
+            | ('x' || encode(substr(sha256(int8send(c.community_id) || convert_to(c.h, 'UTF8')), 1, 7),
+                'hex'))::bit(56)::bigint,
             false
         FROM unnest($3::bigint[], $4::bytea[]) AS q (community_id, id)
         CROSS JOIN LATERAL (

@@ -18,7 +18,8 @@ const (
 WITH made AS (
     INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
     SELECT community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, nullif(expires_at, 0)
-    FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::smallint[], $6::boolean[], $7::bytea[], $8::bigint[], $9::bigint[])
+    FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::smallint[], $6::boolean[], $7::bytea[],
+        $8::bigint[], $9::bigint[])
         AS q (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
     ON CONFLICT DO NOTHING
     RETURNING community_id, root_id, parent_id

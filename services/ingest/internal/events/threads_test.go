@@ -31,16 +31,16 @@ func root(c *policy.Candidate) nostrtest.Option {
 	return nostrtest.Tag("e", storetest.HexID(c), "", "root")
 }
 
-// place returns the stored place of a reply in its thread.
 func threadPosition(f *storetest.Fixture, c *policy.Candidate) (root, parent string, depth int, broadcast bool) {
 	f.T.Helper()
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `
-SELECT encode(root_id, 'hex'), encode(parent_id, 'hex'), depth, broadcast FROM ingest.replies WHERE community_id = $1 AND id = $2`,
+SELECT encode(root_id, 'hex'), encode(parent_id, 'hex'), depth, broadcast FROM ingest.replies
+WHERE community_id = $1 AND id = $2`,
 		c.Community, c.Event.ID[:]).Scan(&root, &parent, &depth, &broadcast))
 	return root, parent, depth, broadcast
 }
 
-// counts returns how many replies an event has, directly and in its thread.
+// replyCounts returns an event's direct reply count and descendant count.
 func replyCounts(f *storetest.Fixture, c *policy.Candidate) [2]int {
 	f.T.Helper()
 	return [2]int{
@@ -51,7 +51,7 @@ func replyCounts(f *storetest.Fixture, c *policy.Candidate) [2]int {
 	}
 }
 
-// summaryOf returns the relay's summary in an outbox row, nil if there is none.
+// summaryOf returns the thread summary in an outbox row and its content, or nil if there is none.
 func summaryOf(t *testing.T, row *outbox.Row, partition uint32) (*nostr.Event, map[string]any) {
 	t.Helper()
 	for _, envelope := range storetest.Envelopes(t, row)[partition] {
@@ -82,9 +82,9 @@ func TestReply_StoresThreadPosition(t *testing.T) {
 	nested := f.Chat("carol", "general", "nested", root(first), reply(direct))
 	short := f.Candidate("carol", nostrtest.Kind(40002), nostrtest.Channel("general"),
 		nostrtest.Content("short"), reply(direct))
-	reference := f.Chat("carol", "general", "a root alone", root(first))
+	reference := f.Chat("carol", "general", "root tag only", root(first))
 	f.MustAccept(nested, short, reference)
-	late := f.Chat("dave", "general", "of what refers to the root", root(first), reply(reference))
+	late := f.Chat("dave", "general", "reply to a root reference", root(first), reply(reference))
 	f.MustAccept(late)
 
 	for _, c := range []struct {
@@ -97,13 +97,14 @@ func TestReply_StoresThreadPosition(t *testing.T) {
 	} {
 		r, p, depth, broadcast := threadPosition(f, c.reply)
 		require.Equal(t, []any{storetest.HexID(first), storetest.HexID(c.parent), c.depth, c.broadcast},
-			[]any{r, p, depth, broadcast},
-			c.reply.Event.Content)
+			[]any{r, p, depth, broadcast}, c.reply.Event.Content)
 	}
 	require.Equal(t, 5, f.Count(`SELECT count(*) FROM ingest.replies`))
 	require.Equal(t, 4, f.Count(`SELECT count(*) FROM ingest.events WHERE in_thread`))
-	require.Equal(t, 4, f.Count(`SELECT count(*) FROM ingest.events e JOIN ingest.replies r ON r.id = e.id WHERE e.in_thread AND NOT (r.broadcast AND r.depth = 1)`),
-		"what a window of the channel does not show, and nothing else")
+	require.Equal(t, 4, f.Count(`
+SELECT count(*) FROM ingest.events e JOIN ingest.replies r ON r.id = e.id
+WHERE e.in_thread AND NOT (r.broadcast AND r.depth = 1)`),
+		"in_thread must be set on all replies except broadcast direct ones")
 	require.Equal(t, [2]int{2, 5}, replyCounts(f, first))
 	require.Equal(t, [2]int{2, 0}, replyCounts(f, direct))
 	require.Equal(t, policy.Duplicate, f.Submit(nested))
@@ -125,17 +126,17 @@ func TestReply_RejectsInvalidAncestry(t *testing.T) {
 	missing := nostrtest.Tag("e", strings.Repeat("ab", 32), "", "reply")
 	for name, parent := range map[string]nostrtest.Option{
 		"missing": missing, "in another channel": reply(elsewhere), "hidden": reply(hidden), "deleted": reply(deleted),
-		"in no channel": reply(note), "of another community": reply(foreign),
+		"global": reply(note), "in another community": reply(foreign),
 	} {
 		require.Equal(t, noParent, f.Submit(f.Chat("bob", "general", "x", parent)), name)
 		require.Equal(t, noParent, f.Submit(f.Chat("bob", "general", "x", root(first), parent)), name)
 	}
 	for name, tags := range map[string][]nostrtest.Option{
-		"another root":         {root(another), reply(direct)},
-		"a reply for a root":   {root(direct), reply(first)},
-		"a root that is not":   {nostrtest.Tag("e", strings.Repeat("ab", 32), "", "root"), reply(first)},
-		"a hidden root":        {root(hidden), reply(first)},
-		"a root of no mention": {root(another), reply(first)},
+		"another root":                  {root(another), reply(direct)},
+		"root is a reply":               {root(direct), reply(first)},
+		"missing root":                  {nostrtest.Tag("e", strings.Repeat("ab", 32), "", "root"), reply(first)},
+		"hidden root":                   {root(hidden), reply(first)},
+		"root not referenced by parent": {root(another), reply(first)},
 	} {
 		require.Equal(t, wrongRoot, f.Submit(f.Chat("bob", "general", "x", tags...)), name)
 	}
@@ -162,8 +163,7 @@ func TestReply_DeletionDecrementsCounts(t *testing.T) {
 	nested := f.Chat("carol", "general", "nested", reply(direct))
 	f.MustAccept(nested)
 	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(direct), storetest.E(other))...))
-	require.Equal(t, [2]int{1, 2}, replyCounts(f, first),
-		"the one of another author stays, and what answered the deleted one")
+	require.Equal(t, [2]int{1, 2}, replyCounts(f, first), "carol's direct and nested replies remain")
 	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(first))...))
 	require.Equal(t, [2]int{1, 2}, replyCounts(f, first))
 	f.MustAccept(f.Candidate("carol", storetest.Deletion(storetest.E(other), storetest.E(nested))...))
@@ -171,7 +171,6 @@ func TestReply_DeletionDecrementsCounts(t *testing.T) {
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.replies`))
 }
 
-// Two replicas answer in the same threads, and delete some of that, at once.
 func TestReply_CountsExactUnderConcurrency(t *testing.T) {
 	const rounds, roots = 30, 5
 	f := storetest.New(t)
@@ -187,7 +186,7 @@ func TestReply_CountsExactUnderConcurrency(t *testing.T) {
 			for round := range rounds {
 				batch := make([]*policy.Candidate, 0, roots)
 				for i := range first {
-					target := first[(i*(replica*2-1)+roots)%roots] // in opposite order
+					target := first[(i*(replica*2-1)+roots)%roots] // the replicas use opposite orders
 					batch = append(batch, f.Chat("author "+strconv.Itoa(replica), "general", strconv.Itoa(round), reply(target)))
 				}
 				if _, err := s.Events.Commit(t.Context(), batch); err != nil {
@@ -222,7 +221,7 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 	local := placement.Partition(f.Community, "general", storetest.Partitions)
 	first := f.Chat("alice", "general", "first")
 	f.MustAccept(first)
-	said := func(batch ...*policy.Candidate) (*nostr.Event, map[string]any) {
+	commitSummary := func(batch ...*policy.Candidate) (*nostr.Event, map[string]any) {
 		t.Helper()
 		verdicts, row := f.Commit(batch...)
 		for _, v := range verdicts {
@@ -231,7 +230,7 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 		return summaryOf(t, row, local)
 	}
 	direct := f.Chat("bob", "general", "direct", reply(first), nostrtest.CreatedAt(nostrtest.Epoch+5))
-	ev, content := said(direct)
+	ev, content := commitSummary(direct)
 	id := first.Event.ID.String()
 	require.Equal(t, nostr.Tags{{"e", id}, {"d", id}, {"h", "general"}}, ev.Tags)
 	bob, carol := nostrtest.PubKey("bob").String(), nostrtest.PubKey("carol").String()
@@ -242,57 +241,57 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 
 	nested := f.Chat("carol", "general", "nested", reply(direct), nostrtest.CreatedAt(nostrtest.Epoch+9))
 	older := f.Chat("bob", "general", "older", reply(first), nostrtest.CreatedAt(nostrtest.Epoch+7))
-	next, content := said(nested, older)
-	require.Greater(t, next.CreatedAt, ev.CreatedAt, "clients keep the newest")
+	next, content := commitSummary(nested, older)
+	require.Greater(t, next.CreatedAt, ev.CreatedAt, "each summary must supersede the last")
 	require.Equal(t, map[string]any{
 		"reply_count": 2.0, "descendant_count": 3.0, "last_reply_at": float64(nostrtest.Epoch + 9),
 		"participants": []any{carol, bob},
 	}, content)
 
-	last, content := said(f.Candidate("carol", storetest.Deletion(storetest.E(nested))...))
+	last, content := commitSummary(f.Candidate("carol", storetest.Deletion(storetest.E(nested))...))
 	require.Greater(t, last.CreatedAt, next.CreatedAt)
 	require.Equal(t, map[string]any{
 		"reply_count": 2.0, "descendant_count": 2.0, "last_reply_at": float64(nostrtest.Epoch + 7),
 		"participants": []any{bob},
 	}, content)
-	_, content = said(f.Candidate("bob", storetest.Deletion(storetest.E(direct), storetest.E(older))...))
+	_, content = commitSummary(f.Candidate("bob", storetest.Deletion(storetest.E(direct), storetest.E(older))...))
 	require.Equal(t, map[string]any{
 		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
 	}, content)
-	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 39005`), "never stored")
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 39005`), "summaries must not be stored")
 
-	// What has expired is not counted, although it is there until it is removed.
-	fleeting := f.Chat("carol", "general", "fleeting", reply(first), nostrtest.Tag("expiration", "4000000000"))
-	f.MustAccept(fleeting)
+	// Expired replies are not counted, even before they are swept.
+	expiring := f.Chat("carol", "general", "fleeting", reply(first), nostrtest.Tag("expiration", "4000000000"))
+	f.MustAccept(expiring)
 	expire := func(at int64) {
 		_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.replies SET expires_at = $1 WHERE expires_at IS NOT NULL`, at)
 		require.NoError(t, err)
 	}
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.replies WHERE expires_at = 4000000000`))
 	expire(nostrtest.Epoch)
-	lasting := f.Chat("bob", "general", "lasting", reply(first), nostrtest.CreatedAt(nostrtest.Epoch-1))
-	_, content = said(lasting)
+	permanent := f.Chat("bob", "general", "lasting", reply(first), nostrtest.CreatedAt(nostrtest.Epoch-1))
+	_, content = commitSummary(permanent)
 	require.Equal(t, map[string]any{
 		"reply_count": 1.0, "descendant_count": 1.0, "last_reply_at": float64(nostrtest.Epoch - 1),
 		"participants": []any{bob},
 	}, content)
 	expire(4_000_000_000)
-	f.MustAccept(f.Candidate("carol", storetest.Deletion(storetest.E(fleeting))...))
-	_, content = said(f.Candidate("bob", storetest.Deletion(storetest.E(lasting))...))
+	f.MustAccept(f.Candidate("carol", storetest.Deletion(storetest.E(expiring))...))
+	_, content = commitSummary(f.Candidate("bob", storetest.Deletion(storetest.E(permanent))...))
 	require.Equal(t, map[string]any{
 		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
 	}, content)
 
-	// An admin's deletion is one.
+	// A kind 9005 deletion updates the summary.
 	moderated := f.Chat("bob", "general", "moderated", reply(first))
 	f.MustAccept(moderated)
-	_, content = said(f.Command(f.Community, "owner", nostr.KindDeleteEvent, nostrtest.Channel("general"),
+	_, content = commitSummary(f.Command(f.Community, "owner", nostr.KindDeleteEvent, nostrtest.Channel("general"),
 		storetest.E(moderated)))
 	require.Equal(t, map[string]any{
 		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
 	}, content)
 
-	// So are a moderator's, by command or over HTTP.
+	// An event ban updates the summary.
 	var rows []*outbox.Row
 	f.OnPublish(func(row *outbox.Row) { rows = append(rows, row) })
 	removed := f.Chat("bob", "general", "removed", reply(first))
@@ -306,16 +305,16 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 	alone := f.Chat("bob", "general", "alone")
 	f.MustAccept(alone)
 	f.Moderate(moderation.BanEvent(alone.Event.ID))
-	require.Len(t, rows, 1, "nothing to say")
+	require.Len(t, rows, 1, "a message outside a thread causes no summary")
 
-	// Of a root that is gone there is nothing to say.
+	// A thread whose root is deleted gets no summary.
 	another := f.Chat("bob", "general", "another", reply(first))
 	f.MustAccept(another, f.Candidate("alice", storetest.Deletion(storetest.E(first))...))
-	ev, _ = said(f.Chat("carol", "general", "still", reply(another)))
+	ev, _ = commitSummary(f.Chat("carol", "general", "still", reply(another)))
 	require.Nil(t, ev)
 }
 
-// Of a thread that is erased in pages no counts stay, whether its root goes first or last.
+// The threads are erased one event at a time: one starts with its root and the other ends with it.
 func TestErase_RemovesCountsWithThread(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	f.CreateChannel("general")
@@ -328,7 +327,7 @@ func TestErase_RemovesCountsWithThread(t *testing.T) {
 		f.MustAccept(f.Chat("alice", "general", "nested", reply(direct), at(30)))
 	}
 	require.Equal(t, 4, f.Count(`SELECT count(*) FROM ingest.reply_counts`))
-	v, _ := f.Execute(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("general")))
+	v := f.Submit(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("general")))
 	require.Equal(t, policy.Verdict{}, v)
 	for {
 		n, err := f.Channels.SweepDeleted(t.Context(), time.Now().Add(time.Minute), 1)

@@ -18,8 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Within a second a member may come and go many times: each list replaces the one before, and each
-// delta is an event of its own.
+// All changes happen within about a second, so the relay must adjust created_at.
 func TestEmit_RepeatedChangesGetDistinctEvents(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	alice := nostrtest.PubKey("alice")
@@ -35,7 +34,6 @@ func TestEmit_RepeatedChangesGetDistinctEvents(t *testing.T) {
 	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 33534`))
 }
 
-// What does not fit is the refusal of the change alone, and leaves nothing behind. Envelopes count.
 func TestEmit_RollsBackOverBudget(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	small := policy.MaxEmitBytes / (policy.EnvelopeOverhead + 300)
@@ -49,21 +47,20 @@ func TestEmit_RollsBackOverBudget(t *testing.T) {
 		return err
 	}
 	before := f.ACLVersion(f.Community)
-	var refused *txn.RejectedError
-	require.ErrorAs(t, try(small+10), &refused)
-	require.Equal(t, policy.EmitTooLarge, refused.Verdict)
+	var rejected *txn.RejectedError
+	require.ErrorAs(t, try(small+10), &rejected)
+	require.Equal(t, policy.EmitTooLarge, rejected.Verdict)
 	require.Equal(t, before, f.ACLVersion(f.Community))
 	require.NoError(t, try(small/2))
 }
 
-// However many changes wait for a community, batches of the others find a connection.
 func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	other := f.NewCommunity("two.example", directory.AccessOpen)
 	release := f.HoldLock(txn.CommunityLock(f.Community), true)
-	most := int(f.Events.Pool.Config().MaxConns)
+	maxConns := int(f.Events.Pool.Config().MaxConns)
 	var waiting sync.WaitGroup
-	for i := range 2 * most {
+	for i := range 2 * maxConns {
 		key := nostrtest.PubKey("key " + strconv.Itoa(i))
 		waiting.Go(func() {
 			_, err := f.Directory.PutMember(t.Context(), f.Community, key, policy.RoleMember)
@@ -73,7 +70,8 @@ func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
 		})
 	}
 	require.Eventually(t, func() bool {
-		return f.Count(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) >= max(most/events.NonBatchPoolDivisor,
+		return f.Count(`
+SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) >= max(maxConns/events.NonBatchPoolDivisor,
 			1)
 	}, 10*time.Second, time.Millisecond)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// vanish is a request to vanish from the first community of a fixture, made at created.
+// vanish returns the options for a vanish request addressed to the fixture's default community.
 func vanish(created int64, opts ...nostrtest.Option) []nostrtest.Option {
 	return append([]nostrtest.Option{
 		nostrtest.Kind(62), nostrtest.CreatedAt(created), nostrtest.Tag("relay", "wss://one.example/"),
@@ -26,19 +26,19 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 	const at = nostrtest.Epoch + 10
 	note := f.Candidate("alice", nostrtest.Tag("t", "x"), nostrtest.CreatedAt(at))
 	profile := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("{}"))
-	wrap := f.Candidate("throw-away", nostrtest.Kind(1059), storetest.P("bob"), storetest.P("alice"))
-	gone := []*policy.Candidate{
+	wrap := f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("bob"), storetest.P("alice"))
+	erased := []*policy.Candidate{
 		note, profile, wrap, f.Candidate("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("x"))...),
 	}
 	f.MustAccept(note, profile, wrap)
-	f.MustAccept(f.Candidate("alice", storetest.Deletion(nostrtest.Tag("e",
-		storetest.HexID(f.Candidate("alice", nostrtest.Content("other")))))...))
+	f.MustAccept(f.Candidate("alice",
+		storetest.Deletion(nostrtest.Tag("e", storetest.HexID(f.Candidate("alice", nostrtest.Content("other")))))...))
 	elsewhere := f.CandidateIn(second, "alice", nostrtest.Tag("t", "x"))
 	kept := []*policy.Candidate{
 		f.Candidate("alice", nostrtest.Content("later"), nostrtest.CreatedAt(at+1)),
 		f.Candidate("bob", storetest.P("alice"), nostrtest.Content("about alice")),
-		f.Candidate("throw-away", nostrtest.Kind(1059), storetest.P("bob")),
-		f.Candidate("throw-away", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.CreatedAt(at+1)),
+		f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("bob")),
+		f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.CreatedAt(at+1)),
 		elsewhere,
 	}
 	f.MustAccept(kept...)
@@ -46,19 +46,19 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 	request := f.Candidate("alice", vanish(at)...)
 	verdicts, row := f.Commit(request)
 	require.Equal(t, []policy.Verdict{{}}, verdicts)
-	require.NotNil(t, row, "requests are passed on like all events")
+	require.NotNil(t, row, "the request must be published")
 	kept = append(kept, request)
 	f.RequireStored(kept...)
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.vanished WHERE until = $1 AND request_id = $2`, at,
 		request.Event.ID[:]))
 
-	for _, c := range gone {
+	for _, c := range erased {
 		require.Equal(t, policy.Vanished, f.Submit(c), "kind %d", c.Event.Kind)
 	}
 	require.Equal(t, policy.Duplicate, f.Submit(request))
 	f.RequireStored(kept...)
 
-	// Nothing takes the request back: neither a deletion nor an older request.
+	// Neither a deletion nor an older request undoes the request.
 	undo := f.Candidate("alice", nostrtest.Kind(5), nostrtest.CreatedAt(at+2), storetest.E(request))
 	older := f.Candidate("alice", vanish(at-5)...)
 	f.MustAccept(undo, older)
@@ -82,23 +82,23 @@ func TestVanish_RequiresMatchingRelay(t *testing.T) {
 		relays    []string
 		want      policy.Verdict
 	}{
-		{"by its name", f.Community, []string{"wss://ONE.example"}, policy.Verdict{}},
+		{"matching host", f.Community, []string{"wss://ONE.example"}, policy.Verdict{}},
 		{
 			"without TLS, among others", f.Community, []string{"nonsense", "wss://other.example", "ws://one.example:80/"},
 			policy.Verdict{},
 		},
-		{"with a port that nobody else has", f.Community, []string{"ws://one.example:7777"}, policy.Verdict{}},
+		{"unregistered port", f.Community, []string{"ws://one.example:7777"}, policy.Verdict{}},
 		{"all", f.Community, []string{"ALL_RELAYS"}, policy.Verdict{}},
-		{"with the port of another", f.Community, []string{"ws://one.example:3000"}, policy.WrongRelay},
-		{"whose port it is", second, []string{"ws://one.example:3000"}, policy.Verdict{}},
-		{"without its port", second, []string{"ws://one.example"}, policy.WrongRelay},
+		{"another community's port", f.Community, []string{"ws://one.example:3000"}, policy.WrongRelay},
+		{"own port", second, []string{"ws://one.example:3000"}, policy.Verdict{}},
+		{"own port omitted", second, []string{"ws://one.example"}, policy.WrongRelay},
 		{"another", f.Community, []string{"wss://other.example"}, policy.WrongRelay},
 	} {
 		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, f.Submit(request(c.community, c.relays...))) })
 	}
 }
 
-// TestVanishFromWhereOneMayNotWrite: a relay follows the request regardless of who asks (NIP-62).
+// NIP-62 requires honoring a request from any user.
 func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 	f := storetest.New(t)
 	note := f.Candidate("alice")
@@ -119,7 +119,7 @@ func TestSweepVanished_ErasesRemainder(t *testing.T) {
 	batch := make([]*policy.Candidate, 0, 2*n)
 	for _, ev := range nostrtest.Filler(t, "alice", n, nostrtest.CreatedAt(nostrtest.Epoch)) {
 		batch = append(batch, f.Candidate("alice", nostrtest.Content(ev.Content)),
-			f.Candidate("throw-away", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.Content(ev.Content)))
+			f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("alice"), nostrtest.Content(ev.Content)))
 	}
 	verdicts, _ := f.Commit(batch...)
 	require.Len(t, verdicts, 2*n)

@@ -21,7 +21,8 @@ const (
 	sqlInsertEvents = `
 INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, expires_at, raw, in_thread)
 SELECT community_id, id, pubkey, kind, created_at, nullif(channel_id, 0), nullif(expires_at, 0), raw, in_thread
-FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::integer[], $5::bigint[], $6::bigint[], $7::bigint[], $8::bytea[], $9::boolean[])
+FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::integer[], $5::bigint[], $6::bigint[], $7::bigint[],
+    $8::bytea[], $9::boolean[])
     AS q (community_id, id, pubkey, kind, created_at, channel_id, expires_at, raw, in_thread)`
 
 	sqlInsertTags = `

@@ -25,7 +25,8 @@ SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
     known.owner, known.owner = $3 AND (known.until IS NULL OR coalesce(known.until >= $4, false)),
     EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $3)
         OR EXISTS (SELECT FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = c.id),
-    (SELECT count(*) FROM (SELECT FROM ingest.agents a WHERE a.owner = $3 AND a.community_id = c.id LIMIT $5) AS counted)
+    (SELECT count(*) FROM (SELECT FROM ingest.agents a
+        WHERE a.owner = $3 AND a.community_id = c.id LIMIT $5) AS counted)
 FROM ingest.communities c
 LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = $2
 WHERE c.id = $1 AND c.archived_at IS NULL`
@@ -35,12 +36,14 @@ WHERE c.id = $1 AND c.archived_at IS NULL`
 	sqlAttest = `
 INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES ($1, $2, $3, $4)
 ON CONFLICT (community_id, pubkey) DO UPDATE
-SET until = CASE WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL ELSE greatest(agents.until, excluded.until) END`
+SET until = CASE WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL
+    ELSE greatest(agents.until, excluded.until) END`
 
 	// Returns an owner's agents and whether each one is a member in its own right. Indexes:
 	// agents_owner, community_members_pkey.
 	sqlAgentsOf = `
-SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0)
+SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m
+    WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0)
 FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY a.pubkey`
 

@@ -17,15 +17,15 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// fake answers an attestation and remembers it.
-type fake struct {
-	err  error
-	last membership.Attestation
-	most int
+// fakeAttester records its arguments and returns err.
+type fakeAttester struct {
+	err       error
+	last      membership.Attestation
+	maxAgents int
 }
 
-func (f *fake) Attest(_ context.Context, a membership.Attestation, most int) (uint64, error) {
-	f.last, f.most = a, most
+func (f *fakeAttester) Attest(_ context.Context, a membership.Attestation, maxAgents int) (uint64, error) {
+	f.last, f.maxAgents = a, maxAgents
 	return 7, f.err
 }
 
@@ -36,12 +36,12 @@ func request(agent, owner nostr.PubKey) *ingestv1.AttestRequest {
 func TestAgentServer_ForwardsAttestation(t *testing.T) {
 	t.Parallel()
 	bot, bob := nostrtest.PubKey("bot"), nostrtest.PubKey("bob")
-	f := &fake{}
+	f := &fakeAttester{}
 	resp, err := (&membership.AgentServer{Store: f, MaxAgents: 5}).Attest(t.Context(), request(bot, bob))
 	require.NoError(t, err)
 	require.Equal(t, uint64(7), resp.GetAclVersion())
 	require.Equal(t, membership.Attestation{Community: 3, Agent: bot, Owner: bob}, f.last)
-	require.Equal(t, 5, f.most)
+	require.Equal(t, 5, f.maxAgents)
 
 	until := time.Unix(4294967295, 0).UTC()
 	r := request(bot, bob)
@@ -54,13 +54,13 @@ func TestAgentServer_ForwardsAttestation(t *testing.T) {
 func TestAgentServer_RejectsMalformedRequests(t *testing.T) {
 	t.Parallel()
 	bot, bob := nostrtest.PubKey("bot"), nostrtest.PubKey("bob")
-	short, endless := request(bot, bob), request(bot, bob)
+	short, overflow := request(bot, bob), request(bot, bob)
 	short.Owner = short.GetOwner()[1:]
-	endless.Until = &timestamppb.Timestamp{Seconds: 1 << 60}
+	overflow.Until = &timestamppb.Timestamp{Seconds: 1 << 60}
 	for name, r := range map[string]*ingestv1.AttestRequest{
-		"nothing": {}, "a short key": short, "no time": endless, "the agent's own word": request(bot, bot),
+		"nothing": {}, "short key": short, "invalid expiration": overflow, "self-attestation": request(bot, bot),
 	} {
-		_, err := (&membership.AgentServer{Store: &fake{}, MaxAgents: 5}).Attest(t.Context(), r)
+		_, err := (&membership.AgentServer{Store: &fakeAttester{}, MaxAgents: 5}).Attest(t.Context(), r)
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), name)
 	}
 }
@@ -81,7 +81,7 @@ func TestAgentServer_MapsErrors(t *testing.T) {
 		{context.DeadlineExceeded, fault.Timeout, ""},
 		{errors.New("broken"), fault.InternalFault, ""},
 	} {
-		_, err := (&membership.AgentServer{Store: &fake{err: c.err}, MaxAgents: 5}).Attest(t.Context(),
+		_, err := (&membership.AgentServer{Store: &fakeAttester{err: c.err}, MaxAgents: 5}).Attest(t.Context(),
 			request(nostrtest.PubKey("bot"), nostrtest.PubKey("bob")))
 		require.Equal(t, c.reason, fault.ReasonOf(err), c.err)
 		if c.message != "" {

@@ -23,13 +23,13 @@ func TestAttest_EnforcesOwnershipRules(t *testing.T) {
 	version := f.ACLVersion(closed)
 	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")))
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
-	require.Equal(t, version+1, f.ACLVersion(closed), "it gives access")
+	require.Equal(t, version+1, f.ACLVersion(closed), "granting access bumps the ACL version")
 	f.MustAccept(f.CandidateIn(closed, "bot"))
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
-	require.NoError(t, f.Attest(closed, "bot", "bob", time.Now().Add(time.Hour)), "what lasts longer was shown before")
-	require.Equal(t, version+1, f.ACLVersion(closed), "and a repeat changes nothing")
+	require.NoError(t, f.Attest(closed, "bot", "bob", time.Now().Add(time.Hour)), "covered by the longer attestation")
+	require.Equal(t, version+1, f.ACLVersion(closed), "repeats must not bump the ACL version")
 
-	require.ErrorIs(t, f.Attest(closed, "bot", "carol", time.Time{}), membership.ErrOtherOwner, "the first owner stays")
+	require.ErrorIs(t, f.Attest(closed, "bot", "carol", time.Time{}), membership.ErrOtherOwner, "the owner cannot change")
 	require.ErrorIs(t, f.Attest(closed, "other", "mallory", time.Time{}), membership.ErrNotMember)
 	require.ErrorIs(t, f.Attest(closed, "other", "bot", time.Time{}), membership.ErrNotMember)
 	f.PutMember(closed, "bot", policy.RoleMember)
@@ -37,18 +37,18 @@ func TestAttest_EnforcesOwnershipRules(t *testing.T) {
 	require.ErrorIs(t, f.Attest(closed, "bob", "carol", time.Time{}), membership.ErrNestedAgent)
 	require.NoError(t, f.Attest(closed, "second bot", "bob", time.Time{}))
 	require.ErrorIs(t, f.Attest(closed, "third bot", "bob", time.Time{}), membership.ErrTooManyAgents)
-	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}), "one of them comes back")
+	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}), "an existing agent can attest at the limit")
 	require.ErrorIs(t, f.Attest(1<<40, "bot", "bob", time.Time{}), txn.ErrNoCommunity)
 
-	require.NoError(t, f.Attest(f.Community, "bot", "carol", time.Time{}), "another community knows nothing of it")
+	require.NoError(t, f.Attest(f.Community, "bot", "carol", time.Time{}), "ownership is per community")
 	require.NoError(t, f.Attest(f.Community, "walker", "mallory", time.Time{}),
-		"in an open one owners need not be members")
+		"in an open community, owners need not be members")
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("mallory")))
 	require.ErrorIs(t, f.Attest(f.Community, "runner", "mallory", time.Time{}), membership.ErrBanned)
 }
 
 func TestAgent_LosesAccessWithOwner(t *testing.T) {
-	for name, take := range map[string]func(f *storetest.Fixture, community int64){
+	for name, revoke := range map[string]func(f *storetest.Fixture, community int64){
 		"banned": func(f *storetest.Fixture, community int64) {
 			f.ModerateIn(community, moderation.BanPubKey(nostrtest.PubKey("bob")))
 		},
@@ -57,7 +57,7 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 			require.NoError(f.T, err)
 		},
 		"left": func(f *storetest.Fixture, community int64) {
-			v, _ := f.Execute(f.Command(community, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")))
+			v := f.Submit(f.Command(community, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")))
 			require.Equal(f.T, membership.Left, v)
 		},
 	} {
@@ -68,17 +68,15 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 			require.NoError(t, f.Attest(closed, "carol's bot", "carol", time.Time{}))
 			require.NoError(t, f.Attest(closed, "enrolled", "bob", time.Time{}))
 			f.PutMember(closed, "enrolled", policy.RoleMember)
-			v, _ := f.Execute(f.Command(closed, "carol", nostr.KindCreateGroup, nostrtest.Tag("h", "den"),
-				nostrtest.Tag("name", "den"),
-				nostrtest.Tag("visibility", "private")))
+			v := f.Submit(f.Command(closed, "carol", nostr.KindCreateGroup, nostrtest.Tag("h", "den"),
+				nostrtest.Tag("name", "den"), nostrtest.Tag("visibility", "private")))
 			require.Equal(t, policy.Verdict{}, v)
 			for _, agent := range []string{"bot", "carol's bot"} {
-				v, _ = f.Execute(f.Command(closed, "carol", nostr.KindPutUser, nostrtest.Tag("h", "den"), storetest.P(agent)))
-				require.Equal(t, policy.Verdict{}, v)
+				f.MustAccept(f.Command(closed, "carol", nostr.KindPutUser, nostrtest.Tag("h", "den"), storetest.P(agent)))
 			}
 			revocations, version := f.RecordRevocations(), f.ACLVersion(closed)
 
-			take(f, closed)
+			revoke(f, closed)
 			require.Greater(t, f.ACLVersion(closed), version)
 			bot := nostrtest.PubKey("bot")
 			require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channel_members WHERE pubkey = $1`, bot[:]))
@@ -87,8 +85,8 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 				keys = append(keys, *r.PubKey)
 				require.Equal(t, f.ACLVersion(closed), r.ACLVersion)
 			}
-			require.Contains(t, keys, bot, "its sockets are looked at")
-			require.Contains(t, keys, nostrtest.PubKey("enrolled"), "and those of one that is a member itself")
+			require.Contains(t, keys, bot, "the agent's connections must be revalidated")
+			require.Contains(t, keys, nostrtest.PubKey("enrolled"), "agents that are members must be revalidated too")
 			require.False(t, f.Submit(f.CandidateIn(closed, "bot")).Accepted())
 			require.Equal(t, name != "banned", f.Submit(f.CandidateIn(closed, "enrolled")).Accepted())
 			f.MustAccept(f.CandidateIn(closed, "carol's bot"))
@@ -97,7 +95,7 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 			f.MustAccept(f.CandidateIn(closed, "bot"))
 			require.Equal(t, policy.NotChannelMember,
 				f.Submit(f.CandidateIn(closed, "bot", nostrtest.Kind(9), nostrtest.Channel("den"))),
-				"to what it was let into, it has to be let into again")
+				"channel membership must not be restored")
 		})
 	}
 }
@@ -106,15 +104,13 @@ func TestAgent_InheritsOwnerTimeout(t *testing.T) {
 	f := storetest.New(t)
 	closed, end := f.NewClosedCommunity(), time.Now().Add(time.Hour)
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
-	v, _ := f.Execute(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end)))
+	v := f.Submit(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end)))
 	require.Equal(t, policy.Verdict{}, v)
 	require.Equal(t, policy.TimedOut(end.Unix()), f.Submit(f.CandidateIn(closed, "bot")))
-	v, _ = f.Execute(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bot"),
+	f.MustAccept(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bot"),
 		storetest.Expiration(end.Add(-time.Minute))))
-	require.Equal(t, policy.Verdict{}, v)
-	require.Equal(t, policy.TimedOut(end.Unix()), f.Submit(f.CandidateIn(closed, "bot")), "the longer one counts")
-	v, _ = f.Execute(f.Command(closed, "admin", nostr.KindUntimeout, storetest.P("bob")))
-	require.Equal(t, policy.Verdict{}, v)
+	require.Equal(t, policy.TimedOut(end.Unix()), f.Submit(f.CandidateIn(closed, "bot")), "the later expiration applies")
+	f.MustAccept(f.Command(closed, "admin", nostr.KindUntimeout, storetest.P("bob")))
 	require.Equal(t, policy.TimedOut(end.Add(-time.Minute).Unix()), f.Submit(f.CandidateIn(closed, "bot")))
 	f.MustAccept(f.CandidateIn(closed, "bob"))
 }
@@ -131,7 +127,7 @@ func TestExpireAttestations_RevokesAccess(t *testing.T) {
 
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.agents SET until = now()`)
 	require.NoError(t, err)
-	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")), "at once")
+	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")), "must take effect immediately")
 	f.MustAccept(f.Candidate("bot"))
 	revocations, version, open := f.RecordRevocations(), f.ACLVersion(closed), f.ACLVersion(f.Community)
 	for _, want := range []int{2, 0} {
@@ -139,13 +135,14 @@ func TestExpireAttestations_RevokesAccess(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, n)
 		require.Equal(t, version+1, f.ACLVersion(closed))
-		require.Equal(t, open, f.ACLVersion(f.Community), "where it gave nothing")
+		require.Equal(t, open, f.ACLVersion(f.Community), "access to an open community is unaffected")
 	}
 	require.Len(t, *revocations, 1)
 
-	require.ErrorIs(t, f.Attest(closed, "bot", "carol", time.Time{}), membership.ErrOtherOwner, "what was owned stays so")
+	require.ErrorIs(t, f.Attest(closed, "bot", "carol", time.Time{}), membership.ErrOtherOwner,
+		"ownership outlives the attestation")
 	f.ModerateIn(closed, moderation.BanPubKey(nostrtest.PubKey("bob")))
-	require.Equal(t, policy.Banned, f.Submit(f.CandidateIn(closed, "bot")), "also for what its owner answers for")
+	require.Equal(t, policy.Banned, f.Submit(f.CandidateIn(closed, "bot")), "bans are still inherited")
 	f.ModerateIn(closed, moderation.AllowPubKey(nostrtest.PubKey("bob")))
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Now().Add(time.Hour)))
 	f.MustAccept(f.CandidateIn(closed, "bot", nostrtest.Content("again")))
@@ -170,8 +167,7 @@ func TestAgent_RejectedWhenCommunityRefusesAgents(t *testing.T) {
 	change(directory.AgentsAdmit)
 }
 
-// TestNoDoorLetsInWhoIsBannedWithItsOwner knocks with an agent whose owner is banned at every door
-// that adds a member or gives a role.
+// This covers every path that adds a member or grants a role.
 func TestAgent_CannotBeAddedWhileOwnerIsBanned(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
@@ -186,21 +182,21 @@ func TestAgent_CannotBeAddedWhileOwnerIsBanned(t *testing.T) {
 	}
 	_, err := f.Directory.TransferCommunity(t.Context(), closed, bot, nil)
 	require.ErrorIs(t, err, membership.ErrBanned)
-	v, _ := f.Execute(f.Command(closed, "owner", nostr.KindRelayAddMember, storetest.P("bot")))
+	v := f.Submit(f.Command(closed, "owner", nostr.KindRelayAddMember, storetest.P("bot")))
 	require.Equal(t, membership.TargetBanned, v)
 	m := moderation.Request{Community: closed, Actor: nostrtest.PubKey("owner")}
 	_, err = f.Moderation.Moderate(t.Context(), m, moderation.AllowPubKey(bot))
-	var refused *txn.RejectedError
-	require.ErrorAs(t, err, &refused)
-	require.Equal(t, moderation.OwnerBanned, refused.Verdict)
+	var rejected *txn.RejectedError
+	require.ErrorAs(t, err, &rejected)
+	require.Equal(t, moderation.OwnerBanned, rejected.Verdict)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`,
 		closed, bot[:]))
-	require.Equal(t, before, f.ACLVersion(closed), "nothing has changed")
+	require.Equal(t, before, f.ACLVersion(closed), "rejected calls must not bump the ACL version")
 
-	// Its own ban stays as well: that door opens only as a whole.
+	// The failed call rolls back, so the agent's own ban is not lifted either.
 	f.ModerateIn(closed, moderation.BanPubKey(bot))
 	_, err = f.Moderation.Moderate(t.Context(), m, moderation.AllowPubKey(bot))
-	require.ErrorAs(t, err, &refused)
+	require.ErrorAs(t, err, &rejected)
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`,
 		closed, bot[:]))
 	f.ModerateIn(closed, moderation.UnbanPubKey(nostrtest.PubKey("bob")))
@@ -208,13 +204,11 @@ func TestAgent_CannotBeAddedWhileOwnerIsBanned(t *testing.T) {
 	f.MustAccept(f.CandidateIn(closed, "bot"))
 	f.PutMember(closed, "bot", policy.RoleMember)
 	f.ModerateIn(closed, moderation.BanPubKey(nostrtest.PubKey("bob")))
-	v, _ = f.Execute(f.Command(closed, "owner", nostr.KindRelayChangeRole, storetest.P("bot"),
-		nostrtest.Tag("role", "admin")))
-	require.Equal(t, membership.TargetBanned, v, "a member that is banned with its owner moderates nothing")
+	v = f.Submit(f.Command(closed, "owner", nostr.KindRelayChangeRole, storetest.P("bot"), nostrtest.Tag("role", "admin")))
+	require.Equal(t, membership.TargetBanned, v, "an agent banned through its owner cannot be promoted")
 }
 
-// TestEveryDoorTellsWhoAdmitsARemovedAgent removes an agent by NIP-86, because of a report, and as
-// the operator does.
+// This covers removal through NIP-86, through a report and by the operator.
 func TestKick_ReportsAdmittingOwner(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
@@ -235,32 +229,29 @@ func TestKick_ReportsAdmittingOwner(t *testing.T) {
 	f.MustAccept(report)
 	resolve := func(action string) policy.Verdict {
 		f.PutMember(closed, "bot", policy.RoleMember)
-		v, _ := f.Execute(f.Command(closed, "admin", nostr.KindResolveReport,
-			nostrtest.Tag("report", report.Event.ID.String()),
+		return f.Submit(f.Command(closed, "admin", nostr.KindResolveReport, nostrtest.Tag("report", report.Event.ID.String()),
 			nostrtest.Tag("status", "resolved"), nostrtest.Tag("action", action)))
-		return v
 	}
 	require.Equal(t, membership.KickResponse(&bob), resolve("kick"))
-	require.Equal(t, policy.Verdict{}, resolve("ban"), "a ban keeps it out")
+	require.Equal(t, policy.Verdict{}, resolve("ban"), "a banned agent has no access")
 	f.ModerateIn(closed, moderation.UnbanPubKey(bot))
-	require.Nil(t, moderate(moderation.BanPubKey(bot)), "likewise")
+	require.Nil(t, moderate(moderation.BanPubKey(bot)), "the agent must not retain access")
 	f.ModerateIn(closed, moderation.UnbanPubKey(bot))
-	operate := func(was bool) *nostr.PubKey {
+	removeAsOperator := func(wantRemoved bool) *nostr.PubKey {
 		done, err := f.Directory.RemoveMember(t.Context(), closed, bot)
 		require.NoError(t, err)
-		require.Equal(t, was, done.Removed)
+		require.Equal(t, wantRemoved, done.Removed)
 		return done.AdmittedBy
 	}
-	require.Equal(t, &bob, operate(false), "also of an agent that is no member")
+	require.Equal(t, &bob, removeAsOperator(false), "the owner is reported even if the agent was not a member")
 	f.PutMember(closed, "bot", policy.RoleMember)
-	require.Equal(t, &bob, operate(true))
+	require.Equal(t, &bob, removeAsOperator(true))
 	_, err := f.Directory.UpdateCommunity(t.Context(), closed, directory.Update{Agents: new(directory.AgentsRefuse)})
 	require.NoError(t, err)
 	require.Nil(t, moderate(moderation.UnallowPubKey(bot)), "agents are refused")
-	require.Nil(t, operate(false), "likewise")
+	require.Nil(t, removeAsOperator(false), "the agent must not retain access")
 }
 
-// TestARemovedAgentMayStay tells who removes an agent that its owner admits it all the same.
 func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
@@ -272,7 +263,7 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	remove := func(community int64) policy.Verdict {
 		n++
 		f.PutMember(community, "bot", policy.RoleMember)
-		v, _ := f.Execute(f.Command(community, "owner", nostr.KindRelayRemoveMember, storetest.P("bot"),
+		v := f.Submit(f.Command(community, "owner", nostr.KindRelayRemoveMember, storetest.P("bot"),
 			nostrtest.Tag("n", strconv.Itoa(n))))
 		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`,
 			community, storetest.Key("bot")))
@@ -282,17 +273,16 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	require.True(t, v.Accepted())
 	require.Equal(t, `response:{"admitted_by":"`+bob.String()+`"}`, v.Message)
 	f.MustAccept(f.CandidateIn(closed, "bot"))
-	v, _ = f.Execute(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("carol")))
-	require.Equal(t, policy.Verdict{}, v, "nobody's agent")
-	require.Equal(t, policy.Verdict{}, remove(f.Community), "an open community admits everybody")
+	v = f.Submit(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("carol")))
+	require.Equal(t, policy.Verdict{}, v, "carol is not an agent")
+	require.Equal(t, policy.Verdict{}, remove(f.Community), "an open community reports no owner")
 
 	_, err := f.Directory.UpdateCommunity(t.Context(), closed, directory.Update{Agents: new(directory.AgentsRefuse)})
 	require.NoError(t, err)
 	require.Equal(t, policy.Verdict{}, remove(closed), "agents are refused")
 	_, err = f.Directory.UpdateCommunity(t.Context(), closed, directory.Update{Agents: new(directory.AgentsAdmit)})
 	require.NoError(t, err)
-	v, _ = f.Execute(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
-	require.Equal(t, policy.Verdict{}, v)
-	require.Equal(t, policy.Verdict{}, remove(closed), "its owner is no member")
+	f.MustAccept(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
+	require.Equal(t, policy.Verdict{}, remove(closed), "the owner is no longer a member")
 	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")))
 }

@@ -21,7 +21,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// signed returns the events of an outbox row, which all must be signed by the relay.
+// relayEvents returns the events in an outbox row and checks that they are relay-signed and
+// protected.
 func relayEvents(t *testing.T, row *outbox.Row) (events []*nostr.Event, headers []*commonv1.Header) {
 	t.Helper()
 	require.NotNil(t, row)
@@ -60,15 +61,14 @@ func TestAddMember_AtomicAndIdempotent(t *testing.T) {
 	require.Equal(t, map[string]string{
 		nostrtest.PubKey("owner").String(): "owner", nostrtest.PubKey("alice").String(): "member",
 	}, f.MemberList(f.Community))
-	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9030`), "the command itself is not kept")
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9030`), "the command must not be stored")
 
-	// The same event again changes nothing, and says so; whatever happened since.
+	// A replay has no effect, even after the member is removed.
 	v, row = f.Execute(c)
 	require.Equal(t, policy.Processed, v)
 	require.Nil(t, row)
-	v, _ = f.Execute(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("alice")))
-	require.Equal(t, policy.Verdict{}, v)
-	v, _ = f.Execute(c)
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("alice")))
+	v = f.Submit(c)
 	require.Equal(t, policy.Processed, v)
 	require.Equal(t, map[string]string{nostrtest.PubKey("owner").String(): "owner"}, f.MemberList(f.Community))
 }
@@ -85,108 +85,107 @@ func TestCommands_EnforceRoles(t *testing.T) {
 	ok := policy.Verdict{}
 	role := func(r string) nostrtest.Option { return nostrtest.Tag("role", r) }
 	replies := func(value string) nostrtest.Option { return nostrtest.Tag("thread_replies_in_channel", value) }
-	must := invalid("actor not authorized: must be admin or owner")
+	notModerator := invalid("actor not authorized: must be admin or owner")
 	for _, c := range []struct {
 		name, by string
 		kind     nostr.Kind
 		opts     []nostrtest.Option
 		want     policy.Verdict
 	}{
-		{"a member adds", "member", 9030, []nostrtest.Option{storetest.P("x")}, must},
-		{"an outsider adds", "stranger", 9030, []nostrtest.Option{storetest.P("x")}, policy.NotMember},
+		{"member adds", "member", 9030, []nostrtest.Option{storetest.P("x")}, notModerator},
+		{"non-member adds", "stranger", 9030, []nostrtest.Option{storetest.P("x")}, policy.NotMember},
 		{
-			"an admin adds an admin", "admin", 9030, []nostrtest.Option{storetest.P("x"), role("admin")},
+			"admin adds an admin", "admin", 9030, []nostrtest.Option{storetest.P("x"), role("admin")},
 			invalid("actor not authorized: only an owner can grant the admin role"),
 		},
-		{"an admin adds a member", "admin", 9030, []nostrtest.Option{storetest.P("one")}, ok},
-		{"an owner adds an admin", "owner", 9030, []nostrtest.Option{storetest.P("two"), role("admin")}, ok},
+		{"admin adds a member", "admin", 9030, []nostrtest.Option{storetest.P("one")}, ok},
+		{"owner adds an admin", "owner", 9030, []nostrtest.Option{storetest.P("two"), role("admin")}, ok},
 		{"adding again keeps the role", "owner", 9030, []nostrtest.Option{storetest.P("two"), role("member")}, ok},
-		{"a member removes", "member", 9031, []nostrtest.Option{storetest.P("one")}, must},
+		{"member removes", "member", 9031, []nostrtest.Option{storetest.P("one")}, notModerator},
 		{
-			"an admin removes an admin", "admin", 9031, []nostrtest.Option{storetest.P("admin2")},
+			"admin removes an admin", "admin", 9031, []nostrtest.Option{storetest.P("admin2")},
 			invalid("actor not authorized: only an owner can remove an admin"),
 		},
 		{
-			"an admin removes an owner", "admin", 9031, []nostrtest.Option{storetest.P("owner")},
+			"admin removes an owner", "admin", 9031, []nostrtest.Option{storetest.P("owner")},
 			invalid("actor not authorized: cannot remove an owner"),
 		},
 		{
-			"an owner removes an owner", "owner", 9031, []nostrtest.Option{storetest.P("other")},
+			"owner removes an owner", "owner", 9031, []nostrtest.Option{storetest.P("other")},
 			invalid("actor not authorized: cannot remove an owner"),
 		},
 		{
-			"an admin removes itself", "admin", 9031, []nostrtest.Option{storetest.P("admin")},
+			"admin removes self", "admin", 9031, []nostrtest.Option{storetest.P("admin")},
 			invalid("actor not authorized: cannot remove yourself"),
 		},
 		{
-			"an admin removes nobody", "admin", 9031, []nostrtest.Option{storetest.P("nobody")},
+			"admin removes a non-member", "admin", 9031, []nostrtest.Option{storetest.P("nobody")},
 			invalid("target is not a relay member"),
 		},
-		{"an owner removes an admin", "owner", 9031, []nostrtest.Option{storetest.P("admin2")}, ok},
+		{"owner removes an admin", "owner", 9031, []nostrtest.Option{storetest.P("admin2")}, ok},
 		{
-			"an admin changes a role", "admin", 9032, []nostrtest.Option{storetest.P("member"), role("admin")},
+			"admin changes a role", "admin", 9032, []nostrtest.Option{storetest.P("member"), role("admin")},
 			invalid("actor not authorized: must be owner"),
 		},
-		{"an owner changes a role", "owner", 9032, []nostrtest.Option{storetest.P("member"), role("admin")}, ok},
+		{"owner changes a role", "owner", 9032, []nostrtest.Option{storetest.P("member"), role("admin")}, ok},
 		{
-			"an owner changes its own", "owner", 9032, []nostrtest.Option{storetest.P("owner"), role("member")},
+			"owner changes own role", "owner", 9032, []nostrtest.Option{storetest.P("owner"), role("member")},
 			invalid("actor not authorized: cannot change your own role"),
 		},
 		{
-			"an owner changes an owner's", "owner", 9032, []nostrtest.Option{storetest.P("other"), role("member")},
+			"owner changes another owner's role", "owner", 9032, []nostrtest.Option{storetest.P("other"), role("member")},
 			invalid("actor not authorized: cannot change the role of an owner"),
 		},
 		{
-			"an owner changes nobody's", "owner", 9032, []nostrtest.Option{storetest.P("nobody"), role("member")},
+			"owner changes a non-member's role", "owner", 9032, []nostrtest.Option{storetest.P("nobody"), role("member")},
 			invalid("target is not a relay member"),
 		},
-		{"an admin sets the icon", "admin", 9033, []nostrtest.Option{nostrtest.Tag("icon", "https://example.com/i.png")}, ok},
-		{"an admin wants threads apart", "admin", 9033, []nostrtest.Option{replies("off")}, ok},
-		{"a member wants threads apart", "one", 9033, []nostrtest.Option{replies("false")}, must},
-		{"an outsider leaves", "stranger", 28936, []nostrtest.Option{nostrtest.Tag("-")}, policy.NotMember},
-		{"an owner leaves", "owner", 28936, []nostrtest.Option{nostrtest.Tag("-")}, invalid("relay owner cannot leave")},
-		{"a member leaves", "one", 28936, []nostrtest.Option{nostrtest.Tag("-")}, membership.Left},
-		{"a member joins", "member", 28934, nil, membership.AlreadyMember},
+		{"admin sets the icon", "admin", 9033, []nostrtest.Option{nostrtest.Tag("icon", "https://example.com/i.png")}, ok},
+		{"admin sets thread display", "admin", 9033, []nostrtest.Option{replies("off")}, ok},
+		{"member sets thread display", "one", 9033, []nostrtest.Option{replies("false")}, notModerator},
+		{"non-member leaves", "stranger", 28936, []nostrtest.Option{nostrtest.Tag("-")}, policy.NotMember},
+		{"owner leaves", "owner", 28936, []nostrtest.Option{nostrtest.Tag("-")}, invalid("relay owner cannot leave")},
+		{"member leaves", "one", 28936, []nostrtest.Option{nostrtest.Tag("-")}, membership.Left},
+		{"member joins", "member", 28934, nil, membership.AlreadyMember},
 		{
-			"an outsider joins with a code that is none", "stranger", 28934,
+			"non-member joins with an invalid code", "stranger", 28934,
 			[]nostrtest.Option{nostrtest.Tag("claim", "garbage.code")}, membership.InviteInvalid,
 		},
 	} {
-		v, _ := f.Execute(f.Command(closed, c.by, c.kind, c.opts...))
+		v := f.Submit(f.Command(closed, c.by, c.kind, c.opts...))
 		require.Equal(t, c.want, v, c.name)
 	}
 	key := func(name string) string { return nostrtest.PubKey(name).String() }
 	require.Equal(t, map[string]string{
 		key("owner"): "owner", key("other"): "owner", key("admin"): "admin", key("two"): "admin", key("member"): "admin",
 	}, f.MemberList(closed))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.communities WHERE id = $1 AND icon = 'https://example.com/i.png'`, closed))
-	v, _ := f.Execute(f.Command(closed, "admin", 9033))
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.communities WHERE id = $1 AND icon = 'https://example.com/i.png'`, closed))
+	v := f.Submit(f.Command(closed, "admin", 9033))
 	require.Equal(t, ok, v)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.communities WHERE id = $1 AND icon <> ''`, closed),
-		"one without a tag clears the icon")
+		"a command without tags clears the icon")
 }
 
 func TestCommands_RejectMissingKeyAndBannedAuthor(t *testing.T) {
 	f := storetest.New(t)
 	f.PutMember(f.Community, "admin", policy.RoleAdmin)
-	v, _ := f.Execute(f.Command(f.Community, "owner", nostr.KindRelayAddMember, storetest.P("alice")))
+	v := f.Submit(f.Command(f.Community, "owner", nostr.KindRelayAddMember, storetest.P("alice")))
 	require.Equal(t, policy.NoKey, v)
-	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events`), "who is a member is not told without a key")
-	v, _ = f.Execute(f.Command(f.Community, "owner", nostr.KindRelaySetProfile, nostrtest.Tag("icon", "")))
-	require.Equal(t, policy.Verdict{}, v)
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events`), "no member list is emitted without a key")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindRelaySetProfile, nostrtest.Tag("icon", "")))
 
 	f.WithKey().Moderate(moderation.BanPubKey(nostrtest.PubKey("admin")))
-	v, _ = f.Execute(f.Command(f.Community, "admin", nostr.KindRelayAddMember, storetest.P("alice")))
+	v = f.Submit(f.Command(f.Community, "admin", nostr.KindRelayAddMember, storetest.P("alice")))
 	require.Equal(t, policy.Banned, v)
 }
 
-// TestCommandsOfTheRosterAreLogged has those of moderators, each with its key and the command, and
-// nothing that was refused.
 func TestCommands_WriteModerationLog(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
 	logged := func(action, subject string) int {
-		return f.Count(`SELECT count(*) FROM ingest.moderation_actions WHERE community_id = $1 AND action = $2 AND subject = $3
+		return f.Count(`
+SELECT count(*) FROM ingest.moderation_actions WHERE community_id = $1 AND action = $2 AND subject = $3
 			AND command_id IS NOT NULL AND actor = $4`, closed, action, subject, storetest.Key("owner"))
 	}
 	for _, c := range []struct {
@@ -202,17 +201,16 @@ func TestCommands_WriteModerationLog(t *testing.T) {
 		{nostr.KindRelayRemoveMember, []nostrtest.Option{storetest.P("dave")}, modlog.Kick, ""},
 		{nostr.KindRelaySetProfile, []nostrtest.Option{nostrtest.Tag("icon", "")}, modlog.Describe, ""},
 	} {
-		v, _ := f.Execute(f.Command(closed, "bob", c.command, c.tags...))
+		v := f.Submit(f.Command(closed, "bob", c.command, c.tags...))
 		require.False(t, v.Accepted(), "kind %d", c.command)
-		require.Zero(t, logged(c.action, c.subject), "what was refused is no action")
-		v, _ = f.Execute(f.Command(closed, "owner", c.command, c.tags...))
+		require.Zero(t, logged(c.action, c.subject), "rejected commands must not be logged")
+		v = f.Submit(f.Command(closed, "owner", c.command, c.tags...))
 		require.Equal(t, policy.Verdict{}, v, "kind %d", c.command)
 		require.Equal(t, 1, logged(c.action, c.subject), "kind %d", c.command)
 	}
 	require.Equal(t, 4, f.Count(`SELECT count(*) FROM ingest.moderation_actions`))
 }
 
-// The list of members of a large community likewise.
 func TestSignMemberLists_CoalescesChanges(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	f.PutMember(f.Community, "alice", policy.RoleMember)
@@ -225,7 +223,7 @@ func TestSignMemberLists_CoalescesChanges(t *testing.T) {
 		require.Equal(t, 1, f.CountPublished(row, nostr.KindRelayMemberAdded))
 	}
 	f.DelayLists(3600)
-	require.Zero(t, f.SignLists(), "it is not the time")
+	require.Zero(t, f.SignLists(), "not due yet")
 	f.MakeListsDue()
 	require.Equal(t, 1, f.SignLists())
 	require.Len(t, f.MemberList(f.Community), policy.MaxInlineMembers+4)
@@ -234,5 +232,5 @@ func TestSignMemberLists_CoalescesChanges(t *testing.T) {
 	_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.community_members WHERE role = 'member'`)
 	require.NoError(t, err)
 	f.PutMember(f.Community, "dave", policy.RoleMember)
-	require.Len(t, f.MemberList(f.Community), 2, "a short one is signed at once")
+	require.Len(t, f.MemberList(f.Community), 2, "a short list is signed inline")
 }

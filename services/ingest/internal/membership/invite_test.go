@@ -24,8 +24,8 @@ func TestInvite_Lifecycle(t *testing.T) {
 	closed := f.NewCommunity("closed.example", directory.AccessClosed)
 	f.PutMember(closed, "member", policy.RoleMember)
 	owner := nostrtest.PubKey("owner")
-	mint := func(life time.Duration, uses int) membership.Invite {
-		invite, err := f.Members.MintInvite(t.Context(), closed, owner, life, uses)
+	mint := func(ttl time.Duration, uses int) membership.Invite {
+		invite, err := f.Members.MintInvite(t.Context(), closed, owner, ttl, uses)
 		require.NoError(t, err)
 		return invite
 	}
@@ -40,7 +40,7 @@ func TestInvite_Lifecycle(t *testing.T) {
 	invite := mint(time.Hour, 1)
 	require.NoError(t, invite.Event.Verify())
 	_, err := claim(f.Community, "alice", invite.Code)
-	require.ErrorIs(t, err, membership.ErrInviteInvalid, "a code of another community")
+	require.ErrorIs(t, err, membership.ErrInviteInvalid, "code for another community")
 	role, err := claim(closed, "alice", invite.Code)
 	require.NoError(t, err)
 	require.Equal(t, policy.RoleMember, role)
@@ -51,8 +51,7 @@ func TestInvite_Lifecycle(t *testing.T) {
 	require.ErrorIs(t, err, membership.ErrInviteUsedUp)
 	_, err = claim(closed, "bob", mint(-time.Second, 0).Code)
 	require.ErrorIs(t, err, membership.ErrInviteExpired)
-	v, _ := f.Execute(f.Command(closed, "bob", nostr.KindRelayJoinRequest,
-		nostrtest.Tag("claim", mint(time.Hour, 0).Code)))
+	v := f.Submit(f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", mint(time.Hour, 0).Code)))
 	require.Equal(t, membership.Welcome, v)
 	require.Len(t, f.MemberList(closed), 4)
 
@@ -64,13 +63,13 @@ func TestInvite_Lifecycle(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 	_, err = f.Admin.Exec(t.Context(), `INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at)
-		SELECT $1, sha256(n::text::bytea), 'member', $2, now() + interval '1 hour' FROM generate_series(1, $3) AS n`, closed, owner[:], membership.MaxInvites)
+		SELECT $1, sha256(n::text::bytea), 'member', $2, now() + interval '1 hour' FROM generate_series(1, $3) AS n`,
+		closed, owner[:], membership.MaxInvites)
 	require.NoError(t, err)
 	_, err = f.Members.MintInvite(t.Context(), closed, owner, time.Hour, 0)
 	require.ErrorIs(t, err, membership.ErrTooManyInvites)
 }
 
-// Of 64 who claim a code that is good for ten at the same time, exactly ten join.
 func TestInvite_UseLimitExactUnderConcurrency(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 10)
@@ -110,7 +109,6 @@ func TestInvite_UseLimitExactUnderConcurrency(t *testing.T) {
 	require.Len(t, f.MemberList(f.Community), 11)
 }
 
-// The community does not wait for strangers who guess codes, nor do they wait for it.
 func TestClaimInvite_InvalidCodeTakesNoExclusiveLock(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -134,16 +132,15 @@ func TestClaimInvite_InvalidCodeTakesNoExclusiveLock(t *testing.T) {
 	require.Equal(t, []policy.Verdict{membership.InviteInvalid}, result.Verdicts)
 }
 
-// A code is worth what its maker may do when it is used, and does not come to life again with the
-// maker's rights.
+// The invite must stay invalid after its creator is promoted again.
 func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 	for name, end := range map[string]func(f *storetest.Fixture){
 		"removed": func(f *storetest.Fixture) {
-			v, _ := f.Execute(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("admin")))
+			v := f.Submit(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("admin")))
 			require.Equal(f.T, policy.Verdict{}, v)
 		},
 		"demoted": func(f *storetest.Fixture) {
-			v, _ := f.Execute(f.Command(f.Community, "owner", nostr.KindRelayChangeRole, storetest.P("admin"),
+			v := f.Submit(f.Command(f.Community, "owner", nostr.KindRelayChangeRole, storetest.P("admin"),
 				nostrtest.Tag("role", "member")))
 			require.Equal(f.T, policy.Verdict{}, v)
 		},
@@ -152,7 +149,7 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 			f.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("admin")))
 		},
 		"left": func(f *storetest.Fixture) {
-			v, _ := f.Execute(f.Command(f.Community, "admin", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")))
+			v := f.Submit(f.Command(f.Community, "admin", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")))
 			require.Equal(f.T, membership.Left, v)
 		},
 	} {
@@ -170,7 +167,7 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 			require.ErrorIs(t, err, membership.ErrInviteInvalid)
 			_, err = f.Members.ClaimInvite(t.Context(),
 				membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey("x"), Code: own.Code})
-			require.NoError(t, err, "the codes of others are good")
+			require.NoError(t, err, "other moderators' invites stay valid")
 		})
 	}
 	f := storetest.New(t)
@@ -180,22 +177,20 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 	require.NoError(t, err)
 	_, err = f.Members.ClaimInvite(t.Context(),
 		membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey("x"), Code: invite.Code})
-	require.ErrorIs(t, err, membership.ErrInviteInvalid, "whatever took the rights")
+	require.ErrorIs(t, err, membership.ErrInviteInvalid, "the creator's role is checked at claim time")
 }
 
-// A request to join that was granted once says nothing about what its author is now.
 func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewCommunity("closed.example", directory.AccessClosed)
 	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 0)
 	require.NoError(t, err)
 	join := f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", invite.Code))
-	v, _ := f.Execute(join)
+	v := f.Submit(join)
 	require.Equal(t, membership.Welcome, v)
-	v, _ = f.Execute(join)
+	v = f.Submit(join)
 	require.Equal(t, membership.AlreadyMember, v)
-	v, _ = f.Execute(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
-	require.Equal(t, policy.Verdict{}, v)
+	f.MustAccept(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
 	v, row := f.Execute(join)
 	require.Equal(t, policy.NotMember, v)
 	require.Nil(t, row)

@@ -30,7 +30,8 @@ LIMIT $2`
 	// Only the first change sets the due time, so later changes are signed together with it. Index:
 	// communities_pkey.
 	sqlDeferList = `
-UPDATE ingest.communities SET members_due_at = now() + make_interval(secs => $2) WHERE id = $1 AND members_due_at IS NULL`
+UPDATE ingest.communities SET members_due_at = now() + make_interval(secs => $2)
+WHERE id = $1 AND members_due_at IS NULL`
 
 	// Index: communities_pkey.
 	sqlClearDue = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at IS NOT NULL`

@@ -11,37 +11,38 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// What is said of the profile is set, and what is not said stays.
 func TestSetProfile_Parse(t *testing.T) {
 	tag := nostrtest.Tag
 	const icon, replies = "icon", "thread_replies_in_channel"
 	for _, c := range []struct {
 		name string
 		opts []nostrtest.Option
-		asks *membership.SetProfile
+		want *membership.SetProfile
 		msg  string
 	}{
 		{
-			"an icon", []nostrtest.Option{tag(icon, "https://a.example/i.png")},
+			"icon", []nostrtest.Option{tag(icon, "https://a.example/i.png")},
 			&membership.SetProfile{Icon: new("https://a.example/i.png")}, "",
 		},
-		{"no icon", []nostrtest.Option{tag(icon, "")}, &membership.SetProfile{Icon: new("")}, ""},
-		{"nothing at all, as older clients clear the icon", nil, &membership.SetProfile{Icon: new("")}, ""},
-		{"nothing known", []nostrtest.Option{tag("alt", "x")}, nil, "missing icon or thread_replies_in_channel tag"},
-		{"threads apart", []nostrtest.Option{tag(replies, "false")}, &membership.SetProfile{Display: true}, ""},
-		{"threads apart, in other words", []nostrtest.Option{tag(replies, "Off")}, &membership.SetProfile{Display: true}, ""},
+		{"empty icon", []nostrtest.Option{tag(icon, "")}, &membership.SetProfile{Icon: new("")}, ""},
+		{"no tags clears the icon", nil, &membership.SetProfile{Icon: new("")}, ""},
+		{"only unknown tags", []nostrtest.Option{tag("alt", "x")}, nil, "missing icon or thread_replies_in_channel tag"},
+		{"inline replies false", []nostrtest.Option{tag(replies, "false")}, &membership.SetProfile{Display: true}, ""},
+		{"inline replies Off", []nostrtest.Option{tag(replies, "Off")}, &membership.SetProfile{Display: true}, ""},
 		{
-			"an icon and threads apart", []nostrtest.Option{tag(replies, "0"), tag(icon, "")},
+			"icon and inline replies off", []nostrtest.Option{tag(replies, "0"), tag(icon, "")},
 			&membership.SetProfile{Icon: new(""), Display: true}, "",
 		},
-		{"threads in channels", []nostrtest.Option{tag(replies, "yes")}, nil, membership.NoRepliesInChannel.Message},
+		{"inline replies on", []nostrtest.Option{tag(replies, "yes")}, nil, membership.NoRepliesInChannel.Message},
 		{
-			"an icon and threads in channels", []nostrtest.Option{tag(icon, ""), tag(replies, "true")}, nil,
+			"icon and inline replies on", []nostrtest.Option{tag(icon, ""), tag(replies, "true")}, nil,
 			membership.NoRepliesInChannel.Message,
 		},
-		{"threads anyhow", []nostrtest.Option{tag(replies, "")}, nil, "thread_replies_in_channel must be true or false"},
 		{
-			"no icon that is one", []nostrtest.Option{tag(replies, "no"), tag(icon, "javascript:x")}, nil,
+			"inline replies empty", []nostrtest.Option{tag(replies, "")}, nil, "thread_replies_in_channel must be true or false",
+		},
+		{
+			"invalid icon URL", []nostrtest.Option{tag(replies, "no"), tag(icon, "javascript:x")}, nil,
 			"icon must be an http or https URL, or an image as a data URL",
 		},
 	} {
@@ -50,15 +51,14 @@ func TestSetProfile_Parse(t *testing.T) {
 				append([]nostrtest.Option{nostrtest.Kind(nostr.KindRelaySetProfile)}, c.opts...)...)
 			got, v := storetest.Check(ev)
 			require.Equal(t, c.msg, v.Message)
-			if c.asks != nil {
-				require.Equal(t, c.asks, got.Command.Payload)
+			if c.want != nil {
+				require.Equal(t, c.want, got.Command.Payload)
 			}
 		})
 	}
 }
 
-// The icon of a community that nobody looks after is anybody's to set; how threads are shown is
-// not.
+// Anyone may set the icon, but the thread setting still requires a moderator.
 func TestSetProfile_WithoutModerators(t *testing.T) {
 	f := storetest.New(t)
 	_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.community_members WHERE community_id = $1`, f.Community)

@@ -53,7 +53,8 @@ ON CONFLICT DO NOTHING`
 	// A NULL argument leaves its column unchanged. Index: communities_pkey.
 	sqlUpdateSettings = `
 UPDATE ingest.communities
-SET name = coalesce($2, name), description = coalesce($3, description), icon = coalesce($4, icon), min_pow = coalesce($5, min_pow)
+SET name = coalesce($2, name), description = coalesce($3, description), icon = coalesce($4, icon),
+    min_pow = coalesce($5, min_pow)
 WHERE id = $1`
 )
 

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,7 +19,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// TestManagementIsLogged has every change of NIP-86 in the log.
 func TestModerate_LogsEveryChange(t *testing.T) {
 	f := storetest.New(t)
 	bob := nostrtest.PubKey("bob")
@@ -37,7 +35,8 @@ func TestModerate_LogsEveryChange(t *testing.T) {
 		f.Moderate(c)
 	}
 	require.Equal(t, len(changes), f.Count(`
-SELECT count(DISTINCT action) FROM ingest.moderation_actions WHERE actor = $1 AND command_id IS NULL AND reason = 'because'`,
+SELECT count(DISTINCT action) FROM ingest.moderation_actions
+WHERE actor = $1 AND command_id IS NULL AND reason = 'because'`,
 		storetest.Key("owner")))
 }
 
@@ -73,9 +72,9 @@ func TestModerate_RequiresModerator(t *testing.T) {
 	} {
 		_, err := f.Moderation.Moderate(t.Context(),
 			moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("admin")}, change)
-		var refused *txn.RejectedError
-		require.ErrorAs(t, err, &refused)
-		require.Equal(t, moderation.OwnerProtected, refused.Verdict)
+		var rejected *txn.RejectedError
+		require.ErrorAs(t, err, &rejected)
+		require.Equal(t, moderation.OwnerProtected, rejected.Verdict)
 	}
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`))
 }
@@ -84,32 +83,32 @@ func TestBanPubKey_BlocksWritesAndIsIdempotent(t *testing.T) {
 	f := storetest.New(t)
 	bob := nostrtest.PubKey("bob")
 	note := func(content string) *policy.Candidate { return f.Candidate("bob", nostrtest.Content(content)) }
-	wrap := f.Candidate("throw-away", nostrtest.Kind(1059), storetest.P("alice"))
+	wrap := f.Candidate("one-time", nostrtest.Kind(1059), storetest.P("alice"))
 	wrap.Principal = []nostr.PubKey{nostrtest.PubKey("alice"), bob}
 	require.EqualValues(t, 2, f.Moderate(moderation.AllowPubKey(bob)))
-	require.EqualValues(t, 2, f.Moderate(moderation.AllowPubKey(bob)), "a member already")
+	require.EqualValues(t, 2, f.Moderate(moderation.AllowPubKey(bob)), "already a member")
 	f.MustAccept(note("1"))
 
 	require.EqualValues(t, 3, f.Moderate(moderation.BanPubKey(bob)))
 	require.EqualValues(t, 3, f.Moderate(moderation.BanPubKey(bob)))
 	require.Equal(t, policy.Banned, f.Submit(note("2")))
-	require.Equal(t, policy.Banned, f.Submit(wrap), "a throw-away key hides nobody")
+	require.Equal(t, policy.Banned, f.Submit(wrap), "a gift wrap must not bypass the ban")
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.community_members`))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE reason = 'because' AND decided_by = $1`,
 		storetest.Key("owner")))
 	st, err := f.Events.ReadState(t.Context(), []*policy.Candidate{note("2")})
 	require.NoError(t, err)
-	require.Equal(t, policy.Banned, policy.Authorize(note("2"), st), "ephemeral events as well")
+	require.Equal(t, policy.Banned, policy.Authorize(note("2"), st), "also applies to ephemeral events")
 
 	require.EqualValues(t, 4, f.Moderate(moderation.UnbanPubKey(bob)))
 	require.EqualValues(t, 4, f.Moderate(moderation.UnbanPubKey(bob)))
 	f.MustAccept(note("2"))
-	require.EqualValues(t, 5, f.Moderate(moderation.BanPubKey(bob)), "also of somebody who is no member")
+	require.EqualValues(t, 5, f.Moderate(moderation.BanPubKey(bob)), "banning a non-member bumps the version too")
 	require.EqualValues(t, 6, f.Moderate(moderation.AllowPubKey(bob)))
 	f.MustAccept(note("3"), wrap)
 	require.EqualValues(t, 7, f.Moderate(moderation.UnallowPubKey(bob)))
 	require.EqualValues(t, 7, f.Moderate(moderation.UnallowPubKey(bob)))
-	f.MustAccept(note("4")) // it is an open community
+	f.MustAccept(note("4")) // the community is open
 }
 
 func TestAllowPubKey_KeepsExistingRole(t *testing.T) {
@@ -118,7 +117,6 @@ func TestAllowPubKey_KeepsExistingRole(t *testing.T) {
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.community_members WHERE role = 'owner'`))
 }
 
-// TestABanWaitsForBatchesInFlight bans a key whose event is between its judgement and its commit.
 func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
 	f := storetest.New(t)
 	tx, err := f.Admin.Begin(t.Context())
@@ -128,14 +126,12 @@ func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := f.Moderation.Moderate(t.Context(),
-			moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("owner")},
-			moderation.BanPubKey(nostrtest.PubKey("bob")))
+		_, err := f.Moderation.Moderate(t.Context(), moderation.Request{
+			Community: f.Community, Actor: nostrtest.PubKey("owner"),
+		}, moderation.BanPubKey(nostrtest.PubKey("bob")))
 		done <- err
 	}()
-	require.Eventually(t, func() bool { // Postgres tells nobody who begins to wait
-		return f.Count(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) == 1
-	}, 30*time.Second, 5*time.Millisecond)
+	f.AwaitWaiters("advisory", 1)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`))
 	require.NoError(t, tx.Commit(t.Context()))
 	require.NoError(t, <-done)
@@ -165,11 +161,13 @@ func TestBanEvent_ErasesAndBlocksEvent(t *testing.T) {
 	f.RequireStored(kept, elsewhere, bad)
 	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.decided_reports`))
 
-	// What is reported again after a decision, since it was edited, is decided on again.
+	// A new decision updates the time, so it also covers newer reports.
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.decided_reports SET decided_at = now() - interval '1 day'`)
 	require.NoError(t, err)
 	f.Moderate(moderation.AllowEvent(kept.Event.ID))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.decided_reports WHERE decided_at > now() - interval '1 hour' AND target_id = $1`, kept.Event.ID[:]))
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.decided_reports WHERE decided_at > now() - interval '1 hour' AND target_id = $1`,
+		kept.Event.ID[:]))
 }
 
 func TestAllowKind_ExcludesOtherKinds(t *testing.T) {
@@ -196,12 +194,14 @@ func TestBlockNetwork_EnforcesLimit(t *testing.T) {
 	f.Moderate(moderation.BlockNetwork(network))
 	f.Moderate(moderation.BlockNetwork(network))
 	f.Moderate(moderation.BlockNetwork(netip.MustParsePrefix("2001:db8::/32")))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.blocked_networks WHERE network = '192.0.2.0/24' AND reason = 'because'`))
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.blocked_networks WHERE network = '192.0.2.0/24' AND reason = 'because'`))
 	_, err := f.Admin.Exec(t.Context(), `
 INSERT INTO ingest.blocked_networks (community_id, network, decided_by)
-SELECT $1, ('10.' || n / 256 || '.' || n % 256 || '.0/24')::cidr, '' FROM generate_series(1, $2::integer) AS n`, f.Community, moderation.MaxNetworks-2)
+SELECT $1, ('10.' || n / 256 || '.' || n % 256 || '.0/24')::cidr, '' FROM generate_series(1, $2::integer) AS n`,
+		f.Community, moderation.MaxNetworks-2)
 	require.NoError(t, err)
-	f.Moderate(moderation.BlockNetwork(network)) // it is there already
+	f.Moderate(moderation.BlockNetwork(network)) // already blocked, so the limit does not apply
 	m := moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("owner")}
 	_, err = f.Moderation.Moderate(t.Context(), m, moderation.BlockNetwork(netip.MustParsePrefix("198.51.100.1/32")))
 	require.ErrorIs(t, err, moderation.ErrTooManyNetworks)
@@ -217,13 +217,12 @@ func TestUpdateSettings_KeepsOtherFields(t *testing.T) {
 	f.Moderate(moderation.UpdateSettings(moderation.Settings{About: new("About")}))
 	f.Moderate(moderation.UpdateSettings(moderation.Settings{Icon: new("https://one.example/i.png")}))
 	require.EqualValues(t, 1, f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(4))})),
-		"nothing of it is access")
+		"this change must not bump the ACL version")
 	require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.communities
 WHERE name = 'One' AND description = 'About' AND icon = 'https://one.example/i.png' AND min_pow = 4`))
 }
 
-// TestMinPow mines events, which takes some tries for a few bits.
 func TestUpdateSettings_EnforcesMinPow(t *testing.T) {
 	f := storetest.New(t)
 	f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(4))}))

@@ -29,69 +29,70 @@ func TestParse_ModerationCommands(t *testing.T) {
 		name string
 		kind nostr.Kind
 		opts []nostrtest.Option
-		asks any
+		want any
 		msg  string
 	}{
-		{"a ban", 9040, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
+		{"ban", 9040, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
 		{
-			"a ban that ends", 9040, []nostrtest.Option{p, inAnHour, tag("reason", "rude")},
+			"temporary ban", 9040, []nostrtest.Option{p, inAnHour, tag("reason", "rude")},
 			&moderation.Sanction{Target: bob, Reason: "rude", Until: hour}, "",
 		},
-		{"a ban of nobody", 9040, nil, nil, "missing or invalid p tag"},
+		{"ban without target", 9040, nil, nil, "missing or invalid p tag"},
 		{
-			"a ban for good reasons", 9040, []nostrtest.Option{p, tag("reason", strings.Repeat("x", 1025))}, nil,
+			"reason too long", 9040, []nostrtest.Option{p, tag("reason", strings.Repeat("x", 1025))}, nil,
 			"reason must be text of at most 1024 bytes",
 		},
 		{
-			"a ban for no text", 9040, []nostrtest.Option{p, tag("reason", "\x00")}, nil,
+			"reason with NUL", 9040, []nostrtest.Option{p, tag("reason", "\x00")}, nil,
 			"reason must be text of at most 1024 bytes",
 		},
 		{
-			"an invite to a channel for aeons", 9009, []nostrtest.Option{
+			"channel invite expiration out of range", 9009, []nostrtest.Option{
 				nostrtest.Channel("hall"), tag("code", "12345678"), tag("expiration", "9223372036854775807"),
 			}, nil, "expiration is too far away",
 		},
 		{
-			"a ban for aeons", 9040, []nostrtest.Option{p, tag("expiration", "253402300800")}, nil, "expiration is too far away",
+			"ban expiration out of range", 9040, []nostrtest.Option{p, tag("expiration", "253402300800")}, nil,
+			"expiration is too far away",
 		},
-		{"a ban that is over", 9040, []nostrtest.Option{p, tag("expiration", "1")}, nil, "event has expired"},
+		{"expired ban", 9040, []nostrtest.Option{p, tag("expiration", "1")}, nil, "event has expired"},
 		{
-			"an old ban", 9040, []nostrtest.Option{p, nostrtest.CreatedAt(nostrtest.Epoch - 121)}, nil,
+			"stale ban", 9040, []nostrtest.Option{p, nostrtest.CreatedAt(nostrtest.Epoch - 121)}, nil,
 			"event timestamp too far from server time",
 		},
-		{"no ban", 9041, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
-		{"a timeout", 9042, []nostrtest.Option{p, inAYear}, &moderation.Sanction{Target: bob, Until: year}, ""},
-		{"a timeout without an end", 9042, []nostrtest.Option{p}, nil, "missing expiration tag"},
-		{"a long timeout", 9042, []nostrtest.Option{p, later}, nil, "a timeout lasts at most 365 days"},
-		{"no timeout", 9043, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
-		{"a decision", 9044, []nostrtest.Option{about, tag("status", "resolved"), tag("action", "delete")},
+		{"unban", 9041, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
+		{"timeout", 9042, []nostrtest.Option{p, inAYear}, &moderation.Sanction{Target: bob, Until: year}, ""},
+		{"timeout without expiration", 9042, []nostrtest.Option{p}, nil, "missing expiration tag"},
+		{"timeout too long", 9042, []nostrtest.Option{p, later}, nil, "a timeout lasts at most 365 days"},
+		{"untimeout", 9043, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
+		{"resolve with delete", 9044, []nostrtest.Option{about, tag("status", "resolved"), tag("action", "delete")},
 			&moderation.ResolveReport{
 				Report: report, Status: moderation.ReportResolved, Action: moderation.ReportDelete,
 			}, ""},
-		{"a decision that ends", 9044, []nostrtest.Option{
+		{"resolve with timeout", 9044, []nostrtest.Option{
 			about, inAnHour, tag("status", "resolved"), tag("action", "timeout"),
 		}, &moderation.ResolveReport{
 			Report: report, Status: moderation.ReportResolved, Action: moderation.ReportTimeout, Until: hour,
 		}, ""},
-		{"a decision for somebody else", 9044,
+		{"escalate", 9044,
 			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "escalate")}, &moderation.ResolveReport{
 				Report: report, Status: moderation.ReportEscalated, Action: moderation.ReportEscalate,
 			}, ""},
 		{
-			"a timeout without an end by decision", 9044,
+			"resolve with timeout but no expiration", 9044,
 			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "timeout")}, nil, "missing expiration tag",
 		},
-		{"a decision on nothing", 9044, []nostrtest.Option{p}, nil, "missing or invalid report tag"},
+		{"resolve without report", 9044, []nostrtest.Option{p}, nil, "missing or invalid report tag"},
 		{
-			"a decision of no kind", 9044, []nostrtest.Option{about, tag("status", "escalated")}, nil,
+			"invalid status", 9044, []nostrtest.Option{about, tag("status", "escalated")}, nil,
 			"status must be resolved or dismissed",
 		},
 		{
-			"a decision to do nothing", 9044, []nostrtest.Option{about, tag("status", "resolved")}, nil,
+			"missing action", 9044, []nostrtest.Option{about, tag("status", "resolved")}, nil,
 			"action must be delete, kick, ban, timeout, dismiss or escalate",
 		},
 		{
-			"a decision to do otherwise", 9044, []nostrtest.Option{
+			"dismissed with ban", 9044, []nostrtest.Option{
 				about, tag("status", "dismissed"), tag("action", "ban"),
 			}, nil, "a dismissed report has the action dismiss",
 		},
@@ -100,8 +101,8 @@ func TestParse_ModerationCommands(t *testing.T) {
 			ev := nostrtest.Event(t, "alice", append([]nostrtest.Option{nostrtest.Kind(c.kind)}, c.opts...)...)
 			got, v := storetest.Check(ev)
 			require.Equal(t, c.msg, v.Message)
-			if c.asks != nil {
-				require.Equal(t, c.asks, got.Command.Payload)
+			if c.want != nil {
+				require.Equal(t, c.want, got.Command.Payload)
 				require.True(t, got.Command.AllowTimedOut)
 				require.True(t, got.LocksCommunity())
 			}

@@ -35,7 +35,8 @@ WHERE i.community_id = $1 AND i.id = $2`
 	sqlDecideReport = `
 INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES ($1, $2, $3, $4, $5)
 ON CONFLICT (community_id, report_id) DO UPDATE
-SET status = excluded.status, action = excluded.action, decided_by = excluded.decided_by, decided_at = excluded.decided_at`
+SET status = excluded.status, action = excluded.action, decided_by = excluded.decided_by,
+    decided_at = excluded.decided_at`
 
 	// Closes all reports filed so far about one event. Index: decided_reports_pkey.
 	sqlDecideReports = `

@@ -18,29 +18,29 @@ func TestResolveReport_AppliesAction(t *testing.T) {
 	revocations, closed := f.RecordRevocations(), f.NewClosedCommunity()
 	bad := f.CandidateIn(closed, "bob", nostrtest.Content("bad"))
 	e := nostrtest.Tag("e", bad.Event.ID.String(), "spam")
-	// The reporter accuses somebody else of bob's event.
+	// The report's p tag blames the wrong user for bob's event.
 	report := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport), e, storetest.P("owner"))
-	ofKey := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport), storetest.P("bob"),
+	userReport := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport), storetest.P("bob"),
 		nostrtest.Content("rude"))
-	vague := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport))
-	f.MustAccept(bad, report, ofKey, vague)
+	emptyReport := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport))
+	f.MustAccept(bad, report, userReport, emptyReport)
 	resolve := func(by string, c *policy.Candidate, status, action string, more ...nostrtest.Option) policy.Verdict {
-		v, _ := f.Execute(f.Command(closed, by, nostr.KindResolveReport,
-			append(more, nostrtest.Tag("report", c.Event.ID.String()),
-				nostrtest.Tag("status", status), nostrtest.Tag("action", action))...))
-		return v
+		return f.Submit(f.Command(closed, by, nostr.KindResolveReport,
+			append(more, nostrtest.Tag("report", c.Event.ID.String()), nostrtest.Tag("status", status),
+				nostrtest.Tag("action", action))...))
 	}
 	status := func(c *policy.Candidate) string {
 		var s string
 		require.NoError(t, f.Admin.QueryRow(t.Context(), `
-SELECT coalesce((SELECT status || ' ' || action FROM ingest.report_decisions WHERE community_id = $1 AND report_id = $2), '')`,
+SELECT coalesce((SELECT status || ' ' || action FROM ingest.report_decisions
+    WHERE community_id = $1 AND report_id = $2), '')`,
 			closed, c.Event.ID[:]).Scan(&s))
 		return s
 	}
 	require.Equal(t, moderation.ModeratorsOnly, resolve("bob", report, "dismissed", "dismiss"))
 	require.Equal(t, moderation.ReportNotFound, resolve("admin", bad, "dismissed", "dismiss"))
-	require.Equal(t, moderation.ReportHasNoUser, resolve("admin", vague, "resolved", "ban"))
-	require.Equal(t, moderation.ReportHasNoEvent, resolve("admin", ofKey, "resolved", "delete"))
+	require.Equal(t, moderation.ReportHasNoUser, resolve("admin", emptyReport, "resolved", "ban"))
+	require.Equal(t, moderation.ReportHasNoEvent, resolve("admin", userReport, "resolved", "delete"))
 	require.Empty(t, status(report))
 
 	require.Equal(t, policy.Verdict{}, resolve("admin", report, "resolved", "escalate"))
@@ -49,25 +49,25 @@ SELECT coalesce((SELECT status || ' ' || action FROM ingest.report_decisions WHE
 	require.Equal(t, policy.Verdict{},
 		resolve("owner", report, "resolved", "timeout", storetest.Expiration(time.Now().Add(time.Hour))))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.timeouts WHERE pubkey = $1`,
-		storetest.Key("bob")), "the author")
+		storetest.Key("bob")), "the event's real author must be sanctioned")
 	require.Equal(t, policy.Verdict{}, resolve("admin", report, "resolved", "delete"))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.banned_events WHERE id = $1`, bad.Event.ID[:]),
-		"it may not come back")
+		"the event must be banned")
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.decided_reports WHERE target_id = $1`, bad.Event.ID[:]))
 	require.Equal(t, moderation.OwnerProtected, resolve("admin", report, "resolved", "ban"),
-		"the event is gone: the reporter's word")
+		"once the event is deleted, the p tag applies")
 
 	require.Empty(t, *revocations)
-	require.Equal(t, policy.Verdict{}, resolve("admin", ofKey, "resolved", "kick"))
-	require.Equal(t, policy.Verdict{}, resolve("admin", ofKey, "resolved", "ban"))
+	require.Equal(t, policy.Verdict{}, resolve("admin", userReport, "resolved", "kick"))
+	require.Equal(t, policy.Verdict{}, resolve("admin", userReport, "resolved", "ban"))
 	require.Len(t, *revocations, 2)
-	require.Equal(t, "resolved ban", status(ofKey))
-	require.Equal(t, policy.Verdict{}, resolve("admin", vague, "dismissed", "dismiss"))
+	require.Equal(t, "resolved ban", status(userReport))
+	require.Equal(t, policy.Verdict{}, resolve("admin", emptyReport, "dismissed", "dismiss"))
 	require.Equal(t, 6, f.Count(`SELECT count(*) FROM ingest.moderation_actions WHERE report_id IS NOT NULL`))
 }
 
-// Moderators get every report, also one about a channel that they do not see: what its h tag says
-// means nothing, and so tells nothing either.
+// Moderators must receive reports about channels that they cannot see, and the verdict must not
+// reveal whether a channel exists.
 func TestReport_IgnoresChannelTag(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("secret", nostrtest.Tag("private"))

@@ -19,7 +19,8 @@ const (
 	// community_members_pkey.
 	sqlAgentRole = `
 SELECT m.role FROM ingest.agents a
-JOIN ingest.community_members m ON m.community_id = a.community_id AND m.pubkey = a.pubkey AND m.role IN ('owner', 'admin')
+JOIN ingest.community_members m ON m.community_id = a.community_id AND m.pubkey = a.pubkey
+    AND m.role IN ('owner', 'admin')
 WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY m.role DESC LIMIT 1`
 
@@ -28,20 +29,24 @@ ORDER BY m.role DESC LIMIT 1`
 INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by, expires_at)
 VALUES ($1, $2, $3, $4, to_timestamp(nullif($5::bigint, 0)))
 ON CONFLICT (community_id, pubkey) DO UPDATE
-SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at, expires_at = excluded.expires_at`
+SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at,
+    expires_at = excluded.expires_at`
 
 	// Index: banned_pubkeys_pkey.
 	sqlUnbanPubKey = `DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`
 
 	// Replaces an existing timeout. Index: timeouts_pkey.
 	sqlTimeOut = `
-INSERT INTO ingest.timeouts (community_id, pubkey, reason, decided_by, expires_at) VALUES ($1, $2, $3, $4, to_timestamp($5::bigint))
+INSERT INTO ingest.timeouts (community_id, pubkey, reason, decided_by, expires_at)
+VALUES ($1, $2, $3, $4, to_timestamp($5::bigint))
 ON CONFLICT (community_id, pubkey) DO UPDATE
-SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at, expires_at = excluded.expires_at`
+SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at,
+    expires_at = excluded.expires_at`
 
 	// Index: banned_pubkeys_expiry.
 	sqlExpiredBans = `
-SELECT community_id FROM ingest.banned_pubkeys WHERE expires_at <= now() GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`
+SELECT community_id FROM ingest.banned_pubkeys WHERE expires_at <= now()
+GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`
 
 	// Index: banned_pubkeys_pkey.
 	sqlDeleteExpiredBans = `DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now()`

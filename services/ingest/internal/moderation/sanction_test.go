@@ -35,21 +35,19 @@ func TestSanction_RequiresHigherRole(t *testing.T) {
 			{"admin", "admin", moderation.AdminProtected},
 			{"owner", "owner", moderation.OwnerProtected},
 		} {
-			v, _ := f.Execute(f.Command(closed, c.by, kind, storetest.P(c.against), soon))
+			v := f.Submit(f.Command(closed, c.by, kind, storetest.P(c.against), soon))
 			require.Equal(t, c.want, v, "kind %d: %s against %s", kind, c.by, c.against)
 		}
 	}
-	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.moderation_actions`), "what was refused is no action")
-	for _, who := range []string{"bob", "second"} {
-		v, _ := f.Execute(f.Command(closed, "owner", nostr.KindBan, storetest.P(who)))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.moderation_actions`), "rejected commands must not be logged")
+	for _, name := range []string{"bob", "second"} {
+		v := f.Submit(f.Command(closed, "owner", nostr.KindBan, storetest.P(name)))
 		require.Equal(t, policy.Verdict{}, v)
 	}
-	v, _ := f.Execute(f.Command(f.Community, "admin", nostr.KindBan, storetest.P("bob")))
-	require.Equal(t, moderation.ModeratorsOnly, v, "who moderates elsewhere")
+	v := f.Submit(f.Command(f.Community, "admin", nostr.KindBan, storetest.P("bob")))
+	require.Equal(t, moderation.ModeratorsOnly, v, "roles are per community")
 }
 
-// TestABanDoesNotReachAbove keeps an admin from taking away an owner's or an admin's rights through
-// who owns that key.
 func TestSanction_CannotReachModeratorThroughOwner(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
@@ -60,15 +58,15 @@ func TestSanction_CannotReachModeratorThroughOwner(t *testing.T) {
 		f.PutMember(closed, "enrolled", role)
 		for _, kind := range []nostr.Kind{nostr.KindBan, nostr.KindTimeout} {
 			until := nostrtest.Tag("expiration", strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10))
-			v, _ := f.Execute(f.Command(closed, "admin", kind, storetest.P("bob"), until))
+			v := f.Submit(f.Command(closed, "admin", kind, storetest.P("bob"), until))
 			require.Equal(t, want, v, "%s %d", role, kind)
 		}
 		require.NotEqual(t, policy.Banned, f.Submit(f.CandidateIn(closed, "enrolled")))
 	}
 }
 
-// TestABanRacesARole has an admin ban the owner of an agent that an owner makes an admin meanwhile:
-// whichever comes first, the other is refused, so that no admin is ever under a ban.
+// An admin bans an agent's owner while the agent is being promoted. The second command must be
+// rejected in either order, so that no admin ends up banned.
 func TestBan_SerializesWithPromotion(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
@@ -109,7 +107,7 @@ func TestBan_RemovesRevokesAndLogs(t *testing.T) {
 	revocations, closed := f.RecordRevocations(), f.NewClosedCommunity()
 	version := f.ACLVersion(closed)
 	ban := f.Command(closed, "admin", nostr.KindBan, storetest.P("bob"), nostrtest.Tag("reason", "rude"))
-	v, _ := f.Execute(ban)
+	v := f.Submit(ban)
 	require.Equal(t, policy.Verdict{}, v)
 	bob := nostrtest.PubKey("bob")
 	require.Equal(t, []txn.Revocation{{Community: closed, PubKey: &bob, ACLVersion: version + 1}}, *revocations)
@@ -117,33 +115,31 @@ func TestBan_RemovesRevokesAndLogs(t *testing.T) {
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members WHERE pubkey = $1`, bob[:]))
 	require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.moderation_actions
-WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AND pubkey = $4 AND reason = 'rude' AND expires_at IS NULL`,
+WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AND pubkey = $4 AND reason = 'rude'
+    AND expires_at IS NULL`,
 		closed, storetest.Key("admin"), ban.Event.ID[:], bob[:]))
 
-	v, _ = f.Execute(ban)
+	v = f.Submit(ban)
 	require.Equal(t, policy.Processed, v)
 	require.Len(t, *revocations, 1)
 
-	// Membership does not lift the ban, whoever grants it; NIP-86's allowpubkey means both.
-	v, _ = f.Execute(f.WithKey().Command(closed, "admin", nostr.KindRelayAddMember, storetest.P("bob")))
+	// Adding a member does not lift a ban. Only NIP-86 allowpubkey does both.
+	v = f.Submit(f.WithKey().Command(closed, "admin", nostr.KindRelayAddMember, storetest.P("bob")))
 	require.Equal(t, membership.TargetBanned, v)
 	_, err := f.Directory.PutMember(t.Context(), closed, bob, policy.RoleMember)
 	require.ErrorIs(t, err, membership.ErrBanned)
 	f.ModerateIn(closed, moderation.AllowPubKey(bob))
 	f.MustAccept(f.CandidateIn(closed, "bob"))
 
-	v, _ = f.Execute(f.Command(closed, "admin", nostr.KindBan, storetest.P("bob")))
-	require.Equal(t, policy.Verdict{}, v)
-	v, _ = f.Execute(f.Command(closed, "admin", nostr.KindUnban, storetest.P("bob")))
-	require.Equal(t, policy.Verdict{}, v)
+	f.MustAccept(f.Command(closed, "admin", nostr.KindBan, storetest.P("bob")))
+	f.MustAccept(f.Command(closed, "admin", nostr.KindUnban, storetest.P("bob")))
 	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bob", nostrtest.Content("again"))),
-		"that does not make a member")
+		"unbanning must not restore membership")
 }
 
-// TestABanEnds has a ban that is over: by itself, and with a new access version once it is swept.
 func TestBan_Expires(t *testing.T) {
 	f := storetest.New(t)
-	v, _ := f.Execute(f.Command(f.Community, "owner", nostr.KindBan, storetest.P("bob"),
+	v := f.Submit(f.Command(f.Community, "owner", nostr.KindBan, storetest.P("bob"),
 		storetest.Expiration(time.Now().Add(time.Hour))))
 	require.Equal(t, policy.Verdict{}, v)
 	require.Equal(t, policy.Banned, f.Submit(f.Candidate("bob")))
@@ -166,35 +162,32 @@ func TestBan_Expires(t *testing.T) {
 func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed, end := f.NewClosedCommunity(), time.Now().Add(time.Hour)
-	v, _ := f.Execute(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end)))
+	v := f.Submit(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end)))
 	require.Equal(t, policy.Verdict{}, v)
-	silenced := policy.TimedOut(end.Unix())
-	require.Equal(t, fmt.Sprintf("you are timed out until %d", end.Unix()), silenced.Message)
-	require.Equal(t, silenced, f.Submit(f.CandidateIn(closed, "bob")))
+	timedOut := policy.TimedOut(end.Unix())
+	require.Equal(t, fmt.Sprintf("you are timed out until %d", end.Unix()), timedOut.Message)
+	require.Equal(t, timedOut, f.Submit(f.CandidateIn(closed, "bob")))
 	leave := f.Command(closed, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-"))
-	require.Equal(t, silenced, f.Submit(leave))
+	require.Equal(t, timedOut, f.Submit(leave))
 	typing := f.CandidateIn(closed, "bob", nostrtest.Kind(20002))
 	st, err := f.Events.ReadState(t.Context(), []*policy.Candidate{typing})
 	require.NoError(t, err)
-	require.Equal(t, silenced, policy.Authorize(typing, st), "ephemeral events as well")
+	require.Equal(t, timedOut, policy.Authorize(typing, st), "also applies to ephemeral events")
 	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Kind(nostr.KindReport), storetest.P("carol")),
 		f.CandidateIn(closed, "carol"))
 
-	// A moderator who was silenced may still moderate.
-	v, _ = f.Execute(f.Command(closed, "owner", nostr.KindTimeout, storetest.P("admin"), storetest.Expiration(end)))
-	require.Equal(t, policy.Verdict{}, v)
-	require.Equal(t, silenced, f.Submit(f.CandidateIn(closed, "admin")))
-	for _, who := range []string{"bob", "admin"} {
-		v, _ = f.Execute(f.Command(closed, "admin", nostr.KindUntimeout, storetest.P(who)))
-		require.Equal(t, policy.Verdict{}, v)
-		f.MustAccept(f.CandidateIn(closed, who, nostrtest.Content("back")))
+	// A timed-out moderator can still moderate.
+	f.MustAccept(f.Command(closed, "owner", nostr.KindTimeout, storetest.P("admin"), storetest.Expiration(end)))
+	require.Equal(t, timedOut, f.Submit(f.CandidateIn(closed, "admin")))
+	for _, name := range []string{"bob", "admin"} {
+		f.MustAccept(f.Command(closed, "admin", nostr.KindUntimeout, storetest.P(name)))
+		f.MustAccept(f.CandidateIn(closed, name, nostrtest.Content("back")))
 	}
-	v, _ = f.Execute(f.Command(closed, "bob", nostr.KindUntimeout, storetest.P("bob")))
+	v = f.Submit(f.Command(closed, "bob", nostr.KindUntimeout, storetest.P("bob")))
 	require.Equal(t, moderation.ModeratorsOnly, v)
 
-	v, _ = f.Execute(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end),
+	f.MustAccept(f.Command(closed, "admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(end),
 		nostrtest.Tag("reason", "again")))
-	require.Equal(t, policy.Verdict{}, v)
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.timeouts SET expires_at = now()`)
 	require.NoError(t, err)
 	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Content("it is over")))
@@ -204,7 +197,6 @@ func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
 	require.Equal(t, 5, f.Count(`SELECT count(*) FROM ingest.moderation_actions WHERE action IN ('timeout', 'untimeout')`))
 }
 
-// TestWhatIsRevoked is told of what takes access, and of nothing else.
 func TestRemoval_RevokesOnlyLostAccess(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	revocations, closed := f.RecordRevocations(), f.NewClosedCommunity()
@@ -216,19 +208,19 @@ func TestRemoval_RevokesOnlyLostAccess(t *testing.T) {
 		_, err := f.Directory.RemoveMember(t.Context(), community, bob)
 		require.NoError(t, err)
 		f.PutMember(community, "bob", policy.RoleMember)
-		v, _ := f.Execute(f.Command(community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
+		v := f.Submit(f.Command(community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
 		require.Equal(t, policy.Verdict{}, v)
 	}
-	require.Len(t, *revocations, 3, "an open community takes everybody")
+	require.Len(t, *revocations, 3, "only the closed community revokes access")
 	for _, r := range *revocations {
 		require.Equal(t, closed, r.Community)
 		require.Equal(t, bob, *r.PubKey)
 	}
 	f.PutMember(closed, "bob", policy.RoleMember)
 	*revocations = nil
-	v, _ := f.Execute(f.Command(closed, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")))
+	v := f.Submit(f.Command(closed, "bob", nostr.KindRelayLeaveRequest, nostrtest.Tag("-")))
 	require.Equal(t, membership.Left, v)
-	require.Empty(t, *revocations, "who leaves shall get the answer")
+	require.Empty(t, *revocations, "a leaving user stays connected to receive the response")
 	f.Moderate(moderation.BlockNetwork(network))
 	require.Equal(t, []txn.Revocation{
 		{Community: f.Community, Network: network, ACLVersion: f.ACLVersion(f.Community)},

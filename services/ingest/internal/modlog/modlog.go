@@ -13,7 +13,8 @@ import (
 const (
 	// Index: moderation_actions_pkey.
 	sqlAppend = `
-INSERT INTO ingest.moderation_actions (community_id, action, actor, command_id, pubkey, event_id, report_id, subject, reason, expires_at)
+INSERT INTO ingest.moderation_actions (community_id, action, actor, command_id, pubkey, event_id, report_id, subject,
+    reason, expires_at)
 VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, to_timestamp(nullif($10::bigint, 0)))`
 
 	// Deletes up to $2 entries older than $1 but keeps each community's newest $3. It scans in ID

@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// The log goes when it is old, but what the moderators' list may show stays.
 func TestPrune_KeepsRecentAndNewestEntries(t *testing.T) {
 	f := storetest.New(t)
 	other := f.NewCommunity("two.example", directory.AccessOpen)
@@ -21,7 +20,7 @@ func TestPrune_KeepsRecentAndNewestEntries(t *testing.T) {
 SELECT $1, 'ban', $2, now() - $4::interval FROM generate_series(1, $3)`, community, storetest.Key("owner"), n, age)
 		require.NoError(t, err)
 	}
-	left := func(community int64) int {
+	remaining := func(community int64) int {
 		return f.Count(`SELECT count(*) FROM ingest.moderation_actions WHERE community_id = $1`, community)
 	}
 	write(f.Community, 30, "3 years")
@@ -29,18 +28,19 @@ SELECT $1, 'ban', $2, now() - $4::interval FROM generate_series(1, $3)`, communi
 	write(f.Community, 7, "1 day")
 	write(other, 20, "3 years")
 	year := time.Now().AddDate(-1, 0, 0)
-	forget := func(limit int) int {
+	prune := func(limit int) int {
 		n, err := modlog.Prune(t.Context(), f.Events.DB, year, limit)
 		require.NoError(t, err)
 		return n
 	}
-	require.Equal(t, 10, forget(10), "a page")
-	require.Equal(t, 17, forget(100))
-	require.Zero(t, forget(100))
-	require.Equal(t, tenant.MaxModerationList, left(f.Community))
-	require.Equal(t, 20, left(other), "they are all that its moderators see")
+	require.Equal(t, 10, prune(10), "one page")
+	require.Equal(t, 17, prune(100))
+	require.Zero(t, prune(100))
+	require.Equal(t, tenant.MaxModerationList, remaining(f.Community))
+	require.Equal(t, 20, remaining(other), "the newest entries must be kept regardless of age")
 
 	write(f.Community, tenant.MaxModerationList+5, "1 day")
-	require.Equal(t, tenant.MaxModerationList-7, forget(10_000))
-	require.Equal(t, tenant.MaxModerationList+12, left(f.Community), "what is not old stays, however much it is")
+	require.Equal(t, tenant.MaxModerationList-7, prune(10_000))
+	require.Equal(t, tenant.MaxModerationList+12, remaining(f.Community),
+		"recent entries must be kept regardless of count")
 }

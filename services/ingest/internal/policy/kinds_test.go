@@ -12,9 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Whatever the table keeps from clients is refused before the signature is looked at, and nothing
-// else.
-func TestCheckKindReadsTheTable(t *testing.T) {
+func TestCheckKind_FollowsRegistry(t *testing.T) {
 	for n := range 1 << 16 {
 		k := nostr.Kind(n)
 		v := policy.CheckKind(k)
@@ -33,9 +31,9 @@ func TestCheckKindReadsTheTable(t *testing.T) {
 		policy.CheckKind(nostr.KindIdentityBinding))
 }
 
-// A profile is one for each author: in a private channel it would take the author's profile from
-// everybody else.
-func TestGlobalKindsAreInNoChannel(t *testing.T) {
+// An author has only one profile, so storing it in a private channel would hide it from everyone
+// else.
+func TestCheck_GlobalKindsIgnoreChannel(t *testing.T) {
 	for _, h := range []string{"general", "no channel"} {
 		ev := nostrtest.Event(t, "alice", nostrtest.Kind(0), nostrtest.Content(`{}`), nostrtest.Tag("h", h))
 		c, v := policy.Check(submission("alice"), ev, limits, now)
@@ -44,5 +42,27 @@ func TestGlobalKindsAreInNoChannel(t *testing.T) {
 	}
 	c, v := policy.Check(submission("alice"), nostrtest.Event(t, "alice", nostrtest.Tag("h", "general")), limits, now)
 	require.True(t, v.Accepted())
-	require.Equal(t, "general", c.Channel, "any event that is no roster, list or wrap may be sent to a channel")
+	require.Equal(t, "general", c.Channel, "kinds with optional scope keep their h tag")
+}
+
+func TestCheckKind_Messages(t *testing.T) {
+	for _, c := range []struct {
+		kind nostr.Kind
+		want policy.Verdict
+	}{
+		{1, policy.Verdict{}},
+		{22242, policy.Verdict{Reason: fault.Invalid, Message: "AUTH events cannot be submitted"}},
+		{27235, policy.Verdict{Reason: fault.Invalid, Message: "authorization events cannot be submitted"}},
+		{44100, policy.Verdict{Reason: fault.Invalid, Message: "membership notifications are relay-signed only"}},
+		{33534, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}},
+		{28935, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}},
+		{8000, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}},
+		{8001, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}},
+		{13534, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}},
+		{39000, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}},
+		{39006, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}},
+		{40902, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"}},
+	} {
+		require.Equal(t, c.want, policy.CheckKind(c.kind), "kind %d", c.kind)
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -137,18 +136,4 @@ func (f *Fixture) Replica() *Fixture {
 func Key(name string) []byte {
 	key := nostrtest.PubKey(name)
 	return key[:]
-}
-
-// indexedTags returns the number of ingest.event_tags rows that ev should have.
-func indexedTags(ev *nostr.Event) int {
-	distinct := map[[2]string]bool{}
-	for _, tag := range ev.Tags {
-		if len(tag) > 1 && nostr.IsIndexed(tag[0]) {
-			distinct[[2]string(tag)] = true
-		}
-	}
-	if _, ok := kind.Mark(ev); ok {
-		return len(distinct) + 1
-	}
-	return len(distinct)
 }

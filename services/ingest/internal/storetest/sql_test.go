@@ -17,7 +17,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// statements returns every constant of this package whose name begins with sql.
+// statements returns the constants whose names start with "sql" in all of ingest's internal
+// packages.
 func statements(t *testing.T) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -55,22 +56,20 @@ func collect(t *testing.T, file *ast.File, found map[string]string) {
 	})
 }
 
-// whole are statements that read a table from end to end, as they are meant to.
+// allowedSeqScans lists the statements that intentionally scan a whole table.
 var allowedSeqScans = map[string]string{
-	// Of everybody who asked to vanish it is found out whether something is left; they are few.
+	// The sweep checks every vanished user. There are few of them.
 	"events.sqlUnfinishedVanished": "Seq Scan vanished",
 	// There is one consumer per service.
 	"outbox.sqlAppend": "Seq Scan consumers",
 }
 
-// utility says of a statement that Postgres does not plan it.
+// isUtility reports whether a statement has no query plan.
 func isUtility(text string) bool {
 	verb, _, _ := strings.Cut(strings.TrimSpace(text), " ")
 	return slices.Contains([]string{"BEGIN", "COMMIT", "ROLLBACK", "SET"}, verb)
 }
 
-// TestStatements prepares every statement against the migrated schema, under the role that will run
-// it.
 func TestStatements_Prepare(t *testing.T) {
 	f := storetest.New(t)
 	all := statements(t)
@@ -84,9 +83,7 @@ func TestStatements_Prepare(t *testing.T) {
 	}
 }
 
-// TestPlans checks that no statement reads a table from end to end, however large it is, as the
-// planner has it once tables have grown: without sequential scans where there is another way. A
-// statement that was added is among them.
+// With enable_seqscan off, the planner chooses a sequential scan only if no index applies.
 func TestStatements_AvoidSequentialScans(t *testing.T) {
 	f := storetest.New(t)
 	tx, err := f.Admin.Begin(t.Context())

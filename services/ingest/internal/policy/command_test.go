@@ -10,19 +10,18 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// A command that is kept is the record of what was done, which does not vanish by itself. Elsewhere
-// the tag is part of what is asked for.
-func TestTheRecordOfAChannelDoesNotExpire(t *testing.T) {
+// Stored commands are a channel's permanent history. In unstored commands, the tag is an argument.
+func TestCheck_StoredCommandsCannotExpire(t *testing.T) {
 	bob := nostrtest.PubKey("bob").String()
 	later := nostrtest.Tag("expiration", "1700003600")
-	for kind, kept := range map[nostr.Kind]bool{
+	for kind, stored := range map[nostr.Kind]bool{
 		nostr.KindPutUser: true, nostr.KindRemoveUser: true, nostr.KindLeaveRequest: true, nostr.KindDeleteGroup: true,
 		nostr.KindCreateGroup: true, nostr.KindCreateInvite: false, nostr.KindTimeout: false,
 	} {
 		ev := nostrtest.Event(t, "alice", nostrtest.Kind(kind), nostrtest.Channel("hall"), nostrtest.Tag("p", bob),
 			nostrtest.Tag("code", "12345678"), later)
 		_, v := storetest.Check(ev)
-		if kept {
+		if stored {
 			require.Equal(t, "the record of a channel cannot expire", v.Message, kind)
 		} else {
 			require.True(t, v.Accepted(), "kind %d: %s", kind, v.Message)

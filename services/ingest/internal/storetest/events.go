@@ -1,0 +1,108 @@
+package storetest
+
+import (
+	"encoding/hex"
+	"strconv"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+// P returns a p tag for a user.
+func P(name string) nostrtest.Option { return nostrtest.Tag("p", nostrtest.PubKey(name).String()) }
+
+// E returns an e tag for an event.
+func E(c *policy.Candidate) nostrtest.Option { return nostrtest.Tag("e", HexID(c)) }
+
+// HexID returns an event's ID in hex.
+func HexID(c *policy.Candidate) string { return hex.EncodeToString(c.Event.ID[:]) }
+
+// Expiration returns an expiration tag.
+func Expiration(at time.Time) nostrtest.Option {
+	return nostrtest.Tag("expiration", strconv.FormatInt(at.Unix(), 10))
+}
+
+// CreateGroup returns the options for a kind 9007 event.
+func CreateGroup(opts ...nostrtest.Option) []nostrtest.Option {
+	return append([]nostrtest.Option{nostrtest.Kind(9007)}, opts...)
+}
+
+// Deletion returns the options for a kind 5 event.
+func Deletion(targets ...nostrtest.Option) []nostrtest.Option {
+	return append([]nostrtest.Option{nostrtest.Kind(5), nostrtest.CreatedAt(nostrtest.Epoch)}, targets...)
+}
+
+// Candidate calls CandidateIn for the default community.
+func (f *Fixture) Candidate(author string, opts ...nostrtest.Option) *policy.Candidate {
+	f.T.Helper()
+	return f.CandidateIn(f.Community, author, opts...)
+}
+
+// CandidateIn signs an event and checks it as of nostrtest.Epoch, without size or clock skew
+// limits.
+func (f *Fixture) CandidateIn(community int64, author string, opts ...nostrtest.Option) *policy.Candidate {
+	f.T.Helper()
+	ev := nostrtest.Event(f.T, author, opts...)
+	c, v := policy.Check(policy.Submission{
+		Community: community, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{nostrtest.PubKey(author)},
+	}, ev, policy.Limits{Commands: f.Commands}, time.Unix(nostrtest.Epoch, 0))
+	require.True(f.T, v.Accepted(), v.Message)
+	return c
+}
+
+// Command signs and checks an event created now, as unstored commands require.
+func (f *Fixture) Command(community int64, author string, kind nostr.Kind, opts ...nostrtest.Option) *policy.Candidate {
+	f.T.Helper()
+	now := time.Now()
+	ev := nostrtest.Event(f.T, author,
+		append([]nostrtest.Option{nostrtest.Kind(kind), nostrtest.CreatedAt(now.Unix())}, opts...)...)
+	c, v := policy.Check(policy.Submission{
+		Community: community, Raw: nostrtest.Raw(ev), Principal: []nostr.PubKey{ev.PubKey},
+	}, ev, policy.Limits{Commands: f.Commands}, now)
+	require.True(f.T, v.Accepted(), v.Message)
+	return c
+}
+
+// Chat returns a kind 9 message in channel h.
+func (f *Fixture) Chat(author, h, content string, opts ...nostrtest.Option) *policy.Candidate {
+	f.T.Helper()
+	return f.Candidate(author, append([]nostrtest.Option{
+		nostrtest.Kind(nostr.KindChat), nostrtest.Channel(h), nostrtest.Content(content),
+	}, opts...)...)
+}
+
+// Commit commits a batch and returns its verdicts and outbox row.
+func (f *Fixture) Commit(batch ...*policy.Candidate) ([]policy.Verdict, *outbox.Row) {
+	f.T.Helper()
+	result, err := f.Events.Commit(f.T.Context(), batch)
+	require.NoError(f.T, err)
+	require.Len(f.T, result.Verdicts, len(batch))
+	return result.Verdicts, result.Row
+}
+
+// Execute commits one candidate and returns its verdict and outbox row.
+func (f *Fixture) Execute(c *policy.Candidate) (policy.Verdict, *outbox.Row) {
+	f.T.Helper()
+	verdicts, row := f.Commit(c)
+	return verdicts[0], row
+}
+
+// Submit commits one candidate and returns its verdict.
+func (f *Fixture) Submit(c *policy.Candidate) policy.Verdict {
+	f.T.Helper()
+	verdicts, _ := f.Commit(c)
+	return verdicts[0]
+}
+
+// MustAccept commits each candidate separately and requires the zero Verdict.
+func (f *Fixture) MustAccept(batch ...*policy.Candidate) {
+	f.T.Helper()
+	for _, c := range batch {
+		require.Equal(f.T, policy.Verdict{}, f.Submit(c))
+	}
+}

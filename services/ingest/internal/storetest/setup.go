@@ -1,0 +1,156 @@
+package storetest
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// NewCommunity creates a community owned by "owner" and returns its ID.
+func (f *Fixture) NewCommunity(host, access string) int64 {
+	f.T.Helper()
+	owner := nostrtest.PubKey("owner")
+	c, err := f.Directory.CreateCommunity(f.T.Context(),
+		directory.Spec{Host: host, Name: host, Access: access, Owner: &owner})
+	require.NoError(f.T, err)
+	require.True(f.T, c.Created)
+	return c.ID
+}
+
+// NewClosedCommunity creates a closed community with the admins "admin" and "second" and the
+// members "bob" and "carol".
+func (f *Fixture) NewClosedCommunity() int64 {
+	f.T.Helper()
+	closed := f.NewCommunity("closed.example", directory.AccessClosed)
+	f.PutMember(closed, "admin", policy.RoleAdmin)
+	f.PutMember(closed, "second", policy.RoleAdmin)
+	f.PutMember(closed, "bob", policy.RoleMember)
+	f.PutMember(closed, "carol", policy.RoleMember)
+	return closed
+}
+
+// CreateChannel creates a channel owned by "owner".
+func (f *Fixture) CreateChannel(h string, opts ...nostrtest.Option) {
+	f.T.Helper()
+	f.MustAccept(f.Candidate("owner", CreateGroup(append(opts, nostrtest.Channel(h))...)...))
+}
+
+// PutMember adds a member or changes a member's role.
+func (f *Fixture) PutMember(community int64, name string, role policy.Role) {
+	f.T.Helper()
+	_, err := f.Directory.PutMember(f.T.Context(), community, nostrtest.PubKey(name), role)
+	require.NoError(f.T, err)
+}
+
+// AddMembers inserts n generated members into the default community and each of its channels.
+func (f *Fixture) AddMembers(n int, role string) {
+	f.T.Helper()
+	for _, statement := range []string{
+		`
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
+SELECT c.community_id, c.id, sha256(n::text::bytea), $3 FROM ingest.channels c, generate_series(1, $2) AS n
+WHERE c.community_id = $1`,
+		`
+INSERT INTO ingest.community_members (community_id, pubkey, role)
+SELECT $1, sha256(n::text::bytea), $3 FROM generate_series(1, $2) AS n`,
+	} {
+		_, err := f.Admin.Exec(f.T.Context(), statement, f.Community, n, role)
+		require.NoError(f.T, err)
+	}
+}
+
+// Attest records an attestation that expires at end, with a limit of two agents per owner.
+func (f *Fixture) Attest(community int64, agent, owner string, end time.Time) error {
+	f.T.Helper()
+	_, err := f.Members.Attest(f.T.Context(), membership.Attestation{
+		Community: community, Agent: nostrtest.PubKey(agent), Owner: nostrtest.PubKey(owner), Until: end,
+	},
+		2)
+	return err
+}
+
+// Moderate calls ModerateIn for the default community.
+func (f *Fixture) Moderate(change moderation.Change) uint64 {
+	f.T.Helper()
+	return f.ModerateIn(f.Community, change)
+}
+
+// ModerateIn applies a NIP-86 change as "owner" and returns the ACL version.
+func (f *Fixture) ModerateIn(community int64, change moderation.Change) uint64 {
+	f.T.Helper()
+	done, err := f.Moderation.Moderate(f.T.Context(),
+		moderation.Request{Community: community, Actor: nostrtest.PubKey("owner"), Reason: "because"}, change)
+	require.NoError(f.T, err)
+	return done.ACLVersion
+}
+
+// HoldLock holds an advisory lock until release is called or the test ends.
+func (f *Fixture) HoldLock(key int64, exclusive bool) (release func()) {
+	f.T.Helper()
+	tx, err := f.Admin.Begin(f.T.Context())
+	require.NoError(f.T, err)
+	b := &pgx.Batch{}
+	txn.Locks{key: exclusive}.Queue(b)
+	require.NoError(f.T, tx.SendBatch(f.T.Context(), b).Close())
+	release = sync.OnceFunc(func() { _ = tx.Rollback(context.WithoutCancel(f.T.Context())) })
+	f.T.Cleanup(release)
+	return release
+}
+
+// AwaitWaiters polls until exactly n sessions are blocked on the given Postgres wait event.
+func (f *Fixture) AwaitWaiters(event string, n int) {
+	f.T.Helper()
+	require.Eventually(f.T, func() bool {
+		return f.Count(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = $1`,
+			event) == n
+	}, 20*time.Second, 5*time.Millisecond)
+}
+
+// DelayLists makes all deferred member lists due the given number of seconds from now.
+func (f *Fixture) DelayLists(seconds int) {
+	f.T.Helper()
+	for _, table := range []string{"channels", "communities"} {
+		_, err := f.Admin.Exec(f.T.Context(), `
+UPDATE ingest.`+table+` SET members_due_at = now() + make_interval(secs => $1) WHERE members_due_at IS NOT NULL`,
+			seconds)
+		require.NoError(f.T, err)
+	}
+}
+
+// MakeListsDue makes all deferred member lists due now.
+func (f *Fixture) MakeListsDue() {
+	f.T.Helper()
+	f.DelayLists(0)
+}
+
+// SignLists signs the due member lists on three replicas concurrently and returns the number of
+// outbox rows added.
+func (f *Fixture) SignLists() (signed int) {
+	f.T.Helper()
+	before := f.OutboxRows()
+	var replicas sync.WaitGroup
+	for range 3 {
+		other := f.Replica()
+		replicas.Go(func() {
+			_, err := other.Channels.SignMemberLists(f.T.Context(), 10)
+			if err == nil {
+				_, err = other.Members.SignMemberLists(f.T.Context(), 10)
+			}
+			if err != nil {
+				f.T.Error(err)
+			}
+		})
+	}
+	replicas.Wait()
+	return f.OutboxRows() - before
+}
