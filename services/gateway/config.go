@@ -14,7 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
-	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
@@ -148,12 +147,6 @@ const (
 	// hostCacheSize is the maximum number of cached host lookups.
 	hostCacheSize = 4096
 
-	// callTime is less than the HTTP server's writeTimeout, so that there is an answer.
-	callRead = 10 * time.Second
-	callTime = 20 * time.Second
-	// maxAnswer is the size of the largest answer to a call; with MaxCalls it bounds their memory.
-	maxAnswer = 4 << 20
-
 	// Presence reports: the maximum keys per report, the delays after a success and a failure, and the
 	// refresh interval to use until ingest supplies one.
 	reportKeys     = 512
@@ -181,7 +174,7 @@ func (c *Config) conn() conn.Config {
 		FlushFrames: flushFrames, FlushBytes: flushBytes,
 		PingInterval: c.PingInterval, MissedPongs: c.MissedPongs,
 		SlowStrikes: c.SlowStrikes, SlowInterval: slowInterval,
-		CloseTimeout: closeTimeout,
+		WriteTimeout: c.WriteTimeout, CloseTimeout: closeTimeout,
 	}
 }
 
@@ -240,15 +233,6 @@ func (c *Config) live() live.Config {
 	return live.Config{
 		Partitions: c.Partitions, Patience: c.ResumeTimeout, SettleTime: settleTime,
 		Spread: live.Spread{Subscriptions: c.SpreadSubscriptions, Deliveries: c.SpreadDeliveries},
-	}
-}
-
-func (c *Config) bridge() httpapi.Config {
-	operators, hosts := c.operators()
-	return httpapi.Config{
-		Wire: c.wire(), Calls: c.MaxHTTPRequests, ReadTimeout: callRead, Timeout: callTime, Limit: c.MaxLimit,
-		Answer:        maxAnswer,
-		OperatorHosts: hosts, Operators: operators,
 	}
 }
 

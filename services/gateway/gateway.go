@@ -17,6 +17,7 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -28,13 +29,13 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/operatorapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // software is the project URL advertised in NIP-11.
@@ -44,6 +45,8 @@ const software = "https://github.com/apiary-relay/apiary"
 type Deps struct {
 	// Ingest, Fanout and Search are the replicas of the services that the gateway calls.
 	Ingest, Fanout, Search *rpc.Peers
+	// Audit, Workflow and Media serve proxied HTTP routes. If one is nil, its routes return 404.
+	Audit, Workflow, Media *rpc.Peers
 	// Control delivers revocations. If it is nil, sessions that lose access stay open until the next
 	// periodic check (Config.RevalidateInterval).
 	Control revalidate.Bus
@@ -83,8 +86,8 @@ type Service struct {
 	roster   *presence.Roster
 	live     *live.Live
 	sessions *session.Server
-	bridge   *httpapi.Bridge
-	edge     edge.Config
+	relay    *edge.Relay
+	handler  http.Handler
 
 	directory   *edge.Directory
 	revocations *authz.RevocationLog
@@ -140,26 +143,32 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure gateway: %w", err)
 	}
-	gate := ratelimit.New(cfg.rateLimits())
-	s.bridge = httpapi.New(cfg.bridge(), httpapi.Deps{
-		Log: log, Metrics: m, Moderation: ingestv1.NewModerationServiceClient(deps.Ingest), Invites: invites,
-		Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
-		Lists:     s.search, Queue: searchv1.NewModerationServiceClient(deps.Search),
-		Authz: authorizer, Queries: queries, Publisher: publisher,
-		Gate: gate, Addr: edge.ClientAddr(proxies),
+	limiter := ratelimit.New(cfg.rateLimits())
+	moderation := ingestv1.NewModerationServiceClient(deps.Ingest)
+	api := httpapi.New(httpapi.Config{Wire: cfg.wire(), Timeout: apiTimeout, MaxLimit: cfg.MaxLimit}, httpapi.Deps{
+		Log: log, Metrics: m, Auth: httpauth.New(moderation, cfg.MaxHTTPRequests, apiTimeout),
+		Authz: authorizer, Limiter: limiter, Queries: queries, Publisher: publisher, Invites: invites,
+		Moderation: moderation, ModerationLists: searchv1.NewModerationServiceClient(deps.Search), Search: s.search,
 	})
-	s.edge = edge.Config{
-		TrustForwardedHost: cfg.TrustForwardedHost,
-		TrustedProxies:     proxies,
-		Conn:               cfg.conn(),
-		Gate:               gate,
-		OperatorHosts:      s.bridge.OperatorHosts(),
+	s.relay = &edge.Relay{
+		Log: log, Metrics: m, Limiter: limiter, Directory: s.directory, Conns: s.conns, Sessions: s.sessions,
+		Upgrader: conn.Upgrader{Config: cfg.conn(), Log: log, Metrics: m},
 		Info: edge.Info{
 			Software: software, Version: deps.Version, PubKey: cfg.Contact, Self: cfg.RelayPubkey,
 			Wire: cfg.wire(), MaxSubs: cfg.MaxSubscriptions, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.MaxLimit,
 			CreatedAtWindow: cfg.MaxClockSkew,
 		},
 	}
+	operatorKeys, operatorHosts := cfg.operators()
+	router := &edge.Router{
+		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
+		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
+			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
+			Auth: httpauth.New(moderation, cfg.MaxHTTPRequests, apiTimeout),
+		}),
+	}
+	addRoutes(router, s.relay, api, deps, log)
+	s.handler = fault.Handler(log, router)
 	return s, nil
 }
 
@@ -176,6 +185,8 @@ const (
 	writeTimeout   = 30 * time.Second
 	idleTimeout    = 30 * time.Second
 	maxHeaderBytes = 32 << 10
+	// apiTimeout limits an API request. It is below writeTimeout so that the error can still be sent.
+	apiTimeout = 20 * time.Second
 )
 
 // shutdownGrace is how long remaining connections get to close after Run's context is canceled.
@@ -191,18 +202,10 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	s.mu.Lock()
 	s.addr = tcp.Addr()
 	s.mu.Unlock()
-	limit := 0
+	listener := tcp
 	if s.cfg.MaxConnections > 0 {
-		limit = s.cfg.MaxConnections + spareConnections
+		listener = conn.LimitListener(tcp.(*net.TCPListener), s.cfg.MaxConnections+spareConnections)
 	}
-	listener := wsframe.Listen(tcp, s.cfg.WriteTimeout, limit)
-
-	poller, err := conn.NewPoller()
-	if err != nil { // there is another way to wait, which takes more memory
-		s.log.LogAttrs(ctx, slog.LevelWarn, "no polling of silent clients", slog.Any(telemetry.KeyError, err))
-	}
-	at := s.edge
-	at.Conn.Poller = poller
 
 	// Background components must keep running until the last connection has closed.
 	backgroundCtx, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
@@ -212,12 +215,8 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	background.Go(func() { s.roster.Run(backgroundCtx) })
 	background.Go(func() { s.revalidator.Run(backgroundCtx) })
 
-	sampled := telemetry.Sampled(s.log, time.Second)
-	handler := edge.NewHandler(backgroundCtx, at, sampled, s.metrics,
-		s.directory, s.conns, s.sessions, s.bridge, s.revocations)
 	server := &http.Server{
-		Handler:        fault.Handler(sampled, handler),
-		ConnContext:    edge.ConnContext,
+		Handler:        s.handler,
 		ReadTimeout:    readTimeout,
 		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,
@@ -238,10 +237,9 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 		}
 	}
 	s.closeRemaining()
-	handler.Wait()
+	s.relay.Wait()
 	stopBackground()
 	background.Wait()
-	_ = poller.Close() // nobody waits there any more
 	if err != nil {
 		return fmt.Errorf("serve clients: %w", err)
 	}

@@ -1,113 +1,94 @@
 package conn
 
 import (
-	"errors"
+	"log/slog"
+	"runtime/debug"
 	"time"
 
 	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// Close sends what is queued and then closes with code and reason (at most 123 bytes). Frames
-// queued later vanish. It does not wait.
+// closeReplyTimeout is how long to wait for the peer's close frame after sending ours.
+const closeReplyTimeout = 5 * time.Second
+
+// closeState records how a connection is being closed.
+type closeState struct {
+	frame wsframe.Frame // zero to skip the closing handshake
+	cause string
+
+	readerDone, flusherDone chan struct{}
+}
+
+// Close starts the closing handshake after the queued frames have been sent. Later frames are
+// discarded. reason is at most 123 bytes, and cause is a metrics outcome. If the connection is
+// already closing, the earlier code and cause stand.
 func (c *Conn) Close(code websocket.StatusCode, reason, cause string) {
-	c.shut(&closing{code: code, reason: reason, cause: cause})
+	c.startClose(wsframe.Close(code, reason), cause, false)
 }
 
-// Abort is Close without what is queued.
+// Abort is like Close but discards the queued frames.
 func (c *Conn) Abort(code websocket.StatusCode, reason, cause string) {
-	c.shut(&closing{code: code, reason: reason, cause: cause, discard: true})
+	c.startClose(wsframe.Close(code, reason), cause, true)
 }
 
-// Kill ends the TCP connection at once.
-func (c *Conn) Kill() {
-	if c.queue.shut(&closing{cause: metrics.OutcomeRestart, discard: true}) {
-		c.startFlush()
-	}
-	c.hangUp()
-}
+// Kill closes the socket immediately, without a closing handshake.
+func (c *Conn) Kill() { c.kill(metrics.OutcomeRestart) }
 
-// beforeFailure is called before the library tells the peer that it has violated the protocol: what
-// is owed goes out first.
-func (c *Conn) beforeFailure() {
-	if c.queue.closing() == nil {
-		c.handler.Settle()
-		c.shut(violation())
-	}
-	select {
-	case <-c.queue.closing().flushed:
-	case <-c.ctx.Done():
+// Recover logs a panic and closes the connection with status 1011. Goroutines that work for a
+// single connection defer it directly, so that a bug does not crash the gateway.
+func (c *Conn) Recover() {
+	if v := recover(); v != nil {
+		c.log.LogAttrs(c.ctx, slog.LevelError, "panic while serving connection",
+			slog.Any("panic", v), slog.String("stack", string(debug.Stack())))
+		c.Close(websocket.StatusInternalError, "internal error", metrics.OutcomePanic)
 	}
 }
 
-func violation() *closing {
-	return &closing{code: websocket.StatusProtocolError, reason: "protocol error", cause: metrics.OutcomePeer}
+func (c *Conn) kill(cause string) {
+	c.startClose(wsframe.Frame{}, cause, true)
+	c.closeSocket()
 }
 
-// hangUp closes the TCP connection, which ends the reading and any write.
-func (c *Conn) hangUp() {
-	_ = c.net.Close() // it may be closed already
-	c.end()
-	c.cfg.Poller.rouse(c)
-}
-
-func (c *Conn) shut(cl *closing) {
-	start := c.queue.shut(cl)
-	if !start && c.queue.closing() != cl {
-		return
-	}
-	c.startLast()
-	if start {
-		c.startFlush()
+func (c *Conn) startClose(frame wsframe.Frame, cause string, discard bool) {
+	c.startCloseTimer()
+	if c.queue.close(frame, cause, discard) {
+		go c.flush()
 	}
 }
 
-// startLast begins the time in which a close that is decided must be done, unless it has begun.
-func (c *Conn) startLast() {
+// closeSocket interrupts any read, write or wait. It is idempotent.
+func (c *Conn) closeSocket() {
+	c.socket.Close()
+	c.cancel()
+}
+
+// startCloseTimer closes the socket Config.CloseTimeout after its first call.
+func (c *Conn) startCloseTimer() {
 	c.timers.Lock()
 	defer c.timers.Unlock()
-	if !c.timers.stopped && c.timers.last == nil {
-		c.timers.last = time.AfterFunc(c.cfg.CloseTimeout, c.hangUp)
+	if !c.timers.stopped && c.timers.close == nil {
+		c.timers.close = time.AfterFunc(c.cfg.CloseTimeout, c.closeSocket)
 	}
 }
 
-// carryOut performs the closing handshake; it returns after the peer's answer or the library's own
-// timeout of 5 s, or when the last resort has closed the TCP connection. Nothing that comes until
-// then is passed on.
-func (c *Conn) carryOut(cl *closing) {
-	c.net.Part()
-	close(cl.flushed)
-	if cl.code != 0 {
-		c.source.part()
-		c.cfg.Poller.rouse(c)
-		_ = c.ws.Close(cl.code, cl.reason) // the connection is closed whatever becomes of it
+// finishClose is the flusher's last step. It performs the closing handshake and closes the socket.
+func (c *Conn) finishClose(s *closeState, w *wsframe.Writer) {
+	defer close(s.flusherDone)
+	defer c.closeSocket()
+	c.source.unthrottled.Store(true)
+	if s.frame.Size() == 0 || w.Write(c.socket, c.cfg.WriteTimeout, s.frame) != nil {
+		return
 	}
-	c.hangUp()
-}
-
-// finish is the last of a connection, on the goroutine that has read last; err is why it reads no
-// more. When it calls ended nothing of the connection is left: no other goroutine, no timer, no
-// socket.
-func (c *Conn) finish(err error) {
-	switch {
-	case errors.Is(err, errLeft):
-	case c.isViolation(err):
-		// The library has told the peer why, mostly; then this only waits for the answer.
-		if c.queue.closing() == nil {
-			c.handler.Settle()
-			c.shut(violation())
-		}
-	default:
-		if c.queue.shut(&closing{cause: metrics.OutcomePeer, discard: true}) {
-			c.startFlush()
-		}
-		c.hangUp()
+	// The half-close lets the peer finish even if the reader is busy or can no longer parse frames.
+	if tcp, ok := c.socket.(interface{ CloseWrite() error }); ok {
+		_ = tcp.CloseWrite()
 	}
-	c.queue.awaitRest()
-	c.hangUp()
-	_ = c.ws.CloseNow() // it may be closed already
-	c.source.release()
-	c.stopTimers()
-	c.ended()
+	select {
+	case <-s.readerDone:
+	case <-c.ctx.Done():
+	case <-time.After(closeReplyTimeout):
+	}
 }

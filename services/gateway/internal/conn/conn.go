@@ -2,8 +2,10 @@ package conn
 
 import (
 	"context"
-	"errors"
+	"log/slog"
 	"math/rand/v2"
+	"net"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,156 +16,180 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// Config bounds one connection. All bounds must be positive unless said otherwise.
+// Config holds the limits of a connection. All must be positive unless noted.
 type Config struct {
-	// FrameLimit is the longest message read, in bytes.
+	// FrameLimit is the maximum size of an incoming message in bytes.
 	FrameLimit int
-	// QueueFrames and QueueBytes bound the event frames that wait.
+	// QueueFrames and QueueBytes are the budget for queued events.
 	QueueFrames, QueueBytes int
-	// Pressure is shared by all connections whose event frames are bounded together; nil if none are.
+	// Pressure, if not nil, limits the queued events of all connections together.
 	Pressure *Pressure
-	// ControlFrames and ControlBytes bound the control frames that wait.
+	// ControlFrames and ControlBytes are the budget for queued control frames.
 	ControlFrames, ControlBytes int
-	// FlushFrames and FlushBytes bound one vectored write; frames that are queued in one piece count
-	// as one.
+	// FlushFrames and FlushBytes limit one vectored write. Coalesced frames count as one.
 	FlushFrames, FlushBytes int
-	// PingInterval is the time between pings; 0 sends none.
+	// PingInterval is the time between pings. Zero disables them.
 	PingInterval time.Duration
-	// MissedPongs is after how many unanswered pings the peer counts as gone.
+	// MissedPongs is the number of unanswered pings after which the connection is closed.
 	MissedPongs int
-	// SlowStrikes is how many SlowInterval in a row the event queue may be found full before a slow
-	// client is disconnected.
-	SlowStrikes int
-	// SlowInterval is the time between two looks at a full queue.
+	// A client whose event queue stays full for SlowStrikes times SlowInterval is disconnected.
+	SlowStrikes  int
 	SlowInterval time.Duration
-	// Poller waits for peers that are silent; it may be nil.
-	Poller *Poller
-	// CloseTimeout bounds a close, from the wish to the end of the TCP connection.
+	// WriteTimeout is how long a write may make no progress.
+	WriteTimeout time.Duration
+	// CloseTimeout limits the final flush and the closing handshake together.
 	CloseTimeout time.Duration
 }
 
-// frameCost is what a message or a ping costs besides its bytes, in bytes: reading it takes about
-// as long.
-const frameCost = 1 << 10
-
-// Handler is what a connection serves.
+// Handler receives a connection's events. All methods except OnWritable run on the reader goroutine
+// and may block, which applies backpressure. Byte slices are valid only during the call.
 type Handler interface {
-	// Message is one complete message. msg is valid during the call only. It may block: then the
-	// socket is not read, and TCP holds the peer back.
+	// Message handles one complete message.
 	Message(text bool, msg []byte)
-	// TooBig is called with the beginning of a message that exceeds the limit, before the connection
-	// is closed with 1009. If it returns a function, that is called with what follows, in pieces,
-	// until it says that it is done, or with none when no more is read. begin and piece are valid
-	// during the call only.
-	TooBig(begin []byte) (rest func(piece []byte) (done bool))
-	// Settle is called before the connection is closed because of what its peer has sent. It waits,
-	// within bounds, until what came before is answered; nothing that comes later is taken up.
+	// TooBig handles the head of an oversized message, before the connection is closed with status
+	// 1009. If tail is not nil, it receives the remainder in chunks until it returns true. An empty
+	// chunk means that no more will be read.
+	TooBig(head []byte) (tail func(chunk []byte) (done bool))
+	// Settle waits, for a bounded time, until the replies to earlier messages are queued. It is called
+	// before the connection is closed because of a bad frame.
 	Settle()
-	// Room says that event frames fit again after one was refused.
+	// Room is the callback requested by Conn.NotifyWritable.
 	Room()
 }
 
-// Conn is one client connection.
+// Conn is a client's WebSocket connection.
 type Conn struct {
-	cfg *Config
-	ws  *websocket.Conn
-	net *wsframe.Conn // closed with hangUp only
-	m   *metrics.Metrics
-	ctx context.Context // the connection's own root
-
-	source  source // of what ws reads
-	within  bool   // a message has begun; of the reading goroutine
-	heard   bool   // what was read last is a message; likewise
-	wait    wait
-	queue   queue
+	cfg     *Config
+	log     *slog.Logger
+	metrics *metrics.Metrics
+	socket  net.Conn
+	ctx     context.Context
+	cancel  context.CancelFunc
 	handler Handler
-	ended   func()
-	end     context.CancelFunc // ends ctx
+	queue   queue
 
-	missed atomic.Int32
-	timers struct {
+	// The reader goroutine owns source and ws.
+	source source
+	ws     *websocket.Conn
+
+	missedPongs atomic.Int32
+	timers      struct {
 		sync.Mutex
-		stopped      bool
-		ping, strike *time.Timer
-		last         *time.Timer
+		stopped             bool
+		ping, strike, close *time.Timer
 	}
 }
 
-// Start begins to read and returns. ended is called when nothing of the connection is left: no
-// goroutine but the one that calls it, no timer, no socket. Start must be called exactly once.
-func (c *Conn) Start(h Handler, ended func()) {
-	c.handler, c.ended = h, ended
-	c.startHeartbeat()
-	go c.begin()
+// Upgrader creates connections. It must not be modified after first use.
+type Upgrader struct {
+	Config  Config
+	Log     *slog.Logger
+	Metrics *metrics.Metrics
 }
 
-// Context is the connection's root; it ends when the connection has ended or is beyond hope.
+// Upgrade performs the WebSocket handshake and returns a connection, which the caller must Start.
+// On error it has already sent a response. The connection inherits ctx's values but not its
+// cancellation.
+//
+// Any origin is allowed: there are no cookies, and NIP-42 binds authentication to the host.
+func (u *Upgrader) Upgrade(
+	ctx context.Context, w http.ResponseWriter, r *http.Request, throttle Throttle,
+) (*Conn, error) {
+	cfg := &u.Config
+	c := &Conn{cfg: cfg, log: u.Log, metrics: u.Metrics}
+	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	c.queue.control = budget{maxFrames: cfg.ControlFrames, maxBytes: cfg.ControlBytes}
+	c.queue.events = budget{maxFrames: cfg.QueueFrames, maxBytes: cfg.QueueBytes, pressure: cfg.Pressure}
+
+	c.source = source{ctx: c.ctx, throttle: throttle}
+	ws, err := websocket.Accept(hijacker{w, &c.source}, r, &websocket.AcceptOptions{
+		InsecureSkipVerify: true,
+		CompressionMode:    websocket.CompressionDisabled,
+		OnPingReceived:     c.onPing,
+		OnPongReceived:     c.onPong,
+	})
+	if err != nil {
+		c.cancel()
+		return nil, err
+	}
+	ws.SetReadLimit(-1) // readMessage enforces the limit, so that the Handler can reply first
+	c.ws, c.socket = ws, c.source.Conn
+	return c, nil
+}
+
+// Start starts the reader goroutine. It must be called exactly once. onClosed runs after the socket
+// is closed and the flusher and timers have stopped.
+func (c *Conn) Start(h Handler, onClosed func()) {
+	c.handler = h
+	c.startHeartbeat()
+	go func() {
+		defer c.Recover()
+		c.readLoop()
+		s := c.queue.closeState()
+		close(s.readerDone)
+		<-s.flusherDone
+		c.ws.CloseNow()
+		c.stopTimers()
+		onClosed()
+	}()
+}
+
+// Context returns a context that is canceled when the socket is closed.
 func (c *Conn) Context() context.Context { return c.ctx }
 
-// Cause returns why the connection was closed, from the closed set of metrics outcomes.
+// Cause returns the metrics outcome with which the connection was closed.
 func (c *Conn) Cause() string {
-	if cl := c.queue.closing(); cl != nil {
-		return cl.cause
+	if s := c.queue.closeState(); s != nil {
+		return s.cause
 	}
 	return metrics.OutcomePeer
 }
 
-// Control queues a frame that must not be lost. When even the control budget is used up the
-// connection is closed.
+// Control queues a frame that must not be dropped. It aborts the connection if the control budget
+// is exhausted.
 func (c *Conn) Control(f wsframe.Frame) {
-	v, start := c.queue.push(control, f)
-	if start {
-		c.startFlush()
-	}
-	if v == broken {
-		c.Abort(websocket.StatusPolicyViolation, "client does not read", metrics.OutcomeStuck)
+	if !c.send(control, f) {
+		c.Abort(websocket.StatusPolicyViolation, "client is not reading", metrics.OutcomeStuck)
 	}
 }
 
-// Event queues event frames in order, once Start was called, and reports false if there was no room
-// for all of them: then those from the first on that did not fit are not queued, and the caller
-// says WantRoom if it has something to do once there is. On a closing connection frames vanish and
-// the result is true.
-func (c *Conn) Event(frames ...wsframe.Frame) bool {
-	v, start := c.queue.push(event, frames...)
-	if start {
-		c.startFlush()
+// Event queues live event frames in order. If one does not fit, it drops that frame and all later
+// ones and returns false. A closing connection discards the frames and returns true.
+func (c *Conn) Event(frames ...wsframe.Frame) bool { return c.send(event, frames...) }
+
+// History queues a stored event regardless of the budget. Callers use WaitWritable first, so each
+// exceeds the budget by at most one frame.
+func (c *Conn) History(f wsframe.Frame) { c.send(history, f) }
+
+func (c *Conn) send(cl class, frames ...wsframe.Frame) bool {
+	ok, startFlusher := c.queue.push(cl, frames...)
+	if startFlusher {
+		go c.flush()
 	}
-	return v != full
+	return ok
 }
 
-// WantRoom makes the connection call Handler.Room once at most half of the event budget is in use,
-// at once if that is so already. Until then the client collects strikes.
+// HasHistoryRoom reports whether at most half of the event budget is used or the connection is
+// closing. The other half is reserved for live events.
+func (c *Conn) HasHistoryRoom() bool { return c.queue.waitChan(event) == nil }
+
+// HistoryRoom blocks until the connection is writable or ctx is done.
+func (c *Conn) HistoryRoom(ctx context.Context) error { return c.waitWritable(ctx, event) }
+
+// WantRoom requests a call to Handler.OnWritable once at most half of the event budget is used. The
+// call is synchronous if that is already the case. Otherwise the slow-client timer starts.
 func (c *Conn) WantRoom() {
-	switch first, room := c.queue.starve(); {
-	case room:
+	switch first, writable := c.queue.markBlocked(); {
+	case writable:
 		c.handler.Room()
 	case first:
 		c.startStrikes()
 	}
 }
 
-// History queues a frame of stored events without regard to the budget: its caller has waited in
-// HistoryRoom first. So the overshoot is one frame per caller.
-func (c *Conn) History(f wsframe.Frame) {
-	if _, start := c.queue.push(history, f); start {
-		c.startFlush()
-	}
-}
-
-// HistoryRoom waits until at most half of the event budget is in use, so that history never takes
-// the room that live events need. It returns at once on a closing connection.
-func (c *Conn) HistoryRoom(ctx context.Context) error {
-	return c.await(ctx, event)
-}
-
-// HasHistoryRoom reports whether HistoryRoom would return at once.
-func (c *Conn) HasHistoryRoom() bool { return c.queue.hasRoom(event) }
-
-// await waits until at most half of the budget of cl is in use.
-func (c *Conn) await(ctx context.Context, cl class) error {
+func (c *Conn) waitWritable(ctx context.Context, cl class) error {
 	for {
-		wake := c.queue.waitRoom(cl)
+		wake := c.queue.waitChan(cl)
 		if wake == nil {
 			return nil
 		}
@@ -177,10 +203,16 @@ func (c *Conn) await(ctx context.Context, cl class) error {
 	}
 }
 
-// startFlush is called by whoever turned the queue's running flag on. finish waits until it is off.
-func (c *Conn) startFlush() { go c.flush() }
+// flushScratch is pooled so that idle connections hold no write buffers.
+type flushScratch struct {
+	frames []wsframe.Frame
+	writer wsframe.Writer
+}
 
-// flush writes until the queue is empty and carries out the close, if one is due.
+var scratchPool = sync.Pool{New: func() any { return new(flushScratch) }}
+
+// flush is the flusher goroutine. It writes until the queue is empty, then completes a pending
+// close.
 func (c *Conn) flush() {
 	s := scratchPool.Get().(*flushScratch)
 	defer func() {
@@ -188,38 +220,33 @@ func (c *Conn) flush() {
 		scratchPool.Put(s)
 	}()
 	for {
-		frames, stop := c.queue.take(s.frames[:0], c.cfg.FlushFrames, c.cfg.FlushBytes)
-		s.frames = frames
-		if len(frames) == 0 {
-			if stop != nil {
-				c.carryOut(stop)
-				c.queue.rest()
-			}
+		var closing *closeState
+		s.frames, closing = c.queue.nextBatch(s.frames[:0], c.cfg.FlushFrames, c.cfg.FlushBytes)
+		if closing != nil {
+			c.finishClose(closing, &s.writer)
+		}
+		if len(s.frames) == 0 {
 			return
 		}
-		if err := c.net.WriteFrames(frames, &s.parts); err != nil {
-			// The peer is gone or does not take a byte; or the library has answered its close, after which
-			// nothing is sent.
-			cause := metrics.OutcomeStuck
-			if errors.Is(err, wsframe.ErrClosing) {
-				cause = metrics.OutcomePeer
-			}
-			c.queue.shut(&closing{cause: cause, discard: true})
-			c.hangUp()
-			c.queue.rest()
-			return
+		if err := s.writer.Write(c.socket, c.cfg.WriteTimeout, s.frames...); err != nil {
+			c.kill(metrics.OutcomeStuck)
+			continue
 		}
-		written, bytes, room := c.queue.written(len(frames))
-		c.m.Flushed(written, bytes)
-		if room {
-			c.stopStrikes()
-			c.handler.Room()
+		frames, size, unblocked := c.queue.pop(len(s.frames))
+		c.metrics.Flushed(frames, size)
+		if unblocked {
+			c.unblock()
 		}
 	}
 }
 
-// startHeartbeat sets the first ping somewhere in the second half of an interval, so that sockets
-// opened together do not ping together for ever.
+func (c *Conn) unblock() {
+	defer c.Recover()
+	c.handler.Room()
+}
+
+// startHeartbeat schedules the first ping with jitter, so that connections opened together do not
+// ping in lockstep.
 func (c *Conn) startHeartbeat() {
 	if c.cfg.PingInterval <= 0 {
 		return
@@ -228,15 +255,15 @@ func (c *Conn) startHeartbeat() {
 	first := half + rand.N(half+1) //nolint:gosec // jitter
 	c.timers.Lock()
 	defer c.timers.Unlock()
-	c.timers.ping = time.AfterFunc(first, c.beat)
+	c.timers.ping = time.AfterFunc(first, c.ping)
 }
 
-func (c *Conn) beat() {
-	if c.missed.Load() >= int32(c.cfg.MissedPongs) {
+func (c *Conn) ping() {
+	if c.missedPongs.Load() >= int32(c.cfg.MissedPongs) {
 		c.Abort(websocket.StatusPolicyViolation, "no pong", metrics.OutcomeNoPong)
 		return
 	}
-	c.missed.Add(1)
+	c.missedPongs.Add(1)
 	c.Control(wsframe.Ping())
 	c.timers.Lock()
 	defer c.timers.Unlock()
@@ -258,14 +285,7 @@ func (c *Conn) startStrikes() {
 	c.timers.strike.Reset(c.cfg.SlowInterval)
 }
 
-func (c *Conn) stopStrikes() {
-	c.timers.Lock()
-	defer c.timers.Unlock()
-	if c.timers.strike != nil {
-		c.timers.strike.Stop()
-	}
-}
-
+// strike runs every Config.SlowInterval while the event queue is blocked.
 func (c *Conn) strike() {
 	n := c.queue.strike()
 	switch {
@@ -281,7 +301,7 @@ func (c *Conn) stopTimers() {
 	c.timers.Lock()
 	defer c.timers.Unlock()
 	c.timers.stopped = true
-	for _, t := range []*time.Timer{c.timers.ping, c.timers.strike, c.timers.last} {
+	for _, t := range []*time.Timer{c.timers.ping, c.timers.strike, c.timers.close} {
 		if t != nil {
 			t.Stop()
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -32,109 +33,125 @@ func config() conn.Config {
 	return conn.Config{
 		FrameLimit: 1000, QueueFrames: 10, QueueBytes: 1 << 20, ControlFrames: 20, ControlBytes: 1 << 20,
 		FlushFrames: 4, FlushBytes: 1 << 20, PingInterval: 30 * time.Second, MissedPongs: 3,
-		SlowStrikes: 15, SlowInterval: time.Second, CloseTimeout: 10 * time.Second,
+		SlowStrikes: 15, SlowInterval: time.Second, WriteTimeout: 20 * time.Second, CloseTimeout: 10 * time.Second,
 	}
 }
 
-// handler records what a connection tells it.
+// handler records the callbacks it receives. Its function fields are optional hooks.
 type handler struct {
-	messages chan string
-	rooms    atomic.Int32
-	block    chan struct{} // Message waits for it, if set
-	owes     func()        // what Settle does, if set
+	messages      chan string
+	writableCalls atomic.Int32
+
+	onMessage, onAwaitReplies, onWritable func()
+	throttle                              conn.Throttle
 }
 
 func (h *handler) Message(text bool, msg []byte) {
 	h.messages <- fmt.Sprint(text, " ", string(msg))
-	if h.block != nil {
-		<-h.block
-	}
+	runHook(h.onMessage)
 }
 
-func (h *handler) TooBig(begin []byte) func([]byte) bool {
-	h.messages <- fmt.Sprint("too big ", len(begin))
-	rest := 0
-	return func(piece []byte) bool {
-		rest += len(piece)
-		if len(piece) == 0 {
-			h.messages <- fmt.Sprint("and ", rest)
+func (h *handler) TooBig(head []byte) func([]byte) bool {
+	h.messages <- fmt.Sprint("too big ", len(head))
+	tail := 0
+	return func(chunk []byte) bool {
+		tail += len(chunk)
+		if len(chunk) == 0 {
+			h.messages <- fmt.Sprint("tail ", tail)
 		}
-		return len(piece) == 0
+		return len(chunk) == 0
 	}
 }
 
-func (h *handler) Settle() {
-	if h.owes != nil {
-		h.owes()
+func (h *handler) Settle() { runHook(h.onAwaitReplies) }
+
+func (h *handler) Room() {
+	h.writableCalls.Add(1)
+	runHook(h.onWritable)
+}
+
+func runHook(f func()) {
+	if f != nil {
+		f()
 	}
 }
-func (h *handler) Room() { h.rooms.Add(1) }
 
 // peer is the client's end of a served connection.
 type peer struct {
-	t      *testing.T
-	net    net.Conn
-	r      *bufio.Reader
-	conn   *conn.Conn
-	h      *handler
-	served chan struct{} // closed when nothing is left of the connection
+	t    *testing.T
+	net  net.Conn
+	r    *bufio.Reader
+	conn *conn.Conn
+	h    *handler
+	done chan struct{} // closed when the connection has shut down
 }
 
-// hijacked is a response whose connection is the test's; behind is what the client has sent
-// already.
+// hijacked is a ResponseWriter that hands over c.
 type hijacked struct {
 	*httptest.ResponseRecorder
-	c      net.Conn
-	behind []byte
+	c         net.Conn
+	pipelined []byte // sent together with the handshake
 }
 
 func (h hijacked) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	r := bufio.NewReader(io.MultiReader(bytes.NewReader(h.behind), h.c))
-	_, err := r.Peek(len(h.behind))
+	r := bufio.NewReader(io.MultiReader(bytes.NewReader(h.pipelined), h.c))
+	_, err := r.Peek(len(h.pipelined))
 	return h.c, bufio.NewReadWriter(r, bufio.NewWriter(h.c)), err
 }
 
-// accept makes a connection of nc.
-func accept(t *testing.T, cfg *conn.Config, nc *wsframe.Conn, m *metrics.Metrics, behind []byte) *conn.Conn {
+// serve connects a client through an unbuffered pipe, for use with synctest.
+func serve(t *testing.T, cfg conn.Config, h *handler, pipelined ...byte) *peer {
+	t.Helper()
+	server, client := net.Pipe()
+	return upgrade(t, cfg, h, server, client, pipelined)
+}
+
+// serveTCP connects a client over loopback TCP.
+func serveTCP(t *testing.T, h *handler) *peer {
+	t.Helper()
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer l.Close()
+	client, err := new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
+	require.NoError(t, err)
+	server, err := l.Accept()
+	require.NoError(t, err)
+	return upgrade(t, config(), h, server, client, nil)
+}
+
+var noMetrics, _ = metrics.New(noop.Meter{})
+
+func handshake(t *testing.T) *http.Request {
 	t.Helper()
 	req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-	for k, v := range map[string]string{
-		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
-		"Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
-	} {
-		req.Header.Set(k, v)
+	req.Header = http.Header{
+		"Connection": {"keep-alive, Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
+		"Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="},
 	}
-	c, err := conn.Accept(t.Context(), cfg, nc, m, hijacked{httptest.NewRecorder(), nc, behind}, req)
-	require.NoError(t, err)
-	return c
+	return req
 }
 
-// serve connects a client by an unbuffered pipe; it must run in a bubble.
-func serve(t *testing.T, cfg conn.Config, h *handler) *peer {
+func upgrade(t *testing.T, cfg conn.Config, h *handler, server, client net.Conn, pipelined []byte) *peer {
 	t.Helper()
-	return start(t, cfg, h, nil)
-}
-
-// start is serve with what the client has sent right behind its handshake.
-func start(t *testing.T, cfg conn.Config, h *handler, behind []byte) *peer {
-	t.Helper()
-	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
+	if h.throttle == nil {
+		h.throttle = func(int) time.Duration { return 0 }
+	}
+	u := &conn.Upgrader{Config: cfg, Log: slog.New(slog.DiscardHandler), Metrics: noMetrics}
+	c, err := u.Upgrade(t.Context(), hijacked{httptest.NewRecorder(), server, pipelined}, handshake(t), h.throttle)
 	require.NoError(t, err)
-	server, client := net.Pipe()
-	c := accept(t, &cfg, wsframe.New(server, 20*time.Second), m, behind)
 	if h.messages == nil {
 		h.messages = make(chan string, 100)
 	}
-	p := &peer{t: t, net: client, r: bufio.NewReader(client), conn: c, h: h, served: make(chan struct{})}
-	c.Start(h, func() { close(p.served) })
+	p := &peer{t: t, net: client, r: bufio.NewReader(client), conn: c, h: h, done: make(chan struct{})}
+	c.Start(h, func() { close(p.done) })
 	t.Cleanup(func() {
 		client.Close()
-		<-p.served
+		<-p.done
 	})
 	return p
 }
 
-// read takes a frame: opcode and payload.
+// read returns the next frame's opcode and payload.
 func (p *peer) read() (byte, string) {
 	p.t.Helper()
 	var h [2]byte
@@ -160,18 +177,13 @@ const (
 	opPong  = 10
 )
 
-// write sends a frame with a mask of zeros.
+// write sends an unfragmented frame.
 func (p *peer) write(opcode byte, payload string) {
 	p.t.Helper()
-	head := []byte{0x80 | opcode, 0x80 | byte(len(payload)), 0, 0, 0, 0}
-	if len(payload) > 125 {
-		head = append([]byte{0x80 | opcode, 0x80 | 126}, byte(len(payload)>>8), byte(len(payload)), 0, 0, 0, 0)
-	}
-	_, err := p.net.Write(append(head, payload...))
-	require.NoError(p.t, err)
+	p.send(frame(0x80|opcode, payload))
 }
 
-// send writes bytes as they are, if there are any.
+// send writes raw bytes.
 func (p *peer) send(wire []byte) {
 	p.t.Helper()
 	_, err := p.net.Write(wire)
@@ -188,19 +200,15 @@ func (p *peer) closeCode() int {
 
 func text(s string) wsframe.Frame { return wsframe.Text([]byte(s), nil) }
 
-func TestWhatIsNoHandshakeIsRefused(t *testing.T) {
-	a, b := net.Pipe()
-	defer a.Close()
-	defer b.Close()
-	cfg := config()
-	w := httptest.NewRecorder()
-	_, err := conn.Accept(t.Context(), &cfg, wsframe.New(a, time.Minute), nil, w,
-		httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
+func TestUpgrade_RejectsBadHandshake(t *testing.T) {
+	w, r := httptest.NewRecorder(), handshake(t)
+	r.Header.Del("Upgrade")
+	_, err := new(conn.Upgrader).Upgrade(t.Context(), w, r, nil)
 	require.Error(t, err)
 	require.Equal(t, http.StatusUpgradeRequired, w.Code)
 }
 
-func TestMessagesComeInOrder(t *testing.T) {
+func TestConn_DeliversMessagesInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		p.write(opText, "one")
@@ -210,37 +218,37 @@ func TestMessagesComeInOrder(t *testing.T) {
 	})
 }
 
-func TestHeartbeat(t *testing.T) {
+func TestHeartbeat_ClosesAfterMissedPongs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
-		began := time.Now()
+		start := time.Now()
 		op, _ := p.read()
 		require.Equal(t, byte(opPing), op)
-		first := time.Since(began)
+		first := time.Since(start)
 		require.GreaterOrEqual(t, first, 15*time.Second)
 		require.LessOrEqual(t, first, 30*time.Second)
 		for range 5 {
 			p.write(opPong, "")
-			began = time.Now()
+			start = time.Now()
 			op, _ = p.read()
 			require.Equal(t, byte(opPing), op)
-			require.Equal(t, 30*time.Second, time.Since(began))
+			require.Equal(t, 30*time.Second, time.Since(start))
 		}
-		// No more pongs: two further pings, and the end when the fourth would be due.
-		began = time.Now()
+		// Without pongs, two more pings follow. The connection closes when the next one is due.
+		start = time.Now()
 		for range 2 {
 			op, _ = p.read()
 			require.Equal(t, byte(opPing), op)
 		}
 		require.Equal(t, 1008, p.closeCode())
-		require.Equal(t, 90*time.Second, time.Since(began))
+		require.Equal(t, 90*time.Second, time.Since(start))
 		p.net.Close()
-		<-p.served
+		<-p.done
 		require.Equal(t, metrics.OutcomeNoPong, p.conn.Cause())
 	})
 }
 
-func TestPingsAreAnsweredInOrder(t *testing.T) {
+func TestPing_PongKeepsQueueOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		p.conn.Control(text("before"))
@@ -252,7 +260,7 @@ func TestPingsAreAnsweredInOrder(t *testing.T) {
 	})
 }
 
-func TestCloseSendsWhatIsQueued(t *testing.T) {
+func TestClose_FlushesQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for i := range 10 {
@@ -266,24 +274,25 @@ func TestCloseSendsWhatIsQueued(t *testing.T) {
 		}
 		require.Equal(t, 1012, p.closeCode())
 		p.write(opClose, "\x03\xf4")
-		<-p.served
+		p.requireEOF()
+		<-p.done
 		require.Equal(t, metrics.OutcomeRestart, p.conn.Cause())
 		require.Error(t, p.conn.Context().Err())
 	})
 }
 
-func TestCloseDoesNotWaitForEver(t *testing.T) {
+func TestClose_TimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
-		began := time.Now()
-		p.conn.Event(text("nobody reads this"))
+		start := time.Now()
+		p.conn.Event(text("unread"))
 		p.conn.Close(websocket.StatusServiceRestart, "service restart", metrics.OutcomeRestart)
-		<-p.served
-		require.Equal(t, 10*time.Second, time.Since(began))
+		<-p.done
+		require.Equal(t, 10*time.Second, time.Since(start))
 	})
 }
 
-func TestAFullQueueRefusesEventsOnly(t *testing.T) {
+func TestQueue_FullQueueRejectsOnlyEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		n := 0
@@ -294,22 +303,22 @@ func TestAFullQueueRefusesEventsOnly(t *testing.T) {
 		p.conn.WantRoom()
 		p.conn.Control(text("control"))
 		synctest.Wait()
-		require.Zero(t, p.h.rooms.Load())
+		require.Zero(t, p.h.writableCalls.Load())
 		for i := range n {
 			_, s := p.read()
 			require.Equal(t, strconv.Itoa(i), s)
 		}
 		_, s := p.read()
-		require.Equal(t, "control", s, "in its place behind the events")
+		require.Equal(t, "control", s, "control frames must not overtake events")
 		synctest.Wait()
-		require.Equal(t, int32(1), p.h.rooms.Load())
+		require.Equal(t, int32(1), p.h.writableCalls.Load())
 		require.True(t, p.conn.Event(text("again")))
-		p.conn.WantRoom() // there is room: told at once
-		require.Equal(t, int32(2), p.h.rooms.Load())
+		p.conn.WantRoom() // already writable, so the callback is synchronous
+		require.Equal(t, int32(2), p.h.writableCalls.Load())
 	})
 }
 
-func TestHistoryWaitsForHalfOfTheQueue(t *testing.T) {
+func TestQueue_HistoryUsesHalfOfBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		sent := make(chan int, 1)
@@ -324,7 +333,7 @@ func TestHistoryWaitsForHalfOfTheQueue(t *testing.T) {
 			sent <- n
 		}()
 		synctest.Wait()
-		require.True(t, p.conn.Event(text("live")), "there is room for live events")
+		require.True(t, p.conn.Event(text("live")), "live events must still fit")
 		for i := range 41 {
 			_, s := p.read()
 			if i == 6 {
@@ -335,9 +344,7 @@ func TestHistoryWaitsForHalfOfTheQueue(t *testing.T) {
 	})
 }
 
-// What many slow clients leave unread does not add up without end: beyond the limit of them all
-// each may have a small part of its own, and those who read are not concerned.
-func TestSlowClientsTogetherAreBounded(t *testing.T) {
+func TestPressure_LimitsSlowClientsOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config()
 		cfg.QueueFrames, cfg.QueueBytes, cfg.SlowStrikes = 1000, 32_000, 1000
@@ -351,8 +358,8 @@ func TestSlowClientsTogetherAreBounded(t *testing.T) {
 				taken[i]++
 			}
 		}
-		// The first three have all they may, together 93,000 bytes beyond their parts; the fourth exceeds
-		// it.
+		// The first three fill their budgets, 93,000 bytes beyond their guaranteed shares. The fourth
+		// crosses the shared limit.
 		require.Equal(t, []int{64, 64, 64, 17, 2, 2, 2, 2, 2, 2}, taken)
 		require.Equal(t, int64(100_500), cfg.Pressure.Bytes())
 		require.False(t, slow[4].conn.HasHistoryRoom())
@@ -366,32 +373,31 @@ func TestSlowClientsTogetherAreBounded(t *testing.T) {
 		}
 		for _, p := range slow[:3] {
 			p.conn.Kill()
-			<-p.served
+			<-p.done
 		}
 		require.Less(t, cfg.Pressure.Bytes(), int64(10_000))
-		require.True(t, slow[4].conn.Event(frame), "there is room again")
+		require.True(t, slow[4].conn.Event(frame), "the full budget must be available again")
 		for _, p := range slow[3:] {
 			p.conn.Abort(websocket.StatusGoingAway, "", metrics.OutcomePeer)
 			p.net.Close()
-			<-p.served
+			<-p.done
 		}
 		require.Zero(t, cfg.Pressure.Bytes())
 	})
 }
 
-func TestTooManyControlFramesEndTheConnection(t *testing.T) {
+func TestQueue_ControlOverflowClosesConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for range 30 {
 			p.conn.Control(text("notice"))
 		}
-		<-p.served
+		<-p.done
 		require.Equal(t, metrics.OutcomeStuck, p.conn.Cause())
 	})
 }
 
-// A peer that does not read its answers is not read either: that is why the end above is rare.
-func TestAnswersHoldTheReaderBack(t *testing.T) {
+func TestQueue_UnreadRepliesPauseReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for range 12 {
@@ -416,29 +422,29 @@ func TestAnswersHoldTheReaderBack(t *testing.T) {
 	})
 }
 
-func TestASlowClientIsDisconnectedAfterItsStrikes(t *testing.T) {
+func TestSlowClient_DisconnectedAfterStrikes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for p.conn.Event(text("event")) {
 		}
 		p.conn.WantRoom()
-		began := time.Now()
-		// It reads, but too little to come below half: one frame's byte now and then.
+		start := time.Now()
+		// Read too slowly to reach the low-water mark.
 		var b [1]byte
-		for p.conn.Context().Err() == nil && time.Since(began) < 14500*time.Millisecond {
+		for p.conn.Context().Err() == nil && time.Since(start) < 14500*time.Millisecond {
 			_, err := p.r.Read(b[:])
 			require.NoError(t, err)
 			timer := time.NewTimer(4 * time.Second)
 			<-timer.C
 		}
-		<-p.served
+		<-p.done
 		require.Equal(t, metrics.OutcomeSlow, p.conn.Cause())
-		require.GreaterOrEqual(t, time.Since(began), 15*time.Second)
-		require.Less(t, time.Since(began), 30*time.Second)
+		require.GreaterOrEqual(t, time.Since(start), 15*time.Second)
+		require.Less(t, time.Since(start), 30*time.Second)
 	})
 }
 
-func TestReadingInTimeClearsTheStrikes(t *testing.T) {
+func TestSlowClient_CatchingUpResetsStrikes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for range 3 {
@@ -453,46 +459,44 @@ func TestReadingInTimeClearsTheStrikes(t *testing.T) {
 			synctest.Wait()
 		}
 		require.NoError(t, p.conn.Context().Err())
-		require.Equal(t, int32(3), p.h.rooms.Load())
+		require.Equal(t, int32(3), p.h.writableCalls.Load())
 	})
 }
 
-func TestAMessageThatIsTooBig(t *testing.T) {
+func TestOversizedMessage_ClosesWith1009(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
-		go func() { // the rest of the message and the answer to the close are read while closing
+		go func() {
 			head := []byte{0x81, 0xff, 0, 0, 0, 0, 0, 0, 0x10, 0, 0, 0, 0, 0}
 			_, _ = p.net.Write(append(head, make([]byte, 4096)...))
 			_, _ = p.net.Write([]byte{0x88, 0x82, 0, 0, 0, 0, 0x03, 0xf1})
 		}()
 		require.Equal(t, "too big 1001", <-p.h.messages)
-		require.Equal(t, "and 3095", <-p.h.messages)
+		require.Equal(t, "tail 3095", <-p.h.messages)
 		require.Equal(t, 1009, p.closeCode())
-		<-p.served
+		<-p.done
 		require.Equal(t, metrics.OutcomeTooBig, p.conn.Cause())
 	})
 }
 
-// A violation while the relay closes the connection loses nothing of what was queued before.
-func TestAViolationDuringAClose(t *testing.T) {
+func TestClose_ProtocolErrorKeepsQueuedFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for range 15 {
-			p.conn.Control(text("owed"))
+			p.conn.Control(text("reply"))
 		}
 		p.conn.Close(websocket.StatusServiceRestart, "", metrics.OutcomeRestart)
 		go func() { _, _ = p.net.Write([]byte{0xc1, 0x80, 0, 0, 0, 0}) }()
 		synctest.Wait()
 		for range 15 {
 			_, payload := p.read()
-			require.Equal(t, "owed", payload)
+			require.Equal(t, "reply", payload)
 		}
-		require.Contains(t, []int{1002, 1012}, p.closeCode())
+		require.Equal(t, 1012, p.closeCode())
 	})
 }
 
-// Of a message that does not end no more than some is read, for no longer than a close may take.
-func TestAMessageWithoutEnd(t *testing.T) {
+func TestOversizedMessage_TailIsLimitedInSizeAndTime(t *testing.T) {
 	head := []byte{0x81, 0xff, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0}
 	t.Run("fast", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -501,15 +505,15 @@ func TestAMessageWithoutEnd(t *testing.T) {
 				_, _ = p.net.Write(append(head, make([]byte, 20_000)...))
 			}()
 			require.Equal(t, "too big 1001", <-p.h.messages)
-			require.Equal(t, "and 7000", <-p.h.messages)
+			require.Equal(t, "tail 7000", <-p.h.messages)
 			require.Equal(t, 1009, p.closeCode())
-			<-p.served
+			<-p.done
 		})
 	})
 	t.Run("slow", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := serve(t, config(), &handler{})
-			began, sent := time.Now(), make(chan struct{})
+			start, sent := time.Now(), make(chan struct{})
 			go func() {
 				tick := time.NewTicker(time.Second)
 				defer tick.Stop()
@@ -520,15 +524,14 @@ func TestAMessageWithoutEnd(t *testing.T) {
 				}
 				close(sent)
 			}()
-			<-p.served
-			require.Equal(t, 10*time.Second, time.Since(began))
+			<-p.done
+			require.Equal(t, 10*time.Second, time.Since(start))
 			<-sent
 		})
 	})
 }
 
-// What is owed when a peer sends what ends the connection goes out before the close.
-func TestWhatIsOwedComesBeforeTheClose(t *testing.T) {
+func TestBadFrame_PendingRepliesPrecedeClose(t *testing.T) {
 	mask := []byte{0, 0, 0, 0}
 	for name, tt := range map[string]struct {
 		wire []byte
@@ -548,43 +551,89 @@ func TestWhatIsOwedComesBeforeTheClose(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &handler{}
 				p := serve(t, config(), h)
-				h.owes = func() {
+				h.onAwaitReplies = func() {
 					timer := time.NewTimer(time.Second)
 					<-timer.C
-					p.conn.Control(text("owed"))
+					p.conn.Control(text("reply"))
 				}
 				go func() {
 					_, _ = p.net.Write(tt.wire)
 					_, _ = p.net.Write(append([]byte{0x88, 0x82, 0, 0, 0, 0}, byte(tt.code>>8), byte(tt.code)))
 				}()
 				_, payload := p.read()
-				require.Equal(t, "owed", payload)
+				require.Equal(t, "reply", payload)
 				require.Equal(t, tt.code, p.closeCode())
-				<-p.served
+				<-p.done
 			})
 		})
 	}
 }
 
-func TestThePeerMayLeaveAtAnyTime(t *testing.T) {
+func TestConn_DiscardsFramesAfterDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for p.conn.Event(text("event")) {
 		}
 		p.net.Close()
-		<-p.served
+		<-p.done
 		require.Error(t, p.conn.Context().Err())
-		p.conn.Control(text("to nobody"))
-		require.True(t, p.conn.Event(text("to nobody")))
+		p.conn.Control(text("discarded"))
+		require.True(t, p.conn.Event(text("discarded")))
 		p.conn.Close(websocket.StatusServiceRestart, "", metrics.OutcomeRestart)
 		require.NoError(t, p.conn.HistoryRoom(t.Context()))
 	})
 }
 
-func TestKill(t *testing.T) {
+func (p *peer) requireEOF() {
+	p.t.Helper()
+	_, err := p.r.ReadByte()
+	require.ErrorIs(p.t, err, io.EOF)
+}
+
+func TestConn_ReportsCloseCause(t *testing.T) {
+	for name, tt := range map[string]struct {
+		close func(p *peer)
+		cause string
+	}{
+		"peer half-closes": {func(p *peer) { p.net.(*net.TCPConn).CloseWrite() }, metrics.OutcomePeer},
+		"peer resets": {func(p *peer) {
+			p.net.(*net.TCPConn).SetLinger(0)
+			p.net.Close()
+		}, metrics.OutcomePeer},
+		"abort": {func(p *peer) {
+			p.conn.Abort(websocket.StatusPolicyViolation, "", metrics.OutcomePolicy)
+			require.Equal(p.t, 1008, p.closeCode())
+			p.write(opClose, "\x03\xf0")
+		}, metrics.OutcomePolicy},
+		"kill": {func(p *peer) {
+			p.conn.Kill()
+			p.requireEOF()
+		}, metrics.OutcomeRestart},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := serveTCP(t, &handler{})
+			tt.close(p)
+			<-p.done
+			require.Equal(t, tt.cause, p.conn.Cause())
+		})
+	}
+}
+
+func TestConn_RecoversFromHandlerPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := serve(t, config(), &handler{})
-		p.conn.Kill()
-		<-p.served
+		inReader := serve(t, config(), &handler{onMessage: func() { panic("bug") }})
+		inReader.write(opText, "x")
+		inFlusher := serve(t, config(), &handler{onWritable: func() { panic("bug") }})
+		for inFlusher.conn.Event(text("event")) {
+		}
+		inFlusher.conn.WantRoom()
+		for range config().QueueFrames {
+			inFlusher.read()
+		}
+		for _, p := range []*peer{inReader, inFlusher} {
+			require.Equal(t, 1011, p.closeCode())
+			<-p.done
+			require.Equal(t, metrics.OutcomePanic, p.conn.Cause())
+		}
 	})
 }

@@ -1,16 +1,13 @@
 package conn
 
 import (
-	"net"
 	"sync"
 	"sync/atomic"
-
-	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// class says which budget a frame counts against.
+// class selects the budget that a frame counts against.
 type class uint8
 
 const (
@@ -19,150 +16,117 @@ const (
 	history
 )
 
-// verdict is the outcome of a push.
-type verdict uint8
-
-const (
-	queued verdict = iota
-	full           // no room for an event frame
-	broken         // no room for a control frame: the connection must go
-	gone           // the connection is closing or closed
-)
-
 type item struct {
 	frame wsframe.Frame
 	class class
 }
 
-// Pressure is what waits for all clients of a process, besides a small part that each may have
-// anyway. Beyond its limit that part is all that a client may have, so that many slow clients do
-// not add up. Clients that keep up never touch it. Safe for concurrent use.
+// Pressure limits the memory that slow clients use in total. Each connection is guaranteed 1/32 of
+// its event budget, and Pressure counts the bytes queued beyond that. While the count exceeds the
+// limit, every connection is restricted to its guaranteed share. It is safe for concurrent use.
 type Pressure struct {
 	limit int64
 	bytes atomic.Int64
 }
 
-// pressedShare is which part of its bytes a connection may use even under pressure.
-const pressedShare = 32
-
-// NewPressure returns a Pressure with a limit in bytes; 0 is no limit.
+// NewPressure returns a Pressure with a limit in bytes. Zero means no limit.
 func NewPressure(limit int64) *Pressure { return &Pressure{limit: limit} }
 
-// Bytes returns how much waits.
+// Bytes returns the number of bytes queued beyond the guaranteed shares.
 func (p *Pressure) Bytes() int64 { return p.bytes.Load() }
 
 func (p *Pressure) isHigh() bool { return p.limit > 0 && p.bytes.Load() > p.limit }
 
-// budget bounds one sort of frame.
+// budget limits the number and total size of queued frames.
 type budget struct {
 	frames, bytes       int // in use
 	maxFrames, maxBytes int
-	pressure            *Pressure // shared with the other connections; nil if nothing is
+	pressure            *Pressure // may be nil
 }
 
-// least is how many bytes may be in use under pressure; only what is beyond counts for it.
-func (b *budget) least() int { return b.maxBytes / pressedShare }
+// guaranteed returns the byte limit under pressure.
+func (b *budget) guaranteed() int { return b.maxBytes / 32 }
 
-// most is how many bytes may be in use now.
-func (b *budget) most() int {
+// limit returns the current byte limit.
+func (b *budget) limit() int {
 	if b.pressure != nil && b.pressure.isHigh() {
-		return b.least()
+		return b.guaranteed()
 	}
 	return b.maxBytes
 }
 
-// fits reports whether so many frames of n bytes together may be added. What is queued in one piece
-// always fits an empty queue, whatever its size.
-func (b *budget) fits(frames, n int) bool {
-	return b.frames == 0 || (b.frames+frames <= b.maxFrames && b.bytes+n <= b.most())
+// fits reports whether f may be added. A frame of any size fits an empty budget.
+func (b *budget) fits(f wsframe.Frame) bool {
+	return b.frames == 0 || (b.frames+f.Count() <= b.maxFrames && b.bytes+f.Size() <= b.limit())
 }
 
-// half reports whether at most half of the budget is in use: the low-water mark of everybody who
-// waits for room, so that waiters do not wake for one slot at a time. Whoever waits because of the
-// pressure is woken by what is written of its own, which is never nothing.
-func (b *budget) half() bool { return b.frames <= b.maxFrames/2 && b.bytes <= b.most()/2 }
+// writable reports whether usage is at or below the low-water mark of half the budget. A change in
+// pressure wakes no waiters: their queues are not empty, so their own flushers will.
+func (b *budget) writable() bool { return b.frames <= b.maxFrames/2 && b.bytes <= b.limit()/2 }
 
-func (b *budget) add(f wsframe.Frame)  { b.count(f.Count(), f.Size()) }
-func (b *budget) done(f wsframe.Frame) { b.count(-f.Count(), -f.Size()) }
+func (b *budget) clear() { b.add(-b.frames, -b.bytes) }
 
-// clear notes that everything was dropped.
-func (b *budget) clear() { b.count(-b.frames, -b.bytes) }
-
-func (b *budget) count(frames, bytes int) {
-	before := max(b.bytes, b.least())
+func (b *budget) add(frames, bytes int) {
+	before := max(b.bytes, b.guaranteed())
 	b.frames += frames
 	b.bytes += bytes
-	if after := max(b.bytes, b.least()); after != before && b.pressure != nil {
+	if after := max(b.bytes, b.guaranteed()); after != before && b.pressure != nil {
 		b.pressure.bytes.Add(int64(after - before))
 	}
 }
 
-// queue is the FIFO of a connection. It does no I/O.
+// queue is a connection's send queue.
 type queue struct {
-	mu      sync.Mutex
-	items   []item // items[head:] wait; taken frames stay until they are written
-	head    int
-	ctl     budget
-	data    budget
-	running bool          // a flushing goroutine exists
-	rested  chan struct{} // closed when running is turned off; nil if nobody waits
-	starved bool          // an event was refused since there was room last
-	strikes int
-	stop    *closing      // set once: no more pushes
-	wake    chan struct{} // closed when somebody waiting for room should look again; nil if nobody
-}
-
-// closing is how a connection ends.
-type closing struct {
-	code    websocket.StatusCode // 0: without a close frame
-	reason  string
-	cause   string
-	discard bool
-	flushed chan struct{} // closed once what was queued before is written, if it is; made by shut
+	mu       sync.Mutex
+	items    []item // items[head:] are queued or being written
+	head     int
+	control  budget
+	events   budget
+	flushing bool // a flusher is running; stays true once closed is set
+	blocked  bool // a call to Handler.OnWritable is pending
+	strikes  int
+	closed   *closeState   // set once
+	wake     chan struct{} // closed to wake waiters; nil if there are none
 }
 
 var itemPool = sync.Pool{New: func() any { s := make([]item, 0, 64); return &s }}
 
-// push appends frames, at least one, as far as their budget allows and reports whether the caller
-// must start a flushing goroutine, whatever the verdict.
-func (q *queue) push(c class, frames ...wsframe.Frame) (v verdict, start bool) {
+// push appends frames until one does not fit, and reports whether all did. A closed queue discards
+// them and reports success. The caller must honor startFlusher even if ok is false.
+func (q *queue) push(c class, frames ...wsframe.Frame) (ok, startFlusher bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.stop != nil {
-		return gone, false
+	if q.closed != nil {
+		return true, false
 	}
 	b := q.budget(c)
 	for _, f := range frames {
-		if c != history && !b.fits(f.Count(), f.Size()) {
-			v = full
-			if c == control {
-				v = broken
-			}
-			return v, start
+		if c != history && !b.fits(f) {
+			return false, startFlusher
 		}
 		if q.items == nil {
 			q.items = *itemPool.Get().(*[]item)
 		}
-		b.add(f)
+		b.add(f.Count(), f.Size())
 		q.items = append(q.items, item{frame: f, class: c})
-		if !q.running {
-			q.running, start = true, true
+		if !q.flushing {
+			q.flushing, startFlusher = true, true
 		}
 	}
-	return queued, start
+	return true, startFlusher
 }
 
 func (q *queue) budget(c class) *budget {
 	if c == control {
-		return &q.ctl
+		return &q.control
 	}
-	return &q.data
+	return &q.events
 }
 
-// take copies up to max items, and no more than maxBytes after the first, into dst. It returns no
-// frames when the queue is empty, and then the flushing goroutine counts as stopped unless a close
-// is due, which it returns.
-func (q *queue) take(dst []wsframe.Frame, maxFrames, maxBytes int) ([]wsframe.Frame, *closing) {
+// nextBatch appends frames from the front of the queue to dst without removing them. The first
+// frame is exempt from maxBytes. If the batch is empty, the flusher must complete the returned
+// close, if any, and exit.
+func (q *queue) nextBatch(dst []wsframe.Frame, maxFrames, maxBytes int) ([]wsframe.Frame, *closeState) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	bytes := 0
@@ -175,54 +139,23 @@ func (q *queue) take(dst []wsframe.Frame, maxFrames, maxBytes int) ([]wsframe.Fr
 		bytes += n
 	}
 	if len(dst) == 0 {
-		q.release()
-		if q.stop == nil {
-			q.restLocked()
-		}
-		return dst, q.stop
+		q.releaseLocked()
+		q.flushing = q.closed != nil
+		return dst, q.closed
 	}
 	return dst, nil
 }
 
-// rest notes that the flushing goroutine ends.
-func (q *queue) rest() {
+// pop removes a written batch of n items and returns its size. If unblocked is true, the caller
+// must call Handler.OnWritable.
+func (q *queue) pop(n int) (frames, bytes int, unblocked bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.restLocked()
-}
-
-func (q *queue) restLocked() {
-	q.running = false
-	if q.rested != nil {
-		close(q.rested)
-		q.rested = nil
-	}
-}
-
-// awaitRest waits until no flushing goroutine exists. It is called by one goroutine, after shut: so
-// none begins later.
-func (q *queue) awaitRest() {
-	q.mu.Lock()
-	if !q.running {
-		q.mu.Unlock()
-		return
-	}
-	q.rested = make(chan struct{})
-	rested := q.rested
-	q.mu.Unlock()
-	<-rested
-}
-
-// written removes the n items that take returned, says how much that was, and reports whether a
-// refused event would find room again.
-func (q *queue) written(n int) (frames, bytes int, room bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	// Discard may have emptied the queue meanwhile.
+	// An abort may have emptied the queue during the write.
 	n = min(n, len(q.items)-q.head)
 	for i := q.head; i < q.head+n; i++ {
 		f := q.items[i].frame
-		q.budget(q.items[i].class).done(f)
+		q.budget(q.items[i].class).add(-f.Count(), -f.Size())
 		frames += f.Count()
 		bytes += f.Size()
 		q.items[i] = item{}
@@ -235,61 +168,63 @@ func (q *queue) written(n int) (frames, bytes int, room bool) {
 		clear(q.items[m:])
 		q.items, q.head = q.items[:m], 0
 	}
-	if q.wake != nil && (q.data.half() || q.ctl.half()) {
-		close(q.wake)
-		q.wake = nil
+	if q.events.writable() || q.control.writable() {
+		q.wakeLocked()
 	}
-	if q.starved && q.data.half() {
-		q.starved, q.strikes = false, 0
+	if q.blocked && q.events.writable() {
+		q.blocked, q.strikes = false, 0
 		return frames, bytes, true
 	}
 	return frames, bytes, false
 }
 
-// release gives the backing array away, so that an idle connection holds none. Called with mu held.
-func (q *queue) release() {
+func (q *queue) wakeLocked() {
+	if q.wake != nil {
+		close(q.wake)
+		q.wake = nil
+	}
+}
+
+// releaseLocked returns the backing array to the pool, so that an idle connection holds none.
+func (q *queue) releaseLocked() {
 	if q.items == nil {
 		return
 	}
 	if cap(q.items) <= 2048 {
-		clear(q.items) // what was written is zero already
+		clear(q.items) // pop has cleared the elements beyond len
 		s := q.items[:0]
 		itemPool.Put(&s)
 	}
 	q.items, q.head = nil, 0
 }
 
-// shut refuses everything from now on. The first call wins; with discard, what waits is dropped,
-// also when an earlier close wanted it flushed. It reports whether the caller must start a flushing
-// goroutine to carry the close out.
-func (q *queue) shut(c *closing) (start bool) {
+// close stops accepting frames. The first call determines the close frame and cause, but any call
+// can discard the queued frames.
+func (q *queue) close(frame wsframe.Frame, cause string, discard bool) (startFlusher bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.stop == nil {
-		c.flushed = make(chan struct{})
-		q.stop = c
-		start = !q.running
-		q.running = true
+	if q.closed == nil {
+		q.closed = &closeState{
+			frame: frame, cause: cause, readerDone: make(chan struct{}), flusherDone: make(chan struct{}),
+		}
+		startFlusher, q.flushing = !q.flushing, true
 	}
-	if c.discard {
-		q.release()
-		q.ctl.clear()
-		q.data.clear()
+	if discard {
+		q.releaseLocked()
+		q.control.clear()
+		q.events.clear()
 	}
-	q.starved = false
-	if q.wake != nil {
-		close(q.wake)
-		q.wake = nil
-	}
-	return start
+	q.blocked = false
+	q.wakeLocked()
+	return startFlusher
 }
 
-// waitRoom returns nil when at most half of the budget of c is in use or the connection is closing,
-// else a channel to wait on before asking again.
-func (q *queue) waitRoom(c class) <-chan struct{} {
+// waitChan returns nil if c's budget is writable or the queue is closed. Otherwise it returns a
+// channel that is closed when the caller should check again.
+func (q *queue) waitChan(c class) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.stop != nil || q.budget(c).half() {
+	if q.closed != nil || q.budget(c).writable() {
 		return nil
 	}
 	if q.wake == nil {
@@ -298,51 +233,36 @@ func (q *queue) waitRoom(c class) <-chan struct{} {
 	return q.wake
 }
 
-// hasRoom reports whether waitRoom would return nil.
-func (q *queue) hasRoom(c class) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.stop != nil || q.budget(c).half()
-}
-
-// starve notes that somebody waits for room for events. first is true when nobody did before; room
-// is true when there is room already, and then nothing is noted.
-func (q *queue) starve() (first, room bool) {
+// markBlocked sets blocked unless the event budget is writable or the queue is closed. first
+// reports whether this call changed it.
+func (q *queue) markBlocked() (first, writable bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
-	case q.stop != nil:
+	case q.closed != nil:
 		return false, false
-	case q.data.half():
+	case q.events.writable():
 		return false, true
 	}
-	first = !q.starved
-	q.starved = true
+	first = !q.blocked
+	q.blocked = true
 	return first, false
 }
 
-// strike counts one interval without room. It returns 0 when the connection is not starved.
+// strike increments and returns the strike count, or returns 0 if the queue is not blocked.
 func (q *queue) strike() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.starved {
+	if !q.blocked {
 		return 0
 	}
 	q.strikes++
 	return q.strikes
 }
 
-// closing returns how the connection is being closed, nil if it is not.
-func (q *queue) closing() *closing {
+// closeState returns nil while the queue is open.
+func (q *queue) closeState() *closeState {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.stop
+	return q.closed
 }
-
-// flushScratch is what a flushing goroutine needs; pooled because it lives only for a burst.
-type flushScratch struct {
-	frames []wsframe.Frame
-	parts  net.Buffers
-}
-
-var scratchPool = sync.Pool{New: func() any { return new(flushScratch) }}

@@ -1,11 +1,11 @@
 package conn
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
-	"net"
-	"time"
+	"sync"
 
 	"github.com/coder/websocket"
 
@@ -13,195 +13,145 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// grace is how long a connection waits for the next frame with the stack that handling the last one
-// needed. Who is silent for longer waits on a small one.
-const grace = 2 * time.Second
+const (
+	// frameCost is the number of bytes charged to the throttle per frame, in addition to its size. It
+	// approximates the fixed CPU cost of a frame.
+	frameCost = 1 << 10
+	// tailFactor limits how much of an oversized message's tail is passed to the Handler, as a
+	// multiple of Config.FrameLimit.
+	tailFactor = 7
+	// chunkSize is the minimum buffer space for one read, in bytes.
+	chunkSize = 4 << 10
+	// maxPooledBuffer is the capacity in bytes above which a message buffer is not reused.
+	maxPooledBuffer = 64 << 10
+)
 
-// restLimit is how much of a message that exceeds the limit is read besides its beginning, in
-// limits.
-const restLimit = 7
+var messagePool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// errTooBig ends the reading of a message that exceeds the limit.
-var errTooBig = errors.New("message too big")
-
-// begin is the first of a connection that reads.
-func (c *Conn) begin() { c.work(c.source.await(grace)) }
-
-// settle waits for a peer that is silent, which most are, without a goroutine if it can.
-func (c *Conn) settle() {
-	if !c.cfg.Poller.seat(c) {
-		go c.rest()
-		return
-	}
-	// Who ends the wait may have come before it had begun.
-	if c.source.parting.Load() || c.ctx.Err() != nil {
-		c.cfg.Poller.rouse(c)
-	}
-}
-
-// rest waits for a peer that is silent, or takes what has come since. It does nothing else, so that
-// such a goroutine keeps the smallest stack there is; what comes is handled by another one.
-func (c *Conn) rest() {
-	taken, err := 0, c.source.enter()
-	if err == nil {
-		taken, err = c.source.leave(c.net.Take())
-	}
-	go c.work(taken, err)
-}
-
-// work reads until the peer is silent or the connection ends. taken is how much was taken off the
-// socket for it, and err why nothing was.
-func (c *Conn) work(taken int, err error) {
-	for err == nil {
-		c.net.Pace(taken)
-		c.heard = false
-		if err = c.read(); err == nil {
-			// A peer that sends without reading its answers is not read either.
-			c.awaitControl()
-			patience := time.Duration(0) // a pong is no sign that something follows
-			if c.heard {
-				patience = grace
-			}
-			taken, err = c.source.await(patience)
-		}
-	}
-	if errors.Is(err, errQuiet) {
-		c.settle()
-		return
-	}
-	c.finish(err)
-}
-
-// awaitControl waits until at most half of the control frames' budget is in use, or the connection
-// is closing.
-func (c *Conn) awaitControl() {
-	for wake := c.queue.waitRoom(control); wake != nil; wake = c.queue.waitRoom(control) {
-		select {
-		case <-wake:
-		case <-c.ctx.Done():
-			return
-		}
-	}
-}
-
-// read lets the library read a message, and passes it on, or the control frames that there are.
-func (c *Conn) read() error {
-	// A context that can be cancelled costs the library a timer per frame; closing the connection is
-	// how reading ends.
+// readLoop reads until the peer closes the connection or an error occurs. When it returns, the
+// connection is closing.
+func (c *Conn) readLoop() {
+	defer c.Recover()
+	// A cancelable context would add work to every read. Closing the socket ends the loop instead.
 	ctx := context.WithoutCancel(c.ctx)
-	typ, r, err := c.ws.Reader(ctx)
-	if errors.Is(err, errBoundary) {
-		return nil
+	var err error
+	for err == nil {
+		err = c.readNext(ctx)
 	}
+	peerClose, peerClosed := errors.AsType[websocket.CloseError](err)
+	switch {
+	case c.queue.closeState() != nil:
+	case peerClosed:
+		c.Abort(peerClose.Code, peerClose.Reason, metrics.OutcomePeer)
+	case c.source.failed:
+		c.kill(metrics.OutcomePeer)
+	default:
+		c.handler.Settle()
+		c.Close(websocket.StatusProtocolError, "protocol error", metrics.OutcomePeer)
+	}
+	if !peerClosed {
+		// Closing a socket with unread data sends a TCP reset, which could destroy the last replies.
+		_ = discard(&c.source)
+	}
+}
+
+func discard(r io.Reader) error {
+	_, err := io.Copy(io.Discard, r)
+	return err
+}
+
+// readNext handles one message.
+func (c *Conn) readNext(ctx context.Context) error {
+	typ, r, err := c.ws.Reader(ctx)
 	if err != nil {
 		return err
 	}
-	c.heard = true
-	c.within = true // until the message is read; an error is the end of reading
-	if c.queue.closing() != nil {
-		if _, err := io.Copy(io.Discard, r); err != nil {
-			return err
-		}
-		c.within = false
-		return nil
+	c.source.extra += frameCost
+	if c.queue.closeState() != nil {
+		return discard(r)
 	}
-	var rest func(piece []byte) (done bool)
-	msg := newMessage()
-	err = c.readLimited(r, &msg)
-	c.within = false
-	switch {
-	case err == nil:
-		c.handler.Message(typ == websocket.MessageText, msg.bytes())
-	case errors.Is(err, errTooBig):
-		c.startLast()
-		rest = c.handler.TooBig(msg.bytes())
-	}
-	msg.release()
-	if !errors.Is(err, errTooBig) {
+	tooLarge, tail, err := c.readMessage(typ == websocket.MessageText, r)
+	if err != nil {
 		return err
 	}
-	if rest != nil {
-		c.readRest(r, rest)
+	if !tooLarge {
+		c.waitForPeer()
+		return nil
+	}
+	if tail != nil {
+		err = c.readTail(r, tail)
 	}
 	c.handler.Settle()
-	// Most of the message may still be on the wire. The closing handshake reads past it, so it has the
-	// reading side to itself now.
 	c.Close(websocket.StatusMessageTooBig, "frame too large", metrics.OutcomeTooBig)
-	return errLeft
+	if err != nil {
+		return err
+	}
+	return discard(r)
 }
 
-// readRest passes what follows the beginning of a message that exceeds the limit on, in pieces.
-func (c *Conn) readRest(r io.Reader, pass func(piece []byte) (done bool)) {
-	buffer := wsframe.Buffer()
-	defer wsframe.Release(buffer)
-	*buffer = (*buffer)[:cap(*buffer)]
-	r = io.LimitReader(r, int64(c.cfg.FrameLimit)*restLimit)
-	for {
-		n, err := r.Read(*buffer)
-		if n > 0 && pass((*buffer)[:n]) {
-			return
+// readMessage passes a message to the Handler. If it is too large, the
+// remainder is left unread, and tail is the Handler's callback for it.
+func (c *Conn) readMessage(text bool, r io.Reader) (tooLarge bool, tail func([]byte) bool, err error) {
+	buf := messagePool.Get().(*bytes.Buffer)
+	defer func() {
+		if buf.Cap() <= maxPooledBuffer {
+			buf.Reset()
+			messagePool.Put(buf)
 		}
-		if err != nil {
-			pass(nil)
-			return
+	}()
+	limited := &io.LimitedReader{R: r, N: int64(c.cfg.FrameLimit) + 1}
+	for short := false; err == nil; {
+		buf.Grow(chunkSize)
+		free := buf.AvailableBuffer()
+		var n int
+		n, err = limited.Read(free[:cap(free)])
+		buf.Write(free[:n])
+		if short && n > 0 {
+			c.source.extra += frameCost // fragments are invisible here, so estimate them by short reads
+		}
+		short = n < cap(free)
+	}
+	if !errors.Is(err, io.EOF) {
+		return false, nil, err
+	}
+	if buf.Len() > c.cfg.FrameLimit {
+		c.startCloseTimer()
+		return true, c.handler.TooBig(buf.Bytes()), nil
+	}
+	c.handler.Message(text, buf.Bytes())
+	return false, nil, nil
+}
+
+// readTail passes the remainder of an oversized message to tail in chunks.
+func (c *Conn) readTail(r io.Reader, tail func([]byte) bool) error {
+	r, buf := io.LimitReader(r, int64(c.cfg.FrameLimit)*tailFactor), make([]byte, chunkSize)
+	var err error
+	for done := false; !done; {
+		var n int
+		n, err = r.Read(buf)
+		if done = n > 0 && tail(buf[:n]); !done && err != nil {
+			tail(nil)
+			break
 		}
 	}
-}
-
-// readLimited reads one message to its end into msg. When there are more bytes than the limit it
-// stops at errTooBig with one more than that.
-func (c *Conn) readLimited(r io.Reader, msg *message) error {
-	limit := c.cfg.FrameLimit
-	c.net.Charge(frameCost)
-	for ended := false; ; {
-		part := msg.room(limit + 1)
-		n, err := r.Read(part)
-		if n > 0 && ended {
-			c.net.Charge(frameCost) // this is the next fragment
-		}
-		ended = n < len(part)
-		msg.add(n)
-		switch {
-		case len(msg.bytes()) > limit:
-			return errTooBig
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return err
-		}
+	if errors.Is(err, io.EOF) {
+		return nil
 	}
+	return err
 }
 
-// onPing answers through the queue instead of the library, so that reading never waits for a write.
+// onPing queues the pong. Returning false suppresses the library's own.
 func (c *Conn) onPing(_ context.Context, payload []byte) bool {
-	if c.onControl() {
-		c.Control(wsframe.Pong(payload))
-		c.awaitControl()
-	}
+	c.source.extra += frameCost
+	c.Control(wsframe.Pong(payload))
+	c.waitForPeer()
 	return false
 }
 
 func (c *Conn) onPong(context.Context, []byte) {
-	if c.onControl() {
-		c.missed.Store(0)
-	}
+	c.source.extra += frameCost
+	c.missedPongs.Store(0)
 }
 
-// onControl notes a control frame, which the library has read to its end. It reports false if the
-// closing handshake did.
-func (c *Conn) onControl() bool {
-	if c.source.parting.Load() {
-		return false
-	}
-	c.net.Charge(frameCost)
-	if !c.within {
-		c.source.between()
-	}
-	return true
-}
-
-// isViolation reports whether reading has ended with err because the peer does not speak the
-// protocol.
-func (c *Conn) isViolation(err error) bool {
-	return !c.source.failed.Load() && websocket.CloseStatus(err) == -1 && !errors.Is(err, net.ErrClosed)
-}
+// waitForPeer pauses reading while the peer is not reading its replies.
+func (c *Conn) waitForPeer() { _ = c.waitWritable(c.ctx, control) }

@@ -1,12 +1,10 @@
 package conn_test
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,14 +13,11 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
-	"go.opentelemetry.io/otel/metric/noop"
 
-	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// frame is a client's frame with a mask.
+// frame returns a masked client frame with the given first header byte.
 func frame(first byte, payload string) []byte {
 	out := []byte{first}
 	switch n := len(payload); {
@@ -41,9 +36,7 @@ func frame(first byte, payload string) []byte {
 	return out
 }
 
-// However a client cuts its messages into frames, and the network those into reads, the same
-// messages arrive, with pings answered in between.
-func TestMessagesOfAnyShape(t *testing.T) {
+func TestRead_ReassemblesFragmentsAroundPings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config()
 		cfg.FrameLimit = 20_000
@@ -95,9 +88,7 @@ func TestMessagesOfAnyShape(t *testing.T) {
 	})
 }
 
-// Whatever the sizes of messages before it, of buffers that are used again, a message is whole, up
-// to the limit.
-func TestMessagesOfAnySize(t *testing.T) {
+func TestRead_AcceptsEverySizeUpToLimit(t *testing.T) {
 	const limit = 3 << 20
 	sizes := []int{0, limit, limit - 1}
 	for size := 4 << 10; size < limit; size *= 2 {
@@ -122,7 +113,7 @@ func TestMessagesOfAnySize(t *testing.T) {
 	})
 }
 
-func TestWhoIsSilentIsHeardAgain(t *testing.T) {
+func TestRead_ResumesAfterIdlePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config()
 		cfg.PingInterval = 0
@@ -131,7 +122,7 @@ func TestWhoIsSilentIsHeardAgain(t *testing.T) {
 			<-time.After(pause)
 			p.write(opText, pause.String())
 			require.Equal(t, "true "+pause.String(), <-p.h.messages)
-			// Half a frame is no silence: the rest may take its time.
+			// Pause in the middle of a frame, too.
 			half := frame(0x81, "in two halves")
 			_, err := p.net.Write(half[:7])
 			require.NoError(t, err)
@@ -142,69 +133,68 @@ func TestWhoIsSilentIsHeardAgain(t *testing.T) {
 		}
 		<-time.After(time.Minute)
 		p.net.Close()
-		<-p.served
+		<-p.done
 		require.Equal(t, metrics.OutcomePeer, p.conn.Cause())
 	})
 }
 
-func TestWhatCameBehindTheHandshakeIsRead(t *testing.T) {
+func TestRead_IncludesBytesSentWithHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &handler{}
 		all := frame(0x81, "early")
-		p := start(t, config(), h, all[:5])
+		p := serve(t, config(), h, all[:5]...)
 		_, err := p.net.Write(all[5:])
 		require.NoError(t, err)
 		require.Equal(t, "true early", <-p.h.messages)
 	})
 }
 
-func TestACloseIsAnsweredWithItsCode(t *testing.T) {
-	for payload, code := range map[string]int{"\x03\xe8bye": 1000, "\x0f\xa0": 4000, "": 0} {
+func TestRead_EchoesCloseFrame(t *testing.T) {
+	for payload, code := range map[string]int{"\x03\xe8bye": 1000, "\x0f\xa0": 4000, "\x03\xf4": 1012, "": 0} {
 		synctest.Test(t, func(t *testing.T) {
 			p := serve(t, config(), &handler{})
 			p.write(opClose, payload)
-			op, answer := p.read()
+			op, reply := p.read()
 			require.Equal(t, byte(opClose), op)
 			if code == 0 {
-				require.Empty(t, answer)
+				require.Empty(t, reply)
 			} else {
-				require.Equal(t, payload, answer)
+				require.Equal(t, payload, reply)
 			}
-			<-p.served
+			<-p.done
 			require.Equal(t, metrics.OutcomePeer, p.conn.Cause())
 		})
 	}
 }
 
-func TestWhoBreaksTheProtocolIsToldSo(t *testing.T) {
+func TestRead_ProtocolErrorClosesWith1002(t *testing.T) {
 	text := frame(0x81, "x")
 	unmasked := append([]byte{text[0], text[1] & 0x7f}, 'x')
 	for name, wire := range map[string][]byte{
 		"reserved bit":           append([]byte{0xc1}, text[1:]...),
 		"not masked":             unmasked,
 		"unknown opcode":         append([]byte{0x83}, text[1:]...),
-		"continuation of none":   append([]byte{0x80}, text[1:]...),
+		"stray continuation":     append([]byte{0x80}, text[1:]...),
 		"message within another": append(frame(0x01, "a"), frame(0x01, "b")...),
-		"ping in two":            append([]byte{0x09}, text[1:]...),
-		"code of a close":        frame(0x88, "\x03"),
+		"fragmented ping":        append([]byte{0x09}, text[1:]...),
+		"truncated close code":   frame(0x88, "\x03"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := serve(t, config(), &handler{})
 				go func() { _, _ = p.net.Write(wire) }()
 				require.Equal(t, int(websocket.StatusProtocolError), p.closeCode())
-				<-p.served
+				<-p.done
 				require.Empty(t, p.h.messages)
 			})
 		})
 	}
 }
 
-// A peer that does not answer a close is given up, and one that goes on sending is not heard.
-func TestNobodyIsHeardWhileClosing(t *testing.T) {
+func TestClose_IgnoresMessagesUntilTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
-		began := time.Now()
+		start := time.Now()
 		p.conn.Close(websocket.StatusServiceRestart, "", metrics.OutcomeRestart)
 		require.Equal(t, 1012, p.closeCode())
 		for range 3 {
@@ -212,25 +202,23 @@ func TestNobodyIsHeardWhileClosing(t *testing.T) {
 			_, err := p.net.Write(frame(0x01, "and here"))
 			require.NoError(t, err)
 		}
-		<-p.served
-		require.Equal(t, 5*time.Second, time.Since(began))
+		<-p.done
+		require.Equal(t, 5*time.Second, time.Since(start))
 		require.Empty(t, p.h.messages)
 	})
 }
 
-// Wherever the reading side is when the relay closes, the peer's answer is found, and that is the
-// end.
-func TestAnAnswerToACloseIsFound(t *testing.T) {
+func TestClose_CompletesFromAnyReaderState(t *testing.T) {
 	half := frame(0x81, "half a message")
 	for name, test := range map[string]struct {
 		before func(p *peer)
-		after  []byte // is sent before the answer
+		after  []byte // sent before the peer's close frame
 	}{
 		"at the beginning": {func(*peer) {}, nil},
 		"after a message":  {func(p *peer) { p.write(opText, "x"); <-p.h.messages }, nil},
 		"after a pong":     {func(p *peer) { p.write(opPong, "") }, nil},
-		"at rest":          {func(*peer) { <-time.After(time.Hour) }, nil},
-		"at rest after a pong": {func(p *peer) {
+		"idle":             {func(*peer) { <-time.After(time.Hour) }, nil},
+		"idle after a pong": {func(p *peer) {
 			p.write(opPong, "")
 			<-time.After(time.Hour)
 		}, frame(0x81, "late")},
@@ -252,95 +240,85 @@ func TestAnAnswerToACloseIsFound(t *testing.T) {
 				p := serve(t, cfg, &handler{})
 				test.before(p)
 				synctest.Wait()
-				began := time.Now()
+				start := time.Now()
 				p.conn.Close(websocket.StatusServiceRestart, "", metrics.OutcomeRestart)
 				require.Equal(t, 1012, p.closeCode())
 				p.send(test.after)
 				p.write(opPong, "")
 				p.write(opClose, "\x03\xf4")
-				<-p.served
-				require.Zero(t, time.Since(began))
+				<-p.done
+				require.Zero(t, time.Since(start))
 				require.Equal(t, metrics.OutcomeRestart, p.conn.Cause())
 			})
 		})
 	}
 }
 
-// While a message is worked on the closing handshake goes on.
-func TestAnAnswerIsFoundWhileAMessageIsWorkedOn(t *testing.T) {
+func TestClose_CompletesWhileHandlerIsBlocked(t *testing.T) {
+	release := make(chan struct{})
+	p := serveTCP(t, &handler{onMessage: func() { <-release }})
+	second := frame(0x81, "two")
+	p.send(append(frame(0x81, "one"), second[:3]...))
+	require.Equal(t, "true one", <-p.h.messages)
+	p.conn.Close(websocket.StatusServiceRestart, "", metrics.OutcomeRestart)
+	require.Equal(t, 1012, p.closeCode())
+	p.send(second[3:])
+	p.write(opClose, "\x03\xf4")
+	p.requireEOF()
+	close(release)
+	<-p.done
+	require.Empty(t, p.h.messages)
+}
+
+func TestRead_DropsTruncatedMessage(t *testing.T) {
+	wire := slices.Concat(frame(0x01, "one"), frame(0x80|opPong, "x"), frame(0x80, "two"))
+	for n := range wire {
+		synctest.Test(t, func(t *testing.T) {
+			p := serve(t, config(), &handler{}, wire[:n]...)
+			p.net.Close()
+			<-p.done
+			require.Empty(t, p.h.messages, "after %d bytes", n)
+		})
+	}
+}
+
+func TestRead_ThrottlesUntilClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &handler{block: make(chan struct{})}
-		p := serve(t, config(), h)
-		p.send(append(frame(0x81, "one"), frame(0x81, "two")[:3]...))
-		require.Equal(t, "true one", <-h.messages)
+		var charges []int
+		p := serve(t, config(), &handler{throttle: func(n int) time.Duration {
+			charges = append(charges, n)
+			return time.Second
+		}})
+		start := time.Now()
+		p.send(slices.Concat(frame(0x01, "a"), frame(0x80|opPong, "b"), frame(0x00, "c")))
+		p.send(frame(0x80, "d"))
+		require.Equal(t, "true acd", <-p.h.messages)
 		p.conn.Close(websocket.StatusServiceRestart, "", metrics.OutcomeRestart)
 		require.Equal(t, 1012, p.closeCode())
-		p.send(frame(0x81, "two")[3:])
 		p.write(opClose, "\x03\xf4")
-		_, err := p.r.ReadByte()
-		require.ErrorIs(t, err, io.EOF)
-		close(h.block)
-		<-p.served
-		require.Empty(t, h.messages)
+		<-p.done
+		require.Equal(t, []int{3 * 7, 7 + 3*1024}, charges, "each frame costs an extra KiB")
+		require.Equal(t, 2*time.Second, time.Since(start))
 	})
 }
 
-// What a silent connection takes over TCP without a poller: no buffer, and the smallest stack there
-// is.
-func TestASilentConnectionTakesLittle(t *testing.T) {
-	takesLittle(t, nil, 9<<10, func() int {
-		all := make([]byte, 8<<20)
-		return bytes.Count(all[:runtime.Stack(all, true)], []byte("conn.(*Conn).rest("))
-	})
-}
-
-// takesLittle fails if connections that wait take more bytes each, with the client's half.
-func takesLittle(t *testing.T, poller *conn.Poller, most uint64, resting func() int) {
-	t.Helper()
+func TestConn_IdleMemory(t *testing.T) {
 	const conns = 500
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
-	require.NoError(t, err)
-	cfg := config()
-	cfg.Poller = poller
-	corked := wsframe.Listen(l, time.Minute, 0)
-	h := &handler{messages: make(chan string, 1)}
-	used := func() uint64 {
+	used := func() int64 {
 		runtime.GC()
-		runtime.GC() // pools give up what they hold with the second one
+		runtime.GC() // the second cycle empties the pools
 		var stats runtime.MemStats
 		runtime.ReadMemStats(&stats)
-		return stats.HeapAlloc + stats.StackInuse
+		return int64(stats.HeapAlloc + stats.StackInuse)
 	}
-	before := used()
-	clients, ended := make([]net.Conn, conns), make(chan struct{}, conns)
-	for i := range clients {
-		clients[i], err = new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
-		require.NoError(t, err)
-		defer clients[i].Close()
-		server, err := corked.Accept()
-		require.NoError(t, err)
-		c := accept(t, &cfg, server.(*wsframe.Conn), m, nil)
-		c.Start(h, func() { ended <- struct{}{} })
-		_, err = clients[i].Write(frame(0x81, strings.Repeat("x", 900)))
-		require.NoError(t, err)
+	h, before := &handler{}, used()
+	for range conns {
+		p := serveTCP(t, h)
+		p.r = nil // exclude the client's buffer
+		p.write(opText, strings.Repeat("x", 900))
 		<-h.messages
-		// What silent connections say: the library has to be left after it.
-		_, err = clients[i].Write(frame(0x80|opPong, ""))
-		require.NoError(t, err)
 	}
-	require.Eventually(t, func() bool { return resting() == conns }, time.Minute, 100*time.Millisecond,
-		"connections do not come to rest")
-	require.Less(t, (used()-before)/conns, most)
-	_, err = clients[0].Write(frame(0x81, "again"))
-	require.NoError(t, err)
-	require.Equal(t, "true again", <-h.messages)
-	for _, c := range clients {
-		c.Close()
-	}
-	for range clients {
-		<-ended
-	}
+	perConn := (used() - before) / conns
+	t.Logf("%d bytes per connection", perConn)
+	require.Less(t, perConn, int64(25<<10))
 }

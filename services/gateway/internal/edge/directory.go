@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
@@ -22,7 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
-// Resolver finds the community of a host, and names in it; the generated client of search has it.
+// Resolver is the part of searchv1.SearchServiceClient that a Directory uses.
 type Resolver interface {
 	ResolveName(ctx context.Context, in *searchv1.ResolveNameRequest, opts ...grpc.CallOption) (
 		*searchv1.ResolveNameResponse, error)
@@ -33,94 +33,98 @@ type Resolver interface {
 // ErrNoCommunity is returned for a host that belongs to no community.
 var ErrNoCommunity = errors.New("no community has this host")
 
-// Community is what the edge knows of a host's community; immutable.
+// Community is an immutable snapshot of a community and its public settings.
 type Community struct {
 	authz.Community
-	// Name, Description and Icon are shown in NIP-11, and so is Owner, a public key in hexadecimal,
-	// which may be empty.
+	// Name, Description, Icon and Owner appear in NIP-11. Owner is a hex public key, or empty.
 	Name, Description, Icon, Owner string
-	// MinPow is the least difficulty of an event in bits (NIP-13), 0 for none.
+	// MinPow is the minimum proof of work of an event in bits (NIP-13).
 	MinPow int
-	// Blocked are the networks whose clients are refused.
+	// Blocked lists the networks whose clients are rejected.
 	Blocked []netip.Prefix
 }
 
-// DirectoryConfig bounds a Directory.
+// Refuses reports whether addr is in a blocked network.
+func (c *Community) Refuses(addr netip.Addr) bool { return within(addr, c.Blocked) }
+
+// DirectoryConfig configures a Directory.
 type DirectoryConfig struct {
-	// TTL is how long an answer is used, also the answer that there is no community.
+	// TTL is how long a lookup is cached, including one that found no community.
 	TTL time.Duration
-	// Hosts is how many hosts are remembered.
+	// Hosts is the cache size. Known and unknown hosts each have a cache of this size.
 	Hosts int
-	// CallTimeout bounds a question.
+	// CallTimeout limits one lookup.
 	CallTimeout time.Duration
 }
 
-// maxStrangers is how many hosts that are not known to have a community are asked about at a time.
-// Anybody can make such hosts up, and search has other questions to answer.
-const maxStrangers = 8
+// maxUnknownLookups limits concurrent lookups of hosts that are not known to have a community. Any client can invent such hosts.
+const maxUnknownLookups = 8
 
-// Directory remembers which community a host has. Safe for concurrent use.
+// Directory is a cache that maps hosts to communities. It is safe for concurrent use.
 type Directory struct {
-	cfg       DirectoryConfig
-	resolver  Resolver
-	told      *authz.RevocationLog
-	flight    singleflight.Group
-	strangers *semaphore.Weighted
-	names     *semaphore.Weighted
+	cfg          DirectoryConfig
+	resolver     Resolver
+	revocations  *authz.RevocationLog
+	lookups      singleflight.Group
+	unknownSlots *semaphore.Weighted
+	nameSlots    *semaphore.Weighted
 
-	mu    sync.Mutex
-	hosts map[string]entry // also what has expired, until the room is needed
-	// changes is how often something was forgotten: an answer from before the last one is not
-	// remembered.
-	changes uint64
+	mu sync.Mutex
+	// The caches are separate so that invented hosts cannot evict real ones. Expired entries stay in known, which exempts their refresh from unknownSlots.
+	known, unknown *simplelru.LRU[string, *entry]
+	// generation counts invalidations. A lookup that overlaps one is not cached.
+	generation uint64
 }
 
 type entry struct {
-	community *Community // nil: there is none
-	until     time.Time
+	community *Community // nil for an unknown host
+	expires   time.Time
 }
 
-// NewDirectory returns an empty directory, which believes no answer that is older than what was
-// told of a community.
-func NewDirectory(cfg DirectoryConfig, r Resolver, heard *authz.RevocationLog) *Directory {
-	return &Directory{
-		cfg: cfg, resolver: r, told: heard, strangers: semaphore.NewWeighted(maxStrangers),
-		names: semaphore.NewWeighted(maxNames),
-		hosts: make(map[string]entry),
+// NewDirectory returns an empty Directory. It retries lookups whose result predates the community's latest entry in revocations.
+func NewDirectory(cfg DirectoryConfig, r Resolver, revocations *authz.RevocationLog) *Directory {
+	d := &Directory{
+		cfg: cfg, resolver: r, revocations: revocations,
+		unknownSlots: semaphore.NewWeighted(maxUnknownLookups),
+		nameSlots:    semaphore.NewWeighted(maxNameLookups),
 	}
+	// NewLRU fails only for a size below 1.
+	d.known, _ = simplelru.NewLRU[string, *entry](max(cfg.Hosts, 1), nil)
+	d.unknown, _ = simplelru.NewLRU[string, *entry](max(cfg.Hosts, 1), nil)
+	return d
 }
 
-// Resolve returns the community of a normalised host, ErrNoCommunity if there is none, or another
-// error when that cannot be found out now. Concurrent questions about one host are asked once;
-// those about hosts that had no community so far wait for each other.
+// Resolve returns the community of a normalized host, or ErrNoCommunity. Other errors mean that the lookup failed and are not cached. Concurrent calls for one host share a lookup.
 func (d *Directory) Resolve(ctx context.Context, host string) (*Community, error) {
-	e, fresh, changes := d.cached(host)
-	if fresh {
+	e, generation := d.cached(host)
+	if time.Now().Before(e.expires) {
 		return e.result()
 	}
-	stranger := e.community == nil
-	answer := d.flight.DoChan(strconv.FormatUint(changes, 10)+" "+host, func() (any, error) {
-		// The answer is for everybody who waits, so it must not end with the first of them.
+	done := d.lookups.DoChan(strconv.FormatUint(generation, 10)+" "+host, func() (any, error) {
+		// The lookup is shared, so the first caller's cancellation must not end it.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.CallTimeout)
 		defer cancel()
-		if stranger {
-			if err := d.strangers.Acquire(ctx, 1); err != nil {
+		if e.community == nil {
+			if err := d.unknownSlots.Acquire(ctx, 1); err != nil {
 				return nil, fault.Wrap(fault.Overloaded, "", err)
 			}
-			defer d.strangers.Release(1)
+			defer d.unknownSlots.Release(1)
 		}
-		c, err := d.ask(ctx, host, e.community)
+		c, err := d.load(ctx, host, e.community)
 		if err != nil {
 			return nil, err
 		}
-		return d.remember(host, c, changes), nil
+		if reflect.DeepEqual(c, e.community) {
+			c = e.community // let old and new connections share one copy
+		}
+		return d.store(host, c, generation), nil
 	})
 	select {
-	case a := <-answer:
-		if a.Err != nil {
-			return nil, a.Err
+	case r := <-done:
+		if r.Err != nil {
+			return nil, r.Err
 		}
-		return a.Val.(entry).result()
+		return r.Val.(entry).result()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -133,19 +137,18 @@ func (e entry) result() (*Community, error) {
 	return e.community, nil
 }
 
-// ask returns nil when there is no community. known is the one that the host had, nil if that is
-// not known: mostly it still has it, and then the first answer is new enough.
-func (d *Directory) ask(ctx context.Context, host string, known *Community) (*Community, error) {
-	r, err := d.current(ctx, host, known)
+// load returns host's community, or nil if it has none. known is its previous community, if any.
+func (d *Directory) load(ctx context.Context, host string, known *Community) (*Community, error) {
+	r, err := d.queryCurrent(ctx, host, known)
 	if fault.ReasonOf(err) == fault.NotFound {
-		return nil, nil //nolint:nilnil // "there is none" is an answer, and cached as one
+		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	hosts := r.GetHosts()
 	if !slices.Contains(hosts, host) {
-		hosts = append(slices.Clip(hosts), host) // it was found without its port
+		hosts = append(slices.Clip(hosts), host) // it matched without its port
 	}
 	blocked, err := ParseNetworks(r.GetBlockedNetworks())
 	if err != nil {
@@ -160,68 +163,76 @@ func (d *Directory) ask(ctx context.Context, host string, known *Community) (*Co
 	}, nil
 }
 
-// current asks until the answer is at least as new as what was told of the community that it names,
-// or search vouches for it: what was told may be of a database whose last commits were lost. Every
-// round asks for more than the one before, until ctx ends.
-func (d *Directory) current(
+// queryCurrent queries search until the response reflects the community's latest revocation. It accepts an older version once search has been calls for the newer one, because a database failover can lose commits.
+func (d *Directory) queryCurrent(
 	ctx context.Context, host string, known *Community,
 ) (*searchv1.ResolveCommunityResponse, error) {
 	req := &searchv1.ResolveCommunityRequest{Host: host}
 	if known != nil {
-		req.Community, req.MinAclVersion = known.ID, d.told.Version(known.ID)
+		req.Community, req.MinAclVersion = known.ID, d.revocations.Version(known.ID)
 	}
 	for {
 		r, err := d.resolver.ResolveCommunity(ctx, req)
 		if err != nil {
 			return nil, err
 		}
-		least := d.told.Version(r.GetCommunity())
-		if r.GetAclVersion() >= least || (req.GetCommunity() == r.GetCommunity() && req.GetMinAclVersion() >= least) {
+		minVersion := d.revocations.Version(r.GetCommunity())
+		if r.GetAclVersion() >= minVersion || (req.GetCommunity() == r.GetCommunity() && req.GetMinAclVersion() >= minVersion) {
 			return r, nil
 		}
-		req = &searchv1.ResolveCommunityRequest{Host: host, Community: r.GetCommunity(), MinAclVersion: least}
+		req = &searchv1.ResolveCommunityRequest{Host: host, Community: r.GetCommunity(), MinAclVersion: minVersion}
 	}
 }
 
-// cached returns what is remembered of a host, whether that is still good, and how often something
-// was forgotten.
-func (d *Directory) cached(host string) (e entry, fresh bool, changes uint64) {
+// cached returns host's entry, which may be expired or zero, and the current generation.
+func (d *Directory) cached(host string) (entry, uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	e = d.hosts[host]
-	return e, time.Now().Before(e.until), d.changes
+	if e, ok := d.known.Get(host); ok {
+		return *e, d.generation
+	}
+	if e, ok := d.unknown.Get(host); ok {
+		return *e, d.generation
+	}
+	return entry{}, d.generation
 }
 
-// remember adds an answer, unless something was forgotten since it was asked for, and returns it.
-// At the bound all hosts without a community go, and if there are none any other. Who has asked
-// before holds the old answer, so one that says the same is not kept beside it.
-func (d *Directory) remember(host string, c *Community, changes uint64) entry {
+// store returns an entry for c, and caches it if generation is still current.
+func (d *Directory) store(host string, c *Community, generation uint64) entry {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	old, known := d.hosts[host]
-	if c != nil && reflect.DeepEqual(c, old.community) {
-		c = old.community
+	e := entry{community: c, expires: time.Now().Add(d.cfg.TTL)}
+	switch {
+	case generation != d.generation:
+	case c == nil:
+		d.known.Remove(host)
+		d.unknown.Add(host, &e)
+	default:
+		d.unknown.Remove(host)
+		d.known.Add(host, &e)
 	}
-	e := entry{community: c, until: time.Now().Add(d.cfg.TTL)}
-	if changes != d.changes {
-		return e
-	}
-	if !known && len(d.hosts) >= d.cfg.Hosts {
-		maps.DeleteFunc(d.hosts, func(_ string, old entry) bool { return old.community == nil })
-		for h := range d.hosts {
-			if len(d.hosts) < d.cfg.Hosts {
-				break
-			}
-			delete(d.hosts, h)
-		}
-	}
-	d.hosts[host] = e
 	return e
 }
 
-// Len returns the number of hosts remembered.
-func (d *Directory) Len() int {
+// Forget expires the hosts of a community. Later calls to Resolve do not join earlier lookups.
+func (d *Directory) Forget(community int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(d.hosts)
+	d.generation++
+	for _, e := range d.known.Values() {
+		if e.community.ID == community {
+			e.expires = time.Time{}
+		}
+	}
+}
+
+// ForgetAll expires every host.
+func (d *Directory) ForgetAll() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.generation++
+	d.unknown.Purge()
+	for _, e := range d.known.Values() {
+		e.expires = time.Time{}
+	}
 }

@@ -27,8 +27,8 @@ type resolver struct {
 	calls atomic.Int32
 	delay time.Duration
 	err   error
-	// answer is given instead of the usual one.
-	answer func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error)
+	// respond, if set, replaces the default response.
+	respond func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error)
 }
 
 func (r *resolver) ResolveCommunity(
@@ -47,23 +47,22 @@ func (r *resolver) ResolveCommunity(
 	if r.err != nil {
 		return nil, r.err
 	}
-	if r.answer != nil {
-		return r.answer(in)
+	if r.respond != nil {
+		return r.respond(in)
 	}
 	return &searchv1.ResolveCommunityResponse{Community: 1, Name: in.GetHost(), Hosts: []string{"canonical.example"}}, nil
 }
 
 func directory(r *resolver, hosts int) *edge.Directory {
-	return hearing(r, hosts, authz.NewRevocationLog())
+	return directoryWithLog(r, hosts, authz.NewRevocationLog())
 }
 
-// hearing returns a directory that knows what was told.
-func hearing(r *resolver, hosts int, heard *authz.RevocationLog) *edge.Directory {
+func directoryWithLog(r *resolver, hosts int, revocations *authz.RevocationLog) *edge.Directory {
 	return edge.NewDirectory(edge.DirectoryConfig{TTL: 5 * time.Second, Hosts: hosts, CallTimeout: 2 * time.Second}, r,
-		heard)
+		revocations)
 }
 
-func TestAnswersExpire(t *testing.T) {
+func TestResolve_CachesUntilTTL(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		err  error
@@ -91,74 +90,73 @@ func TestAnswersExpire(t *testing.T) {
 	}
 }
 
-// TestWhatIsBehindIsNotBelieved has replicas of which some still see a host with a community that
-// has lost it, or that was archived, which the gateway has been told.
-func TestWhatIsBehindIsNotBelieved(t *testing.T) {
+// A lagging search replica can still map a host to a community that has given it up.
+func TestResolve_RetriesResponsesOlderThanRevocation(t *testing.T) {
 	const host, lost, other = "a.example", 1, 2
 	at := func(community int64, version uint64) *searchv1.ResolveCommunityResponse {
 		return &searchv1.ResolveCommunityResponse{Community: community, AclVersion: version, Hosts: []string{host}}
 	}
 	none := fault.New(fault.NotFound, "")
 	for name, tt := range map[string]struct {
-		known  bool // whether the gateway knew whose host it was
-		answer func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error)
-		want   int64 // 0 for none
-		asked  int32
+		known   bool // the host is already cached
+		respond func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error)
+		want    int64 // 0 for none
+		calls   int32
 	}{
-		"it was taken from one that is not known": {
-			answer: func(r *searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
+		"uncached host was removed": {
+			respond: func(r *searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
 				if r.GetCommunity() == lost && r.GetMinAclVersion() >= 7 {
 					return nil, none
 				}
 				return at(lost, 6), nil
-			}, asked: 2,
+			}, calls: 2,
 		},
-		"it was taken from one that is known": {
+		"cached host was removed": {
 			known: true,
-			answer: func(r *searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
+			respond: func(r *searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
 				if r.GetCommunity() == lost && r.GetMinAclVersion() >= 7 {
 					return nil, none
 				}
 				return at(lost, 6), nil
-			}, asked: 1,
+			}, calls: 1,
 		},
-		"it is still its own": {
+		"host is unchanged": {
 			known: true,
-			answer: func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
+			respond: func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
 				return at(lost, 7), nil
 			},
-			want: lost, asked: 1,
+			want: lost, calls: 1,
 		},
-		"the second replica sees it with another one that has lost it, too": {
+		"stale replica names another former community": {
 			known: true,
-			answer: func(r *searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
+			respond: func(r *searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
 				if r.GetCommunity() == other && r.GetMinAclVersion() >= 9 {
 					return at(lost, 8), nil
 				}
 				return at(other, 8), nil
-			}, want: lost, asked: 2,
+			}, want: lost, calls: 2,
 		},
-		"the database has lost what was told": {
-			answer: func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
+		"database lost the revocation": {
+			respond: func(*searchv1.ResolveCommunityRequest) (*searchv1.ResolveCommunityResponse, error) {
 				return at(lost, 6), nil
 			},
-			want: lost, asked: 2,
+			want: lost, calls: 2,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, heard := &resolver{}, authz.NewRevocationLog()
-			d := hearing(r, 10, heard)
+			r, revocations := &resolver{}, authz.NewRevocationLog()
+			d := directoryWithLog(r, 10, revocations)
 			if tt.known {
 				_, err := d.Resolve(t.Context(), host)
 				require.NoError(t, err)
 			}
-			heard.Record(lost, 7)
-			heard.Record(other, 9)
+			revocations.Record(lost, 7)
+			revocations.Record(other, 9)
 			d.Forget(lost)
-			r.answer = tt.answer
+			r.respond = tt.respond
 			r.calls.Store(0)
 			c, err := d.Resolve(t.Context(), host)
-			require.Equal(t, tt.asked, r.calls.Load())
+			require.Equal(t, tt.calls, r.calls.Load())
 			if tt.want == 0 {
 				require.ErrorIs(t, err, edge.ErrNoCommunity)
 				return
@@ -169,7 +167,7 @@ func TestWhatIsBehindIsNotBelieved(t *testing.T) {
 	}
 }
 
-func TestFailuresAreNotRemembered(t *testing.T) {
+func TestResolve_DoesNotCacheErrors(t *testing.T) {
 	r := &resolver{err: fault.New(fault.Overloaded, "")}
 	d := directory(r, 10)
 	_, err := d.Resolve(t.Context(), "a.example")
@@ -177,10 +175,10 @@ func TestFailuresAreNotRemembered(t *testing.T) {
 	r.err = nil
 	c, err := d.Resolve(t.Context(), "a.example")
 	require.NoError(t, err)
-	require.Equal(t, []string{"canonical.example", "a.example"}, c.Hosts, "the host itself may stand in an AUTH")
+	require.Equal(t, []string{"canonical.example", "a.example"}, c.Hosts, "Hosts must include the requested host")
 }
 
-func TestConcurrentQuestionsAreAskedOnce(t *testing.T) {
+func TestResolve_SharesConcurrentLookups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &resolver{delay: time.Second}
 		d := directory(r, 10)
@@ -194,7 +192,7 @@ func TestConcurrentQuestionsAreAskedOnce(t *testing.T) {
 		for range 20 {
 			wg.Go(func() {
 				_, err := d.Resolve(t.Context(), "a.example")
-				require.NoError(t, err, "the first one's leaving is not the others' failure")
+				require.NoError(t, err, "canceling the first caller must not fail the others")
 			})
 		}
 		synctest.Wait()
@@ -204,26 +202,27 @@ func TestConcurrentQuestionsAreAskedOnce(t *testing.T) {
 	})
 }
 
-func TestTheDirectoryIsBounded(t *testing.T) {
-	r := &resolver{err: fault.New(fault.NotFound, "")}
-	d := directory(r, 100)
-	for i := range 1000 {
-		_, err := d.Resolve(t.Context(), fmt.Sprintf("%d.example", i))
-		require.ErrorIs(t, err, edge.ErrNoCommunity)
-		require.LessOrEqual(t, d.Len(), 100)
-	}
-	require.Equal(t, 100, d.Len())
-	r.err = nil
-	for i := range 1000 {
-		_, err := d.Resolve(t.Context(), fmt.Sprintf("%d.example", i))
-		require.NoError(t, err)
-		require.LessOrEqual(t, d.Len(), 100)
-	}
+func TestResolve_EvictsKnownAndUnknownHostsSeparately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &resolver{}
+		d := directory(r, 100)
+		misses := func(domain string, hosts int) int {
+			for i := range hosts {
+				d.Resolve(t.Context(), fmt.Sprintf("%d.%s", i, domain))
+			}
+			return int(r.calls.Swap(0))
+		}
+		require.Equal(t, 101, misses("known.example", 101))
+		require.Equal(t, 100, misses("known.example", 100))
+		r.err = fault.New(fault.NotFound, "")
+		require.Equal(t, 101, misses("unknown.example", 101))
+		require.Equal(t, 100, misses("unknown.example", 100))
+		require.Zero(t, misses("unknown.example", 100))
+		require.Zero(t, misses("known.example", 100))
+	})
 }
 
-// Hosts that somebody makes up wait for each other; those that have a community wait for none of
-// them, also when it is time to ask again.
-func TestInventedHostsDelayOnlyEachOther(t *testing.T) {
+func TestResolve_UnknownHostsDoNotDelayKnownHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &resolver{}
 		d := directory(r, 1000)
@@ -232,24 +231,24 @@ func TestInventedHostsDelayOnlyEachOther(t *testing.T) {
 			require.NoError(t, err)
 		}
 		<-time.After(6 * time.Second)
-		asked := r.calls.Load()
+		calls := r.calls.Load()
 		r.delay = time.Second
 		var wg sync.WaitGroup
 		for i := range 500 {
 			wg.Go(func() { _, _ = d.Resolve(t.Context(), fmt.Sprintf("invented-%d.example", i)) })
 		}
 		synctest.Wait()
-		require.Equal(t, asked+8, r.calls.Load())
+		require.Equal(t, calls+8, r.calls.Load())
 		for i := range 20 {
 			wg.Go(func() {
-				began := time.Now()
+				start := time.Now()
 				_, err := d.Resolve(t.Context(), fmt.Sprintf("known-%d.example", i))
 				require.NoError(t, err)
-				require.Equal(t, time.Second, time.Since(began))
+				require.Equal(t, time.Second, time.Since(start))
 			})
 		}
 		synctest.Wait()
-		require.Equal(t, asked+8+20, r.calls.Load())
+		require.Equal(t, calls+8+20, r.calls.Load())
 		wg.Wait()
 	})
 }

@@ -1,10 +1,13 @@
 package edge
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"mime"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,26 +16,26 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-// Info is what the NIP-11 document says besides the community's own words. The limits are the ones
-// that are enforced; a limit that is off (0) is not mentioned.
+// infoMediaType is the media type of the NIP-11 document.
+const infoMediaType = "application/nostr+json"
+
+// Info holds the NIP-11 fields that all communities share. Limits that are 0 are omitted.
 type Info struct {
-	// Software is the URL of the project, Version the version that runs.
+	// Software is the project's URL, and Version is the running version.
 	Software, Version string
-	// PubKey is the operator's public key in hexadecimal, for communities without an owner; Self is
-	// the relay's own. Both may be empty.
+	// PubKey is the contact for communities without an owner, and Self is the relay's signing key. Both are hex public keys and may be empty.
 	PubKey, Self string
-	// Wire are the limits on frames.
+	// Wire holds the limits on messages.
 	Wire wire.Limits
 	// MaxSubs is how many subscriptions a connection may have open.
 	MaxSubs int
-	// MaxLimit bounds a filter's limit; DefaultLimit is the limit of a filter without one.
+	// MaxLimit and DefaultLimit apply to a filter's limit field.
 	MaxLimit, DefaultLimit int
 	// CreatedAtWindow is how far an event's created_at may be from now.
 	CreatedAtWindow time.Duration
 }
 
-// document is the NIP-11 relay information document. There is no retention in it, because nothing
-// is dropped by age or number.
+// document is the NIP-11 relay information document. It has no retention field because events are kept indefinitely.
 type document struct {
 	Name          string     `json:"name"`
 	Description   string     `json:"description"`
@@ -61,8 +64,7 @@ type limitation struct {
 	RestrictedWrites    bool  `json:"restricted_writes"`
 	CreatedAtLowerLimit int64 `json:"created_at_lower_limit,omitempty"`
 	CreatedAtUpperLimit int64 `json:"created_at_upper_limit,omitempty"`
-	// DueDeliveryMode and MaxNotBeforeDelta are about reminders (NIP-ER): they are pushed when they
-	// are due, which may be so many seconds ahead.
+	// Reminder support (NIP-ER). MaxNotBeforeDelta is in seconds.
 	DueDeliveryMode   string `json:"due_delivery_mode"`
 	MaxNotBeforeDelta int64  `json:"max_not_before_delta"`
 }
@@ -100,8 +102,7 @@ func (i *Info) render(c *Community) ([]byte, error) {
 	})
 }
 
-// nips are the NIPs that are advertised: channels and membership (29, 43) only where the relay can
-// sign who is a member.
+// nips returns the advertised NIPs. NIP-29 and NIP-43 need a relay key to sign member lists.
 func (i *Info) nips() []int {
 	if i.Self != "" {
 		return supportedNIPs
@@ -109,17 +110,29 @@ func (i *Info) nips() []int {
 	return slices.DeleteFunc(slices.Clone(supportedNIPs), func(n int) bool { return n == 29 || n == 43 })
 }
 
-// etag returns the entity tag of a document.
-func etag(doc []byte) string {
+// ServeInfo serves the NIP-11 document regardless of the Accept header.
+func (rl *Relay) ServeInfo(w http.ResponseWriter, r *http.Request) {
+	doc, _ := rl.Info.render(CommunityFrom(r.Context())) // a document always marshals
 	sum := sha256.Sum256(doc)
-	return `"` + hex.EncodeToString(sum[:16]) + `"`
+	h := w.Header()
+	h.Set("Content-Type", infoMediaType)
+	h.Set("Cache-Control", "no-cache") // clients revalidate, so changes are visible immediately
+	h.Set("ETag", `"`+hex.EncodeToString(sum[:16])+`"`)
+	h.Set("Vary", "Accept")
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(doc))
 }
 
-// matchesTag reports whether an If-None-Match header has a tag, compared weakly (RFC 9110). Our
-// tags hold no comma.
-func matchesTag(header []string, tag string) bool {
-	return slices.ContainsFunc(strings.Split(strings.Join(header, ","), ","), func(one string) bool {
-		one = strings.TrimSpace(one)
-		return one == "*" || strings.TrimPrefix(one, "W/") == tag
-	})
+// isInfoRequest reports whether r will be answered by ServeInfo.
+func isInfoRequest(r *http.Request) bool {
+	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && !isUpgrade(r) &&
+		(r.URL.Path == "/info" || r.URL.Path == "/" && acceptsInfo(r))
+}
+
+func acceptsInfo(r *http.Request) bool {
+	for accepted := range strings.SplitSeq(strings.Join(r.Header.Values("Accept"), ","), ",") {
+		if t, _, err := mime.ParseMediaType(accepted); err == nil && t == infoMediaType {
+			return true
+		}
+	}
+	return false
 }

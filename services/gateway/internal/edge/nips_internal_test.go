@@ -10,8 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The page says of exactly those NIPs that they are advertised which are.
-func TestThePageOfNIPs(t *testing.T) {
+func TestSupportedNIPs_MatchDocumentation(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/nips.md")
 	require.NoError(t, err)
 	var advertised []int
@@ -24,8 +23,7 @@ func TestThePageOfNIPs(t *testing.T) {
 	require.True(t, slices.IsSorted(advertised))
 }
 
-// What the relay would have to sign is not advertised where it has no key.
-func TestNIPsThatNeedAKey(t *testing.T) {
+func TestSupportedNIPs_OmitSignedStateWithoutRelayKey(t *testing.T) {
 	require.Equal(t, supportedNIPs, (&Info{Self: "key"}).nips())
 	without := (&Info{}).nips()
 	require.Len(t, without, len(supportedNIPs)-2)

@@ -3,48 +3,44 @@ package httpapi
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"net/http"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// Submit answers a POST of one event with its verdict: {"event_id", "accepted", "message"}, where
-// the message is that of the OK. What an OK would refuse is an error with the same words, except
-// that something exists already: that is a verdict.
-func (b *Bridge) Submit(w http.ResponseWriter, r *http.Request, c authz.Community) {
+// Submit publishes one event and returns {"event_id", "accepted", "message"}, like an OK message. A rejection is an HTTP error with the OK's text, except for fault.Exists, which gets status 200.
+func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 	var ev *nostr.Event
-	may := func(ctx context.Context, call *call) (err error) {
-		if wait, ok := b.Gate.AllowHTTPEvent(call.caller(), time.Now()); !ok {
+	authorize := func(ctx context.Context, req request) (err error) {
+		if wait, ok := a.Limiter.AllowHTTPEvent(req.limitKey(), time.Now()); !ok {
 			return asFrame(ratelimit.QuotaExceeded(wait))
 		}
-		// Around the event there may be white space, which is no part of what is stored.
-		call.body = bytes.Trim(call.body, " \t\r\n")
-		if ev, err = wire.DecodeEvent(call.body, b.cfg.Wire); err != nil {
-			return fault.Wrap(fault.Invalid, "invalid event JSON: "+publicCause(err), err)
+		// The body is stored verbatim, so drop the surrounding whitespace.
+		req.Body = bytes.Trim(req.Body, " \t\r\n")
+		if ev, err = wire.DecodeEvent(req.Body, a.cfg.Wire); err != nil {
+			return fault.Wrap(fault.Invalid, "invalid event JSON: "+decodeMessage(err), err)
 		}
-		return asFrame(b.Authz.AuthorizePublish(ctx, call.community, call.client, call.key, call.attestation, ev))
+		return asFrame(a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, ev))
 	}
-	b.serveIf(w, r, c, b.cfg.Wire.Frame, may, func(ctx context.Context, call call) ([]byte, error) {
-		v := b.Publisher.Publish(ctx, submit.Event{Community: c.ID, Principal: call.principal(), ID: ev.ID, Raw: call.body})
+	a.serve(w, r, a.policy(a.cfg.Wire.Frame, authorize), func(ctx context.Context, req request) (any, error) {
+		v := a.Publisher.Publish(ctx, submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: req.Body})
 		if !fault.Succeeded(v.Reason) && v.Reason != fault.Exists {
 			return nil, asFrame(fault.New(v.Reason, v.Message))
 		}
-		return json.Marshal(struct {
+		return struct {
 			EventID  string `json:"event_id"`
 			Accepted bool   `json:"accepted"`
 			Message  string `json:"message"`
-		}{ev.ID.String(), fault.Succeeded(v.Reason), fault.FrameText(v.Reason, v.Message)})
+		}{ev.ID.String(), fault.Succeeded(v.Reason), fault.FrameText(v.Reason, v.Message)}, nil
 	})
 }
 
-// asFrame gives an error the text of a frame as its message: with the prefix of its reason.
+// asFrame adds the NIP-01 prefix of err's reason to its message.
 func asFrame(err error) error {
 	if err == nil {
 		return nil

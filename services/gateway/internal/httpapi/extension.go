@@ -15,17 +15,16 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
-// maxThreadWindows is how many of them may be windows of threads, by the contract of such windows.
+// maxThreadWindows is the maximum number of thread windows per request.
 const maxThreadWindows = 4
 
-// maxExtended is how many filters of one request may have extensions: each is several questions to
-// search.
+// maxExtended is the maximum number of filters with extensions per request. Each costs several RPCs.
 const maxExtended = 5
 
-// maxPaged is how many events a page by number may pass over and return, by search's contract.
+// maxPaged is search's maximum for offset plus limit.
 const maxPaged = 5000
 
-// extension is what a filter of a query says besides NIP-01: fields that only exist over HTTP.
+// extension holds the filter fields that the HTTP API accepts in addition to those of NIP-01.
 type extension struct {
 	BeforeID   *string `json:"before_id"`
 	Page       *int    `json:"page"`
@@ -44,28 +43,26 @@ type extension struct {
 	CursorID   *string `json:"thread_cursor_id"`
 }
 
-// aliases are other names of fields, as some clients write them.
+// aliases maps the alternative spellings that some clients use to field names.
 var aliases = map[string]string{
 	"searchMode": "search_mode", "search_page": "page", "searchPage": "page",
 	"depthLimit": "depth_limit", "threadCursor": "thread_cursor", "threadCursorId": "thread_cursor_id",
 }
 
-// extensions are the names of the fields, those of aliases included.
+// extensions lists all extension field names, including aliases.
 var extensions = slices.AppendSeq([]string{
 	"before_id", "page", "top_level", "include_aux", "include_summaries", "depth_limit", "thread_cursor",
 	"thread_cursor_id", "search_mode", "feed_types", "thread_window",
 }, maps.Keys(aliases))
 
-// extend takes the extensions out of an array of filters: rest has the filters without them, in
-// order, and list what each had, nil where it had none. What is no array of objects is left as it
-// is, for who reads the filters to refuse.
+// extend splits a JSON array of filters into the plain filters, as JSON, and their extensions. list is empty or has one element per filter, which is nil for a filter without extensions. Malformed input is returned unchanged.
 func extend(body []byte) (rest []byte, list []*extension, err error) {
 	if !slices.ContainsFunc(extensions, func(name string) bool { return bytes.Contains(body, []byte(`"`+name+`"`)) }) {
 		return body, nil, nil
 	}
 	var objects []json.RawMessage
 	if json.Unmarshal(body, &objects) != nil {
-		return body, nil, nil //nolint:nilerr // who reads the filters says what is wrong
+		return body, nil, nil //nolint:nilerr // the filter decoder reports it
 	}
 	list = make([]*extension, len(objects))
 	rest = []byte{'['}
@@ -80,12 +77,11 @@ func extend(body []byte) (rest []byte, list []*extension, err error) {
 	return append(rest, ']'), list, nil
 }
 
-// takeOut appends an object without the extensions to rest, field by field, so that one that comes
-// twice still does.
+// takeOut appends object to rest without its extension fields. It preserves duplicate keys so that the filter decoder can reject them.
 func takeOut(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
 	d := json.NewDecoder(bytes.NewReader(object))
 	if open, err := d.Token(); err != nil || open != json.Delim('{') {
-		return append(rest, object...), nil, nil //nolint:nilerr // who reads the filters says what is wrong
+		return append(rest, object...), nil, nil //nolint:nilerr // the filter decoder reports it
 	}
 	var kept, taken fields
 	for d.More() {
@@ -119,12 +115,12 @@ func takeOut(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
 	var e extension
 	if err := json.Unmarshal(slices.Concat([]byte{'{'}, taken.text, []byte{'}'}), &e); err != nil {
 		return nil, nil, fault.Wrap(fault.Invalid,
-			"invalid filters: "+strings.Join(taken.names, " or ")+" is of another type", err)
+			"invalid filters: "+strings.Join(taken.names, " or ")+" has the wrong type", err)
 	}
 	return rest, &e, nil
 }
 
-// fields are those of a JSON object, without its braces.
+// fields accumulates the members of a JSON object, without the braces.
 type fields struct {
 	names []string
 	text  []byte
@@ -143,12 +139,11 @@ func (f *fields) add(name string, value json.RawMessage) error {
 	return nil
 }
 
-// paging is where a filter's page begins; most is the largest limit of a filter, and that of one
-// without.
+// paging validates page, before_id and search_mode. maxLimit is also the default limit.
 func (e *extension) paging(f *nostr.Filter, most int) (*searchv1.Paging, error) {
 	p := &searchv1.Paging{Prefix: e.SearchMode != ""}
 	if p.GetPrefix() && (e.SearchMode != "prefix" || f.Search == "") {
-		return nil, fault.New(fault.Invalid, "search_mode must be prefix, with a search")
+		return nil, fault.New(fault.Invalid, "search_mode must be prefix and requires search")
 	}
 	if e.BeforeID != nil {
 		switch id, err := nostr.ParseID(*e.BeforeID); {
@@ -157,7 +152,7 @@ func (e *extension) paging(f *nostr.Filter, most int) (*searchv1.Paging, error) 
 		case err != nil:
 			return nil, fault.New(fault.Invalid, "before_id must be a 64-char hex event id")
 		case f.Search != "" || e.Page != nil:
-			return nil, fault.New(fault.Invalid, "before_id goes with neither search nor page")
+			return nil, fault.New(fault.Invalid, "before_id cannot be combined with search or page")
 		default:
 			p.AfterId = id[:]
 		}
@@ -172,14 +167,14 @@ func (e *extension) paging(f *nostr.Filter, most int) (*searchv1.Paging, error) 
 			return nil, fault.New(fault.Invalid, "page must be at least 1")
 		case *e.Page > maxPaged || *e.Page*limit > maxPaged:
 			return nil, fault.New(fault.Invalid,
-				fmt.Sprintf("page times limit is more than %d: page with until and before_id", maxPaged))
+				fmt.Sprintf("page times limit is more than %d; use until and before_id instead", maxPaged))
 		}
 		p.Offset = uint32((*e.Page - 1) * limit)
 	}
 	return p, nil
 }
 
-// window is the page of a channel that a filter asks for with top_level.
+// window validates a top_level filter, which requests a page of a channel.
 func (e *extension) window(f *nostr.Filter) (w query.Window, err error) {
 	channels, _ := f.Tag('h')
 	w = query.Window{Filter: *f, Aux: e.IncludeAux, Summaries: e.Summaries}
@@ -187,7 +182,7 @@ func (e *extension) window(f *nostr.Filter) (w query.Window, err error) {
 	case len(channels) != 1:
 		return w, fault.New(fault.Invalid, "top_level requires exactly one #h channel")
 	case f.Search != "" || e.Page != nil:
-		return w, fault.New(fault.Invalid, "top_level goes with neither search nor page")
+		return w, fault.New(fault.Invalid, "top_level cannot be combined with search or page")
 	case (e.BeforeID != nil) != (f.Until != nil):
 		return w, fault.New(fault.Invalid, "top_level cursor requires both until and before_id, or neither")
 	case e.BeforeID != nil:
@@ -200,19 +195,19 @@ func (e *extension) window(f *nostr.Filter) (w query.Window, err error) {
 	return w, nil
 }
 
-// feeds are the types of feeds by name.
+// feeds holds the values of feed_types.
 var feeds = map[string]kind.Feeds{
 	"mentions": kind.Mentions, "needs_action": kind.NeedsAction, "activity": kind.Activity,
 	"agent_activity": kind.Activity,
 }
 
-// feed is what a filter asks for with feed_types.
+// feed validates a feed_types filter.
 func (e *extension) feed(f *nostr.Filter) (feed query.Feed, err error) {
 	feed.Filter = *f
 	for _, name := range e.FeedTypes {
 		t, ok := feeds[name]
 		if !ok {
-			return feed, fault.New(fault.Invalid, "feed_types must be of mentions, needs_action, activity and agent_activity")
+			return feed, fault.New(fault.Invalid, "feed_types must be mentions, needs_action, activity or agent_activity")
 		}
 		feed.Types = append(feed.Types, t)
 	}
@@ -220,12 +215,12 @@ func (e *extension) feed(f *nostr.Filter) (feed query.Feed, err error) {
 	if len(f.IDs) > 0 || len(f.Tags) > min(len(channels), 1) || f.Search != "" || e.Page != nil || e.BeforeID != nil ||
 		e.DepthLimit != nil {
 		return feed, fault.New(fault.Invalid,
-			"feed_types goes with kinds, authors, #h, since, until and limit, and with nothing else")
+			"feed_types can only be combined with kinds, authors, #h, since, until and limit")
 	}
 	return feed, nil
 }
 
-// thread is the page of a thread that a filter asks for with depth_limit.
+// thread validates a depth_limit filter, which requests a page of a thread.
 func (e *extension) thread(f *nostr.Filter) (t query.Thread, err error) {
 	roots, _ := f.Tag('e')
 	channels, _ := f.Tag('h')
@@ -234,9 +229,8 @@ func (e *extension) thread(f *nostr.Filter) (t query.Thread, err error) {
 	case len(roots) != 1:
 		return t, fault.New(fault.Invalid, "depth_limit requires exactly one #e")
 	case len(channels) > 1 || len(f.Tags) > 1+len(channels) || len(f.IDs) > 0 || len(f.Authors) > 0 || f.Since != nil ||
-		f.Until != nil ||
-		f.Search != "" || e.Page != nil || e.BeforeID != nil:
-		return t, fault.New(fault.Invalid, "depth_limit goes with kinds, limit and one #h, and with nothing else")
+		f.Until != nil || f.Search != "" || e.Page != nil || e.BeforeID != nil:
+		return t, fault.New(fault.Invalid, "depth_limit can only be combined with kinds, limit and one #h")
 	case e.Cursor == nil && e.CursorID != nil:
 		return t, fault.New(fault.Invalid, "thread_cursor_id requires thread_cursor")
 	case e.CursorID != nil:
@@ -251,15 +245,14 @@ func (e *extension) thread(f *nostr.Filter) (t query.Thread, err error) {
 
 func (e *extension) isThreadWindow() bool { return e != nil && e.ThreadWindow }
 
-// Bounds of a window of a thread. What is beyond is refused and not brought within: the bounds that
-// the relay signs name what was asked for.
+// Limits of a thread window. Larger values are rejected rather than clamped, because the relay signs bounds that must match the request.
 const (
-	windowReplies    = 50 // unless the filter says
+	windowReplies    = 50
 	maxWindowReplies = 200
-	maxWindowDepth   = 100 // also unless the filter says
+	maxWindowDepth   = 100 // also the default
 )
 
-// threadWindow is the page of a thread that a filter asks for with thread_window.
+// threadWindow validates a thread_window filter.
 func (e *extension) threadWindow(f *nostr.Filter) (w query.ThreadWindow, err error) {
 	w = query.ThreadWindow{Filter: *f, Limit: windowReplies, Depth: maxWindowDepth, Aux: e.IncludeAux}
 	channels, _ := f.Tag('h')
@@ -278,10 +271,10 @@ func (e *extension) threadWindow(f *nostr.Filter) (w query.ThreadWindow, err err
 	}
 	switch {
 	case len(f.Tags) > 2 || len(f.IDs) > 0 || len(f.Authors) > 0 || f.Since != nil || f.Search != "" ||
-		e.TopLevel || e.Summaries ||
-		e.FeedTypes != nil || e.Page != nil || e.SearchMode != "" || e.Cursor != nil || e.CursorID != nil:
+		e.TopLevel || e.Summaries || e.FeedTypes != nil || e.Page != nil || e.SearchMode != "" ||
+		e.Cursor != nil || e.CursorID != nil:
 		return w, fault.New(fault.Invalid,
-			"thread_window goes with kinds, limit, depth_limit, include_aux, until and before_id, and with nothing else")
+			"thread_window can only be combined with kinds, limit, depth_limit, include_aux, until and before_id")
 	case w.Limit < 1 || w.Limit > maxWindowReplies:
 		return w, fault.New(fault.Invalid, fmt.Sprintf("thread_window: limit must be 1 to %d", maxWindowReplies))
 	case w.Depth < 1 || w.Depth > maxWindowDepth:
@@ -291,7 +284,7 @@ func (e *extension) threadWindow(f *nostr.Filter) (w query.ThreadWindow, err err
 	case e.BeforeID != nil:
 		id, err := nostr.ParseID(*e.BeforeID)
 		if err != nil || *f.Until < 0 {
-			return w, fault.New(fault.Invalid, "thread_window: before_id must be a 64-hex event id, and until not negative")
+			return w, fault.New(fault.Invalid, "thread_window: before_id must be a 64-hex event id and until at least 0")
 		}
 		w.After = id[:]
 	}

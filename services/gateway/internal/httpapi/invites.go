@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"time"
@@ -10,70 +9,67 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
-// maxInviteBody is the size of the largest body about invites.
+// maxInviteBody is the maximum body of the invite endpoints in bytes.
 const maxInviteBody = 4 << 10
 
-// MintInvite answers a POST of {"ttl_secs"?, "max_uses"?} with a code by which others may become
-// members: {"code", "expires_at", "max_uses", "uses_remaining", "url"}, times in Unix seconds, the
-// uses null where they are not counted.
-func (b *Bridge) MintInvite(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	b.serve(w, r, c, maxInviteBody, func(ctx context.Context, call call) ([]byte, error) {
-		var wish struct {
+// MintInvite creates an invite code. It takes {"ttl_secs"?, "max_uses"?} and returns {"code", "expires_at", "max_uses", "uses_remaining", "url"}. expires_at is in Unix seconds, and the counts are null for an unlimited invite.
+func (a *API) MintInvite(w http.ResponseWriter, r *http.Request) {
+	a.serve(w, r, a.members(maxInviteBody), func(ctx context.Context, req request) (any, error) {
+		var params struct {
 			TTL     *int64  `json:"ttl_secs"`
 			MaxUses *uint32 `json:"max_uses"`
 		}
-		if err := decode(call.body, &wish); err != nil {
+		if err := httpjson.Decode(req.Body, &params); err != nil {
 			return nil, err
 		}
-		request := &ingestv1.MintInviteRequest{Community: c.ID, Actor: call.key[:]}
-		if wish.TTL != nil {
-			request.Life = &durationpb.Duration{Seconds: *wish.TTL}
+		in := &ingestv1.MintInviteRequest{Community: req.community.ID, Actor: req.PubKey[:]}
+		if params.TTL != nil {
+			in.Life = &durationpb.Duration{Seconds: *params.TTL}
 		}
-		if wish.MaxUses != nil {
-			if *wish.MaxUses == 0 {
+		if params.MaxUses != nil {
+			if *params.MaxUses == 0 {
 				return nil, fault.New(fault.Invalid, "max_uses must be at least 1")
 			}
-			request.MaxUses = *wish.MaxUses
+			in.MaxUses = *params.MaxUses
 		}
-		if !call.client.AllowInviteAttempt(call.key, time.Now()) {
+		if !req.client.AllowInviteAttempt(req.PubKey, time.Now()) {
 			return nil, ratelimit.ErrInviteAttempts
 		}
-		invite, err := b.Invites.MintInvite(ctx, request)
+		invite, err := a.Invites.MintInvite(ctx, in)
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(struct {
+		return struct {
 			Code          string  `json:"code"`
 			ExpiresAt     int64   `json:"expires_at"`
 			MaxUses       *uint32 `json:"max_uses"`
 			UsesRemaining *uint32 `json:"uses_remaining"`
 			URL           string  `json:"url"`
 		}{
-			invite.GetCode(), invite.GetExpiresAt().AsTime().Truncate(time.Second).Unix(), wish.MaxUses, wish.MaxUses,
-			call.origin + "/invite/" + url.PathEscape(invite.GetCode()),
-		})
+			invite.GetCode(), invite.GetExpiresAt().AsTime().Truncate(time.Second).Unix(), params.MaxUses, params.MaxUses,
+			req.origin().String() + "/invite/" + url.PathEscape(invite.GetCode()),
+		}, nil
 	})
 }
 
-// ClaimInvite answers a POST of {"code", "policy_receipt"?} by whoever has a key: {"status",
-// "community_id", "host", "role"}, where status is joined or already_member.
-func (b *Bridge) ClaimInvite(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	anybody := func(_ context.Context, call *call) error { return call.client.CheckJoin(call.key, time.Now()) }
-	b.serveIf(w, r, c, maxInviteBody, anybody, func(ctx context.Context, call call) ([]byte, error) {
+// ClaimInvite redeems an invite code for the signing key, which need not be a member. It takes {"code", "policy_receipt"?} and returns {"status", "community_id", "host", "role"}. The status is "joined" or "already_member".
+func (a *API) ClaimInvite(w http.ResponseWriter, r *http.Request) {
+	rateLimit := func(_ context.Context, req request) error { return req.client.CheckJoin(req.PubKey, time.Now()) }
+	a.serve(w, r, a.policy(maxInviteBody, rateLimit), func(ctx context.Context, req request) (any, error) {
 		var claim struct {
 			Code    string `json:"code"`
 			Receipt string `json:"policy_receipt"`
 		}
-		if err := decode(call.body, &claim); err != nil {
+		if err := httpjson.Decode(req.Body, &claim); err != nil {
 			return nil, err
 		}
-		resp, err := b.Invites.ClaimInvite(ctx, &ingestv1.ClaimInviteRequest{
-			Community: c.ID, Pubkey: call.key[:], Code: claim.Code, PolicyReceipt: claim.Receipt,
+		resp, err := a.Invites.ClaimInvite(ctx, &ingestv1.ClaimInviteRequest{
+			Community: req.community.ID, Pubkey: req.PubKey[:], Code: claim.Code, PolicyReceipt: claim.Receipt,
 		})
 		if err != nil {
 			return nil, err
@@ -92,15 +88,11 @@ func (b *Bridge) ClaimInvite(w http.ResponseWriter, r *http.Request, c authz.Com
 		default:
 			return nil, fault.New(fault.Restricted, "invite_invalid")
 		}
-		origin, err := url.Parse(call.origin)
-		if err != nil {
-			return nil, fault.Internal(err)
-		}
-		return json.Marshal(struct {
+		return struct {
 			Status      string `json:"status"`
 			CommunityID string `json:"community_id"`
 			Host        string `json:"host"`
 			Role        string `json:"role"`
-		}{status, c.UUID, origin.Host, resp.GetRole()})
+		}{status, req.community.UUID, req.origin().Host, resp.GetRole()}, nil
 	})
 }

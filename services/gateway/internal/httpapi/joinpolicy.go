@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"html"
 	"net/http"
@@ -11,27 +10,24 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
-	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
-// policyKept is for how long what ingest said of the join policy is given out again: strangers ask
-// for it.
+// policyKept is how long the join policy is cached. Its endpoints need no authentication.
 const policyKept = 10 * time.Second
 
-// noJoinPolicy answers who asks for a page of a policy, or accepts one, where there is none.
+// noJoinPolicy is the error code for a policy page that does not exist.
 const noJoinPolicy = "join_policy_not_configured"
 
-// notAccepted answers who accepts another policy, or does not confirm their age where that is asked
-// for. Ingest says after it which of the two.
+// notAccepted is ingest's error prefix for a wrong policy version or a missing age confirmation.
 const notAccepted = "join_policy_not_accepted"
 
-// joinPolicies keeps the join policy for a moment, and asks for it once at a time.
+// joinPolicies caches the join policy.
 type joinPolicies struct {
-	asking chan struct{} // has an element while somebody asks
+	asking chan struct{} // a mutex for loading that can be awaited with a context
 	kept   atomic.Pointer[keptPolicy]
 }
 
@@ -40,8 +36,8 @@ type keptPolicy struct {
 	at     time.Time
 }
 
-// get returns the join policy, nil for none.
-func (j *joinPolicies) get(ctx context.Context, ask ingestv1.InviteServiceClient) (*ingestv1.JoinPolicy, error) {
+// get returns the join policy, or nil if none is configured.
+func (j *joinPolicies) get(ctx context.Context, invites ingestv1.InviteServiceClient) (*ingestv1.JoinPolicy, error) {
 	fresh := func() *keptPolicy {
 		if k := j.kept.Load(); k != nil && time.Since(k.at) < policyKept {
 			return k
@@ -57,10 +53,10 @@ func (j *joinPolicies) get(ctx context.Context, ask ingestv1.InviteServiceClient
 	case <-ctx.Done():
 		return nil, fault.Wrap(fault.Overloaded, "", context.Cause(ctx))
 	}
-	if k := fresh(); k != nil { // somebody else has asked meanwhile
+	if k := fresh(); k != nil { // loaded by another request
 		return k.policy, nil
 	}
-	resp, err := ask.GetJoinPolicy(ctx, &ingestv1.GetJoinPolicyRequest{})
+	resp, err := invites.GetJoinPolicy(ctx, &ingestv1.GetJoinPolicyRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -68,74 +64,56 @@ func (j *joinPolicies) get(ctx context.Context, ask ingestv1.InviteServiceClient
 	return resp.GetPolicy(), nil
 }
 
-// joinPolicy is get for a request.
-func (b *Bridge) joinPolicy(r *http.Request) (*ingestv1.JoinPolicy, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), b.cfg.Timeout)
+func (a *API) joinPolicy(r *http.Request) (*ingestv1.JoinPolicy, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), a.cfg.Timeout)
 	defer cancel()
-	return b.joins.get(ctx, b.Invites)
+	return a.joins.get(ctx, a.Invites)
 }
 
-// JoinPolicy answers a GET with what whoever joins with an invite has to accept first: {"policy":
-// {"terms_markdown", "privacy_markdown", "age_attestation_required", "version"}}, or {} where that
-// is nothing. Anybody may ask.
-func (b *Bridge) JoinPolicy(w http.ResponseWriter, r *http.Request) {
+// JoinPolicy serves the policy that invitees must accept: {"policy": {"terms_markdown", "privacy_markdown", "age_attestation_required", "version"}}, or {} if there is none.
+func (a *API) JoinPolicy(w http.ResponseWriter, r *http.Request) {
 	type policy struct {
 		Terms   string `json:"terms_markdown"`
 		Privacy string `json:"privacy_markdown"`
 		Age     bool   `json:"age_attestation_required"`
 		Version string `json:"version"`
 	}
-	var answer struct {
+	var resp struct {
 		Policy *policy `json:"policy,omitempty"`
 	}
-	p, err := b.joinPolicy(r)
+	p, err := a.joinPolicy(r)
 	if err == nil && p != nil {
-		answer.Policy = &policy{p.GetTermsMarkdown(), p.GetPrivacyMarkdown(), p.GetAgeAttestationRequired(), p.GetVersion()}
+		resp.Policy = &policy{p.GetTermsMarkdown(), p.GetPrivacyMarkdown(), p.GetAgeAttestationRequired(), p.GetVersion()}
 	}
-	b.reply(w, r, answer, err)
+	a.reply(w, r, resp, err)
 }
 
-// reply answers whoever has not signed.
-func (b *Bridge) reply(w http.ResponseWriter, r *http.Request, answer any, err error) {
-	var body []byte
-	if err == nil {
-		body, err = json.Marshal(answer)
-	}
-	if err != nil {
-		b.refuse(w, r, err)
-		return
-	}
-	b.Metrics.Called(r.Context(), metrics.OutcomeAccepted)
-	write(w, http.StatusOK, body)
+// Terms serves the terms of service as an HTML page of unrendered Markdown.
+func (a *API) Terms(w http.ResponseWriter, r *http.Request) {
+	a.page(w, r, "Terms", (*ingestv1.JoinPolicy).GetTermsMarkdown)
 }
 
-// Terms and Privacy answer a GET with the page of a text of the join policy, for people: its
-// Markdown as it was written.
-func (b *Bridge) Terms(w http.ResponseWriter, r *http.Request) {
-	b.page(w, r, "Terms", (*ingestv1.JoinPolicy).GetTermsMarkdown)
+// Privacy serves the privacy policy as an HTML page of unrendered Markdown.
+func (a *API) Privacy(w http.ResponseWriter, r *http.Request) {
+	a.page(w, r, "Privacy", (*ingestv1.JoinPolicy).GetPrivacyMarkdown)
 }
 
-// Privacy is documented with Terms.
-func (b *Bridge) Privacy(w http.ResponseWriter, r *http.Request) {
-	b.page(w, r, "Privacy", (*ingestv1.JoinPolicy).GetPrivacyMarkdown)
-}
-
-func (b *Bridge) page(w http.ResponseWriter, r *http.Request, title string, text func(*ingestv1.JoinPolicy) string) {
-	p, err := b.joinPolicy(r)
+func (a *API) page(w http.ResponseWriter, r *http.Request, title string, text func(*ingestv1.JoinPolicy) string) {
+	p, err := a.joinPolicy(r)
 	if err == nil && text(p) == "" {
 		err = fault.New(fault.NotFound, noJoinPolicy)
 	}
 	if err != nil {
-		b.refuse(w, r, err)
+		a.fail(w, r, err)
 		return
 	}
-	b.Metrics.Called(r.Context(), metrics.OutcomeAccepted)
+	a.Metrics.HTTPRequest(r.Context(), nil)
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
 	h.Set("Cache-Control", "no-cache")
-	// An error means that the client has left.
+	// Writing fails only if the client has disconnected.
 	_, _ = fmt.Fprintf(w, `<!doctype html>
 <meta charset="utf-8">
 <title>%s</title>
@@ -143,54 +121,33 @@ func (b *Bridge) page(w http.ResponseWriter, r *http.Request, title string, text
 `, title, html.EscapeString(text(p)))
 }
 
-// AcceptPolicy answers a POST of {"code", "policy_version", "age_confirmed"} with {"receipt"},
-// which is shown with the claim of the code. It needs no signature, and does not say whether the
-// code is good. What is wrong with an acceptance is a field of its own: {"error", "reason"}.
-func (b *Bridge) AcceptPolicy(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	receipt, err := b.accept(w, r, c)
-	if why, ok := strings.CutPrefix(fault.Message(err), notAccepted+": "); ok {
-		b.refuseWith(w, r, err, func(string) any {
-			return struct {
-				Error  string `json:"error"`
-				Reason string `json:"reason"`
-			}{notAccepted, why}
-		})
+// AcceptPolicy takes {"code", "policy_version", "age_confirmed"} and returns the {"receipt"} that ClaimInvite requires. It needs no signature and does not reveal whether the code is valid. An invalid acceptance gets {"error", "reason"}.
+func (a *API) AcceptPolicy(w http.ResponseWriter, r *http.Request) {
+	now := time.Now()
+	if !a.Limiter.Client(httpauth.CallerFrom(r.Context()).IP, now).AllowClaim(now) {
+		a.fail(w, r, ratelimit.ErrInviteAttempts)
 		return
 	}
-	b.reply(w, r, struct {
-		Receipt string `json:"receipt"`
-	}{receipt}, err)
-}
-
-func (b *Bridge) accept(w http.ResponseWriter, r *http.Request, c authz.Community) (receipt string, err error) {
-	now := time.Now()
-	if !b.Gate.Client(b.Addr(r), now).AllowClaim(now) {
-		return "", ratelimit.ErrInviteAttempts
-	}
-	if !take(b.readers) {
-		return "", fault.New(fault.Overloaded, "")
-	}
-	body, err := b.read(w, r, maxInviteBody)
-	<-b.readers
-	if err != nil {
-		return "", err
-	}
-	var says struct {
-		Code    string `json:"code"`
-		Version string `json:"policy_version"`
-		Age     bool   `json:"age_confirmed"`
-	}
-	if err := decode(body, &says); err != nil {
-		return "", err
-	}
-	if !take(b.slots) {
-		return "", fault.New(fault.Overloaded, "")
-	}
-	defer func() { <-b.slots }()
-	ctx, cancel := context.WithTimeout(tenant.With(r.Context(), tenant.ID(c.ID)), b.cfg.Timeout)
-	defer cancel()
-	resp, err := b.Invites.AcceptJoinPolicy(ctx, &ingestv1.AcceptJoinPolicyRequest{
-		Community: c.ID, Code: says.Code, Version: says.Version, AgeConfirmed: says.Age,
+	var resp *ingestv1.AcceptJoinPolicyResponse
+	anonymous := httpauth.Policy{MaxBody: maxInviteBody, Anonymous: true}
+	err := a.Auth.Do(w, r, anonymous, func(ctx context.Context, req *httpauth.Request) (err error) {
+		var params struct {
+			Code    string `json:"code"`
+			Version string `json:"policy_version"`
+			Age     bool   `json:"age_confirmed"`
+		}
+		if err := httpjson.Decode(req.Body, &params); err != nil {
+			return err
+		}
+		resp, err = a.Invites.AcceptJoinPolicy(ctx, &ingestv1.AcceptJoinPolicyRequest{
+			Community: int64(req.Community), Code: params.Code, Version: params.Version, AgeConfirmed: params.Age,
+		})
+		return err
 	})
-	return resp.GetReceipt(), err
+	if reason, ok := strings.CutPrefix(fault.Message(err), notAccepted+": "); ok {
+		a.Metrics.HTTPRequest(r.Context(), err)
+		httpjson.Write(w, httpjson.PrepareError(w.Header(), err), map[string]string{"error": notAccepted, "reason": reason})
+		return
+	}
+	a.reply(w, r, map[string]string{"receipt": resp.GetReceipt()}, err)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"mime"
 	"net/http"
 	"net/netip"
@@ -11,54 +12,51 @@ import (
 	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
-// mediaType is the media type of NIP-86 requests.
-const mediaType = "application/nostr+json+rpc"
+const (
+	// mediaType is the media type of NIP-86 requests.
+	mediaType = "application/nostr+json+rpc"
+	// maxCommand is the maximum NIP-86 body in bytes. It fits a fully escaped 4,096-byte description.
+	maxCommand = 32 << 10
+)
 
-// IsManagement reports whether a request is one of the management API.
-func IsManagement(r *http.Request) bool {
-	t, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	return err == nil && r.Method == http.MethodPost && t == mediaType
-}
-
-// Manage answers a call of the management API (NIP-86).
-func (b *Bridge) Manage(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	b.serve(w, r, c, maxCommand, func(ctx context.Context, call call) ([]byte, error) {
+// Manage serves the relay management API (NIP-86). Ingest and search check the caller's role.
+func (a *API) Manage(w http.ResponseWriter, r *http.Request) {
+	if t, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || t != mediaType {
+		w.Header().Set("Allow", "GET, HEAD, POST, OPTIONS")
+		httpjson.Error(w, http.StatusMethodNotAllowed, "POST requires Content-Type "+mediaType)
+		return
+	}
+	a.serve(w, r, a.members(maxCommand), func(ctx context.Context, req request) (any, error) {
 		var command struct {
 			Method string  `json:"method"`
 			Params []param `json:"params"`
 		}
-		if err := json.Unmarshal(call.body, &command); err != nil {
+		if err := json.Unmarshal(req.Body, &command); err != nil {
 			return nil, fault.Wrap(fault.Invalid, "the body must be an object with a method and an array of params", err)
 		}
-		done, err := b.command(ctx, call, command.Method, command.Params)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(done)
+		return a.command(ctx, req, command.Method, command.Params)
 	})
 }
 
-// managed is what a call has come to.
 type managed struct {
 	Result any `json:"result"`
-	// AdmittedBy is our own: who has removed an agent learns that its owner admits it all the same
-	// (NIP-OA), as from kind 9031.
+	// AdmittedBy extends NIP-86. It is the owner through which a removed agent still has access (NIP-OA).
 	AdmittedBy string `json:"admitted_by,omitempty"`
 }
 
-func (b *Bridge) command(ctx context.Context, call call, method string, params []param) (managed, error) {
+func (a *API) command(ctx context.Context, req request, method string, params []param) (managed, error) {
 	if method == "supportedmethods" {
-		return managed{Result: supported}, nil
+		return managed{Result: supportedMethods()}, nil
 	}
 	if list, ok := lists[method]; ok {
-		resp, err := b.Lists.ListModeration(ctx, &searchv1.ListModerationRequest{
-			Community: call.community.ID, Actor: call.key[:], List: list.list,
+		resp, err := a.Search.ListModeration(ctx, &searchv1.ListModerationRequest{
+			Community: req.community.ID, Actor: req.PubKey[:], List: list.list,
 		})
 		if err != nil {
 			return managed{}, err
@@ -70,11 +68,11 @@ func (b *Bridge) command(ctx context.Context, call call, method string, params [
 	if !ok {
 		return managed{}, fault.New(fault.Invalid, "unknown method: see supportedmethods")
 	}
-	request := &ingestv1.ModerateRequest{Community: call.community.ID, Actor: call.key[:]}
+	in := &ingestv1.ModerateRequest{Community: req.community.ID, Actor: req.PubKey[:]}
 	if len(params) == 0 {
-		return managed{}, fault.New(fault.Invalid, method+" needs a parameter")
+		return managed{}, fault.New(fault.Invalid, method+" requires a parameter")
 	}
-	if err := change(request, params[0]); err != nil {
+	if err := change(in, params[0]); err != nil {
 		return managed{}, err
 	}
 	if len(params) > 1 && string(params[1]) != "null" {
@@ -82,18 +80,16 @@ func (b *Bridge) command(ctx context.Context, call call, method string, params [
 		if err != nil {
 			return managed{}, err
 		}
-		request.Reason = reason
+		in.Reason = reason
 	}
-	done, err := b.Moderation.Moderate(ctx, request)
+	resp, err := a.Moderation.Moderate(ctx, in)
 	if err != nil {
 		return managed{}, err
 	}
-	return managed{Result: true, AdmittedBy: hex.EncodeToString(done.GetAdmittedBy())}, nil
+	return managed{Result: true, AdmittedBy: hex.EncodeToString(resp.GetAdmittedBy())}, nil
 }
 
-// changes are the methods that change something: how the first parameter becomes the change. The
-// second parameter is always the reason, if there is one. changerelayminpow is our own: NIP-86 has
-// none for what NIP-11 calls min_pow_difficulty.
+// changes maps each mutating method to the parser of its first parameter. The optional second parameter is always a reason. changerelayminpow extends NIP-86.
 var changes = map[string]func(*ingestv1.ModerateRequest, param) error{
 	"banpubkey": func(r *ingestv1.ModerateRequest, p param) error {
 		key, err := p.key()
@@ -167,7 +163,7 @@ var changes = map[string]func(*ingestv1.ModerateRequest, param) error{
 	},
 }
 
-// list is a method that lists something.
+// list describes a read-only method.
 type list struct {
 	list   searchv1.ModerationList
 	render func([]*searchv1.ModerationEntry) (any, error)
@@ -182,7 +178,7 @@ var lists = map[string]list{
 	"listallowedkinds":            {searchv1.ModerationList_MODERATION_LIST_ALLOWED_KINDS, numbers},
 }
 
-// objects renders entries as objects with their value under a name and the reason, if there is one.
+// objects returns a renderer that turns each entry into {name: value, "reason": reason}.
 func objects(name string) func([]*searchv1.ModerationEntry) (any, error) {
 	return func(entries []*searchv1.ModerationEntry) (any, error) {
 		all := make([]map[string]string, len(entries))
@@ -209,22 +205,13 @@ func numbers(entries []*searchv1.ModerationEntry) (any, error) {
 	return all, nil
 }
 
-// supported is the answer to supportedmethods.
-var supported = methods()
-
-func methods() []string {
-	var all []string
-	for name := range changes {
-		all = append(all, name)
-	}
-	for name := range lists {
-		all = append(all, name)
-	}
+func supportedMethods() []string {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(changes)), maps.Keys(lists))
 	slices.Sort(all)
 	return all
 }
 
-// param is a parameter of a call, as JSON.
+// param is an undecoded JSON parameter.
 type param json.RawMessage
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -241,7 +228,7 @@ func (p param) text() (string, error) {
 	return *s, nil
 }
 
-// key takes a public key or an event id: both are 32 bytes in hexadecimal.
+// key parses a hex public key or event ID.
 func (p param) key() ([]byte, error) {
 	s, err := p.text()
 	if err != nil {
@@ -249,20 +236,20 @@ func (p param) key() ([]byte, error) {
 	}
 	id, err := nostr.ParseID(s)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "a key or id must be 64 lower-case hexadecimal digits")
+		return nil, fault.New(fault.Invalid, "a key or id must be 64 lowercase hexadecimal digits")
 	}
 	return id[:], nil
 }
 
-func (p param) number(what string, most uint32) (uint32, error) {
+func (p param) number(noun string, maxValue uint32) (uint32, error) {
 	var n *uint32
-	if err := json.Unmarshal(p, &n); err != nil || n == nil || *n > most {
-		return 0, fault.New(fault.Invalid, what+" must be a number from 0 to "+strconv.FormatUint(uint64(most), 10))
+	if err := json.Unmarshal(p, &n); err != nil || n == nil || *n > maxValue {
+		return 0, fault.New(fault.Invalid, noun+" must be a number from 0 to "+strconv.FormatUint(uint64(maxValue), 10))
 	}
 	return *n, nil
 }
 
-// network takes an address or a network in CIDR form.
+// network parses an IP address or CIDR prefix.
 func (p param) network() (string, error) {
 	s, err := p.text()
 	if err != nil {
@@ -274,5 +261,5 @@ func (p param) network() (string, error) {
 	if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" {
 		return s, nil
 	}
-	return "", fault.New(fault.Invalid, "an address or network must be like 192.0.2.1 or 2001:db8::/32")
+	return "", fault.New(fault.Invalid, "the parameter must be an IP address or network, such as 2001:db8::/32")
 }

@@ -8,19 +8,15 @@ import (
 	"net/url"
 	"strconv"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
-// defaultQueue is how many entries of a moderators' list one answer has unless it is asked for
-// another number.
+// defaultQueue is the default of the limit parameter.
 const defaultQueue = 100
 
-// reportStatuses are the words of the status parameter.
+// reportStatuses holds the values of the status parameter.
 var reportStatuses = map[string]searchv1.ReportStatus{
 	"":          searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED,
 	"open":      searchv1.ReportStatus_REPORT_STATUS_OPEN,
@@ -29,7 +25,7 @@ var reportStatuses = map[string]searchv1.ReportStatus{
 	"escalated": searchv1.ReportStatus_REPORT_STATUS_ESCALATED,
 }
 
-// report is a report in JSON: the signed event, and what became of it. Times are in Unix seconds.
+// report is a NIP-56 report and its resolution. All times in this file are Unix seconds.
 type report struct {
 	Event     json.RawMessage `json:"event"`
 	Status    string          `json:"status"`
@@ -38,7 +34,7 @@ type report struct {
 	DecidedAt int64           `json:"decided_at,omitempty"`
 }
 
-// action is an entry of the log in JSON.
+// action is an entry of the moderation log.
 type action struct {
 	Action    string `json:"action"`
 	Actor     string `json:"actor"`
@@ -52,7 +48,7 @@ type action struct {
 	DecidedAt int64  `json:"decided_at"`
 }
 
-// restriction is a ban or a timeout in JSON.
+// restriction is a ban or a timeout.
 type restriction struct {
 	PubKey      string `json:"pubkey"`
 	Restriction string `json:"restriction"`
@@ -62,16 +58,15 @@ type restriction struct {
 	ExpiresAt   int64  `json:"expires_at,omitempty"`
 }
 
-// Reports answers a GET of a moderator with the newest reports: {"reports": [...]}, those with a
-// status if the parameter status says which.
-func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	b.list(w, r, c, func(ctx context.Context, call call, params url.Values, limit uint32) (any, error) {
+// Reports serves {"reports": [...]} to moderators, newest first and optionally filtered by status.
+func (a *API) Reports(w http.ResponseWriter, r *http.Request) {
+	a.list(w, r, func(ctx context.Context, req request, params url.Values, limit uint32) (any, error) {
 		status, known := reportStatuses[params.Get("status")]
 		if !known {
 			return nil, fault.New(fault.Invalid, "status must be open, resolved, dismissed or escalated")
 		}
-		resp, err := b.Queue.ListReports(ctx, &searchv1.ListReportsRequest{
-			Community: c.ID, Actor: call.key[:], Limit: limit, Status: status,
+		resp, err := a.ModerationLists.ListReports(ctx, &searchv1.ListReportsRequest{
+			Community: req.community.ID, Actor: req.PubKey[:], Limit: limit, Status: status,
 		})
 		if err != nil {
 			return nil, err
@@ -80,11 +75,11 @@ func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c authz.Communi
 		for i, e := range resp.GetReports() {
 			list[i] = report{
 				Event: e.GetEvent(), Action: e.GetAction(), DecidedBy: hex.EncodeToString(e.GetDecidedBy()),
-				DecidedAt: unix(e.GetDecideTime()),
+				DecidedAt: e.GetDecideTime().GetSeconds(),
 			}
-			for word, status := range reportStatuses {
+			for name, status := range reportStatuses {
 				if status == e.GetStatus() {
-					list[i].Status = word
+					list[i].Status = name
 				}
 			}
 		}
@@ -94,11 +89,10 @@ func (b *Bridge) Reports(w http.ResponseWriter, r *http.Request, c authz.Communi
 	})
 }
 
-// Audit answers a GET of a moderator with what moderators have done, the latest first: {"actions":
-// [...]}.
-func (b *Bridge) Audit(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	b.list(w, r, c, func(ctx context.Context, call call, _ url.Values, limit uint32) (any, error) {
-		resp, err := b.Queue.ListActions(ctx, &searchv1.ListActionsRequest{Community: c.ID, Actor: call.key[:], Limit: limit})
+// Audit serves the moderation log as {"actions": [...]}, newest first.
+func (a *API) Audit(w http.ResponseWriter, r *http.Request) {
+	a.list(w, r, func(ctx context.Context, req request, _ url.Values, limit uint32) (any, error) {
+		resp, err := a.ModerationLists.ListActions(ctx, &searchv1.ListActionsRequest{Community: req.community.ID, Actor: req.PubKey[:], Limit: limit})
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +102,7 @@ func (b *Bridge) Audit(w http.ResponseWriter, r *http.Request, c authz.Community
 				Action: e.GetAction(), Actor: hex.EncodeToString(e.GetActor()), CommandID: hex.EncodeToString(e.GetCommandId()),
 				PubKey: hex.EncodeToString(e.GetPubkey()), EventID: hex.EncodeToString(e.GetEventId()),
 				ReportID: hex.EncodeToString(e.GetReportId()), Subject: e.GetSubject(), Reason: e.GetReason(),
-				ExpiresAt: unix(e.GetExpireTime()), DecidedAt: unix(e.GetDecideTime()),
+				ExpiresAt: e.GetExpireTime().GetSeconds(), DecidedAt: e.GetDecideTime().GetSeconds(),
 			}
 		}
 		return struct {
@@ -117,12 +111,11 @@ func (b *Bridge) Audit(w http.ResponseWriter, r *http.Request, c authz.Community
 	})
 }
 
-// Restricted answers a GET of a moderator with who is banned or timed out, the latest first:
-// {"restricted": [...]}.
-func (b *Bridge) Restricted(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	b.list(w, r, c, func(ctx context.Context, call call, _ url.Values, limit uint32) (any, error) {
-		resp, err := b.Queue.ListRestrictions(ctx,
-			&searchv1.ListRestrictionsRequest{Community: c.ID, Actor: call.key[:], Limit: limit})
+// Restricted serves the active bans and timeouts as {"restricted": [...]}, newest first.
+func (a *API) Restricted(w http.ResponseWriter, r *http.Request) {
+	a.list(w, r, func(ctx context.Context, req request, _ url.Values, limit uint32) (any, error) {
+		resp, err := a.ModerationLists.ListRestrictions(ctx,
+			&searchv1.ListRestrictionsRequest{Community: req.community.ID, Actor: req.PubKey[:], Limit: limit})
 		if err != nil {
 			return nil, err
 		}
@@ -130,8 +123,8 @@ func (b *Bridge) Restricted(w http.ResponseWriter, r *http.Request, c authz.Comm
 		for i, e := range resp.GetRestrictions() {
 			list[i] = restriction{
 				PubKey: hex.EncodeToString(e.GetPubkey()), Restriction: "timeout", Reason: e.GetReason(),
-				DecidedBy: hex.EncodeToString(e.GetDecidedBy()), DecidedAt: unix(e.GetDecideTime()),
-				ExpiresAt: unix(e.GetExpireTime()),
+				DecidedBy: hex.EncodeToString(e.GetDecidedBy()), DecidedAt: e.GetDecideTime().GetSeconds(),
+				ExpiresAt: e.GetExpireTime().GetSeconds(),
 			}
 			if e.GetBanned() {
 				list[i].Restriction = "ban"
@@ -143,12 +136,12 @@ func (b *Bridge) Restricted(w http.ResponseWriter, r *http.Request, c authz.Comm
 	})
 }
 
-// list serves a list for moderators. Its parameters are a part of the URL that is signed.
-func (b *Bridge) list(
-	w http.ResponseWriter, r *http.Request, c authz.Community,
-	read func(ctx context.Context, call call, params url.Values, limit uint32) (any, error),
+// list parses the query string of a moderation list and serves the result of read.
+func (a *API) list(
+	w http.ResponseWriter, r *http.Request,
+	read func(ctx context.Context, req request, params url.Values, limit uint32) (any, error),
 ) {
-	b.serve(w, r, c, 0, func(ctx context.Context, call call) ([]byte, error) {
+	a.serve(w, r, a.members(0), func(ctx context.Context, req request) (any, error) {
 		params, err := url.ParseQuery(r.URL.RawQuery)
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, "malformed query", err)
@@ -159,21 +152,13 @@ func (b *Bridge) list(
 				return nil, fault.New(fault.Invalid, "limit must be 1 to "+strconv.Itoa(tenant.MaxModerationList))
 			}
 		}
-		answer, err := read(ctx, call, params, uint32(limit))
+		result, err := read(ctx, req, params, uint32(limit))
 		switch {
 		case fault.ReasonOf(err) == fault.Restricted:
 			return nil, fault.Wrap(fault.Restricted, "restricted: moderator access required", err)
 		case err != nil:
 			return nil, err
 		}
-		return json.Marshal(answer)
+		return result, nil
 	})
-}
-
-// unix is 0 for no time.
-func unix(t *timestamppb.Timestamp) int64 {
-	if t == nil {
-		return 0
-	}
-	return t.AsTime().Unix()
 }

@@ -13,58 +13,52 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
-// searchResults is how many events a search finds unless its filter says.
+// searchResults is the default limit of a filter with a search field.
 const searchResults = 100
 
-// windowsTime bounds a query with windows of threads.
+// windowsTime is the timeout that clients expect for a request with thread windows.
 const windowsTime = 8 * time.Second
 
-// Query answers a POST with an array of filters: the stored events as an array. Filters without
-// extensions are answered as the history of a REQ with them, and then each of the others by itself,
-// in order.
-func (b *Bridge) Query(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	b.serve(w, r, c, b.cfg.Wire.Frame, func(ctx context.Context, call call) ([]byte, error) {
-		body, extended, err := extend(call.body)
+// Query takes an array of filters and returns an array of stored events. Plain filters run together, as in a REQ. The results of each filter with extensions follow, in order.
+func (a *API) Query(w http.ResponseWriter, r *http.Request) {
+	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
+		body, extended, err := extend(req.Body)
 		if err != nil {
 			return nil, err
 		}
-		filters, err := b.filters(&call, body)
+		filters, err := a.filters(req, body)
 		if err != nil {
 			return nil, err
 		}
-		parts, err := b.split(&call, filters, extended)
+		parts, err := a.split(req, filters, extended)
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := b.limitWindows(ctx, extended)
+		ctx, cancel := a.limitWindows(ctx, extended)
 		defer cancel()
-		answer := answer{text: []byte{'['}, most: b.cfg.Answer}
+		answer := answer{text: []byte{'['}, most: maxResponse}
 		for _, ask := range parts {
 			if err := answer.take(ctx, ask); err != nil {
 				return nil, err
 			}
 		}
-		return append(answer.text, ']'), nil
+		return json.RawMessage(append(answer.text, ']')), nil
 	})
 }
 
-// part asks for what is answered by itself: filters as in a REQ, one with its page, the window of a
-// channel or of a thread, a feed, or a page of a thread.
+// part runs one independent part of a request and calls each for every event.
 type part func(ctx context.Context, each func(raw []byte) error) error
 
-// answer is an array of events that is not complete.
+// answer builds a size-limited JSON array of events.
 type answer struct {
 	text []byte
-	most int // bytes
+	most int
 }
 
-// take adds what a part asks for. Where it changes meanwhile who may read, it is asked for once
-// more.
+// take appends the results of a subquery. It retries once if access rights change while it runs.
 func (a *answer) take(ctx context.Context, ask part) error {
 	before := len(a.text)
 	err := ask(ctx, a.add)
@@ -78,7 +72,7 @@ func (a *answer) take(ctx context.Context, ask part) error {
 func (a *answer) add(raw []byte) error {
 	if len(a.text)+len(raw)+len(",]") > a.most {
 		return fault.New(fault.Invalid,
-			fmt.Sprintf("the answer is larger than %d bytes: ask for less with limit, since or until", a.most))
+			fmt.Sprintf("the response is larger than %d bytes; narrow it with limit, since or until", a.most))
 	}
 	if len(a.text) > 1 {
 		a.text = append(a.text, ',')
@@ -87,24 +81,23 @@ func (a *answer) add(raw []byte) error {
 	return nil
 }
 
-// limitWindows bounds the time of a query with windows of threads, as clients that page along one
-// expect.
-func (b *Bridge) limitWindows(ctx context.Context, extended []*extension) (context.Context, context.CancelFunc) {
+// limitWindows applies threadWindowTimeout if any filter requests a thread window.
+func (a *API) limitWindows(ctx context.Context, extended []*extension) (context.Context, context.CancelFunc) {
 	if !slices.ContainsFunc(extended, (*extension).isThreadWindow) {
 		return ctx, func() {}
 	}
 	return context.WithTimeoutCause(ctx, windowsTime,
-		fault.New(fault.Overloaded, "thread windows took too long; ask for less"))
+		fault.New(fault.Overloaded, "thread windows timed out; request fewer or smaller windows"))
 }
 
-// split makes parts of filters; extended is empty or has what each of them says besides.
-func (b *Bridge) split(call *call, filters []nostr.Filter, extended []*extension) ([]part, error) {
+// split groups filters into subqueries. exts is empty or has one element per filter.
+func (a *API) split(req request, filters []nostr.Filter, extended []*extension) ([]part, error) {
 	var plain []nostr.Filter
 	var parts []part
 	windows := 0
 	for i, f := range filters {
 		if f.Search != "" && f.Limit == nil {
-			f.Limit = new(min(searchResults, b.cfg.Limit))
+			f.Limit = new(min(searchResults, a.cfg.MaxLimit))
 		}
 		if len(extended) == 0 || extended[i] == nil {
 			plain = append(plain, f)
@@ -117,9 +110,9 @@ func (b *Bridge) split(call *call, filters []nostr.Filter, extended []*extension
 		}
 		if len(parts) == maxExtended {
 			return nil, fault.New(fault.Invalid,
-				fmt.Sprintf("invalid filters: more than %d with fields that are not of NIP-01", maxExtended))
+				fmt.Sprintf("invalid filters: more than %d use extension fields", maxExtended))
 		}
-		ask, err := b.extended(call, &f, extended[i])
+		ask, err := a.extended(req, &f, extended[i])
 		if err != nil {
 			return nil, err
 		}
@@ -127,80 +120,74 @@ func (b *Bridge) split(call *call, filters []nostr.Filter, extended []*extension
 	}
 	if len(plain) > 0 {
 		parts = slices.Insert(parts, 0, func(ctx context.Context, each func([]byte) error) error {
-			return b.Queries.Stored(ctx, call.queryCaller(), plain, each)
+			return a.Queries.Stored(ctx, req.queryCaller(), plain, each)
 		})
 	}
 	return parts, nil
 }
 
-// extended is the part of a filter with extensions.
-func (b *Bridge) extended(call *call, f *nostr.Filter, e *extension) (part, error) {
-	c := call.queryCaller()
+// extended returns the subquery for a filter with extensions.
+func (a *API) extended(req request, f *nostr.Filter, e *extension) (part, error) {
+	c := req.queryCaller()
 	switch {
 	case e.ThreadWindow:
 		w, err := e.threadWindow(f)
 		return func(ctx context.Context, each func([]byte) error) error {
-			return b.Queries.ThreadWindow(ctx, c, call.community.Host, w, each)
+			return a.Queries.ThreadWindow(ctx, c, req.community.Host, w, each)
 		}, err
 	case e.TopLevel:
 		w, err := e.window(f)
 		return func(ctx context.Context, each func([]byte) error) error {
-			return b.Queries.Window(ctx, c, w, each)
+			return a.Queries.Window(ctx, c, w, each)
 		}, err
 	case e.FeedTypes != nil:
 		feed, err := e.feed(f)
 		return func(ctx context.Context, each func([]byte) error) error {
-			return b.Queries.Feed(ctx, c, feed, each)
+			return a.Queries.Feed(ctx, c, feed, each)
 		}, err
 	case e.DepthLimit != nil:
 		t, err := e.thread(f)
 		return func(ctx context.Context, each func([]byte) error) error {
-			return b.Queries.Thread(ctx, c, t, each)
+			return a.Queries.Thread(ctx, c, t, each)
 		}, err
 	default:
-		paging, err := e.paging(f, b.cfg.Limit)
+		paging, err := e.paging(f, a.cfg.MaxLimit)
 		return func(ctx context.Context, each func([]byte) error) error {
-			_, err := b.Queries.StoredPage(ctx, c, *f, paging, each)
+			_, err := a.Queries.StoredPage(ctx, c, *f, paging, each)
 			return err
 		}, err
 	}
 }
 
-// Count answers a POST with an array of filters: {"count":n}, with "hll" as in the answer to a
-// COUNT.
-func (b *Bridge) Count(w http.ResponseWriter, r *http.Request, c authz.Community) {
-	b.serve(w, r, c, b.cfg.Wire.Frame, func(ctx context.Context, call call) ([]byte, error) {
-		filters, err := b.filters(&call, call.body)
+// Count takes an array of filters and returns {"count", "hll"?}, as in NIP-45.
+func (a *API) Count(w http.ResponseWriter, r *http.Request) {
+	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
+		filters, err := a.filters(req, req.Body)
 		if err != nil {
 			return nil, err
 		}
-		n, hll, err := b.Queries.Count(ctx, call.queryCaller(), filters)
+		n, hll, err := a.Queries.Count(ctx, req.queryCaller(), filters)
 		if fault.ReasonOf(err) == fault.Restricted {
-			// Who asks may count, and has asked for too much.
+			// The filter is too broad. That is a bad request, not a lack of permission.
 			err = fault.Wrap(fault.Invalid, fault.Message(err), err)
 		}
 		if err != nil {
 			return nil, err
 		}
-		return json.Marshal(struct {
+		return struct {
 			Count uint64 `json:"count"`
 			HLL   string `json:"hll,omitempty"`
-		}{n, hex.EncodeToString(hll)})
+		}{n, hex.EncodeToString(hll)}, nil
 	})
 }
 
-func (c *call) principal() *commonv1.Principal {
-	return &commonv1.Principal{Pubkeys: [][]byte{c.key[:]}}
-}
-
-// filters decodes a body by the rules of REQ, and judges all that it holds before anything is
-// asked.
-func (b *Bridge) filters(call *call, body []byte) ([]nostr.Filter, error) {
-	filters, err := wire.DecodeFilters(body, b.cfg.Wire)
+// filters decodes and validates filters by the same rules as a REQ.
+func (a *API) filters(req request, body []byte) ([]nostr.Filter, error) {
+	filters, err := wire.DecodeFilters(body, a.cfg.Wire)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, "invalid filters: "+publicCause(err), err)
+		return nil, fault.Wrap(fault.Invalid, "invalid filters: "+decodeMessage(err), err)
 	}
-	err = b.Queries.Validate(call.principal(), filters)
+	err = a.Queries.Validate(req.principal(), filters)
 	if fault.ReasonOf(err) == fault.Restricted {
 		err = asFrame(err)
 	}

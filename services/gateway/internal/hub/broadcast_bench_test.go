@@ -21,16 +21,15 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// recipient is one subscribed connection over TCP loopback, whose client reads and throws away.
+// recipient is a subscribed loopback connection whose client discards everything it reads.
 type recipient struct {
 	conn   *conn.Conn
 	id     string
 	prefix []byte
 	room   chan struct{}
-	begun  chan struct{} // closed when the client has been heard
+	begun  chan struct{} // closed when the client's first message arrives
 }
 
 func (r *recipient) Message(bool, []byte)            { close(r.begun) }
@@ -49,18 +48,17 @@ type hijacked struct {
 }
 
 func (h hijacked) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	return h.c, bufio.NewReadWriter(bufio.NewReader(h.c), bufio.NewWriter(h.c)), nil
+	return h.c, bufio.NewReadWriter(bufio.NewReader(h.c), bufio.NewWriter(io.Discard)), nil
 }
 
-// BenchmarkBroadcast delivers 500-byte events, in runs as they come from fan-out, to n connections
-// through their writers. The clients' reading is part of what is measured: the timer stops when the
-// last byte has been read.
+// BenchmarkBroadcast delivers batches of 500-byte events to n connections. The clients read in the
+// same process, so their CPU time is included.
 func BenchmarkBroadcast(b *testing.B) {
 	for _, n := range []int{1, 100, 1000} {
-		for _, ids := range []string{"one id", "own ids"} {
+		for _, ids := range []string{"shared ID", "distinct IDs"} {
 			for _, run := range []int{1, 8, 64} {
-				b.Run(fmt.Sprintf("%d connections/%s/runs of %d", n, ids, run), func(b *testing.B) {
-					broadcast(b, n, run, ids == "own ids")
+				b.Run(fmt.Sprintf("%d connections/%s/batches of %d", n, ids, run), func(b *testing.B) {
+					broadcast(b, n, run, ids == "distinct IDs")
 				})
 			}
 		}
@@ -126,9 +124,8 @@ func broadcast(b *testing.B, n, length int, ownIDs bool) {
 
 func (r *recipient) accept(b *testing.B, l net.Listener, m *metrics.Metrics) {
 	b.Helper()
-	c, err := wsframe.Listen(l, time.Minute, 0).Accept()
+	nc, err := l.Accept()
 	require.NoError(b, err)
-	nc := c.(*wsframe.Conn)
 	req := httptest.NewRequestWithContext(b.Context(), http.MethodGet, "/", nil)
 	for k, v := range map[string]string{
 		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
@@ -136,19 +133,19 @@ func (r *recipient) accept(b *testing.B, l net.Listener, m *metrics.Metrics) {
 	} {
 		req.Header.Set(k, v)
 	}
-	r.conn, err = conn.Accept(b.Context(), &conn.Config{
+	u := conn.Upgrader{Metrics: m, Config: conn.Config{
 		FrameLimit: 1 << 20, QueueFrames: 1000, QueueBytes: 8 << 20, ControlFrames: 100, ControlBytes: 1 << 20,
 		FlushFrames: 64, FlushBytes: 1 << 20, MissedPongs: 3, SlowStrikes: 1 << 20, SlowInterval: time.Second,
-		CloseTimeout: time.Second,
-	}, nc, m, hijacked{httptest.NewRecorder(), nc}, req)
+		WriteTimeout: time.Minute, CloseTimeout: time.Second,
+	}}
+	r.conn, err = u.Upgrade(b.Context(), hijacked{httptest.NewRecorder(), nc}, req, func(int) time.Duration { return 0 })
 	require.NoError(b, err)
 }
 
-// counter counts bytes. Nobody waits before the last was sent, so to wake the waiter costs the
-// measurement nothing.
+// counter is a writer that counts bytes and signals when a target is reached.
 type counter struct {
 	n    atomic.Int64
-	want atomic.Int64 // 0 while nobody waits
+	want atomic.Int64 // 0 until await is called
 	done chan struct{}
 	once sync.Once
 }

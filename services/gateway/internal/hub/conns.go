@@ -9,42 +9,40 @@ import (
 
 // Member is an open connection.
 type Member interface {
-	// Restart closes the connection with 1012, once what it has in hand is answered, but by a time if
-	// that is not zero; what is queued is flushed. It does not wait.
+	// Restart closes the connection with status 1012 once its in-flight requests have been answered,
+	// or at the deadline if that is not zero. It does not block.
 	Restart(by time.Time)
-	// Kill ends the connection at once.
+	// Kill closes the connection immediately.
 	Kill()
 }
 
-// Admission is the answer to a wish to connect.
+// Admission is the result of Conns.Reserve.
 type Admission uint8
 
-// The answers.
+// Results of Conns.Reserve.
 const (
 	Admitted Admission = iota
 	Full
 	Draining
 )
 
-// Conns is the set of open connections.
-//
-//	open ──Refuse──▶ draining (admits nobody; ends when the last member has left)
+// Conns is a size-limited set of open connections. It is safe for concurrent use.
 type Conns struct {
 	limit int
 
 	mu       sync.Mutex
 	draining bool
-	reserved int // admitted and not yet released, members included
+	reserved int // slots in use, including those of members
 	members  map[Member]struct{}
-	empty    chan struct{} // closed while draining and nobody is left
+	empty    chan struct{} // closed when draining and reserved is 0
 }
 
-// NewConns returns a set for at most limit connections; 0 is no limit.
+// NewConns returns a set for at most limit connections. Zero means no limit.
 func NewConns(limit int) *Conns {
 	return &Conns{limit: limit, members: make(map[Member]struct{}), empty: make(chan struct{})}
 }
 
-// Reserve takes a place before the upgrade. After Admitted the caller must Release it.
+// Reserve acquires a slot before the upgrade. If it returns Admitted, the caller must call Release.
 func (c *Conns) Reserve() Admission {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,7 +56,7 @@ func (c *Conns) Reserve() Admission {
 	return Admitted
 }
 
-// Release gives a place back.
+// Release frees a slot.
 func (c *Conns) Release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,8 +64,8 @@ func (c *Conns) Release() {
 	c.checkEmptyLocked()
 }
 
-// Join adds a member that holds a place. If a drain has begun meanwhile it reports false, and the
-// member is to be restarted at once.
+// Join adds a connection that has a slot. It returns false if a drain started after Reserve, in
+// which case the caller must restart the connection.
 func (c *Conns) Join(m Member) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,21 +76,21 @@ func (c *Conns) Join(m Member) bool {
 	return true
 }
 
-// Leave removes a member; its place is kept until Release.
+// Leave removes a connection without freeing its slot.
 func (c *Conns) Leave(m Member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.members, m)
 }
 
-// Len returns the number of places taken.
+// Len returns the number of slots in use.
 func (c *Conns) Len() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.reserved
 }
 
-// Members returns a snapshot.
+// Members returns a snapshot of the open connections.
 func (c *Conns) Members() []Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,7 +101,7 @@ func (c *Conns) Members() []Member {
 	return all
 }
 
-// Refuse admits nobody from now on.
+// Refuse makes all later calls to Reserve and Join fail.
 func (c *Conns) Refuse() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,27 +122,25 @@ func (c *Conns) checkEmptyLocked() {
 	}
 }
 
-// Empty is closed once nobody is admitted any more and the last place was given back.
+// Empty returns a channel that is closed after Refuse, once all slots are free.
 func (c *Conns) Empty() <-chan struct{} { return c.empty }
 
-// minPause is the least pause of a drain: members that are due within it are restarted together, as
-// one wave.
+// minPause is the shortest wait during a drain. Connections that are due sooner restart together.
 const minPause = 50 * time.Millisecond
 
-// Drain refuses newcomers and restarts the members in random order, in waves spread over window
-// with jitter, so that clients do not all come back in the same second; then it waits until the
-// last one has left or ctx ends, which is no error: the owner closes what is left. by is as in
+// Drain refuses new connections and restarts the open ones in random order, spread over window to
+// avoid a reconnect storm. It returns when all have closed or ctx is done. deadline is passed to
 // Member.Restart.
 func (c *Conns) Drain(ctx context.Context, window time.Duration, by time.Time) {
 	c.Refuse()
 	all := c.Members()
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) //nolint:gosec // no secret
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) //nolint:gosec // not security sensitive
 	begin := time.Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for i, m := range all {
 		step := window / time.Duration(len(all))
-		due := step*time.Duration(i) + rand.N(step+1) //nolint:gosec // jitter, so that gateways do not march in step
+		due := step*time.Duration(i) + rand.N(step+1) //nolint:gosec // jitter
 		if pause := due - time.Since(begin); pause >= minPause {
 			timer.Reset(pause)
 			select {

@@ -8,12 +8,11 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// Event is one event on its way to many subscriptions.
+// Event is a live event whose bytes are shared by all recipients. It is immutable.
 type Event struct {
-	// Header is the parsed header.
 	Header *commonv1.Header
 
-	body []byte // the raw event and the bracket that ends every EVENT frame
+	body []byte // the event's JSON and the closing bracket of the EVENT message
 }
 
 // NewEvent prepares an envelope for delivery. Its raw bytes are copied once.
@@ -21,13 +20,13 @@ func NewEvent(env *commonv1.Envelope) *Event {
 	return &Event{Header: env.GetHeader(), body: Body(env.GetRaw())}
 }
 
-// Size is about how many bytes a frame of the event takes.
+// Size returns the approximate size of the event's frame in bytes.
 func (e *Event) Size() int { return len(e.body) }
 
-// Raw returns the event's JSON; not to be changed.
+// Raw returns the event's JSON. The caller must not modify it.
 func (e *Event) Raw() []byte { return e.body[:len(e.body)-1] }
 
-// Fresh builds a frame of the event for one recipient; any goroutine may call it.
+// Fresh returns the event's frame for the subscription with the given Prefix.
 func (e *Event) Fresh(prefix []byte) wsframe.Frame { return wsframe.Text(prefix, e.body) }
 
 // Body returns the part of an EVENT frame that does not depend on the subscription: the raw event
@@ -42,7 +41,7 @@ func Prefix(subID string) []byte {
 	return full[: len(full)-1 : len(full)-1]
 }
 
-// Stored builds the EVENT frame of a stored event for one recipient, in one piece if it is small.
+// Stored returns the EVENT frame of a stored event. It copies raw.
 func Stored(prefix, raw []byte) wsframe.Frame {
 	return wsframe.Build(len(prefix)+len(raw)+1, func(dst []byte) []byte {
 		dst = append(dst, prefix...)

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestHandlesAreNeverReused(t *testing.T) {
+func TestRegistry_NeverReusesHandles(t *testing.T) {
 	r := hub.NewRegistry[int]()
 	var mu sync.Mutex
 	seen := make(map[uint64]bool)
@@ -33,13 +33,13 @@ func TestHandlesAreNeverReused(t *testing.T) {
 				}
 				mu.Lock()
 				if seen[h] || h == 0 {
-					t.Errorf("handle %d twice", h)
+					t.Errorf("handle %d is zero or was reused", h)
 				}
 				seen[h] = true
 				mu.Unlock()
 				r.Remove(h)
 				if _, ok := r.Get(h); ok {
-					t.Errorf("handle %d is still there", h)
+					t.Errorf("handle %d was not removed", h)
 				}
 			}
 		})
@@ -55,14 +55,13 @@ func event(size int) (*hub.Event, []byte) {
 	return hub.NewEvent(&commonv1.Envelope{Raw: raw}), raw
 }
 
-// Whoever asks, and however often an id is asked for, the bytes are those of the events one by one.
-func TestFramesAreShared(t *testing.T) {
+func TestBatch_SharedFramesMatchIndividualFrames(t *testing.T) {
 	many := make([]int, 300)
 	for i := range many {
 		many[i] = 10 * i
 	}
 	for name, sizes := range map[string][]int{
-		"small": {10}, "of two bytes' length": {300}, "large": {100_000}, "several": {10, 300, 20},
+		"small": {10}, "16-bit length": {300}, "large": {100_000}, "several": {10, 300, 20},
 		"with a large one": {10, 100_000, 20}, "many": many,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -89,7 +88,7 @@ func TestFramesAreShared(t *testing.T) {
 				require.Equal(t, len(sizes), count)
 			}
 			one, two := run.Frames("a", hub.Prefix("a")), run.Frames("a", hub.Prefix("a"))
-			require.Same(t, &one[0].Head[0], &two[0].Head[0], "one sub id, the same frames")
+			require.Same(t, &one[0].Head[0], &two[0].Head[0], "equal subscription IDs must share frames")
 			other := run.Frames("never seen", hub.Prefix("never seen"))
 			require.Same(t, &run.Events()[0].Fresh(nil).Body[0], &other[0].Body[0], "the event's bytes are not copied")
 		})
@@ -97,7 +96,7 @@ func TestFramesAreShared(t *testing.T) {
 	require.JSONEq(t, `["EVENT","s",{"id":1}]`, string(hub.Stored(hub.Prefix("s"), []byte(`{"id":1}`)).Head[2:]))
 }
 
-func TestTheOldestTransactionOfARun(t *testing.T) {
+func TestBatch_MinXID(t *testing.T) {
 	run := hub.NewRun()
 	for _, step := range []struct{ xid, oldest uint64 }{{0, 0}, {7, 7}, {9, 7}, {0, 7}, {5, 5}} {
 		run.Add(hub.NewEvent(&commonv1.Envelope{Header: &commonv1.Header{CommitXid: step.xid}, Raw: []byte("{}")}))
@@ -105,7 +104,7 @@ func TestTheOldestTransactionOfARun(t *testing.T) {
 	}
 }
 
-// member leaves some time after it was told to.
+// member is a fake connection that closes a fixed time after Restart.
 type member struct {
 	conns *hub.Conns
 	slow  time.Duration
@@ -136,7 +135,7 @@ func fill(t *testing.T, c *hub.Conns, n int, wg *sync.WaitGroup) []*member {
 	return all
 }
 
-func TestPlacesAreLimited(t *testing.T) {
+func TestConns_LimitsSlots(t *testing.T) {
 	c := hub.NewConns(2)
 	require.Equal(t, hub.Admitted, c.Reserve())
 	require.Equal(t, hub.Admitted, c.Reserve())
@@ -149,14 +148,14 @@ func TestPlacesAreLimited(t *testing.T) {
 	c.Release()
 	select {
 	case <-c.Empty():
-		require.Fail(t, "one is left")
+		require.Fail(t, "Empty was closed with a slot in use")
 	default:
 	}
 	c.Release()
 	<-c.Empty()
 }
 
-func TestDrainSpreadsOverTheWindow(t *testing.T) {
+func TestDrain_SpreadsRestartsOverWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := hub.NewConns(0)
 		var wg sync.WaitGroup
@@ -178,7 +177,7 @@ func TestDrainSpreadsOverTheWindow(t *testing.T) {
 	})
 }
 
-func TestDrainEndsWithItsContext(t *testing.T) {
+func TestDrain_StopsWhenContextIsDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := hub.NewConns(0)
 		var wg sync.WaitGroup
@@ -192,7 +191,7 @@ func TestDrainEndsWithItsContext(t *testing.T) {
 	})
 }
 
-func TestDrainOfNobody(t *testing.T) {
+func TestDrain_NoConnections(t *testing.T) {
 	c := hub.NewConns(0)
 	c.Drain(t.Context(), time.Hour, time.Time{})
 	<-c.Empty()

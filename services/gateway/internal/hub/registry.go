@@ -8,8 +8,8 @@ import (
 // shardCount is a power of two; handles are sequential, so their low bits spread evenly.
 const shardCount = 64
 
-// Registry maps handles to what they stand for. A handle is given out once in the life of the
-// process, so a late delivery for a forgotten handle finds nothing, never somebody else.
+// Registry maps numeric handles to values. Handles are never reused, so a late delivery for a
+// removed handle cannot reach another subscription. It is safe for concurrent use.
 type Registry[T any] struct {
 	last   atomic.Uint64
 	shards [shardCount]shard[T]
@@ -31,7 +31,7 @@ func NewRegistry[T any]() *Registry[T] {
 
 func (r *Registry[T]) shard(handle uint64) *shard[T] { return &r.shards[handle%shardCount] }
 
-// Add stores v under a fresh handle, never 0.
+// Add stores v under a new, nonzero handle.
 func (r *Registry[T]) Add(v T) (handle uint64) {
 	handle = r.last.Add(1)
 	s := r.shard(handle)
@@ -41,7 +41,7 @@ func (r *Registry[T]) Add(v T) (handle uint64) {
 	return handle
 }
 
-// Get returns what the handle stands for.
+// Get returns the value stored under handle.
 func (r *Registry[T]) Get(handle uint64) (T, bool) {
 	s := r.shard(handle)
 	s.mu.RLock()
@@ -50,7 +50,7 @@ func (r *Registry[T]) Get(handle uint64) (T, bool) {
 	return v, ok
 }
 
-// Remove forgets the handle.
+// Remove deletes the value stored under handle.
 func (r *Registry[T]) Remove(handle uint64) {
 	s := r.shard(handle)
 	s.mu.Lock()

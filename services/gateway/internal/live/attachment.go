@@ -13,63 +13,59 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 )
 
-// Target is a subscription's side of an attachment. No method may block.
+// Target receives an attachment's events. Its methods must not block.
 type Target interface {
-	// Attached says that everything committed from now on will be delivered. Called once.
+	// Attached is called once. Every event committed after that will be delivered.
 	Attached()
-	// Deliver takes events; calls for one attachment do not overlap.
+	// Deliver receives events. Calls for one attachment never overlap.
 	Deliver(run *hub.Run)
-	// Lost says that the attachment has ended: fault.Invalid when the node refused it, fault.Blocked
-	// when no key may read the channel any more, otherwise because it could not be kept complete.
-	// Nothing is delivered afterwards.
+	// Lost ends the attachment. The reason is fault.Invalid if the node rejected it, or fault.Blocked if the principal lost access to the channel. Any other reason means that events may have been missed.
 	Lost(reason fault.Reason)
 }
 
-// Spec is what to attach: the filters of one subscription that concern one topic.
+// Spec describes a subscription to one topic. Its fields must not be modified after Attach.
 type Spec struct {
-	// Community and Channel are the topic; an empty channel is the global one.
+	// Community and Channel identify the topic. An empty Channel selects the global topic.
 	Community int64
 	Channel   string
-	// Filters are OR-ed; not changed any more.
+	// An event is delivered if it matches any of the Filters.
 	Filters []*commonv1.Filter
-	// Principal is who receives; not changed any more.
+	// Principal is the subscriber, for access checks.
 	Principal *commonv1.Principal
-	// Target takes what comes.
+	// Target receives the events.
 	Target Target
 }
 
-// Attachment is a Spec on its way through the cluster.
+// Attachment is a Spec that is being served.
 type Attachment struct {
-	spec      Spec // without its Filters if they are packed
+	spec      Spec // Filters is nil if packed is set
 	packed    []byte
 	partition uint32
-	// Set by the loop before there is a seat, and not changed any more.
+	// Set once by the loop, before the first binding.
 	topic  *topic
-	number uint64 // tells where it goes when the topic is spread
+	number uint64 // selects the node when the topic is spread
 
 	// Guarded by mu.
 	mu   sync.Mutex
-	last cursor     // everything up to here has been delivered or is not for us
-	ends []position // how far it has had everything of the last incarnations of the stream that were lost
-	gone bool       // detached: nothing is delivered any more
+	last cursor     // all matching events up to here have been delivered
+	ends []position // last gap-free position in each recently lost epoch
+	gone bool
 
 	// Owned by the loop.
-	known    bool      // in the loop's books
-	served   bool      // the Target was told Attached
-	cur      *seat     // serves, or is asked to
-	next     *seat     // will take over from cur
-	trouble  time.Time // since when it is not attached; zero while it is
-	holdOff  time.Time // not to be placed before
-	avoid    *link     // not to be placed there until holdOff
-	attempts int       // refusals for overload in a row
+	known    bool      // present in loopState
+	served   bool      // Target.Attached has been called
+	cur      *seat     // may be unconfirmed
+	next     *seat     // migration target
+	trouble  time.Time // zero while attached
+	holdOff  time.Time // end of the current backoff
+	avoid    *link     // excluded until retryAt
+	attempts int       // consecutive overload rejections
 }
 
-// packBytes is up to how many bytes of filters are packed. Larger ones consist of their values,
-// which the topics of a subscription share.
+// packBytes is the maximum encoded size of packed filters. Larger filters consist mostly of values that a subscription's attachments share, so packing would duplicate them.
 const packBytes = 256
 
-// pack replaces small filters by their encoding, a tenth of what they take as messages: they are
-// kept for as long as the subscription lives, and needed only when it is placed.
+// pack stores small filters in encoded form, which takes about a tenth of the memory. They are needed only to create a binding.
 func (a *Attachment) pack() {
 	filters := &fanoutv1.Subscribe{Filters: a.spec.Filters}
 	if proto.Size(filters) > packBytes {
@@ -80,17 +76,16 @@ func (a *Attachment) pack() {
 	}
 }
 
-// command returns what asks a node for the attachment, but for handle and position.
+// command returns the Subscribe command without its handle and resume position.
 func (a *Attachment) command() *fanoutv1.Subscribe {
 	cmd := &fanoutv1.Subscribe{
 		Community: a.spec.Community, Channel: a.spec.Channel, Filters: a.spec.Filters, Principal: a.spec.Principal,
 	}
-	_ = proto.UnmarshalOptions{Merge: true}.Unmarshal(a.packed, cmd) // what pack has encoded
+	_ = proto.UnmarshalOptions{Merge: true}.Unmarshal(a.packed, cmd) // cannot fail: pack encoded it
 	return cmd
 }
 
-// seat is an attachment's handle on one link. Which seats exist is the loop's business; the fields
-// below mu's comment are guarded by the attachment's mu.
+// seat is an attachment's registration on one link. Only the loop creates bindings.
 type seat struct {
 	att     *Attachment
 	link    *link
@@ -98,12 +93,11 @@ type seat struct {
 	resumed bool // Subscribe had resume_after
 
 	// Guarded by att.mu.
-	attached bool   // the node has answered
-	answered uint64 // the link's item count at that answer
+	attached bool   // the node has confirmed the binding and still serves it
+	answered uint64 // the link's item count at the confirmation
 }
 
-// deliver passes on those events of a run that have not been delivered before, and returns how many
-// they are. whole is all of them.
+// deliver passes the events of r that a has not yet received to its Target and returns their number. batch holds all of r's events.
 func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -126,46 +120,41 @@ func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
 	return len(at) - known
 }
 
-// enter is called, with mu held, before the position in the committed events moves to some epoch.
-// What is recovered has holes, so it notes how far the stream itself was had. It reports false for
-// what a node that is being left still brings of a stream whose end is noted: the journal or the
-// next stream brings that.
+// enter must be called before the committed position advances within or into epoch. Events recovered from Postgres can have gaps, so it records where gap-free delivery ended. It returns false for late stream events of an epoch that has ended; recovery or the next epoch delivers those.
 func (a *Attachment) enter(epoch uint64, recovered bool) bool {
 	if recovered || epoch > a.last[events].epoch {
 		a.noteEnd(a.last[events])
 	}
 	if recovered {
-		a.noteEnd(position{epoch: epoch}) // if two were lost in a row, nothing was had of the second
+		a.noteEnd(position{epoch: epoch}) // an epoch that was skipped entirely ends at its start
 	}
 	return recovered || !a.hasHad(position{epoch: epoch})
 }
 
-// noteEnd notes an end, unless one of its epoch is noted. Called with mu held.
+// noteEnd records p as the end of its epoch, unless that epoch already has one.
 func (a *Attachment) noteEnd(p position) {
 	if !a.hasHad(position{epoch: p.epoch}) {
 		a.ends = append(a.ends[max(len(a.ends)+1-rememberedEpochs, 0):], p)
 	}
 }
 
-// hasHad reports whether p is in a stream that was lost, and not after where that ended here.
-// Called with mu held.
+// hasHad reports whether p's epoch was lost after a had reached p.
 func (a *Attachment) hasHad(p position) bool {
 	return slices.ContainsFunc(a.ends, func(end position) bool { return p.epoch == end.epoch && p.compare(end) <= 0 })
 }
 
-// confirm notes the node's answer to Subscribe.
+// confirm records the node's Attached response.
 func (s *seat) confirm(from cursor, items uint64) {
 	a := s.att
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s.attached, s.answered = true, items
 	if !s.resumed {
-		a.last.raise(from) // a new handle starts there; a resumed one is told what it missed first
+		a.last.raise(from) // a resumed binding must replay up to there first
 	}
 }
 
-// settle takes over what the link knows about the attachment's partition, if it holds for this
-// seat, so that it is resumed from there.
+// settle advances the attachment's resume position to the link's progress, if the binding is confirmed and has finished its replay.
 func (s *seat) settle() {
 	done, watermark := s.link.progress(s.att.partition)
 	a := s.att
@@ -179,8 +168,7 @@ func (s *seat) settle() {
 	}
 }
 
-// vacate notes that the node does not serve the seat any more, so that nothing more is taken over
-// from the link.
+// vacate marks the binding as dropped by its node, which disables syncPosition.
 func (s *seat) vacate() {
 	s.att.mu.Lock()
 	defer s.att.mu.Unlock()

@@ -10,22 +10,17 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// awayGrace is how long a node must have been without the bus before what it serves is moved: when
-// it is the bus that has gone, the others say so within that time, and nobody moves in vain.
+// awayGrace is how long a node must be disconnected from the bus before it is evacuated. If the bus itself is down, all nodes report that within this time and nothing migrates.
 const awayGrace = 100 * time.Millisecond
 
 const (
-	// maxSilence is how long a node that has begun to say that it lives may say nothing. Then it is
-	// frozen, or cut off from here, and its subscriptions go on elsewhere, long before the connection
-	// is found to be dead.
+	// maxSilence is how long a node may send nothing before it is considered frozen or unreachable.
 	maxSilence = 1500 * time.Millisecond
-	// maxDoze is how long the loop may have been held up without doubting what it has not heard
-	// meanwhile.
+	// maxDoze is the gap between ticks that indicates that this process itself was stalled.
 	maxDoze = 500 * time.Millisecond
 )
 
-// endSilent ends the links to nodes that have been silent for too long. Who was frozen itself
-// listens first.
+// endSilent closes links whose heartbeats have stopped. After a stall of this process, it first allows a full timeout for buffered messages to be read.
 func (lv *Live) endSilent(now time.Time) {
 	if now.Sub(lv.book.ticked) > maxDoze {
 		lv.book.awake = now
@@ -39,8 +34,7 @@ func (lv *Live) endSilent(now time.Time) {
 	}
 }
 
-// rename makes the list of nodes to choose from: those that reach the bus; all of them when none
-// does, because one that will is as good as another.
+// rename selects the nodes that are connected to the bus, or all nodes if none is.
 func (lv *Live) rename() {
 	lv.book.names = lv.book.names[:0]
 	every := len(lv.book.away) == len(lv.book.links)
@@ -53,17 +47,16 @@ func (lv *Live) rename() {
 	clear(lv.book.ranks)
 }
 
-// onBus notes whether a node reaches the bus. One that does again has what it had before moved back
-// once it has settled.
+// onBus records a change in a node's bus connection. After a reconnect and the warmup, attachments migrate back.
 func (lv *Live) onBus(ctx context.Context, l *link, away bool) {
 	if lv.book.links[l.name] != l {
-		return // it leaves anyhow
+		return // the node is leaving
 	}
 	if _, was := lv.book.away[l]; was == away {
 		return
 	}
-	lv.log.LogAttrs(ctx, slog.LevelInfo, "fan-out node and the bus", slog.String(telemetry.KeyPeer, l.name),
-		slog.Bool("away", away))
+	lv.log.LogAttrs(ctx, slog.LevelInfo, "fan-out node's NATS connection changed", slog.String(telemetry.KeyPeer, l.name),
+		slog.Bool("connected", !away))
 	if away {
 		lv.book.away[l] = time.Now()
 		lv.rename()
@@ -74,9 +67,7 @@ func (lv *Live) onBus(ctx context.Context, l *link, away bool) {
 	lv.book.settle[l] = time.Now().Add(lv.cfg.SettleTime)
 }
 
-// evacuate resumes elsewhere what nodes without the bus serve, all at once and make before break:
-// they may still have something to say, and go on when nobody else answers. It does nothing while
-// no node reaches the bus.
+// evacuate migrates all attachments off nodes that have lost the bus, unless every node has. The old bindings remain until the new ones are confirmed.
 func (lv *Live) evacuate(ctx context.Context, now time.Time) {
 	if len(lv.book.away) == len(lv.book.links) {
 		return
@@ -98,11 +89,11 @@ func (lv *Live) evacuate(ctx context.Context, now time.Time) {
 	}
 }
 
-// evacuateSeat reports whether another node is asked to take over.
+// evacuateSeat reports whether it started moving the binding's attachment to another node.
 func (lv *Live) evacuateSeat(s *seat) bool {
 	a := s.att
 	switch {
-	case s == a.next: // it was to take over and cannot
+	case s == a.next: // cancel a migration to this node
 		a.next = nil
 		lv.moved(a)
 		lv.leave(s)
@@ -117,7 +108,7 @@ func (lv *Live) evacuateSeat(s *seat) bool {
 	if to == nil || to == s.link {
 		return false
 	}
-	if !a.trouble.IsZero() { // it was never served there
+	if !a.trouble.IsZero() { // unconfirmed, so there is no progress to keep
 		lv.leave(s)
 		a.cur = lv.subscribe(a, to)
 		return true

@@ -5,15 +5,14 @@ import (
 	"sync"
 )
 
-// maxBacklog is how many words to the loop and commands to nodes may wait before new attachments
-// do.
+// maxBacklog is the backlog size at which new attachments must wait.
 const maxBacklog = 1 << 14
 
-// backlog counts what waits on its way to the loop and to nodes.
+// backlog counts the queued operations of the event loop and the queued commands of all links.
 type backlog struct {
 	mu    sync.Mutex
 	n     int
-	eased chan struct{} // closed when half is done; nil if nobody waits
+	eased chan struct{} // closed when n falls to maxBacklog/2; nil if there are no waiters
 }
 
 func (b *backlog) add(n int) {
@@ -26,7 +25,7 @@ func (b *backlog) add(n int) {
 	}
 }
 
-// await blocks while too much waits. The error is the cause of ctx's end.
+// await blocks while the backlog is full, or until ctx is done.
 func (b *backlog) await(ctx context.Context) error {
 	for {
 		b.mu.Lock()

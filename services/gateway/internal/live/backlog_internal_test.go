@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheBacklogHoldsNewAttachmentsBack(t *testing.T) {
+func TestBacklog_BlocksUntilHalfEmpty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b backlog
 		b.add(maxBacklog - 1)
@@ -20,14 +20,14 @@ func TestTheBacklogHoldsNewAttachmentsBack(t *testing.T) {
 			go func() { admitted <- b.await(t.Context()) }()
 		}
 		synctest.Wait()
-		gone := errors.New("gone")
+		cause := errors.New("cause")
 		ctx, cancel := context.WithCancelCause(t.Context())
-		cancel(gone)
-		require.ErrorIs(t, b.await(ctx), gone)
+		cancel(cause)
+		require.ErrorIs(t, b.await(ctx), cause)
 
 		b.add(-maxBacklog/2 + 1)
 		synctest.Wait()
-		require.Empty(t, admitted, "not one by one, but when half is done")
+		require.Empty(t, admitted, "waiters woke above the low-water mark")
 		b.add(-1)
 		require.NoError(t, <-admitted)
 		require.NoError(t, <-admitted)

@@ -1,48 +1,26 @@
-// Package live keeps subscriptions attached to fan-out nodes: it places each on a node, tells the
-// subscription what that node delivers, and attaches it elsewhere, from the last position seen,
-// when the node is lost, overloaded or no longer the best choice.
+// Package live registers subscriptions with fan-out nodes and delivers their events. When a node fails, is overloaded or is no longer the preferred one, it resumes the subscription on another node from the last position seen.
 //
-// It owns placement, handles and positions. It delivers each event to an attachment at most once
-// and in the order of its stream, whatever nodes say twice; when it cannot keep an attachment
-// complete it says so to the Target, never skips. It must never wait for a connection: Targets do
-// not block.
+// Each event is delivered at most once and in stream order. If a gap cannot be avoided, the Target is notified.
+//
+// An Attachment is one subscription to one topic. A link is a gRPC stream to one node. A binding is an attachment's registration on a link; there are two during a migration.
 //
 // # Goroutines
 //
-// One loop goroutine owns placement: which attachments there are, which link serves which, what
-// moves. Everybody else talks to it through an inbox that never blocks. Per node one goroutine
-// opens streams; per stream (a link) there is a sender, and a receiver, which hands deliveries
-// straight to the Targets through the handle registry, without the loop.
+// A single event loop owns placement. Other goroutines post operations to it without blocking. Each link has a sender and a receiver goroutine. The receiver delivers events directly to Targets, bypassing the loop.
 //
-// # States of an attachment
+// Locks are acquired in this order: Attachment.mu, the Target's locks, inbox.mu. The loop holds no lock when it calls a Target.
 //
-//	            place                 Attached
-//	[waiting] ────────▶ [subscribed] ──────────▶ [attached] ──better node──▶ [moving] ──┐
-//	    ▲                    │ link lost, OVERLOADED │   ▲                     │  Attached from the new one:
-//	    └────────────────────┴───────────────────────┘   └─────────────────────┴─ the old one is told to forget
+// # Attachment states
 //
-// Waiting or subscribed for longer than Config.Patience, NOT_FOUND (neither stream nor journal
-// holds what is needed to resume) and INVALID end it: Target.Lost.
+//	waiting ──Subscribe──▶ subscribed ──Attached──▶ attached ◀──▶ migrating
+//	   ▲                       │                       │
+//	   └───────────────────────┴───────────────────────┘ link down, or node overloaded
 //
-// A node that says it does not reach the bus is left, make before break, for one that does, and
-// gets no new seats meanwhile. While no node reaches the bus everybody stays: whichever comes back
-// goes on by itself.
-//
-// A node that has said that it lives and then says nothing for 1.5 s is frozen or out of reach: its
-// link is ended.
+// Migration is make-before-break: the old binding is removed after the new node confirms. An attachment is lost if it stays unattached for Config.AttachTimeout, or if its node drops it for any reason other than overload.
 //
 // # Positions
 //
-// An attachment remembers the last position delivered per stream, guarded by its mutex, which is
-// held while its Target takes the event: so two nodes that serve it for a moment cannot overtake
-// each other. A link remembers per partition how far the node has come (deliveries to anybody, and
-// watermarks). A handle that was resumed is behind that until the node's first watermark after
-// Attached, because its replay is going on; until then only its own deliveries count.
+// An attachment records the last position delivered in each stream. Its mutex is held during delivery, so two nodes cannot reorder events during a migration.
 //
-// A stream may hold an event twice, at two positions (see repeats); the second copy is dropped for
-// everybody. If the first was in a stream that was lost, the second is dropped only for those who
-// had come so far there.
-//
-// Lock order: an attachment's mutex, then whatever the Target locks, then the inbox. The loop holds
-// no lock when it calls a Target.
+// A link records its node's progress in each partition, from all deliveries and watermarks. An idle attachment resumes from there rather than from its own last event. The exception is a binding that is still replaying, which lasts until the first watermark after Attached.
 package live

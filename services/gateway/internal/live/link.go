@@ -10,59 +10,54 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
 
 const (
-	// maxCommands is how many commands one message carries, by contract.
+	// maxCommands is the fan-out API's limit on commands per message.
 	maxCommands = 1024
-	// maxCommandBytes bounds the commands of one message, unless a single one is larger: what a client
-	// may ask for fits a message, a thousand of them do not, and a message that is refused ends the
-	// link for everybody. It is more than rpc.BatchBytes, since who resumes in one message is replayed
-	// together.
+	// maxCommandBytes limits the size of a message with several commands, because an oversized message would break the link for all subscriptions. It exceeds rpc.BatchBytes because subscriptions that resume in the same message share a replay.
 	maxCommandBytes = 1 << 20
-	// maxQueued bounds the commands that wait for a node, besides those of subscriptions that are
-	// placed there all at once because they lost their node. A node that does not take them is as good
-	// as lost.
+	// maxQueued is the queue length at which a node is considered failed. Two more commands are allowed per binding, to absorb a mass failover.
 	maxQueued = 1 << 17
 )
 
 var (
-	errQueueFull = errors.New("node does not take commands")
-	errSilent    = errors.New("node says nothing")
-	errDrained   = errors.New("node has left and serves nobody here")
+	errQueueFull = errors.New("command queue is full")
+	errSilent    = errors.New("heartbeat timeout")
+	errDrained   = errors.New("node drained")
 )
 
-// link is one Attach stream to one node. seats is the loop's; everything below mu is guarded by it.
+// link is an Attach stream to one fan-out node.
 type link struct {
 	name   string
 	rpc    grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
 	cancel context.CancelCauseFunc
 	wake   chan struct{}
 
-	backlog *backlog // counts what is queued
+	backlog *backlog // shared by all links
 
 	// Owned by the loop.
 	seats   map[uint64]*seat
-	leaving bool // left the set of live nodes: gets no new seats, its old ones move
+	leaving bool // the node is shutting down
 
 	// Owned by the receiver.
 	run  run
-	mute bool // the loop has not been told of the link: nothing has come yet
-	away bool // what the loop was told of the node and the bus
+	mute bool // post opLinkUp when the first message arrives
+	away bool // last bus status posted to the loop
 
-	// heard is when something came last, in Unix nanoseconds; 0 while the node has not said that it
-	// says so all the time.
+	// heard is the time of the last message in Unix nanoseconds, or 0 before the first heartbeat.
 	heard atomic.Int64
 
 	mu    sync.Mutex
-	ended bool // nothing is sent any more
+	ended bool
 	queue []*fanoutv1.Command
 	items uint64 // received so far
 	parts map[uint32]*progress
 }
 
-// progress is how far a node has come in one partition on a link.
+// progress is a link's position in one partition.
 type progress struct {
 	done      cursor // everything up to here was received
 	watermark uint64 // item count at the last watermark
@@ -73,7 +68,7 @@ func (l *link) command(c *fanoutv1.Command) {
 	l.mu.Lock()
 	if l.ended {
 		l.mu.Unlock()
-		return // the loop is about to learn of it
+		return // opLinkDown is on its way
 	}
 	full := len(l.queue) >= maxQueued+2*len(l.seats)
 	if !full {
@@ -96,7 +91,7 @@ func (l *link) take() []*fanoutv1.Command {
 	l.mu.Lock()
 	next := l.queue[:min(len(l.queue), maxCommands)]
 	l.mu.Unlock()
-	// Sizes are computed without the lock: nobody else takes, and those who queue only append.
+	// No lock is needed to compute sizes: other goroutines only append.
 	n, bytes := 0, 0
 	for ; n < len(next); n++ {
 		size := proto.Size(next[n])
@@ -115,7 +110,7 @@ func (l *link) take() []*fanoutv1.Command {
 	return next[:n:n]
 }
 
-// end drops what is queued: the stream has ended.
+// end discards queued and future commands.
 func (l *link) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +118,7 @@ func (l *link) end() {
 	l.ended, l.queue = true, nil
 }
 
-// progress returns how far the node has come in a partition, and when it said so with a watermark.
+// progress returns the position in a partition and the item number of its last watermark.
 func (l *link) progress(partition uint32) (done cursor, watermark uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -141,7 +136,7 @@ func (l *link) count() uint64 {
 	return l.items
 }
 
-// advance notes progress in a partition; watermark is the item's number if it is one, else 0.
+// advance records progress in a partition. watermark is the item number of a watermark, or 0 for a delivery.
 func (l *link) advance(partition uint32, to cursor, watermark uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,12 +147,11 @@ func (l *link) advance(partition uint32, to cursor, watermark uint64) {
 	}
 	p.done.raise(to)
 	if watermark > 0 {
-		p.done, p.watermark = to, watermark // also back, as a stream from a backup goes
+		p.done, p.watermark = to, watermark // moves backward if the stream was restored from a backup
 	}
 }
 
-// standsAt notes where the node is in a partition, which is before what it has delivered if the
-// stream has gone back.
+// standsAt moves a partition's progress back to at. It has an effect only if the stream was restored from a backup.
 func (l *link) standsAt(partition uint32, at cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -171,7 +165,7 @@ func (l *link) send(ctx context.Context) error {
 	for {
 		for batch := l.take(); len(batch) > 0; batch = l.take() {
 			if err := l.rpc.Send(&fanoutv1.AttachRequest{Commands: batch}); err != nil {
-				<-ctx.Done() // the receiver learns why
+				<-ctx.Done() // Recv reports the actual error
 				return context.Cause(ctx)
 			}
 		}
@@ -183,7 +177,7 @@ func (l *link) send(ctx context.Context) error {
 	}
 }
 
-// receive handles what the node says until the stream ends.
+// receive processes the node's messages until the stream fails.
 func (l *link) receive(lv *Live) error {
 	for {
 		resp, err := l.rpc.Recv()
@@ -203,7 +197,7 @@ func (l *link) receive(lv *Live) error {
 				l.gather(lv, delivery)
 				continue
 			}
-			l.deliver(lv) // items take effect in their order
+			l.deliver(lv) // earlier deliveries must take effect first
 			switch it := item.GetItem().(type) {
 			case *fanoutv1.Item_Attached:
 				l.attached(lv, it.Attached, n)
@@ -225,8 +219,8 @@ func (l *link) attached(lv *Live, a *fanoutv1.Attached, item uint64) {
 		return
 	}
 	if a.GetPartition() != s.att.partition {
-		// The cluster must agree on the number of partitions, or positions mean nothing.
-		lv.tell(op{kind: opLost, seat: s, reason: invalidPartition})
+		// The node is configured with a different partition count, so its positions are unusable.
+		lv.tell(op{kind: opLost, seat: s, reason: fault.Invalid})
 		return
 	}
 	from := cursorOf(a.GetFrom())
@@ -237,8 +231,7 @@ func (l *link) attached(lv *Live, a *fanoutv1.Attached, item uint64) {
 	lv.tell(op{kind: opAttached, seat: s})
 }
 
-// bus takes what a node says at the beginning and then all the time: that it is there, and whether
-// it reaches the bus.
+// bus handles a heartbeat, which carries the state of the node's bus connection.
 func (l *link) bus(lv *Live, away bool) {
 	l.heard.Store(time.Now().UnixNano())
 	if away != l.away {
@@ -253,7 +246,7 @@ func (l *link) lost(lv *Live, lost *fanoutv1.Lost) {
 		if !ok || s.link != l {
 			continue
 		}
-		// Now, because the loop comes later, when the link may have gone on without this handle.
+		// Sync now: by the time the loop runs, the link may have advanced without this binding.
 		s.settle()
 		s.vacate()
 		lv.seats.Remove(handle)

@@ -16,30 +16,25 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-
-// Config is how attachments are kept.
+// Config configures a Live.
 type Config struct {
 	// Partitions is the number of partitions of the cluster.
 	Partitions uint32
-	// Patience is how long an attachment may be without a node before it is lost.
+	// Patience is how long an attachment may stay unattached before it is lost.
 	Patience time.Duration
-	// SettleTime is how long a node must have been linked before partitions move to it.
+	// SettleTime is how long a node must be connected before attachments migrate to it.
 	SettleTime time.Duration
-	// Spread says when a topic is served by several nodes.
+	// Spread sets the thresholds for serving one topic from several nodes.
 	Spread Spread
 }
 
-// invalidPartition is the reason for a node that counts partitions in another way.
-const invalidPartition = fault.Invalid
-
-// Live keeps attachments.
+// Live manages a gateway's attachments. It is safe for concurrent use.
 type Live struct {
-	cfg   Config
-	log   *slog.Logger
-	m     *metrics.Metrics
-	nodes *rpc.Peers
-	seats *hub.Registry[*seat]
-	// repeats are shared by the links.
+	cfg     Config
+	log     *slog.Logger
+	m       *metrics.Metrics
+	nodes   *rpc.Peers
+	seats   *hub.Registry[*seat]
 	repeats repeats
 
 	inbox   inbox
@@ -47,7 +42,7 @@ type Live struct {
 	book    book
 }
 
-// New returns a Live; Run makes it work. Attachments made before wait.
+// New returns a Live. Attachments are queued until Run is called.
 func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Live {
 	return &Live{
 		cfg: cfg, nodes: nodes, log: log, m: m,
@@ -57,12 +52,10 @@ func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Li
 	}
 }
 
-// Admit blocks while the loop, or a node, is far behind with what it was told. Who is about to
-// attach waits here first, so that clients that open and close subscriptions faster than nodes take
-// them are held back. The error is the cause of ctx's end.
+// Admit blocks while the event loop or a node has a large backlog, or until ctx is done. Call it before Attach to slow down clients that subscribe faster than the nodes can keep up.
 func (lv *Live) Admit(ctx context.Context) error { return lv.backlog.await(ctx) }
 
-// Attach begins to attach a spec and returns at once. The Target hears Attached, or Lost.
+// Attach starts attaching spec without blocking. The result is a call to the Target's Attached or Lost method.
 func (lv *Live) Attach(spec Spec) *Attachment {
 	a := &Attachment{spec: spec, partition: placement.Partition(spec.Community, spec.Channel, lv.cfg.Partitions)}
 	a.pack()
@@ -70,11 +63,9 @@ func (lv *Live) Attach(spec Spec) *Attachment {
 	return a
 }
 
-// Detach ends an attachment. An event being delivered at this moment may still reach the Target,
-// and a Lost may cross it. It never blocks and may be called from a Target's methods.
+// Detach ends an attachment asynchronously, so the Target may still receive calls shortly afterward. It never blocks and may be called from a Target's methods.
 func (lv *Live) Detach(a *Attachment) { lv.tell(op{kind: opDetach, att: a}) }
 
-// opKind is what the loop is told.
 type opKind uint8
 
 const (
@@ -88,7 +79,7 @@ const (
 	opBus
 )
 
-// op is one message to the loop; which fields are set depends on the kind.
+// op is a message to the event loop. Its kind determines which fields are set.
 type op struct {
 	kind    opKind
 	att     *Attachment
@@ -100,8 +91,7 @@ type op struct {
 	done    chan struct{} // closed by the loop when it has handled opLinkDown
 }
 
-// inbox is the way to the loop. It is not bounded by itself, because nobody who tells may wait: it
-// holds what those who passed Admit do at once, and one word for the end of each attachment.
+// inbox is the event loop's queue. It has no limit because posting must never block. Admit bounds it indirectly.
 type inbox struct {
 	mu     sync.Mutex
 	closed bool
@@ -136,15 +126,15 @@ func (in *inbox) take() []op {
 	return ops
 }
 
-// tick is how exactly patience and hold-offs are kept.
+// tick is the resolution of timeouts and backoffs.
 const tick = 100 * time.Millisecond
 
-// Run keeps links to all nodes and serves attachments until ctx ends.
+// Run connects to all fan-out nodes and runs the event loop until ctx is done.
 func (lv *Live) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { lv.nodes.Each(ctx, lv.serve) })
 	defer func() {
-		// The link goroutines still tell the loop that they are down; nobody listens any more.
+		// Release the link goroutines that are waiting for the loop to handle opLinkDown.
 		lv.inbox.mu.Lock()
 		lv.inbox.closed = true
 		ops := lv.inbox.ops
@@ -176,7 +166,7 @@ func (lv *Live) Run(ctx context.Context) {
 	}
 }
 
-// serve keeps a link to one node until it has left the set and serves nobody, or ctx ends.
+// serve keeps a link to n open until ctx is done, or until n has left and has no bindings.
 func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 	silent := false
 	rpc.Reconnect(ctx, left, func() (bool, error) {
@@ -184,13 +174,12 @@ func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 		silent = errors.Is(err, errSilent)
 		return errors.Is(err, errDrained), err
 	}, func(err error) {
-		lv.log.LogAttrs(ctx, slog.LevelWarn, "fan-out link broke",
+		lv.log.LogAttrs(ctx, slog.LevelWarn, "fan-out stream failed, reconnecting",
 			slog.String(telemetry.KeyPeer, n.Name), slog.Any(telemetry.KeyError, err))
 	})
 }
 
-// link opens one stream and uses it until it ends. When it returns, the loop has placed the seats
-// of the link elsewhere. A node that was silent gets nothing to serve before it has said something.
+// link opens a stream and runs it until it fails and the loop has reassigned its bindings. If the previous stream timed out, the new one gets no bindings until its first message arrives.
 func (lv *Live) link(ctx context.Context, n rpc.Peer, left <-chan struct{}, silent bool) error {
 	linkCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -220,8 +209,7 @@ func (lv *Live) link(ctx context.Context, n rpc.Peer, left <-chan struct{}, sile
 	wg.Wait()
 	l.end()
 	lv.m.Linked(ctx, -1)
-	// The receiver has returned: nothing is delivered through this link any more, and its progress is
-	// final.
+	// The receiver has returned, so the link's progress is final.
 	down := op{kind: opLinkDown, link: l, done: make(chan struct{})}
 	lv.tell(down)
 	<-down.done

@@ -11,23 +11,23 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// book is what the loop knows. Only the loop goroutine touches it.
+// book is owned by the event loop.
 type book struct {
 	links      map[string]*link    // usable, by node name
-	names      []string            // of those links that are to be chosen from, sorted
-	away       map[*link]time.Time // links to nodes without the bus, and since when
+	names      []string            // sorted names of the nodes that may get new bindings
+	away       map[*link]time.Time // when each link's node lost its bus connection
 	partitions map[uint32]map[*Attachment]struct{}
 	topics     map[topicKey]*topic
-	joined     uint64                   // attachments so far
-	measured   time.Time                // when topics were looked at last
-	ranks      map[uint32][]string      // names in the order of a partition, as far as was asked for
+	joined     uint64                   // last Attachment.number assigned
+	measured   time.Time                // when topic load was last sampled
+	ranks      map[uint32][]string      // cache of candidates in each partition's preference order
 	waiting    map[*Attachment]struct{} // not attached
 	moving     map[*Attachment]struct{} // next is set
-	moves      []uint32                 // partitions to look at, in turn
-	moveEnd    time.Time                // when the moves in hand are given up
-	settle     map[*link]time.Time      // links too young to be moved to
-	ticked     time.Time                // when the loop looked at the time last
-	awake      time.Time                // since when it has done so without a pause
+	moves      []uint32                 // partitions to rebalance
+	moveEnd    time.Time                // when the current migrations are abandoned
+	settle     map[*link]time.Time      // when each new link becomes a migration target
+	ticked     time.Time
+	awake      time.Time // end of this process's last stall
 }
 
 func newBook() book {
@@ -79,7 +79,7 @@ func (lv *Live) onAttach(a *Attachment) {
 	lv.place(a)
 }
 
-// await notes that a is not attached.
+// await marks a as unattached and starts its timeout.
 func (lv *Live) await(a *Attachment) {
 	if a.trouble.IsZero() {
 		a.trouble = time.Now()
@@ -87,21 +87,17 @@ func (lv *Live) await(a *Attachment) {
 	lv.book.waiting[a] = struct{}{}
 }
 
-// place puts a on the best node there is; without one it goes on waiting.
+// place binds a to the preferred node. If there is none, a keeps waiting.
 func (lv *Live) place(a *Attachment) {
-	if now := time.Now(); now.Before(a.holdOff) {
-		if l := lv.best(a, a.avoid); l != nil {
-			a.cur = lv.subscribe(a, l)
-		}
-		return
+	if !time.Now().Before(a.holdOff) {
+		a.avoid = nil
 	}
-	a.avoid = nil
-	if l := lv.best(a, nil); l != nil {
+	if l := lv.best(a, a.avoid); l != nil {
 		a.cur = lv.subscribe(a, l)
 	}
 }
 
-// subscribe gives a a seat on l, resuming if it was attached before.
+// subscribe creates a binding on l. It resumes from a's last position if a was attached before.
 func (lv *Live) subscribe(a *Attachment, l *link) *seat {
 	s := &seat{att: a, link: l, resumed: a.served}
 	cmd := a.command()
@@ -117,7 +113,7 @@ func (lv *Live) subscribe(a *Attachment, l *link) *seat {
 	return s
 }
 
-// leave gives a seat up.
+// leave removes a binding and unsubscribes it from its node.
 func (lv *Live) leave(s *seat) {
 	lv.seats.Remove(s.handle)
 	if _, ok := s.link.seats[s.handle]; !ok {
@@ -130,14 +126,14 @@ func (lv *Live) leave(s *seat) {
 	lv.endIfDrained(s.link)
 }
 
-// endIfDrained ends the link to a node that has left once nobody is served through it.
+// endIfDrained closes the link to a departing node once it has no bindings.
 func (lv *Live) endIfDrained(l *link) {
 	if l.leaving && len(l.seats) == 0 {
 		l.cancel(errDrained)
 	}
 }
 
-// forget takes a out of the books.
+// forget removes a and its bindings. It is idempotent.
 func (lv *Live) forget(a *Attachment) {
 	if !a.known {
 		return
@@ -160,7 +156,7 @@ func (lv *Live) forget(a *Attachment) {
 	lv.moved(a)
 }
 
-// lose ends a and tells its Target.
+// lose removes a and notifies its Target.
 func (lv *Live) lose(a *Attachment, reason fault.Reason) {
 	lv.forget(a)
 	a.spec.Target.Lost(reason)
@@ -187,7 +183,7 @@ func (lv *Live) onAttached(s *seat) {
 	}
 }
 
-// Hold-off of a node that refused an attachment because it is overloaded.
+// Backoff after an overloaded node rejects an attachment.
 const (
 	firstHoldOff = 100 * time.Millisecond
 	lastHoldOff  = 2 * time.Second
@@ -205,7 +201,7 @@ func (lv *Live) onLost(ctx context.Context, s *seat, reason fault.Reason, messag
 		slog.String(telemetry.KeyPeer, s.link.name), slog.String(telemetry.KeyReason, reason.String()),
 		slog.String("message", message))
 	if s == a.next {
-		// A move that fails does no harm: a stays where it is.
+		// A failed migration leaves the current binding in place.
 		a.next = nil
 		lv.moved(a)
 		if a.cur == nil {
@@ -218,7 +214,7 @@ func (lv *Live) onLost(ctx context.Context, s *seat, reason fault.Reason, messag
 	case fault.Overloaded:
 		lv.m.Resumed(ctx, metrics.OutcomeOverloaded, 1)
 		if a.next != nil {
-			lv.await(a) // the move goes on and is what saves it
+			lv.await(a) // the pending migration will reattach it
 			return
 		}
 		lv.retry(a, s.link)
@@ -227,14 +223,13 @@ func (lv *Live) onLost(ctx context.Context, s *seat, reason fault.Reason, messag
 	}
 }
 
-// retry places a again after a node refused it: elsewhere at once, there only after a hold-off.
+// retry handles a rejection by an overloaded node.
 func (lv *Live) retry(a *Attachment, refused *link) {
 	wait := min(firstHoldOff<<min(a.attempts, 10), lastHoldOff)
 	a.attempts++
 	a.avoid, a.holdOff = refused, time.Now().Add(wait)
 	lv.await(a)
-	// A second refusal in a row waits for the hold-off wherever it came from, so that a does not
-	// bounce between nodes that are all full.
+	// Try another node immediately, but only once, so that a does not bounce between full nodes.
 	if a.attempts <= 1 {
 		lv.place(a)
 	}
@@ -242,7 +237,7 @@ func (lv *Live) retry(a *Attachment, refused *link) {
 
 func (lv *Live) onLinkUp(l *link) {
 	if l.leaving {
-		return // it left before it had said anything
+		return // the node left before sending its first message
 	}
 	lv.book.links[l.name] = l
 	lv.rename()
@@ -254,7 +249,7 @@ func (lv *Live) onLinkUp(l *link) {
 	}
 }
 
-// drop takes l out of the links that may get seats.
+// drop excludes l from placement.
 func (lv *Live) drop(l *link) {
 	delete(lv.book.settle, l)
 	delete(lv.book.away, l)
@@ -264,7 +259,7 @@ func (lv *Live) drop(l *link) {
 	}
 }
 
-// onLinkLeaving moves what l serves while it still serves it.
+// onLinkLeaving starts migrating attachments off a node that is shutting down.
 func (lv *Live) onLinkLeaving(l *link) {
 	l.leaving = true
 	lv.drop(l)
@@ -298,7 +293,7 @@ func (lv *Live) onLinkDown(ctx context.Context, l *link) {
 	}
 	if resumed > 0 {
 		lv.m.Resumed(ctx, metrics.OutcomeNodeLost, resumed)
-		lv.log.LogAttrs(ctx, slog.LevelInfo, "resuming attachments elsewhere",
+		lv.log.LogAttrs(ctx, slog.LevelInfo, "resuming subscriptions after losing a fan-out node",
 			slog.String(telemetry.KeyPeer, l.name), slog.Int64("attachments", resumed))
 	}
 }
@@ -325,9 +320,9 @@ func (lv *Live) onTick(ctx context.Context, now time.Time) {
 	}
 }
 
-// abandonMoves leaves where they are those whose new node does not answer.
+// abandonMoves cancels the migrations that have not been confirmed.
 func (lv *Live) abandonMoves(ctx context.Context) {
-	lv.log.LogAttrs(ctx, slog.LevelWarn, "moves are not answered", slog.Int("attachments", len(lv.book.moving)))
+	lv.log.LogAttrs(ctx, slog.LevelWarn, "subscription migration timed out", slog.Int("attachments", len(lv.book.moving)))
 	for a := range lv.book.moving {
 		lv.leave(a.next)
 		a.next = nil
@@ -335,7 +330,7 @@ func (lv *Live) abandonMoves(ctx context.Context) {
 	}
 }
 
-// reviewAll has every partition looked at, for attachments that are not on their best node.
+// reviewAll queues every partition for rebalancing.
 func (lv *Live) reviewAll() {
 	lv.book.moves = lv.book.moves[:0]
 	for p := range lv.book.partitions {
@@ -343,14 +338,12 @@ func (lv *Live) reviewAll() {
 	}
 }
 
-// moveTimeout is how long a node may take to answer the moves of one partition.
+// moveTimeout is how long a node may take to confirm one partition's migrations.
 const moveTimeout = 5 * time.Second
 
-// moved notes that a no longer moves.
 func (lv *Live) moved(a *Attachment) { delete(lv.book.moving, a) }
 
-// move begins the moves of the next partition once those of the one before are done: make before
-// break, and never more than one partition's worth of replays at a time.
+// move migrates attachments that are not on their preferred node. It handles one partition at a time to limit concurrent replays.
 func (lv *Live) move(ctx context.Context) {
 	var begun int64
 	for len(lv.book.moving) == 0 && len(lv.book.moves) > 0 {
@@ -365,7 +358,7 @@ func (lv *Live) move(ctx context.Context) {
 				continue
 			}
 			if _, young := lv.book.settle[to]; young {
-				continue // looked at again when it has settled
+				continue // reconsidered after the warmup
 			}
 			a.cur.settle()
 			a.next = lv.subscribe(a, to)

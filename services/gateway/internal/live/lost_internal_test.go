@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// tally is a Target that notes the numbers of its events.
+// tally is a Target that records its events, each of which is one byte.
 type tally struct {
 	Target
 	got []byte
@@ -33,8 +33,7 @@ type streamed struct {
 	journaled bool
 }
 
-// drawStreams makes incarnations of a stream. What one had is in the journal, or in the next one
-// again, or both.
+// drawStreams generates the contents of successive epochs. Each event of a lost epoch is recoverable from Postgres, republished in the next epoch, or both.
 func drawStreams(t *rapid.T) (incarnations [][]streamed, all []byte) {
 	var again []byte
 	for epoch := range uint64(rapid.IntRange(2, rememberedEpochs+1).Draw(t, "incarnations")) {
@@ -56,9 +55,8 @@ func drawStreams(t *rapid.T) (incarnations [][]streamed, all []byte) {
 	return incarnations, all
 }
 
-// Subscriptions of one gateway have come to different places when a stream is lost, and catch up at
-// different times.
-func TestExactlyOnceOverLostStreams(t *testing.T) {
+// Attachments are at different positions when a stream is lost, and catch up in any interleaving.
+func TestDeliver_ExactlyOnceAcrossLostStreams(t *testing.T) {
 	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
 	rapid.Check(t, func(t *rapid.T) {
@@ -73,7 +71,7 @@ func TestExactlyOnceOverLostStreams(t *testing.T) {
 			for i, stream := range incarnations {
 				had := len(stream)
 				if i < len(incarnations)-1 {
-					had = rapid.IntRange(0, had).Draw(t, "had")
+					had = rapid.IntRange(0, had).Draw(t, "received")
 				}
 				for j, s := range stream {
 					if j < had || s.journaled {
@@ -87,7 +85,7 @@ func TestExactlyOnceOverLostStreams(t *testing.T) {
 			scripts = append(scripts, script)
 		}
 		for len(scripts) > 0 {
-			i := rapid.IntRange(0, len(scripts)-1).Draw(t, "whose turn")
+			i := rapid.IntRange(0, len(scripts)-1).Draw(t, "next attachment")
 			if len(scripts[i]) == 0 {
 				scripts = slices.Delete(scripts, i, i+1)
 				continue
@@ -102,7 +100,7 @@ func TestExactlyOnceOverLostStreams(t *testing.T) {
 	})
 }
 
-// seated is an attachment that a node has just answered.
+// seated returns a binding that its node has just confirmed.
 func seated(lv *Live, l *link, from cursor) *seat {
 	s := &seat{att: &Attachment{}, link: l}
 	s.handle = lv.seats.Add(s)
@@ -110,8 +108,8 @@ func seated(lv *Live, l *link, from cursor) *seat {
 	return s
 }
 
-// The loop may begin to move an attachment before it hears that its seat is lost.
-func TestALostSeatDoesNotGoOnWithItsLink(t *testing.T) {
+// The loop can start a migration before it learns that the node dropped the binding.
+func TestSyncPosition_IgnoresProgressAfterBindingIsLost(t *testing.T) {
 	lv, l := New(Config{Partitions: 1}, nil, nil, nil), &link{parts: map[uint32]*progress{}}
 	s := seated(lv, l, cursor{events: {epoch: 1, sequence: 1}})
 	had := cursor{events: {epoch: 1, sequence: 2}}
@@ -122,8 +120,7 @@ func TestALostSeatDoesNotGoOnWithItsLink(t *testing.T) {
 	require.Equal(t, had, s.att.last)
 }
 
-// NATS has been given a backup: what the link has had before says nothing of who subscribes now.
-func TestALinkGoesBackWithItsStream(t *testing.T) {
+func TestSyncPosition_FollowsStreamRestoredFromBackup(t *testing.T) {
 	before, back := cursor{events: {epoch: 2, sequence: 9}}, cursor{events: {epoch: 1, sequence: 3}}
 	lv, l := New(Config{Partitions: 1}, nil, nil, nil), &link{parts: map[uint32]*progress{}}
 	l.advance(0, before, 0)
@@ -134,5 +131,5 @@ func TestALinkGoesBackWithItsStream(t *testing.T) {
 	l.advance(0, before, 0)
 	l.advance(0, back, l.count())
 	s.settle()
-	require.Equal(t, back, s.att.last, "by a watermark")
+	require.Equal(t, back, s.att.last, "a watermark must also rewind the link")
 }

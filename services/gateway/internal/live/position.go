@@ -6,8 +6,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// position is a place in a stream; the zero value is before everything. Epochs are creation times,
-// so a later incarnation of a stream comes after every position of an earlier one.
+// position identifies an event in a stream. The zero value precedes all events. The epoch is the stream's creation time, so positions keep increasing when a stream is lost and recreated.
 type position struct {
 	epoch, sequence uint64
 	index           uint32
@@ -25,22 +24,20 @@ func (p position) proto() *commonv1.Position {
 	return &commonv1.Position{Epoch: p.epoch, Sequence: p.sequence, Index: p.index}
 }
 
-// The streams as indexes of a cursor.
+// Indexes into a cursor.
 const (
 	events = iota
 	ephemeral
 	streams
 )
 
-// streamIndex returns the index of a stream, false for one we do not know.
+// streamIndex returns the cursor index of s, or false if s is unknown.
 func streamIndex(s commonv1.Stream) (int, bool) {
 	switch s {
 	case commonv1.Stream_STREAM_EVENTS:
 		return events, true
 	case commonv1.Stream_STREAM_EPHEMERAL:
 		return ephemeral, true
-	case commonv1.Stream_STREAM_UNSPECIFIED:
-		return 0, false
 	default:
 		return 0, false
 	}
@@ -57,7 +54,7 @@ func (c cursor) proto() *commonv1.Cursor {
 	return &commonv1.Cursor{Events: c[events].proto(), Ephemeral: c[ephemeral].proto()}
 }
 
-// raise moves each position up to that of d if it is later.
+// raise sets c to the elementwise maximum of c and d.
 func (c *cursor) raise(d cursor) {
 	for i := range c {
 		if d[i].compare(c[i]) > 0 {
@@ -66,7 +63,7 @@ func (c *cursor) raise(d cursor) {
 	}
 }
 
-// lower moves each position back to that of d if it is earlier.
+// lower sets c to the elementwise minimum of c and d.
 func (c *cursor) lower(d cursor) {
 	for i := range c {
 		if d[i].compare(c[i]) < 0 {

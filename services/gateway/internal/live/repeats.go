@@ -5,34 +5,29 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/apiary-relay/apiary/pkg/recent"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
 const (
-	// rememberedEvents is how many events of a partition and source are remembered: what may come
-	// again is the last few commits of a replica of ingest that has died, or the last few before a
-	// stream was lost.
+	// rememberedEvents is the cache size per partition and source. It must cover the last few commits before an ingest replica crashes or a stream is lost.
 	rememberedEvents = 4096
-	// rememberedEpochs is of how many lost incarnations of the stream something is remembered.
+	// rememberedEpochs is the number of lost epochs that are tracked.
 	rememberedEpochs = 3
 )
 
-// eventKey names an event; an id is one event's only inside a community. A reminder comes once more
-// when it is due, which is no repeat.
+// eventKey identifies a delivery. dueAt distinguishes a reminder's second delivery, when it is due, from a duplicate.
 type eventKey struct {
 	community int64
 	id        [32]byte
 	dueAt     int64
 }
 
-// repeats remembers where each partition's last events were first delivered, by whatever node. A
-// stream may hold an event twice: an ephemeral one whose replica died before it answered was sent
-// again, and the outbox may publish after the stream has forgotten the message id. Each node drops
-// the second copy of what it has seen, but a node that took over in between has not seen the first
-// one. And what was published just before a stream was lost is published again in the next one, for
-// those who have missed it (ADR 0023). Safe for concurrent use.
+// repeats records the first position of each partition's recent events. It is safe for concurrent use.
+//
+// A stream can contain an event twice: after a gateway resubmits an ephemeral event, after the outbox republishes beyond JetStream's deduplication window, or after a lost stream is recreated. Fan-out nodes drop duplicates too, but a node that took over between the copies has seen only the second.
 type repeats struct {
-	// seed makes the 64 bits by which an event is remembered; nobody outside can make two the same.
+	// Keys are stored as 64-bit hashes. The random seed prevents deliberate collisions.
 	seed       maphash.Seed
 	partitions []partitionRepeats
 }
@@ -40,27 +35,24 @@ type repeats struct {
 type partitionRepeats struct {
 	mu        sync.Mutex
 	ephemeral memory
-	committed []*memory // one for each source, in the order in which they turned up
+	committed []*memory // oldest first
 }
 
-// memory is the last events of one source: an incarnation of a stream, or what was recovered of it.
+// memory holds the recent events of one epoch, from either the stream or recovery.
 type memory struct {
 	epoch     uint64
 	recovered bool
 
-	first map[uint64]position
-	ring  []uint64 // in order of arrival; full once it has rememberedEvents
-	next  int      // the slot to overwrite when full
+	first *recent.Map[uint64, position] // allocated on first use
 }
 
 func newRepeats(partitions uint32) repeats {
 	return repeats{seed: maphash.MakeSeed(), partitions: make([]partitionRepeats, partitions)}
 }
 
-// note notes that an event is delivered at p. repeat says that it is a copy of one that everybody
-// gets. The earliest copy never is, however late it comes: somebody who is brought up to date gets
-// just that one. Otherwise earlier is where it was in streams that were lost since, in which some
-// have come so far and others have not.
+// note records a delivery at p and reports whether it is a duplicate for all attachments. The copy with the lowest position never is, even if a replay delivers it last.
+//
+// earlier lists the event's positions in lost epochs. It is a duplicate only for attachments that had reached one of them.
 func (r repeats) note(from origin, h *commonv1.Header, p position) (repeat bool, earlier []position) {
 	if from.partition >= uint32(len(r.partitions)) || len(h.GetId()) != len(eventKey{}.id) {
 		return false, nil
@@ -78,14 +70,14 @@ func (r repeats) note(from origin, h *commonv1.Header, p position) (repeat bool,
 		if m == own {
 			continue
 		}
-		if first, known := m.first[key]; known && first.compare(p) < 0 {
+		if first, known := m.first.Get(key); known && first.compare(p) < 0 {
 			repeat, earlier = repeat || m.recovered, append(earlier, first)
 		}
 	}
 	return repeat, earlier
 }
 
-// source returns the memory of a source of committed events. Called with mu held.
+// source returns or creates a cache for committed events. The caller holds mu.
 func (r *partitionRepeats) source(epoch uint64, recovered bool) *memory {
 	for _, m := range r.committed {
 		if m.epoch == epoch && m.recovered == recovered {
@@ -101,23 +93,12 @@ func (r *partitionRepeats) source(epoch uint64, recovered bool) *memory {
 }
 
 func (m *memory) isRepeat(key uint64, p position) bool {
-	first, known := m.first[key]
-	switch {
-	case known && p.compare(first) > 0:
+	if m.first == nil {
+		m.first = recent.New[uint64, position](rememberedEvents)
+	}
+	if first, ok := m.first.Get(key); ok && p.compare(first) > 0 {
 		return true
-	case known:
-		m.first[key] = p
-		return false
-	case m.first == nil:
-		m.first = make(map[uint64]position)
 	}
-	if len(m.ring) < rememberedEvents {
-		m.ring = append(m.ring, key)
-	} else {
-		delete(m.first, m.ring[m.next])
-		m.ring[m.next] = key
-		m.next = (m.next + 1) % len(m.ring)
-	}
-	m.first[key] = p
+	m.first.Set(key, p)
 	return false
 }

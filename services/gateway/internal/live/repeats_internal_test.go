@@ -20,38 +20,37 @@ func (r repeats) isRepeat(partition uint32, h *commonv1.Header, p position) bool
 	return repeat
 }
 
-func TestRepeatsAreLaterCopies(t *testing.T) {
+func TestDedup_ReportsOnlyLaterCopies(t *testing.T) {
 	r := newRepeats(2)
 	at := func(sequence uint64, index uint32) position {
 		return position{epoch: 1, sequence: sequence, index: index}
 	}
 	require.False(t, r.isRepeat(0, header(1, 1), at(5, 3)))
-	require.False(t, r.isRepeat(0, header(1, 1), at(5, 3)), "for other handles")
+	require.False(t, r.isRepeat(0, header(1, 1), at(5, 3)), "same position")
 	require.True(t, r.isRepeat(0, header(1, 1), at(5, 4)))
-	require.False(t, r.isRepeat(0, header(1, 1), at(4, 9)), "there was one before")
+	require.False(t, r.isRepeat(0, header(1, 1), at(4, 9)), "earlier position")
 	require.True(t, r.isRepeat(0, header(1, 1), at(5, 3)))
-	require.True(t, r.isRepeat(0, header(1, 1), position{epoch: 2, sequence: 1}), "in the stream that was made anew")
+	require.True(t, r.isRepeat(0, header(1, 1), position{epoch: 2, sequence: 1}), "later epoch")
 
 	due := header(1, 1)
 	due.DueAt = 7
-	require.False(t, r.isRepeat(0, due, at(6, 0)), "a reminder whose time has come")
+	require.False(t, r.isRepeat(0, due, at(6, 0)), "due reminder")
 	require.True(t, r.isRepeat(0, due, at(6, 1)))
-	require.False(t, r.isRepeat(0, header(2, 1), at(6, 0)), "another community's")
-	require.False(t, r.isRepeat(1, header(1, 1), at(6, 0)), "on another topic")
+	require.False(t, r.isRepeat(0, header(2, 1), at(6, 0)), "different community")
+	require.False(t, r.isRepeat(1, header(1, 1), at(6, 0)), "different partition")
 	require.False(t, r.isRepeat(2, header(1, 1), at(6, 0)), "no such partition")
 	require.False(t, r.isRepeat(0, &commonv1.Header{}, at(6, 0)))
-	require.False(t, r.isRepeat(0, &commonv1.Header{}, at(7, 0)), "without an id nothing is known")
+	require.False(t, r.isRepeat(0, &commonv1.Header{}, at(7, 0)), "missing ID")
 }
 
-func TestRepeatsAreBounded(t *testing.T) {
+func TestDedup_IsBounded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newRepeats(1)
-		n := rapid.IntRange(0, 3*rememberedEvents).Draw(t, "events")
+		n := rapid.IntRange(1, 3*rememberedEvents).Draw(t, "events")
 		for i := range n {
 			require.False(t, r.isRepeat(0, header(1, i), position{epoch: 1, sequence: uint64(i)}))
 		}
-		require.Len(t, r.partitions[0].ephemeral.first, min(n, rememberedEvents))
-		require.Len(t, r.partitions[0].ephemeral.ring, min(n, rememberedEvents))
+		require.Equal(t, min(n, rememberedEvents), r.partitions[0].ephemeral.first.Len())
 		for i := max(0, n-rememberedEvents); i < n; i++ {
 			require.True(t, r.isRepeat(0, header(1, i), position{epoch: 1, sequence: uint64(n)}))
 		}

@@ -9,39 +9,36 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 )
 
-// origin is where a delivery comes from.
+// origin identifies the source of a delivery.
 type origin struct {
 	partition uint32
 	stream    int
-	recovered bool // from the journal of a stream that was lost
+	recovered bool // read from Postgres after the stream was lost
 }
 
-// run is deliveries of one message that follow each other, are of one origin and epoch, and name
-// the same handles: each subscription gets all of them at once. It never outlives the message, so
-// nothing waits for company. Owned by the receiver of a link.
+// run collects consecutive deliveries that have the same origin, epoch and handles. It is flushed at the end of every message, so batching adds no latency.
 type run struct {
 	origin
 	handles   []uint64
 	positions []position // of the events, ascending
 	events    []*hub.Event
-	at        position   // of the last delivery, which may be a repeat and no event
-	earlier   []position // where the event, which is alone then, was in streams that were lost
-	repeats   int64      // handles of deliveries that are repeats
+	at        position   // of the last delivery, including duplicates
+	earlier   []position // the event's positions in lost epochs; if set, the batch has one event
+	repeats   int64      // skipped deliveries, counted per handle
 	items     int64      // deliveries
 }
 
-// takes reports whether a delivery continues the run. A broken build goes wrong event by event.
+// takes reports whether d can join the batch. Failpoint builds do not batch because failpoints act on single events.
 func (r *run) takes(d *fanoutv1.Delivery, from origin, at position) bool {
 	return r.items > 0 && !failpoint.Enabled && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch &&
-		at.compare(r.at) > 0 &&
-		slices.Equal(r.handles, d.GetHandles())
+		at.compare(r.at) > 0 && slices.Equal(r.handles, d.GetHandles())
 }
 
-// gather adds a delivery to the run in hand, or to a new one once that has been delivered.
+// gather adds d to the pending batch, flushing that first if d cannot join it.
 func (l *link) gather(lv *Live, d *fanoutv1.Delivery) {
 	stream, ok := streamIndex(d.GetStream())
 	if !ok || d.GetEnvelope() == nil {
-		return // a newer node's stream; this gateway has asked for none of it
+		return // a stream that only newer versions know
 	}
 	at := positionOf(d.GetPosition())
 	r := &l.run
@@ -61,7 +58,7 @@ func (l *link) gather(lv *Live, d *fanoutv1.Delivery) {
 	r.events = append(r.events, hub.NewEvent(d.GetEnvelope()))
 }
 
-// deliver delivers the run in hand, if there is one.
+// deliver delivers the pending batch, if any.
 func (l *link) deliver(lv *Live) {
 	r := l.run
 	if r.items == 0 {
@@ -75,7 +72,7 @@ func (l *link) deliver(lv *Live) {
 		for _, handle := range r.handles {
 			s, ok := lv.seats.Get(handle)
 			if !ok || s.link != l {
-				continue // forgotten meanwhile
+				continue // already unsubscribed
 			}
 			if failpoint.Enabled && failpoint.Drops(r.events[0].Raw()) {
 				continue
@@ -95,10 +92,10 @@ func (l *link) deliver(lv *Live) {
 		}
 	}
 	if of != nil {
-		of.delivered.Add(fresh) // all are of one topic, but for what is of the channel and of the community
+		of.delivered.Add(fresh) // approximate for channel state, which has two topics
 	}
 	var to cursor
-	if !r.recovered { // which says nothing of what was before it
+	if !r.recovered { // recovered events can have gaps, so they are not progress
 		to[r.stream] = r.at
 	}
 	l.advance(r.partition, to, 0)

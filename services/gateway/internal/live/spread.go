@@ -11,43 +11,38 @@ import (
 )
 
 const (
-	// measureEvery is the time between two looks at how hot topics are.
+	// measureEvery is the time between samples of topic load.
 	measureEvery = time.Second
-	// calmMeasures is how many looks in a row must find that fewer nodes would do, with as much again
-	// to spare, before a topic goes back to them: moving costs a replay.
+	// calmMeasures is the number of consecutive low samples before a topic shrinks to fewer nodes. The hysteresis avoids needless replays.
 	calmMeasures = 30
 )
 
-// Spread says when a topic is too much for one fan-out node.
+// Spread limits the load that one gateway puts on one fan-out node for one topic. A topic above either limit is spread over more nodes. Zero means no limit.
 type Spread struct {
-	// Subscriptions is how many attachments of this gateway to one topic a node is given; 0 is no
-	// limit.
+	// Subscriptions is the maximum number of attachments.
 	Subscriptions int
-	// Deliveries is how many deliveries a second to them; 0 is no limit.
+	// Deliveries is the maximum number of deliveries per second.
 	Deliveries int
 }
 
-// topicKey names a topic.
 type topicKey struct {
 	community int64
 	channel   string
 }
 
-// topic is what this gateway's attachments to one topic have in common: how many there are, how
-// much comes, and over how many nodes they are spread. Gateways need not agree on that: any node
-// can serve any partition.
+// topic tracks this gateway's load on one topic. Gateways need not agree on its width, because any node can serve any partition.
 type topic struct {
-	// delivered counts deliveries; receivers add to it.
+	// delivered is incremented by the links' receivers.
 	delivered atomic.Int64
 
 	// Owned by the loop.
 	attachments int
-	counted     int64 // of delivered, at the last look
-	width       int   // nodes, at least 1
-	calm        int   // looks in a row that found that fewer would do
+	counted     int64 // value of delivered at the last sample
+	width       int   // number of nodes, at least 1
+	calm        int   // consecutive samples in which twice the load would fit on fewer nodes
 }
 
-// needs is how many nodes some attachments with some deliveries a second need.
+// needs returns the number of nodes for a load. rate is in deliveries per second.
 func (s Spread) needs(attachments, rate int) int {
 	nodes := 1
 	if s.Subscriptions > 0 {
@@ -59,8 +54,7 @@ func (s Spread) needs(attachments, rate int) int {
 	return nodes
 }
 
-// measure takes what a look at a topic has found and reports whether its width has changed. It
-// grows at once and shrinks when it has been calm for long.
+// measure applies a sample and reports whether the width changed.
 func (t *topic) measure(s Spread, rate, nodes int) bool {
 	if needs := min(s.needs(t.attachments, rate), nodes); needs > t.width {
 		t.width, t.calm = needs, 0
@@ -78,7 +72,7 @@ func (t *topic) measure(s Spread, rate, nodes int) bool {
 	return true
 }
 
-// join counts an attachment to its topic and numbers it.
+// join adds a to its topic and assigns its number.
 func (lv *Live) join(a *Attachment) {
 	key := topicKey{a.spec.Community, a.spec.Channel}
 	t := lv.book.topics[key]
@@ -91,15 +85,13 @@ func (lv *Live) join(a *Attachment) {
 	a.topic, a.number = t, lv.book.joined
 }
 
-// part is the opposite of join.
 func (lv *Live) part(a *Attachment) {
 	if a.topic.attachments--; a.topic.attachments == 0 {
 		delete(lv.book.topics, topicKey{a.spec.Community, a.spec.Channel})
 	}
 }
 
-// measure looks at all topics, when it is time, and has those looked through whose attachments
-// belong elsewhere.
+// measure samples all topics once per interval and queues the resized ones for rebalancing.
 func (lv *Live) measure(ctx context.Context, now time.Time) {
 	passed := now.Sub(lv.book.measured)
 	if passed < measureEvery {
@@ -113,7 +105,7 @@ func (lv *Live) measure(ctx context.Context, now time.Time) {
 		if !t.measure(lv.cfg.Spread, rate, len(lv.book.names)) {
 			continue
 		}
-		lv.log.LogAttrs(ctx, slog.LevelInfo, "topic is spread over fan-out nodes", slog.Int("nodes", t.width),
+		lv.log.LogAttrs(ctx, slog.LevelInfo, "changed the number of fan-out nodes for a topic", slog.Int("nodes", t.width),
 			slog.Int("attachments", t.attachments), slog.Int("deliveries_per_second", rate))
 		p := placement.Partition(key.community, key.channel, lv.cfg.Partitions)
 		if !slices.Contains(lv.book.moves, p) {
@@ -122,9 +114,7 @@ func (lv *Live) measure(ctx context.Context, now time.Time) {
 	}
 }
 
-// best returns the link to the node that is to serve an attachment, other than avoid; nil if there
-// is none. That is the first of its partition's rank, or one of the first few when its topic is
-// spread, always the same for an attachment.
+// best returns the preferred link for a other than avoid, or nil. A topic's attachments are divided deterministically among the top width nodes of its partition's ranking.
 func (lv *Live) best(a *Attachment, avoid *link) *link {
 	names := lv.book.names
 	if a.topic.width <= 1 && (avoid == nil || lv.book.links[avoid.name] != avoid) {
@@ -147,7 +137,7 @@ func (lv *Live) best(a *Attachment, avoid *link) *link {
 	return nil
 }
 
-// rank returns the nodes to choose from in a partition's order.
+// rank returns the candidates in a partition's rendezvous hashing order.
 func (lv *Live) rank(partition uint32) []string {
 	rank, ok := lv.book.ranks[partition]
 	if !ok {

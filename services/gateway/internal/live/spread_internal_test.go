@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNeeds(t *testing.T) {
+func TestSpread_NodesNeeded(t *testing.T) {
 	t.Parallel()
 	s := Spread{Subscriptions: 100, Deliveries: 1000}
 	for _, c := range []struct{ attachments, rate, want int }{
@@ -19,9 +19,7 @@ func TestNeeds(t *testing.T) {
 	require.Equal(t, 1, Spread{}.needs(1_000_000, 1_000_000), "no limits")
 }
 
-// A topic is spread at once by what it needs, over as many nodes as there are, and is taken
-// together again only when it has been calm for long.
-func TestATopicIsSpreadAtOnceAndTakenTogetherSlowly(t *testing.T) {
+func TestTopic_GrowsImmediatelyAndShrinksSlowly(t *testing.T) {
 	t.Parallel()
 	s := Spread{Deliveries: 1000}
 	x := &topic{width: 1, attachments: 10}
@@ -29,14 +27,14 @@ func TestATopicIsSpreadAtOnceAndTakenTogetherSlowly(t *testing.T) {
 	require.True(t, x.measure(s, 3500, 8))
 	require.Equal(t, 4, x.width)
 	require.True(t, x.measure(s, 20_000, 8))
-	require.Equal(t, 8, x.width, "no more than there are")
+	require.Equal(t, 8, x.width, "width is capped at the node count")
 	for range 10 * calmMeasures {
-		require.False(t, x.measure(s, 4000, 8), "twice as much would need all of them")
+		require.False(t, x.measure(s, 4000, 8), "twice this load needs all nodes")
 	}
 	for range calmMeasures - 1 {
 		require.False(t, x.measure(s, 1000, 8))
 	}
-	require.False(t, x.measure(s, 7000, 8), "it was not calm for long enough")
+	require.False(t, x.measure(s, 7000, 8), "a high sample restarts the count")
 	for range calmMeasures - 1 {
 		require.False(t, x.measure(s, 400, 8))
 	}
@@ -44,9 +42,7 @@ func TestATopicIsSpreadAtOnceAndTakenTogetherSlowly(t *testing.T) {
 	require.Equal(t, 1, x.width)
 }
 
-// Attachments of a spread topic go to the first nodes of the rank in equal parts, each always to
-// the same.
-func TestSpreadAttachmentsGoByTheRank(t *testing.T) {
+func TestPreferredLink_SpreadsEvenlyOverTopNodes(t *testing.T) {
 	t.Parallel()
 	lv := New(Config{Partitions: 1}, nil, slog.New(slog.DiscardHandler), nil)
 	for n := range 5 {
@@ -69,7 +65,7 @@ func TestSpreadAttachmentsGoByTheRank(t *testing.T) {
 	}
 	require.Equal(t, map[string]int{rank[0]: 100, rank[1]: 100, rank[2]: 100}, count)
 	first.topic.width = 9
-	require.NotNil(t, lv.best(first, nil), "more than there are")
+	require.NotNil(t, lv.best(first, nil), "width exceeds the node count")
 	for range 300 {
 		lv.part(first)
 	}

@@ -1,9 +1,5 @@
-// Package metrics holds the gateway's instruments: one struct, built once from the injected meter
-// and handed to every internal package.
-//
-// It owns names, units, buckets and attribute sets; every label value comes from a closed set, and
-// attribute sets are built here, not per call. Instruments are safe for concurrent use. Hot paths
-// count locally and add once per batch.
+// Package metrics defines the gateway's metrics. Label values come from fixed sets, and their
+// attribute sets are precomputed to keep allocations off hot paths.
 package metrics
 
 import (
@@ -21,7 +17,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// Metrics are the instruments of one gateway.
+// Metrics records the metrics of one gateway. It is safe for concurrent use.
 type Metrics struct {
 	connections metric.Int64UpDownCounter
 	upgrades    metric.Int64Counter
@@ -56,29 +52,29 @@ type Metrics struct {
 var seconds = metric.WithExplicitBucketBoundaries(
 	0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30)
 
-// Outcomes of an upgrade, a call, a close, a drop or a resume: the closed set of the outcome label.
+// Values of the outcome label.
 const (
 	OutcomeAccepted    = "accepted"
-	OutcomeFull        = "full"
+	OutcomeFull        = "connection_limit"
 	OutcomeDraining    = "draining"
 	OutcomeUnknownHost = "unknown_host"
 	OutcomeUnavailable = "unavailable"
-	OutcomeHandshake   = "handshake"
-	OutcomePeer        = "peer"
-	OutcomeSlow        = "slow"
-	OutcomeStuck       = "stuck"
+	OutcomeHandshake   = "bad_handshake"
+	OutcomePeer        = "client_closed"
+	OutcomeSlow        = "slow_client"
+	OutcomeStuck       = "write_stalled"
 	OutcomeNoPong      = "no_pong"
-	OutcomeAuth        = "auth"
+	OutcomeAuth        = "unauthenticated"
 	OutcomePolicy      = "policy"
-	OutcomeTooBig      = "too_big"
+	OutcomeTooBig      = "message_too_big"
 	OutcomeRestart     = "restart"
-	OutcomeQueue       = "queue"
-	OutcomeHeld        = "held"
+	OutcomeQueue       = "queue_full"
+	OutcomeHeld        = "buffer_full"
 	OutcomeNodeLost    = "node_lost"
-	OutcomeNodeAway    = "node_away"
+	OutcomeNodeAway    = "bus_unavailable"
 	OutcomeOverloaded  = "overloaded"
-	OutcomeMoved       = "moved"
-	OutcomeGone        = "gone"
+	OutcomeMoved       = "rebalanced"
+	OutcomeGone        = "position_lost"
 	OutcomeBlocked     = "blocked"
 	OutcomeInvalid     = "invalid"
 	OutcomePanic       = "panic"
@@ -88,37 +84,36 @@ var outcomes = []string{
 	OutcomeAccepted, OutcomeFull, OutcomeDraining, OutcomeUnknownHost, OutcomeUnavailable, OutcomeHandshake,
 	OutcomePeer, OutcomeSlow, OutcomeStuck, OutcomeNoPong, OutcomeAuth, OutcomePolicy, OutcomeTooBig,
 	OutcomeRestart, OutcomeQueue, OutcomeHeld, OutcomeNodeLost, OutcomeNodeAway, OutcomeOverloaded,
-	OutcomeMoved, OutcomeGone,
-	OutcomeBlocked, OutcomeInvalid, OutcomePanic,
+	OutcomeMoved, OutcomeGone, OutcomeBlocked, OutcomeInvalid, OutcomePanic,
 }
 
-// New makes the instruments.
+// New registers the gateway's instruments with m.
 func New(m metric.Meter) (*Metrics, error) {
 	b := builder{meter: m}
 	x := &Metrics{
-		connections: b.gauge("apiary_gateway_connections", "open WebSocket connections"),
-		upgrades:    b.counter("apiary_gateway_upgrades_total", "upgrade requests by outcome"),
-		closes:      b.counter("apiary_gateway_closes_total", "closed connections by cause"),
-		framesIn:    b.counter("apiary_gateway_frames_in_total", "frames read by label"),
-		framesOut:   b.tally("apiary_gateway_frames_out_total", "frames written"),
-		bytesOut:    b.tally("apiary_gateway_out_bytes_total", "bytes written"),
-		flushes:     b.tally("apiary_gateway_flushes_total", "vectored writes"),
-		drops:       b.counter("apiary_gateway_drops_total", "event frames dropped, by the bound that was hit"),
-		oks:         b.counter("apiary_gateway_oks_total", "OK frames by reason"),
-		eventTime:   b.seconds("apiary_gateway_event_seconds", "time from an EVENT frame to its OK"),
-		reqTime:     b.seconds("apiary_gateway_req_seconds", "time from a REQ frame to its EOSE or CLOSED"),
-		countTime:   b.seconds("apiary_gateway_count_seconds", "time from a COUNT frame to its answer"),
+		connections: b.gauge("apiary_gateway_connections", "Open WebSocket connections."),
+		upgrades:    b.counter("apiary_gateway_upgrades_total", "WebSocket upgrade requests, by outcome."),
+		closes:      b.counter("apiary_gateway_closed_connections_total", "Closed WebSocket connections, by cause."),
+		framesIn:    b.counter("apiary_gateway_received_frames_total", "Messages from clients, by Nostr label."),
+		framesOut:   b.tally("apiary_gateway_sent_frames_total", "WebSocket frames sent to clients."),
+		bytesOut:    b.tally("apiary_gateway_sent_bytes_total", "WebSocket bytes sent to clients."),
+		flushes:     b.tally("apiary_gateway_flushes_total", "Batched writes to client sockets."),
+		drops:       b.counter("apiary_gateway_dropped_events_total", "Live events dropped, by the limit reached."),
+		oks:         b.counter("apiary_gateway_event_results_total", "OK replies to EVENT messages, by reason."),
+		eventTime:   b.seconds("apiary_gateway_event_duration_seconds", "Time from an EVENT to its OK."),
+		reqTime:     b.seconds("apiary_gateway_req_duration_seconds", "Time from a REQ to its EOSE or CLOSED."),
+		countTime:   b.seconds("apiary_gateway_count_duration_seconds", "Time from a COUNT to its reply."),
 		queryWait:   b.seconds("apiary_gateway_query_wait_seconds", "Time spent waiting for a query slot."),
 		attachWait:  b.seconds("apiary_gateway_attach_wait_seconds", "Time large subscriptions wait for an attach slot."),
-		subs:        b.gauge("apiary_gateway_subscriptions", "open subscriptions"),
-		lagged:      b.counter("apiary_gateway_lagged_total", "subscriptions closed because they lagged"),
-		delivered:   b.tally("apiary_gateway_delivered_total", "event frames handed to subscriptions live"),
-		deliveries:  b.tally("apiary_gateway_deliveries_total", "deliveries received from fan-out nodes"),
-		stale:       b.tally("apiary_gateway_duplicates_total", "deliveries dropped because the subscription has them"),
-		resumes:     b.counter("apiary_gateway_resumes_total", "attachments placed again, by cause"),
-		retries:     b.counter("apiary_gateway_submit_retries_total", "submissions sent a second time"),
-		links:       b.gauge("apiary_gateway_fanout_links", "open streams to fan-out nodes"),
-		calls:       b.counter("apiary_gateway_calls_total", "signed HTTP requests (NIP-98) by outcome"),
+		subs:        b.gauge("apiary_gateway_subscriptions", "Open subscriptions."),
+		lagged:      b.counter("apiary_gateway_lagged_subscriptions_total", "Subscriptions closed as lagged, by cause."),
+		deliveries:  b.tally("apiary_gateway_fanout_events_total", "Events received from fan-out nodes."),
+		delivered:   b.tally("apiary_gateway_live_deliveries_total", "Live events delivered, once per subscription."),
+		stale:       b.tally("apiary_gateway_live_duplicates_total", "Live deliveries skipped as duplicates."),
+		resumes:     b.counter("apiary_gateway_fanout_resumes_total", "Subscriptions resumed on fan-out, by cause."),
+		retries:     b.counter("apiary_gateway_submit_retries_total", "Events resubmitted to ingest."),
+		links:       b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
+		calls:       b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
 
 		frameLabels: make(map[wire.Label]metric.AddOption),
 		okReasons:   make(map[fault.Reason]metric.AddOption),
@@ -143,8 +138,8 @@ func reasonLabel(r fault.Reason) string {
 	return r.String()
 }
 
-// labelled returns the label of k. What has none, such as a reason that a newer ingest knows, is
-// counted without: a nil option would be the end of the process.
+// labelled returns the attribute set for k. An unknown key, such as a reason from a newer ingest,
+// gets the empty set because a nil option would panic.
 func labelled[K comparable](labels map[K]metric.AddOption, k K) metric.AddOption {
 	if l, ok := labels[k]; ok {
 		return l
@@ -156,7 +151,7 @@ func set(kv ...attribute.KeyValue) metric.AddOption {
 	return metric.WithAttributeSet(attribute.NewSet(kv...))
 }
 
-// Connected counts a connection that opened (1) or ended (-1).
+// Connected adjusts the number of open connections by n.
 func (x *Metrics) Connected(ctx context.Context, n int64) { x.connections.Add(ctx, n) }
 
 // Upgrade counts an upgrade request.
@@ -164,12 +159,12 @@ func (x *Metrics) Upgrade(ctx context.Context, outcome string) {
 	x.upgrades.Add(ctx, 1, labelled(x.outcomes, outcome))
 }
 
-// Closed counts the end of a connection by its cause.
+// Closed counts a closed connection.
 func (x *Metrics) Closed(ctx context.Context, outcome string) {
 	x.closes.Add(ctx, 1, labelled(x.outcomes, outcome))
 }
 
-// FrameIn counts a frame that was read; LabelUnknown for one that could not be understood.
+// FrameIn counts a received message. Malformed messages use wire.LabelUnknown.
 func (x *Metrics) FrameIn(ctx context.Context, label wire.Label) {
 	if label > wire.LabelAuth {
 		label = wire.LabelUnknown
@@ -184,12 +179,12 @@ func (x *Metrics) Flushed(frames, bytes int) {
 	x.bytesOut.Add(int64(bytes))
 }
 
-// Dropped counts event frames that found no room.
+// Dropped counts n live events that were dropped because a queue or buffer was full.
 func (x *Metrics) Dropped(ctx context.Context, outcome string, n int64) {
 	x.drops.Add(ctx, n, labelled(x.outcomes, outcome))
 }
 
-// OK counts the answer to an EVENT and how long it took.
+// OK records the result and latency of an EVENT.
 func (x *Metrics) OK(ctx context.Context, r fault.Reason, seconds float64) {
 	x.oks.Add(ctx, 1, labelled(x.okReasons, r))
 	x.eventTime.Record(ctx, seconds)
@@ -198,7 +193,7 @@ func (x *Metrics) OK(ctx context.Context, r fault.Reason, seconds float64) {
 // Req records the time from a REQ to EOSE or CLOSED.
 func (x *Metrics) Req(ctx context.Context, seconds float64) { x.reqTime.Record(ctx, seconds) }
 
-// Count records the time from a COUNT to its answer.
+// Count records the time from a COUNT to its reply.
 func (x *Metrics) Count(ctx context.Context, seconds float64) { x.countTime.Record(ctx, seconds) }
 
 // QueryWait records the time that a query waited for a slot.
@@ -211,39 +206,54 @@ func (x *Metrics) AttachWait(ctx context.Context, d time.Duration) {
 	x.attachWait.Record(ctx, d.Seconds())
 }
 
-// Subscribed counts subscriptions that opened or closed.
+// Subscribed adjusts the number of open subscriptions by n.
 func (x *Metrics) Subscribed(ctx context.Context, n int64) { x.subs.Add(ctx, n) }
 
-// Lagged counts a subscription that was told to resubscribe.
+// Lagged counts a subscription that was closed because it missed events.
 func (x *Metrics) Lagged(ctx context.Context, outcome string) {
 	x.lagged.Add(ctx, 1, labelled(x.outcomes, outcome))
 }
 
-// Delivery counts deliveries from a fan-out node: handed n times to a subscription, stale times
-// known already to one.
-func (x *Metrics) Delivery(deliveries, n, stale int64) {
-	x.deliveries.Add(deliveries)
-	x.delivered.Add(n)
-	x.stale.Add(stale)
+// Delivery counts events received from fan-out, the resulting deliveries to subscriptions, and the
+// deliveries skipped as duplicates.
+func (x *Metrics) Delivery(events, deliveries, duplicates int64) {
+	x.deliveries.Add(events)
+	x.delivered.Add(deliveries)
+	x.stale.Add(duplicates)
 }
 
-// Resumed counts attachments that were placed again.
+// Resumed counts n subscriptions that were registered with a fan-out node again.
 func (x *Metrics) Resumed(ctx context.Context, outcome string, n int64) {
 	x.resumes.Add(ctx, n, labelled(x.outcomes, outcome))
 }
 
-// Retried counts submissions sent a second time.
+// Retried counts n events that were resubmitted to ingest.
 func (x *Metrics) Retried(ctx context.Context, n int64) { x.retries.Add(ctx, n) }
 
-// Linked counts a fan-out stream that opened (1) or ended (-1).
+// Linked adjusts the number of open fan-out streams by n.
 func (x *Metrics) Linked(ctx context.Context, n int64) { x.links.Add(ctx, n) }
 
-// Called counts a signed HTTP request.
-func (x *Metrics) Called(ctx context.Context, outcome string) {
+// HTTPRequest counts an HTTP API request that ended with err, which is nil on success.
+func (x *Metrics) HTTPRequest(ctx context.Context, err error) {
+	var outcome string
+	switch fault.ReasonOf(err) {
+	case fault.Accepted:
+		outcome = OutcomeAccepted
+	case fault.AuthRequired:
+		outcome = OutcomeAuth
+	case fault.Restricted, fault.Blocked, fault.RateLimited:
+		outcome = OutcomePolicy
+	case fault.Overloaded, fault.Timeout, fault.InternalFault, fault.Conflict:
+		outcome = OutcomeUnavailable
+	case fault.Canceled:
+		outcome = OutcomePeer
+	default:
+		outcome = OutcomeInvalid
+	}
 	x.calls.Add(ctx, 1, labelled(x.outcomes, outcome))
 }
 
-// builder makes instruments and collects what goes wrong.
+// builder creates instruments and collects their errors.
 type builder struct {
 	meter metric.Meter
 	errs  []error
@@ -255,9 +265,8 @@ func (b *builder) counter(name, desc string) metric.Int64Counter {
 	return c
 }
 
-// tally is a counter without labels for what happens at every write: an instrument's Add looks for
-// a span in its context and for its series first, which costs as much as a small write's share of
-// everything else.
+// tally is an unlabeled counter for hot paths. It avoids the span and series lookups of an
+// OpenTelemetry counter.
 type tally struct{ atomic.Int64 }
 
 func (b *builder) tally(name, desc string) *tally {
@@ -285,6 +294,6 @@ func (b *builder) seconds(name, desc string) metric.Float64Histogram {
 
 func (b *builder) note(name string, err error) {
 	if err != nil {
-		b.errs = append(b.errs, fmt.Errorf("make instrument %s: %w", name, err))
+		b.errs = append(b.errs, fmt.Errorf("create instrument %s: %w", name, err))
 	}
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// Every reason can be counted, one that only a newer ingest knows as well.
-func TestWhatIsNotKnownIsCounted(t *testing.T) {
+func TestMetrics_UnknownLabelDoesNotPanic(t *testing.T) {
 	x, err := metrics.New(sdkmetric.NewMeterProvider(sdkmetric.WithReader(sdkmetric.NewManualReader())).Meter("gateway"))
 	require.NoError(t, err)
 	for r := range commonv1.Reason_name {
@@ -26,9 +25,7 @@ func TestWhatIsNotKnownIsCounted(t *testing.T) {
 	x.FrameIn(t.Context(), wire.Label(200))
 }
 
-// What is counted without an instrument is exported like one: a total, and nothing is lost between
-// many who count.
-func TestTalliesAreExported(t *testing.T) {
+func TestMetrics_ExportsAtomicCounters(t *testing.T) {
 	reader := sdkmetric.NewManualReader()
 	x, err := metrics.New(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("gateway"))
 	require.NoError(t, err)
@@ -51,8 +48,12 @@ func TestTalliesAreExported(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[string]int64{
-		"apiary_gateway_flushes_total": 400, "apiary_gateway_frames_out_total": 1200, "apiary_gateway_out_bytes_total": 20000,
-		"apiary_gateway_deliveries_total": 400, "apiary_gateway_delivered_total": 800, "apiary_gateway_duplicates_total": 0,
+		"apiary_gateway_flushes_total":         400,
+		"apiary_gateway_sent_frames_total":     1200,
+		"apiary_gateway_sent_bytes_total":      20000,
+		"apiary_gateway_fanout_events_total":   400,
+		"apiary_gateway_live_deliveries_total": 800,
+		"apiary_gateway_live_duplicates_total": 0,
 	}, totals)
 }
 

@@ -1,14 +1,6 @@
-// Package presence tells ingest which public keys are connected to this gateway, so that the
-// cluster knows who is online. It owns the number of connections of each key; what a key announces
-// goes another way, as an event.
+// Package presence reports the keys connected to this gateway to ingest, which tracks online users for the cluster.
 //
-// What is reported expires unless it is reported again, so a gateway that dies needs nobody to
-// clear up after it. One that leaves on purpose reports no departures any more: its clients come
-// back through another gateway, where they are present before the records here expire.
-//
-// Join and Leave are called by sessions and do not block. Run is one goroutine, which makes one
-// call at a time, with a pause after each: however many clients come and go, ingest gets no more
-// than that.
+// Reports expire unless they are refreshed, so a crashed gateway needs no cleanup. They are batched and sent one at a time, which bounds the load on ingest regardless of connection churn.
 package presence
 
 import (
@@ -25,27 +17,29 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// Client is what the package calls of ingest; the generated client has it.
+// Client is the part of ingestv1.PresenceServiceClient that a Roster uses.
 type Client interface {
 	ReportSessions(ctx context.Context, in *ingestv1.ReportSessionsRequest, opts ...grpc.CallOption) (
 		*ingestv1.ReportSessionsResponse, error)
 }
 
-// Config bounds the reports.
+// Config configures a Roster.
 type Config struct {
 	// Gateway identifies this process.
 	Gateway string
-	// Page is how many keys one report names, Pause the time between two.
-	Page  int
+	// Page is the maximum number of keys per report.
+	Page int
+	// Pause is the minimum time between reports.
 	Pause time.Duration
-	// Retry is the time after a report that failed, Timeout how long one may take.
-	Retry, Timeout time.Duration
-	// Refresh is when a key is reported again, until ingest has said for how long it remembers: then
-	// it is a third of that.
+	// Retry is the delay after a failed report.
+	Retry time.Duration
+	// Timeout limits one report.
+	Timeout time.Duration
+	// Refresh is the refresh interval until ingest has returned its TTL.
 	Refresh time.Duration
 }
 
-// refreshesPerTTL is how often a key is reported while ingest remembers it: two reports may fail.
+// refreshesPerTTL leaves time to retry a failed refresh before the record expires.
 const refreshesPerTTL = 3
 
 // userKey is a public key in a community.
@@ -54,25 +48,25 @@ type userKey struct {
 	pubkey    nostr.PubKey
 }
 
-// user is a key that is connected, or that ingest may believe to be.
+// user is a key that is connected or whose disconnect has not been reported yet.
 //
-//	[changed] ──report──▶ [under way] ──answered──▶ [reported] ──a third of the TTL, or a change──▶ [changed]
-//	    ▲                      └──failed, or changed meanwhile──▶ [changed]
-//	    └── the first connection. Forgotten: when its departure was reported, or need not be.
+//	Join ──▶ changed ──▶ in flight ──▶ reported ──refresh due──▶ in flight
+//	            ▲            │             │
+//	            └────────────┴─────────────┘ report failed, or user connected or disconnected
 type user struct {
 	userKey
 	conns int
-	// list is changed or reported, place where in it; nil while a report is under way.
+	// list is the list that contains elem. Both are nil while a report is in flight.
 	list  *list.List
 	place *list.Element
-	// again is set when it has changed while a report is under way.
+	// again is set if the user connected or disconnected while a report was in flight.
 	again bool
-	// known is set when ingest may have a record of it; at is when it was reported last.
+	// known is set if ingest may have a record of the user.
 	known bool
 	at    time.Time
 }
 
-// Roster is the set of connected keys. It is bounded by the connections.
+// Roster counts connections per key and reports changes. It is safe for concurrent use.
 type Roster struct {
 	cfg    Config
 	client Client
@@ -84,10 +78,10 @@ type Roster struct {
 	reported list.List // of *user, by the time of the last report
 	refresh  time.Duration
 	withheld bool
-	wake     chan struct{} // has an element when something has changed
+	wake     chan struct{} // wakes Run
 }
 
-// New returns an empty roster; Run makes it report.
+// New returns an empty Roster. Call Run to start reporting.
 func New(cfg Config, client Client, log *slog.Logger) *Roster {
 	return &Roster{
 		cfg: cfg, client: client, log: log, users: make(map[userKey]*user), refresh: cfg.Refresh,
@@ -95,7 +89,7 @@ func New(cfg Config, client Client, log *slog.Logger) *Roster {
 	}
 }
 
-// Join notes that a connection has authenticated a key. Leave has to be called when it has ended.
+// Join records that a connection has authenticated pubkey. It does not block.
 func (r *Roster) Join(community int64, pubkey nostr.PubKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,14 +118,14 @@ func (r *Roster) Leave(community int64, pubkey nostr.PubKey) {
 	}
 }
 
-// Withhold keeps departures from now on from ingest, because it is the gateway that leaves.
+// Withhold stops reporting disconnects. A draining gateway calls it so that its users stay online while they reconnect to another gateway.
 func (r *Roster) Withhold() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.withheld = true
 }
 
-// changeLocked has a key reported. Called with mu held.
+// changeLocked schedules a report for u.
 func (r *Roster) changeLocked(u *user) {
 	if u.list == nil {
 		u.again = true
@@ -146,7 +140,7 @@ func (r *Roster) changeLocked(u *user) {
 	}
 }
 
-// moveLocked puts a user at the end of a list, or in none. Called with mu held.
+// moveLocked moves u to the end of a list, or out of its list if to is nil.
 func (r *Roster) moveLocked(u *user, to *list.List) {
 	if u.list != nil {
 		u.list.Remove(u.place)
@@ -172,8 +166,7 @@ func (r *Roster) Run(ctx context.Context) {
 	}
 }
 
-// report makes one report, if there is something to report, and returns when it is time for the
-// next one.
+// report sends at most one report and returns the delay until the next call.
 func (r *Roster) report(ctx context.Context) time.Duration {
 	page, next := r.take(time.Now())
 	if len(page) == 0 {
@@ -187,7 +180,7 @@ func (r *Roster) report(ctx context.Context) time.Duration {
 	defer cancel()
 	resp, err := r.client.ReportSessions(call, &ingestv1.ReportSessionsRequest{Gateway: r.cfg.Gateway, Sessions: sessions})
 	if err != nil && ctx.Err() == nil {
-		r.log.LogAttrs(ctx, slog.LevelWarn, "connected keys not reported", slog.Int("keys", len(page)),
+		r.log.LogAttrs(ctx, slog.LevelWarn, "presence report failed, retrying", slog.Int("keys", len(page)),
 			slog.Any(telemetry.KeyError, err))
 	}
 	r.settle(page, err == nil, time.Now(), resp.GetTtl().AsDuration())
@@ -195,21 +188,20 @@ func (r *Roster) report(ctx context.Context) time.Duration {
 	if err != nil {
 		pause = r.cfg.Retry
 	}
-	select { // without wake: what changes meanwhile goes together
+	select { // ignore wake, so that changes accumulate into one batch
 	case <-ctx.Done():
 	case <-time.After(pause):
 	}
 	return 0
 }
 
-// entry is what a report says of a user.
+// entry is a user's state in one report.
 type entry struct {
 	*user
 	gone bool
 }
 
-// take takes the users for the next report out of their lists: those that have changed, and those
-// whose last report is long ago. Without any, next is when there will be some.
+// take removes the users for the next report from their lists: first changed users, then those due for a refresh. If there are none, next is the time until the next refresh.
 func (r *Roster) take(now time.Time) (page []entry, next time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -233,7 +225,7 @@ func (r *Roster) take(now time.Time) (page []entry, next time.Duration) {
 	return page, r.refresh
 }
 
-// settle puts users back after their report. A failed one may have been recorded nevertheless.
+// settle returns users to their lists after a report. A failed report may still have been applied.
 func (r *Roster) settle(page []entry, ok bool, now time.Time, ttl time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -255,6 +247,6 @@ func (r *Roster) settle(page []entry, ok bool, now time.Time, ttl time.Duration)
 }
 
 func userOf(e *list.Element) *user {
-	u, _ := e.Value.(*user) // nothing else is in the lists
+	u, _ := e.Value.(*user)
 	return u
 }

@@ -21,13 +21,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// ingest remembers what was reported; while down is set it fails after it has.
+// ingest records reports. While down is set, it applies them and then returns an error.
 type ingest struct {
 	mu      sync.Mutex
 	down    bool
 	present map[nostr.PubKey]bool
-	reports []int         // the size of each
-	last    []time.Time   // of the reports of the key 1
+	reports []int         // number of keys in each report
+	last    []time.Time   // when key 1 was reported
 	block   chan struct{} // when set, a report waits for it
 }
 
@@ -74,7 +74,7 @@ func (i *ingest) has(n int) bool {
 
 func key(n int) nostr.PubKey { return nostr.PubKey{byte(n), byte(n >> 8), 1} }
 
-// run runs a roster in a bubble until the test ends.
+// run calls test with a running Roster and a fake clock.
 func run(t *testing.T, test func(r *Roster, i *ingest)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -93,24 +93,24 @@ func run(t *testing.T, test func(r *Roster, i *ingest)) {
 	})
 }
 
-// settled lets d pass and waits until everything has come of it.
+// settled advances the fake clock by d and waits until all goroutines are idle.
 func settled(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-func TestAKeyIsPresentWhileItHasConnections(t *testing.T) {
+func TestRoster_ReportsFirstJoinAndLastLeave(t *testing.T) {
 	t.Parallel()
 	run(t, func(r *Roster, i *ingest) {
 		r.Join(1, key(1))
 		synctest.Wait()
-		require.True(t, i.has(1), "at once")
+		require.True(t, i.has(1), "the first report must not be delayed")
 		r.Join(1, key(1))
 		r.Leave(1, key(1))
 		settled(time.Second)
 		require.True(t, i.has(1))
 		r.Leave(1, key(1))
-		r.Leave(1, key(1)) // once too often
+		r.Leave(1, key(1)) // unmatched
 		settled(time.Second)
 		require.False(t, i.has(1))
 		require.Empty(t, r.users)
@@ -118,23 +118,23 @@ func TestAKeyIsPresentWhileItHasConnections(t *testing.T) {
 		r.Join(1, key(1))
 		r.Leave(1, key(1))
 		settled(time.Second)
-		require.Equal(t, []int{1, 1}, i.reports, "a connection that ended before it was reported is nobody's business")
+		require.Equal(t, []int{1, 1}, i.reports, "an unreported connection needs no disconnect report")
 		require.Empty(t, r.users)
 	})
 }
 
-func TestKeysAreReportedAgain(t *testing.T) {
+func TestRoster_RefreshesAndRetries(t *testing.T) {
 	t.Parallel()
 	run(t, func(r *Roster, i *ingest) {
 		r.Join(1, key(1))
 		settled(35 * time.Second)
-		require.Len(t, i.last, 4, "a third of the time that ingest remembers it for")
+		require.Len(t, i.last, 4, "want one refresh per third of the TTL")
 		for n := range 3 {
 			require.InDelta(t, 10, i.last[n+1].Sub(i.last[n]).Seconds(), 0.5)
 		}
 		i.fail(true)
 		settled(30 * time.Second)
-		require.Greater(t, len(i.last), 20, "what has failed is tried again soon")
+		require.Greater(t, len(i.last), 20, "failed reports must be retried every second")
 		i.fail(false)
 		r.Leave(1, key(1))
 		settled(2 * time.Second)
@@ -142,7 +142,7 @@ func TestKeysAreReportedAgain(t *testing.T) {
 	})
 }
 
-func TestReportsAreBounded(t *testing.T) {
+func TestRoster_LimitsReportSizeAndRate(t *testing.T) {
 	t.Parallel()
 	run(t, func(r *Roster, i *ingest) {
 		for n := range 95 {
@@ -160,12 +160,12 @@ func TestReportsAreBounded(t *testing.T) {
 			}
 		}
 		settled(time.Second)
-		require.LessOrEqual(t, len(i.reports)-before, 13, "one each pause, whatever happens")
+		require.LessOrEqual(t, len(i.reports)-before, 13, "want at most one report per interval")
 		require.True(t, i.has(5))
 	})
 }
 
-func TestWhatChangesDuringAReportIsReportedAfterIt(t *testing.T) {
+func TestRoster_ReportsChangesMadeDuringReport(t *testing.T) {
 	t.Parallel()
 	run(t, func(r *Roster, i *ingest) {
 		i.block = make(chan struct{})
@@ -181,7 +181,7 @@ func TestWhatChangesDuringAReportIsReportedAfterIt(t *testing.T) {
 	})
 }
 
-func TestAGatewayThatLeavesTellsNoDepartures(t *testing.T) {
+func TestRoster_SuppressesDisconnectsWhileDraining(t *testing.T) {
 	t.Parallel()
 	run(t, func(r *Roster, i *ingest) {
 		r.Join(1, key(1))
@@ -190,7 +190,7 @@ func TestAGatewayThatLeavesTellsNoDepartures(t *testing.T) {
 		r.Withhold()
 		r.Leave(1, key(1))
 		settled(25 * time.Second)
-		require.True(t, i.has(1), "it expires, unless it has come back elsewhere")
+		require.True(t, i.has(1), "the record must be left to expire")
 		require.Less(t, i.last[len(i.last)-1].Sub(i.last[0]), time.Second)
 		require.Len(t, r.users, 1)
 	})

@@ -1,19 +1,8 @@
-// Package submit sends events to ingest: one long-lived Publish stream to every ingest replica,
-// shared by all sockets, with natural batching: whatever waits goes in the next message, up to a
-// window without verdicts. Beyond it connections take turns, so that a flood of one holds up no
-// other.
+// Package submit sends events to ingest over one Publish stream per replica, shared by all connections. Queued events are batched without a timer and taken round-robin by connection, so a flood from one client does not delay the others.
 //
-// It owns the way from a submission to its verdict and answers every submission exactly once: with
-// ingest's verdict, or with OVERLOADED when no replica could be asked, or with TIMEOUT. When a
-// stream breaks, each submission that was on it is sent once more, to another replica or to the
-// same one after it came back; that is safe because events are idempotent by id. It must never
-// judge an event.
+// Every submission completes exactly once: with ingest's verdict, with fault.Overloaded if no replica is reachable, or with fault.Timeout. When a stream fails, its in-flight events are retried once. That is safe because ingest deduplicates by event ID.
 //
-// Submissions with the same affinity (one connection's) go to the same replica while the set of
-// usable streams does not change, so what a client pipelines arrives in order; what was on a stream
-// that broke goes before what came later.
+// While the set of streams is stable, one connection's events go to the same replica in order. Retried events are sent before newer ones.
 //
-// Goroutines: per replica one that opens streams, and per stream a sender and a receiver; one
-// janitor for deadlines. Done callbacks run on the receiver, the janitor, or the caller of Submit,
-// and must not block.
+// Each stream has a sender and a receiver goroutine, and one more goroutine enforces deadlines. Submitter.mu is acquired before stream.mu.
 package submit

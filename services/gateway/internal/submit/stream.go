@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -27,12 +28,12 @@ type stream struct {
 
 	mu      sync.Mutex
 	lastRef uint64
-	queue   fairqueue.Queue[uint64, *job] // not sent yet, by affinity: connections take turns
+	queue   fairqueue.Queue[uint64, *job] // unsent, keyed by affinity
 	pending map[uint64]*job               // sent, by ref
-	wake    chan struct{}                 // something is queued, or the state changed
+	wake    chan struct{}                 // wakes the sender
 }
 
-var errLeft = errors.New("replica left and owes nothing")
+var errLeft = errors.New("replica drained")
 
 // enqueue appends j. The stream must not have ended.
 func (st *stream) enqueue(j *job) {
@@ -49,8 +50,7 @@ func (st *stream) notify() {
 	}
 }
 
-// take moves the next batch from the queue to pending. The message is nil when nothing waits, or
-// the replica has not answered enough of what it was sent.
+// take moves the next batch from queue to pending. It returns nil if the queue is empty or the window is full.
 func (st *stream) take(cfg Config) *ingestv1.PublishRequest {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -77,7 +77,7 @@ func (st *stream) take(cfg Config) *ingestv1.PublishRequest {
 	return req
 }
 
-// settle takes the job of a verdict out of pending.
+// settle removes and returns the pending job with the given ref.
 func (st *stream) settle(ref uint64) (*job, bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -89,7 +89,7 @@ func (st *stream) settle(ref uint64) (*job, bool) {
 	return j, ok
 }
 
-// refill wakes the sender after verdicts, if there is something to send.
+// refill wakes the sender after verdicts have freed space in the window.
 func (st *stream) refill() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -98,7 +98,7 @@ func (st *stream) refill() {
 	}
 }
 
-// expired takes out what is past its deadline. A verdict that comes later finds nothing.
+// expired removes and returns the jobs that are past their deadline. Late verdicts are ignored.
 func (st *stream) expired(now time.Time) []*job {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -111,22 +111,16 @@ func (st *stream) expired(now time.Time) []*job {
 	}
 	late = append(late, st.queue.Remove(func(j *job) bool { return now.After(j.deadline) })...)
 	if len(late) > 0 {
-		st.notify() // a leaving stream may owe nothing now
+		st.notify() // a leaving stream may now be idle
 	}
 	return late
 }
 
-// end closes the containers and returns what was in them: sent jobs in the order of their refs, and
-// jobs that were never sent.
+// end removes and returns all jobs. Sent jobs are in the order in which they were sent.
 func (st *stream) end() (sent, unsent []*job) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	refs := make([]uint64, 0, len(st.pending))
-	for ref := range st.pending {
-		refs = append(refs, ref)
-	}
-	slices.Sort(refs)
-	for _, ref := range refs {
+	for _, ref := range slices.Sorted(maps.Keys(st.pending)) {
 		sent = append(sent, st.pending[ref])
 	}
 	unsent = st.queue.Remove(func(*job) bool { return true })
@@ -140,18 +134,18 @@ func (st *stream) idle() bool {
 	return len(st.pending) == 0 && st.queue.Empty()
 }
 
-// serve keeps a stream to one replica until it leaves the set or ctx ends.
+// serve keeps a stream to n open until n leaves or ctx is done.
 func (s *Submitter) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 	rpc.Reconnect(ctx, left, func() (bool, error) {
 		err := s.stream(ctx, n, left)
 		return errors.Is(err, errLeft), err
 	}, func(err error) {
-		s.log.LogAttrs(ctx, slog.LevelWarn, "ingest stream broke",
+		s.log.LogAttrs(ctx, slog.LevelWarn, "ingest stream failed, reconnecting",
 			slog.String(telemetry.KeyPeer, n.Name), slog.Any(telemetry.KeyError, err))
 	})
 }
 
-// stream opens one stream, uses it until it breaks, and passes on what was left on it.
+// stream opens a stream, runs it until it ends, and requeues its unfinished jobs.
 func (s *Submitter) stream(ctx context.Context, n rpc.Peer, left <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -171,14 +165,13 @@ func (s *Submitter) stream(ctx context.Context, n rpc.Peer, left <-chan struct{}
 	return context.Cause(ctx)
 }
 
-// send sends whatever waits until the stream breaks, or until the replica has left and owes
-// nothing.
+// send sends batches until the stream fails, or until the replica has left and the stream is idle.
 func (s *Submitter) send(ctx context.Context, st *stream, left <-chan struct{}) error {
 	leaving := false
 	for {
 		for req := st.take(s.cfg); req != nil; req = st.take(s.cfg) {
 			if err := st.rpc.Send(req); err != nil {
-				// The receiver learns why; Send only says that it is over.
+				// Recv reports the actual error.
 				<-ctx.Done()
 				return context.Cause(ctx)
 			}
@@ -197,7 +190,7 @@ func (s *Submitter) send(ctx context.Context, st *stream, left <-chan struct{}) 
 	}
 }
 
-// receive settles verdicts until the stream breaks.
+// receive completes jobs with their verdicts until the stream fails.
 func (s *Submitter) receive(st *stream) error {
 	for {
 		resp, err := st.rpc.Recv()

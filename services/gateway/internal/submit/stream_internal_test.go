@@ -16,8 +16,7 @@ func waiting(affinity, ref uint64) *job {
 	return &job{Submission: Submission{Affinity: affinity, Event: &ingestv1.Submission{Ref: ref}}}
 }
 
-// What one connection has waiting stays here, where the others overtake it, and not with ingest.
-func TestAStreamHasAWindow(t *testing.T) {
+func TestStream_LimitsInFlightEvents(t *testing.T) {
 	st := &stream{pending: make(map[uint64]*job), wake: make(chan struct{}, 1)}
 	cfg := Config{BatchEvents: 3, BatchBytes: 1 << 20, Window: 4}
 	for range 10 {
@@ -27,7 +26,7 @@ func TestAStreamHasAWindow(t *testing.T) {
 	require.Len(t, st.take(cfg).GetSubmissions(), 3)
 	require.Len(t, st.take(cfg).GetSubmissions(), 1)
 	require.Nil(t, st.take(cfg))
-	require.Equal(t, uint64(2), st.pending[2].Affinity, "the second in turn")
+	require.Equal(t, uint64(2), st.pending[2].Affinity, "connections must be served round-robin")
 	<-st.wake
 	_, ok := st.settle(1)
 	require.True(t, ok)
@@ -35,13 +34,11 @@ func TestAStreamHasAWindow(t *testing.T) {
 	<-st.wake
 	require.Len(t, st.take(cfg).GetSubmissions(), 1)
 	require.False(t, st.idle())
-	require.Len(t, st.expired(time.Now()), 10, "all that is left is past its deadline, which is zero")
+	require.Len(t, st.expired(time.Now()), 10, "jobs with a zero deadline must expire")
 	require.True(t, st.idle())
 }
 
-// What was on a stream that broke goes on before what came later, whether that waits for a stream
-// or finds another one.
-func TestABrokenStreamKeepsTheOrder(t *testing.T) {
+func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
 	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
 	s := New(Config{Deadline: time.Hour, Patience: time.Hour}, nil, slog.New(slog.DiscardHandler), m)
@@ -65,7 +62,7 @@ func TestABrokenStreamKeepsTheOrder(t *testing.T) {
 	submit('a')
 	require.Equal(t, "a", ids(one))
 	submit('b')
-	s.remove(one) // its replica leaves, and owes a verdict
+	s.remove(one) // the replica leaves with "a" in flight
 	submit('c')
 	s.forget(t.Context(), one)
 	submit('d')
@@ -75,6 +72,6 @@ func TestABrokenStreamKeepsTheOrder(t *testing.T) {
 	three := open("three")
 	s.forget(t.Context(), two)
 	submit('f')
-	require.Equal(t, "bcdef", ids(three), "a has been sent twice and is not sent again")
+	require.Equal(t, "bcdef", ids(three), "event a has used both attempts")
 	require.True(t, two.idle())
 }

@@ -14,45 +14,41 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-
-// Config bounds the way to ingest.
+// Config configures a Submitter.
 type Config struct {
 	// Gateway identifies this process.
 	Gateway string
-	// Deadline is how long a submission may wait for its verdict, both attempts together.
+	// Deadline is how long a submission may wait for its verdict, including the retry.
 	Deadline time.Duration
 	// Patience is how long a submission may wait for a replica to become reachable.
 	Patience time.Duration
-	// BatchEvents and BatchBytes bound one message.
+	// BatchEvents and BatchBytes limit the size of one gRPC message.
 	BatchEvents, BatchBytes int
-	// Window is how many submissions one replica may have without a verdict; the others wait here.
+	// Window is the maximum number of submissions in flight per replica.
 	Window int
 }
 
-// Submission is one event on its way.
+// Submission is an event to send to ingest.
 type Submission struct {
 	// Affinity keeps submissions with the same value in order.
 	Affinity uint64
-	// Event is the message; Ref is set by the package. It must not be changed until Done was called.
+	// Event must not be modified until Done is called. The Submitter sets its Ref.
 	Event *ingestv1.Submission
-	// Done is called exactly once. It must not block.
+	// Done is called exactly once, possibly before Submit returns. It must not block.
 	Done func(Verdict)
 }
 
-// Verdict is the answer to a submission.
+// Verdict is the result of a submission.
 type Verdict struct {
 	// Reason is fault.Accepted when the event was accepted.
 	Reason fault.Reason
-	// Message is public text without prefix.
+	// Message is the text for the client, without the NIP-01 prefix.
 	Message string
 }
 
-// maxAttempts: once, and once more.
 const maxAttempts = 2
 
-// job is a submission between Submit and its verdict. It is in exactly one container at a time
-// (parked, or a stream's queue or pending map); whoever takes it out answers it or puts it into the
-// next one.
+// job is an unfinished submission. It is in exactly one of Submitter.waiting, stream.queue and stream.pending. The goroutine that removes it must complete or requeue it.
 type job struct {
 	Submission
 	attempts int
@@ -62,7 +58,7 @@ type job struct {
 
 func (j *job) fail(r fault.Reason) { j.Done(Verdict{Reason: r}) }
 
-// Submitter distributes submissions over the ingest replicas.
+// Submitter distributes submissions over the ingest replicas. It is safe for concurrent use.
 type Submitter struct {
 	cfg   Config
 	log   *slog.Logger
@@ -73,22 +69,18 @@ type Submitter struct {
 	stopped bool
 	streams []*stream // usable, sorted by name
 	leaving []*stream // no longer usable, still waiting for verdicts
-	parked  []*job    // no usable stream
+	parked  []*job    // submitted while no stream was usable
 }
 
-// New returns a submitter; Run makes it work. Before that, submissions wait.
+// New returns a Submitter. Submissions are queued until Run is called.
 func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Submitter {
 	return &Submitter{cfg: cfg, nodes: nodes, log: log, m: m}
 }
 
-// Submit takes a submission. It never blocks; how much may be in flight is the caller's to bound.
+// Submit queues sub without blocking. The caller must limit the number of unfinished submissions.
 func (s *Submitter) Submit(sub Submission) {
 	now := time.Now()
-	s.dispatch(&job{Submission: sub, deadline: now.Add(s.cfg.Deadline), parkEnd: now.Add(s.cfg.Patience)})
-}
-
-// dispatch gives j to a stream or parks it.
-func (s *Submitter) dispatch(j *job) {
+	j := &job{Submission: sub, deadline: now.Add(s.cfg.Deadline), parkEnd: now.Add(s.cfg.Patience)}
 	s.mu.Lock()
 	placed := s.placeLocked(j)
 	s.mu.Unlock()
@@ -97,7 +89,7 @@ func (s *Submitter) dispatch(j *job) {
 	}
 }
 
-// placeLocked is dispatch, called with mu held. It reports false when the submitter has stopped.
+// placeLocked queues j on a stream, or in waiting if there is none. It returns false after Run has stopped.
 func (s *Submitter) placeLocked(j *job) bool {
 	if n := uint64(len(s.streams)); n > 0 {
 		s.streams[j.Affinity%n].enqueue(j)
@@ -120,7 +112,7 @@ func (s *Submitter) remove(st *stream) {
 	}
 }
 
-// add makes a stream usable and gives it what was parked, before anything that comes later.
+// add makes st usable and dispatches the waiting jobs.
 func (s *Submitter) add(st *stream) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,12 +121,11 @@ func (s *Submitter) add(st *stream) {
 	parked := s.parked
 	s.parked = nil
 	for _, j := range parked {
-		s.placeLocked(j) // there is a stream
+		s.placeLocked(j) // cannot fail with a usable stream
 	}
 }
 
-// forget drops a stream that broke and passes on what was left on it, before anything that comes
-// later: what was sent, each at most once more, and what was not.
+// forget removes an ended stream and requeues its jobs ahead of newer ones. Jobs that have used all attempts fail.
 func (s *Submitter) forget(ctx context.Context, st *stream) {
 	patience := time.Now().Add(s.cfg.Patience)
 	var failed []*job
@@ -150,7 +141,7 @@ func (s *Submitter) forget(ctx context.Context, st *stream) {
 		failed = append(failed, j)
 		return true
 	})
-	later := s.parked // what came while the stream was leaving and no other was there
+	later := s.parked // submitted while st was leaving
 	s.parked = nil
 	for _, j := range slices.Concat(sent, unsent, later) {
 		if !s.placeLocked(j) {
@@ -166,7 +157,7 @@ func (s *Submitter) forget(ctx context.Context, st *stream) {
 	}
 }
 
-// Run keeps streams to all replicas until ctx ends; then it fails what is left and returns.
+// Run keeps a stream open to every replica until ctx is done. It then fails the remaining submissions.
 func (s *Submitter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.janitor(ctx) })
@@ -182,10 +173,10 @@ func (s *Submitter) Run(ctx context.Context) {
 	}
 }
 
-// sweepInterval is how exactly deadlines are kept.
+// sweepInterval is the resolution of deadlines.
 const sweepInterval = 100 * time.Millisecond
 
-// janitor answers what has waited too long.
+// janitor periodically fails the jobs that have timed out.
 func (s *Submitter) janitor(ctx context.Context) {
 	tick := time.NewTicker(sweepInterval)
 	defer tick.Stop()

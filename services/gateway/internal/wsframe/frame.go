@@ -1,56 +1,56 @@
 package wsframe
 
-import "encoding/binary"
+import (
+	"encoding/binary"
 
-// Opcodes of RFC 6455 §5.2 that the gateway writes, with the FIN bit set.
+	"github.com/coder/websocket"
+)
+
+// First header bytes: the FIN bit and an opcode (RFC 6455 §5.2).
 const (
-	finText = 0x80 | 0x1
-	finPing = 0x80 | 0x9
-	finPong = 0x80 | 0xa
-
-	opcodeMask  = 0x0f
-	opcodeClose = 0x8
+	finText  = 0x80 | 0x1
+	finClose = 0x80 | 0x8
+	finPing  = 0x80 | 0x9
+	finPong  = 0x80 | 0xa
 )
 
 // maxHeader is the longest header of an unmasked frame.
 const maxHeader = 10
 
-// MaxControlPayload is the longest payload of a ping or a pong (RFC 6455 §5.5).
+// MaxControlPayload is the maximum payload of a control frame in bytes (RFC 6455 §5.5).
 const MaxControlPayload = 125
 
-// Frame is one complete server frame in up to two parts, or several that follow each other in one
-// part. Its bytes are immutable once built, so one frame (or one Body) may be queued on any number
-// of connections at once.
+// Frame holds one encoded server frame, or several coalesced ones. Its bytes are immutable, so it
+// can be queued on any number of connections.
 type Frame struct {
 	// Head begins with the WebSocket header.
 	Head []byte
-	// Body continues the payload; nil when Head holds all of it.
+	// Body is the remainder of the payload, if any.
 	Body []byte
-	// More is how many further frames Head holds. Body is nil if there are any.
+	// More is the number of additional frames in Head. If it is positive, Body is nil.
 	More int
 }
 
-// Count is the number of WebSocket frames.
+// Count returns the number of WebSocket frames in f.
 func (f Frame) Count() int { return 1 + f.More }
 
-// Size is the number of bytes the frame takes on the wire.
+// Size returns the encoded size in bytes.
 func (f Frame) Size() int { return len(f.Head) + len(f.Body) }
 
-// Build makes a text frame in a single allocation: fill appends the payload to the slice that it is
-// given and returns the result. hint is the expected payload length in bytes.
+// Build returns a text frame whose payload fill appends to dst. It allocates only once if the
+// payload is at most hint bytes.
 func Build(hint int, fill func(dst []byte) []byte) Frame {
 	buf := fill(make([]byte, maxHeader, maxHeader+hint))
 	return Frame{Head: sealHeader(buf, len(buf)-maxHeader)}
 }
 
-// Text makes a text frame of prefix followed by body. body is shared, not copied: many frames with
-// different prefixes may point at the same one.
+// Text returns a text frame containing prefix and then body. It references body without copying it.
 func Text(prefix, body []byte) Frame {
 	buf := append(make([]byte, maxHeader, maxHeader+len(prefix)), prefix...)
 	return Frame{Head: sealHeader(buf, len(prefix)+len(body)), Body: body}
 }
 
-// AppendText appends a text frame of prefix followed by body, for a Frame that holds several.
+// AppendText appends a text frame containing prefix and then body to dst.
 func AppendText(dst, prefix, body []byte) []byte {
 	n := len(prefix) + len(body)
 	switch {
@@ -64,20 +64,28 @@ func AppendText(dst, prefix, body []byte) []byte {
 	return append(append(dst, prefix...), body...)
 }
 
-// Ping makes a ping frame without payload.
+// Ping returns an empty ping frame.
 func Ping() Frame { return Frame{Head: []byte{finPing, 0}} }
 
-// Pong makes the answer to a ping; payload is copied and must not exceed MaxControlPayload.
-func Pong(payload []byte) Frame {
-	if len(payload) > MaxControlPayload {
-		payload = payload[:MaxControlPayload]
+// Pong returns a pong frame with a copy of payload, truncated to MaxControlPayload.
+func Pong(payload []byte) Frame { return control(finPong, payload) }
+
+// Close returns a close frame. It has no payload if code is StatusNoStatusRcvd.
+func Close(code websocket.StatusCode, reason string) Frame {
+	if code == websocket.StatusNoStatusRcvd {
+		return control(finClose, nil)
 	}
-	head := append(make([]byte, 0, 2+len(payload)), finPong, byte(len(payload)))
+	return control(finClose, append(binary.BigEndian.AppendUint16(nil, uint16(code)), reason...))
+}
+
+func control(first byte, payload []byte) Frame {
+	payload = payload[:min(len(payload), MaxControlPayload)]
+	head := append(make([]byte, 0, 2+len(payload)), first, byte(len(payload)))
 	return Frame{Head: append(head, payload...)}
 }
 
-// sealHeader writes the header of a text frame with n bytes of payload right before offset
-// maxHeader of buf and returns buf from the header on.
+// sealHeader writes the text header for an n-byte payload so that it ends at buf[maxHeader]. It
+// returns buf without the unused leading bytes.
 func sealHeader(buf []byte, n int) []byte {
 	switch {
 	case n <= 125:

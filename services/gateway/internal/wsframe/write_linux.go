@@ -2,9 +2,8 @@ package wsframe
 
 import "golang.org/x/sys/unix"
 
-// writeNow writes what a socket that does not block takes at once, and returns how many bytes that
-// is. What keeps it from taking any is found out by the next write.
-func writeNow(fd uintptr, parts [][]byte) int {
+// writev writes to a non-blocking socket and returns the number of bytes written, or 0 on error.
+func writev(fd uintptr, parts [][]byte) int {
 	n, _ := unix.Writev(int(fd), parts)
 	return max(n, 0)
 }

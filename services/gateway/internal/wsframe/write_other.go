@@ -2,5 +2,5 @@
 
 package wsframe
 
-// writeNow leaves everything to the write that may wait.
-func writeNow(uintptr, [][]byte) int { return 0 }
+// writev writes nothing on this platform, which leaves everything to the blocking write.
+func writev(uintptr, [][]byte) int { return 0 }

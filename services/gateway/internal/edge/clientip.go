@@ -7,16 +7,7 @@ import (
 	"strings"
 )
 
-// ClientAddr returns what tells the address of a request's client, behind trusted proxies. See
-// Config.TrustedProxies.
-func ClientAddr(trusted []netip.Prefix) func(*http.Request) netip.Addr {
-	return func(r *http.Request) netip.Addr { return clientAddr(r, trusted) }
-}
-
-// clientAddr returns the address of a request's client: the peer of the TCP connection, unless that
-// is a trusted proxy; then what the proxy says in X-Forwarded-For, from the last hop back to the
-// first one that is no trusted proxy. What stands before that hop may be the client's invention.
-// The zero address means that it cannot be told.
+// clientAddr returns the client's IP address, or the zero value if it is unknown. If the TCP peer is a trusted proxy, that is the rightmost untrusted hop in X-Forwarded-For. The client could have forged any hop to the left of it.
 func clientAddr(r *http.Request, trusted []netip.Prefix) netip.Addr {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
@@ -30,7 +21,7 @@ func clientAddr(r *http.Request, trusted []netip.Prefix) netip.Addr {
 	for _, hop := range slices.Backward(hops) {
 		next, err := parseHop(strings.TrimSpace(hop))
 		if err != nil {
-			return addr // nobody trusted says anything better
+			return addr // fall back to the last trusted proxy
 		}
 		if addr = plain(next); !within(addr, trusted) {
 			return addr
@@ -39,7 +30,7 @@ func clientAddr(r *http.Request, trusted []netip.Prefix) netip.Addr {
 	return addr
 }
 
-// parseHop takes an address, with a port if the proxy gives one.
+// parseHop parses an IP address with an optional port.
 func parseHop(hop string) (netip.Addr, error) {
 	if withPort, err := netip.ParseAddrPort(hop); err == nil {
 		return withPort.Addr(), nil
@@ -47,14 +38,14 @@ func parseHop(hop string) (netip.Addr, error) {
 	return netip.ParseAddr(strings.Trim(hop, "[]"))
 }
 
-// plain is the address as networks are written: IPv4 as such, and without a zone.
+// plain removes the zone and IPv4 mapping, which would keep a from matching a prefix.
 func plain(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 func within(a netip.Addr, networks []netip.Prefix) bool {
 	return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a) })
 }
 
-// ParseNetworks parses addresses and networks in CIDR form.
+// ParseNetworks parses a list of IP addresses and CIDR prefixes.
 func ParseNetworks(texts []string) ([]netip.Prefix, error) {
 	var networks []netip.Prefix
 	for _, text := range texts {

@@ -2,35 +2,34 @@ package hub
 
 import "github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 
-// Bounds of a piece, several frames in one. A frame over flatLimit is never part of one: its
-// recipients share its body instead, which is one copy less.
+// Limits for coalescing frames into one buffer. Frames above maxCopiedFrame bytes share the event's
+// body instead of being copied.
 const (
 	flatLimit   = 4 << 10
 	pieceBytes  = 32 << 10
 	pieceFrames = 64
 )
 
-// Run is events that follow each other on their way to the same subscriptions, one at least. Under
-// load that is what a fan-out node's message consists of, and then a subscription costs little more
-// for all of them than for one. A Run belongs to the goroutine that delivers it.
+// Run is a sequence of events for the same set of subscriptions. Delivering a batch to a
+// subscription costs little more than delivering one event. It is not safe for concurrent use.
 type Run struct {
 	events []*Event
-	oldest uint64 // the lowest transaction id of an event that has one; 0 if none has
-	state  bool   // one is a channel's state
+	oldest uint64
+	state  bool
 
 	lastID string
-	last   []wsframe.Frame // the frames of lastID; nil: there is none
+	last   []wsframe.Frame // cached result of Frames for lastID
 	known  map[string]*shared
 }
 
-// shared is the frames for one subscription id. They are put into pieces once a second recipient
-// asks for them.
+// shared holds the frames for one subscription ID. They are coalesced when a second recipient uses
+// the same ID.
 type shared struct {
 	frames []wsframe.Frame
 	joined bool
 }
 
-// NewRun returns a run of events, which it keeps.
+// NewRun returns a batch of the given events.
 func NewRun(events ...*Event) *Run {
 	r := &Run{}
 	for _, ev := range events {
@@ -39,7 +38,7 @@ func NewRun(events ...*Event) *Run {
 	return r
 }
 
-// Add appends an event, before any Frames.
+// Add appends an event. It must not be called after Frames.
 func (r *Run) Add(ev *Event) {
 	r.events = append(r.events, ev)
 	if xid := ev.Header.GetCommitXid(); xid != 0 && (r.oldest == 0 || xid < r.oldest) {
@@ -48,17 +47,17 @@ func (r *Run) Add(ev *Event) {
 	r.state = r.state || IsChannelState(ev.Header.GetKind())
 }
 
-// Events returns the events in order; not to be changed.
+// Events returns the events in order. The caller must not modify the slice.
 func (r *Run) Events() []*Event { return r.events }
 
-// Oldest is the lowest id of a transaction that stored one of the events, 0 if none was stored.
+// Oldest returns the lowest commit transaction ID in the batch, or 0 if all events are ephemeral.
 func (r *Run) Oldest() uint64 { return r.oldest }
 
-// HasChannelState reports whether one of the events is a channel's state.
+// HasChannelState reports whether IsChannelState is true for any event.
 func (r *Run) HasChannelState() bool { return r.state }
 
-// Frames returns the EVENT frames of the run for a subscription id, built once per distinct id; not
-// to be changed. prefix is Prefix(subID).
+// Frames returns the batch's EVENT frames for subID. prefix must be Prefix(subID). The result is
+// cached per ID and must not be modified.
 func (r *Run) Frames(subID string, prefix []byte) []wsframe.Frame {
 	if r.last != nil && subID == r.lastID {
 		return r.last
@@ -82,7 +81,7 @@ func (r *Run) Frames(subID string, prefix []byte) []wsframe.Frame {
 	return s.frames
 }
 
-// join puts the frames of the events, given one by one, into pieces.
+// join copies consecutive small frames into shared buffers. single has one frame per event.
 func (r *Run) join(prefix []byte, single []wsframe.Frame) []wsframe.Frame {
 	joined := make([]wsframe.Frame, 0, 1+len(single)/8)
 	for i := 0; i < len(single); {

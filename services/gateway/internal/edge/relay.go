@@ -1,0 +1,112 @@
+package edge
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
+	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+)
+
+// Relay serves the standard endpoints of a Nostr relay. Its handlers must be mounted on a Router.
+type Relay struct {
+	Info      Info
+	Upgrader  conn.Upgrader
+	Limiter   *ratelimit.Limiter
+	Directory *Directory
+	Conns     *hub.Conns
+	Sessions  *session.Server
+	Log       *slog.Logger
+	Metrics   *metrics.Metrics
+
+	open sync.WaitGroup
+}
+
+// Wait blocks until all WebSocket connections have closed.
+func (rl *Relay) Wait() { rl.open.Wait() }
+
+// ServeRoot serves the relay URL: a WebSocket upgrade, the NIP-11 document, or a hint for browsers.
+func (rl *Relay) ServeRoot(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case isUpgrade(r) && r.ContentLength != 0:
+		httpjson.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
+	case isUpgrade(r):
+		rl.Metrics.Upgrade(r.Context(), rl.upgrade(w, r))
+	case acceptsInfo(r):
+		rl.ServeInfo(w, r)
+	default:
+		w.Header().Set("Vary", "Accept")
+		writeText(w, "This is a Nostr relay. Connect with a Nostr client.\n")
+	}
+}
+
+// upgrade starts a session and returns the metrics outcome. The session runs on its own goroutines so that the HTTP server's buffers can be freed.
+//
+//nolint:contextcheck,forbidigo // the request's context would keep those buffers alive
+func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string) {
+	switch rl.Conns.Reserve() {
+	case hub.Full:
+		unavailable(w)
+		return metrics.OutcomeFull
+	case hub.Draining:
+		w.Header().Set("Connection", "close")
+		unavailable(w)
+		return metrics.OutcomeDraining
+	case hub.Admitted:
+	}
+	caller, resolved := httpauth.CallerFrom(r.Context()), r.Context().Value(lookupKey{}).(lookup)
+	ctx := tenant.With(context.Background(), caller.Community)
+	client := rl.Limiter.Client(caller.IP, time.Now())
+	socket, err := rl.Upgrader.Upgrade(ctx, w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
+	if err != nil {
+		rl.Conns.Release()
+		return metrics.OutcomeHandshake
+	}
+	rl.open.Add(1)
+	rl.Metrics.Connected(ctx, 1)
+	join := func(m hub.Member) bool {
+		joined := rl.Conns.Join(m)
+		if s, ok := m.(*session.Session); ok {
+			s.RevalidateIfChanged(resolved.mark) // the host or IP may have been revoked since the lookup
+		}
+		return joined
+	}
+	rl.Sessions.Start(socket, client, &resolved.community.Community, join, func(s *session.Session) {
+		rl.Conns.Leave(s)
+		rl.Metrics.Connected(ctx, -1)
+		rl.Metrics.Closed(ctx, socket.Cause())
+		rl.Conns.Release()
+		rl.open.Done()
+	})
+	return metrics.OutcomeAccepted
+}
+
+func isUpgrade(r *http.Request) bool {
+	return slices.ContainsFunc(r.Header.Values("Upgrade"), func(v string) bool {
+		return strings.EqualFold(strings.TrimSpace(v), "websocket")
+	})
+}
+
+// relayURL returns the WebSocket URL for the request's host.
+func relayURL(r *http.Request) string {
+	caller := httpauth.CallerFrom(r.Context())
+	return strings.Replace(caller.Scheme, "http", "ws", 1) + "://" + caller.Host
+}
+
+func writeText(w http.ResponseWriter, body string) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	_, _ = io.WriteString(w, body) // fails only if the client has disconnected
+}

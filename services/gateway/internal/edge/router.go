@@ -1,0 +1,168 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/netip"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/operatorapi"
+)
+
+// wildcards restricts the values of the path wildcards with these names. Other values get 404.
+var wildcards = map[string]*regexp.Regexp{
+	"blob": regexp.MustCompile(`^[0-9a-f]{64}(\.[0-9A-Za-z.]{1,32})?$`), // SHA-256 and extension (BUD-01)
+	"code": regexp.MustCompile(`^[\w.-]{1,128}$`),                       // invite code
+}
+
+// Router dispatches requests by host, path and method. It must not be modified while serving.
+type Router struct {
+	// TrustForwardedHost takes the host from the last X-Forwarded-Host value.
+	TrustForwardedHost bool
+	// TrustedProxies lists the networks whose X-Forwarded-For header is trusted.
+	TrustedProxies []netip.Prefix
+	// Operator receives all requests to the operator hosts.
+	Operator *operatorapi.API
+
+	Directory *Directory
+	Log       *slog.Logger
+	Metrics   *metrics.Metrics
+
+	mux   http.ServeMux
+	paths map[string]methods
+}
+
+// Handle registers h on every community's hosts. pattern is a method and an http.ServeMux path, such as "GET /invite/{code}". GET also matches HEAD. The router adds CORS headers and answers preflight requests. Handlers can call [CommunityFrom] and [httpauth.CallerFrom].
+func (rt *Router) Handle(pattern string, h http.HandlerFunc) {
+	if rt.paths == nil {
+		rt.paths = make(map[string]methods)
+		rt.mux.HandleFunc("/", notFound)
+	}
+	// The mux sees only paths. Otherwise "GET /{blob}" would capture GET requests for POST routes.
+	method, route, _ := strings.Cut(pattern, " ")
+	if rt.paths[route] == nil {
+		rt.paths[route] = methods{}
+		rt.mux.Handle(route, rt.paths[route])
+	}
+	rt.paths[route][method] = h
+	if method == http.MethodGet {
+		rt.paths[route][http.MethodHead] = h
+	}
+}
+
+// lookup is the result of resolving a request's host.
+type lookup struct {
+	community *Community
+	mark      uint64 // position of the revocation log before the lookup
+}
+
+type lookupKey struct{}
+
+// CommunityFrom returns the community of a request that a Router has dispatched.
+func CommunityFrom(ctx context.Context) *Community { return ctx.Value(lookupKey{}).(lookup).community }
+
+// ServeHTTP implements http.Handler.
+func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength != 0 {
+		// Keep net/http from waiting for an unused body. Packages httpauth and httpproxy undo this.
+		w.Header().Set("Connection", "close")
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now())
+	}
+	host, err := rt.host(r)
+	if err != nil || path.Clean("/"+r.URL.Path) != r.URL.Path { // the mux would redirect an unclean path
+		notFound(w, r)
+		return
+	}
+	ctx := r.Context()
+	caller := httpauth.Caller{Scheme: "http", Host: host, IP: clientAddr(r, rt.TrustedProxies)}
+	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
+		caller.Scheme = "https"
+	}
+	if rt.Operator.OwnsHost(host) {
+		rt.Operator.ServeHTTP(w, r.WithContext(httpauth.WithCaller(ctx, caller)))
+		return
+	}
+
+	mark := rt.Directory.revocations.Mark()
+	c, err := rt.Directory.Resolve(ctx, host)
+	switch {
+	case errors.Is(err, ErrNoCommunity) && isInfoRequest(r):
+		c = &Community{}
+	case errors.Is(err, ErrNoCommunity):
+		rt.Metrics.Upgrade(ctx, metrics.OutcomeUnknownHost)
+		notFound(w, r)
+		return
+	case err != nil:
+		rt.Log.LogAttrs(ctx, slog.LevelWarn, "community lookup failed", slog.Any(telemetry.KeyError, err))
+		rt.Metrics.Upgrade(ctx, metrics.OutcomeUnavailable)
+		unavailable(w)
+		return
+	case c.Refuses(caller.IP):
+		rt.Metrics.Upgrade(ctx, metrics.OutcomeBlocked)
+		httpjson.Error(w, http.StatusForbidden, "forbidden")
+		return
+	}
+	caller.Community, caller.Hosts, caller.Closed = tenant.ID(c.ID), c.Hosts, c.Closed
+	ctx = context.WithValue(httpauth.WithCaller(ctx, caller), lookupKey{}, lookup{c, mark})
+	rt.mux.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// host returns the request's normalized host.
+func (rt *Router) host(r *http.Request) (string, error) {
+	host := r.Host
+	if all := r.Header.Values("X-Forwarded-Host"); rt.TrustForwardedHost && len(all) > 0 {
+		// The nearest proxy set the last value. The client could have forged earlier ones.
+		last := all[len(all)-1]
+		host = strings.TrimSpace(last[strings.LastIndexByte(last, ',')+1:])
+	}
+	return tenant.NormalizeHost(host)
+}
+
+// methods holds the handlers of one path, by HTTP method.
+type methods map[string]http.HandlerFunc
+
+func (m methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	for name, valid := range wildcards {
+		if v := r.PathValue(name); v != "" && !valid.MatchString(v) {
+			notFound(w, r)
+			return
+		}
+	}
+	// Any origin is allowed because no route uses cookies. "*" does not cover Authorization.
+	h := w.Header()
+	h.Set("Access-Control-Allow-Origin", "*")
+	h.Set("Access-Control-Allow-Headers", "*, Authorization")
+	h.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE, OPTIONS")
+	h.Set("Access-Control-Expose-Headers", "*")
+	switch handler := m[r.Method]; {
+	case handler != nil:
+		handler(w, r)
+	case r.Method == http.MethodOptions:
+		h.Set("Access-Control-Max-Age", "86400")
+		w.WriteHeader(http.StatusNoContent)
+	default:
+		h.Set("Allow", strings.Join(slices.Sorted(maps.Keys(m)), ", ")+", OPTIONS")
+		httpjson.Error(w, http.StatusMethodNotAllowed, "method not allowed")
+	}
+}
+
+func notFound(w http.ResponseWriter, _ *http.Request) {
+	httpjson.Error(w, http.StatusNotFound, "not found")
+}
+
+func unavailable(w http.ResponseWriter) {
+	httpjson.Fail(w, fault.New(fault.Overloaded, "temporarily unavailable"))
+}
