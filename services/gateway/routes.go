@@ -10,7 +10,8 @@ import (
 
 // addRoutes registers every route that is served on a community's hosts.
 //
-// The gateway authenticates a proxied route if it is wrapped in RequireMember. Otherwise the body is streamed and the owning service must authenticate the request.
+// The gateway authenticates a proxied route if it is wrapped in RequireMember. Otherwise the body
+// is streamed and the owning service must authenticate the request.
 func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, deps Deps, log *slog.Logger) {
 	r.Handle("GET /{$}", relay.ServeRoot)
 	r.Handle("GET /info", relay.ServeInfo)

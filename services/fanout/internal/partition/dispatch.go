@@ -123,7 +123,7 @@ func (p *Partition) isNew(ctx context.Context, w *work, envelope *commonv1.Envel
 	if p.recent.Add(key, at) {
 		return true
 	}
-	first, _ := p.recent.First(key)
+	first, _ := p.recent.Get(key)
 	if w.replay != nil && !at.IsAfter(first) {
 		return true // a replay of the original, not a duplicate
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/recent"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -75,7 +76,7 @@ func (p *Partition) openFeed(ctx context.Context) {
 		f.inputs[i] = make(chan input, inputBufferSize)
 	}
 	p.feed = f
-	p.recent = position.NewRecent(p.cfg.DedupEvents)
+	p.recent = recent.New[position.Key, position.Position](p.cfg.DedupEvents)
 	p.workers.Go(func() { p.readHeads(ctx, f) })
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/recent"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
 	"github.com/apiary-relay/apiary/services/fanout/internal/index"
@@ -70,7 +71,7 @@ type Partition struct {
 	// Owned by Run.
 	feed      *feed // nil while closed
 	cursor    position.Cursor
-	recent    *position.Recent
+	recent    *recent.Map[position.Key, position.Position] // first position of each event
 	topics    map[topicKey]*topic
 	peers     map[*deliver.Link]*peer
 	waiting   []*subscription // waiting for the feed to open

@@ -4,9 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
@@ -52,28 +50,4 @@ func TestStream_Names(t *testing.T) {
 	require.Equal(t, "apiary.v1.eph.3", Ephemeral.Subject(3))
 	require.Equal(t, commonv1.Stream_STREAM_EVENTS, Events.Proto())
 	require.Equal(t, commonv1.Stream_STREAM_EPHEMERAL, Ephemeral.Proto())
-}
-
-func TestRecent_EvictsOldest(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		limit := rapid.IntRange(1, 6).Draw(t, "limit")
-		r := NewRecent(limit)
-		var window []Key
-		for i, b := range rapid.SliceOf(rapid.ByteRange(0, 9)).Draw(t, "ids") {
-			id := Key{Community: int64(b % 2), ID: nostr.ID{b / 2}}
-			known := false
-			for _, w := range window {
-				known = known || w == id
-			}
-			require.Equal(t, !known, r.Add(id, After(1, uint64(i+1))))
-			if !known {
-				window = append(window, id)
-				window = window[max(0, len(window)-limit):]
-			}
-			_, ok := r.First(id)
-			require.True(t, ok)
-			require.Len(t, r.first, len(window))
-		}
-	})
 }

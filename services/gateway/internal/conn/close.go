@@ -37,8 +37,7 @@ func (c *Conn) Abort(code websocket.StatusCode, reason, cause string) {
 // Kill closes the socket immediately, without a closing handshake.
 func (c *Conn) Kill() { c.kill(metrics.OutcomeRestart) }
 
-// Recover logs a panic and closes the connection with status 1011. Goroutines that work for a
-// single connection defer it directly, so that a bug does not crash the gateway.
+// Recover logs a panic and closes the connection with status 1011. It must be deferred directly.
 func (c *Conn) Recover() {
 	if v := recover(); v != nil {
 		c.log.LogAttrs(c.ctx, slog.LevelError, "panic while serving connection",

@@ -157,6 +157,8 @@ func (p *peer) read() (byte, string) {
 	var h [2]byte
 	_, err := io.ReadFull(p.r, h[:])
 	require.NoError(p.t, err)
+	require.Equal(p.t, byte(0x80), h[0]&0xf0, "want FIN and no reserved bits")
+	require.Zero(p.t, h[1]&0x80, "servers must not mask")
 	n := int(h[1])
 	if n == 126 {
 		var b [2]byte

@@ -14,9 +14,6 @@ import (
 )
 
 const (
-	// frameCost is the number of bytes charged to the throttle per frame, in addition to its size. It
-	// approximates the fixed CPU cost of a frame.
-	frameCost = 1 << 10
 	// tailFactor limits how much of an oversized message's tail is passed to the Handler, as a
 	// multiple of Config.FrameLimit.
 	tailFactor = 7
@@ -66,7 +63,7 @@ func (c *Conn) readNext(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.source.extra += frameCost
+	c.source.chargeFrame()
 	if c.queue.closeState() != nil {
 		return discard(r)
 	}
@@ -107,7 +104,7 @@ func (c *Conn) readMessage(text bool, r io.Reader) (tooLarge bool, tail func([]b
 		n, err = limited.Read(free[:cap(free)])
 		buf.Write(free[:n])
 		if short && n > 0 {
-			c.source.extra += frameCost // fragments are invisible here, so estimate them by short reads
+			c.source.chargeFrame() // fragments are invisible here, so estimate them by short reads
 		}
 		short = n < cap(free)
 	}
@@ -142,14 +139,14 @@ func (c *Conn) readTail(r io.Reader, tail func([]byte) bool) error {
 
 // onPing queues the pong. Returning false suppresses the library's own.
 func (c *Conn) onPing(_ context.Context, payload []byte) bool {
-	c.source.extra += frameCost
+	c.source.chargeFrame()
 	c.Control(wsframe.Pong(payload))
 	c.waitForPeer()
 	return false
 }
 
 func (c *Conn) onPong(context.Context, []byte) {
-	c.source.extra += frameCost
+	c.source.chargeFrame()
 	c.missedPongs.Store(0)
 }
 

@@ -14,6 +14,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
+// frameCost is charged to the throttle for each frame, in addition to its size. It expresses the fixed CPU cost of a frame in bytes.
+const frameCost = 1 << 10
+
 // errDisconnected replaces all socket errors, so that io.EOF cannot be mistaken for the end of a
 // message.
 var errDisconnected = errors.New("client disconnected")
@@ -31,7 +34,7 @@ type source struct {
 	ctx         context.Context
 	r           io.Reader // bytes sent together with the handshake, then Conn
 	throttle    Throttle
-	extra       int         // bytes to charge with the next Read
+	extra       int         // frame costs that have not been charged yet
 	failed      bool        // a Read has failed
 	unthrottled atomic.Bool // turns the throttle off for the closing handshake
 }
@@ -44,13 +47,25 @@ func (s *source) Read(p []byte) (int, error) {
 		s.failed = true
 		return n, errDisconnected
 	}
-	if !s.unthrottled.Load() {
-		if pause := s.throttle(n + s.extra); pause > 0 {
-			lifecycle.Sleep(s.ctx, pause)
-		}
-		s.extra = 0
-	}
+	s.charge(n)
 	return n, nil
+}
+
+// chargeFrame adds the fixed cost of one frame. One Read can return hundreds of frames, so the cost is not always left for the next Read.
+func (s *source) chargeFrame() {
+	if s.extra += frameCost; s.extra >= 8*frameCost {
+		s.charge(0)
+	}
+}
+
+func (s *source) charge(n int) {
+	if s.unthrottled.Load() {
+		return
+	}
+	if pause := s.throttle(n + s.extra); pause > 0 {
+		lifecycle.Sleep(s.ctx, pause)
+	}
+	s.extra = 0
 }
 
 func (s *source) Write(p []byte) (int, error) { return len(p), nil }

@@ -7,7 +7,9 @@ import (
 	"strings"
 )
 
-// clientAddr returns the client's IP address, or the zero value if it is unknown. If the TCP peer is a trusted proxy, that is the rightmost untrusted hop in X-Forwarded-For. The client could have forged any hop to the left of it.
+// clientAddr returns the client's IP address, or the zero value if it is unknown. If the TCP peer
+// is a trusted proxy, that is the rightmost untrusted hop in X-Forwarded-For. The client could have
+// forged any hop to the left of it.
 func clientAddr(r *http.Request, trusted []netip.Prefix) netip.Addr {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {

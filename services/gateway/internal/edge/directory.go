@@ -57,7 +57,8 @@ type DirectoryConfig struct {
 	CallTimeout time.Duration
 }
 
-// maxUnknownLookups limits concurrent lookups of hosts that are not known to have a community. Any client can invent such hosts.
+// maxUnknownLookups limits concurrent lookups of hosts that are not known to have a community. Any
+// client can invent such hosts.
 const maxUnknownLookups = 8
 
 // Directory is a cache that maps hosts to communities. It is safe for concurrent use.
@@ -70,7 +71,8 @@ type Directory struct {
 	nameSlots    *semaphore.Weighted
 
 	mu sync.Mutex
-	// The caches are separate so that invented hosts cannot evict real ones. Expired entries stay in known, which exempts their refresh from unknownSlots.
+	// The caches are separate so that invented hosts cannot evict real ones. Expired entries stay in
+	// known, which exempts their refresh from unknownSlots.
 	known, unknown *simplelru.LRU[string, *entry]
 	// generation counts invalidations. A lookup that overlaps one is not cached.
 	generation uint64
@@ -81,7 +83,8 @@ type entry struct {
 	expires   time.Time
 }
 
-// NewDirectory returns an empty Directory. It retries lookups whose result predates the community's latest entry in revocations.
+// NewDirectory returns an empty Directory. It retries lookups whose result predates the community's
+// latest entry in revocations.
 func NewDirectory(cfg DirectoryConfig, r Resolver, revocations *authz.RevocationLog) *Directory {
 	d := &Directory{
 		cfg: cfg, resolver: r, revocations: revocations,
@@ -94,7 +97,8 @@ func NewDirectory(cfg DirectoryConfig, r Resolver, revocations *authz.Revocation
 	return d
 }
 
-// Resolve returns the community of a normalized host, or ErrNoCommunity. Other errors mean that the lookup failed and are not cached. Concurrent calls for one host share a lookup.
+// Resolve returns the community of a normalized host, or ErrNoCommunity. Other errors mean that the
+// lookup failed and are not cached. Concurrent calls for one host share a lookup.
 func (d *Directory) Resolve(ctx context.Context, host string) (*Community, error) {
 	e, generation := d.cached(host)
 	if time.Now().Before(e.expires) {
@@ -163,7 +167,9 @@ func (d *Directory) load(ctx context.Context, host string, known *Community) (*C
 	}, nil
 }
 
-// queryCurrent queries search until the response reflects the community's latest revocation. It accepts an older version once search has been calls for the newer one, because a database failover can lose commits.
+// queryCurrent queries search until the response reflects the community's latest revocation. It
+// accepts an older version once search has been calls for the newer one, because a database
+// failover can lose commits.
 func (d *Directory) queryCurrent(
 	ctx context.Context, host string, known *Community,
 ) (*searchv1.ResolveCommunityResponse, error) {
@@ -177,7 +183,8 @@ func (d *Directory) queryCurrent(
 			return nil, err
 		}
 		minVersion := d.revocations.Version(r.GetCommunity())
-		if r.GetAclVersion() >= minVersion || (req.GetCommunity() == r.GetCommunity() && req.GetMinAclVersion() >= minVersion) {
+		if r.GetAclVersion() >= minVersion ||
+			(req.GetCommunity() == r.GetCommunity() && req.GetMinAclVersion() >= minVersion) {
 			return r, nil
 		}
 		req = &searchv1.ResolveCommunityRequest{Host: host, Community: r.GetCommunity(), MinAclVersion: minVersion}

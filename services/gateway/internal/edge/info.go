@@ -23,7 +23,8 @@ const infoMediaType = "application/nostr+json"
 type Info struct {
 	// Software is the project's URL, and Version is the running version.
 	Software, Version string
-	// PubKey is the contact for communities without an owner, and Self is the relay's signing key. Both are hex public keys and may be empty.
+	// PubKey is the contact for communities without an owner, and Self is the relay's signing key.
+	// Both are hex public keys and may be empty.
 	PubKey, Self string
 	// Wire holds the limits on messages.
 	Wire wire.Limits
@@ -35,7 +36,8 @@ type Info struct {
 	CreatedAtWindow time.Duration
 }
 
-// document is the NIP-11 relay information document. It has no retention field because events are kept indefinitely.
+// document is the NIP-11 relay information document. It has no retention field because events are
+// kept indefinitely.
 type document struct {
 	Name          string     `json:"name"`
 	Description   string     `json:"description"`

@@ -20,7 +20,8 @@ Over HTTP: read the policy with GET /api/join-policy, accept it with
 POST /api/invites/accept-policy, then send the code and receipt to POST /api/invites/claim.
 `
 
-// ServeInvite serves the landing page of an invite link. It does not look up the {code} wildcard, so the page cannot be used to guess codes.
+// ServeInvite serves the landing page of an invite link. It does not look up the {code} wildcard,
+// so the page cannot be used to guess codes.
 func ServeInvite(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Header().Set("Cache-Control", "no-store")

@@ -52,7 +52,8 @@ func (rl *Relay) ServeRoot(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// upgrade starts a session and returns the metrics outcome. The session runs on its own goroutines so that the HTTP server's buffers can be freed.
+// upgrade starts a session and returns the metrics outcome. The session runs on its own goroutines
+// so that the HTTP server's buffers can be freed.
 //
 //nolint:contextcheck,forbidigo // the request's context would keep those buffers alive
 func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string) {

@@ -45,7 +45,9 @@ type Router struct {
 	paths map[string]methods
 }
 
-// Handle registers h on every community's hosts. pattern is a method and an http.ServeMux path, such as "GET /invite/{code}". GET also matches HEAD. The router adds CORS headers and answers preflight requests. Handlers can call [CommunityFrom] and [httpauth.CallerFrom].
+// Handle registers h on every community's hosts. pattern is a method and an http.ServeMux path,
+// such as "GET /invite/{code}". GET also matches HEAD. The router adds CORS headers and answers
+// preflight requests. Handlers can call [CommunityFrom] and [httpauth.CallerFrom].
 func (rt *Router) Handle(pattern string, h http.HandlerFunc) {
 	if rt.paths == nil {
 		rt.paths = make(map[string]methods)

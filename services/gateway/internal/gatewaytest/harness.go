@@ -7,6 +7,7 @@ package gatewaytest
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -43,9 +45,10 @@ const Lagged = "error: lagged, resubscribe"
 
 // Harness is a running gateway and its fake backends.
 type Harness struct {
-	TB     testing.TB
-	memory *rpc.Memory
-	stops  map[string]func()
+	TB      testing.TB
+	backend http.Handler
+	memory  *rpc.Memory
+	stops   map[string]func()
 
 	Ingests         []*Ingest
 	Fanouts         []*Fanout
@@ -83,6 +86,11 @@ func WithFanouts(n int) Option {
 			h.Fanouts = append(h.Fanouts, newFanout())
 		}
 	}
+}
+
+// WithHTTPBackend serves the proxied routes of audit, workflow and media with handler.
+func WithHTTPBackend(handler http.HandlerFunc) Option {
+	return func(h *Harness, _ *gateway.Config) { h.backend = handler }
 }
 
 // WithConfig applies f to the default configuration.
@@ -132,6 +140,14 @@ func New(tb testing.TB, opts ...Option) *Harness {
 		searchv1.RegisterSearchServiceServer(r, h.Search)
 		searchv1.RegisterModerationServiceServer(r, h.ModerationLists)
 	})})
+
+	if h.backend != nil {
+		server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: "http"})
+		server.HandleHTTP(httpproxy.Receive(h.backend))
+		h.run("http", server.Run)
+		peers := h.peers([]string{"mem:///http"})
+		deps.Audit, deps.Workflow, deps.Media = peers, peers, peers
+	}
 
 	var err error
 	h.Service, err = gateway.New(cfg, deps)

@@ -1,4 +1,6 @@
-// Package httpapi implements a community's JSON API: publishing, queries, invites, moderation lists and relay management (NIP-86). Most endpoints require a NIP-98 token from a key that has access to the community. Errors have the form {"error": message}.
+// Package httpapi implements a community's JSON API: publishing, queries, invites, moderation lists
+// and relay management (NIP-86). Most endpoints require a NIP-98 token from a key that has access
+// to the community. Errors have the form {"error": message}.
 package httpapi
 
 import (
@@ -98,7 +100,9 @@ func (r request) origin() *url.URL {
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}
 }
 
-// RequireMember returns a handler that calls next only for requests with an unused NIP-98 token from a key that has access to the community. It applies the key's rate limit and buffers up to maxBody bytes. [httpauth.CallerFrom] gives next the key, also on the other side of a proxy.
+// RequireMember returns a handler that calls next only for requests with an unused NIP-98 token
+// from a key that has access to the community. It applies the key's rate limit and buffers up to
+// maxBody bytes. [httpauth.CallerFrom] gives next the key, also on the other side of a proxy.
 func (a *API) RequireMember(maxBody int, next http.HandlerFunc) http.HandlerFunc {
 	counted := func(w http.ResponseWriter, r *http.Request) {
 		a.Metrics.HTTPRequest(r.Context(), nil)
@@ -107,7 +111,8 @@ func (a *API) RequireMember(maxBody int, next http.HandlerFunc) http.HandlerFunc
 	return a.Auth.Require(a.members(maxBody), http.HandlerFunc(counted), a.fail).ServeHTTP
 }
 
-// members returns the default policy: rate-limited access for the community's users and their agents.
+// members returns the default policy: rate-limited access for the community's users and their
+// agents.
 func (a *API) members(maxBody int) httpauth.Policy {
 	return a.policy(maxBody, func(ctx context.Context, req request) (err error) {
 		if wait, ok := a.Limiter.AllowHTTPRequest(req.limitKey(), time.Now()); !ok {

@@ -13,7 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// Submit publishes one event and returns {"event_id", "accepted", "message"}, like an OK message. A rejection is an HTTP error with the OK's text, except for fault.Exists, which gets status 200.
+// Submit publishes one event and returns {"event_id", "accepted", "message"}, like an OK message. A
+// rejection is an HTTP error with the OK's text, except for fault.Exists, which gets status 200.
 func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 	var ev *nostr.Event
 	authorize := func(ctx context.Context, req request) (err error) {
@@ -28,7 +29,8 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 		return asFrame(a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, ev))
 	}
 	a.serve(w, r, a.policy(a.cfg.Wire.Frame, authorize), func(ctx context.Context, req request) (any, error) {
-		v := a.Publisher.Publish(ctx, submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: req.Body})
+		v := a.Publisher.Publish(ctx,
+			submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: req.Body})
 		if !fault.Succeeded(v.Reason) && v.Reason != fault.Exists {
 			return nil, asFrame(fault.New(v.Reason, v.Message))
 		}

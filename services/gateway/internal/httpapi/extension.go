@@ -18,7 +18,8 @@ import (
 // maxThreadWindows is the maximum number of thread windows per request.
 const maxThreadWindows = 4
 
-// maxExtended is the maximum number of filters with extensions per request. Each costs several RPCs.
+// maxExtended is the maximum number of filters with extensions per request. Each costs several
+// RPCs.
 const maxExtended = 5
 
 // maxPaged is search's maximum for offset plus limit.
@@ -55,7 +56,9 @@ var extensions = slices.AppendSeq([]string{
 	"thread_cursor_id", "search_mode", "feed_types", "thread_window",
 }, maps.Keys(aliases))
 
-// extend splits a JSON array of filters into the plain filters, as JSON, and their extensions. list is empty or has one element per filter, which is nil for a filter without extensions. Malformed input is returned unchanged.
+// extend splits a JSON array of filters into the plain filters, as JSON, and their extensions. list
+// is empty or has one element per filter, which is nil for a filter without extensions. Malformed
+// input is returned unchanged.
 func extend(body []byte) (rest []byte, list []*extension, err error) {
 	if !slices.ContainsFunc(extensions, func(name string) bool { return bytes.Contains(body, []byte(`"`+name+`"`)) }) {
 		return body, nil, nil
@@ -77,7 +80,8 @@ func extend(body []byte) (rest []byte, list []*extension, err error) {
 	return append(rest, ']'), list, nil
 }
 
-// takeOut appends object to rest without its extension fields. It preserves duplicate keys so that the filter decoder can reject them.
+// takeOut appends object to rest without its extension fields. It preserves duplicate keys so that
+// the filter decoder can reject them.
 func takeOut(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
 	d := json.NewDecoder(bytes.NewReader(object))
 	if open, err := d.Token(); err != nil || open != json.Delim('{') {
@@ -245,7 +249,8 @@ func (e *extension) thread(f *nostr.Filter) (t query.Thread, err error) {
 
 func (e *extension) isThreadWindow() bool { return e != nil && e.ThreadWindow }
 
-// Limits of a thread window. Larger values are rejected rather than clamped, because the relay signs bounds that must match the request.
+// Limits of a thread window. Larger values are rejected rather than clamped, because the relay
+// signs bounds that must match the request.
 const (
 	windowReplies    = 50
 	maxWindowReplies = 200

@@ -9,11 +9,11 @@ import (
 
 // Each extension is another way to read events, so the end-to-end access tests must cover it.
 func TestExtensions_AreCoveredByAccessTests(t *testing.T) {
-	doors, err := os.ReadFile("../../../internal/cluster/gates_test.go")
+	source, err := os.ReadFile("../../../../tools/e2e/gates_test.go")
 	require.NoError(t, err)
 	for _, name := range extensions {
 		if _, ok := aliases[name]; !ok {
-			require.Contains(t, string(doors), `"`+name+`"`, "add the field to the access tests")
+			require.Contains(t, string(source), `"`+name+`"`, "add the field to the access tests")
 		}
 	}
 }

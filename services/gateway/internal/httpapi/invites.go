@@ -17,7 +17,9 @@ import (
 // maxInviteBody is the maximum body of the invite endpoints in bytes.
 const maxInviteBody = 4 << 10
 
-// MintInvite creates an invite code. It takes {"ttl_secs"?, "max_uses"?} and returns {"code", "expires_at", "max_uses", "uses_remaining", "url"}. expires_at is in Unix seconds, and the counts are null for an unlimited invite.
+// MintInvite creates an invite code. It takes {"ttl_secs"?, "max_uses"?} and returns {"code",
+// "expires_at", "max_uses", "uses_remaining", "url"}. expires_at is in Unix seconds, and the counts
+// are null for an unlimited invite.
 func (a *API) MintInvite(w http.ResponseWriter, r *http.Request) {
 	a.serve(w, r, a.members(maxInviteBody), func(ctx context.Context, req request) (any, error) {
 		var params struct {
@@ -57,7 +59,9 @@ func (a *API) MintInvite(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// ClaimInvite redeems an invite code for the signing key, which need not be a member. It takes {"code", "policy_receipt"?} and returns {"status", "community_id", "host", "role"}. The status is "joined" or "already_member".
+// ClaimInvite redeems an invite code for the signing key, which need not be a member. It takes
+// {"code", "policy_receipt"?} and returns {"status", "community_id", "host", "role"}. The status is
+// "joined" or "already_member".
 func (a *API) ClaimInvite(w http.ResponseWriter, r *http.Request) {
 	rateLimit := func(_ context.Context, req request) error { return req.client.CheckJoin(req.PubKey, time.Now()) }
 	a.serve(w, r, a.policy(maxInviteBody, rateLimit), func(ctx context.Context, req request) (any, error) {

@@ -70,7 +70,8 @@ func (a *API) joinPolicy(r *http.Request) (*ingestv1.JoinPolicy, error) {
 	return a.joins.get(ctx, a.Invites)
 }
 
-// JoinPolicy serves the policy that invitees must accept: {"policy": {"terms_markdown", "privacy_markdown", "age_attestation_required", "version"}}, or {} if there is none.
+// JoinPolicy serves the policy that invitees must accept: {"policy": {"terms_markdown",
+// "privacy_markdown", "age_attestation_required", "version"}}, or {} if there is none.
 func (a *API) JoinPolicy(w http.ResponseWriter, r *http.Request) {
 	type policy struct {
 		Terms   string `json:"terms_markdown"`
@@ -121,7 +122,9 @@ func (a *API) page(w http.ResponseWriter, r *http.Request, title string, text fu
 `, title, html.EscapeString(text(p)))
 }
 
-// AcceptPolicy takes {"code", "policy_version", "age_confirmed"} and returns the {"receipt"} that ClaimInvite requires. It needs no signature and does not reveal whether the code is valid. An invalid acceptance gets {"error", "reason"}.
+// AcceptPolicy takes {"code", "policy_version", "age_confirmed"} and returns the {"receipt"} that
+// ClaimInvite requires. It needs no signature and does not reveal whether the code is valid. An
+// invalid acceptance gets {"error", "reason"}.
 func (a *API) AcceptPolicy(w http.ResponseWriter, r *http.Request) {
 	now := time.Now()
 	if !a.Limiter.Client(httpauth.CallerFrom(r.Context()).IP, now).AllowClaim(now) {

@@ -46,7 +46,8 @@ func (a *API) Manage(w http.ResponseWriter, r *http.Request) {
 
 type managed struct {
 	Result any `json:"result"`
-	// AdmittedBy extends NIP-86. It is the owner through which a removed agent still has access (NIP-OA).
+	// AdmittedBy extends NIP-86. It is the owner through which a removed agent still has access
+	// (NIP-OA).
 	AdmittedBy string `json:"admitted_by,omitempty"`
 }
 
@@ -89,7 +90,8 @@ func (a *API) command(ctx context.Context, req request, method string, params []
 	return managed{Result: true, AdmittedBy: hex.EncodeToString(resp.GetAdmittedBy())}, nil
 }
 
-// changes maps each mutating method to the parser of its first parameter. The optional second parameter is always a reason. changerelayminpow extends NIP-86.
+// changes maps each mutating method to the parser of its first parameter. The optional second
+// parameter is always a reason. changerelayminpow extends NIP-86.
 var changes = map[string]func(*ingestv1.ModerateRequest, param) error{
 	"banpubkey": func(r *ingestv1.ModerateRequest, p param) error {
 		key, err := p.key()

@@ -92,7 +92,8 @@ func (a *API) Reports(w http.ResponseWriter, r *http.Request) {
 // Audit serves the moderation log as {"actions": [...]}, newest first.
 func (a *API) Audit(w http.ResponseWriter, r *http.Request) {
 	a.list(w, r, func(ctx context.Context, req request, _ url.Values, limit uint32) (any, error) {
-		resp, err := a.ModerationLists.ListActions(ctx, &searchv1.ListActionsRequest{Community: req.community.ID, Actor: req.PubKey[:], Limit: limit})
+		resp, err := a.ModerationLists.ListActions(ctx,
+			&searchv1.ListActionsRequest{Community: req.community.ID, Actor: req.PubKey[:], Limit: limit})
 		if err != nil {
 			return nil, err
 		}

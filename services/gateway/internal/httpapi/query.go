@@ -22,7 +22,8 @@ const searchResults = 100
 // windowsTime is the timeout that clients expect for a request with thread windows.
 const windowsTime = 8 * time.Second
 
-// Query takes an array of filters and returns an array of stored events. Plain filters run together, as in a REQ. The results of each filter with extensions follow, in order.
+// Query takes an array of filters and returns an array of stored events. Plain filters run
+// together, as in a REQ. The results of each filter with extensions follow, in order.
 func (a *API) Query(w http.ResponseWriter, r *http.Request) {
 	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
 		body, extended, err := extend(req.Body)

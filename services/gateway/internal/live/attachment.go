@@ -19,7 +19,9 @@ type Target interface {
 	Attached()
 	// Deliver receives events. Calls for one attachment never overlap.
 	Deliver(run *hub.Run)
-	// Lost ends the attachment. The reason is fault.Invalid if the node rejected it, or fault.Blocked if the principal lost access to the channel. Any other reason means that events may have been missed.
+	// Lost ends the attachment. The reason is fault.Invalid if the node rejected it, or fault.Blocked
+	// if the principal lost access to the channel. Any other reason means that events may have been
+	// missed.
 	Lost(reason fault.Reason)
 }
 
@@ -62,10 +64,12 @@ type Attachment struct {
 	attempts int       // consecutive overload rejections
 }
 
-// packBytes is the maximum encoded size of packed filters. Larger filters consist mostly of values that a subscription's attachments share, so packing would duplicate them.
+// packBytes is the maximum encoded size of packed filters. Larger filters consist mostly of values
+// that a subscription's attachments share, so packing would duplicate them.
 const packBytes = 256
 
-// pack stores small filters in encoded form, which takes about a tenth of the memory. They are needed only to create a binding.
+// pack stores small filters in encoded form, which takes about a tenth of the memory. They are
+// needed only to create a binding.
 func (a *Attachment) pack() {
 	filters := &fanoutv1.Subscribe{Filters: a.spec.Filters}
 	if proto.Size(filters) > packBytes {
@@ -97,7 +101,8 @@ type seat struct {
 	answered uint64 // the link's item count at the confirmation
 }
 
-// deliver passes the events of r that a has not yet received to its Target and returns their number. batch holds all of r's events.
+// deliver passes the events of r that a has not yet received to its Target and returns their
+// number. batch holds all of r's events.
 func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -120,7 +125,10 @@ func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
 	return len(at) - known
 }
 
-// enter must be called before the committed position advances within or into epoch. Events recovered from Postgres can have gaps, so it records where gap-free delivery ended. It returns false for late stream events of an epoch that has ended; recovery or the next epoch delivers those.
+// enter must be called before the committed position advances within or into epoch. Events
+// recovered from Postgres can have gaps, so it records where gap-free delivery ended. It returns
+// false for late stream events of an epoch that has ended; recovery or the next epoch delivers
+// those.
 func (a *Attachment) enter(epoch uint64, recovered bool) bool {
 	if recovered || epoch > a.last[events].epoch {
 		a.noteEnd(a.last[events])
@@ -154,7 +162,8 @@ func (s *seat) confirm(from cursor, items uint64) {
 	}
 }
 
-// settle advances the attachment's resume position to the link's progress, if the binding is confirmed and has finished its replay.
+// settle advances the attachment's resume position to the link's progress, if the binding is
+// confirmed and has finished its replay.
 func (s *seat) settle() {
 	done, watermark := s.link.progress(s.att.partition)
 	a := s.att

@@ -17,9 +17,12 @@ import (
 const (
 	// maxCommands is the fan-out API's limit on commands per message.
 	maxCommands = 1024
-	// maxCommandBytes limits the size of a message with several commands, because an oversized message would break the link for all subscriptions. It exceeds rpc.BatchBytes because subscriptions that resume in the same message share a replay.
+	// maxCommandBytes limits the size of a message with several commands, because an oversized message
+	// would break the link for all subscriptions. It exceeds rpc.BatchBytes because subscriptions that
+	// resume in the same message share a replay.
 	maxCommandBytes = 1 << 20
-	// maxQueued is the queue length at which a node is considered failed. Two more commands are allowed per binding, to absorb a mass failover.
+	// maxQueued is the queue length at which a node is considered failed. Two more commands are
+	// allowed per binding, to absorb a mass failover.
 	maxQueued = 1 << 17
 )
 
@@ -136,7 +139,8 @@ func (l *link) count() uint64 {
 	return l.items
 }
 
-// advance records progress in a partition. watermark is the item number of a watermark, or 0 for a delivery.
+// advance records progress in a partition. watermark is the item number of a watermark, or 0 for a
+// delivery.
 func (l *link) advance(partition uint32, to cursor, watermark uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -151,7 +155,8 @@ func (l *link) advance(partition uint32, to cursor, watermark uint64) {
 	}
 }
 
-// standsAt moves a partition's progress back to at. It has an effect only if the stream was restored from a backup.
+// standsAt moves a partition's progress back to at. It has an effect only if the stream was
+// restored from a backup.
 func (l *link) standsAt(partition uint32, at cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

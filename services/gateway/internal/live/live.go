@@ -52,10 +52,12 @@ func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Li
 	}
 }
 
-// Admit blocks while the event loop or a node has a large backlog, or until ctx is done. Call it before Attach to slow down clients that subscribe faster than the nodes can keep up.
+// Admit blocks while the event loop or a node has a large backlog, or until ctx is done. Call it
+// before Attach to slow down clients that subscribe faster than the nodes can keep up.
 func (lv *Live) Admit(ctx context.Context) error { return lv.backlog.await(ctx) }
 
-// Attach starts attaching spec without blocking. The result is a call to the Target's Attached or Lost method.
+// Attach starts attaching spec without blocking. The result is a call to the Target's Attached or
+// Lost method.
 func (lv *Live) Attach(spec Spec) *Attachment {
 	a := &Attachment{spec: spec, partition: placement.Partition(spec.Community, spec.Channel, lv.cfg.Partitions)}
 	a.pack()
@@ -63,7 +65,8 @@ func (lv *Live) Attach(spec Spec) *Attachment {
 	return a
 }
 
-// Detach ends an attachment asynchronously, so the Target may still receive calls shortly afterward. It never blocks and may be called from a Target's methods.
+// Detach ends an attachment asynchronously, so the Target may still receive calls shortly
+// afterward. It never blocks and may be called from a Target's methods.
 func (lv *Live) Detach(a *Attachment) { lv.tell(op{kind: opDetach, att: a}) }
 
 type opKind uint8
@@ -91,7 +94,8 @@ type op struct {
 	done    chan struct{} // closed by the loop when it has handled opLinkDown
 }
 
-// inbox is the event loop's queue. It has no limit because posting must never block. Admit bounds it indirectly.
+// inbox is the event loop's queue. It has no limit because posting must never block. Admit bounds
+// it indirectly.
 type inbox struct {
 	mu     sync.Mutex
 	closed bool
@@ -179,7 +183,8 @@ func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 	})
 }
 
-// link opens a stream and runs it until it fails and the loop has reassigned its bindings. If the previous stream timed out, the new one gets no bindings until its first message arrives.
+// link opens a stream and runs it until it fails and the loop has reassigned its bindings. If the
+// previous stream timed out, the new one gets no bindings until its first message arrives.
 func (lv *Live) link(ctx context.Context, n rpc.Peer, left <-chan struct{}, silent bool) error {
 	linkCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -343,7 +343,8 @@ const moveTimeout = 5 * time.Second
 
 func (lv *Live) moved(a *Attachment) { delete(lv.book.moving, a) }
 
-// move migrates attachments that are not on their preferred node. It handles one partition at a time to limit concurrent replays.
+// move migrates attachments that are not on their preferred node. It handles one partition at a
+// time to limit concurrent replays.
 func (lv *Live) move(ctx context.Context) {
 	var begun int64
 	for len(lv.book.moving) == 0 && len(lv.book.moves) > 0 {

@@ -6,7 +6,8 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// position identifies an event in a stream. The zero value precedes all events. The epoch is the stream's creation time, so positions keep increasing when a stream is lost and recreated.
+// position identifies an event in a stream. The zero value precedes all events. The epoch is the
+// stream's creation time, so positions keep increasing when a stream is lost and recreated.
 type position struct {
 	epoch, sequence uint64
 	index           uint32

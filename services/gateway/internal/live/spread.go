@@ -13,11 +13,13 @@ import (
 const (
 	// measureEvery is the time between samples of topic load.
 	measureEvery = time.Second
-	// calmMeasures is the number of consecutive low samples before a topic shrinks to fewer nodes. The hysteresis avoids needless replays.
+	// calmMeasures is the number of consecutive low samples before a topic shrinks to fewer nodes. The
+	// hysteresis avoids needless replays.
 	calmMeasures = 30
 )
 
-// Spread limits the load that one gateway puts on one fan-out node for one topic. A topic above either limit is spread over more nodes. Zero means no limit.
+// Spread limits the load that one gateway puts on one fan-out node for one topic. A topic above
+// either limit is spread over more nodes. Zero means no limit.
 type Spread struct {
 	// Subscriptions is the maximum number of attachments.
 	Subscriptions int
@@ -30,7 +32,8 @@ type topicKey struct {
 	channel   string
 }
 
-// topic tracks this gateway's load on one topic. Gateways need not agree on its width, because any node can serve any partition.
+// topic tracks this gateway's load on one topic. Gateways need not agree on its width, because any
+// node can serve any partition.
 type topic struct {
 	// delivered is incremented by the links' receivers.
 	delivered atomic.Int64
@@ -114,7 +117,8 @@ func (lv *Live) measure(ctx context.Context, now time.Time) {
 	}
 }
 
-// best returns the preferred link for a other than avoid, or nil. A topic's attachments are divided deterministically among the top width nodes of its partition's ranking.
+// best returns the preferred link for a other than avoid, or nil. A topic's attachments are divided
+// deterministically among the top width nodes of its partition's ranking.
 func (lv *Live) best(a *Attachment, avoid *link) *link {
 	names := lv.book.names
 	if a.topic.width <= 1 && (avoid == nil || lv.book.links[avoid.name] != avoid) {

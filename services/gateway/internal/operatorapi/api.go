@@ -1,4 +1,6 @@
-// Package operatorapi implements the HTTP API for provisioning communities. It is served only on the operator hosts and requires a NIP-98 token from an operator key. Errors have the form {"error": message, "code": code}.
+// Package operatorapi implements the HTTP API for provisioning communities. It is served only on
+// the operator hosts and requires a NIP-98 token from an operator key. Errors have the form
+// {"error": message, "code": code}.
 package operatorapi
 
 import (

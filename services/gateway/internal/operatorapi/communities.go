@@ -41,7 +41,8 @@ type created struct {
 	Differences    []string `json:"differences,omitempty"`
 }
 
-// createCommunity creates a community. If the host already has one and create_only is false, it makes initial_owner_pubkey its owner instead.
+// createCommunity creates a community. If the host already has one and create_only is false, it
+// makes initial_owner_pubkey its owner instead.
 func (a *API) createCommunity(ctx context.Context, _ *http.Request, body []byte) (any, error) {
 	var params struct {
 		Host        string   `json:"host"`
@@ -95,7 +96,8 @@ func (a *API) createCommunity(ctx context.Context, _ *http.Request, body []byte)
 	return result, nil
 }
 
-// parseAccess parses the access field. It defaults to closed if the community has an owner, and to open otherwise.
+// parseAccess parses the access field. It defaults to closed if the community has an owner, and to
+// open otherwise.
 func parseAccess(text string, owned bool) (ingestv1.Access, error) {
 	switch {
 	case text == "closed" && !owned:
@@ -195,7 +197,8 @@ func (o *owned) parse() (*ingestv1.CommunityRef, []byte, error) {
 	return refOf(o.CommunityID, o.Host), owner, err
 }
 
-// archiveCommunity disables a community. If the gateways could not be notified, it returns 503 even though the change is committed. Repeating the request notifies them again.
+// archiveCommunity disables a community. If the gateways could not be notified, it returns 503 even
+// though the change is committed. Repeating the request notifies them again.
 func (a *API) archiveCommunity(ctx context.Context, _ *http.Request, body []byte) (any, error) {
 	var params owned
 	if err := httpjson.Decode(body, &params); err != nil {
@@ -279,7 +282,8 @@ var stages = map[ingestv1.DeletionStage]string{
 	ingestv1.DeletionStage_DELETION_STAGE_DELETED:   "deleted",
 }
 
-// deleteCommunity starts deleting an archived community. Repeating the request returns the progress.
+// deleteCommunity starts deleting an archived community. Repeating the request returns the
+// progress.
 func (a *API) deleteCommunity(ctx context.Context, _ *http.Request, body []byte) (any, error) {
 	var params struct {
 		owned

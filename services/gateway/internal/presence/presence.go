@@ -1,6 +1,8 @@
-// Package presence reports the keys connected to this gateway to ingest, which tracks online users for the cluster.
+// Package presence reports the keys connected to this gateway to ingest, which tracks online users
+// for the cluster.
 //
-// Reports expire unless they are refreshed, so a crashed gateway needs no cleanup. They are batched and sent one at a time, which bounds the load on ingest regardless of connection churn.
+// Reports expire unless they are refreshed, so a crashed gateway needs no cleanup. They are batched
+// and sent one at a time, which bounds the load on ingest regardless of connection churn.
 package presence
 
 import (
@@ -118,7 +120,8 @@ func (r *Roster) Leave(community int64, pubkey nostr.PubKey) {
 	}
 }
 
-// Withhold stops reporting disconnects. A draining gateway calls it so that its users stay online while they reconnect to another gateway.
+// Withhold stops reporting disconnects. A draining gateway calls it so that its users stay online
+// while they reconnect to another gateway.
 func (r *Roster) Withhold() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,7 +204,8 @@ type entry struct {
 	gone bool
 }
 
-// take removes the users for the next report from their lists: first changed users, then those due for a refresh. If there are none, next is the time until the next refresh.
+// take removes the users for the next report from their lists: first changed users, then those due
+// for a refresh. If there are none, next is the time until the next refresh.
 func (r *Roster) take(now time.Time) (page []entry, next time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -50,7 +50,8 @@ func (st *stream) notify() {
 	}
 }
 
-// take moves the next batch from queue to pending. It returns nil if the queue is empty or the window is full.
+// take moves the next batch from queue to pending. It returns nil if the queue is empty or the
+// window is full.
 func (st *stream) take(cfg Config) *ingestv1.PublishRequest {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -48,7 +48,8 @@ type Verdict struct {
 
 const maxAttempts = 2
 
-// job is an unfinished submission. It is in exactly one of Submitter.waiting, stream.queue and stream.pending. The goroutine that removes it must complete or requeue it.
+// job is an unfinished submission. It is in exactly one of Submitter.waiting, stream.queue and
+// stream.pending. The goroutine that removes it must complete or requeue it.
 type job struct {
 	Submission
 	attempts int
@@ -89,7 +90,8 @@ func (s *Submitter) Submit(sub Submission) {
 	}
 }
 
-// placeLocked queues j on a stream, or in waiting if there is none. It returns false after Run has stopped.
+// placeLocked queues j on a stream, or in waiting if there is none. It returns false after Run has
+// stopped.
 func (s *Submitter) placeLocked(j *job) bool {
 	if n := uint64(len(s.streams)); n > 0 {
 		s.streams[j.Affinity%n].enqueue(j)
@@ -125,7 +127,8 @@ func (s *Submitter) add(st *stream) {
 	}
 }
 
-// forget removes an ended stream and requeues its jobs ahead of newer ones. Jobs that have used all attempts fail.
+// forget removes an ended stream and requeues its jobs ahead of newer ones. Jobs that have used all
+// attempts fail.
 func (s *Submitter) forget(ctx context.Context, st *stream) {
 	patience := time.Now().Add(s.cfg.Patience)
 	var failed []*job
@@ -157,7 +160,8 @@ func (s *Submitter) forget(ctx context.Context, st *stream) {
 	}
 }
 
-// Run keeps a stream open to every replica until ctx is done. It then fails the remaining submissions.
+// Run keeps a stream open to every replica until ctx is done. It then fails the remaining
+// submissions.
 func (s *Submitter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.janitor(ctx) })

@@ -1,4 +1,4 @@
-package gateway_test
+package live_test
 
 import (
 	"strconv"
@@ -11,10 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// An ephemeral event whose replica died before it answered is sent again, so the stream holds it
-// twice; one node has delivered the first copy, the next, which was not there then, takes the
-// second for news.
-func TestAnEventThatIsInTheStreamTwiceIsSentOnce(t *testing.T) {
+// A resubmitted ephemeral event is in the stream twice. The node that takes over between the two copies cannot recognize the second one.
+func TestLive_DropsDuplicateAcrossFailover(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	for _, f := range gw.Fanouts {
@@ -36,12 +34,10 @@ func TestAnEventThatIsInTheStreamTwiceIsSentOnce(t *testing.T) {
 	})
 	gw.Stop("fanout-" + strconv.Itoa(first))
 	gw.NextSubscribe()
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 15)), c.ExpectEvent("s"))
+	expectNumbered(t, c, "s", 15)
 }
 
-// The copy that comes second is a repeat only if it also stands behind the other in the stream:
-// somebody who is being brought up to date gets the first copy when others have long had it.
-func TestTheFirstCopyIsNoRepeatForWhoeverComesLater(t *testing.T) {
+func TestLive_ReplaysFirstCopyAfterSecondWasSeen(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Fanouts[0].SetHead(10)
 	alice, bob := gw.Login(gatewaytest.OpenHost, "alice"), gw.Login(gatewaytest.OpenHost, "bob")
@@ -59,12 +55,11 @@ func TestTheFirstCopyIsNoRepeatForWhoeverComesLater(t *testing.T) {
 	require.Equal(t, gatewaytest.EventID(t, copied), bob.ExpectEvent("b"))
 	l.Deliver(12, copied, b.GetHandle())
 	l.Deliver(13, gatewaytest.NumberedEnvelope(t, 13), a.GetHandle(), b.GetHandle())
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 13)), alice.ExpectEvent("a"))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 13)), bob.ExpectEvent("b"))
+	expectNumbered(t, alice, "a", 13)
+	expectNumbered(t, bob, "b", 13)
 }
 
-// The same id in another community is another event.
-func TestOneEventInTwoCommunitiesIsTwo(t *testing.T) {
+func TestLive_DeduplicatesPerCommunity(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)

@@ -1,4 +1,4 @@
-package gateway_test
+package conn_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func TestMalformedFrames(t *testing.T) {
+func TestGateway_RejectsMalformedMessages(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	id := strings.Repeat("ab", 32)
@@ -29,7 +29,7 @@ func TestMalformedFrames(t *testing.T) {
 		{"event without id", `["EVENT",{}]`, wire.LabelNotice, "", "invalid: "},
 		{"req with sub id", `["REQ","s",7]`, wire.LabelClosed, "s", "invalid: "},
 		{"req without filters", `["REQ","s"]`, wire.LabelClosed, "s", "invalid: "},
-		{"unknown filter key", `["REQ","s",{"colour":"red"}]`, wire.LabelClosed, "s", "unsupported: "},
+		{"unknown filter key", `["REQ","s",{"color":"red"}]`, wire.LabelClosed, "s", "unsupported: "},
 		{"sub id too long", `["REQ","` + strings.Repeat("x", 257) + `",{}]`, wire.LabelNotice, "", "invalid: "},
 		{"too many filters", `["REQ","s"` + strings.Repeat(`,{}`, 11) + `]`, wire.LabelClosed, "s", "invalid: "},
 		{"count", `["COUNT","n",[]]`, wire.LabelClosed, "n", "invalid: "},
@@ -60,7 +60,7 @@ func TestMalformedFrames(t *testing.T) {
 	require.Empty(t, gw.Search.Queries())
 }
 
-func TestBinaryFramesAreRefused(t *testing.T) {
+func TestGateway_RejectsBinaryMessages(t *testing.T) {
 	const refused = "invalid: binary frames are not accepted"
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -85,7 +85,7 @@ func TestBinaryFramesAreRefused(t *testing.T) {
 	c.Expect(wire.LabelCount)
 }
 
-func TestFramesThatAreTooLarge(t *testing.T) {
+func TestGateway_RepliesToOversizedMessageBeforeClosing(t *testing.T) {
 	limit := gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxMessageSize = 2000 })
 	ev := nostrtest.Event(t, "alice", nostrtest.Content(strings.Repeat("x", 5000)))
 	for _, tt := range []struct {
@@ -141,7 +141,7 @@ func TestFramesThatAreTooLarge(t *testing.T) {
 	})
 }
 
-func TestPingsAreAnswered(t *testing.T) {
+func TestGateway_AnswersPings(t *testing.T) {
 	c := gatewaytest.New(t).Login(gatewaytest.OpenHost, "alice")
 	ctx, cancel := context.WithTimeout(t.Context(), gatewaytest.Timeout)
 	defer cancel()

@@ -16,7 +16,8 @@ type origin struct {
 	recovered bool // read from Postgres after the stream was lost
 }
 
-// run collects consecutive deliveries that have the same origin, epoch and handles. It is flushed at the end of every message, so batching adds no latency.
+// run collects consecutive deliveries that have the same origin, epoch and handles. It is flushed
+// at the end of every message, so batching adds no latency.
 type run struct {
 	origin
 	handles   []uint64
@@ -28,7 +29,8 @@ type run struct {
 	items     int64      // deliveries
 }
 
-// takes reports whether d can join the batch. Failpoint builds do not batch because failpoints act on single events.
+// takes reports whether d can join the batch. Failpoint builds do not batch because failpoints act
+// on single events.
 func (r *run) takes(d *fanoutv1.Delivery, from origin, at position) bool {
 	return r.items > 0 && !failpoint.Enabled && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch &&
 		at.compare(r.at) > 0 && slices.Equal(r.handles, d.GetHandles())

@@ -1,8 +1,9 @@
-package gateway_test
+package edge_test
 
 import (
 	"bufio"
 	"encoding/json"
+	"flag"
 	"io"
 	"net"
 	"net/http"
@@ -18,47 +19,49 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func TestUnknownHostsAndPathsGetTheSameBytes(t *testing.T) {
+var update = flag.Bool("update", false, "rewrite golden files")
+
+func TestRouter_UnknownHostsAndPathsAreIndistinguishable(t *testing.T) {
 	gw := gatewaytest.New(t)
-	type answer struct {
+	type response struct {
 		status int
 		kind   string
 		body   string
 	}
-	ask := func(method, host, path string, h http.Header) answer {
-		status, head, body := gw.Request(method, host, path, h)
-		head.Del("Date")
-		require.NotContains(t, head, "Access-Control-Allow-Origin")
-		return answer{status, head.Get("Content-Type"), body}
+	fetch := func(method, host, path string, h http.Header) response {
+		status, header, body := gw.Request(method, host, path, h)
+		header.Del("Date")
+		require.NotContains(t, header, "Access-Control-Allow-Origin")
+		return response{status, header.Get("Content-Type"), body}
 	}
-	want := ask(http.MethodGet, "nobody.example", "/", nil)
+	want := fetch(http.MethodGet, "unknown.example", "/", nil)
 	require.Equal(t, http.StatusNotFound, want.status)
 	upgrade := http.Header{
 		"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
 		"Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="},
 	}
-	require.Equal(t, want, ask(http.MethodGet, "nobody.example", "/any/path?q=1", nil))
-	require.Equal(t, want, ask(http.MethodPost, "nobody.example", "/", nil))
-	require.Equal(t, want, ask(http.MethodOptions, "nobody.example", "/", nil))
-	require.Equal(t, want, ask(http.MethodGet, "nobody.example", "/", upgrade))
-	require.Equal(t, want, ask(http.MethodGet, "not a host", "/", nil))
-	require.Equal(t, want, ask(http.MethodPost, "nobody.example", "/", http.Header{"Accept": {"application/nostr+json"}}))
-	require.Equal(t, want, ask(http.MethodGet, gatewaytest.OpenHost, "/nothing-here", nil))
-	require.Equal(t, want, ask(http.MethodGet, gatewaytest.OpenHost, "/nothing-here", upgrade))
+	require.Equal(t, want, fetch(http.MethodGet, "unknown.example", "/any/path?q=1", nil))
+	require.Equal(t, want, fetch(http.MethodPost, "unknown.example", "/", nil))
+	require.Equal(t, want, fetch(http.MethodOptions, "unknown.example", "/", nil))
+	require.Equal(t, want, fetch(http.MethodGet, "unknown.example", "/", upgrade))
+	require.Equal(t, want, fetch(http.MethodGet, "not a host", "/", nil))
+	require.Equal(t, want, fetch(http.MethodPost, "unknown.example", "/", http.Header{"Accept": {"application/nostr+json"}}))
+	require.Equal(t, want, fetch(http.MethodGet, gatewaytest.OpenHost, "/nothing-here", nil))
+	require.Equal(t, want, fetch(http.MethodGet, gatewaytest.OpenHost, "/nothing-here", upgrade))
 }
 
-func TestHostsAreRememberedForAWhile(t *testing.T) {
+func TestRouter_CachesHostLookups(t *testing.T) {
 	gw := gatewaytest.New(t)
 	for range 5 {
 		status, _, _ := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 		require.Equal(t, http.StatusOK, status)
-		status, _, _ = gw.Request(http.MethodGet, "nobody.example", "/", nil)
+		status, _, _ = gw.Request(http.MethodGet, "unknown.example", "/", nil)
 		require.Equal(t, http.StatusNotFound, status)
 	}
 	gw.Search.WithLock(func() { require.Equal(t, 2, gw.Search.ResolveCalls) })
 }
 
-func TestHostsAreForgottenInTime(t *testing.T) {
+func TestRouter_NoticesRemovedHost(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = time.Millisecond }))
 	status, _, _ := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 	require.Equal(t, http.StatusOK, status)
@@ -66,28 +69,28 @@ func TestHostsAreForgottenInTime(t *testing.T) {
 	require.Eventually(t, func() bool {
 		status, _, _ := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 		return status == http.StatusNotFound
-	}, gatewaytest.Timeout, 2*time.Millisecond, "the directory must ask again")
+	}, gatewaytest.Timeout, 2*time.Millisecond, "the cache entry must expire")
 }
 
-func TestSearchDownIsUnavailable(t *testing.T) {
+func TestRouter_Returns503WhenSearchIsDown(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() { gw.Search.Down = true })
-	status, head, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
+	status, header, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 	require.Equal(t, http.StatusServiceUnavailable, status)
-	require.NotEmpty(t, head.Get("Retry-After"))
+	require.NotEmpty(t, header.Get("Retry-After"))
 	require.JSONEq(t, `{"error":"temporarily unavailable"}`, body)
 }
 
-func TestRelayInformation(t *testing.T) {
+func TestInfo_MatchesGoldenFile(t *testing.T) {
 	gw := gatewaytest.New(t)
-	status, head, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/",
+	status, header, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/",
 		http.Header{"Accept": {"text/html, application/nostr+json;q=0.9"}})
 	require.Equal(t, http.StatusOK, status)
-	require.Equal(t, "application/nostr+json", head.Get("Content-Type"))
+	require.Equal(t, "application/nostr+json", header.Get("Content-Type"))
 	for _, h := range []string{
 		"Access-Control-Allow-Origin", "Access-Control-Allow-Headers", "Access-Control-Allow-Methods",
 	} {
-		require.NotEmpty(t, head.Get(h), h)
+		require.NotEmpty(t, header.Get(h), h)
 	}
 	golden := filepath.Join("testdata", "nip11.golden.json")
 	if *update {
@@ -98,7 +101,7 @@ func TestRelayInformation(t *testing.T) {
 	require.JSONEq(t, string(want), body)
 }
 
-func TestRelayInformationSaysWhereWritesAreRestricted(t *testing.T) {
+func TestInfo_ReportsRestrictedWrites(t *testing.T) {
 	gw := gatewaytest.New(t)
 	for host, restricted := range map[string]string{gatewaytest.OpenHost: "false", gatewaytest.ClosedHost: "true"} {
 		_, _, body := gw.Request(http.MethodGet, host, "/", http.Header{"Accept": {"application/nostr+json"}})
@@ -107,7 +110,7 @@ func TestRelayInformationSaysWhereWritesAreRestricted(t *testing.T) {
 	}
 }
 
-func TestRelayInformationFollowsTheConfiguration(t *testing.T) {
+func TestInfo_ReportsConfiguredLimits(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.MaxMessageSize, c.MaxSubscriptions, c.MaxLimit, c.MaxClockSkew = 1000, 3, 7, 0
 	}))
@@ -118,7 +121,7 @@ func TestRelayInformationFollowsTheConfiguration(t *testing.T) {
 	require.NotContains(t, body, "created_at")
 }
 
-func TestRelayInformationOfACommunity(t *testing.T) {
+func TestInfo_ReportsCommunitySettings(t *testing.T) {
 	owner, self := nostrtest.PubKey("owner"), nostrtest.PubKey("relay").String()
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.RelayPubkey, c.Contact = self, nostrtest.PubKey("operator").String()
@@ -135,63 +138,63 @@ func TestRelayInformationOfACommunity(t *testing.T) {
 			Restricted bool `json:"restricted_writes"`
 		}
 	}
-	ask := func(host string) (d document) {
+	fetch := func(host string) (d document) {
 		_, _, body := gw.Request(http.MethodGet, host, "/", accept)
 		require.NoError(t, json.Unmarshal([]byte(body), &d))
 		return d
 	}
-	closed := ask(gatewaytest.ClosedHost)
+	closed := fetch(gatewaytest.ClosedHost)
 	require.Equal(t, owner.String(), closed.PubKey)
 	require.Equal(t, self, closed.Self)
 	require.Equal(t, 12, closed.Limitation.MinPow)
 	require.True(t, closed.Limitation.Auth)
 	require.True(t, closed.Limitation.Restricted)
-	open := ask(gatewaytest.OpenHost)
-	require.Equal(t, nostrtest.PubKey("operator").String(), open.PubKey, "who runs it, without an owner")
+	open := fetch(gatewaytest.OpenHost)
+	require.Equal(t, nostrtest.PubKey("operator").String(), open.PubKey, "the contact defaults to the operator")
 	require.Zero(t, open.Limitation.MinPow)
 	require.True(t, open.Limitation.Auth)
 	require.False(t, open.Limitation.Restricted)
 }
 
-func TestRelayInformationIsRevalidated(t *testing.T) {
+func TestInfo_SupportsConditionalRequests(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = time.Millisecond }))
-	ask := func(match string) (int, http.Header, string) {
+	fetch := func(match string) (int, http.Header, string) {
 		h := http.Header{"Accept": {"application/nostr+json"}}
 		if match != "" {
 			h.Set("If-None-Match", match)
 		}
 		return gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", h)
 	}
-	status, head, _ := ask("")
-	tag := head.Get("ETag")
+	status, header, _ := fetch("")
+	tag := header.Get("ETag")
 	require.Equal(t, http.StatusOK, status)
-	require.Equal(t, "no-cache", head.Get("Cache-Control"))
-	require.Equal(t, "Accept", head.Get("Vary"))
+	require.Equal(t, "no-cache", header.Get("Cache-Control"))
+	require.Equal(t, "Accept", header.Get("Vary"))
 	for _, match := range []string{tag, `"x", W/` + tag, "*"} {
-		status, head, body := ask(match)
+		status, header, body := fetch(match)
 		require.Equal(t, http.StatusNotModified, status, match)
-		require.Equal(t, tag, head.Get("ETag"))
-		require.Equal(t, "*", head.Get("Access-Control-Allow-Origin"))
+		require.Equal(t, tag, header.Get("ETag"))
+		require.Equal(t, "*", header.Get("Access-Control-Allow-Origin"))
 		require.Empty(t, body)
 	}
-	status, _, _ = ask(`"x"`)
+	status, _, _ = fetch(`"x"`)
 	require.Equal(t, http.StatusOK, status)
 	gw.Search.WithLock(func() { gw.Search.Hosts[gatewaytest.OpenHost].Name = "Another" })
 	require.Eventually(t, func() bool {
-		status, head, _ := ask(tag)
-		return status == http.StatusOK && head.Get("ETag") != tag
+		status, header, _ := fetch(tag)
+		return status == http.StatusOK && header.Get("ETag") != tag
 	}, gatewaytest.Timeout, 2*time.Millisecond)
 }
 
-func TestBlockedNetworks(t *testing.T) {
+func TestRouter_RejectsBlockedNetworks(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.HostCacheTTL = time.Millisecond }))
 	gw.Search.WithLock(func() {
 		gw.Search.Hosts[gatewaytest.OpenHost].BlockedNetworks = []string{"192.0.2.0/24", "127.0.0.0/8"}
 	})
-	status, head, want := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
+	status, header, want := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 	require.Equal(t, http.StatusForbidden, status)
 	require.JSONEq(t, `{"error":"forbidden"}`, want)
-	require.NotContains(t, head, "Access-Control-Allow-Origin")
+	require.NotContains(t, header, "Access-Control-Allow-Origin")
 	for _, path := range []string{"/nothing-here", "/query"} {
 		status, _, body := gw.Request(http.MethodPost, gatewaytest.OpenHost, path, nil)
 		require.Equal(t, http.StatusForbidden, status)
@@ -200,9 +203,9 @@ func TestBlockedNetworks(t *testing.T) {
 	resp := gw.DialRejected(gatewaytest.OpenHost)
 	require.Equal(t, http.StatusForbidden, resp.StatusCode)
 	status, _, _ = gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", http.Header{"X-Forwarded-For": {"198.51.100.1"}})
-	require.Equal(t, http.StatusForbidden, status, "nobody believes that")
+	require.Equal(t, http.StatusForbidden, status, "X-Forwarded-For from an untrusted peer must be ignored")
 	status, _, _ = gw.Request(http.MethodGet, gatewaytest.ClosedHost, "/", nil)
-	require.Equal(t, http.StatusOK, status, "another community's matter")
+	require.Equal(t, http.StatusOK, status, "blocks are per community")
 
 	gw.Search.WithLock(func() { gw.Search.Hosts[gatewaytest.OpenHost].BlockedNetworks = nil })
 	require.Eventually(t, func() bool {
@@ -211,7 +214,7 @@ func TestBlockedNetworks(t *testing.T) {
 	}, gatewaytest.Timeout, 2*time.Millisecond)
 }
 
-func TestBlockedNetworksBehindAProxy(t *testing.T) {
+func TestRouter_RejectsBlockedNetworksBehindProxy(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.TrustedProxies = []string{"127.0.0.1", "10.0.0.0/8"}
 	}))
@@ -227,11 +230,11 @@ func TestBlockedNetworksBehindAProxy(t *testing.T) {
 	}
 }
 
-func TestPreflightAndPlainRequests(t *testing.T) {
+func TestRoot_ServesPreflightAndBrowsers(t *testing.T) {
 	gw := gatewaytest.New(t)
-	status, head, body := gw.Request(http.MethodOptions, gatewaytest.OpenHost, "/", nil)
+	status, header, body := gw.Request(http.MethodOptions, gatewaytest.OpenHost, "/", nil)
 	require.Equal(t, http.StatusNoContent, status)
-	require.Equal(t, "*", head.Get("Access-Control-Allow-Origin"))
+	require.Equal(t, "*", header.Get("Access-Control-Allow-Origin"))
 	require.Empty(t, body)
 	status, _, body = gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 	require.Equal(t, http.StatusOK, status)
@@ -240,16 +243,16 @@ func TestPreflightAndPlainRequests(t *testing.T) {
 	require.Equal(t, http.StatusMethodNotAllowed, status)
 }
 
-func TestForwardedHostNeedsTrust(t *testing.T) {
-	forwarded := http.Header{"X-Forwarded-Host": {"nobody.example, " + gatewaytest.OpenHost}}
-	status, _, _ := gatewaytest.New(t).Request(http.MethodGet, "nobody.example", "/", forwarded)
+func TestRouter_UsesForwardedHostOnlyIfTrusted(t *testing.T) {
+	forwarded := http.Header{"X-Forwarded-Host": {"unknown.example, " + gatewaytest.OpenHost}}
+	status, _, _ := gatewaytest.New(t).Request(http.MethodGet, "unknown.example", "/", forwarded)
 	require.Equal(t, http.StatusNotFound, status)
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.TrustForwardedHost = true }))
-	status, _, _ = gw.Request(http.MethodGet, "nobody.example", "/", forwarded)
+	status, _, _ = gw.Request(http.MethodGet, "unknown.example", "/", forwarded)
 	require.Equal(t, http.StatusOK, status)
 }
 
-func TestConnectionLimit(t *testing.T) {
+func TestUpgrade_EnforcesConnectionLimit(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxConnections = 2 }))
 	first := gw.Dial(gatewaytest.OpenHost)
 	gw.Dial(gatewaytest.OpenHost)
@@ -261,33 +264,31 @@ func TestConnectionLimit(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := gw.TryDial(gatewaytest.OpenHost)
 		return err == nil
-	}, gatewaytest.Timeout, 10*time.Millisecond, "a place must be given back")
+	}, gatewaytest.Timeout, 10*time.Millisecond, "closing a connection must free its slot")
 }
 
-// A body is never waited for: a client that announces one and does not send it would hold its
-// connection for ever.
-func TestBodiesAreNotWaitedFor(t *testing.T) {
+func TestRouter_DoesNotWaitForUnusedBody(t *testing.T) {
 	gw := gatewaytest.New(t)
 	const upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: " +
 		"13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
 	for _, tt := range []struct {
-		name, head string
-		status     int
+		name, header string
+		status       int
 	}{
 		{
 			"a post", "POST / HTTP/1.1\r\nHost: " + gatewaytest.OpenHost + "\r\nContent-Length: 1000\r\n\r\n",
 			http.StatusMethodNotAllowed,
 		},
 		{
-			"in chunks", "POST / HTTP/1.1\r\nHost: " + gatewaytest.OpenHost + "\r\nTransfer-Encoding: chunked\r\n\r\n",
+			"chunked", "POST / HTTP/1.1\r\nHost: " + gatewaytest.OpenHost + "\r\nTransfer-Encoding: chunked\r\n\r\n",
 			http.StatusMethodNotAllowed,
 		},
 		{
-			"with a question before", "POST / HTTP/1.1\r\nHost: " + gatewaytest.OpenHost +
+			"expect 100-continue", "POST / HTTP/1.1\r\nHost: " + gatewaytest.OpenHost +
 				"\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n", http.StatusMethodNotAllowed,
 		},
 		{"a get", "GET / HTTP/1.1\r\nHost: " + gatewaytest.OpenHost + "\r\nContent-Length: 1000\r\n\r\n", http.StatusOK},
-		{"to nobody", "POST /x HTTP/1.1\r\nHost: nobody.example\r\nContent-Length: 1000\r\n\r\n", http.StatusNotFound},
+		{"unknown host", "POST /x HTTP/1.1\r\nHost: unknown.example\r\nContent-Length: 1000\r\n\r\n", http.StatusNotFound},
 		{
 			"a handshake", "GET / HTTP/1.1\r\nHost: " + gatewaytest.OpenHost + "\r\n" + upgrade + "Content-Length: 1000\r\n\r\n",
 			http.StatusBadRequest,
@@ -298,7 +299,7 @@ func TestBodiesAreNotWaitedFor(t *testing.T) {
 			require.NoError(t, err)
 			defer c.Close()
 			require.NoError(t, c.SetDeadline(time.Now().Add(gatewaytest.Timeout)))
-			_, err = io.WriteString(c, tt.head)
+			_, err = io.WriteString(c, tt.header)
 			require.NoError(t, err)
 			r := bufio.NewReader(c)
 			resp, err := http.ReadResponse(r, nil)
@@ -312,4 +313,32 @@ func TestBodiesAreNotWaitedFor(t *testing.T) {
 			require.ErrorIs(t, err, io.EOF)
 		})
 	}
+}
+
+func TestInfo_IsServedAtInfoPathForAnyHost(t *testing.T) {
+	gw := gatewaytest.New(t)
+	_, _, want := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", http.Header{"Accept": {"application/nostr+json"}})
+	status, header, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/info", nil)
+	require.Equal(t, http.StatusOK, status)
+	require.Equal(t, want, body)
+	require.Equal(t, "application/nostr+json", header.Get("Content-Type"))
+	require.Equal(t, "*", header.Get("Access-Control-Allow-Origin"))
+	status, header, _ = gw.Request(http.MethodPost, gatewaytest.OpenHost, "/info", nil)
+	require.Equal(t, http.StatusMethodNotAllowed, status)
+	require.Equal(t, "GET, HEAD, OPTIONS", header.Get("Allow"))
+
+	// An unknown host gets the same document without the community's fields.
+	status, _, unknownBody := gw.Request(http.MethodGet, "unknown.example", "/info", nil)
+	require.Equal(t, http.StatusOK, status)
+	var known, unknown map[string]any
+	require.NoError(t, json.Unmarshal([]byte(body), &known))
+	require.NoError(t, json.Unmarshal([]byte(unknownBody), &unknown))
+	require.Empty(t, unknown["name"])
+	for _, field := range []string{"name", "description", "icon"} {
+		delete(known, field)
+		delete(unknown, field)
+	}
+	require.Equal(t, known, unknown)
+	status, _, _ = gw.Request(http.MethodPost, "unknown.example", "/info", nil)
+	require.Equal(t, http.StatusNotFound, status)
 }

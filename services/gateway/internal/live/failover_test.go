@@ -1,11 +1,10 @@
-package gateway_test
+package live_test
 
 import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,20 +16,18 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// replayer makes a fan-out fake behave: it files handles between two events, replays what a resumed
-// one missed before anything live reaches it, and sends watermarks only when nothing is being
-// replayed.
+// replayer gives a fake fan-out node realistic ordering: it registers handles between events and replays missed events before live ones. Unless reliable is set, it also injects random faults.
 type replayer struct {
 	node *gatewaytest.Fanout
 
-	mu   sync.Mutex // excludes filing and processing, as a partition does
-	log  []*commonv1.Envelope
-	live map[*gatewaytest.Link][]uint64
-	dead map[*gatewaytest.Link]bool // broken, though what was sent may still arrive
-	calm bool                       // nothing goes wrong
+	mu       sync.Mutex // serializes subscribe and publish, like a real partition
+	log      []*commonv1.Envelope
+	live     map[*gatewaytest.Link][]uint64
+	dead     map[*gatewaytest.Link]bool // canceled, although sent items may still arrive
+	reliable bool
 }
 
-// committed returns the n-th event, from 0 on, of the global topic.
+// committed returns event n of the global topic, counting from 0.
 func committed(n int) *commonv1.Envelope {
 	ev := gatewaytest.UnsignedEvents(1, "event "+strconv.Itoa(n))[0]
 	return &commonv1.Envelope{
@@ -47,7 +44,7 @@ func (r *replayer) subscribe(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 	if r.dead[l] {
 		return true
 	}
-	if !r.calm && rand.N(20) == 0 {
+	if !r.reliable && rand.N(20) == 0 {
 		l.SendLost(fault.Overloaded, s.GetHandle())
 		return true
 	}
@@ -55,7 +52,7 @@ func (r *replayer) subscribe(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 	l.SendAttached(s, head)
 	if s.GetResumeAfter() != nil {
 		after := s.GetResumeAfter().GetEvents().GetSequence()
-		for n := after - min(after, rand.Uint64N(4)) + 1; n <= head; n++ { // it may repeat a few
+		for n := after - min(after, rand.Uint64N(4)) + 1; n <= head; n++ { // may start too early
 			l.Deliver(n, r.log[n-1], s.GetHandle())
 		}
 	}
@@ -74,29 +71,27 @@ func (r *replayer) publish(env *commonv1.Envelope) {
 			continue
 		}
 		l.Deliver(n, env, handles...)
-		if r.calm {
+		if r.reliable {
 			continue
 		}
 		switch rand.N(200) {
 		case 0:
 			l.SendWatermark(&fanoutv1.Subscribe{Community: gatewaytest.OpenCommunity}, n)
-		case 1: // a handle is given up; what comes after is not for it
+		case 1: // shed one subscription
 			last := len(handles) - 1
 			l.SendLost(fault.Overloaded, handles[last])
 			r.live[l] = handles[:last]
-		case 2: // the stream breaks; the node forgets
+		case 2: // break the stream
 			delete(r.live, l)
 			r.dead[l] = true
-			l.Cancel(fault.New(fault.Overloaded, "broken by the test"))
+			l.Cancel(fault.New(fault.Overloaded, "injected failure"))
 		}
 	}
 }
 
-// Streams break, nodes shed load, watermarks come when they like: every subscription gets every
-// event once and in order.
-func TestExactlyOnceWhateverFanoutDoes(t *testing.T) {
+func TestLive_ExactlyOnceInOrderUnderRandomFaults(t *testing.T) {
 	const subs, events = 5, 3000
-	// The client's queue is not what is tested here.
+	// Make the send queue large enough that it never overflows.
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(3), gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.SendQueueFrames = subs * events
 	}))
@@ -128,9 +123,5 @@ func TestExactlyOnceWhateverFanoutDoes(t *testing.T) {
 		require.Contains(t, string(f.RawEvent), `"event `+strconv.Itoa(next[f.SubID])+`"`, "subscription %s", f.SubID)
 		next[f.SubID]++
 	}
-	select {
-	case f := <-c.Frames:
-		require.Fail(t, "something is left", "%s %s", f.Label, f.SubID)
-	case <-time.After(gatewaytest.QuietPeriod):
-	}
+	c.ExpectNoFrame()
 }

@@ -1,4 +1,4 @@
-package gateway_test
+package conn_test
 
 import (
 	"context"
@@ -18,11 +18,10 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// member is one of a crowd. It keeps nothing of what it reads.
+// member is a client that reads only on demand.
 type member struct{ ws *client.Conn }
 
-// join connects a member whose receive buffer has so many bytes, with so many subscriptions to
-// everything.
+// join connects a client with a receive buffer of the given size and opens subs subscriptions.
 func join(ctx context.Context, gw *gatewaytest.Harness, buffer, subs int) (*member, error) {
 	ws, err := gw.LoginWithBuffer(ctx, "alice", buffer)
 	if err != nil {
@@ -46,29 +45,26 @@ func join(ctx context.Context, gw *gatewaytest.Harness, buffer, subs int) (*memb
 	return m, nil
 }
 
-// follow reads until it has what is to come, in order, and nothing else. Whenever there is one more
-// it says so.
+// follow expects the events in want, in order, and signals arrived after each.
 func (m *member) follow(ctx context.Context, tb testing.TB, want []nostr.ID, arrived chan<- struct{}) {
 	tb.Helper()
 	for n, id := range want {
 		f, err := m.ws.Read(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
-				tb.Errorf("a client that reads has lost its connection before event %d: %v", n, err)
+				tb.Errorf("fast client: read event %d: %v", n, err)
 			}
 			return
 		}
 		if f.Label != wire.LabelEvent || f.EventID != id {
-			tb.Errorf("a client that reads got %s %s %s instead of event %d", f.Label, f.EventID, f.Message, n)
+			tb.Errorf("fast client: got %s %s %s, want event %d", f.Label, f.EventID, f.Message, n)
 			return
 		}
 		arrived <- struct{}{}
 	}
 }
 
-// catchUp reads what a member finds when it reads again: of each of its subscriptions the first
-// events, in order, and then CLOSED. It returns how many events that are, and an error if anything
-// else comes.
+// catchUp expects a prefix of want and then a lagged CLOSED on each subscription. It returns the total number of events.
 func (m *member) catchUp(ctx context.Context, tb testing.TB, subs int, want []nostr.ID) (events int) {
 	tb.Helper()
 	got := make(map[string]int)
@@ -76,39 +72,36 @@ func (m *member) catchUp(ctx context.Context, tb testing.TB, subs int, want []no
 		f, err := m.ws.Read(ctx)
 		switch {
 		case err != nil:
-			tb.Errorf("a client that reads again after %d events: %v", events, err)
+			tb.Errorf("slow client: read after %d events: %v", events, err)
 			return events
 		case f.Label == wire.LabelClosed && f.Message == gatewaytest.Lagged:
-			got[f.SubID] = len(want) // nothing comes any more
+			got[f.SubID] = len(want) // reject further events
 			closed++
 		case f.Label == wire.LabelEvent && got[f.SubID] < len(want) && f.EventID == want[got[f.SubID]]:
 			got[f.SubID]++
 			events++
 		default:
-			tb.Errorf("a client that reads again got %s %s %s %s", f.Label, f.SubID, f.EventID, f.Message)
+			tb.Errorf("slow client: unexpected frame %s %s %s %s", f.Label, f.SubID, f.EventID, f.Message)
 			return events
 		}
 	}
 	return events
 }
 
-// One in a hundred of two thousand clients stops reading. Each of the others has every event before
-// the next is published; those few, and nobody else, lag, keep no more than what may wait for one,
-// and are told when they read again.
-func TestOneInAHundredStopsReading(t *testing.T) {
+func TestSlowClient_OnePercentStalledDoesNotAffectTheRest(t *testing.T) {
 	clients, slow := 2000, 20
 	if underRace {
 		clients, slow = 200, 2
 	}
 	const (
-		slowSubs = 32 // so that what the system keeps for them is full soon
+		slowSubs = 32 // fills the kernel's socket buffers quickly
 		length   = 24
-		waiting  = 100
 	)
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
-		c.SendQueueFrames = waiting
-		c.AuthTimeout, c.RevalidateInterval, c.PingInterval = 0, 0, 0 // a machine that is busy is not what is tested,
-		c.SlowStrikes, c.WriteTimeout = 600, gatewaytest.Timeout      // nor is how long somebody may be slow
+		c.SendQueueFrames = 100
+		// Disable the timeouts that a busy machine could trigger.
+		c.AuthTimeout, c.RevalidateInterval, c.PingInterval = 0, 0, 0
+		c.SlowStrikes, c.WriteTimeout = 600, gatewaytest.Timeout
 	}))
 	members := make([]*member, clients)
 	joining, ctx := errgroup.WithContext(t.Context())
@@ -149,8 +142,7 @@ func TestOneInAHundredStopsReading(t *testing.T) {
 	}
 	require.NoError(t, following.Wait())
 
-	// What each of the few may have waiting is full, so nothing is served to it any more, and that is
-	// so for nobody else.
+	// Exactly the slow clients' subscriptions have overflowed.
 	for range slow * slowSubs {
 		gatewaytest.Receive(t, gw.Fanouts[0].Unsubscribed)
 	}

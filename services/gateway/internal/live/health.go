@@ -10,7 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// awayGrace is how long a node must be disconnected from the bus before it is evacuated. If the bus itself is down, all nodes report that within this time and nothing migrates.
+// awayGrace is how long a node must be disconnected from the bus before it is evacuated. If the bus
+// itself is down, all nodes report that within this time and nothing migrates.
 const awayGrace = 100 * time.Millisecond
 
 const (
@@ -20,7 +21,8 @@ const (
 	maxDoze = 500 * time.Millisecond
 )
 
-// endSilent closes links whose heartbeats have stopped. After a stall of this process, it first allows a full timeout for buffered messages to be read.
+// endSilent closes links whose heartbeats have stopped. After a stall of this process, it first
+// allows a full timeout for buffered messages to be read.
 func (lv *Live) endSilent(now time.Time) {
 	if now.Sub(lv.book.ticked) > maxDoze {
 		lv.book.awake = now
@@ -47,7 +49,8 @@ func (lv *Live) rename() {
 	clear(lv.book.ranks)
 }
 
-// onBus records a change in a node's bus connection. After a reconnect and the warmup, attachments migrate back.
+// onBus records a change in a node's bus connection. After a reconnect and the warmup, attachments
+// migrate back.
 func (lv *Live) onBus(ctx context.Context, l *link, away bool) {
 	if lv.book.links[l.name] != l {
 		return // the node is leaving
@@ -67,7 +70,8 @@ func (lv *Live) onBus(ctx context.Context, l *link, away bool) {
 	lv.book.settle[l] = time.Now().Add(lv.cfg.SettleTime)
 }
 
-// evacuate migrates all attachments off nodes that have lost the bus, unless every node has. The old bindings remain until the new ones are confirmed.
+// evacuate migrates all attachments off nodes that have lost the bus, unless every node has. The
+// old bindings remain until the new ones are confirmed.
 func (lv *Live) evacuate(ctx context.Context, now time.Time) {
 	if len(lv.book.away) == len(lv.book.links) {
 		return

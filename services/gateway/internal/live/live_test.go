@@ -1,4 +1,4 @@
-package gateway_test
+package live_test
 
 import (
 	"strconv"
@@ -15,9 +15,14 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// The node that serves a subscription dies; another one takes over from the last position, repeats
-// what it may repeat, and the client sees every event once.
-func TestALostNodeIsResumedElsewhere(t *testing.T) {
+// expectNumbered requires that c's next frame is numbered event n on subscription sub.
+func expectNumbered(t *testing.T, c *gatewaytest.Client, sub string, n int) {
+	t.Helper()
+	want := gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, n))
+	require.Equal(t, want, c.ExpectEvent(sub))
+}
+
+func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	for _, f := range gw.Fanouts {
@@ -31,12 +36,12 @@ func TestALostNodeIsResumedElsewhere(t *testing.T) {
 	dead, other := gw.Fanouts[first], gw.Fanouts[1-first]
 	for n := 11; n <= 13; n++ {
 		dead.Publish(uint64(n), gatewaytest.NumberedEnvelope(t, n))
-		require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, n)), c.ExpectEvent("s"))
+		expectNumbered(t, c, "s", n)
 	}
 
 	other.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		l.SendAttached(s, 16)
-		// The replay may begin earlier than asked, and repeats are no news.
+		// Start the replay too early and send everything twice.
 		for n := 12; n <= 16; n++ {
 			l.Deliver(uint64(n), gatewaytest.NumberedEnvelope(t, n), s.GetHandle())
 			l.Deliver(uint64(n), gatewaytest.NumberedEnvelope(t, n), s.GetHandle())
@@ -49,60 +54,46 @@ func TestALostNodeIsResumedElsewhere(t *testing.T) {
 	require.Equal(t, uint64(13), resumed.GetResumeAfter().GetEvents().GetSequence())
 	require.Equal(t, uint64(gatewaytest.Epoch), resumed.GetResumeAfter().GetEvents().GetEpoch())
 	for n := 14; n <= 16; n++ {
-		require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, n)), c.ExpectEvent("s"))
+		expectNumbered(t, c, "s", n)
 	}
 	other.Publish(17, gatewaytest.NumberedEnvelope(t, 17))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 17)), c.ExpectEvent("s"))
+	expectNumbered(t, c, "s", 17)
 }
 
-// What a node has said about a partition counts for handles that were quiet.
-func TestResumePositions(t *testing.T) {
-	resumeAfter := func(t *testing.T,
-		before func(gw *gatewaytest.Harness, l *gatewaytest.Link, s *fanoutv1.Subscribe, c *gatewaytest.Client)) uint64 {
-		t.Helper()
-		gw := gatewaytest.New(t)
-		gw.Fanouts[0].SetHead(10)
-		c := gw.Login(gatewaytest.OpenHost, "alice")
-		c.Send(`["REQ","s",{"limit":0}]`)
-		c.ExpectEOSE("s")
-		s := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-		l := gw.Fanouts[0].Link(t)
-		before(gw, l, s, c)
-		// A delivery shows that the gateway has got so far; it is on another partition's books.
-		l.Cancel(fault.New(fault.Overloaded, "broken by the test"))
-		return gatewaytest.Receive(t, gw.Fanouts[0].Subscribed).GetResumeAfter().GetEvents().GetSequence()
+func TestLive_IdleSubscriptionResumesFromPartitionProgress(t *testing.T) {
+	for name, tt := range map[string]struct {
+		advance func(*gatewaytest.Link, *fanoutv1.Subscribe)
+		want    uint64
+	}{
+		"no progress": {func(*gatewaytest.Link, *fanoutv1.Subscribe) {}, 10},
+		"watermark":   {func(l *gatewaytest.Link, s *fanoutv1.Subscribe) { l.SendWatermark(s, 40) }, 40},
+		"delivery to another subscription": {func(l *gatewaytest.Link, _ *fanoutv1.Subscribe) {
+			l.Deliver(30, gatewaytest.NumberedEnvelope(t, 30), 999_999)
+		}, 30},
+	} {
+		t.Run(name, func(t *testing.T) {
+			gw := gatewaytest.New(t)
+			node := gw.Fanouts[0]
+			node.SetHead(10)
+			c := gw.Login(gatewaytest.OpenHost, "alice")
+			c.Send(`["REQ","s",{"limit":0}]`)
+			c.ExpectEOSE("s")
+			tt.advance(node.Link(t), gatewaytest.Receive(t, node.Subscribed))
+
+			// A round trip on another partition ensures that the gateway has seen the progress.
+			c.Send(`["REQ","marker",{"#h":["elsewhere"],"limit":0}]`)
+			c.ExpectEOSE("marker")
+			gatewaytest.Receive(t, node.Subscribed)
+			c.Send(`["CLOSE","marker"]`)
+			gatewaytest.Receive(t, node.Unsubscribed)
+
+			node.Link(t).Cancel(fault.New(fault.Overloaded, "injected failure"))
+			require.Equal(t, tt.want, gatewaytest.Receive(t, node.Subscribed).GetResumeAfter().GetEvents().GetSequence())
+		})
 	}
-	// marker makes sure that what was sent before has been received.
-	marker := func(gw *gatewaytest.Harness, c *gatewaytest.Client) {
-		c.Send(`["REQ","marker",{"#h":["elsewhere"],"limit":0}]`)
-		c.ExpectEOSE("marker")
-		gatewaytest.Receive(gw.TB, gw.Fanouts[0].Subscribed)
-		c.Send(`["CLOSE","marker"]`)
-		gatewaytest.Receive(gw.TB, gw.Fanouts[0].Unsubscribed)
-	}
-	t.Run("start", func(t *testing.T) {
-		require.Equal(t, uint64(10), resumeAfter(t,
-			func(*gatewaytest.Harness, *gatewaytest.Link, *fanoutv1.Subscribe, *gatewaytest.Client) {}))
-	})
-	t.Run("watermark", func(t *testing.T) {
-		require.Equal(t, uint64(40), resumeAfter(t,
-			func(gw *gatewaytest.Harness, l *gatewaytest.Link, s *fanoutv1.Subscribe, c *gatewaytest.Client) {
-				l.SendWatermark(s, 40)
-				marker(gw, c)
-			}))
-	})
-	t.Run("delivery to somebody else", func(t *testing.T) {
-		require.Equal(t, uint64(30), resumeAfter(t,
-			func(gw *gatewaytest.Harness, l *gatewaytest.Link, _ *fanoutv1.Subscribe, c *gatewaytest.Client) {
-				l.Deliver(30, gatewaytest.NumberedEnvelope(t, 30), 999_999)
-				marker(gw, c)
-			}))
-	})
 }
 
-// A handle that is being replayed is behind its node: until a watermark says that the replay is
-// over, only its own deliveries count.
-func TestAReplayThatIsCutShortIsResumed(t *testing.T) {
+func TestLive_InterruptedReplayResumesFromLastDelivery(t *testing.T) {
 	gw := gatewaytest.New(t)
 	f := gw.Fanouts[0]
 	f.SetHead(10)
@@ -110,18 +101,18 @@ func TestAReplayThatIsCutShortIsResumed(t *testing.T) {
 	c.Send(`["REQ","s",{"limit":0}]`)
 	c.ExpectEOSE("s")
 	gatewaytest.Receive(t, f.Subscribed)
-	cut := func() *fanoutv1.Subscribe {
-		f.Link(t).Cancel(fault.New(fault.Overloaded, "broken by the test"))
+	disconnect := func() *fanoutv1.Subscribe {
+		f.Link(t).Cancel(fault.New(fault.Overloaded, "injected failure"))
 		return gatewaytest.Receive(t, f.Subscribed)
 	}
 	f.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		l.SendAttached(s, 50)
-		l.Deliver(50, gatewaytest.NumberedEnvelope(t, 50), 999_999) // to somebody else: the node itself is far ahead
+		l.Deliver(50, gatewaytest.NumberedEnvelope(t, 50), 999_999) // another subscription is far ahead
 		l.Deliver(11, gatewaytest.NumberedEnvelope(t, 11), s.GetHandle())
 		return true
 	})
-	require.Equal(t, uint64(10), cut().GetResumeAfter().GetEvents().GetSequence())
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 11)), c.ExpectEvent("s"))
+	require.Equal(t, uint64(10), disconnect().GetResumeAfter().GetEvents().GetSequence())
+	expectNumbered(t, c, "s", 11)
 	f.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		l.SendAttached(s, 50)
 		l.Deliver(12, gatewaytest.NumberedEnvelope(t, 12), s.GetHandle())
@@ -129,13 +120,13 @@ func TestAReplayThatIsCutShortIsResumed(t *testing.T) {
 		l.Deliver(61, gatewaytest.NumberedEnvelope(t, 61), s.GetHandle())
 		return true
 	})
-	require.Equal(t, uint64(11), cut().GetResumeAfter().GetEvents().GetSequence())
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 12)), c.ExpectEvent("s"))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 61)), c.ExpectEvent("s"))
-	require.Equal(t, uint64(61), cut().GetResumeAfter().GetEvents().GetSequence())
+	require.Equal(t, uint64(11), disconnect().GetResumeAfter().GetEvents().GetSequence())
+	expectNumbered(t, c, "s", 12)
+	expectNumbered(t, c, "s", 61)
+	require.Equal(t, uint64(61), disconnect().GetResumeAfter().GetEvents().GetSequence())
 }
 
-func TestAnOverloadedNodeIsLeft(t *testing.T) {
+func TestLive_MovesOffOverloadedNode(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -143,64 +134,60 @@ func TestAnOverloadedNodeIsLeft(t *testing.T) {
 	c.ExpectEOSE("s")
 	first, s := gw.NextSubscribe()
 	gw.Fanouts[first].Publish(5, gatewaytest.NumberedEnvelope(t, 5))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 5)), c.ExpectEvent("s"))
+	expectNumbered(t, c, "s", 5)
 	gw.Fanouts[first].Link(t).SendLost(fault.Overloaded, s.GetHandle())
 	next, resumed := gw.NextSubscribe()
 	require.Equal(t, 1-first, next)
 	require.Equal(t, uint64(5), resumed.GetResumeAfter().GetEvents().GetSequence())
 	gw.Fanouts[next].Publish(6, gatewaytest.NumberedEnvelope(t, 6))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 6)), c.ExpectEvent("s"))
+	expectNumbered(t, c, "s", 6)
 }
 
-// A node that does not reach the bus is left, make before break, also by those that it has not
-// answered; it gets nothing new, and what it had once it reaches the bus again.
-func TestANodeWithoutTheBusIsLeft(t *testing.T) {
+func TestLive_EvacuatesNodeUntilItRegainsBus(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
 	c.ExpectEOSE("s")
 	first, s := gw.NextSubscribe()
-	far, near := gw.Fanouts[first], gw.Fanouts[1-first]
-	far.Publish(5, gatewaytest.NumberedEnvelope(t, 5))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 5)), c.ExpectEvent("s"))
-	far.OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return true }) // it answers nobody any more
+	preferred, fallback := gw.Fanouts[first], gw.Fanouts[1-first]
+	preferred.Publish(5, gatewaytest.NumberedEnvelope(t, 5))
+	expectNumbered(t, c, "s", 5)
+	preferred.OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return true }) // never confirm
 	c.Send(`["REQ","unanswered",{"limit":0}]`)
-	gatewaytest.Receive(t, far.Subscribed)
+	gatewaytest.Receive(t, preferred.Subscribed)
 
-	far.Link(t).SetBusDown(true)
-	resumed, asked := gatewaytest.Receive(t, near.Subscribed), gatewaytest.Receive(t, near.Subscribed)
+	preferred.Link(t).SetBusDown(true)
+	resumed, fresh := gatewaytest.Receive(t, fallback.Subscribed), gatewaytest.Receive(t, fallback.Subscribed)
 	if resumed.GetResumeAfter() == nil {
-		resumed, asked = asked, resumed
+		resumed, fresh = fresh, resumed
 	}
 	require.Equal(t, uint64(5), resumed.GetResumeAfter().GetEvents().GetSequence())
-	require.Nil(t, asked.GetResumeAfter())
+	require.Nil(t, fresh.GetResumeAfter())
 	c.ExpectEOSE("unanswered")
-	left := []uint64{gatewaytest.Receive(t, far.Unsubscribed), gatewaytest.Receive(t, far.Unsubscribed)}
-	require.Contains(t, left, s.GetHandle())
-	far.Link(t).Deliver(6, gatewaytest.NumberedEnvelope(t, 6), s.GetHandle()) // nobody's any more
+	removed := []uint64{gatewaytest.Receive(t, preferred.Unsubscribed), gatewaytest.Receive(t, preferred.Unsubscribed)}
+	require.Contains(t, removed, s.GetHandle())
+	preferred.Link(t).Deliver(6, gatewaytest.NumberedEnvelope(t, 6), s.GetHandle()) // stale handle
 	c.Send(`["CLOSE","unanswered"]`)
-	gatewaytest.Receive(t, near.Unsubscribed)
-	near.Publish(6, gatewaytest.NumberedEnvelope(t, 6))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 6)), c.ExpectEvent("s"))
+	gatewaytest.Receive(t, fallback.Unsubscribed)
+	fallback.Publish(6, gatewaytest.NumberedEnvelope(t, 6))
+	expectNumbered(t, c, "s", 6)
 	c.Send(`["REQ","new",{"limit":0}]`)
 	c.ExpectEOSE("new")
-	gatewaytest.Receive(t, near.Subscribed)
+	gatewaytest.Receive(t, fallback.Subscribed)
 
-	far.OnSubscribe(nil)
-	far.Link(t).SetBusDown(false)
-	require.Equal(t, uint64(6), gatewaytest.Receive(t, far.Subscribed).GetResumeAfter().GetEvents().GetSequence())
-	gatewaytest.Receive(t, far.Subscribed)
-	gatewaytest.Receive(t, near.Unsubscribed)
-	gatewaytest.Receive(t, near.Unsubscribed)
-	far.Publish(7, gatewaytest.NumberedEnvelope(t, 7))
+	preferred.OnSubscribe(nil)
+	preferred.Link(t).SetBusDown(false)
+	require.Equal(t, uint64(6), gatewaytest.Receive(t, preferred.Subscribed).GetResumeAfter().GetEvents().GetSequence())
+	gatewaytest.Receive(t, preferred.Subscribed)
+	gatewaytest.Receive(t, fallback.Unsubscribed)
+	gatewaytest.Receive(t, fallback.Unsubscribed)
+	preferred.Publish(7, gatewaytest.NumberedEnvelope(t, 7))
 	require.ElementsMatch(t, []string{"s", "new"},
 		[]string{c.Expect(wire.LabelEvent).SubID, c.Expect(wire.LabelEvent).SubID})
 }
 
-// A node that has said that it lives and then says nothing is left, however well its connection
-// looks, and serves nobody before it has said something again.
-func TestASilentNodeIsLeft(t *testing.T) {
+func TestLive_AvoidsNodeUntilHeartbeatsResume(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -209,7 +196,7 @@ func TestASilentNodeIsLeft(t *testing.T) {
 	first, _ := gw.NextSubscribe()
 	frozen, other := gw.Fanouts[first], gw.Fanouts[1-first]
 	frozen.Publish(5, gatewaytest.NumberedEnvelope(t, 5))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 5)), c.ExpectEvent("s"))
+	expectNumbered(t, c, "s", 5)
 	before := frozen.Link(t)
 	before.SetBusDown(false)
 	before.StopHeartbeats()
@@ -218,7 +205,7 @@ func TestASilentNodeIsLeft(t *testing.T) {
 	require.Eventually(t, func() bool {
 		links := frozen.Links()
 		return len(links) == 1 && links[0] != before
-	}, gatewaytest.Timeout, time.Millisecond, "the gateway tries again")
+	}, gatewaytest.Timeout, time.Millisecond, "the gateway must reconnect")
 	c.Send(`["REQ","new",{"limit":0}]`)
 	c.ExpectEOSE("new")
 	gatewaytest.Receive(t, other.Subscribed)
@@ -233,33 +220,31 @@ func TestASilentNodeIsLeft(t *testing.T) {
 		[]string{c.Expect(wire.LabelEvent).SubID, c.Expect(wire.LabelEvent).SubID})
 }
 
-// When the last node that reaches the bus loses it as well everybody stays, and new subscriptions
-// go where they would.
-func TestNobodyMovesWhenTheBusIsAway(t *testing.T) {
+func TestLive_DoesNotMigrateWhenAllNodesLoseBus(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
 	c.ExpectEOSE("s")
 	first, _ := gw.NextSubscribe()
-	far, near := gw.Fanouts[first], gw.Fanouts[1-first]
-	far.Link(t).SetBusDown(true)
-	gatewaytest.Receive(t, near.Subscribed)
-	gatewaytest.Receive(t, far.Unsubscribed)
+	preferred, fallback := gw.Fanouts[first], gw.Fanouts[1-first]
+	preferred.Link(t).SetBusDown(true)
+	gatewaytest.Receive(t, fallback.Subscribed)
+	gatewaytest.Receive(t, preferred.Unsubscribed)
 
-	near.Link(t).SetBusDown(true)
-	near.Publish(5, gatewaytest.NumberedEnvelope(t, 5)) // comes behind that, so the gateway knows
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 5)), c.ExpectEvent("s"))
+	fallback.Link(t).SetBusDown(true)
+	fallback.Publish(5, gatewaytest.NumberedEnvelope(t, 5)) // arrives after the bus status
+	expectNumbered(t, c, "s", 5)
 	c.Send(`["REQ","new",{"limit":0}]`)
 	c.ExpectEOSE("new")
-	require.Nil(t, gatewaytest.Receive(t, far.Subscribed).GetResumeAfter())
-	far.Publish(6, gatewaytest.NumberedEnvelope(t, 6))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 6)), c.ExpectEvent("new"))
-	require.Empty(t, near.Unsubscribed)
-	require.Empty(t, far.Subscribed)
+	require.Nil(t, gatewaytest.Receive(t, preferred.Subscribed).GetResumeAfter())
+	preferred.Publish(6, gatewaytest.NumberedEnvelope(t, 6))
+	expectNumbered(t, c, "new", 6)
+	require.Empty(t, fallback.Unsubscribed)
+	require.Empty(t, preferred.Subscribed)
 }
 
-func TestAnOverloadedOnlyNodeIsAskedAgain(t *testing.T) {
+func TestLive_RetriesOnlyNodeAfterOverload(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
@@ -270,11 +255,11 @@ func TestAnOverloadedOnlyNodeIsAskedAgain(t *testing.T) {
 	}
 	gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
 	gw.Fanouts[0].Publish(6, gatewaytest.NumberedEnvelope(t, 6))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 6)), c.ExpectEvent("s"))
+	expectNumbered(t, c, "s", 6)
 }
 
-func TestAGapIsSaid(t *testing.T) {
-	t.Run("positions that are gone", func(t *testing.T) {
+func TestLive_ReportsGapAsLagged(t *testing.T) {
+	t.Run("resume position expired", func(t *testing.T) {
 		gw := gatewaytest.New(t)
 		c := gw.Login(gatewaytest.OpenHost, "alice")
 		c.Send(`["REQ","s",{"limit":0}]`)
@@ -309,7 +294,7 @@ func TestAGapIsSaid(t *testing.T) {
 	})
 }
 
-func TestANodeThatRefusesIsBelieved(t *testing.T) {
+func TestLive_ClosesSubscriptionRejectedAsInvalid(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Fanouts[0].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		l.SendLost(fault.Invalid, s.GetHandle())
@@ -320,25 +305,23 @@ func TestANodeThatRefusesIsBelieved(t *testing.T) {
 	require.Contains(t, c.Expect(wire.LabelClosed).Message, "invalid: ")
 }
 
-func TestAnOutageOfFanoutIsWaitedOut(t *testing.T) {
+func TestLive_SurvivesFanoutRestart(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
 	c.ExpectEOSE("s")
 	gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
 	gw.Fanouts[0].Publish(3, gatewaytest.NumberedEnvelope(t, 3))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 3)), c.ExpectEvent("s"))
+	expectNumbered(t, c, "s", 3)
 	gw.Stop("fanout-0")
 	gw.StartFanout(0)
-	require.Equal(t, uint64(3), gatewaytest.Receive(t,
-		gw.Fanouts[0].Subscribed).GetResumeAfter().GetEvents().GetSequence())
+	resumed := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
+	require.Equal(t, uint64(3), resumed.GetResumeAfter().GetEvents().GetSequence())
 	gw.Fanouts[0].Publish(4, gatewaytest.NumberedEnvelope(t, 4))
-	require.Equal(t, gatewaytest.EventID(t, gatewaytest.NumberedEnvelope(t, 4)), c.ExpectEvent("s"))
+	expectNumbered(t, c, "s", 4)
 }
 
-// A node that joins gets the partitions that rank it first, make before break: the old node serves
-// until the new one has answered, and nothing is lost or repeated in between.
-func TestANodeThatJoinsTakesOver(t *testing.T) {
+func TestLive_RebalancesToNewNode(t *testing.T) {
 	const subs = 40
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
@@ -360,7 +343,7 @@ func TestANodeThatJoinsTakesOver(t *testing.T) {
 	require.NotEqual(t, old, moved.GetHandle())
 
 	e := gatewaytest.Envelope(t, moved.GetChannel(), 5)
-	gw.Fanouts[0].Link(t).Deliver(5, e, old) // too late, and the new node has it
+	gw.Fanouts[0].Link(t).Deliver(5, e, old) // stale handle
 	gw.Fanouts[1].Publish(5, e)
 	require.Equal(t, gatewaytest.EventID(t, e), c.Expect(wire.LabelEvent).EventID.String())
 
@@ -369,7 +352,7 @@ func TestANodeThatJoinsTakesOver(t *testing.T) {
 	require.Equal(t, gatewaytest.EventID(t, e), c.Expect(wire.LabelEvent).EventID.String())
 }
 
-func TestTheLossOfAChannelIsSaid(t *testing.T) {
+func TestLive_ReportsRevokedChannelAccess(t *testing.T) {
 	gw := gatewaytest.New(t)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"#h":["hive"],"limit":0}]`)

@@ -1,4 +1,4 @@
-package gateway_test
+package httpapi_test
 
 import (
 	"encoding/hex"
@@ -17,15 +17,15 @@ import (
 )
 
 // manage calls the management API (NIP-86) as alice.
-func manage(gw *gatewaytest.Harness, body string) (status int, answer string) {
+func manage(gw *gatewaytest.Harness, body string) (status int, response string) {
 	gw.TB.Helper()
-	head := gatewaytest.Token(gw.TB, "alice", "/", body)
-	head.Set("Content-Type", "application/nostr+json+rpc; charset=utf-8")
-	status, _, answer = gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/", head, body)
-	return status, answer
+	header := gatewaytest.Token(gw.TB, "alice", "/", body)
+	header.Set("Content-Type", "application/nostr+json+rpc; charset=utf-8")
+	status, _, response = gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/", header, body)
+	return status, response
 }
 
-func TestManagementChanges(t *testing.T) {
+func TestManage_ForwardsChangesToIngest(t *testing.T) {
 	gw := gatewaytest.New(t)
 	alice := nostrtest.PubKey("alice")
 	id := strings.Repeat("ab", 32)
@@ -92,9 +92,9 @@ func TestManagementChanges(t *testing.T) {
 			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_MinPow{MinPow: 20}},
 		},
 	} {
-		status, answer := manage(gw, tt.body)
-		require.Equal(t, http.StatusOK, status, "%s: %s", tt.body, answer)
-		require.JSONEq(t, `{"result":true}`, answer)
+		status, response := manage(gw, tt.body)
+		require.Equal(t, http.StatusOK, status, "%s: %s", tt.body, response)
+		require.JSONEq(t, `{"result":true}`, response)
 		got := gw.Moderation.TakeChanges()
 		require.Len(t, got, 1)
 		require.EqualValues(t, gatewaytest.OpenCommunity, got[0].GetCommunity())
@@ -104,21 +104,20 @@ func TestManagementChanges(t *testing.T) {
 	}
 }
 
-// Who removes an agent that its owner admits all the same is told so, as by kind 9031.
-func TestManagementOfAgents(t *testing.T) {
+func TestManage_ReportsOwnerOfRemovedAgent(t *testing.T) {
 	gw := gatewaytest.New(t)
 	owner := nostrtest.PubKey("bob")
 	gw.Moderation.AdmittedBy = owner[:]
-	status, answer := manage(gw, `{"method":"unallowpubkey","params":["`+strings.Repeat("ab", 32)+`"]}`)
+	status, response := manage(gw, `{"method":"unallowpubkey","params":["`+strings.Repeat("ab", 32)+`"]}`)
 	require.Equal(t, http.StatusOK, status)
-	require.JSONEq(t, `{"result":true,"admitted_by":"`+owner.String()+`"}`, answer)
+	require.JSONEq(t, `{"result":true,"admitted_by":"`+owner.String()+`"}`, response)
 }
 
-func TestManagementLists(t *testing.T) {
+func TestManage_RendersLists(t *testing.T) {
 	gw := gatewaytest.New(t)
-	status, answer := manage(gw, `{"method":"listbannedpubkeys","params":[]}`)
+	status, response := manage(gw, `{"method":"listbannedpubkeys","params":[]}`)
 	require.Equal(t, http.StatusForbidden, status)
-	require.JSONEq(t, `{"error":"not allowed"}`, answer)
+	require.JSONEq(t, `{"error":"not allowed"}`, response)
 
 	alice := nostrtest.PubKey("alice")
 	gw.Search.WithLock(func() {
@@ -137,37 +136,37 @@ func TestManagementLists(t *testing.T) {
 		}
 	})
 	for method, want := range map[string]string{
-		"listbannedpubkeys":           `{"result":[{"pubkey":"MODERATION_LIST_BANNED_PUBKEYS","reason":"why"},{"pubkey":"x"}]}`,
-		"listallowedpubkeys":          `{"result":[{"pubkey":"MODERATION_LIST_ALLOWED_PUBKEYS","reason":"why"},{"pubkey":"x"}]}`,
-		"listbannedevents":            `{"result":[{"id":"MODERATION_LIST_BANNED_EVENTS","reason":"why"},{"id":"x"}]}`,
-		"listeventsneedingmoderation": `{"result":[]}`,
-		"listblockedips":              `{"result":[{"ip":"MODERATION_LIST_BLOCKED_IPS","reason":"why"},{"ip":"x"}]}`,
-		"listallowedkinds":            `{"result":[1,30023]}`,
+		"listbannedpubkeys":           `[{"pubkey":"MODERATION_LIST_BANNED_PUBKEYS","reason":"why"},{"pubkey":"x"}]}`,
+		"listallowedpubkeys":          `[{"pubkey":"MODERATION_LIST_ALLOWED_PUBKEYS","reason":"why"},{"pubkey":"x"}]}`,
+		"listbannedevents":            `[{"id":"MODERATION_LIST_BANNED_EVENTS","reason":"why"},{"id":"x"}]}`,
+		"listeventsneedingmoderation": `[]}`,
+		"listblockedips":              `[{"ip":"MODERATION_LIST_BLOCKED_IPS","reason":"why"},{"ip":"x"}]}`,
+		"listallowedkinds":            `[1,30023]}`,
 	} {
-		status, answer := manage(gw, `{"method":"`+method+`","params":[]}`)
-		require.Equal(t, http.StatusOK, status, answer)
-		require.JSONEq(t, want, answer, method)
+		status, response := manage(gw, `{"method":"`+method+`","params":[]}`)
+		require.Equal(t, http.StatusOK, status, response)
+		require.JSONEq(t, `{"result":`+want+`}`, response, method)
 	}
 }
 
-func TestSupportedMethods(t *testing.T) {
+func TestManage_ListsSupportedMethods(t *testing.T) {
 	gw := gatewaytest.New(t)
-	status, answer := manage(gw, `{"method":"supportedmethods","params":[]}`)
+	status, response := manage(gw, `{"method":"supportedmethods","params":[]}`)
 	require.Equal(t, http.StatusOK, status)
 	var got struct{ Result []string }
-	require.NoError(t, json.Unmarshal([]byte(answer), &got))
+	require.NoError(t, json.Unmarshal([]byte(response), &got))
 	require.Subset(t, got.Result, []string{"banpubkey", "unbanpubkey", "listblockedips", "changerelayicon"})
-	require.NotContains(t, got.Result, "supportedmethods", "the other ones")
+	require.NotContains(t, got.Result, "supportedmethods", "NIP-86 lists only the other methods")
 	require.NotContains(t, got.Result, "createrole")
 }
 
-func TestManagementRefusals(t *testing.T) {
+func TestManage_RejectsBadRequests(t *testing.T) {
 	gw := gatewaytest.New(t)
 	id := strings.Repeat("ab", 32)
 	for body, part := range map[string]string{
 		`[]`:                                     "an object with a method",
 		`{"method":"createrole","params":[1]}`:   "unknown method",
-		`{"method":"banpubkey"}`:                 "needs a parameter",
+		`{"method":"banpubkey"}`:                 "requires a parameter",
 		`{"method":"banpubkey","params":[7]}`:    "must be a string",
 		`{"method":"banpubkey","params":[null]}`: "must be a string",
 		`{"method":"banpubkey","params":["` + strings.ToUpper(id) + `"]}`: "hexadecimal",
@@ -176,27 +175,27 @@ func TestManagementRefusals(t *testing.T) {
 		`{"method":"allowkind","params":[65536]}`:                         "from 0 to 65535",
 		`{"method":"allowkind","params":[-1]}`:                            "from 0 to 65535",
 		`{"method":"changerelayminpow","params":[65]}`:                    "from 0 to 64",
-		`{"method":"blockip","params":["300.1.1.1"]}`:                     "an address or network",
-		`{"method":"blockip","params":["fe80::1%eth0"]}`:                  "an address or network",
+		`{"method":"blockip","params":["300.1.1.1"]}`:                     "an IP address or network",
+		`{"method":"blockip","params":["fe80::1%eth0"]}`:                  "an IP address or network",
 	} {
-		status, answer := manage(gw, body)
+		status, response := manage(gw, body)
 		require.Equal(t, http.StatusBadRequest, status, body)
-		require.Contains(t, answer, part, body)
+		require.Contains(t, response, part, body)
 	}
 	require.Empty(t, gw.Moderation.TakeChanges())
 
 	gw.Moderation.WithLock(func() {
 		gw.Moderation.Err = fault.New(fault.Restricted, "only owners and admins may moderate")
 	})
-	status, answer := manage(gw, `{"method":"banpubkey","params":["`+id+`"]}`)
+	status, response := manage(gw, `{"method":"banpubkey","params":["`+id+`"]}`)
 	require.Equal(t, http.StatusForbidden, status)
-	require.JSONEq(t, `{"error":"only owners and admins may moderate"}`, answer)
+	require.JSONEq(t, `{"error":"only owners and admins may moderate"}`, response)
 
-	head := http.Header{"Content-Type": {"application/nostr+json+rpc"}}
-	status, _, answer = gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/", head,
+	header := http.Header{"Content-Type": {"application/nostr+json+rpc"}}
+	status, _, response = gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/", header,
 		`{"method":"supportedmethods","params":[]}`)
 	require.Equal(t, http.StatusUnauthorized, status)
-	require.Contains(t, answer, "NIP-98")
+	require.Contains(t, response, "NIP-98")
 	status, _ = manage(gw, `{"method":"`+strings.Repeat("x", 40_000)+`"}`)
 	require.Equal(t, http.StatusRequestEntityTooLarge, status)
 }

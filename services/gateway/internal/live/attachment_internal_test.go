@@ -33,7 +33,8 @@ type streamed struct {
 	journaled bool
 }
 
-// drawStreams generates the contents of successive epochs. Each event of a lost epoch is recoverable from Postgres, republished in the next epoch, or both.
+// drawStreams generates the contents of successive epochs. Each event of a lost epoch is
+// recoverable from Postgres, republished in the next epoch, or both.
 func drawStreams(t *rapid.T) (incarnations [][]streamed, all []byte) {
 	var again []byte
 	for epoch := range uint64(rapid.IntRange(2, rememberedEpochs+1).Draw(t, "incarnations")) {

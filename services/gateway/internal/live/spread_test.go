@@ -1,4 +1,4 @@
-package gateway_test
+package live_test
 
 import (
 	"strconv"
@@ -12,9 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// A topic with more subscriptions than one node is given is spread over several, while it is used:
-// nothing that comes meanwhile is lost or repeated, and other topics stay where they are.
-func TestAHotTopicIsSpread(t *testing.T) {
+func TestLive_SpreadsHotTopicWithoutGapsOrDuplicates(t *testing.T) {
 	const subs = 9
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(3), gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.SpreadSubscriptions = subs / 3
@@ -23,7 +21,7 @@ func TestAHotTopicIsSpread(t *testing.T) {
 	var nodes []*replayer
 	for _, f := range gw.Fanouts {
 		r := &replayer{
-			node: f, live: make(map[*gatewaytest.Link][]uint64), dead: make(map[*gatewaytest.Link]bool), calm: true,
+			node: f, live: make(map[*gatewaytest.Link][]uint64), dead: make(map[*gatewaytest.Link]bool), reliable: true,
 		}
 		f.OnSubscribe(r.subscribe)
 		nodes = append(nodes, r)
@@ -63,7 +61,7 @@ func TestAHotTopicIsSpread(t *testing.T) {
 		publish()
 		counts := serving()
 		return counts[0] == 3 && counts[1] == 3 && counts[2] == 3
-	}, gatewaytest.Timeout, 10*time.Millisecond, "it is measured, and moved while events come")
+	}, gatewaytest.Timeout, 10*time.Millisecond, "subscriptions were not spread evenly")
 	publish()
 	c.ExpectNoFrame()
 }

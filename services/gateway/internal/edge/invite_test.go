@@ -1,4 +1,4 @@
-package gateway_test
+package edge_test
 
 import (
 	"net/http"
@@ -10,13 +10,13 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func TestTheLinkOfAnInviteSaysWhatToDo(t *testing.T) {
+func TestInvitePage_ExplainsHowToJoin(t *testing.T) {
 	gw := gatewaytest.New(t)
-	status, head, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/invite/v2.abc-DEF_123",
+	status, header, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/invite/v2.abc-DEF_123",
 		http.Header{"X-Forwarded-Proto": {"https"}})
 	require.Equal(t, http.StatusOK, status)
-	require.Equal(t, "text/plain; charset=utf-8", head.Get("Content-Type"))
-	require.Equal(t, "no-store", head.Get("Cache-Control"))
+	require.Equal(t, "text/plain; charset=utf-8", header.Get("Content-Type"))
+	require.Equal(t, "no-store", header.Get("Cache-Control"))
 	require.Contains(t, body, "relay at wss://"+gatewaytest.OpenHost+"\n")
 	require.Contains(t, body, "code: v2.abc-DEF_123\n")
 	require.Contains(t, body, "    apiary client join --relay wss://"+gatewaytest.OpenHost+" v2.abc-DEF_123\n")
@@ -24,8 +24,8 @@ func TestTheLinkOfAnInviteSaysWhatToDo(t *testing.T) {
 		"/api/invites/claim", "/terms", "/privacy", "/api/join-policy", "/api/invites/accept-policy",
 	} {
 		require.Contains(t, body, path)
-		status, _, answer := gw.Request(http.MethodGet, gatewaytest.OpenHost, path, nil)
-		require.False(t, status == http.StatusNotFound && strings.Contains(answer, "not found"), "there is no %s", path)
+		status, _, response := gw.Request(http.MethodGet, gatewaytest.OpenHost, path, nil)
+		require.False(t, status == http.StatusNotFound && strings.Contains(response, "not found"), "no route for %s", path)
 	}
 	for _, code := range []string{"", "%3Cscript%3E", "a/b", "a%0Ab", strings.Repeat("x", 129)} {
 		status, _, body = gw.Request(http.MethodGet, gatewaytest.OpenHost, "/invite/"+code, nil)
@@ -34,6 +34,6 @@ func TestTheLinkOfAnInviteSaysWhatToDo(t *testing.T) {
 	}
 	status, _, _ = gw.Request(http.MethodPost, gatewaytest.OpenHost, "/invite/v2.abc", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, status)
-	status, _, _ = gw.Request(http.MethodGet, "nobody.example", "/invite/v2.abc", nil)
+	status, _, _ = gw.Request(http.MethodGet, "unknown.example", "/invite/v2.abc", nil)
 	require.Equal(t, http.StatusNotFound, status)
 }

@@ -1,4 +1,4 @@
-package gateway_test
+package conn_test
 
 import (
 	"bufio"
@@ -19,24 +19,22 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// A client that does not read loses nothing silently and disturbs nobody: others get everything,
-// and once it reads again it gets what was queued and then CLOSED.
-func TestASlowClientLagsAlone(t *testing.T) {
+func TestSlowClient_LagsWithoutAffectingOthers(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames = 50 }))
 	slow := gw.SlowLogin(t, `["REQ","slow",{"limit":0}]`)
-	quick := gw.Login(gatewaytest.OpenHost, "alice")
-	quick.Send(`["REQ","quick",{"limit":0}]`)
-	quick.ExpectEOSE("quick")
+	fast := gw.Login(gatewaytest.OpenHost, "alice")
+	fast.Send(`["REQ","fast",{"limit":0}]`)
+	fast.ExpectEOSE("fast")
 	slowHandle := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed).GetHandle()
 
 	env := gatewaytest.Envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 20_000)))
 	sent := gw.Flood(env, func(sent int) bool {
-		if sent > 0 { // the quick one is quick: it has each before the next comes
-			require.Equal(t, "quick", quick.Expect(wire.LabelEvent).SubID)
+		if sent > 0 { // the fast client reads each event before the next is sent
+			require.Equal(t, "fast", fast.Expect(wire.LabelEvent).SubID)
 		}
 		select {
 		case h := <-gw.Fanouts[0].Unsubscribed:
-			require.Equal(t, slowHandle, h, "the one that lags is not served any more")
+			require.Equal(t, slowHandle, h, "only the slow client must be unsubscribed")
 			return true
 		default:
 			return false
@@ -60,8 +58,7 @@ func TestASlowClientLagsAlone(t *testing.T) {
 	require.Equal(t, wire.LabelEvent, slow.Next().Label)
 }
 
-// OKs are never dropped, however full the queue of events is.
-func TestControlFramesAreNotDropped(t *testing.T) {
+func TestSlowClient_ReceivesAllControlFrames(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames = 20 }))
 	slow := gw.SlowLogin(t, `["REQ","slow",{"limit":0}]`)
 	gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
@@ -94,7 +91,7 @@ func TestControlFramesAreNotDropped(t *testing.T) {
 	require.Equal(t, []int{len(events), 1, 1}, []int{oks, eose, closed})
 }
 
-func TestAClientThatStaysFullIsDisconnected(t *testing.T) {
+func TestSlowClient_ClosedWith1008(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames, c.SlowStrikes = 20, 1 }))
 	slow := gw.SlowLogin(t, `["REQ","slow",{"limit":0}]`)
 	gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
@@ -119,7 +116,7 @@ func TestAClientThatStaysFullIsDisconnected(t *testing.T) {
 	}
 }
 
-func TestAStuckClientIsDropped(t *testing.T) {
+func TestSlowClient_DroppedAfterWriteTimeout(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.WriteTimeout, c.MaxConnections = 300*time.Millisecond, 1
 	}))
@@ -129,30 +126,28 @@ func TestAStuckClientIsDropped(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := gw.TryDial(gatewaytest.OpenHost)
 		return err == nil
-	}, gatewaytest.Timeout, 20*time.Millisecond, "its place must become free")
+	}, gatewaytest.Timeout, 20*time.Millisecond, "the connection slot must be freed")
 }
 
-// What arrives while history is sent is held in bounds.
-func TestTooMuchHeldIsLagged(t *testing.T) {
+func TestHistory_LiveBufferOverflowIsLagged(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.LiveBufferEvents = 10 }))
-	asked, answer := make(chan struct{}), make(chan struct{})
+	queried, release := make(chan struct{}), make(chan struct{})
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			close(asked)
-			<-answer
+			close(queried)
+			<-release
 			return send(&searchv1.QueryResponse{Snapshot: gatewaytest.Snapshot(1, 1)})
 		}
 	})
-	defer close(answer)
+	defer close(release)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{}]`)
-	gatewaytest.Receive(t, asked)
+	gatewaytest.Receive(t, queried)
 	gw.Flood(gatewaytest.Envelope(t, "", 100), func(sent int) bool { return sent == 11 })
 	require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
 }
 
-// A peer that sends pings and half frames slowly is still served.
-func TestFragmentedInput(t *testing.T) {
+func TestGateway_AcceptsInputOneByteAtATime(t *testing.T) {
 	gw := gatewaytest.New(t)
 	nc, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", gw.Addr)
 	require.NoError(t, err)
@@ -163,8 +158,7 @@ func TestFragmentedInput(t *testing.T) {
 		_, err := nc.Write([]byte{b})
 		require.NoError(t, err)
 	}
-	// CLOSE of an unknown subscription in two fragments, a ping between them, then a bad frame; mask
-	// 0.
+	// Two malformed messages with zero masks. The first has a ping between its two fragments.
 	for _, part := range []string{
 		"\x01\x85\x00\x00\x00\x00[\"CLO", "\x89\x82\x00\x00\x00\x00hi", "\x80\x87\x00\x00\x00\x00SE\",\"a\"",
 		"\x81\x82\x00\x00\x00\x00{}",
@@ -183,17 +177,18 @@ func TestFragmentedInput(t *testing.T) {
 		}
 	}
 	var got []string
+	p := &peer{t: t, r: r}
 	for range 4 {
-		op, payload := readFrame(t, r)
-		got = append(got, string(rune('0'+op))+string(payload))
+		op, payload := p.read()
+		got = append(got, fmt.Sprint(op, payload))
 	}
 	require.Equal(t, `1["AUTH",`, got[0][:9])
-	require.Equal(t, ":hi", got[1], "a pong") // '0'+10
+	require.Equal(t, fmt.Sprint(opPong, "hi"), got[1])
 	require.Contains(t, got[2], `1["NOTICE","invalid: `)
 	require.Contains(t, got[3], `1["NOTICE","invalid: `)
 }
 
-// bigHistory makes search answer queries for kind 7 with n events of 64 KiB, others with none.
+// bigHistory makes search return n events of 64 KiB for kind 7 and nothing for other queries.
 func bigHistory(gw *gatewaytest.Harness, n int) {
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(q *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
@@ -214,9 +209,7 @@ func bigHistory(gw *gatewaytest.Harness, n int) {
 	})
 }
 
-// Clients that ask for much and read nothing do not keep others from asking, in whatever community;
-// what they asked for waits for them.
-func TestSlowReadersOfHistoryHoldNobodyUp(t *testing.T) {
+func TestHistory_SlowReadersReleaseQuerySlots(t *testing.T) {
 	const events = 100
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.MaxQueries, c.SendQueueSize = 1, 512<<10
@@ -225,12 +218,11 @@ func TestSlowReadersOfHistoryHoldNobodyUp(t *testing.T) {
 	var slow []*gatewaytest.SlowClient
 	for range 2 {
 		s := gw.SlowLogin(t, `["REQ","live",{"kinds":[1],"limit":0}]`)
-		s.Send(`["REQ","much",{"kinds":[7]}]`)
+		s.Send(`["REQ","large",{"kinds":[7]}]`)
 		slow = append(slow, s)
 	}
-	require.Eventually(t, func() bool { return len(gw.Search.Queries()) == len(slow) }, gatewaytest.Timeout,
-		time.Millisecond,
-		"each got its turn although nobody reads")
+	require.Eventually(t, func() bool { return len(gw.Search.Queries()) == len(slow) },
+		gatewaytest.Timeout, time.Millisecond, "both queries must run although neither client reads")
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
 	c := gw.Login(gatewaytest.ClosedHost, "alice")
 	c.Send(`["REQ","s",{"kinds":[1]}]`)
@@ -246,15 +238,13 @@ func TestSlowReadersOfHistoryHoldNobodyUp(t *testing.T) {
 	}
 }
 
-// What waits for slow clients is bounded. Beyond, a query is given up after a moment, and only
-// that.
-func TestWhatWaitsForSlowReadersOfHistoryIsBounded(t *testing.T) {
+func TestHistory_OverflowClosesOnlyThatSubscription(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.MaxQueries, c.SendQueueSize, c.HistoryBufferSize = 1, 512<<10, 512<<10
 	}))
 	bigHistory(gw, 100)
 	s := gw.SlowLogin(t, `["REQ","live",{"kinds":[1],"limit":0}]`)
-	s.Send(`["REQ","much",{"kinds":[7]}]`)
+	s.Send(`["REQ","large",{"kinds":[7]}]`)
 	require.Eventually(t, func() bool { return len(gw.Search.Queries()) == 1 }, gatewaytest.Timeout, time.Millisecond)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"kinds":[1]}]`)
@@ -266,9 +256,9 @@ func TestWhatWaitsForSlowReadersOfHistoryIsBounded(t *testing.T) {
 	}
 	require.Equal(t, wire.LabelClosed, f.Label)
 	require.Equal(t, "error: client is reading stored events too slowly", f.Message)
-	// Nothing is left behind of it.
+	// The failed query must not leak slots or buffer space.
 	for range 3 {
-		s.Send(`["REQ","little",{"kinds":[1]}]`)
+		s.Send(`["REQ","small",{"kinds":[1]}]`)
 		require.Equal(t, wire.LabelEOSE, s.Next().Label)
 	}
 }

@@ -10,22 +10,28 @@ import (
 )
 
 const (
-	// rememberedEvents is the cache size per partition and source. It must cover the last few commits before an ingest replica crashes or a stream is lost.
+	// rememberedEvents is the cache size per partition and source. It must cover the last few commits
+	// before an ingest replica crashes or a stream is lost.
 	rememberedEvents = 4096
 	// rememberedEpochs is the number of lost epochs that are tracked.
 	rememberedEpochs = 3
 )
 
-// eventKey identifies a delivery. dueAt distinguishes a reminder's second delivery, when it is due, from a duplicate.
+// eventKey identifies a delivery. dueAt distinguishes a reminder's second delivery, when it is due,
+// from a duplicate.
 type eventKey struct {
 	community int64
 	id        [32]byte
 	dueAt     int64
 }
 
-// repeats records the first position of each partition's recent events. It is safe for concurrent use.
+// repeats records the first position of each partition's recent events. It is safe for concurrent
+// use.
 //
-// A stream can contain an event twice: after a gateway resubmits an ephemeral event, after the outbox republishes beyond JetStream's deduplication window, or after a lost stream is recreated. Fan-out nodes drop duplicates too, but a node that took over between the copies has seen only the second.
+// A stream can contain an event twice: after a gateway resubmits an ephemeral event, after the
+// outbox republishes beyond JetStream's deduplication window, or after a lost stream is recreated.
+// Fan-out nodes drop duplicates too, but a node that took over between the copies has seen only the
+// second.
 type repeats struct {
 	// Keys are stored as 64-bit hashes. The random seed prevents deliberate collisions.
 	seed       maphash.Seed
@@ -50,9 +56,11 @@ func newRepeats(partitions uint32) repeats {
 	return repeats{seed: maphash.MakeSeed(), partitions: make([]partitionRepeats, partitions)}
 }
 
-// note records a delivery at p and reports whether it is a duplicate for all attachments. The copy with the lowest position never is, even if a replay delivers it last.
+// note records a delivery at p and reports whether it is a duplicate for all attachments. The copy
+// with the lowest position never is, even if a replay delivers it last.
 //
-// earlier lists the event's positions in lost epochs. It is a duplicate only for attachments that had reached one of them.
+// earlier lists the event's positions in lost epochs. It is a duplicate only for attachments that
+// had reached one of them.
 func (r repeats) note(from origin, h *commonv1.Header, p position) (repeat bool, earlier []position) {
 	if from.partition >= uint32(len(r.partitions)) || len(h.GetId()) != len(eventKey{}.id) {
 		return false, nil

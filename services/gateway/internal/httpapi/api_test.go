@@ -1,4 +1,4 @@
-package gateway_test
+package httpapi_test
 
 import (
 	"bufio"
@@ -24,7 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func TestSignedRequestsAreChecked(t *testing.T) {
+func TestAuth_ValidatesToken(t *testing.T) {
 	gw := gatewaytest.New(t)
 	const body = `[{}]`
 	sum := sha256.Sum256([]byte(body))
@@ -40,7 +40,7 @@ func TestSignedRequestsAreChecked(t *testing.T) {
 	payload := nostrtest.Tag("payload", hex.EncodeToString(sum[:]))
 	url := "http://" + gatewaytest.OpenHost + "/count"
 	for name, tt := range map[string]struct {
-		head   http.Header
+		header http.Header
 		status int
 	}{
 		"http as well as https": {signed(url, "POST", 0, payload), http.StatusOK},
@@ -53,63 +53,63 @@ func TestSignedRequestsAreChecked(t *testing.T) {
 		"another path": {
 			signed("https://"+gatewaytest.OpenHost+"/query", "POST", 0, payload), http.StatusUnauthorized,
 		},
-		"another query":         {signed(url+"?x=1", "POST", 0, payload), http.StatusUnauthorized},
-		"another method":        {signed(url, "GET", 0, payload), http.StatusUnauthorized},
-		"too old":               {signed(url, "POST", -2*time.Minute, payload), http.StatusUnauthorized},
-		"from the future":       {signed(url, "POST", 2*time.Minute, payload), http.StatusUnauthorized},
-		"body that is unsigned": {signed(url, "POST", 0), http.StatusUnauthorized},
-		"body that is different": {
+		"another query":   {signed(url+"?x=1", "POST", 0, payload), http.StatusUnauthorized},
+		"another method":  {signed(url, "GET", 0, payload), http.StatusUnauthorized},
+		"too old":         {signed(url, "POST", -2*time.Minute, payload), http.StatusUnauthorized},
+		"from the future": {signed(url, "POST", 2*time.Minute, payload), http.StatusUnauthorized},
+		"unsigned body":   {signed(url, "POST", 0), http.StatusUnauthorized},
+		"wrong body": {
 			signed(url, "POST", 0, nostrtest.Tag("payload", hex.EncodeToString(make([]byte, 32)))), http.StatusUnauthorized,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			status, head, answer := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", tt.head, body)
-			require.Equal(t, tt.status, status, answer)
+			status, header, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", tt.header, body)
+			require.Equal(t, tt.status, status, response)
 			if status == http.StatusUnauthorized {
-				require.Equal(t, "Nostr", head.Get("WWW-Authenticate"))
+				require.Equal(t, "Nostr", header.Get("WWW-Authenticate"))
 				var e struct{ Error string }
-				require.NoError(t, json.Unmarshal([]byte(answer), &e))
+				require.NoError(t, json.Unmarshal([]byte(response), &e))
 				require.NotEmpty(t, e.Error)
 			}
 		})
 	}
 }
 
-func TestTokensAreUsedOnce(t *testing.T) {
+func TestAuth_RejectsReplayedToken(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithIngests(2))
-	head := gatewaytest.Token(t, "alice", "/count", `[{}]`)
-	status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", head, `[{}]`)
+	header := gatewaytest.Token(t, "alice", "/count", `[{}]`)
+	status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", header, `[{}]`)
 	require.Equal(t, http.StatusOK, status)
-	status, _, answer := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", head, `[{}]`)
+	status, _, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", header, `[{}]`)
 	require.Equal(t, http.StatusUnauthorized, status)
-	require.JSONEq(t, `{"error":"this authentication event was used before"}`, answer)
+	require.JSONEq(t, `{"error":"this authentication event was used before"}`, response)
 	gw.Moderation.WithLock(func() {
 		require.Len(t, gw.Moderation.Tokens, 1)
 		for _, token := range gw.Moderation.Tokens {
 			require.EqualValues(t, gatewaytest.OpenCommunity, token.GetCommunity())
-			require.Greater(t, time.Until(token.GetExpiresAt().AsTime()), time.Minute, "not before it is too old")
+			require.Greater(t, time.Until(token.GetExpiresAt().AsTime()), time.Minute, "the record must outlive the token")
 		}
 	})
 
 	gw.Moderation.WithLock(func() { gw.Moderation.Down = true })
-	status, answer = gw.Post("alice", "/count", `[{}]`)
-	require.Equal(t, http.StatusServiceUnavailable, status, "nothing is done on a token that may have been used")
-	require.Contains(t, answer, `"error"`)
+	status, response = gw.Post("alice", "/count", `[{}]`)
+	require.Equal(t, http.StatusServiceUnavailable, status, "replay protection must fail closed")
+	require.Contains(t, response, `"error"`)
 }
 
-func TestKeysThatMayNotUseTheCommunity(t *testing.T) {
+func TestAuth_RejectsKeyWithoutAccess(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
-	status, answer := gw.Post("alice", "/query", `[{}]`)
+	status, response := gw.Post("alice", "/query", `[{}]`)
 	require.Equal(t, http.StatusForbidden, status)
-	require.JSONEq(t, `{"error":"you are banned from this community"}`, answer)
+	require.JSONEq(t, `{"error":"you are banned from this community"}`, response)
 	require.Empty(t, gw.Search.Queries())
 	gw.Search.WithLock(func() { gw.Search.AccessErr = fault.New(fault.Overloaded, "") })
 	status, _ = gw.Post("alice", "/query", `[{}]`)
 	require.Equal(t, http.StatusServiceUnavailable, status)
 }
 
-func TestQueriesOverHTTP(t *testing.T) {
+func TestQuery_ReturnsStoredEvents(t *testing.T) {
 	gw := gatewaytest.New(t)
 	one, two := nostrtest.Raw(nostrtest.Event(t, "bob")),
 		nostrtest.Raw(nostrtest.Event(t, "bob", nostrtest.Content("two")))
@@ -121,34 +121,34 @@ func TestQueriesOverHTTP(t *testing.T) {
 			return send(&searchv1.QueryResponse{Events: [][]byte{two}})
 		}
 	})
-	status, answer := gw.Post("alice", "/query", `[{"search":"bees","kinds":[1],"limit":9000},{"search":"wax","limit":3}]`)
-	require.Equal(t, http.StatusOK, status, answer)
-	require.Equal(t, "["+string(one)+","+string(two)+"]", answer)
-	asked := gw.Search.Queries()[0]
+	status, response := gw.Post("alice", "/query", `[{"search":"bees","kinds":[1],"limit":9000},{"search":"wax","limit":3}]`)
+	require.Equal(t, http.StatusOK, status, response)
+	require.Equal(t, "["+string(one)+","+string(two)+"]", response)
+	requests := gw.Search.Queries()[0]
 	alice := nostrtest.PubKey("alice")
-	require.Equal(t, [][]byte{alice[:]}, asked.GetPrincipal().GetPubkeys())
-	require.EqualValues(t, 500, asked.GetFilters()[0].GetLimit(), "as a REQ's")
-	require.Equal(t, "wax", asked.GetFilters()[1].GetSearch())
+	require.Equal(t, [][]byte{alice[:]}, requests.GetPrincipal().GetPubkeys())
+	require.EqualValues(t, 500, requests.GetFilters()[0].GetLimit(), "the limit must be clamped")
+	require.Equal(t, "wax", requests.GetFilters()[1].GetSearch())
 
-	status, answer = gw.Post("alice", "/query", `[{"ids":[]}]`)
+	status, response = gw.Post("alice", "/query", `[{"ids":[]}]`)
 	require.Equal(t, http.StatusOK, status)
-	require.Equal(t, "[]", answer)
+	require.Equal(t, "[]", response)
 
 	for body, part := range map[string]string{
 		``:                     "array",
 		`{}`:                   "array",
 		`[]`:                   "at least one filter",
 		`[{"kinds":["x"]}]`:    "integer",
-		`[{"colour":"red"}]`:   "invalid filters: filter contains unknown elements",
+		`[{"color":"red"}]`:    "invalid filters: filter contains unknown elements",
 		`[{"#h":["no good"]}]`: "channel id",
 	} {
-		status, answer = gw.Post("alice", "/query", body)
+		status, response = gw.Post("alice", "/query", body)
 		require.Equal(t, http.StatusBadRequest, status, body)
-		require.Contains(t, answer, part, body)
+		require.Contains(t, response, part, body)
 	}
 }
 
-func TestAnswersOverHTTPAreBounded(t *testing.T) {
+func TestQuery_LimitsResponseSize(t *testing.T) {
 	gw := gatewaytest.New(t)
 	large := []byte(`"` + strings.Repeat("x", 1<<20) + `"`)
 	gw.Search.WithLock(func() {
@@ -161,35 +161,37 @@ func TestAnswersOverHTTPAreBounded(t *testing.T) {
 			return nil
 		}
 	})
-	status, answer := gw.Post("alice", "/query", `[{}]`)
+	status, response := gw.Post("alice", "/query", `[{}]`)
 	require.Equal(t, http.StatusBadRequest, status)
-	require.Contains(t, answer, "larger than 4194304 bytes")
+	require.Contains(t, response, "larger than 4194304 bytes")
 }
 
-func TestCountsOverHTTP(t *testing.T) {
+func TestCount_ReturnsCountAndHLL(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() { gw.Search.OnCount = func(*searchv1.CountRequest) (uint64, error) { return 3, nil } })
-	status, answer := gw.Post("alice", "/count", `[{"kinds":[1]}]`)
+	status, response := gw.Post("alice", "/count", `[{"kinds":[1]}]`)
 	require.Equal(t, http.StatusOK, status)
-	require.JSONEq(t, `{"count":3}`, answer)
+	require.JSONEq(t, `{"count":3}`, response)
 	gw.Search.WithLock(func() { gw.Search.HLL = []byte{1, 2} })
-	_, answer = gw.Post("alice", "/count", `[{"kinds":[1]}]`)
-	require.JSONEq(t, `{"count":3,"hll":"0102"}`, answer)
+	_, response = gw.Post("alice", "/count", `[{"kinds":[1]}]`)
+	require.JSONEq(t, `{"count":3,"hll":"0102"}`, response)
 	gw.Search.WithLock(func() {
 		gw.Search.OnCount = func(*searchv1.CountRequest) (uint64, error) {
 			return 0, fault.New(fault.Restricted, "count filter requires narrower constraints")
 		}
 	})
-	status, answer = gw.Post("alice", "/count", `[{}]`)
+	status, response = gw.Post("alice", "/count", `[{}]`)
 	require.Equal(t, http.StatusBadRequest, status)
-	require.JSONEq(t, `{"error":"count filter requires narrower constraints"}`, answer)
+	require.JSONEq(t, `{"error":"count filter requires narrower constraints"}`, response)
 }
 
-func TestCallsAreBounded(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxHTTPRequests, c.MaxMessageSize = 1, 100 }))
-	status, answer := gw.Post("alice", "/count", `[{"search":"`+strings.Repeat("x", 100)+`"}]`)
+func TestAPI_LimitsBodySizeAndConcurrency(t *testing.T) {
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
+		c.MaxHTTPRequests, c.MaxMessageSize = 1, 100
+	}))
+	status, response := gw.Post("alice", "/count", `[{"search":"`+strings.Repeat("x", 100)+`"}]`)
 	require.Equal(t, http.StatusRequestEntityTooLarge, status)
-	require.JSONEq(t, `{"error":"the body is too large"}`, answer)
+	require.JSONEq(t, `{"error":"the body is too large"}`, response)
 
 	entered, leave := make(chan struct{}), make(chan struct{})
 	gw.Search.WithLock(func() {
@@ -205,28 +207,28 @@ func TestCallsAreBounded(t *testing.T) {
 		first <- status
 	}()
 	gatewaytest.Receive(t, entered)
-	status, answer = gw.Post("alice", "/count", `[{"kinds":[2]}]`)
+	status, response = gw.Post("alice", "/count", `[{"kinds":[2]}]`)
 	close(leave)
-	require.Equal(t, http.StatusServiceUnavailable, status, answer)
+	require.Equal(t, http.StatusServiceUnavailable, status, response)
 	require.Equal(t, http.StatusOK, gatewaytest.Receive(t, first))
 }
 
-// Clients that send their bodies slowly take no call from others, and are not waited for long.
-func TestSlowBodiesTakeNoCalls(t *testing.T) {
+func TestAPI_SlowBodiesDoNotUseRequestSlots(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxHTTPRequests = 2 }))
 	var slow []net.Conn
 	for range 10 {
 		c, err := (&net.Dialer{Timeout: gatewaytest.Timeout}).DialContext(t.Context(), "tcp", gw.Addr)
 		require.NoError(t, err)
 		defer c.Close()
+		token := gatewaytest.Token(t, "alice", "/query", "a different body").Get("Authorization")
 		_, err = io.WriteString(c, "POST /query HTTP/1.1\r\nHost: "+gatewaytest.OpenHost+
-			"\r\nAuthorization: Nostr x\r\nContent-Length: 100\r\n\r\n[")
+			"\r\nAuthorization: "+token+"\r\nContent-Length: 100\r\n\r\n[")
 		require.NoError(t, err)
 		slow = append(slow, c)
 	}
 	for range 3 {
-		status, answer := gw.Post("alice", "/count", `[{"kinds":[2]}]`)
-		require.Equal(t, http.StatusOK, status, answer)
+		status, response := gw.Post("alice", "/count", `[{"kinds":[2]}]`)
+		require.Equal(t, http.StatusOK, status, response)
 	}
 	for _, c := range slow {
 		_, err := io.WriteString(c, strings.Repeat(" ", 98)+"]")
@@ -235,20 +237,20 @@ func TestSlowBodiesTakeNoCalls(t *testing.T) {
 		require.NoError(t, err)
 		defer resp.Body.Close()
 		require.Equal(t, http.StatusUnauthorized, resp.StatusCode)
-		require.False(t, resp.Close, "the body was read: the connection may be used again")
+		require.False(t, resp.Close, "the connection must be reusable once the body is read")
 	}
 }
 
-func TestCallsArePosts(t *testing.T) {
+func TestAPI_RejectsWrongMethod(t *testing.T) {
 	gw := gatewaytest.New(t)
 	for _, path := range []string{"/query", "/count"} {
-		status, head, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, path, nil)
+		status, header, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, path, nil)
 		require.Equal(t, http.StatusMethodNotAllowed, status)
-		require.Equal(t, "application/json", head.Get("Content-Type"))
+		require.Equal(t, "application/json", header.Get("Content-Type"))
 		require.JSONEq(t, `{"error":"method not allowed"}`, body)
-		require.Equal(t, "POST, OPTIONS", head.Get("Allow"))
-		status, head, _ = gw.Request(http.MethodOptions, gatewaytest.OpenHost, path, nil)
+		require.Equal(t, "POST, OPTIONS", header.Get("Allow"))
+		status, header, _ = gw.Request(http.MethodOptions, gatewaytest.OpenHost, path, nil)
 		require.Equal(t, http.StatusNoContent, status)
-		require.Contains(t, head.Get("Access-Control-Allow-Headers"), "Authorization")
+		require.Contains(t, header.Get("Access-Control-Allow-Headers"), "Authorization")
 	}
 }

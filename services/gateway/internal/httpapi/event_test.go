@@ -1,4 +1,4 @@
-package gateway_test
+package httpapi_test
 
 import (
 	"encoding/json"
@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// verdict is the answer to an event that was posted.
+// verdict is the response of POST /events.
 type verdict struct {
 	EventID  string `json:"event_id"`
 	Accepted bool
@@ -28,14 +28,12 @@ type verdict struct {
 
 func postEvent(gw *gatewaytest.Harness, name string, ev *nostr.Event) (status int, v verdict) {
 	gw.TB.Helper()
-	status, answer := gw.Post(name, "/events", string(nostrtest.Raw(ev)))
-	require.NoError(gw.TB, json.Unmarshal([]byte(answer), &v), answer)
+	status, response := gw.Post(name, "/events", string(nostrtest.Raw(ev)))
+	require.NoError(gw.TB, json.Unmarshal([]byte(response), &v), response)
 	return status, v
 }
 
-// The verdict on an event is the same by both doors, in the same words; a door of HTTP has a status
-// besides.
-func TestVerdictsOverHTTPAreThoseOfTheSocket(t *testing.T) {
+func TestSubmit_MatchesWebSocketVerdict(t *testing.T) {
 	gw := gatewaytest.New(t)
 	for name, tt := range map[string]struct {
 		reason   fault.Reason
@@ -43,20 +41,20 @@ func TestVerdictsOverHTTPAreThoseOfTheSocket(t *testing.T) {
 		status   int
 		accepted bool
 	}{
-		"accepted":         {fault.Accepted, "", http.StatusOK, true},
-		"with a message":   {fault.Accepted, "info: welcome to this relay", http.StatusOK, true},
-		"duplicate":        {fault.Duplicate, "", http.StatusOK, true},
-		"a newer one":      {fault.Duplicate, "a newer version is stored", http.StatusOK, true},
-		"exists":           {fault.Exists, "reaction already exists", http.StatusOK, false},
-		"invalid":          {fault.Invalid, "bad signature", http.StatusBadRequest, false},
-		"work":             {fault.Pow, "20 bits are needed", http.StatusBadRequest, false},
-		"auth-required":    {fault.AuthRequired, "this event is its author's to publish", http.StatusUnauthorized, false},
-		"restricted":       {fault.Restricted, "not a channel member", http.StatusForbidden, false},
-		"blocked":          {fault.Blocked, "you are banned from this community", http.StatusForbidden, false},
-		"rate-limited":     {fault.RateLimited, "", http.StatusTooManyRequests, false},
-		"overloaded":       {fault.Overloaded, "", http.StatusServiceUnavailable, false},
-		"internal":         {fault.InternalFault, "internal (ref 1a2b3c4d)", http.StatusInternalServerError, false},
-		"of a new release": {99, "", http.StatusInternalServerError, false},
+		"accepted":       {fault.Accepted, "", http.StatusOK, true},
+		"with a message": {fault.Accepted, "info: welcome to this relay", http.StatusOK, true},
+		"duplicate":      {fault.Duplicate, "", http.StatusOK, true},
+		"superseded":     {fault.Duplicate, "a newer version is stored", http.StatusOK, true},
+		"exists":         {fault.Exists, "reaction already exists", http.StatusOK, false},
+		"invalid":        {fault.Invalid, "bad signature", http.StatusBadRequest, false},
+		"proof of work":  {fault.Pow, "20 bits are needed", http.StatusBadRequest, false},
+		"auth-required":  {fault.AuthRequired, "only the author may publish this event", http.StatusUnauthorized, false},
+		"restricted":     {fault.Restricted, "not a channel member", http.StatusForbidden, false},
+		"blocked":        {fault.Blocked, "you are banned from this community", http.StatusForbidden, false},
+		"rate-limited":   {fault.RateLimited, "", http.StatusTooManyRequests, false},
+		"overloaded":     {fault.Overloaded, "", http.StatusServiceUnavailable, false},
+		"internal":       {fault.InternalFault, "internal (ref 1a2b3c4d)", http.StatusInternalServerError, false},
+		"unknown reason": {99, "", http.StatusInternalServerError, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
@@ -74,39 +72,38 @@ func TestVerdictsOverHTTPAreThoseOfTheSocket(t *testing.T) {
 			if status == http.StatusOK {
 				require.Equal(t, ev.ID.String(), v.EventID)
 			} else {
-				require.Equal(t, verdict{Error: ok.Message}, v, "an error has nothing else")
+				require.Equal(t, verdict{Error: ok.Message}, v, "an error response has no other fields")
 			}
 			got := gw.Ingests[0].Received()
-			over, by := got[len(got)-2], got[len(got)-1]
-			require.Equal(t, string(over.GetRaw()), string(by.GetRaw()))
-			require.Equal(t, over.GetPrincipal().GetPubkeys(), by.GetPrincipal().GetPubkeys())
-			require.Equal(t, over.GetCommunity(), by.GetCommunity())
+			viaSocket, viaHTTP := got[len(got)-2], got[len(got)-1]
+			require.Equal(t, string(viaSocket.GetRaw()), string(viaHTTP.GetRaw()))
+			require.Equal(t, viaSocket.GetPrincipal().GetPubkeys(), viaHTTP.GetPrincipal().GetPubkeys())
+			require.Equal(t, viaSocket.GetCommunity(), viaHTTP.GetCommunity())
 		})
 	}
 }
 
-func TestWhatAroundAnEventOverHTTPIsNotStored(t *testing.T) {
+func TestSubmit_TrimsWhitespace(t *testing.T) {
 	gw := gatewaytest.New(t)
 	raw := string(nostrtest.Raw(nostrtest.Event(t, "alice")))
-	status, answer := gw.Post("alice", "/events", " \n"+raw+"\t")
-	require.Equal(t, http.StatusOK, status, answer)
+	status, response := gw.Post("alice", "/events", " \n"+raw+"\t")
+	require.Equal(t, http.StatusOK, status, response)
 	require.Equal(t, raw, string(gw.Ingests[0].Received()[0].GetRaw()))
 }
 
-// What is wrong is said before the proof is used up, and goes no further.
-func TestWhatIsNoEventIsRefusedOverHTTP(t *testing.T) {
+func TestSubmit_RejectsMalformedEventWithoutConsumingToken(t *testing.T) {
 	gw := gatewaytest.New(t)
 	raw := string(nostrtest.Raw(nostrtest.Event(t, "alice")))
 	for _, body := range []string{"", "{}", "[]", "null", raw + raw, raw[:len(raw)-1], `["EVENT",` + raw + `]`} {
-		status, answer := gw.Post("alice", "/events", body)
+		status, response := gw.Post("alice", "/events", body)
 		require.Equal(t, http.StatusBadRequest, status, body)
-		require.Contains(t, answer, `"invalid event JSON: `, body)
+		require.Contains(t, response, `"invalid event JSON: `, body)
 	}
 	require.Empty(t, gw.Ingests[0].Received())
 	gw.Moderation.WithLock(func() { require.Empty(t, gw.Moderation.Tokens) })
 }
 
-func TestKindsForConnectionsOnly(t *testing.T) {
+func TestSubmit_RejectsWebSocketOnlyKinds(t *testing.T) {
 	gw := gatewaytest.New(t)
 	for kind, message := range map[nostr.Kind]string{
 		nostr.KindGiftWrap: "invalid: kind 1059 is only accepted via WebSocket",
@@ -120,21 +117,19 @@ func TestKindsForConnectionsOnly(t *testing.T) {
 	require.Empty(t, gw.Ingests[0].Received())
 }
 
-// Who may not use a community may do no more by one door than by the other: ask to join where it is
-// closed.
-func TestStrangersOverHTTP(t *testing.T) {
+func TestSubmit_NonMemberMayOnlyRequestToJoin(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	join := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindRelayJoinRequest))
 	status, v := postEvent(gw, "alice", join)
-	require.Equal(t, http.StatusForbidden, status, "the community is open: there is nothing to join")
+	require.Equal(t, http.StatusForbidden, status, "a key denied by an open community is banned")
 	require.Equal(t, "blocked: you are banned from this community", v.Error)
 
 	post := func(ev *nostr.Event) (status int, v verdict) {
 		body := string(nostrtest.Raw(ev))
-		status, _, answer := gw.RequestWithBody(http.MethodPost, gatewaytest.ClosedHost, "/events",
+		status, _, response := gw.RequestWithBody(http.MethodPost, gatewaytest.ClosedHost, "/events",
 			gatewaytest.TokenForHost(t, gatewaytest.ClosedHost, "alice", "/events", body), body)
-		require.NoError(t, json.Unmarshal([]byte(answer), &v), answer)
+		require.NoError(t, json.Unmarshal([]byte(response), &v), response)
 		return status, v
 	}
 	for _, ev := range []*nostr.Event{
@@ -157,8 +152,7 @@ func TestStrangersOverHTTP(t *testing.T) {
 	require.Len(t, gw.Ingests[0].Received(), 10)
 }
 
-// A key has the rates of a connection, however many requests it makes at a time.
-func TestCallersHaveRates(t *testing.T) {
+func TestAPI_RateLimitsPerKey(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.EventRate, c.EventBurst, c.ReqRate, c.ReqBurst = 1, 2, 1, 3
 	}))
@@ -167,24 +161,24 @@ func TestCallersHaveRates(t *testing.T) {
 		require.Equal(t, http.StatusOK, status, v.Error)
 	}
 	body := string(nostrtest.Raw(nostrtest.Event(t, "alice")))
-	status, head, answer := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events",
+	status, header, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events",
 		gatewaytest.Token(t, "alice", "/events", body), body)
 	require.Equal(t, http.StatusTooManyRequests, status)
-	require.JSONEq(t, `{"error":"rate-limited: quota exceeded; retry in 1s"}`, answer)
-	require.Equal(t, "1", head.Get("Retry-After"))
+	require.JSONEq(t, `{"error":"rate-limited: quota exceeded; retry in 1s"}`, response)
+	require.Equal(t, "1", header.Get("Retry-After"))
 	for range 3 {
-		status, answer = gw.Post("alice", "/count", `[{}]`)
-		require.Equal(t, http.StatusOK, status, answer)
+		status, response = gw.Post("alice", "/count", `[{}]`)
+		require.Equal(t, http.StatusOK, status, response)
 	}
-	status, answer = gw.Post("alice", "/query", `[{}]`)
+	status, response = gw.Post("alice", "/query", `[{}]`)
 	require.Equal(t, http.StatusTooManyRequests, status)
-	require.JSONEq(t, `{"error":"quota exceeded; retry in 1s"}`, answer)
-	status, answer = gw.Post("bob", "/count", `[{}]`)
-	require.Equal(t, http.StatusOK, status, answer)
+	require.JSONEq(t, `{"error":"quota exceeded; retry in 1s"}`, response)
+	status, response = gw.Post("bob", "/count", `[{}]`)
+	require.Equal(t, http.StatusOK, status, response)
 	require.Len(t, gw.Ingests[0].Received(), 2)
 }
 
-func TestVerdictsOverHTTPHaveADeadline(t *testing.T) {
+func TestSubmit_TimesOut(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SubmitTimeout = 200 * time.Millisecond }))
 	gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict { return nil })
 	status, v := postEvent(gw, "alice", nostrtest.Event(t, "alice"))
@@ -192,42 +186,12 @@ func TestVerdictsOverHTTPHaveADeadline(t *testing.T) {
 	require.Equal(t, "error: timed out, try again", v.Error)
 }
 
-func TestInformationHasAURLOfItsOwn(t *testing.T) {
-	gw := gatewaytest.New(t)
-	_, _, want := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", http.Header{"Accept": {"application/nostr+json"}})
-	status, head, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/info", nil)
-	require.Equal(t, http.StatusOK, status)
-	require.Equal(t, want, body)
-	require.Equal(t, "application/nostr+json", head.Get("Content-Type"))
-	require.Equal(t, "*", head.Get("Access-Control-Allow-Origin"))
-	status, head, _ = gw.Request(http.MethodPost, gatewaytest.OpenHost, "/info", nil)
-	require.Equal(t, http.StatusMethodNotAllowed, status)
-	require.Equal(t, "GET, HEAD, OPTIONS", head.Get("Allow"))
-
-	// Under a host without a community it says of this relay what it says under any, and of no
-	// community anything.
-	status, _, nobody := gw.Request(http.MethodGet, "nobody.example", "/info", nil)
-	require.Equal(t, http.StatusOK, status)
-	var here, there map[string]any
-	require.NoError(t, json.Unmarshal([]byte(body), &here))
-	require.NoError(t, json.Unmarshal([]byte(nobody), &there))
-	require.Empty(t, there["name"])
-	for _, said := range []string{"name", "description", "icon"} {
-		delete(here, said)
-		delete(there, said)
-	}
-	require.Equal(t, here, there)
-	status, _, _ = gw.Request(http.MethodPost, "nobody.example", "/info", nil)
-	require.Equal(t, http.StatusNotFound, status)
-}
-
-// A key costs nothing, so who guesses invite codes with a new one each time is known by its
-// address, by whichever door.
-func TestGuessesOfAnAddress(t *testing.T) {
+// A per-key limit alone would let a client guess invite codes with a new key each time.
+func TestSubmit_RateLimitsJoinRequestsPerIP(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	post := func(i int) int {
-		name := "stranger " + strconv.Itoa(i)
+		name := "user " + strconv.Itoa(i)
 		body := string(nostrtest.Raw(nostrtest.Event(t, name, nostrtest.Kind(nostr.KindRelayJoinRequest))))
 		status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.ClosedHost, "/events",
 			gatewaytest.TokenForHost(t, gatewaytest.ClosedHost, name, "/events", body), body)
@@ -240,12 +204,10 @@ func TestGuessesOfAnAddress(t *testing.T) {
 	require.Eventually(t, func() bool {
 		next++
 		return post(next) == http.StatusTooManyRequests
-	}, gatewaytest.Timeout, time.Millisecond, "one is granted anew each second")
+	}, gatewaytest.Timeout, time.Millisecond, "the burst was never exhausted")
 }
 
-// To accept the join policy takes no signature, so who does it again and again is known by its
-// address.
-func TestAcceptancesOfAnAddress(t *testing.T) {
+func TestAcceptPolicy_RateLimitsPerIP(t *testing.T) {
 	gw := gatewaytest.New(t)
 	post := func() int {
 		status, _, _ := gw.RequestWithBody(http.MethodPost, gatewaytest.ClosedHost, "/api/invites/accept-policy", nil,
@@ -255,9 +217,8 @@ func TestAcceptancesOfAnAddress(t *testing.T) {
 	for range 60 {
 		require.NotEqual(t, http.StatusTooManyRequests, post())
 	}
-	require.Eventually(t, func() bool { return post() == http.StatusTooManyRequests }, gatewaytest.Timeout,
-		time.Millisecond,
-		"one is granted anew each second")
+	require.Eventually(t, func() bool { return post() == http.StatusTooManyRequests },
+		gatewaytest.Timeout, time.Millisecond, "the burst was never exhausted")
 	status, _, body := gw.Request(http.MethodGet, gatewaytest.ClosedHost, "/api/invites/accept-policy", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, status)
 	require.JSONEq(t, `{"error":"method not allowed"}`, body)

@@ -1,4 +1,4 @@
-package gateway_test
+package live_test
 
 import (
 	"strconv"
@@ -20,15 +20,11 @@ import (
 func delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanoutv1.Item {
 	return &fanoutv1.Item{Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
 		Partition: gatewaytest.Partition(gatewaytest.OpenCommunity, ""), Stream: commonv1.Stream_STREAM_EVENTS,
-		Position: gatewaytest.Position(sequence),
-		Handles:  handles, Envelope: env,
+		Position: gatewaytest.Position(sequence), Handles: handles, Envelope: env,
 	}}}
 }
 
-// What comes in one message, as under load, is delivered as if it had come one by one: in order,
-// once, to whom it is for, without what a history has had, and up to the moment at which a handle
-// is lost.
-func TestDeliveriesOfOneMessage(t *testing.T) {
+func TestBatch_IsEquivalentToSingleDeliveries(t *testing.T) {
 	gw := gatewaytest.New(t)
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
@@ -37,7 +33,7 @@ func TestDeliveriesOfOneMessage(t *testing.T) {
 	})
 	var clients []*gatewaytest.Client
 	var handles []uint64
-	for i, sub := range []string{"s", "s", "own", "s"} { // the last one has a history that saw what came before 15
+	for i, sub := range []string{"s", "s", "own", "s"} { // the last client's history covers events before 15
 		c := gw.Login(gatewaytest.OpenHost, "alice")
 		limit := `{"limit":0}`
 		if i == 3 {
@@ -67,7 +63,7 @@ func TestDeliveriesOfOneMessage(t *testing.T) {
 	})
 	items = append(items, delivery(94, gatewaytest.NumberedEnvelope(t, 94), handles...))
 	gw.Fanouts[0].Link(t).Send(items...)
-	// Others have a part of a run already: it is theirs from where they are.
+	// These subscriptions already have the first event of this batch.
 	gw.Fanouts[0].Link(t).Send(delivery(94, gatewaytest.NumberedEnvelope(t, 94), handles[2:]...),
 		delivery(95, gatewaytest.NumberedEnvelope(t, 95), handles[2:]...))
 
@@ -92,9 +88,7 @@ func TestDeliveriesOfOneMessage(t *testing.T) {
 	}
 }
 
-// A run that is larger than what may wait for a client ends its subscription, and what was sent
-// before is its beginning.
-func TestARunThatFindsNoRoomIsLagged(t *testing.T) {
+func TestBatch_OverflowDeliversPrefixThenCloses(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames = 100 }))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
