@@ -22,7 +22,8 @@ func TestRoutes_ProxyUploadWithResolvedCaller(t *testing.T) {
 	}))
 	spoofed := http.Header{"Apiary-Caller": {`{"community":99}`}, "X-Forwarded-For": {"192.0.2.1"}}
 	const size = 8 << 20
-	status, _, body := gw.RequestWithBody(http.MethodPut, gatewaytest.OpenHost, "/upload", spoofed, strings.Repeat("x", size))
+	status, _, body := gw.RequestWithBody(http.MethodPut, gatewaytest.OpenHost, "/upload", spoofed,
+		strings.Repeat("x", size))
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, fmt.Sprintln(gatewaytest.OpenCommunity, gatewaytest.OpenHost, "127.0.0.1", true, size), body)
 }

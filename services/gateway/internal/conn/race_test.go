@@ -2,5 +2,6 @@
 
 package conn_test
 
-// underRace scales down tests with many connections, which the race detector makes ten times slower.
+// underRace scales down tests with many connections, which the race detector makes ten times
+// slower.
 const underRace = true

@@ -64,7 +64,8 @@ func (m *member) follow(ctx context.Context, tb testing.TB, want []nostr.ID, arr
 	}
 }
 
-// catchUp expects a prefix of want and then a lagged CLOSED on each subscription. It returns the total number of events.
+// catchUp expects a prefix of want and then a lagged CLOSED on each subscription. It returns the
+// total number of events.
 func (m *member) catchUp(ctx context.Context, tb testing.TB, subs int, want []nostr.ID) (events int) {
 	tb.Helper()
 	got := make(map[string]int)

@@ -14,7 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
-// frameCost is charged to the throttle for each frame, in addition to its size. It expresses the fixed CPU cost of a frame in bytes.
+// frameCost is charged to the throttle for each frame, in addition to its size. It expresses the
+// fixed CPU cost of a frame in bytes.
 const frameCost = 1 << 10
 
 // errDisconnected replaces all socket errors, so that io.EOF cannot be mistaken for the end of a
@@ -51,7 +52,8 @@ func (s *source) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// chargeFrame adds the fixed cost of one frame. One Read can return hundreds of frames, so the cost is not always left for the next Read.
+// chargeFrame adds the fixed cost of one frame. One Read can return hundreds of frames, so the cost
+// is not always left for the next Read.
 func (s *source) chargeFrame() {
 	if s.extra += frameCost; s.extra >= 8*frameCost {
 		s.charge(0)

@@ -45,7 +45,8 @@ func TestRouter_UnknownHostsAndPathsAreIndistinguishable(t *testing.T) {
 	require.Equal(t, want, fetch(http.MethodOptions, "unknown.example", "/", nil))
 	require.Equal(t, want, fetch(http.MethodGet, "unknown.example", "/", upgrade))
 	require.Equal(t, want, fetch(http.MethodGet, "not a host", "/", nil))
-	require.Equal(t, want, fetch(http.MethodPost, "unknown.example", "/", http.Header{"Accept": {"application/nostr+json"}}))
+	require.Equal(t, want, fetch(http.MethodPost, "unknown.example", "/",
+		http.Header{"Accept": {"application/nostr+json"}}))
 	require.Equal(t, want, fetch(http.MethodGet, gatewaytest.OpenHost, "/nothing-here", nil))
 	require.Equal(t, want, fetch(http.MethodGet, gatewaytest.OpenHost, "/nothing-here", upgrade))
 }

@@ -106,6 +106,7 @@ func (r request) origin() *url.URL {
 func (a *API) RequireMember(maxBody int, next http.HandlerFunc) http.HandlerFunc {
 	counted := func(w http.ResponseWriter, r *http.Request) {
 		a.Metrics.HTTPRequest(r.Context(), nil)
+		w.Header().Set("Cache-Control", "no-store") // next may override it
 		next(w, r)
 	}
 	return a.Auth.Require(a.members(maxBody), http.HandlerFunc(counted), a.fail).ServeHTTP

@@ -121,7 +121,8 @@ func TestQuery_ReturnsStoredEvents(t *testing.T) {
 			return send(&searchv1.QueryResponse{Events: [][]byte{two}})
 		}
 	})
-	status, response := gw.Post("alice", "/query", `[{"search":"bees","kinds":[1],"limit":9000},{"search":"wax","limit":3}]`)
+	status, response := gw.Post("alice", "/query",
+		`[{"search":"bees","kinds":[1],"limit":9000},{"search":"wax","limit":3}]`)
 	require.Equal(t, http.StatusOK, status, response)
 	require.Equal(t, "["+string(one)+","+string(two)+"]", response)
 	requests := gw.Search.Queries()[0]

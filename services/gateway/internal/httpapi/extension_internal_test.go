@@ -9,7 +9,7 @@ import (
 
 // Each extension is another way to read events, so the end-to-end access tests must cover it.
 func TestExtensions_AreCoveredByAccessTests(t *testing.T) {
-	source, err := os.ReadFile("../../../../tools/e2e/gates_test.go")
+	source, err := os.ReadFile("../../../../tools/e2e/access_matrix_test.go")
 	require.NoError(t, err)
 	for _, name := range extensions {
 		if _, ok := aliases[name]; !ok {

@@ -51,7 +51,8 @@ func TestFeed_SharesLimitAndDeduplicates(t *testing.T) {
 		}
 		return events, requests
 	}
-	events, requests := fetch(`"feed_types":["mentions","needs_action","activity","agent_activity"],"since":3,"#h":["lobby"]`)
+	events, requests := fetch(
+		`"feed_types":["mentions","needs_action","activity","agent_activity"],"since":3,"#h":["lobby"]`)
 	require.Equal(t, []*nostr.Event{toMe, both, busy, late}, events)
 	require.Len(t, requests, 3, "agent_activity is an alias of activity")
 	alice := nostrtest.PubKey("alice").String()

@@ -136,12 +136,12 @@ func TestManage_RendersLists(t *testing.T) {
 		}
 	})
 	for method, want := range map[string]string{
-		"listbannedpubkeys":           `[{"pubkey":"MODERATION_LIST_BANNED_PUBKEYS","reason":"why"},{"pubkey":"x"}]}`,
-		"listallowedpubkeys":          `[{"pubkey":"MODERATION_LIST_ALLOWED_PUBKEYS","reason":"why"},{"pubkey":"x"}]}`,
-		"listbannedevents":            `[{"id":"MODERATION_LIST_BANNED_EVENTS","reason":"why"},{"id":"x"}]}`,
-		"listeventsneedingmoderation": `[]}`,
-		"listblockedips":              `[{"ip":"MODERATION_LIST_BLOCKED_IPS","reason":"why"},{"ip":"x"}]}`,
-		"listallowedkinds":            `[1,30023]}`,
+		"listbannedpubkeys":           `[{"pubkey":"MODERATION_LIST_BANNED_PUBKEYS","reason":"why"},{"pubkey":"x"}]`,
+		"listallowedpubkeys":          `[{"pubkey":"MODERATION_LIST_ALLOWED_PUBKEYS","reason":"why"},{"pubkey":"x"}]`,
+		"listbannedevents":            `[{"id":"MODERATION_LIST_BANNED_EVENTS","reason":"why"},{"id":"x"}]`,
+		"listeventsneedingmoderation": `[]`,
+		"listblockedips":              `[{"ip":"MODERATION_LIST_BLOCKED_IPS","reason":"why"},{"ip":"x"}]`,
+		"listallowedkinds":            `[1,30023]`,
 	} {
 		status, response := manage(gw, `{"method":"`+method+`","params":[]}`)
 		require.Equal(t, http.StatusOK, status, response)

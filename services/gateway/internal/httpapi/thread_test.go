@@ -39,7 +39,8 @@ func array(events []*nostr.Event, more ...string) string {
 	return "[" + strings.Join(list, ",") + "]"
 }
 
-// stubAuxEvents makes search return reaction for the first aux query and deletion for the follow-up.
+// stubAuxEvents makes search return reaction for the first aux query and deletion for the
+// follow-up.
 func stubAuxEvents(gw *gatewaytest.Harness, reaction, deletion *nostr.Event) {
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
@@ -207,8 +208,9 @@ func TestThreadWindow_RejectsInvalidFilters(t *testing.T) {
 		window(`,"feed_types":[]`):                                           unsupported,
 		window(`,"search":"x"`):                                              unsupported,
 		window(`,"include_aux":"yes"`):                                       "include_aux has the wrong type",
-		window(`,"kinds":[1059]`):                                            "restricted: p-gated events require #p matching your pubkey",
-		window(``) + strings.Repeat(","+window(``), 4):                       "at most four thread windows per query",
+		window(`,"kinds":[1059]`): "restricted: p-gated events require " +
+			"#p matching your pubkey",
+		window(``) + strings.Repeat(","+window(``), 4): "at most four thread windows per query",
 	} {
 		status, response := gw.Post("alice", "/query", "["+filter+"]")
 		require.GreaterOrEqual(t, status, http.StatusBadRequest, filter)

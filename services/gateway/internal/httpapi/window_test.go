@@ -61,7 +61,8 @@ func TestWindow_ReturnsRowsAuxEventsAndBounds(t *testing.T) {
 			Root: second.ID[:], Replies: 1, Descendants: 3, LastReplyAt: 70, Participants: [][]byte{first.PubKey[:]},
 		}}
 	}
-	status, response = gw.Post("alice", "/query", `[{"#h":["lobby"],"kinds":[9],"top_level":true,"include_summaries":true}]`)
+	status, response = gw.Post("alice", "/query",
+		`[{"#h":["lobby"],"kinds":[9],"top_level":true,"include_summaries":true}]`)
 	require.Equal(t, http.StatusOK, status, response)
 	summary := `39005 e=` + second.ID.String() + ` d=` + second.ID.String() + ` h=lobby ` +
 		`{"reply_count":1,"descendant_count":3,"last_reply_at":70,"participants":["` + first.PubKey.String() + `"]}`

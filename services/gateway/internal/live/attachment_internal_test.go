@@ -37,7 +37,7 @@ type streamed struct {
 // recoverable from Postgres, republished in the next epoch, or both.
 func drawStreams(t *rapid.T) (incarnations [][]streamed, all []byte) {
 	var again []byte
-	for epoch := range uint64(rapid.IntRange(2, rememberedEpochs+1).Draw(t, "incarnations")) {
+	for epoch := range uint64(rapid.IntRange(2, rememberedEpochs+1).Draw(t, "epochs")) {
 		for range rapid.IntRange(0, 5).Draw(t, "new events") {
 			again, all = append(again, byte(len(all))), append(all, byte(len(all)))
 		}

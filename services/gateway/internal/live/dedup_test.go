@@ -11,7 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// A resubmitted ephemeral event is in the stream twice. The node that takes over between the two copies cannot recognize the second one.
+// A resubmitted ephemeral event is in the stream twice. The node that takes over between the two
+// copies cannot recognize the second one.
 func TestLive_DropsDuplicateAcrossFailover(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()

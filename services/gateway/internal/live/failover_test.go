@@ -16,7 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-// replayer gives a fake fan-out node realistic ordering: it registers handles between events and replays missed events before live ones. Unless reliable is set, it also injects random faults.
+// replayer gives a fake fan-out node realistic ordering: it registers handles between events and
+// replays missed events before live ones. Unless reliable is set, it also injects random faults.
 type replayer struct {
 	node *gatewaytest.Fanout
 

@@ -18,7 +18,7 @@ type book struct {
 	away       map[*link]time.Time // when each link's node lost its bus connection
 	partitions map[uint32]map[*Attachment]struct{}
 	topics     map[topicKey]*topic
-	joined     uint64                   // last Attachment.number assigned
+	joined     uint64                   // last Attachment.seq assigned
 	measured   time.Time                // when topic load was last sampled
 	ranks      map[uint32][]string      // cache of candidates in each partition's preference order
 	waiting    map[*Attachment]struct{} // not attached

@@ -75,7 +75,7 @@ func (t *topic) measure(s Spread, rate, nodes int) bool {
 	return true
 }
 
-// join adds a to its topic and assigns its number.
+// join adds a to its topic and sets a.seq.
 func (lv *Live) join(a *Attachment) {
 	key := topicKey{a.spec.Community, a.spec.Channel}
 	t := lv.book.topics[key]
