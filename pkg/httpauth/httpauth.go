@@ -120,9 +120,9 @@ func (a *Authenticator) Require(
 }
 
 // Do authenticates r, whose context must carry a [Caller], and calls fn within the concurrency
-// limit and timeout. It writes no response. Besides errors from the policy and fn, it returns
-// fault.AuthRequired for a bad or replayed token, fault.Invalid for an oversized or unreadable
-// body, and fault.Overloaded if a limit is reached or ingest is unavailable.
+// limit and timeout. It writes no response. In addition to errors from the policy and fn, it
+// returns fault.AuthRequired for a bad or replayed token, fault.Invalid for an oversized or
+// unreadable body, and fault.Overloaded if a limit is reached or ingest is unavailable.
 func (a *Authenticator) Do(
 	w http.ResponseWriter, r *http.Request, p Policy, fn func(context.Context, *Request) error,
 ) (err error) {

@@ -204,7 +204,7 @@ func (c *Config) revalidate() revalidate.Config {
 
 func (c *Config) presence(id string) presence.Config {
 	return presence.Config{
-		Gateway: id, Page: reportKeys, Pause: reportInterval, Retry: reportRetry, Timeout: c.RPCTimeout,
+		Gateway: id, BatchSize: reportKeys, MinInterval: reportInterval, RetryDelay: reportRetry, Timeout: c.RPCTimeout,
 		Refresh: reportRefresh,
 	}
 }
@@ -212,7 +212,7 @@ func (c *Config) presence(id string) presence.Config {
 func (c *Config) submit(id string) submit.Config {
 	return submit.Config{
 		Gateway:  id,
-		Deadline: c.SubmitTimeout, Patience: c.SubmitWait, BatchEvents: batchEvents, BatchBytes: rpc.BatchBytes,
+		Deadline: c.SubmitTimeout, ConnectTimeout: c.SubmitWait, BatchEvents: batchEvents, BatchBytes: rpc.BatchBytes,
 		Window: submitWindow,
 	}
 }
@@ -231,7 +231,7 @@ func (c *Config) rateLimits() ratelimit.Config {
 
 func (c *Config) live() live.Config {
 	return live.Config{
-		Partitions: c.Partitions, Patience: c.ResumeTimeout, SettleTime: settleTime,
+		Partitions: c.Partitions, AttachTimeout: c.ResumeTimeout, Warmup: settleTime,
 		Spread: live.Spread{Subscriptions: c.SpreadSubscriptions, Deliveries: c.SpreadDeliveries},
 	}
 }

@@ -248,7 +248,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 
 // closeRemaining closes all remaining connections and kills those that outlast shutdownGrace.
 func (s *Service) closeRemaining() {
-	s.roster.Withhold()
+	s.roster.StartDraining()
 	s.conns.Refuse()
 	for _, m := range s.conns.Members() {
 		m.Restart(time.Now().Add(session.DrainTimeout))
@@ -280,7 +280,7 @@ func (s *Service) Drain(ctx context.Context) error {
 		flushCtx, cancel = context.WithDeadline(ctx, deadline.Add(-available/10))
 		defer cancel()
 	}
-	s.roster.Withhold()
+	s.roster.StartDraining()
 	s.log.LogAttrs(ctx, slog.LevelInfo, "draining",
 		slog.Int("connections", s.conns.Len()), slog.Duration("window", window))
 	s.conns.Drain(flushCtx, max(window, 0), requestDeadline)

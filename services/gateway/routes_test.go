@@ -64,3 +64,15 @@ func TestRoutes_RequireMemberAuthenticatesBeforeProxying(t *testing.T) {
 	status, _ = gw.Get("alice", path, path)
 	require.Equal(t, http.StatusForbidden, status)
 }
+
+func TestRoutes_RelayRejectionOfUnreadUpload(t *testing.T) {
+	gw := gatewaytest.New(t, gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "too large", http.StatusRequestEntityTooLarge)
+	}))
+	for _, size := range []int{100, 200 << 10, 16 << 20} {
+		upload := strings.Repeat("x", size)
+		status, _, body := gw.RequestWithBody(http.MethodPut, gatewaytest.OpenHost, "/upload", nil, upload)
+		require.Equal(t, http.StatusRequestEntityTooLarge, status, size)
+		require.Equal(t, "too large\n", body, size)
+	}
+}

@@ -37,8 +37,9 @@ func (c *Conn) Abort(code websocket.StatusCode, reason, cause string) {
 // Kill closes the socket immediately, without a closing handshake.
 func (c *Conn) Kill() { c.kill(metrics.OutcomeRestart) }
 
-// Recover logs a panic and closes the connection with status 1011. It must be deferred directly.
-func (c *Conn) Recover() {
+// recoverPanic logs a panic and closes the connection with status 1011. It must be deferred
+// directly.
+func (c *Conn) recoverPanic() {
 	if v := recover(); v != nil {
 		c.log.LogAttrs(c.ctx, slog.LevelError, "panic while serving connection",
 			slog.Any("panic", v), slog.String("stack", string(debug.Stack())))

@@ -44,17 +44,17 @@ type Config struct {
 // Handler receives a connection's events. All methods except OnWritable run on the reader goroutine
 // and may block, which applies backpressure. Byte slices are valid only during the call.
 type Handler interface {
-	// Message handles one complete message.
-	Message(text bool, msg []byte)
-	// TooBig handles the head of an oversized message, before the connection is closed with status
+	// OnMessage handles one complete message.
+	OnMessage(text bool, msg []byte)
+	// OnTooBig handles the head of an oversized message, before the connection is closed with status
 	// 1009. If tail is not nil, it receives the remainder in chunks until it returns true. An empty
 	// chunk means that no more will be read.
-	TooBig(head []byte) (tail func(chunk []byte) (done bool))
-	// Settle waits, for a bounded time, until the replies to earlier messages are queued. It is called
-	// before the connection is closed because of a bad frame.
-	Settle()
-	// Room is the callback requested by Conn.NotifyWritable.
-	Room()
+	OnTooBig(head []byte) (tail func(chunk []byte) (done bool))
+	// AwaitReplies waits, for a bounded time, until the replies to earlier messages are queued. It is
+	// called before the connection is closed because of a bad frame.
+	AwaitReplies()
+	// OnWritable is the callback requested by Conn.NotifyWritable.
+	OnWritable()
 }
 
 // Conn is a client's WebSocket connection.
@@ -123,7 +123,7 @@ func (c *Conn) Start(h Handler, onClosed func()) {
 	c.handler = h
 	c.startHeartbeat()
 	go func() {
-		defer c.Recover()
+		defer c.recoverPanic()
 		c.readLoop()
 		s := c.queue.closeState()
 		close(s.readerDone)
@@ -145,21 +145,21 @@ func (c *Conn) Cause() string {
 	return metrics.OutcomePeer
 }
 
-// Control queues a frame that must not be dropped. It aborts the connection if the control budget
-// is exhausted.
-func (c *Conn) Control(f wsframe.Frame) {
+// SendControl queues a frame that must not be dropped. It aborts the connection if the control
+// budget is exhausted.
+func (c *Conn) SendControl(f wsframe.Frame) {
 	if !c.send(control, f) {
 		c.Abort(websocket.StatusPolicyViolation, "client is not reading", metrics.OutcomeStuck)
 	}
 }
 
-// Event queues live event frames in order. If one does not fit, it drops that frame and all later
-// ones and returns false. A closing connection discards the frames and returns true.
-func (c *Conn) Event(frames ...wsframe.Frame) bool { return c.send(event, frames...) }
+// SendEvents queues live event frames in order. If one does not fit, it drops that frame and all
+// later ones and returns false. A closing connection discards the frames and returns true.
+func (c *Conn) SendEvents(frames ...wsframe.Frame) bool { return c.send(event, frames...) }
 
-// History queues a stored event regardless of the budget. Callers use WaitWritable first, so each
-// exceeds the budget by at most one frame.
-func (c *Conn) History(f wsframe.Frame) { c.send(history, f) }
+// SendHistory queues a stored event regardless of the budget. Callers use WaitWritable first, so
+// each exceeds the budget by at most one frame.
+func (c *Conn) SendHistory(f wsframe.Frame) { c.send(history, f) }
 
 func (c *Conn) send(cl class, frames ...wsframe.Frame) bool {
 	ok, startFlusher := c.queue.push(cl, frames...)
@@ -169,19 +169,20 @@ func (c *Conn) send(cl class, frames ...wsframe.Frame) bool {
 	return ok
 }
 
-// HasHistoryRoom reports whether at most half of the event budget is used or the connection is
+// Writable reports whether at most half of the event budget is used or the connection is
 // closing. The other half is reserved for live events.
-func (c *Conn) HasHistoryRoom() bool { return c.queue.waitChan(event) == nil }
+func (c *Conn) Writable() bool { return c.queue.waitChan(event) == nil }
 
-// HistoryRoom blocks until the connection is writable or ctx is done.
-func (c *Conn) HistoryRoom(ctx context.Context) error { return c.waitWritable(ctx, event) }
+// WaitWritable blocks until the connection is writable or ctx is done.
+func (c *Conn) WaitWritable(ctx context.Context) error { return c.waitWritable(ctx, event) }
 
-// WantRoom requests a call to Handler.OnWritable once at most half of the event budget is used. The
-// call is synchronous if that is already the case. Otherwise the slow-client timer starts.
-func (c *Conn) WantRoom() {
+// NotifyWritable requests a call to Handler.OnWritable once at most half of the event budget is
+// used. The call is synchronous if that is already the case. Otherwise the slow-client timer
+// starts.
+func (c *Conn) NotifyWritable() {
 	switch first, writable := c.queue.markBlocked(); {
 	case writable:
-		c.handler.Room()
+		c.handler.OnWritable()
 	case first:
 		c.startStrikes()
 	}
@@ -241,8 +242,8 @@ func (c *Conn) flush() {
 }
 
 func (c *Conn) unblock() {
-	defer c.Recover()
-	c.handler.Room()
+	defer c.recoverPanic()
+	c.handler.OnWritable()
 }
 
 // startHeartbeat schedules the first ping with jitter, so that connections opened together do not
@@ -264,7 +265,7 @@ func (c *Conn) ping() {
 		return
 	}
 	c.missedPongs.Add(1)
-	c.Control(wsframe.Ping())
+	c.SendControl(wsframe.Ping())
 	c.timers.Lock()
 	defer c.timers.Unlock()
 	if !c.timers.stopped {

@@ -1,206 +1,22 @@
 package conn_test
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/binary"
 	"fmt"
-	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
-	"go.opentelemetry.io/otel/metric/noop"
-	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func config() conn.Config {
-	return conn.Config{
-		FrameLimit: 1000, QueueFrames: 10, QueueBytes: 1 << 20, ControlFrames: 20, ControlBytes: 1 << 20,
-		FlushFrames: 4, FlushBytes: 1 << 20, PingInterval: 30 * time.Second, MissedPongs: 3,
-		SlowStrikes: 15, SlowInterval: time.Second, WriteTimeout: 20 * time.Second, CloseTimeout: 10 * time.Second,
-	}
-}
-
-// handler records the callbacks it receives. Its function fields are optional hooks.
-type handler struct {
-	messages      chan string
-	writableCalls atomic.Int32
-
-	onMessage, onAwaitReplies, onWritable func()
-	throttle                              conn.Throttle
-}
-
-func (h *handler) Message(text bool, msg []byte) {
-	h.messages <- fmt.Sprint(text, " ", string(msg))
-	runHook(h.onMessage)
-}
-
-func (h *handler) TooBig(head []byte) func([]byte) bool {
-	h.messages <- fmt.Sprint("too big ", len(head))
-	tail := 0
-	return func(chunk []byte) bool {
-		tail += len(chunk)
-		if len(chunk) == 0 {
-			h.messages <- fmt.Sprint("tail ", tail)
-		}
-		return len(chunk) == 0
-	}
-}
-
-func (h *handler) Settle() { runHook(h.onAwaitReplies) }
-
-func (h *handler) Room() {
-	h.writableCalls.Add(1)
-	runHook(h.onWritable)
-}
-
-func runHook(f func()) {
-	if f != nil {
-		f()
-	}
-}
-
-// peer is the client's end of a served connection.
-type peer struct {
-	t    *testing.T
-	net  net.Conn
-	r    *bufio.Reader
-	conn *conn.Conn
-	h    *handler
-	done chan struct{} // closed when the connection has shut down
-}
-
-// hijacked is a ResponseWriter that hands over c.
-type hijacked struct {
-	*httptest.ResponseRecorder
-	c         net.Conn
-	pipelined []byte // sent together with the handshake
-}
-
-func (h hijacked) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	r := bufio.NewReader(io.MultiReader(bytes.NewReader(h.pipelined), h.c))
-	_, err := r.Peek(len(h.pipelined))
-	return h.c, bufio.NewReadWriter(r, bufio.NewWriter(h.c)), err
-}
-
-// serve connects a client through an unbuffered pipe, for use with synctest.
-func serve(t *testing.T, cfg conn.Config, h *handler, pipelined ...byte) *peer {
-	t.Helper()
-	server, client := net.Pipe()
-	return upgrade(t, cfg, h, server, client, pipelined)
-}
-
-// serveTCP connects a client over loopback TCP.
-func serveTCP(t *testing.T, h *handler) *peer {
-	t.Helper()
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	client, err := new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
-	require.NoError(t, err)
-	server, err := l.Accept()
-	require.NoError(t, err)
-	return upgrade(t, config(), h, server, client, nil)
-}
-
-var noMetrics, _ = metrics.New(noop.Meter{})
-
-func handshake(t *testing.T) *http.Request {
-	t.Helper()
-	req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-	req.Header = http.Header{
-		"Connection": {"keep-alive, Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
-		"Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="},
-	}
-	return req
-}
-
-func upgrade(t *testing.T, cfg conn.Config, h *handler, server, client net.Conn, pipelined []byte) *peer {
-	t.Helper()
-	if h.throttle == nil {
-		h.throttle = func(int) time.Duration { return 0 }
-	}
-	u := &conn.Upgrader{Config: cfg, Log: slog.New(slog.DiscardHandler), Metrics: noMetrics}
-	c, err := u.Upgrade(t.Context(), hijacked{httptest.NewRecorder(), server, pipelined}, handshake(t), h.throttle)
-	require.NoError(t, err)
-	if h.messages == nil {
-		h.messages = make(chan string, 100)
-	}
-	p := &peer{t: t, net: client, r: bufio.NewReader(client), conn: c, h: h, done: make(chan struct{})}
-	c.Start(h, func() { close(p.done) })
-	t.Cleanup(func() {
-		client.Close()
-		<-p.done
-	})
-	return p
-}
-
-// read returns the next frame's opcode and payload.
-func (p *peer) read() (byte, string) {
-	p.t.Helper()
-	var h [2]byte
-	_, err := io.ReadFull(p.r, h[:])
-	require.NoError(p.t, err)
-	require.Equal(p.t, byte(0x80), h[0]&0xf0, "want FIN and no reserved bits")
-	require.Zero(p.t, h[1]&0x80, "servers must not mask")
-	n := int(h[1])
-	if n == 126 {
-		var b [2]byte
-		_, err := io.ReadFull(p.r, b[:])
-		require.NoError(p.t, err)
-		n = int(binary.BigEndian.Uint16(b[:]))
-	}
-	payload := make([]byte, n)
-	_, err = io.ReadFull(p.r, payload)
-	require.NoError(p.t, err)
-	return h[0] & 0x0f, string(payload)
-}
-
-const (
-	opText  = 1
-	opClose = 8
-	opPing  = 9
-	opPong  = 10
-)
-
-// write sends an unfragmented frame.
-func (p *peer) write(opcode byte, payload string) {
-	p.t.Helper()
-	p.send(frame(0x80|opcode, payload))
-}
-
-// send writes raw bytes.
-func (p *peer) send(wire []byte) {
-	p.t.Helper()
-	_, err := p.net.Write(wire)
-	require.NoError(p.t, err)
-}
-
-// closeCode requires a close frame and returns its code.
-func (p *peer) closeCode() int {
-	p.t.Helper()
-	op, payload := p.read()
-	require.Equal(p.t, byte(opClose), op)
-	return int(binary.BigEndian.Uint16([]byte(payload)))
-}
-
-func text(s string) wsframe.Frame { return wsframe.Text([]byte(s), nil) }
 
 func TestUpgrade_RejectsBadHandshake(t *testing.T) {
 	w, r := httptest.NewRecorder(), handshake(t)
@@ -253,7 +69,7 @@ func TestHeartbeat_ClosesAfterMissedPongs(t *testing.T) {
 func TestPing_PongKeepsQueueOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
-		p.conn.Control(text("before"))
+		p.conn.SendControl(text("before"))
 		p.write(opPing, "hello")
 		op, s := p.read()
 		require.Equal(t, fmt.Sprint(opText, "before"), fmt.Sprint(op, s))
@@ -266,10 +82,10 @@ func TestClose_FlushesQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for i := range 10 {
-			require.True(t, p.conn.Event(text(strconv.Itoa(i))))
+			require.True(t, p.conn.SendEvents(text(strconv.Itoa(i))))
 		}
 		p.conn.Close(websocket.StatusServiceRestart, "service restart", metrics.OutcomeRestart)
-		p.conn.Control(text("too late"))
+		p.conn.SendControl(text("too late"))
 		for i := range 10 {
 			_, s := p.read()
 			require.Equal(t, strconv.Itoa(i), s)
@@ -287,7 +103,7 @@ func TestClose_TimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		start := time.Now()
-		p.conn.Event(text("unread"))
+		p.conn.SendEvents(text("unread"))
 		p.conn.Close(websocket.StatusServiceRestart, "service restart", metrics.OutcomeRestart)
 		<-p.done
 		require.Equal(t, 10*time.Second, time.Since(start))
@@ -298,12 +114,12 @@ func TestQueue_FullQueueRejectsOnlyEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		n := 0
-		for p.conn.Event(text(strconv.Itoa(n))) {
+		for p.conn.SendEvents(text(strconv.Itoa(n))) {
 			n++
 		}
 		require.Equal(t, 10, n)
-		p.conn.WantRoom()
-		p.conn.Control(text("control"))
+		p.conn.NotifyWritable()
+		p.conn.SendControl(text("control"))
 		synctest.Wait()
 		require.Zero(t, p.h.writableCalls.Load())
 		for i := range n {
@@ -314,8 +130,8 @@ func TestQueue_FullQueueRejectsOnlyEvents(t *testing.T) {
 		require.Equal(t, "control", s, "control frames must not overtake events")
 		synctest.Wait()
 		require.Equal(t, int32(1), p.h.writableCalls.Load())
-		require.True(t, p.conn.Event(text("again")))
-		p.conn.WantRoom() // already writable, so the callback is synchronous
+		require.True(t, p.conn.SendEvents(text("again")))
+		p.conn.NotifyWritable() // already writable, so the callback is synchronous
 		require.Equal(t, int32(2), p.h.writableCalls.Load())
 	})
 }
@@ -327,15 +143,15 @@ func TestQueue_HistoryUsesHalfOfBudget(t *testing.T) {
 		go func() {
 			n := 0
 			for ; n < 40; n++ {
-				if p.conn.HistoryRoom(t.Context()) != nil {
+				if p.conn.WaitWritable(t.Context()) != nil {
 					break
 				}
-				p.conn.History(text(strconv.Itoa(n)))
+				p.conn.SendHistory(text(strconv.Itoa(n)))
 			}
 			sent <- n
 		}()
 		synctest.Wait()
-		require.True(t, p.conn.Event(text("live")), "live events must still fit")
+		require.True(t, p.conn.SendEvents(text("live")), "live events must still fit")
 		for i := range 41 {
 			_, s := p.read()
 			if i == 6 {
@@ -356,7 +172,7 @@ func TestPressure_LimitsSlowClientsOnly(t *testing.T) {
 		taken := make([]int, 10)
 		for i := range taken {
 			slow = append(slow, serve(t, cfg, &handler{}))
-			for slow[i].conn.Event(frame) {
+			for slow[i].conn.SendEvents(frame) {
 				taken[i]++
 			}
 		}
@@ -364,11 +180,11 @@ func TestPressure_LimitsSlowClientsOnly(t *testing.T) {
 		// crosses the shared limit.
 		require.Equal(t, []int{64, 64, 64, 17, 2, 2, 2, 2, 2, 2}, taken)
 		require.Equal(t, int64(100_500), cfg.Pressure.Bytes())
-		require.False(t, slow[4].conn.HasHistoryRoom())
+		require.False(t, slow[4].conn.Writable())
 
 		reader := serve(t, cfg, &handler{})
 		for range 100 {
-			require.True(t, reader.conn.Event(frame))
+			require.True(t, reader.conn.SendEvents(frame))
 			_, payload := reader.read()
 			require.Len(t, payload, 496)
 			synctest.Wait()
@@ -378,7 +194,7 @@ func TestPressure_LimitsSlowClientsOnly(t *testing.T) {
 			<-p.done
 		}
 		require.Less(t, cfg.Pressure.Bytes(), int64(10_000))
-		require.True(t, slow[4].conn.Event(frame), "the full budget must be available again")
+		require.True(t, slow[4].conn.SendEvents(frame), "the full budget must be available again")
 		for _, p := range slow[3:] {
 			p.conn.Abort(websocket.StatusGoingAway, "", metrics.OutcomePeer)
 			p.net.Close()
@@ -392,7 +208,7 @@ func TestQueue_ControlOverflowClosesConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for range 30 {
-			p.conn.Control(text("notice"))
+			p.conn.SendControl(text("notice"))
 		}
 		<-p.done
 		require.Equal(t, metrics.OutcomeStuck, p.conn.Cause())
@@ -403,7 +219,7 @@ func TestQueue_UnreadRepliesPauseReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for range 12 {
-			p.conn.Control(text("ok"))
+			p.conn.SendControl(text("ok"))
 		}
 		wrote := make(chan struct{})
 		go func() {
@@ -427,9 +243,9 @@ func TestQueue_UnreadRepliesPauseReading(t *testing.T) {
 func TestSlowClient_DisconnectedAfterStrikes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
-		for p.conn.Event(text("event")) {
+		for p.conn.SendEvents(text("event")) {
 		}
-		p.conn.WantRoom()
+		p.conn.NotifyWritable()
 		start := time.Now()
 		// Read too slowly to reach the low-water mark.
 		var b [1]byte
@@ -450,9 +266,9 @@ func TestSlowClient_CatchingUpResetsStrikes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for range 3 {
-			for p.conn.Event(text("event")) {
+			for p.conn.SendEvents(text("event")) {
 			}
-			p.conn.WantRoom()
+			p.conn.NotifyWritable()
 			timer := time.NewTimer(10 * time.Second)
 			<-timer.C
 			for range 10 {
@@ -485,7 +301,7 @@ func TestClose_ProtocolErrorKeepsQueuedFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
 		for range 15 {
-			p.conn.Control(text("reply"))
+			p.conn.SendControl(text("reply"))
 		}
 		p.conn.Close(websocket.StatusServiceRestart, "", metrics.OutcomeRestart)
 		go func() { _, _ = p.net.Write([]byte{0xc1, 0x80, 0, 0, 0, 0}) }()
@@ -556,7 +372,7 @@ func TestBadFrame_PendingRepliesPrecedeClose(t *testing.T) {
 				h.onAwaitReplies = func() {
 					timer := time.NewTimer(time.Second)
 					<-timer.C
-					p.conn.Control(text("reply"))
+					p.conn.SendControl(text("reply"))
 				}
 				go func() {
 					_, _ = p.net.Write(tt.wire)
@@ -574,22 +390,16 @@ func TestBadFrame_PendingRepliesPrecedeClose(t *testing.T) {
 func TestConn_DiscardsFramesAfterDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := serve(t, config(), &handler{})
-		for p.conn.Event(text("event")) {
+		for p.conn.SendEvents(text("event")) {
 		}
 		p.net.Close()
 		<-p.done
 		require.Error(t, p.conn.Context().Err())
-		p.conn.Control(text("discarded"))
-		require.True(t, p.conn.Event(text("discarded")))
+		p.conn.SendControl(text("discarded"))
+		require.True(t, p.conn.SendEvents(text("discarded")))
 		p.conn.Close(websocket.StatusServiceRestart, "", metrics.OutcomeRestart)
-		require.NoError(t, p.conn.HistoryRoom(t.Context()))
+		require.NoError(t, p.conn.WaitWritable(t.Context()))
 	})
-}
-
-func (p *peer) requireEOF() {
-	p.t.Helper()
-	_, err := p.r.ReadByte()
-	require.ErrorIs(p.t, err, io.EOF)
 }
 
 func TestConn_ReportsCloseCause(t *testing.T) {
@@ -626,9 +436,9 @@ func TestConn_RecoversFromHandlerPanic(t *testing.T) {
 		inReader := serve(t, config(), &handler{onMessage: func() { panic("bug") }})
 		inReader.write(opText, "x")
 		inFlusher := serve(t, config(), &handler{onWritable: func() { panic("bug") }})
-		for inFlusher.conn.Event(text("event")) {
+		for inFlusher.conn.SendEvents(text("event")) {
 		}
-		inFlusher.conn.WantRoom()
+		inFlusher.conn.NotifyWritable()
 		for range config().QueueFrames {
 			inFlusher.read()
 		}

@@ -28,7 +28,7 @@ var messagePool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 // readLoop reads until the peer closes the connection or an error occurs. When it returns, the
 // connection is closing.
 func (c *Conn) readLoop() {
-	defer c.Recover()
+	defer c.recoverPanic()
 	// A cancelable context would add work to every read. Closing the socket ends the loop instead.
 	ctx := context.WithoutCancel(c.ctx)
 	var err error
@@ -43,7 +43,7 @@ func (c *Conn) readLoop() {
 	case c.source.failed:
 		c.kill(metrics.OutcomePeer)
 	default:
-		c.handler.Settle()
+		c.handler.AwaitReplies()
 		c.Close(websocket.StatusProtocolError, "protocol error", metrics.OutcomePeer)
 	}
 	if !peerClosed {
@@ -78,7 +78,7 @@ func (c *Conn) readNext(ctx context.Context) error {
 	if tail != nil {
 		err = c.readTail(r, tail)
 	}
-	c.handler.Settle()
+	c.handler.AwaitReplies()
 	c.Close(websocket.StatusMessageTooBig, "frame too large", metrics.OutcomeTooBig)
 	if err != nil {
 		return err
@@ -113,9 +113,9 @@ func (c *Conn) readMessage(text bool, r io.Reader) (tooLarge bool, tail func([]b
 	}
 	if buf.Len() > c.cfg.FrameLimit {
 		c.startCloseTimer()
-		return true, c.handler.TooBig(buf.Bytes()), nil
+		return true, c.handler.OnTooBig(buf.Bytes()), nil
 	}
-	c.handler.Message(text, buf.Bytes())
+	c.handler.OnMessage(text, buf.Bytes())
 	return false, nil, nil
 }
 
@@ -140,7 +140,7 @@ func (c *Conn) readTail(r io.Reader, tail func([]byte) bool) error {
 // onPing queues the pong. Returning false suppresses the library's own.
 func (c *Conn) onPing(_ context.Context, payload []byte) bool {
 	c.source.chargeFrame()
-	c.Control(wsframe.Pong(payload))
+	c.SendControl(wsframe.Pong(payload))
 	c.waitForPeer()
 	return false
 }

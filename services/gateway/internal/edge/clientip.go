@@ -15,7 +15,7 @@ func clientAddr(r *http.Request, trusted []netip.Prefix) netip.Addr {
 	if err != nil {
 		return netip.Addr{}
 	}
-	addr := plain(peer.Addr())
+	addr := canonicalAddr(peer.Addr())
 	if !within(addr, trusted) {
 		return addr
 	}
@@ -25,7 +25,7 @@ func clientAddr(r *http.Request, trusted []netip.Prefix) netip.Addr {
 		if err != nil {
 			return addr // fall back to the last trusted proxy
 		}
-		if addr = plain(next); !within(addr, trusted) {
+		if addr = canonicalAddr(next); !within(addr, trusted) {
 			return addr
 		}
 	}
@@ -40,8 +40,8 @@ func parseHop(hop string) (netip.Addr, error) {
 	return netip.ParseAddr(strings.Trim(hop, "[]"))
 }
 
-// plain removes the zone and IPv4 mapping, which would keep a from matching a prefix.
-func plain(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
+// canonicalAddr removes the zone and IPv4 mapping, which would keep a from matching a prefix.
+func canonicalAddr(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 func within(a netip.Addr, networks []netip.Prefix) bool {
 	return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a) })
@@ -59,7 +59,7 @@ func ParseNetworks(texts []string) ([]netip.Prefix, error) {
 		if err != nil {
 			return nil, err
 		}
-		a = plain(a)
+		a = canonicalAddr(a)
 		networks = append(networks, netip.PrefixFrom(a, a.BitLen()))
 	}
 	return networks, nil

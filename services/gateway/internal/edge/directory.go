@@ -44,8 +44,8 @@ type Community struct {
 	Blocked []netip.Prefix
 }
 
-// Refuses reports whether addr is in a blocked network.
-func (c *Community) Refuses(addr netip.Addr) bool { return within(addr, c.Blocked) }
+// Blocks reports whether addr is in a blocked network.
+func (c *Community) Blocks(addr netip.Addr) bool { return within(addr, c.Blocked) }
 
 // DirectoryConfig configures a Directory.
 type DirectoryConfig struct {
@@ -221,8 +221,8 @@ func (d *Directory) store(host string, c *Community, generation uint64) entry {
 	return e
 }
 
-// Forget expires the hosts of a community. Later calls to Resolve do not join earlier lookups.
-func (d *Directory) Forget(community int64) {
+// Invalidate expires the hosts of a community. Later calls to Resolve do not join earlier lookups.
+func (d *Directory) Invalidate(community int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.generation++
@@ -233,8 +233,8 @@ func (d *Directory) Forget(community int64) {
 	}
 }
 
-// ForgetAll expires every host.
-func (d *Directory) ForgetAll() {
+// InvalidateAll expires every host.
+func (d *Directory) InvalidateAll() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.generation++

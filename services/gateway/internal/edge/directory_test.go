@@ -152,7 +152,7 @@ func TestResolve_RetriesResponsesOlderThanRevocation(t *testing.T) {
 			}
 			revocations.Record(lost, 7)
 			revocations.Record(other, 9)
-			d.Forget(lost)
+			d.Invalidate(lost)
 			r.respond = tt.respond
 			r.calls.Store(0)
 			c, err := d.Resolve(t.Context(), host)

@@ -112,7 +112,7 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		rt.Metrics.Upgrade(ctx, metrics.OutcomeUnavailable)
 		unavailable(w)
 		return
-	case c.Refuses(caller.IP):
+	case c.Blocks(caller.IP):
 		rt.Metrics.Upgrade(ctx, metrics.OutcomeBlocked)
 		httpjson.Error(w, http.StatusForbidden, "forbidden")
 		return

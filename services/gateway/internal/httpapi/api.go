@@ -58,13 +58,13 @@ type Deps struct {
 // API provides handlers to mount on an edge.Router.
 type API struct {
 	Deps
-	cfg   Config
-	joins joinPolicies
+	cfg      Config
+	policies policyCache
 }
 
 // New returns an API.
 func New(cfg Config, deps Deps) *API {
-	return &API{Deps: deps, cfg: cfg, joins: joinPolicies{asking: make(chan struct{}, 1)}}
+	return &API{Deps: deps, cfg: cfg, policies: policyCache{loading: make(chan struct{}, 1)}}
 }
 
 // request is an authenticated request with its community and rate limiter.

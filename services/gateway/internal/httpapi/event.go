@@ -19,20 +19,20 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 	var ev *nostr.Event
 	authorize := func(ctx context.Context, req request) (err error) {
 		if wait, ok := a.Limiter.AllowHTTPEvent(req.limitKey(), time.Now()); !ok {
-			return asFrame(ratelimit.QuotaExceeded(wait))
+			return withPrefix(ratelimit.QuotaExceeded(wait))
 		}
 		// The body is stored verbatim, so drop the surrounding whitespace.
 		req.Body = bytes.Trim(req.Body, " \t\r\n")
 		if ev, err = wire.DecodeEvent(req.Body, a.cfg.Wire); err != nil {
 			return fault.Wrap(fault.Invalid, "invalid event JSON: "+decodeMessage(err), err)
 		}
-		return asFrame(a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, ev))
+		return withPrefix(a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, ev))
 	}
 	a.serve(w, r, a.policy(a.cfg.Wire.Frame, authorize), func(ctx context.Context, req request) (any, error) {
 		v := a.Publisher.Publish(ctx,
 			submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: req.Body})
 		if !fault.Succeeded(v.Reason) && v.Reason != fault.Exists {
-			return nil, asFrame(fault.New(v.Reason, v.Message))
+			return nil, withPrefix(fault.New(v.Reason, v.Message))
 		}
 		return struct {
 			EventID  string `json:"event_id"`
@@ -42,8 +42,8 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// asFrame adds the NIP-01 prefix of err's reason to its message.
-func asFrame(err error) error {
+// withPrefix adds the NIP-01 prefix of err's reason to its message.
+func withPrefix(err error) error {
 	if err == nil {
 		return nil
 	}

@@ -56,10 +56,10 @@ var extensions = slices.AppendSeq([]string{
 	"thread_cursor_id", "search_mode", "feed_types", "thread_window",
 }, maps.Keys(aliases))
 
-// extend splits a JSON array of filters into the plain filters, as JSON, and their extensions. list
-// is empty or has one element per filter, which is nil for a filter without extensions. Malformed
-// input is returned unchanged.
-func extend(body []byte) (rest []byte, list []*extension, err error) {
+// splitExtensions splits a JSON array of filters into the plain filters, as JSON, and their
+// extensions. list is empty or has one element per filter, which is nil for a filter without
+// extensions. Malformed input is returned unchanged.
+func splitExtensions(body []byte) (rest []byte, list []*extension, err error) {
 	if !slices.ContainsFunc(extensions, func(name string) bool { return bytes.Contains(body, []byte(`"`+name+`"`)) }) {
 		return body, nil, nil
 	}
@@ -73,16 +73,16 @@ func extend(body []byte) (rest []byte, list []*extension, err error) {
 		if i > 0 {
 			rest = append(rest, ',')
 		}
-		if rest, list[i], err = takeOut(rest, object); err != nil {
+		if rest, list[i], err = stripExtensions(rest, object); err != nil {
 			return nil, nil, err
 		}
 	}
 	return append(rest, ']'), list, nil
 }
 
-// takeOut appends object to rest without its extension fields. It preserves duplicate keys so that
-// the filter decoder can reject them.
-func takeOut(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
+// stripExtensions appends object to rest without its extension fields. It preserves duplicate keys
+// so that the filter decoder can reject them.
+func stripExtensions(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
 	d := json.NewDecoder(bytes.NewReader(object))
 	if open, err := d.Token(); err != nil || open != json.Delim('{') {
 		return append(rest, object...), nil, nil //nolint:nilerr // the filter decoder reports it
@@ -144,7 +144,7 @@ func (f *fields) add(name string, value json.RawMessage) error {
 }
 
 // paging validates page, before_id and search_mode. maxLimit is also the default limit.
-func (e *extension) paging(f *nostr.Filter, most int) (*searchv1.Paging, error) {
+func (e *extension) paging(f *nostr.Filter, maxLimit int) (*searchv1.Paging, error) {
 	p := &searchv1.Paging{Prefix: e.SearchMode != ""}
 	if p.GetPrefix() && (e.SearchMode != "prefix" || f.Search == "") {
 		return nil, fault.New(fault.Invalid, "search_mode must be prefix and requires search")
@@ -162,7 +162,7 @@ func (e *extension) paging(f *nostr.Filter, most int) (*searchv1.Paging, error) 
 		}
 	}
 	if e.Page != nil {
-		limit := most
+		limit := maxLimit
 		if f.Limit != nil {
 			limit = min(limit, *f.Limit)
 		}
@@ -252,14 +252,14 @@ func (e *extension) isThreadWindow() bool { return e != nil && e.ThreadWindow }
 // Limits of a thread window. Larger values are rejected rather than clamped, because the relay
 // signs bounds that must match the request.
 const (
-	windowReplies    = 50
-	maxWindowReplies = 200
-	maxWindowDepth   = 100 // also the default
+	defaultWindowReplies = 50
+	maxWindowReplies     = 200
+	maxWindowDepth       = 100 // also the default
 )
 
 // threadWindow validates a thread_window filter.
 func (e *extension) threadWindow(f *nostr.Filter) (w query.ThreadWindow, err error) {
-	w = query.ThreadWindow{Filter: *f, Limit: windowReplies, Depth: maxWindowDepth, Aux: e.IncludeAux}
+	w = query.ThreadWindow{Filter: *f, Limit: defaultWindowReplies, Depth: maxWindowDepth, Aux: e.IncludeAux}
 	channels, _ := f.Tag('h')
 	roots, _ := f.Tag('e')
 	if len(channels) != 1 || len(roots) != 1 {

@@ -16,8 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
-// policyKept is how long the join policy is cached. Its endpoints need no authentication.
-const policyKept = 10 * time.Second
+// policyTTL is how long the join policy is cached. Its endpoints need no authentication.
+const policyTTL = 10 * time.Second
 
 // noJoinPolicy is the error code for a policy page that does not exist.
 const noJoinPolicy = "join_policy_not_configured"
@@ -25,21 +25,21 @@ const noJoinPolicy = "join_policy_not_configured"
 // notAccepted is ingest's error prefix for a wrong policy version or a missing age confirmation.
 const notAccepted = "join_policy_not_accepted"
 
-// joinPolicies caches the join policy.
-type joinPolicies struct {
-	asking chan struct{} // a mutex for loading that can be awaited with a context
-	kept   atomic.Pointer[keptPolicy]
+// policyCache caches the join policy.
+type policyCache struct {
+	loading chan struct{} // a mutex for loading that can be awaited with a context
+	cached  atomic.Pointer[cachedPolicy]
 }
 
-type keptPolicy struct {
-	policy *ingestv1.JoinPolicy // nil for none
-	at     time.Time
+type cachedPolicy struct {
+	policy   *ingestv1.JoinPolicy // nil for none
+	loadedAt time.Time
 }
 
 // get returns the join policy, or nil if none is configured.
-func (j *joinPolicies) get(ctx context.Context, invites ingestv1.InviteServiceClient) (*ingestv1.JoinPolicy, error) {
-	fresh := func() *keptPolicy {
-		if k := j.kept.Load(); k != nil && time.Since(k.at) < policyKept {
+func (j *policyCache) get(ctx context.Context, invites ingestv1.InviteServiceClient) (*ingestv1.JoinPolicy, error) {
+	fresh := func() *cachedPolicy {
+		if k := j.cached.Load(); k != nil && time.Since(k.loadedAt) < policyTTL {
 			return k
 		}
 		return nil
@@ -48,8 +48,8 @@ func (j *joinPolicies) get(ctx context.Context, invites ingestv1.InviteServiceCl
 		return k.policy, nil
 	}
 	select {
-	case j.asking <- struct{}{}:
-		defer func() { <-j.asking }()
+	case j.loading <- struct{}{}:
+		defer func() { <-j.loading }()
 	case <-ctx.Done():
 		return nil, fault.Wrap(fault.Overloaded, "", context.Cause(ctx))
 	}
@@ -60,14 +60,14 @@ func (j *joinPolicies) get(ctx context.Context, invites ingestv1.InviteServiceCl
 	if err != nil {
 		return nil, err
 	}
-	j.kept.Store(&keptPolicy{resp.GetPolicy(), time.Now()})
+	j.cached.Store(&cachedPolicy{resp.GetPolicy(), time.Now()})
 	return resp.GetPolicy(), nil
 }
 
 func (a *API) joinPolicy(r *http.Request) (*ingestv1.JoinPolicy, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), a.cfg.Timeout)
 	defer cancel()
-	return a.joins.get(ctx, a.Invites)
+	return a.policies.get(ctx, a.Invites)
 }
 
 // JoinPolicy serves the policy that invitees must accept: {"policy": {"terms_markdown",

@@ -44,50 +44,50 @@ func (a *API) Manage(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-type managed struct {
+type manageResponse struct {
 	Result any `json:"result"`
 	// AdmittedBy extends NIP-86. It is the owner through which a removed agent still has access
 	// (NIP-OA).
 	AdmittedBy string `json:"admitted_by,omitempty"`
 }
 
-func (a *API) command(ctx context.Context, req request, method string, params []param) (managed, error) {
+func (a *API) command(ctx context.Context, req request, method string, params []param) (manageResponse, error) {
 	if method == "supportedmethods" {
-		return managed{Result: supportedMethods()}, nil
+		return manageResponse{Result: supportedMethods()}, nil
 	}
 	if list, ok := lists[method]; ok {
 		resp, err := a.Search.ListModeration(ctx, &searchv1.ListModerationRequest{
 			Community: req.community.ID, Actor: req.PubKey[:], List: list.list,
 		})
 		if err != nil {
-			return managed{}, err
+			return manageResponse{}, err
 		}
 		rendered, err := list.render(resp.GetEntries())
-		return managed{Result: rendered}, err
+		return manageResponse{Result: rendered}, err
 	}
 	change, ok := changes[method]
 	if !ok {
-		return managed{}, fault.New(fault.Invalid, "unknown method: see supportedmethods")
+		return manageResponse{}, fault.New(fault.Invalid, "unknown method: see supportedmethods")
 	}
 	in := &ingestv1.ModerateRequest{Community: req.community.ID, Actor: req.PubKey[:]}
 	if len(params) == 0 {
-		return managed{}, fault.New(fault.Invalid, method+" requires a parameter")
+		return manageResponse{}, fault.New(fault.Invalid, method+" requires a parameter")
 	}
 	if err := change(in, params[0]); err != nil {
-		return managed{}, err
+		return manageResponse{}, err
 	}
 	if len(params) > 1 && string(params[1]) != "null" {
 		reason, err := params[1].text()
 		if err != nil {
-			return managed{}, err
+			return manageResponse{}, err
 		}
 		in.Reason = reason
 	}
 	resp, err := a.Moderation.Moderate(ctx, in)
 	if err != nil {
-		return managed{}, err
+		return manageResponse{}, err
 	}
-	return managed{Result: true, AdmittedBy: hex.EncodeToString(resp.GetAdmittedBy())}, nil
+	return manageResponse{Result: true, AdmittedBy: hex.EncodeToString(resp.GetAdmittedBy())}, nil
 }
 
 // changes maps each mutating method to the parser of its first parameter. The optional second

@@ -13,8 +13,8 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// defaultQueue is the default of the limit parameter.
-const defaultQueue = 100
+// defaultListLimit is the default of the limit parameter.
+const defaultListLimit = 100
 
 // reportStatuses holds the values of the status parameter.
 var reportStatuses = map[string]searchv1.ReportStatus{
@@ -147,7 +147,7 @@ func (a *API) list(
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, "malformed query", err)
 		}
-		limit := uint64(defaultQueue)
+		limit := uint64(defaultListLimit)
 		if text := params.Get("limit"); text != "" {
 			if limit, err = strconv.ParseUint(text, 10, 32); err != nil || limit == 0 || limit > tenant.MaxModerationList {
 				return nil, fault.New(fault.Invalid, "limit must be 1 to "+strconv.Itoa(tenant.MaxModerationList))

@@ -16,17 +16,17 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
-// searchResults is the default limit of a filter with a search field.
-const searchResults = 100
+// defaultSearchLimit is the default limit of a filter with a search field.
+const defaultSearchLimit = 100
 
-// windowsTime is the timeout that clients expect for a request with thread windows.
-const windowsTime = 8 * time.Second
+// threadWindowTimeout is the timeout that clients expect for a request with thread windows.
+const threadWindowTimeout = 8 * time.Second
 
 // Query takes an array of filters and returns an array of stored events. Plain filters run
 // together, as in a REQ. The results of each filter with extensions follow, in order.
 func (a *API) Query(w http.ResponseWriter, r *http.Request) {
 	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
-		body, extended, err := extend(req.Body)
+		body, exts, err := splitExtensions(req.Body)
 		if err != nil {
 			return nil, err
 		}
@@ -34,46 +34,46 @@ func (a *API) Query(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return nil, err
 		}
-		parts, err := a.split(req, filters, extended)
+		parts, err := a.split(req, filters, exts)
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := a.limitWindows(ctx, extended)
+		ctx, cancel := a.withWindowTimeout(ctx, exts)
 		defer cancel()
-		answer := answer{text: []byte{'['}, most: maxResponse}
-		for _, ask := range parts {
-			if err := answer.take(ctx, ask); err != nil {
+		events := eventArray{text: []byte{'['}, maxBytes: maxResponse}
+		for _, run := range parts {
+			if err := events.collect(ctx, run); err != nil {
 				return nil, err
 			}
 		}
-		return json.RawMessage(append(answer.text, ']')), nil
+		return json.RawMessage(append(events.text, ']')), nil
 	})
 }
 
-// part runs one independent part of a request and calls each for every event.
-type part func(ctx context.Context, each func(raw []byte) error) error
+// subquery runs one independent part of a request and calls each for every event.
+type subquery func(ctx context.Context, each func(raw []byte) error) error
 
-// answer builds a size-limited JSON array of events.
-type answer struct {
-	text []byte
-	most int
+// eventArray builds a size-limited JSON array of events.
+type eventArray struct {
+	text     []byte
+	maxBytes int
 }
 
-// take appends the results of a subquery. It retries once if access rights change while it runs.
-func (a *answer) take(ctx context.Context, ask part) error {
+// collect appends the results of a subquery. It retries once if access rights change while it runs.
+func (a *eventArray) collect(ctx context.Context, run subquery) error {
 	before := len(a.text)
-	err := ask(ctx, a.add)
+	err := run(ctx, a.add)
 	if errors.Is(err, query.ErrACLChanged) {
 		a.text = a.text[:before]
-		err = ask(ctx, a.add)
+		err = run(ctx, a.add)
 	}
 	return err
 }
 
-func (a *answer) add(raw []byte) error {
-	if len(a.text)+len(raw)+len(",]") > a.most {
+func (a *eventArray) add(raw []byte) error {
+	if len(a.text)+len(raw)+len(",]") > a.maxBytes {
 		return fault.New(fault.Invalid,
-			fmt.Sprintf("the response is larger than %d bytes; narrow it with limit, since or until", a.most))
+			fmt.Sprintf("the response is larger than %d bytes; narrow it with limit, since or until", a.maxBytes))
 	}
 	if len(a.text) > 1 {
 		a.text = append(a.text, ',')
@@ -82,29 +82,29 @@ func (a *answer) add(raw []byte) error {
 	return nil
 }
 
-// limitWindows applies threadWindowTimeout if any filter requests a thread window.
-func (a *API) limitWindows(ctx context.Context, extended []*extension) (context.Context, context.CancelFunc) {
-	if !slices.ContainsFunc(extended, (*extension).isThreadWindow) {
+// withWindowTimeout applies threadWindowTimeout if any filter requests a thread window.
+func (a *API) withWindowTimeout(ctx context.Context, exts []*extension) (context.Context, context.CancelFunc) {
+	if !slices.ContainsFunc(exts, (*extension).isThreadWindow) {
 		return ctx, func() {}
 	}
-	return context.WithTimeoutCause(ctx, windowsTime,
+	return context.WithTimeoutCause(ctx, threadWindowTimeout,
 		fault.New(fault.Overloaded, "thread windows timed out; request fewer or smaller windows"))
 }
 
 // split groups filters into subqueries. exts is empty or has one element per filter.
-func (a *API) split(req request, filters []nostr.Filter, extended []*extension) ([]part, error) {
+func (a *API) split(req request, filters []nostr.Filter, exts []*extension) ([]subquery, error) {
 	var plain []nostr.Filter
-	var parts []part
+	var parts []subquery
 	windows := 0
 	for i, f := range filters {
 		if f.Search != "" && f.Limit == nil {
-			f.Limit = new(min(searchResults, a.cfg.MaxLimit))
+			f.Limit = new(min(defaultSearchLimit, a.cfg.MaxLimit))
 		}
-		if len(extended) == 0 || extended[i] == nil {
+		if len(exts) == 0 || exts[i] == nil {
 			plain = append(plain, f)
 			continue
 		}
-		if extended[i].isThreadWindow() {
+		if exts[i].isThreadWindow() {
 			if windows++; windows > maxThreadWindows {
 				return nil, fault.New(fault.Invalid, "at most four thread windows per query")
 			}
@@ -113,11 +113,11 @@ func (a *API) split(req request, filters []nostr.Filter, extended []*extension) 
 			return nil, fault.New(fault.Invalid,
 				fmt.Sprintf("invalid filters: more than %d use extension fields", maxExtended))
 		}
-		ask, err := a.extended(req, &f, extended[i])
+		run, err := a.extendedQuery(req, &f, exts[i])
 		if err != nil {
 			return nil, err
 		}
-		parts = append(parts, ask)
+		parts = append(parts, run)
 	}
 	if len(plain) > 0 {
 		parts = slices.Insert(parts, 0, func(ctx context.Context, each func([]byte) error) error {
@@ -127,8 +127,8 @@ func (a *API) split(req request, filters []nostr.Filter, extended []*extension) 
 	return parts, nil
 }
 
-// extended returns the subquery for a filter with extensions.
-func (a *API) extended(req request, f *nostr.Filter, e *extension) (part, error) {
+// extendedQuery returns the subquery for a filter with extensions.
+func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquery, error) {
 	c := req.queryCaller()
 	switch {
 	case e.ThreadWindow:
@@ -190,7 +190,7 @@ func (a *API) filters(req request, body []byte) ([]nostr.Filter, error) {
 	}
 	err = a.Queries.Validate(req.principal(), filters)
 	if fault.ReasonOf(err) == fault.Restricted {
-		err = asFrame(err)
+		err = withPrefix(err)
 	}
 	return filters, err
 }

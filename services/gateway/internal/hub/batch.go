@@ -5,105 +5,105 @@ import "github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 // Limits for coalescing frames into one buffer. Frames above maxCopiedFrame bytes share the event's
 // body instead of being copied.
 const (
-	flatLimit   = 4 << 10
-	pieceBytes  = 32 << 10
-	pieceFrames = 64
+	maxCopiedFrame     = 4 << 10
+	maxCoalescedBytes  = 32 << 10
+	maxCoalescedFrames = 64
 )
 
-// Run is a sequence of events for the same set of subscriptions. Delivering a batch to a
+// Batch is a sequence of events for the same set of subscriptions. Delivering a batch to a
 // subscription costs little more than delivering one event. It is not safe for concurrent use.
-type Run struct {
-	events []*Event
-	oldest uint64
-	state  bool
+type Batch struct {
+	events          []*Event
+	minXID          uint64
+	hasChannelState bool
 
-	lastID string
-	last   []wsframe.Frame // cached result of Frames for lastID
-	known  map[string]*shared
+	lastID  string
+	last    []wsframe.Frame // cached result of Frames for lastID
+	bySubID map[string]*sharedFrames
 }
 
-// shared holds the frames for one subscription ID. They are coalesced when a second recipient uses
-// the same ID.
-type shared struct {
-	frames []wsframe.Frame
-	joined bool
+// sharedFrames holds the frames for one subscription ID. They are coalesced when a second recipient
+// uses the same ID.
+type sharedFrames struct {
+	frames    []wsframe.Frame
+	coalesced bool
 }
 
-// NewRun returns a batch of the given events.
-func NewRun(events ...*Event) *Run {
-	r := &Run{}
+// NewBatch returns a batch of the given events.
+func NewBatch(events ...*Event) *Batch {
+	b := &Batch{}
 	for _, ev := range events {
-		r.Add(ev)
+		b.Add(ev)
 	}
-	return r
+	return b
 }
 
 // Add appends an event. It must not be called after Frames.
-func (r *Run) Add(ev *Event) {
-	r.events = append(r.events, ev)
-	if xid := ev.Header.GetCommitXid(); xid != 0 && (r.oldest == 0 || xid < r.oldest) {
-		r.oldest = xid
+func (b *Batch) Add(ev *Event) {
+	b.events = append(b.events, ev)
+	if xid := ev.Header.GetCommitXid(); xid != 0 && (b.minXID == 0 || xid < b.minXID) {
+		b.minXID = xid
 	}
-	r.state = r.state || IsChannelState(ev.Header.GetKind())
+	b.hasChannelState = b.hasChannelState || IsChannelState(ev.Header.GetKind())
 }
 
 // Events returns the events in order. The caller must not modify the slice.
-func (r *Run) Events() []*Event { return r.events }
+func (b *Batch) Events() []*Event { return b.events }
 
-// Oldest returns the lowest commit transaction ID in the batch, or 0 if all events are ephemeral.
-func (r *Run) Oldest() uint64 { return r.oldest }
+// MinXID returns the lowest commit transaction ID in the batch, or 0 if all events are ephemeral.
+func (b *Batch) MinXID() uint64 { return b.minXID }
 
 // HasChannelState reports whether IsChannelState is true for any event.
-func (r *Run) HasChannelState() bool { return r.state }
+func (b *Batch) HasChannelState() bool { return b.hasChannelState }
 
 // Frames returns the batch's EVENT frames for subID. prefix must be Prefix(subID). The result is
 // cached per ID and must not be modified.
-func (r *Run) Frames(subID string, prefix []byte) []wsframe.Frame {
-	if r.last != nil && subID == r.lastID {
-		return r.last
+func (b *Batch) Frames(subID string, prefix []byte) []wsframe.Frame {
+	if b.last != nil && subID == b.lastID {
+		return b.last
 	}
-	s := r.known[subID]
+	s := b.bySubID[subID]
 	switch {
 	case s == nil:
-		if r.known == nil {
-			r.known = make(map[string]*shared)
+		if b.bySubID == nil {
+			b.bySubID = make(map[string]*sharedFrames)
 		}
-		s = &shared{frames: make([]wsframe.Frame, len(r.events))}
-		for i, ev := range r.events {
-			s.frames[i] = ev.Fresh(prefix)
+		s = &sharedFrames{frames: make([]wsframe.Frame, len(b.events))}
+		for i, ev := range b.events {
+			s.frames[i] = ev.Frame(prefix)
 		}
-		r.known[subID] = s
+		b.bySubID[subID] = s
 		return s.frames
-	case !s.joined:
-		s.frames, s.joined = r.join(prefix, s.frames), true
+	case !s.coalesced:
+		s.frames, s.coalesced = b.coalesce(prefix, s.frames), true
 	}
-	r.lastID, r.last = subID, s.frames
+	b.lastID, b.last = subID, s.frames
 	return s.frames
 }
 
-// join copies consecutive small frames into shared buffers. single has one frame per event.
-func (r *Run) join(prefix []byte, single []wsframe.Frame) []wsframe.Frame {
-	joined := make([]wsframe.Frame, 0, 1+len(single)/8)
+// coalesce copies consecutive small frames into shared buffers. single has one frame per event.
+func (b *Batch) coalesce(prefix []byte, single []wsframe.Frame) []wsframe.Frame {
+	coalesced := make([]wsframe.Frame, 0, 1+len(single)/8)
 	for i := 0; i < len(single); {
 		end, size := i, 0
-		for ; end < len(single) && end-i < pieceFrames; end++ {
+		for ; end < len(single) && end-i < maxCoalescedFrames; end++ {
 			n := single[end].Size()
-			if n > flatLimit || size+n > pieceBytes {
+			if n > maxCopiedFrame || size+n > maxCoalescedBytes {
 				break
 			}
 			size += n
 		}
 		if end == i {
-			joined = append(joined, single[i])
+			coalesced = append(coalesced, single[i])
 			i++
 			continue
 		}
-		piece := make([]byte, 0, size)
-		for _, ev := range r.events[i:end] {
-			piece = wsframe.AppendText(piece, prefix, ev.body)
+		buf := make([]byte, 0, size)
+		for _, ev := range b.events[i:end] {
+			buf = wsframe.AppendText(buf, prefix, ev.body)
 		}
-		joined = append(joined, wsframe.Frame{Head: piece, More: end - i - 1})
+		coalesced = append(coalesced, wsframe.Frame{Head: buf, More: end - i - 1})
 		i = end
 	}
-	return joined
+	return coalesced
 }

@@ -25,19 +25,19 @@ import (
 
 // recipient is a subscribed loopback connection whose client discards everything it reads.
 type recipient struct {
-	conn   *conn.Conn
-	id     string
-	prefix []byte
-	room   chan struct{}
-	begun  chan struct{} // closed when the client's first message arrives
+	conn     *conn.Conn
+	id       string
+	prefix   []byte
+	writable chan struct{}
+	ready    chan struct{} // closed when the client's first message arrives
 }
 
-func (r *recipient) Message(bool, []byte)            { close(r.begun) }
-func (r *recipient) TooBig([]byte) func([]byte) bool { return nil }
-func (r *recipient) Settle()                         {}
-func (r *recipient) Room() {
+func (r *recipient) OnMessage(bool, []byte)            { close(r.ready) }
+func (r *recipient) OnTooBig([]byte) func([]byte) bool { return nil }
+func (r *recipient) AwaitReplies()                     {}
+func (r *recipient) OnWritable() {
 	select {
-	case r.room <- struct{}{}:
+	case r.writable <- struct{}{}:
 	default:
 	}
 }
@@ -56,9 +56,9 @@ func (h hijacked) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 func BenchmarkBroadcast(b *testing.B) {
 	for _, n := range []int{1, 100, 1000} {
 		for _, ids := range []string{"shared ID", "distinct IDs"} {
-			for _, run := range []int{1, 8, 64} {
-				b.Run(fmt.Sprintf("%d connections/%s/batches of %d", n, ids, run), func(b *testing.B) {
-					broadcast(b, n, run, ids == "distinct IDs")
+			for _, batch := range []int{1, 8, 64} {
+				b.Run(fmt.Sprintf("%d connections/%s/batches of %d", n, ids, batch), func(b *testing.B) {
+					broadcast(b, n, batch, ids == "distinct IDs")
 				})
 			}
 		}
@@ -82,7 +82,7 @@ func broadcast(b *testing.B, n, length int, ownIDs bool) {
 			_, _ = io.CopyBuffer(struct{ io.Writer }{read}, struct{ io.Reader }{client}, make([]byte, 64<<10))
 		})
 		defer client.Close()
-		r := &recipient{id: "sub", room: make(chan struct{}, 1), begun: make(chan struct{})}
+		r := &recipient{id: "sub", writable: make(chan struct{}, 1), ready: make(chan struct{})}
 		if ownIDs {
 			r.id = "sub" + strconv.Itoa(i)
 		}
@@ -92,7 +92,7 @@ func broadcast(b *testing.B, n, length int, ownIDs bool) {
 		r.conn.Start(r, wg.Done)
 		_, err = client.Write([]byte{0x81, 0x80, 0, 0, 0, 0})
 		require.NoError(b, err)
-		<-r.begun
+		<-r.ready
 		all = append(all, r)
 	}
 	env := &commonv1.Envelope{Raw: []byte(`{"content":"` + strings.Repeat("x", 486) + `"}`)}
@@ -100,16 +100,16 @@ func broadcast(b *testing.B, n, length int, ownIDs bool) {
 	want := int64(0)
 	b.ReportAllocs()
 	for b.Loop() {
-		run := hub.NewRun()
+		batch := hub.NewBatch()
 		for range length {
-			run.Add(hub.NewEvent(env))
+			batch.Add(hub.NewEvent(env))
 		}
 		for _, r := range all {
-			for _, f := range run.Frames(r.id, r.prefix) {
+			for _, f := range batch.Frames(r.id, r.prefix) {
 				want += int64(f.Size())
-				for !r.conn.Event(f) {
-					r.conn.WantRoom()
-					<-r.room
+				for !r.conn.SendEvents(f) {
+					r.conn.NotifyWritable()
+					<-r.writable
 				}
 			}
 		}

@@ -11,7 +11,7 @@ import (
 type Member interface {
 	// Restart closes the connection with status 1012 once its in-flight requests have been answered,
 	// or at the deadline if that is not zero. It does not block.
-	Restart(by time.Time)
+	Restart(deadline time.Time)
 	// Kill closes the connection immediately.
 	Kill()
 }
@@ -131,7 +131,7 @@ const minPause = 50 * time.Millisecond
 // Drain refuses new connections and restarts the open ones in random order, spread over window to
 // avoid a reconnect storm. It returns when all have closed or ctx is done. deadline is passed to
 // Member.Restart.
-func (c *Conns) Drain(ctx context.Context, window time.Duration, by time.Time) {
+func (c *Conns) Drain(ctx context.Context, window time.Duration, deadline time.Time) {
 	c.Refuse()
 	all := c.Members()
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) //nolint:gosec // not security sensitive
@@ -149,7 +149,7 @@ func (c *Conns) Drain(ctx context.Context, window time.Duration, by time.Time) {
 				return
 			}
 		}
-		m.Restart(by)
+		m.Restart(deadline)
 	}
 	select {
 	case <-c.empty:

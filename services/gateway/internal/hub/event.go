@@ -26,8 +26,8 @@ func (e *Event) Size() int { return len(e.body) }
 // Raw returns the event's JSON. The caller must not modify it.
 func (e *Event) Raw() []byte { return e.body[:len(e.body)-1] }
 
-// Fresh returns the event's frame for the subscription with the given Prefix.
-func (e *Event) Fresh(prefix []byte) wsframe.Frame { return wsframe.Text(prefix, e.body) }
+// Frame returns the event's frame for the subscription with the given Prefix.
+func (e *Event) Frame(prefix []byte) wsframe.Frame { return wsframe.Text(prefix, e.body) }
 
 // Body returns the part of an EVENT frame that does not depend on the subscription: the raw event
 // and the closing bracket.

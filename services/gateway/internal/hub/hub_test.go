@@ -65,20 +65,20 @@ func TestBatch_SharedFramesMatchIndividualFrames(t *testing.T) {
 		"with a large one": {10, 100_000, 20}, "many": many,
 	} {
 		t.Run(name, func(t *testing.T) {
-			run, want := hub.NewRun(), map[string]string{}
+			batch, want := hub.NewBatch(), map[string]string{}
 			ids := []string{"a", "b", `q"uote`}
 			for _, size := range sizes {
 				ev, raw := event(size)
-				run.Add(ev)
+				batch.Add(ev)
 				for _, id := range ids {
 					want[id] += bytesOf(hub.Stored(hub.Prefix(id), raw))
 				}
 			}
-			require.Len(t, run.Events(), len(sizes))
+			require.Len(t, batch.Events(), len(sizes))
 			for _, id := range []string{"a", "b", "a", "a", "b", `q"uote`, "a"} {
 				var got strings.Builder
 				count := 0
-				for _, f := range run.Frames(id, hub.Prefix(id)) {
+				for _, f := range batch.Frames(id, hub.Prefix(id)) {
 					require.True(t, f.Count() == 1 || f.Size() <= 32<<10)
 					require.LessOrEqual(t, f.Count(), 64)
 					got.WriteString(bytesOf(f))
@@ -87,35 +87,35 @@ func TestBatch_SharedFramesMatchIndividualFrames(t *testing.T) {
 				require.Equal(t, want[id], got.String())
 				require.Equal(t, len(sizes), count)
 			}
-			one, two := run.Frames("a", hub.Prefix("a")), run.Frames("a", hub.Prefix("a"))
+			one, two := batch.Frames("a", hub.Prefix("a")), batch.Frames("a", hub.Prefix("a"))
 			require.Same(t, &one[0].Head[0], &two[0].Head[0], "equal subscription IDs must share frames")
-			other := run.Frames("never seen", hub.Prefix("never seen"))
-			require.Same(t, &run.Events()[0].Fresh(nil).Body[0], &other[0].Body[0], "the event's bytes are not copied")
+			other := batch.Frames("never seen", hub.Prefix("never seen"))
+			require.Same(t, &batch.Events()[0].Frame(nil).Body[0], &other[0].Body[0], "the event's bytes are not copied")
 		})
 	}
 	require.JSONEq(t, `["EVENT","s",{"id":1}]`, string(hub.Stored(hub.Prefix("s"), []byte(`{"id":1}`)).Head[2:]))
 }
 
 func TestBatch_MinXID(t *testing.T) {
-	run := hub.NewRun()
-	for _, step := range []struct{ xid, oldest uint64 }{{0, 0}, {7, 7}, {9, 7}, {0, 7}, {5, 5}} {
-		run.Add(hub.NewEvent(&commonv1.Envelope{Header: &commonv1.Header{CommitXid: step.xid}, Raw: []byte("{}")}))
-		require.Equal(t, step.oldest, run.Oldest())
+	batch := hub.NewBatch()
+	for _, step := range []struct{ xid, minXID uint64 }{{0, 0}, {7, 7}, {9, 7}, {0, 7}, {5, 5}} {
+		batch.Add(hub.NewEvent(&commonv1.Envelope{Header: &commonv1.Header{CommitXid: step.xid}, Raw: []byte("{}")}))
+		require.Equal(t, step.minXID, batch.MinXID())
 	}
 }
 
 // member is a fake connection that closes a fixed time after Restart.
 type member struct {
-	conns *hub.Conns
-	slow  time.Duration
-	told  time.Time
-	wg    *sync.WaitGroup
+	conns       *hub.Conns
+	closeDelay  time.Duration
+	restartedAt time.Time
+	wg          *sync.WaitGroup
 }
 
 func (m *member) Restart(time.Time) {
-	m.told = time.Now()
+	m.restartedAt = time.Now()
 	m.wg.Go(func() {
-		timer := time.NewTimer(m.slow)
+		timer := time.NewTimer(m.closeDelay)
 		<-timer.C
 		m.conns.Leave(m)
 		m.conns.Release()
@@ -128,7 +128,7 @@ func fill(t *testing.T, c *hub.Conns, n int, wg *sync.WaitGroup) []*member {
 	var all []*member
 	for range n {
 		require.Equal(t, hub.Admitted, c.Reserve())
-		m := &member{conns: c, slow: time.Second, wg: wg}
+		m := &member{conns: c, closeDelay: time.Second, wg: wg}
 		require.True(t, c.Join(m))
 		all = append(all, m)
 	}
@@ -160,12 +160,12 @@ func TestDrain_SpreadsRestartsOverWindow(t *testing.T) {
 		c := hub.NewConns(0)
 		var wg sync.WaitGroup
 		all := fill(t, c, 1000, &wg)
-		began := time.Now()
+		start := time.Now()
 		c.Drain(t.Context(), 20*time.Second, time.Time{})
 		require.Equal(t, hub.Draining, c.Reserve())
 		perSecond := make(map[int]int)
 		for _, m := range all {
-			perSecond[int(m.told.Sub(began)/time.Second)]++
+			perSecond[int(m.restartedAt.Sub(start)/time.Second)]++
 		}
 		require.LessOrEqual(t, len(perSecond), 21)
 		for s, n := range perSecond {
@@ -184,9 +184,9 @@ func TestDrain_StopsWhenContextIsDone(t *testing.T) {
 		fill(t, c, 100, &wg)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		began := time.Now()
+		start := time.Now()
 		c.Drain(ctx, time.Minute, time.Time{})
-		require.Equal(t, 2*time.Second, time.Since(began))
+		require.Equal(t, 2*time.Second, time.Since(start))
 		wg.Wait()
 	})
 }

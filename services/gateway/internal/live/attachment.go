@@ -18,7 +18,7 @@ type Target interface {
 	// Attached is called once. Every event committed after that will be delivered.
 	Attached()
 	// Deliver receives events. Calls for one attachment never overlap.
-	Deliver(run *hub.Run)
+	Deliver(batch *hub.Batch)
 	// Lost ends the attachment. The reason is fault.Invalid if the node rejected it, or fault.Blocked
 	// if the principal lost access to the channel. Any other reason means that events may have been
 	// missed.
@@ -44,24 +44,24 @@ type Attachment struct {
 	packed    []byte
 	partition uint32
 	// Set once by the loop, before the first binding.
-	topic  *topic
-	number uint64 // selects the node when the topic is spread
+	topic *topic
+	seq   uint64 // selects the node when the topic is spread
 
 	// Guarded by mu.
-	mu   sync.Mutex
-	last cursor     // all matching events up to here have been delivered
-	ends []position // last gap-free position in each recently lost epoch
-	gone bool
+	mu        sync.Mutex
+	last      cursor     // all matching events up to here have been delivered
+	epochEnds []position // last gap-free position in each recently lost epoch
+	detached  bool
 
 	// Owned by the loop.
-	known    bool      // present in loopState
-	served   bool      // Target.Attached has been called
-	cur      *seat     // may be unconfirmed
-	next     *seat     // migration target
-	trouble  time.Time // zero while attached
-	holdOff  time.Time // end of the current backoff
-	avoid    *link     // excluded until retryAt
-	attempts int       // consecutive overload rejections
+	registered   bool      // present in loopState
+	everAttached bool      // Target.Attached has been called
+	cur          *binding  // may be unconfirmed
+	next         *binding  // migration target
+	waitingSince time.Time // zero while attached
+	retryAt      time.Time // end of the current backoff
+	avoid        *link     // excluded until retryAt
+	attempts     int       // consecutive overload rejections
 }
 
 // packBytes is the maximum encoded size of packed filters. Larger filters consist mostly of values
@@ -89,21 +89,21 @@ func (a *Attachment) command() *fanoutv1.Subscribe {
 	return cmd
 }
 
-// seat is an attachment's registration on one link. Only the loop creates bindings.
-type seat struct {
+// binding is an attachment's registration on one link. Only the loop creates bindings.
+type binding struct {
 	att     *Attachment
 	link    *link
 	handle  uint64
 	resumed bool // Subscribe had resume_after
 
 	// Guarded by att.mu.
-	attached bool   // the node has confirmed the binding and still serves it
-	answered uint64 // the link's item count at the confirmation
+	attached    bool   // the node has confirmed the binding and still serves it
+	confirmedAt uint64 // the link's item count at the confirmation
 }
 
 // deliver passes the events of r that a has not yet received to its Target and returns their
 // number. batch holds all of r's events.
-func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
+func (a *Attachment) deliver(r *pendingBatch, batch *hub.Batch) (fresh int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	at := r.positions
@@ -111,81 +111,81 @@ func (a *Attachment) deliver(r *run, whole *hub.Run) (fresh int) {
 	for known < len(at) && at[known].compare(a.last[r.stream]) <= 0 {
 		known++
 	}
-	if a.gone || known == len(at) || (r.stream == events && !a.enter(r.at.epoch, r.recovered)) {
+	if a.detached || known == len(at) || (r.stream == events && !a.enterEpochLocked(r.at.epoch, r.recovered)) {
 		return 0
 	}
 	a.last[r.stream] = at[len(at)-1]
-	if slices.ContainsFunc(r.earlier, a.hasHad) {
+	if slices.ContainsFunc(r.earlier, a.receivedLocked) {
 		return 0
 	}
 	if known > 0 {
-		whole = hub.NewRun(whole.Events()[known:]...)
+		batch = hub.NewBatch(batch.Events()[known:]...)
 	}
-	a.spec.Target.Deliver(whole)
+	a.spec.Target.Deliver(batch)
 	return len(at) - known
 }
 
-// enter must be called before the committed position advances within or into epoch. Events
-// recovered from Postgres can have gaps, so it records where gap-free delivery ended. It returns
-// false for late stream events of an epoch that has ended; recovery or the next epoch delivers
-// those.
-func (a *Attachment) enter(epoch uint64, recovered bool) bool {
+// enterEpochLocked must be called before the committed position advances within or into epoch.
+// Events recovered from Postgres can have gaps, so it records where gap-free delivery ended. It
+// returns false for late stream events of an epoch that has ended; recovery or the next epoch
+// delivers those.
+func (a *Attachment) enterEpochLocked(epoch uint64, recovered bool) bool {
 	if recovered || epoch > a.last[events].epoch {
-		a.noteEnd(a.last[events])
+		a.recordEndLocked(a.last[events])
 	}
 	if recovered {
-		a.noteEnd(position{epoch: epoch}) // an epoch that was skipped entirely ends at its start
+		a.recordEndLocked(position{epoch: epoch}) // an epoch that was skipped entirely ends at its start
 	}
-	return recovered || !a.hasHad(position{epoch: epoch})
+	return recovered || !a.receivedLocked(position{epoch: epoch})
 }
 
-// noteEnd records p as the end of its epoch, unless that epoch already has one.
-func (a *Attachment) noteEnd(p position) {
-	if !a.hasHad(position{epoch: p.epoch}) {
-		a.ends = append(a.ends[max(len(a.ends)+1-rememberedEpochs, 0):], p)
+// recordEndLocked records p as the end of its epoch, unless that epoch already has one.
+func (a *Attachment) recordEndLocked(p position) {
+	if !a.receivedLocked(position{epoch: p.epoch}) {
+		a.epochEnds = append(a.epochEnds[max(len(a.epochEnds)+1-maxLostEpochs, 0):], p)
 	}
 }
 
-// hasHad reports whether p's epoch was lost after a had reached p.
-func (a *Attachment) hasHad(p position) bool {
-	return slices.ContainsFunc(a.ends, func(end position) bool { return p.epoch == end.epoch && p.compare(end) <= 0 })
+// receivedLocked reports whether p's epoch was lost after a had reached p.
+func (a *Attachment) receivedLocked(p position) bool {
+	return slices.ContainsFunc(a.epochEnds, func(end position) bool { return p.epoch == end.epoch && p.compare(end) <= 0 })
 }
 
 // confirm records the node's Attached response.
-func (s *seat) confirm(from cursor, items uint64) {
-	a := s.att
+func (b *binding) confirm(from cursor, items uint64) {
+	a := b.att
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s.attached, s.answered = true, items
-	if !s.resumed {
+	b.attached, b.confirmedAt = true, items
+	if !b.resumed {
 		a.last.raise(from) // a resumed binding must replay up to there first
 	}
 }
 
-// settle advances the attachment's resume position to the link's progress, if the binding is
+// syncPosition advances the attachment's resume position to the link's progress, if the binding is
 // confirmed and has finished its replay.
-func (s *seat) settle() {
-	done, watermark := s.link.progress(s.att.partition)
-	a := s.att
+func (b *binding) syncPosition() {
+	done, watermark := b.link.progress(b.att.partition)
+	a := b.att
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if s.attached && (!s.resumed || watermark > s.answered) {
-		if !a.enter(done[events].epoch, false) {
+	if b.attached && (!b.resumed || watermark > b.confirmedAt) {
+		if !a.enterEpochLocked(done[events].epoch, false) {
 			done[events] = position{}
 		}
 		a.last.raise(done)
 	}
 }
 
-// vacate marks the binding as dropped by its node, which disables syncPosition.
-func (s *seat) vacate() {
-	s.att.mu.Lock()
-	defer s.att.mu.Unlock()
-	s.attached = false
+// unconfirm marks the binding as dropped by its node, which disables syncPosition.
+func (b *binding) unconfirm() {
+	b.att.mu.Lock()
+	defer b.att.mu.Unlock()
+	b.attached = false
 }
 
 func (a *Attachment) end() {
 	a.mu.Lock()
-	a.gone = true
+	a.detached = true
 	a.mu.Unlock()
 }

@@ -10,18 +10,18 @@ const maxBacklog = 1 << 14
 
 // backlog counts the queued operations of the event loop and the queued commands of all links.
 type backlog struct {
-	mu    sync.Mutex
-	n     int
-	eased chan struct{} // closed when n falls to maxBacklog/2; nil if there are no waiters
+	mu   sync.Mutex
+	n    int
+	wake chan struct{} // closed when n falls to maxBacklog/2; nil if there are no waiters
 }
 
 func (b *backlog) add(n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.n += n
-	if b.eased != nil && b.n <= maxBacklog/2 {
-		close(b.eased)
-		b.eased = nil
+	if b.wake != nil && b.n <= maxBacklog/2 {
+		close(b.wake)
+		b.wake = nil
 	}
 }
 
@@ -33,13 +33,13 @@ func (b *backlog) await(ctx context.Context) error {
 			b.mu.Unlock()
 			return nil
 		}
-		if b.eased == nil {
-			b.eased = make(chan struct{})
+		if b.wake == nil {
+			b.wake = make(chan struct{})
 		}
-		eased := b.eased
+		wake := b.wake
 		b.mu.Unlock()
 		select {
-		case <-eased:
+		case <-wake:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

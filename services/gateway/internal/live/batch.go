@@ -16,91 +16,91 @@ type origin struct {
 	recovered bool // read from Postgres after the stream was lost
 }
 
-// run collects consecutive deliveries that have the same origin, epoch and handles. It is flushed
-// at the end of every message, so batching adds no latency.
-type run struct {
+// pendingBatch collects consecutive deliveries that have the same origin, epoch and handles. It is
+// flushed at the end of every message, so batching adds no latency.
+type pendingBatch struct {
 	origin
-	handles   []uint64
-	positions []position // of the events, ascending
-	events    []*hub.Event
-	at        position   // of the last delivery, including duplicates
-	earlier   []position // the event's positions in lost epochs; if set, the batch has one event
-	repeats   int64      // skipped deliveries, counted per handle
-	items     int64      // deliveries
+	handles    []uint64
+	positions  []position // of the events, ascending
+	events     []*hub.Event
+	at         position   // of the last delivery, including duplicates
+	earlier    []position // the event's positions in lost epochs; if set, the batch has one event
+	duplicates int64      // skipped deliveries, counted per handle
+	items      int64      // deliveries
 }
 
-// takes reports whether d can join the batch. Failpoint builds do not batch because failpoints act
-// on single events.
-func (r *run) takes(d *fanoutv1.Delivery, from origin, at position) bool {
+// accepts reports whether d can join the batch. Failpoint builds do not batch because failpoints
+// act on single events.
+func (r *pendingBatch) accepts(d *fanoutv1.Delivery, from origin, at position) bool {
 	return r.items > 0 && !failpoint.Enabled && r.origin == from && r.earlier == nil && at.epoch == r.at.epoch &&
 		at.compare(r.at) > 0 && slices.Equal(r.handles, d.GetHandles())
 }
 
-// gather adds d to the pending batch, flushing that first if d cannot join it.
-func (l *link) gather(lv *Live, d *fanoutv1.Delivery) {
+// collect adds d to the pending batch, flushing that first if d cannot join it.
+func (l *link) collect(lv *Live, d *fanoutv1.Delivery) {
 	stream, ok := streamIndex(d.GetStream())
 	if !ok || d.GetEnvelope() == nil {
 		return // a stream that only newer versions know
 	}
 	at := positionOf(d.GetPosition())
-	r := &l.run
+	r := &l.pending
 	from := origin{partition: d.GetPartition(), stream: stream, recovered: d.GetRecovered()}
-	repeat, earlier := lv.repeats.note(from, d.GetEnvelope().GetHeader(), at)
-	if earlier != nil || !r.takes(d, from, at) {
-		l.deliver(lv)
+	duplicate, earlier := lv.dedup.record(from, d.GetEnvelope().GetHeader(), at)
+	if earlier != nil || !r.accepts(d, from, at) {
+		l.flush(lv)
 		r.origin, r.handles, r.earlier = from, d.GetHandles(), earlier
 	}
 	r.at = at
 	r.items++
-	if repeat {
-		r.repeats += int64(len(r.handles))
+	if duplicate {
+		r.duplicates += int64(len(r.handles))
 		return
 	}
 	r.positions = append(r.positions, at)
 	r.events = append(r.events, hub.NewEvent(d.GetEnvelope()))
 }
 
-// deliver delivers the pending batch, if any.
-func (l *link) deliver(lv *Live) {
-	r := l.run
+// flush delivers the pending batch, if any.
+func (l *link) flush(lv *Live) {
+	r := l.pending
 	if r.items == 0 {
 		return
 	}
-	var of *topic
+	var loaded *topic
 	var fresh int64
-	stale := r.repeats
+	duplicates := r.duplicates
 	if len(r.events) > 0 {
-		whole := hub.NewRun(r.events...)
+		batch := hub.NewBatch(r.events...)
 		for _, handle := range r.handles {
-			s, ok := lv.seats.Get(handle)
-			if !ok || s.link != l {
+			b, ok := lv.bindings.Get(handle)
+			if !ok || b.link != l {
 				continue // already unsubscribed
 			}
 			if failpoint.Enabled && failpoint.Drops(r.events[0].Raw()) {
 				continue
 			}
-			n := s.att.deliver(&r, whole)
+			n := b.att.deliver(&r, batch)
 			if n > 0 {
-				of = s.att.topic
+				loaded = b.att.topic
 			}
 			fresh += int64(n)
-			stale += int64(len(r.events) - n)
+			duplicates += int64(len(r.events) - n)
 			if failpoint.Enabled && n > 0 && failpoint.Duplicates(r.events[0].Raw()) {
-				s.att.spec.Target.Deliver(whole)
+				b.att.spec.Target.Deliver(batch)
 			}
 			if failpoint.Enabled && n > 0 && failpoint.Closes(r.events[0].Raw()) {
-				lv.tell(op{kind: opLost, seat: s, reason: fault.NotFound})
+				lv.post(op{kind: opLost, binding: b, reason: fault.NotFound})
 			}
 		}
 	}
-	if of != nil {
-		of.delivered.Add(fresh) // approximate for channel state, which has two topics
+	if loaded != nil {
+		loaded.delivered.Add(fresh) // approximate for channel state, which has two topics
 	}
 	var to cursor
 	if !r.recovered { // recovered events can have gaps, so they are not progress
 		to[r.stream] = r.at
 	}
 	l.advance(r.partition, to, 0)
-	lv.m.Delivery(r.items, fresh, stale)
-	l.run = run{positions: r.positions[:0]}
+	lv.metrics.Delivery(r.items, fresh, duplicates)
+	l.pending = pendingBatch{positions: r.positions[:0]}
 }

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// rememberedEvents is the cache size per partition and source. It must cover the last few commits
+	// dedupEvents is the cache size per partition and source. It must cover the last few commits
 	// before an ingest replica crashes or a stream is lost.
-	rememberedEvents = 4096
-	// rememberedEpochs is the number of lost epochs that are tracked.
-	rememberedEpochs = 3
+	dedupEvents = 4096
+	// maxLostEpochs is the number of lost epochs that are tracked.
+	maxLostEpochs = 3
 )
 
 // eventKey identifies a delivery. dueAt distinguishes a reminder's second delivery, when it is due,
@@ -25,84 +25,84 @@ type eventKey struct {
 	dueAt     int64
 }
 
-// repeats records the first position of each partition's recent events. It is safe for concurrent
-// use.
+// dedupCache records the first position of each partition's recent events. It is safe for
+// concurrent use.
 //
 // A stream can contain an event twice: after a gateway resubmits an ephemeral event, after the
 // outbox republishes beyond JetStream's deduplication window, or after a lost stream is recreated.
 // Fan-out nodes drop duplicates too, but a node that took over between the copies has seen only the
 // second.
-type repeats struct {
+type dedupCache struct {
 	// Keys are stored as 64-bit hashes. The random seed prevents deliberate collisions.
 	seed       maphash.Seed
-	partitions []partitionRepeats
+	partitions []partitionDedup
 }
 
-type partitionRepeats struct {
+type partitionDedup struct {
 	mu        sync.Mutex
-	ephemeral memory
-	committed []*memory // oldest first
+	ephemeral sourceCache
+	committed []*sourceCache // oldest first
 }
 
-// memory holds the recent events of one epoch, from either the stream or recovery.
-type memory struct {
+// sourceCache holds the recent events of one epoch, from either the stream or recovery.
+type sourceCache struct {
 	epoch     uint64
 	recovered bool
 
 	first *recent.Map[uint64, position] // allocated on first use
 }
 
-func newRepeats(partitions uint32) repeats {
-	return repeats{seed: maphash.MakeSeed(), partitions: make([]partitionRepeats, partitions)}
+func newDedupCache(partitions uint32) dedupCache {
+	return dedupCache{seed: maphash.MakeSeed(), partitions: make([]partitionDedup, partitions)}
 }
 
-// note records a delivery at p and reports whether it is a duplicate for all attachments. The copy
-// with the lowest position never is, even if a replay delivers it last.
+// record records a delivery at p and reports whether it is a duplicate for all attachments. The
+// copy with the lowest position never is, even if a replay delivers it last.
 //
 // earlier lists the event's positions in lost epochs. It is a duplicate only for attachments that
 // had reached one of them.
-func (r repeats) note(from origin, h *commonv1.Header, p position) (repeat bool, earlier []position) {
+func (r dedupCache) record(from origin, h *commonv1.Header, p position) (duplicate bool, earlier []position) {
 	if from.partition >= uint32(len(r.partitions)) || len(h.GetId()) != len(eventKey{}.id) {
 		return false, nil
 	}
 	key := maphash.Comparable(r.seed, eventKey{community: h.GetCommunity(), id: [32]byte(h.GetId()), dueAt: h.GetDueAt()})
-	of := &r.partitions[from.partition]
-	of.mu.Lock()
-	defer of.mu.Unlock()
+	part := &r.partitions[from.partition]
+	part.mu.Lock()
+	defer part.mu.Unlock()
 	if from.stream == ephemeral {
-		return of.ephemeral.isRepeat(key, p), nil
+		return part.ephemeral.isDuplicate(key, p), nil
 	}
-	own := of.source(p.epoch, from.recovered)
-	repeat = own.isRepeat(key, p)
-	for _, m := range of.committed {
+	own := part.source(p.epoch, from.recovered)
+	duplicate = own.isDuplicate(key, p)
+	for _, m := range part.committed {
 		if m == own {
 			continue
 		}
 		if first, known := m.first.Get(key); known && first.compare(p) < 0 {
-			repeat, earlier = repeat || m.recovered, append(earlier, first)
+			duplicate, earlier = duplicate || m.recovered, append(earlier, first)
 		}
 	}
-	return repeat, earlier
+	return duplicate, earlier
 }
 
 // source returns or creates a cache for committed events. The caller holds mu.
-func (r *partitionRepeats) source(epoch uint64, recovered bool) *memory {
+func (r *partitionDedup) source(epoch uint64, recovered bool) *sourceCache {
 	for _, m := range r.committed {
 		if m.epoch == epoch && m.recovered == recovered {
 			return m
 		}
 	}
-	if len(r.committed) > 2*rememberedEpochs {
+	if len(r.committed) > 2*maxLostEpochs {
 		r.committed = slices.Delete(r.committed, 0, 1)
 	}
-	m := &memory{epoch: epoch, recovered: recovered}
+	m := &sourceCache{epoch: epoch, recovered: recovered}
 	r.committed = append(r.committed, m)
 	return m
 }
 
-func (m *memory) isRepeat(key uint64, p position) bool {
+func (m *sourceCache) isDuplicate(key uint64, p position) bool {
 	if m.first == nil {
-		m.first = recent.New[uint64, position](rememberedEvents)
+		m.first = recent.New[uint64, position](dedupEvents)
 	}
 	if first, ok := m.first.Get(key); ok && p.compare(first) > 0 {
 		return true

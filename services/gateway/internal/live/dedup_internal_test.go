@@ -15,44 +15,44 @@ func header(community int64, n int) *commonv1.Header {
 	return &commonv1.Header{Community: community, Id: id}
 }
 
-func (r repeats) isRepeat(partition uint32, h *commonv1.Header, p position) bool {
-	repeat, _ := r.note(origin{partition: partition, stream: ephemeral}, h, p)
-	return repeat
+func (r dedupCache) isDuplicate(partition uint32, h *commonv1.Header, p position) bool {
+	duplicate, _ := r.record(origin{partition: partition, stream: ephemeral}, h, p)
+	return duplicate
 }
 
 func TestDedup_ReportsOnlyLaterCopies(t *testing.T) {
-	r := newRepeats(2)
+	r := newDedupCache(2)
 	at := func(sequence uint64, index uint32) position {
 		return position{epoch: 1, sequence: sequence, index: index}
 	}
-	require.False(t, r.isRepeat(0, header(1, 1), at(5, 3)))
-	require.False(t, r.isRepeat(0, header(1, 1), at(5, 3)), "same position")
-	require.True(t, r.isRepeat(0, header(1, 1), at(5, 4)))
-	require.False(t, r.isRepeat(0, header(1, 1), at(4, 9)), "earlier position")
-	require.True(t, r.isRepeat(0, header(1, 1), at(5, 3)))
-	require.True(t, r.isRepeat(0, header(1, 1), position{epoch: 2, sequence: 1}), "later epoch")
+	require.False(t, r.isDuplicate(0, header(1, 1), at(5, 3)))
+	require.False(t, r.isDuplicate(0, header(1, 1), at(5, 3)), "same position")
+	require.True(t, r.isDuplicate(0, header(1, 1), at(5, 4)))
+	require.False(t, r.isDuplicate(0, header(1, 1), at(4, 9)), "earlier position")
+	require.True(t, r.isDuplicate(0, header(1, 1), at(5, 3)))
+	require.True(t, r.isDuplicate(0, header(1, 1), position{epoch: 2, sequence: 1}), "later epoch")
 
 	due := header(1, 1)
 	due.DueAt = 7
-	require.False(t, r.isRepeat(0, due, at(6, 0)), "due reminder")
-	require.True(t, r.isRepeat(0, due, at(6, 1)))
-	require.False(t, r.isRepeat(0, header(2, 1), at(6, 0)), "different community")
-	require.False(t, r.isRepeat(1, header(1, 1), at(6, 0)), "different partition")
-	require.False(t, r.isRepeat(2, header(1, 1), at(6, 0)), "no such partition")
-	require.False(t, r.isRepeat(0, &commonv1.Header{}, at(6, 0)))
-	require.False(t, r.isRepeat(0, &commonv1.Header{}, at(7, 0)), "missing ID")
+	require.False(t, r.isDuplicate(0, due, at(6, 0)), "due reminder")
+	require.True(t, r.isDuplicate(0, due, at(6, 1)))
+	require.False(t, r.isDuplicate(0, header(2, 1), at(6, 0)), "different community")
+	require.False(t, r.isDuplicate(1, header(1, 1), at(6, 0)), "different partition")
+	require.False(t, r.isDuplicate(2, header(1, 1), at(6, 0)), "no such partition")
+	require.False(t, r.isDuplicate(0, &commonv1.Header{}, at(6, 0)))
+	require.False(t, r.isDuplicate(0, &commonv1.Header{}, at(7, 0)), "missing ID")
 }
 
 func TestDedup_IsBounded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := newRepeats(1)
-		n := rapid.IntRange(1, 3*rememberedEvents).Draw(t, "events")
+		r := newDedupCache(1)
+		n := rapid.IntRange(1, 3*dedupEvents).Draw(t, "events")
 		for i := range n {
-			require.False(t, r.isRepeat(0, header(1, i), position{epoch: 1, sequence: uint64(i)}))
+			require.False(t, r.isDuplicate(0, header(1, i), position{epoch: 1, sequence: uint64(i)}))
 		}
-		require.Equal(t, min(n, rememberedEvents), r.partitions[0].ephemeral.first.Len())
-		for i := max(0, n-rememberedEvents); i < n; i++ {
-			require.True(t, r.isRepeat(0, header(1, i), position{epoch: 1, sequence: uint64(n)}))
+		require.Equal(t, min(n, dedupEvents), r.partitions[0].ephemeral.first.Len())
+		for i := max(0, n-dedupEvents); i < n; i++ {
+			require.True(t, r.isDuplicate(0, header(1, i), position{epoch: 1, sequence: uint64(n)}))
 		}
 	})
 }

@@ -28,7 +28,7 @@ const (
 
 var (
 	errQueueFull = errors.New("command queue is full")
-	errSilent    = errors.New("heartbeat timeout")
+	errHeartbeat = errors.New("heartbeat timeout")
 	errDrained   = errors.New("node drained")
 )
 
@@ -42,16 +42,17 @@ type link struct {
 	backlog *backlog // shared by all links
 
 	// Owned by the loop.
-	seats   map[uint64]*seat
-	leaving bool // the node is shutting down
+	bindings map[uint64]*binding
+	leaving  bool // the node is shutting down
 
 	// Owned by the receiver.
-	run  run
-	mute bool // post opLinkUp when the first message arrives
-	away bool // last bus status posted to the loop
+	pending     pendingBatch
+	unannounced bool // post opLinkUp when the first message arrives
+	busDown     bool // last bus status posted to the loop
 
-	// heard is the time of the last message in Unix nanoseconds, or 0 before the first heartbeat.
-	heard atomic.Int64
+	// lastReceived is the time of the last message in Unix nanoseconds, or 0 before the first
+	// heartbeat.
+	lastReceived atomic.Int64
 
 	mu    sync.Mutex
 	ended bool
@@ -66,14 +67,14 @@ type progress struct {
 	watermark uint64 // item count at the last watermark
 }
 
-// command queues a command; it never blocks. Only the loop calls it.
-func (l *link) command(c *fanoutv1.Command) {
+// enqueue queues a command; it never blocks. Only the loop calls it.
+func (l *link) enqueue(c *fanoutv1.Command) {
 	l.mu.Lock()
 	if l.ended {
 		l.mu.Unlock()
 		return // opLinkDown is on its way
 	}
-	full := len(l.queue) >= maxQueued+2*len(l.seats)
+	full := len(l.queue) >= maxQueued+2*len(l.bindings)
 	if !full {
 		l.queue = append(l.queue, c)
 		l.backlog.add(1)
@@ -89,8 +90,8 @@ func (l *link) command(c *fanoutv1.Command) {
 	}
 }
 
-// take removes the next message's worth of commands. Only the sender calls it.
-func (l *link) take() []*fanoutv1.Command {
+// nextBatch removes the next message's worth of commands. Only the sender calls it.
+func (l *link) nextBatch() []*fanoutv1.Command {
 	l.mu.Lock()
 	next := l.queue[:min(len(l.queue), maxCommands)]
 	l.mu.Unlock()
@@ -155,9 +156,9 @@ func (l *link) advance(partition uint32, to cursor, watermark uint64) {
 	}
 }
 
-// standsAt moves a partition's progress back to at. It has an effect only if the stream was
+// rewind moves a partition's progress back to at. It has an effect only if the stream was
 // restored from a backup.
-func (l *link) standsAt(partition uint32, at cursor) {
+func (l *link) rewind(partition uint32, at cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p := l.parts[partition]; p != nil {
@@ -168,7 +169,7 @@ func (l *link) standsAt(partition uint32, at cursor) {
 // send sends commands until ctx ends.
 func (l *link) send(ctx context.Context) error {
 	for {
-		for batch := l.take(); len(batch) > 0; batch = l.take() {
+		for batch := l.nextBatch(); len(batch) > 0; batch = l.nextBatch() {
 			if err := l.rpc.Send(&fanoutv1.AttachRequest{Commands: batch}); err != nil {
 				<-ctx.Done() // Recv reports the actual error
 				return context.Cause(ctx)
@@ -189,72 +190,72 @@ func (l *link) receive(lv *Live) error {
 		if err != nil {
 			return err
 		}
-		if l.heard.Load() != 0 {
-			l.heard.Store(time.Now().UnixNano())
+		if l.lastReceived.Load() != 0 {
+			l.lastReceived.Store(time.Now().UnixNano())
 		}
-		if l.mute {
-			l.mute = false
-			lv.tell(op{kind: opLinkUp, link: l})
+		if l.unannounced {
+			l.unannounced = false
+			lv.post(op{kind: opLinkUp, link: l})
 		}
 		for _, item := range resp.GetItems() {
 			n := l.count()
 			if delivery := item.GetDelivery(); delivery != nil {
-				l.gather(lv, delivery)
+				l.collect(lv, delivery)
 				continue
 			}
-			l.deliver(lv) // earlier deliveries must take effect first
+			l.flush(lv) // earlier deliveries must take effect first
 			switch it := item.GetItem().(type) {
 			case *fanoutv1.Item_Attached:
-				l.attached(lv, it.Attached, n)
+				l.onAttached(lv, it.Attached, n)
 			case *fanoutv1.Item_Watermark:
 				l.advance(it.Watermark.GetPartition(), cursorOf(it.Watermark.GetCursor()), n)
 			case *fanoutv1.Item_Lost:
-				l.lost(lv, it.Lost)
+				l.onLost(lv, it.Lost)
 			case *fanoutv1.Item_Bus:
-				l.bus(lv, it.Bus.GetUnavailable())
+				l.onHeartbeat(lv, it.Bus.GetUnavailable())
 			}
 		}
-		l.deliver(lv)
+		l.flush(lv)
 	}
 }
 
-func (l *link) attached(lv *Live, a *fanoutv1.Attached, item uint64) {
-	s, ok := lv.seats.Get(a.GetHandle())
-	if !ok || s.link != l {
+func (l *link) onAttached(lv *Live, a *fanoutv1.Attached, item uint64) {
+	b, ok := lv.bindings.Get(a.GetHandle())
+	if !ok || b.link != l {
 		return
 	}
-	if a.GetPartition() != s.att.partition {
+	if a.GetPartition() != b.att.partition {
 		// The node is configured with a different partition count, so its positions are unusable.
-		lv.tell(op{kind: opLost, seat: s, reason: fault.Invalid})
+		lv.post(op{kind: opLost, binding: b, reason: fault.Invalid})
 		return
 	}
 	from := cursorOf(a.GetFrom())
-	if !s.resumed {
-		l.standsAt(a.GetPartition(), from)
+	if !b.resumed {
+		l.rewind(a.GetPartition(), from)
 	}
-	s.confirm(from, item)
-	lv.tell(op{kind: opAttached, seat: s})
+	b.confirm(from, item)
+	lv.post(op{kind: opAttached, binding: b})
 }
 
-// bus handles a heartbeat, which carries the state of the node's bus connection.
-func (l *link) bus(lv *Live, away bool) {
-	l.heard.Store(time.Now().UnixNano())
-	if away != l.away {
-		l.away = away
-		lv.tell(op{kind: opBus, link: l, away: away})
+// onHeartbeat handles a heartbeat, which carries the state of the node's bus connection.
+func (l *link) onHeartbeat(lv *Live, busDown bool) {
+	l.lastReceived.Store(time.Now().UnixNano())
+	if busDown != l.busDown {
+		l.busDown = busDown
+		lv.post(op{kind: opBus, link: l, busDown: busDown})
 	}
 }
 
-func (l *link) lost(lv *Live, lost *fanoutv1.Lost) {
+func (l *link) onLost(lv *Live, lost *fanoutv1.Lost) {
 	for _, handle := range lost.GetHandles() {
-		s, ok := lv.seats.Get(handle)
-		if !ok || s.link != l {
+		b, ok := lv.bindings.Get(handle)
+		if !ok || b.link != l {
 			continue
 		}
 		// Sync now: by the time the loop runs, the link may have advanced without this binding.
-		s.settle()
-		s.vacate()
-		lv.seats.Remove(handle)
-		lv.tell(op{kind: opLost, seat: s, reason: lost.GetReason(), message: lost.GetMessage()})
+		b.syncPosition()
+		b.unconfirm()
+		lv.bindings.Remove(handle)
+		lv.post(op{kind: opLost, binding: b, reason: lost.GetReason(), message: lost.GetMessage()})
 	}
 }

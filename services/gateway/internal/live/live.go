@@ -20,54 +20,54 @@ import (
 type Config struct {
 	// Partitions is the number of partitions of the cluster.
 	Partitions uint32
-	// Patience is how long an attachment may stay unattached before it is lost.
-	Patience time.Duration
-	// SettleTime is how long a node must be connected before attachments migrate to it.
-	SettleTime time.Duration
+	// AttachTimeout is how long an attachment may stay unattached before it is lost.
+	AttachTimeout time.Duration
+	// Warmup is how long a node must be connected before attachments migrate to it.
+	Warmup time.Duration
 	// Spread sets the thresholds for serving one topic from several nodes.
 	Spread Spread
 }
 
 // Live manages a gateway's attachments. It is safe for concurrent use.
 type Live struct {
-	cfg     Config
-	log     *slog.Logger
-	m       *metrics.Metrics
-	nodes   *rpc.Peers
-	seats   *hub.Registry[*seat]
-	repeats repeats
+	cfg      Config
+	log      *slog.Logger
+	metrics  *metrics.Metrics
+	nodes    *rpc.Peers
+	bindings *hub.Registry[*binding]
+	dedup    dedupCache
 
 	inbox   inbox
 	backlog backlog
-	book    book
+	state   loopState
 }
 
 // New returns a Live. Attachments are queued until Run is called.
 func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Live {
 	return &Live{
-		cfg: cfg, nodes: nodes, log: log, m: m,
-		seats: hub.NewRegistry[*seat](), repeats: newRepeats(cfg.Partitions),
+		cfg: cfg, nodes: nodes, log: log, metrics: m,
+		bindings: hub.NewRegistry[*binding](), dedup: newDedupCache(cfg.Partitions),
 		inbox: inbox{wake: make(chan struct{}, 1)},
-		book:  newBook(),
+		state: newLoopState(),
 	}
 }
 
-// Admit blocks while the event loop or a node has a large backlog, or until ctx is done. Call it
-// before Attach to slow down clients that subscribe faster than the nodes can keep up.
-func (lv *Live) Admit(ctx context.Context) error { return lv.backlog.await(ctx) }
+// WaitCapacity blocks while the event loop or a node has a large backlog, or until ctx is done.
+// Call it before Attach to slow down clients that subscribe faster than the nodes can keep up.
+func (lv *Live) WaitCapacity(ctx context.Context) error { return lv.backlog.await(ctx) }
 
 // Attach starts attaching spec without blocking. The result is a call to the Target's Attached or
 // Lost method.
 func (lv *Live) Attach(spec Spec) *Attachment {
 	a := &Attachment{spec: spec, partition: placement.Partition(spec.Community, spec.Channel, lv.cfg.Partitions)}
 	a.pack()
-	lv.tell(op{kind: opAttach, att: a})
+	lv.post(op{kind: opAttach, att: a})
 	return a
 }
 
 // Detach ends an attachment asynchronously, so the Target may still receive calls shortly
 // afterward. It never blocks and may be called from a Target's methods.
-func (lv *Live) Detach(a *Attachment) { lv.tell(op{kind: opDetach, att: a}) }
+func (lv *Live) Detach(a *Attachment) { lv.post(op{kind: opDetach, att: a}) }
 
 type opKind uint8
 
@@ -86,16 +86,16 @@ const (
 type op struct {
 	kind    opKind
 	att     *Attachment
-	seat    *seat
+	binding *binding
 	link    *link
 	reason  fault.Reason
 	message string
-	away    bool
+	busDown bool
 	done    chan struct{} // closed by the loop when it has handled opLinkDown
 }
 
-// inbox is the event loop's queue. It has no limit because posting must never block. Admit bounds
-// it indirectly.
+// inbox is the event loop's queue. It has no limit because posting must never block. WaitCapacity
+// bounds it indirectly.
 type inbox struct {
 	mu     sync.Mutex
 	closed bool
@@ -103,7 +103,7 @@ type inbox struct {
 	wake   chan struct{}
 }
 
-func (lv *Live) tell(o op) {
+func (lv *Live) post(o op) {
 	in := &lv.inbox
 	in.mu.Lock()
 	if in.closed {
@@ -163,19 +163,19 @@ func (lv *Live) Run(ctx context.Context) {
 				lv.backlog.add(-1)
 			}
 		case now := <-ticker.C:
-			lv.endSilent(now)
+			lv.checkHeartbeats(now)
 			lv.onTick(ctx, now)
 		}
-		lv.move(ctx)
+		lv.rebalance(ctx)
 	}
 }
 
 // serve keeps a link to n open until ctx is done, or until n has left and has no bindings.
 func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
-	silent := false
+	timedOut := false
 	rpc.Reconnect(ctx, left, func() (bool, error) {
-		err := lv.link(ctx, n, left, silent)
-		silent = errors.Is(err, errSilent)
+		err := lv.runLink(ctx, n, left, timedOut)
+		timedOut = errors.Is(err, errHeartbeat)
 		return errors.Is(err, errDrained), err
 	}, func(err error) {
 		lv.log.LogAttrs(ctx, slog.LevelWarn, "fan-out stream failed, reconnecting",
@@ -183,9 +183,9 @@ func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 	})
 }
 
-// link opens a stream and runs it until it fails and the loop has reassigned its bindings. If the
-// previous stream timed out, the new one gets no bindings until its first message arrives.
-func (lv *Live) link(ctx context.Context, n rpc.Peer, left <-chan struct{}, silent bool) error {
+// runLink opens a stream and runs it until it fails and the loop has reassigned its bindings. If
+// the previous stream timed out, the new one gets no bindings until its first message arrives.
+func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}, timedOut bool) error {
 	linkCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	rpcStream, err := fanoutv1.NewFanoutServiceClient(n.Conn).Attach(linkCtx)
@@ -194,29 +194,29 @@ func (lv *Live) link(ctx context.Context, n rpc.Peer, left <-chan struct{}, sile
 	}
 	l := &link{
 		name: n.Name, rpc: rpcStream, cancel: cancel, wake: make(chan struct{}, 1), backlog: &lv.backlog,
-		seats: make(map[uint64]*seat), parts: make(map[uint32]*progress), mute: silent,
+		bindings: make(map[uint64]*binding), parts: make(map[uint32]*progress), unannounced: timedOut,
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { cancel(l.send(linkCtx)) })
 	wg.Go(func() {
 		select {
 		case <-left:
-			lv.tell(op{kind: opLinkLeaving, link: l})
+			lv.post(op{kind: opLinkLeaving, link: l})
 		case <-linkCtx.Done():
 		}
 	})
-	lv.m.Linked(ctx, 1)
-	if !silent {
-		lv.tell(op{kind: opLinkUp, link: l})
+	lv.metrics.Linked(ctx, 1)
+	if !timedOut {
+		lv.post(op{kind: opLinkUp, link: l})
 	}
 	err = l.receive(lv)
 	cancel(err)
 	wg.Wait()
 	l.end()
-	lv.m.Linked(ctx, -1)
+	lv.metrics.Linked(ctx, -1)
 	// The receiver has returned, so the link's progress is final.
 	down := op{kind: opLinkDown, link: l, done: make(chan struct{})}
-	lv.tell(down)
+	lv.post(down)
 	<-down.done
 	return context.Cause(linkCtx)
 }

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// measureEvery is the time between samples of topic load.
-	measureEvery = time.Second
-	// calmMeasures is the number of consecutive low samples before a topic shrinks to fewer nodes. The
-	// hysteresis avoids needless replays.
-	calmMeasures = 30
+	// sampleInterval is the time between samples of topic load.
+	sampleInterval = time.Second
+	// shrinkSamples is the number of consecutive low samples before a topic shrinks to fewer nodes.
+	// The hysteresis avoids needless replays.
+	shrinkSamples = 30
 )
 
 // Spread limits the load that one gateway puts on one fan-out node for one topic. A topic above
@@ -39,14 +39,14 @@ type topic struct {
 	delivered atomic.Int64
 
 	// Owned by the loop.
-	attachments int
-	counted     int64 // value of delivered at the last sample
-	width       int   // number of nodes, at least 1
-	calm        int   // consecutive samples in which twice the load would fit on fewer nodes
+	attachments   int
+	lastDelivered int64 // value of delivered at the last sample
+	width         int   // number of nodes, at least 1
+	lowSamples    int   // consecutive samples in which twice the load would fit on fewer nodes
 }
 
-// needs returns the number of nodes for a load. rate is in deliveries per second.
-func (s Spread) needs(attachments, rate int) int {
+// nodesNeeded returns the number of nodes for a load. rate is in deliveries per second.
+func (s Spread) nodesNeeded(attachments, rate int) int {
 	nodes := 1
 	if s.Subscriptions > 0 {
 		nodes = max(nodes, (attachments+s.Subscriptions-1)/s.Subscriptions)
@@ -57,84 +57,84 @@ func (s Spread) needs(attachments, rate int) int {
 	return nodes
 }
 
-// measure applies a sample and reports whether the width changed.
-func (t *topic) measure(s Spread, rate, nodes int) bool {
-	if needs := min(s.needs(t.attachments, rate), nodes); needs > t.width {
-		t.width, t.calm = needs, 0
+// resize applies a sample and reports whether the width changed.
+func (t *topic) resize(s Spread, rate, nodes int) bool {
+	if needs := min(s.nodesNeeded(t.attachments, rate), nodes); needs > t.width {
+		t.width, t.lowSamples = needs, 0
 		return true
 	}
-	enough := s.needs(2*t.attachments, 2*rate)
+	enough := s.nodesNeeded(2*t.attachments, 2*rate)
 	if enough >= t.width {
-		t.calm = 0
+		t.lowSamples = 0
 		return false
 	}
-	if t.calm++; t.calm < calmMeasures {
+	if t.lowSamples++; t.lowSamples < shrinkSamples {
 		return false
 	}
-	t.width, t.calm = enough, 0
+	t.width, t.lowSamples = enough, 0
 	return true
 }
 
-// join adds a to its topic and sets a.seq.
-func (lv *Live) join(a *Attachment) {
+// joinTopic adds a to its topic and sets a.seq.
+func (lv *Live) joinTopic(a *Attachment) {
 	key := topicKey{a.spec.Community, a.spec.Channel}
-	t := lv.book.topics[key]
+	t := lv.state.topics[key]
 	if t == nil {
 		t = &topic{width: 1}
-		lv.book.topics[key] = t
+		lv.state.topics[key] = t
 	}
 	t.attachments++
-	lv.book.joined++
-	a.topic, a.number = t, lv.book.joined
+	lv.state.lastSeq++
+	a.topic, a.seq = t, lv.state.lastSeq
 }
 
-func (lv *Live) part(a *Attachment) {
+func (lv *Live) leaveTopic(a *Attachment) {
 	if a.topic.attachments--; a.topic.attachments == 0 {
-		delete(lv.book.topics, topicKey{a.spec.Community, a.spec.Channel})
+		delete(lv.state.topics, topicKey{a.spec.Community, a.spec.Channel})
 	}
 }
 
-// measure samples all topics once per interval and queues the resized ones for rebalancing.
-func (lv *Live) measure(ctx context.Context, now time.Time) {
-	passed := now.Sub(lv.book.measured)
-	if passed < measureEvery {
+// sampleTopics samples all topics once per interval and queues the resized ones for rebalancing.
+func (lv *Live) sampleTopics(ctx context.Context, now time.Time) {
+	elapsed := now.Sub(lv.state.lastSample)
+	if elapsed < sampleInterval {
 		return
 	}
-	lv.book.measured = now
-	for key, t := range lv.book.topics {
+	lv.state.lastSample = now
+	for key, t := range lv.state.topics {
 		delivered := t.delivered.Load()
-		rate := int(float64(delivered-t.counted) / passed.Seconds())
-		t.counted = delivered
-		if !t.measure(lv.cfg.Spread, rate, len(lv.book.names)) {
+		rate := int(float64(delivered-t.lastDelivered) / elapsed.Seconds())
+		t.lastDelivered = delivered
+		if !t.resize(lv.cfg.Spread, rate, len(lv.state.candidates)) {
 			continue
 		}
 		lv.log.LogAttrs(ctx, slog.LevelInfo, "changed the number of fan-out nodes for a topic", slog.Int("nodes", t.width),
 			slog.Int("attachments", t.attachments), slog.Int("deliveries_per_second", rate))
 		p := placement.Partition(key.community, key.channel, lv.cfg.Partitions)
-		if !slices.Contains(lv.book.moves, p) {
-			lv.book.moves = append(lv.book.moves, p)
+		if !slices.Contains(lv.state.rebalanceQueue, p) {
+			lv.state.rebalanceQueue = append(lv.state.rebalanceQueue, p)
 		}
 	}
 }
 
-// best returns the preferred link for a other than avoid, or nil. A topic's attachments are divided
-// deterministically among the top width nodes of its partition's ranking.
-func (lv *Live) best(a *Attachment, avoid *link) *link {
-	names := lv.book.names
-	if a.topic.width <= 1 && (avoid == nil || lv.book.links[avoid.name] != avoid) {
+// preferredLink returns the preferred link for a other than avoid, or nil. A topic's attachments
+// are divided deterministically among the top width nodes of its partition's ranking.
+func (lv *Live) preferredLink(a *Attachment, avoid *link) *link {
+	names := lv.state.candidates
+	if a.topic.width <= 1 && (avoid == nil || lv.state.links[avoid.name] != avoid) {
 		name, ok := placement.Owner(a.partition, names)
 		if !ok {
 			return nil
 		}
-		return lv.book.links[name]
+		return lv.state.links[name]
 	}
 	rank := lv.rank(a.partition)
 	if len(rank) == 0 {
 		return nil
 	}
-	first := int(a.number % uint64(min(a.topic.width, len(rank))))
+	first := int(a.seq % uint64(min(a.topic.width, len(rank))))
 	for i := range rank {
-		if l := lv.book.links[rank[(first+i)%len(rank)]]; l != avoid {
+		if l := lv.state.links[rank[(first+i)%len(rank)]]; l != avoid {
 			return l
 		}
 	}
@@ -143,10 +143,10 @@ func (lv *Live) best(a *Attachment, avoid *link) *link {
 
 // rank returns the candidates in a partition's rendezvous hashing order.
 func (lv *Live) rank(partition uint32) []string {
-	rank, ok := lv.book.ranks[partition]
+	rank, ok := lv.state.ranks[partition]
 	if !ok {
-		rank = placement.Rank(partition, lv.book.names)
-		lv.book.ranks[partition] = rank
+		rank = placement.Rank(partition, lv.state.candidates)
+		lv.state.ranks[partition] = rank
 	}
 	return rank
 }

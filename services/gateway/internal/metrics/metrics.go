@@ -19,29 +19,29 @@ import (
 
 // Metrics records the metrics of one gateway. It is safe for concurrent use.
 type Metrics struct {
-	connections metric.Int64UpDownCounter
-	upgrades    metric.Int64Counter
-	closes      metric.Int64Counter
-	framesIn    metric.Int64Counter
-	framesOut   *tally
-	bytesOut    *tally
-	flushes     *tally
-	drops       metric.Int64Counter
-	oks         metric.Int64Counter
-	eventTime   metric.Float64Histogram
-	reqTime     metric.Float64Histogram
-	countTime   metric.Float64Histogram
-	queryWait   metric.Float64Histogram
-	attachWait  metric.Float64Histogram
-	subs        metric.Int64UpDownCounter
-	lagged      metric.Int64Counter
-	delivered   *tally
-	deliveries  *tally
-	stale       *tally
-	resumes     metric.Int64Counter
-	retries     metric.Int64Counter
-	links       metric.Int64UpDownCounter
-	calls       metric.Int64Counter
+	connections    metric.Int64UpDownCounter
+	upgrades       metric.Int64Counter
+	closes         metric.Int64Counter
+	framesIn       metric.Int64Counter
+	framesOut      *atomicCounter
+	bytesOut       *atomicCounter
+	flushes        *atomicCounter
+	drops          metric.Int64Counter
+	oks            metric.Int64Counter
+	eventTime      metric.Float64Histogram
+	reqTime        metric.Float64Histogram
+	countTime      metric.Float64Histogram
+	queryWait      metric.Float64Histogram
+	attachWait     metric.Float64Histogram
+	subs           metric.Int64UpDownCounter
+	lagged         metric.Int64Counter
+	liveDeliveries *atomicCounter
+	fanoutEvents   *atomicCounter
+	liveDuplicates *atomicCounter
+	resumes        metric.Int64Counter
+	retries        metric.Int64Counter
+	links          metric.Int64UpDownCounter
+	httpRequests   metric.Int64Counter
 
 	frameLabels map[wire.Label]metric.AddOption
 	okReasons   map[fault.Reason]metric.AddOption
@@ -54,66 +54,67 @@ var seconds = metric.WithExplicitBucketBoundaries(
 
 // Values of the outcome label.
 const (
-	OutcomeAccepted    = "accepted"
-	OutcomeFull        = "connection_limit"
-	OutcomeDraining    = "draining"
-	OutcomeUnknownHost = "unknown_host"
-	OutcomeUnavailable = "unavailable"
-	OutcomeHandshake   = "bad_handshake"
-	OutcomePeer        = "client_closed"
-	OutcomeSlow        = "slow_client"
-	OutcomeStuck       = "write_stalled"
-	OutcomeNoPong      = "no_pong"
-	OutcomeAuth        = "unauthenticated"
-	OutcomePolicy      = "policy"
-	OutcomeTooBig      = "message_too_big"
-	OutcomeRestart     = "restart"
-	OutcomeQueue       = "queue_full"
-	OutcomeHeld        = "buffer_full"
-	OutcomeNodeLost    = "node_lost"
-	OutcomeNodeAway    = "bus_unavailable"
-	OutcomeOverloaded  = "overloaded"
-	OutcomeMoved       = "rebalanced"
-	OutcomeGone        = "position_lost"
-	OutcomeBlocked     = "blocked"
-	OutcomeInvalid     = "invalid"
-	OutcomePanic       = "panic"
+	OutcomeAccepted       = "accepted"
+	OutcomeFull           = "connection_limit"
+	OutcomeDraining       = "draining"
+	OutcomeUnknownHost    = "unknown_host"
+	OutcomeUnavailable    = "unavailable"
+	OutcomeHandshake      = "bad_handshake"
+	OutcomePeer           = "client_closed"
+	OutcomeSlow           = "slow_client"
+	OutcomeStuck          = "write_stalled"
+	OutcomeNoPong         = "no_pong"
+	OutcomeAuth           = "unauthenticated"
+	OutcomePolicy         = "policy"
+	OutcomeTooBig         = "message_too_big"
+	OutcomeRestart        = "restart"
+	OutcomeQueueFull      = "queue_full"
+	OutcomeBufferFull     = "buffer_full"
+	OutcomeNodeLost       = "node_lost"
+	OutcomeBusUnavailable = "bus_unavailable"
+	OutcomeOverloaded     = "overloaded"
+	OutcomeRebalanced     = "rebalanced"
+	OutcomePositionLost   = "position_lost"
+	OutcomeBlocked        = "blocked"
+	OutcomeInvalid        = "invalid"
+	OutcomePanic          = "panic"
 )
 
 var outcomes = []string{
 	OutcomeAccepted, OutcomeFull, OutcomeDraining, OutcomeUnknownHost, OutcomeUnavailable, OutcomeHandshake,
 	OutcomePeer, OutcomeSlow, OutcomeStuck, OutcomeNoPong, OutcomeAuth, OutcomePolicy, OutcomeTooBig,
-	OutcomeRestart, OutcomeQueue, OutcomeHeld, OutcomeNodeLost, OutcomeNodeAway, OutcomeOverloaded,
-	OutcomeMoved, OutcomeGone, OutcomeBlocked, OutcomeInvalid, OutcomePanic,
+	OutcomeRestart, OutcomeQueueFull, OutcomeBufferFull, OutcomeNodeLost, OutcomeBusUnavailable, OutcomeOverloaded,
+	OutcomeRebalanced, OutcomePositionLost, OutcomeBlocked, OutcomeInvalid, OutcomePanic,
 }
 
 // New registers the gateway's instruments with m.
 func New(m metric.Meter) (*Metrics, error) {
 	b := builder{meter: m}
 	x := &Metrics{
-		connections: b.gauge("apiary_gateway_connections", "Open WebSocket connections."),
-		upgrades:    b.counter("apiary_gateway_upgrades_total", "WebSocket upgrade requests, by outcome."),
-		closes:      b.counter("apiary_gateway_closed_connections_total", "Closed WebSocket connections, by cause."),
-		framesIn:    b.counter("apiary_gateway_received_frames_total", "Messages from clients, by Nostr label."),
-		framesOut:   b.tally("apiary_gateway_sent_frames_total", "WebSocket frames sent to clients."),
-		bytesOut:    b.tally("apiary_gateway_sent_bytes_total", "WebSocket bytes sent to clients."),
-		flushes:     b.tally("apiary_gateway_flushes_total", "Batched writes to client sockets."),
-		drops:       b.counter("apiary_gateway_dropped_events_total", "Live events dropped, by the limit reached."),
-		oks:         b.counter("apiary_gateway_event_results_total", "OK replies to EVENT messages, by reason."),
-		eventTime:   b.seconds("apiary_gateway_event_duration_seconds", "Time from an EVENT to its OK."),
-		reqTime:     b.seconds("apiary_gateway_req_duration_seconds", "Time from a REQ to its EOSE or CLOSED."),
-		countTime:   b.seconds("apiary_gateway_count_duration_seconds", "Time from a COUNT to its reply."),
-		queryWait:   b.seconds("apiary_gateway_query_wait_seconds", "Time spent waiting for a query slot."),
-		attachWait:  b.seconds("apiary_gateway_attach_wait_seconds", "Time large subscriptions wait for an attach slot."),
-		subs:        b.gauge("apiary_gateway_subscriptions", "Open subscriptions."),
-		lagged:      b.counter("apiary_gateway_lagged_subscriptions_total", "Subscriptions closed as lagged, by cause."),
-		deliveries:  b.tally("apiary_gateway_fanout_events_total", "Events received from fan-out nodes."),
-		delivered:   b.tally("apiary_gateway_live_deliveries_total", "Live events delivered, once per subscription."),
-		stale:       b.tally("apiary_gateway_live_duplicates_total", "Live deliveries skipped as duplicates."),
-		resumes:     b.counter("apiary_gateway_fanout_resumes_total", "Subscriptions resumed on fan-out, by cause."),
-		retries:     b.counter("apiary_gateway_submit_retries_total", "Events resubmitted to ingest."),
-		links:       b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
-		calls:       b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
+		connections:  b.gauge("apiary_gateway_connections", "Open WebSocket connections."),
+		upgrades:     b.counter("apiary_gateway_upgrades_total", "WebSocket upgrade requests, by outcome."),
+		closes:       b.counter("apiary_gateway_closed_connections_total", "Closed WebSocket connections, by cause."),
+		framesIn:     b.counter("apiary_gateway_received_frames_total", "Messages from clients, by Nostr label."),
+		framesOut:    b.atomicCounter("apiary_gateway_sent_frames_total", "WebSocket frames sent to clients."),
+		bytesOut:     b.atomicCounter("apiary_gateway_sent_bytes_total", "WebSocket bytes sent to clients."),
+		flushes:      b.atomicCounter("apiary_gateway_flushes_total", "Batched writes to client sockets."),
+		drops:        b.counter("apiary_gateway_dropped_events_total", "Live events dropped, by the limit reached."),
+		oks:          b.counter("apiary_gateway_event_results_total", "OK replies to EVENT messages, by reason."),
+		eventTime:    b.seconds("apiary_gateway_event_duration_seconds", "Time from an EVENT to its OK."),
+		reqTime:      b.seconds("apiary_gateway_req_duration_seconds", "Time from a REQ to its EOSE or CLOSED."),
+		countTime:    b.seconds("apiary_gateway_count_duration_seconds", "Time from a COUNT to its reply."),
+		queryWait:    b.seconds("apiary_gateway_query_wait_seconds", "Time spent waiting for a query slot."),
+		attachWait:   b.seconds("apiary_gateway_attach_wait_seconds", "Time large subscriptions wait for an attach slot."),
+		subs:         b.gauge("apiary_gateway_subscriptions", "Open subscriptions."),
+		lagged:       b.counter("apiary_gateway_lagged_subscriptions_total", "Subscriptions closed as lagged, by cause."),
+		fanoutEvents: b.atomicCounter("apiary_gateway_fanout_events_total", "Events received from fan-out nodes."),
+		liveDeliveries: b.atomicCounter("apiary_gateway_live_deliveries_total",
+			"Live events delivered, once per subscription."),
+		liveDuplicates: b.atomicCounter("apiary_gateway_live_duplicates_total", "Live deliveries skipped as duplicates."),
+		resumes:        b.counter("apiary_gateway_fanout_resumes_total", "Subscriptions resumed on fan-out, by cause."),
+		retries:        b.counter("apiary_gateway_submit_retries_total", "Events resubmitted to ingest."),
+		links:          b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
+		httpRequests:   b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
 
 		frameLabels: make(map[wire.Label]metric.AddOption),
 		okReasons:   make(map[fault.Reason]metric.AddOption),
@@ -138,9 +139,9 @@ func reasonLabel(r fault.Reason) string {
 	return r.String()
 }
 
-// labelled returns the attribute set for k. An unknown key, such as a reason from a newer ingest,
+// labelsFor returns the attribute set for k. An unknown key, such as a reason from a newer ingest,
 // gets the empty set because a nil option would panic.
-func labelled[K comparable](labels map[K]metric.AddOption, k K) metric.AddOption {
+func labelsFor[K comparable](labels map[K]metric.AddOption, k K) metric.AddOption {
 	if l, ok := labels[k]; ok {
 		return l
 	}
@@ -156,12 +157,12 @@ func (x *Metrics) Connected(ctx context.Context, n int64) { x.connections.Add(ct
 
 // Upgrade counts an upgrade request.
 func (x *Metrics) Upgrade(ctx context.Context, outcome string) {
-	x.upgrades.Add(ctx, 1, labelled(x.outcomes, outcome))
+	x.upgrades.Add(ctx, 1, labelsFor(x.outcomes, outcome))
 }
 
 // Closed counts a closed connection.
 func (x *Metrics) Closed(ctx context.Context, outcome string) {
-	x.closes.Add(ctx, 1, labelled(x.outcomes, outcome))
+	x.closes.Add(ctx, 1, labelsFor(x.outcomes, outcome))
 }
 
 // FrameIn counts a received message. Malformed messages use wire.LabelUnknown.
@@ -169,7 +170,7 @@ func (x *Metrics) FrameIn(ctx context.Context, label wire.Label) {
 	if label > wire.LabelAuth {
 		label = wire.LabelUnknown
 	}
-	x.framesIn.Add(ctx, 1, labelled(x.frameLabels, label))
+	x.framesIn.Add(ctx, 1, labelsFor(x.frameLabels, label))
 }
 
 // Flushed counts one vectored write.
@@ -181,12 +182,12 @@ func (x *Metrics) Flushed(frames, bytes int) {
 
 // Dropped counts n live events that were dropped because a queue or buffer was full.
 func (x *Metrics) Dropped(ctx context.Context, outcome string, n int64) {
-	x.drops.Add(ctx, n, labelled(x.outcomes, outcome))
+	x.drops.Add(ctx, n, labelsFor(x.outcomes, outcome))
 }
 
 // OK records the result and latency of an EVENT.
 func (x *Metrics) OK(ctx context.Context, r fault.Reason, seconds float64) {
-	x.oks.Add(ctx, 1, labelled(x.okReasons, r))
+	x.oks.Add(ctx, 1, labelsFor(x.okReasons, r))
 	x.eventTime.Record(ctx, seconds)
 }
 
@@ -211,20 +212,20 @@ func (x *Metrics) Subscribed(ctx context.Context, n int64) { x.subs.Add(ctx, n) 
 
 // Lagged counts a subscription that was closed because it missed events.
 func (x *Metrics) Lagged(ctx context.Context, outcome string) {
-	x.lagged.Add(ctx, 1, labelled(x.outcomes, outcome))
+	x.lagged.Add(ctx, 1, labelsFor(x.outcomes, outcome))
 }
 
 // Delivery counts events received from fan-out, the resulting deliveries to subscriptions, and the
 // deliveries skipped as duplicates.
 func (x *Metrics) Delivery(events, deliveries, duplicates int64) {
-	x.deliveries.Add(events)
-	x.delivered.Add(deliveries)
-	x.stale.Add(duplicates)
+	x.fanoutEvents.Add(events)
+	x.liveDeliveries.Add(deliveries)
+	x.liveDuplicates.Add(duplicates)
 }
 
 // Resumed counts n subscriptions that were registered with a fan-out node again.
 func (x *Metrics) Resumed(ctx context.Context, outcome string, n int64) {
-	x.resumes.Add(ctx, n, labelled(x.outcomes, outcome))
+	x.resumes.Add(ctx, n, labelsFor(x.outcomes, outcome))
 }
 
 // Retried counts n events that were resubmitted to ingest.
@@ -250,7 +251,7 @@ func (x *Metrics) HTTPRequest(ctx context.Context, err error) {
 	default:
 		outcome = OutcomeInvalid
 	}
-	x.calls.Add(ctx, 1, labelled(x.outcomes, outcome))
+	x.httpRequests.Add(ctx, 1, labelsFor(x.outcomes, outcome))
 }
 
 // builder creates instruments and collects their errors.
@@ -261,38 +262,38 @@ type builder struct {
 
 func (b *builder) counter(name, desc string) metric.Int64Counter {
 	c, err := b.meter.Int64Counter(name, metric.WithDescription(desc))
-	b.note(name, err)
+	b.collect(name, err)
 	return c
 }
 
-// tally is an unlabeled counter for hot paths. It avoids the span and series lookups of an
+// atomicCounter is an unlabeled counter for hot paths. It avoids the span and series lookups of an
 // OpenTelemetry counter.
-type tally struct{ atomic.Int64 }
+type atomicCounter struct{ atomic.Int64 }
 
-func (b *builder) tally(name, desc string) *tally {
-	t := new(tally)
+func (b *builder) atomicCounter(name, desc string) *atomicCounter {
+	t := new(atomicCounter)
 	_, err := b.meter.Int64ObservableCounter(name, metric.WithDescription(desc),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			o.Observe(t.Load())
 			return nil
 		}))
-	b.note(name, err)
+	b.collect(name, err)
 	return t
 }
 
 func (b *builder) gauge(name, desc string) metric.Int64UpDownCounter {
 	c, err := b.meter.Int64UpDownCounter(name, metric.WithDescription(desc))
-	b.note(name, err)
+	b.collect(name, err)
 	return c
 }
 
 func (b *builder) seconds(name, desc string) metric.Float64Histogram {
 	h, err := b.meter.Float64Histogram(name, metric.WithDescription(desc), metric.WithUnit("s"), seconds)
-	b.note(name, err)
+	b.collect(name, err)
 	return h
 }
 
-func (b *builder) note(name string, err error) {
+func (b *builder) collect(name string, err error) {
 	if err != nil {
 		b.errs = append(b.errs, fmt.Errorf("create instrument %s: %w", name, err))
 	}

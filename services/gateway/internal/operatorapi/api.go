@@ -114,7 +114,7 @@ type problem struct {
 // pendingArchive describes a community that was archived without the gateways being notified.
 type pendingArchive struct {
 	Propagation string `json:"propagation"`
-	archived
+	archiveResponse
 }
 
 // problemError is an error that adds fields to the response.

@@ -24,15 +24,15 @@ const (
 	pending            = "pending"
 )
 
-// moment returns t in Unix seconds, or nil if t is nil.
-func moment(t *timestamppb.Timestamp) *int64 {
+// unixSeconds returns t in Unix seconds, or nil if t is nil.
+func unixSeconds(t *timestamppb.Timestamp) *int64 {
 	if t == nil {
 		return nil
 	}
 	return new(t.GetSeconds())
 }
 
-type created struct {
+type createResponse struct {
 	CommunityID    string   `json:"community_id"`
 	Host           string   `json:"host"`
 	Status         string   `json:"status"`
@@ -86,7 +86,7 @@ func (a *API) createCommunity(ctx context.Context, _ *http.Request, body []byte)
 	if err != nil {
 		return nil, err
 	}
-	result := created{
+	result := createResponse{
 		CommunityID: resp.GetUuid(), Host: host.GetHost(), Status: statusCreated, Owner: hex.EncodeToString(resp.GetOwner()),
 		MaxCommunities: resp.GetMaxCommunitiesPerOwner(), Differences: resp.GetDifferences(),
 	}
@@ -141,7 +141,9 @@ func (a *API) listOwned(ctx context.Context, r *http.Request, _ []byte) (any, er
 	}
 	entries := make([]entry, 0, len(resp.GetCommunities()))
 	for _, c := range resp.GetCommunities() {
-		entries = append(entries, entry{c.GetUuid(), c.GetHost(), moment(c.GetCreateTime()), moment(c.GetArchiveTime())})
+		entries = append(entries, entry{
+			c.GetUuid(), c.GetHost(), unixSeconds(c.GetCreateTime()), unixSeconds(c.GetArchiveTime()),
+		})
 	}
 	return struct {
 		Owner          string  `json:"owner_pubkey"`
@@ -173,22 +175,22 @@ func (a *API) availability(ctx context.Context, r *http.Request, _ []byte) (any,
 	return result, nil
 }
 
-// archived is the response of the archive and unarchive endpoints.
-type archived struct {
+// archiveResponse is the response of the archive and unarchive endpoints.
+type archiveResponse struct {
 	CommunityID string `json:"community_id"`
 	Host        string `json:"host"`
 	ArchivedAt  *int64 `json:"archived_at"`
 	Status      string `json:"status"`
 }
 
-// owned identifies a community and its expected owner in a request.
-type owned struct {
+// ownedRequest identifies a community and its expected owner in a request.
+type ownedRequest struct {
 	CommunityID string `json:"community_id"`
 	Host        string `json:"host"`
 	Owner       string `json:"owner_pubkey"`
 }
 
-func (o *owned) parse() (*ingestv1.CommunityRef, []byte, error) {
+func (o *ownedRequest) parse() (*ingestv1.CommunityRef, []byte, error) {
 	if o.Owner == "" {
 		return nil, nil, fault.New(fault.Invalid, "owner_pubkey is required; if the community has no owner, "+
 			"assign one by repeating the create request with initial_owner_pubkey")
@@ -200,7 +202,7 @@ func (o *owned) parse() (*ingestv1.CommunityRef, []byte, error) {
 // archiveCommunity disables a community. If the gateways could not be notified, it returns 503 even
 // though the change is committed. Repeating the request notifies them again.
 func (a *API) archiveCommunity(ctx context.Context, _ *http.Request, body []byte) (any, error) {
-	var params owned
+	var params ownedRequest
 	if err := httpjson.Decode(body, &params); err != nil {
 		return nil, err
 	}
@@ -212,7 +214,7 @@ func (a *API) archiveCommunity(ctx context.Context, _ *http.Request, body []byte
 	if err != nil {
 		return nil, err
 	}
-	result := archived{resp.GetUuid(), resp.GetHost(), moment(resp.GetArchiveTime()), statusArchived}
+	result := archiveResponse{resp.GetUuid(), resp.GetHost(), unixSeconds(resp.GetArchiveTime()), statusArchived}
 	if !resp.GetAnnounced() {
 		return nil, &problemError{
 			fault.New(fault.Overloaded, "the community is archived; open connections end within 30 seconds"),
@@ -224,7 +226,7 @@ func (a *API) archiveCommunity(ctx context.Context, _ *http.Request, body []byte
 
 // unarchiveCommunity undoes archiveCommunity.
 func (a *API) unarchiveCommunity(ctx context.Context, _ *http.Request, body []byte) (any, error) {
-	var params owned
+	var params ownedRequest
 	if err := httpjson.Decode(body, &params); err != nil {
 		return nil, err
 	}
@@ -236,7 +238,7 @@ func (a *API) unarchiveCommunity(ctx context.Context, _ *http.Request, body []by
 	if err != nil {
 		return nil, err
 	}
-	return archived{resp.GetUuid(), resp.GetHost(), nil, statusUnarchived}, nil
+	return archiveResponse{resp.GetUuid(), resp.GetHost(), nil, statusUnarchived}, nil
 }
 
 // transferCommunity changes a community's owner.
@@ -286,7 +288,7 @@ var stages = map[ingestv1.DeletionStage]string{
 // progress.
 func (a *API) deleteCommunity(ctx context.Context, _ *http.Request, body []byte) (any, error) {
 	var params struct {
-		owned
+		ownedRequest
 		RequestID string `json:"request_id"`
 	}
 	if err := httpjson.Decode(body, &params); err != nil {
@@ -309,25 +311,25 @@ func (a *API) deleteCommunity(ctx context.Context, _ *http.Request, body []byte)
 		RequestedAt *int64 `json:"requested_at"`
 		Removed     uint64 `json:"removed"`
 	}{
-		resp.GetUuid(), resp.GetHost(), params.RequestID, stages[resp.GetStage()], moment(resp.GetRequestTime()),
+		resp.GetUuid(), resp.GetHost(), params.RequestID, stages[resp.GetStage()], unixSeconds(resp.GetRequestTime()),
 		resp.GetRemoved(),
 	}, nil
 }
 
-type alias struct {
+type aliasRequest struct {
 	CommunityID string `json:"community_id"`
 	Host        string `json:"host"`
 	Alias       string `json:"alias"`
 }
 
-type aliasDone struct {
+type aliasResponse struct {
 	Alias  string `json:"alias"`
 	Status string `json:"status"`
 }
 
 // addAlias adds a host to a community.
 func (a *API) addAlias(ctx context.Context, _ *http.Request, body []byte) (any, error) {
-	var params alias
+	var params aliasRequest
 	if err := httpjson.Decode(body, &params); err != nil {
 		return nil, err
 	}
@@ -343,12 +345,12 @@ func (a *API) addAlias(ctx context.Context, _ *http.Request, body []byte) (any, 
 	if !resp.GetAdded() {
 		status = statusExisted
 	}
-	return aliasDone{params.Alias, status}, nil
+	return aliasResponse{params.Alias, status}, nil
 }
 
 // removeAlias removes a host from a community.
 func (a *API) removeAlias(ctx context.Context, _ *http.Request, body []byte) (any, error) {
-	var params alias
+	var params aliasRequest
 	if err := httpjson.Decode(body, &params); err != nil {
 		return nil, err
 	}
@@ -357,7 +359,7 @@ func (a *API) removeAlias(ctx context.Context, _ *http.Request, body []byte) (an
 	}); err != nil {
 		return nil, err
 	}
-	return aliasDone{params.Alias, "removed"}, nil
+	return aliasResponse{params.Alias, "removed"}, nil
 }
 
 // releaseHost makes a deleted community's host available for reuse.

@@ -29,12 +29,12 @@ type Client interface {
 type Config struct {
 	// Gateway identifies this process.
 	Gateway string
-	// Page is the maximum number of keys per report.
-	Page int
-	// Pause is the minimum time between reports.
-	Pause time.Duration
-	// Retry is the delay after a failed report.
-	Retry time.Duration
+	// BatchSize is the maximum number of keys per report.
+	BatchSize int
+	// MinInterval is the minimum time between reports.
+	MinInterval time.Duration
+	// RetryDelay is the delay after a failed report.
+	RetryDelay time.Duration
 	// Timeout limits one report.
 	Timeout time.Duration
 	// Refresh is the refresh interval until ingest has returned its TTL.
@@ -59,13 +59,13 @@ type user struct {
 	userKey
 	conns int
 	// list is the list that contains elem. Both are nil while a report is in flight.
-	list  *list.List
-	place *list.Element
-	// again is set if the user connected or disconnected while a report was in flight.
-	again bool
+	list *list.List
+	elem *list.Element
+	// dirty is set if the user connected or disconnected while a report was in flight.
+	dirty bool
 	// known is set if ingest may have a record of the user.
-	known bool
-	at    time.Time
+	known      bool
+	reportedAt time.Time
 }
 
 // Roster counts connections per key and reports changes. It is safe for concurrent use.
@@ -79,7 +79,7 @@ type Roster struct {
 	changed  list.List // of *user, in order of the change
 	reported list.List // of *user, by the time of the last report
 	refresh  time.Duration
-	withheld bool
+	draining bool
 	wake     chan struct{} // wakes Run
 }
 
@@ -99,7 +99,7 @@ func (r *Roster) Join(community int64, pubkey nostr.PubKey) {
 	u := r.users[k]
 	if u == nil {
 		u = &user{userKey: k, list: &r.changed}
-		u.place = r.changed.PushBack(u)
+		u.elem = r.changed.PushBack(u)
 		r.users[k] = u
 	}
 	if u.conns++; u.conns == 1 {
@@ -120,18 +120,18 @@ func (r *Roster) Leave(community int64, pubkey nostr.PubKey) {
 	}
 }
 
-// Withhold stops reporting disconnects. A draining gateway calls it so that its users stay online
-// while they reconnect to another gateway.
-func (r *Roster) Withhold() {
+// StartDraining stops reporting disconnects. A draining gateway calls it so that its users stay
+// online while they reconnect to another gateway.
+func (r *Roster) StartDraining() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.withheld = true
+	r.draining = true
 }
 
 // changeLocked schedules a report for u.
 func (r *Roster) changeLocked(u *user) {
 	if u.list == nil {
-		u.again = true
+		u.dirty = true
 		return
 	}
 	if u.list == &r.reported {
@@ -146,11 +146,11 @@ func (r *Roster) changeLocked(u *user) {
 // moveLocked moves u to the end of a list, or out of its list if to is nil.
 func (r *Roster) moveLocked(u *user, to *list.List) {
 	if u.list != nil {
-		u.list.Remove(u.place)
+		u.list.Remove(u.elem)
 	}
-	u.list, u.place = to, nil
+	u.list, u.elem = to, nil
 	if to != nil {
-		u.place = to.PushBack(u)
+		u.elem = to.PushBack(u)
 	}
 }
 
@@ -171,25 +171,26 @@ func (r *Roster) Run(ctx context.Context) {
 
 // report sends at most one report and returns the delay until the next call.
 func (r *Roster) report(ctx context.Context) time.Duration {
-	page, next := r.take(time.Now())
-	if len(page) == 0 {
+	batch, next := r.nextBatch(time.Now())
+	if len(batch) == 0 {
 		return next
 	}
-	sessions := make([]*ingestv1.Session, len(page))
-	for i, e := range page {
-		sessions[i] = &ingestv1.Session{Community: e.community, Pubkey: e.pubkey[:], Gone: e.gone}
+	sessions := make([]*ingestv1.Session, len(batch))
+	for i, e := range batch {
+		sessions[i] = &ingestv1.Session{Community: e.community, Pubkey: e.pubkey[:], Gone: e.disconnected}
 	}
-	call, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+	callCtx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
-	resp, err := r.client.ReportSessions(call, &ingestv1.ReportSessionsRequest{Gateway: r.cfg.Gateway, Sessions: sessions})
+	resp, err := r.client.ReportSessions(callCtx,
+		&ingestv1.ReportSessionsRequest{Gateway: r.cfg.Gateway, Sessions: sessions})
 	if err != nil && ctx.Err() == nil {
-		r.log.LogAttrs(ctx, slog.LevelWarn, "presence report failed, retrying", slog.Int("keys", len(page)),
+		r.log.LogAttrs(ctx, slog.LevelWarn, "presence report failed, retrying", slog.Int("keys", len(batch)),
 			slog.Any(telemetry.KeyError, err))
 	}
-	r.settle(page, err == nil, time.Now(), resp.GetTtl().AsDuration())
-	pause := r.cfg.Pause
+	r.requeue(batch, err == nil, time.Now(), resp.GetTtl().AsDuration())
+	pause := r.cfg.MinInterval
 	if err != nil {
-		pause = r.cfg.Retry
+		pause = r.cfg.RetryDelay
 	}
 	select { // ignore wake, so that changes accumulate into one batch
 	case <-ctx.Done():
@@ -201,48 +202,48 @@ func (r *Roster) report(ctx context.Context) time.Duration {
 // entry is a user's state in one report.
 type entry struct {
 	*user
-	gone bool
+	disconnected bool
 }
 
-// take removes the users for the next report from their lists: first changed users, then those due
-// for a refresh. If there are none, next is the time until the next refresh.
-func (r *Roster) take(now time.Time) (page []entry, next time.Duration) {
+// nextBatch removes the users for the next report from their lists: first changed users, then those
+// due for a refresh. If there are none, next is the time until the next refresh.
+func (r *Roster) nextBatch(now time.Time) (batch []entry, next time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for e := r.changed.Front(); e != nil && len(page) < r.cfg.Page; e = r.changed.Front() {
+	for e := r.changed.Front(); e != nil && len(batch) < r.cfg.BatchSize; e = r.changed.Front() {
 		u := userOf(e)
 		r.moveLocked(u, nil)
-		if gone := u.conns == 0; !gone || (u.known && !r.withheld) {
-			page = append(page, entry{u, gone})
+		if disconnected := u.conns == 0; !disconnected || (u.known && !r.draining) {
+			batch = append(batch, entry{u, disconnected})
 		} else {
 			delete(r.users, u.userKey)
 		}
 	}
-	for e := r.reported.Front(); e != nil && len(page) < r.cfg.Page; e = r.reported.Front() {
+	for e := r.reported.Front(); e != nil && len(batch) < r.cfg.BatchSize; e = r.reported.Front() {
 		u := userOf(e)
-		if wait := u.at.Add(r.refresh).Sub(now); wait > 0 {
-			return page, wait
+		if wait := u.reportedAt.Add(r.refresh).Sub(now); wait > 0 {
+			return batch, wait
 		}
 		r.moveLocked(u, nil)
-		page = append(page, entry{u, false})
+		batch = append(batch, entry{u, false})
 	}
-	return page, r.refresh
+	return batch, r.refresh
 }
 
-// settle returns users to their lists after a report. A failed report may still have been applied.
-func (r *Roster) settle(page []entry, ok bool, now time.Time, ttl time.Duration) {
+// requeue returns users to their lists after a report. A failed report may still have been applied.
+func (r *Roster) requeue(batch []entry, ok bool, now time.Time, ttl time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ok && ttl > 0 {
 		r.refresh = ttl / refreshesPerTTL
 	}
-	for _, e := range page {
-		u, again := e.user, e.again
-		u.again, u.at, u.known = false, now, true
+	for _, e := range batch {
+		u, dirty := e.user, e.dirty
+		u.dirty, u.reportedAt, u.known = false, now, true
 		switch {
-		case !ok || again:
+		case !ok || dirty:
 			r.moveLocked(u, &r.changed)
-		case e.gone:
+		case e.disconnected:
 			delete(r.users, u.userKey)
 		default:
 			r.moveLocked(u, &r.reported)

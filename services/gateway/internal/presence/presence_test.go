@@ -21,8 +21,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// ingest records reports. While down is set, it applies them and then returns an error.
-type ingest struct {
+// fakeIngest records reports. While down is set, it applies them and then returns an error.
+type fakeIngest struct {
 	mu      sync.Mutex
 	down    bool
 	present map[nostr.PubKey]bool
@@ -31,7 +31,7 @@ type ingest struct {
 	block   chan struct{} // when set, a report waits for it
 }
 
-func (i *ingest) ReportSessions(
+func (i *fakeIngest) ReportSessions(
 	_ context.Context, req *ingestv1.ReportSessionsRequest, _ ...grpc.CallOption,
 ) (*ingestv1.ReportSessionsResponse, error) {
 	i.mu.Lock()
@@ -60,13 +60,13 @@ func (i *ingest) ReportSessions(
 	return &ingestv1.ReportSessionsResponse{Ttl: durationpb.New(30 * time.Second)}, nil
 }
 
-func (i *ingest) fail(down bool) {
+func (i *fakeIngest) fail(down bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.down = down
 }
 
-func (i *ingest) has(n int) bool {
+func (i *fakeIngest) has(n int) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.present[key(n)]
@@ -75,12 +75,12 @@ func (i *ingest) has(n int) bool {
 func key(n int) nostr.PubKey { return nostr.PubKey{byte(n), byte(n >> 8), 1} }
 
 // run calls test with a running Roster and a fake clock.
-func run(t *testing.T, test func(r *Roster, i *ingest)) {
+func run(t *testing.T, test func(r *Roster, i *fakeIngest)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		i := &ingest{present: make(map[nostr.PubKey]bool)}
+		i := &fakeIngest{present: make(map[nostr.PubKey]bool)}
 		r := New(Config{
-			Gateway: "G", Page: 10, Pause: 100 * time.Millisecond, Retry: time.Second, Timeout: time.Second,
+			Gateway: "G", BatchSize: 10, MinInterval: 100 * time.Millisecond, RetryDelay: time.Second, Timeout: time.Second,
 			Refresh: time.Minute,
 		}, i, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -93,31 +93,31 @@ func run(t *testing.T, test func(r *Roster, i *ingest)) {
 	})
 }
 
-// settled advances the fake clock by d and waits until all goroutines are idle.
-func settled(d time.Duration) {
+// advance advances the fake clock by d and waits until all goroutines are idle.
+func advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
 func TestRoster_ReportsFirstJoinAndLastLeave(t *testing.T) {
 	t.Parallel()
-	run(t, func(r *Roster, i *ingest) {
+	run(t, func(r *Roster, i *fakeIngest) {
 		r.Join(1, key(1))
 		synctest.Wait()
 		require.True(t, i.has(1), "the first report must not be delayed")
 		r.Join(1, key(1))
 		r.Leave(1, key(1))
-		settled(time.Second)
+		advance(time.Second)
 		require.True(t, i.has(1))
 		r.Leave(1, key(1))
 		r.Leave(1, key(1)) // unmatched
-		settled(time.Second)
+		advance(time.Second)
 		require.False(t, i.has(1))
 		require.Empty(t, r.users)
 		require.Equal(t, []int{1, 1}, i.reports)
 		r.Join(1, key(1))
 		r.Leave(1, key(1))
-		settled(time.Second)
+		advance(time.Second)
 		require.Equal(t, []int{1, 1}, i.reports, "an unreported connection needs no disconnect report")
 		require.Empty(t, r.users)
 	})
@@ -125,30 +125,30 @@ func TestRoster_ReportsFirstJoinAndLastLeave(t *testing.T) {
 
 func TestRoster_RefreshesAndRetries(t *testing.T) {
 	t.Parallel()
-	run(t, func(r *Roster, i *ingest) {
+	run(t, func(r *Roster, i *fakeIngest) {
 		r.Join(1, key(1))
-		settled(35 * time.Second)
+		advance(35 * time.Second)
 		require.Len(t, i.last, 4, "want one refresh per third of the TTL")
 		for n := range 3 {
 			require.InDelta(t, 10, i.last[n+1].Sub(i.last[n]).Seconds(), 0.5)
 		}
 		i.fail(true)
-		settled(30 * time.Second)
+		advance(30 * time.Second)
 		require.Greater(t, len(i.last), 20, "failed reports must be retried every second")
 		i.fail(false)
 		r.Leave(1, key(1))
-		settled(2 * time.Second)
+		advance(2 * time.Second)
 		require.False(t, i.has(1))
 	})
 }
 
 func TestRoster_LimitsReportSizeAndRate(t *testing.T) {
 	t.Parallel()
-	run(t, func(r *Roster, i *ingest) {
+	run(t, func(r *Roster, i *fakeIngest) {
 		for n := range 95 {
 			r.Join(1, key(n))
 		}
-		settled(10 * time.Second)
+		advance(10 * time.Second)
 		require.LessOrEqual(t, slices.Max(i.reports), 10)
 		require.Len(t, i.present, 95)
 		before := len(i.reports)
@@ -156,10 +156,10 @@ func TestRoster_LimitsReportSizeAndRate(t *testing.T) {
 			r.Leave(1, key(5))
 			r.Join(1, key(5))
 			if n%100 == 0 {
-				settled(10 * time.Millisecond)
+				advance(10 * time.Millisecond)
 			}
 		}
-		settled(time.Second)
+		advance(time.Second)
 		require.LessOrEqual(t, len(i.reports)-before, 13, "want at most one report per interval")
 		require.True(t, i.has(5))
 	})
@@ -167,14 +167,14 @@ func TestRoster_LimitsReportSizeAndRate(t *testing.T) {
 
 func TestRoster_ReportsChangesMadeDuringReport(t *testing.T) {
 	t.Parallel()
-	run(t, func(r *Roster, i *ingest) {
+	run(t, func(r *Roster, i *fakeIngest) {
 		i.block = make(chan struct{})
 		r.Join(1, key(1))
 		synctest.Wait()
 		r.Leave(1, key(1))
 		r.Join(1, key(2))
 		close(i.block)
-		settled(time.Second)
+		advance(time.Second)
 		require.False(t, i.has(1))
 		require.True(t, i.has(2))
 		require.Len(t, r.users, 1)
@@ -183,13 +183,13 @@ func TestRoster_ReportsChangesMadeDuringReport(t *testing.T) {
 
 func TestRoster_SuppressesDisconnectsWhileDraining(t *testing.T) {
 	t.Parallel()
-	run(t, func(r *Roster, i *ingest) {
+	run(t, func(r *Roster, i *fakeIngest) {
 		r.Join(1, key(1))
 		r.Join(1, key(2))
-		settled(time.Second)
-		r.Withhold()
+		advance(time.Second)
+		r.StartDraining()
 		r.Leave(1, key(1))
-		settled(25 * time.Second)
+		advance(25 * time.Second)
 		require.True(t, i.has(1), "the record must be left to expire")
 		require.Less(t, i.last[len(i.last)-1].Sub(i.last[0]), time.Second)
 		require.Len(t, r.users, 1)

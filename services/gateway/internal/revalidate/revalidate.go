@@ -160,7 +160,7 @@ func (r *Revalidator) checkHosts(
 		switch {
 		case result.err != nil, result.community.ID != community:
 			sess.Revoke(fault.Frame(errCommunityUnavailable))
-		case result.community.Refuses(sess.Addr()):
+		case result.community.Blocks(sess.Addr()):
 			sess.Revoke(fault.Frame(errNetworkBlocked))
 		default:
 			sess.SetHosts(result.community.Hosts)

@@ -49,7 +49,7 @@ func (r *Revalidator) watchRevocations(ctx context.Context) {
 
 // resync rechecks all sessions because revocations may have been lost.
 func (r *Revalidator) resync(ctx context.Context) {
-	r.Directory.ForgetAll()
+	r.Directory.InvalidateAll()
 	r.Revocations.RecordGap()
 	r.checkAll(ctx)
 }
@@ -71,7 +71,7 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 	// invalidating the host cache, or a concurrent lookup could cache stale data.
 	r.Revocations.Record(community, revocation.GetAclVersion())
 	if revocation.GetPubkey() == nil {
-		r.Directory.Forget(community)
+		r.Directory.Invalidate(community)
 	}
 	switch target := revocation.GetTarget().(type) {
 	case *busv1.Revocation_Pubkey:

@@ -60,9 +60,9 @@ func (t *requestTracker) close() <-chan struct{} {
 // shorter than the WebSocket library's timeout for reporting a protocol error.
 const DrainTimeout = 1500 * time.Millisecond
 
-// Settle stops accepting frames and waits up to DrainTimeout for in-flight requests. It implements
-// conn.Handler.
-func (s *Session) Settle() { s.waitInFlight(DrainTimeout) }
+// AwaitReplies stops accepting frames and waits up to DrainTimeout for in-flight requests. It
+// implements conn.Handler.
+func (s *Session) AwaitReplies() { s.waitInFlight(DrainTimeout) }
 
 func (s *Session) waitInFlight(timeout time.Duration) {
 	idle := s.inFlight.close()

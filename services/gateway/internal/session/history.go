@@ -31,7 +31,7 @@ type historySender struct {
 func (s *Session) sendHistory(ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal) error {
 	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.QueryTimeout)
 	defer cancel()
-	if err := s.conn.HistoryRoom(ctx); err != nil {
+	if err := s.conn.WaitWritable(ctx); err != nil {
 		return err
 	}
 	h := &historySender{s: s, sub: sub, stallBudget: maxSlotStall}
@@ -44,7 +44,7 @@ func (s *Session) sendHistory(ctx context.Context, sub *subscription, plan *quer
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	for len(h.overflow) > 0 {
-		if err := s.conn.HistoryRoom(ctx); err != nil {
+		if err := s.conn.WaitWritable(ctx); err != nil {
 			return err
 		}
 		if err := h.sendBuffered(); err != nil {
@@ -66,7 +66,7 @@ func (s *Session) withQuerySlot(ctx context.Context, f func() error) error {
 // add sends or buffers one event. It blocks if both the send queue and the buffer are full.
 func (h *historySender) add(ctx context.Context, raw []byte) error {
 	for {
-		switch writable := h.s.conn.HasHistoryRoom(); {
+		switch writable := h.s.conn.Writable(); {
 		case writable && len(h.overflow) > 0:
 			if err := h.sendBuffered(); err != nil {
 				return err
@@ -89,7 +89,7 @@ func (h *historySender) waitForClient(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.stallBudget,
 		fault.New(fault.Overloaded, "client is reading stored events too slowly"))
 	defer cancel()
-	err := h.s.conn.HistoryRoom(ctx)
+	err := h.s.conn.WaitWritable(ctx)
 	h.stallBudget -= time.Since(start)
 	return err
 }

@@ -88,7 +88,7 @@ func (s *Session) sendInvite(
 		if err == nil && slices.ContainsFunc(filters, func(pb *commonv1.Filter) bool {
 			f, err := nostrpb.FilterFromProto(pb)
 			return err == nil && f.Match(ev)
-		}) && s.conn.HistoryRoom(ctx) == nil {
+		}) && s.conn.WaitWritable(ctx) == nil {
 			sub.send(hub.Stored(sub.prefix, resp.GetEvent()))
 		}
 		return

@@ -25,7 +25,7 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 	}
 	if plan.Empty() {
 		s.unsubscribe(f.SubID)
-		s.conn.Control(wsframe.Build(len(f.SubID)+16, func(b []byte) []byte { return wire.AppendEOSE(b, f.SubID) }))
+		s.conn.SendControl(wsframe.Build(len(f.SubID)+16, func(b []byte) []byte { return wire.AppendEOSE(b, f.SubID) }))
 		return
 	}
 	sub := newSubscription(s, f.SubID, plan)
@@ -131,10 +131,10 @@ func (s *Session) serveReq(sub *subscription, p *commonv1.Principal) string {
 	}
 	for buffered, more := sub.takeBuffered(); more; buffered, more = sub.takeBuffered() {
 		for _, ev := range buffered {
-			if err := s.conn.HistoryRoom(ctx); err != nil {
+			if err := s.conn.WaitWritable(ctx); err != nil {
 				return ""
 			}
-			if !sub.send(ev.Fresh(sub.prefix)) {
+			if !sub.send(ev.Frame(sub.prefix)) {
 				return ""
 			}
 		}
@@ -160,7 +160,7 @@ func (s *Session) attach(ctx context.Context, sub *subscription, p *commonv1.Pri
 		}
 		defer s.srv.attaching.Release(n)
 	}
-	if err := s.srv.Live.Admit(ctx); err != nil {
+	if err := s.srv.Live.WaitCapacity(ctx); err != nil {
 		return err
 	}
 	sub.attach(p)
@@ -228,7 +228,7 @@ func (s *Session) caller(p *commonv1.Principal) query.Caller {
 }
 
 func (s *Session) sendCount(subID string, n uint64, hll []byte) {
-	s.conn.Control(wsframe.Build(len(subID)+2*len(hll)+48, func(b []byte) []byte {
+	s.conn.SendControl(wsframe.Build(len(subID)+2*len(hll)+48, func(b []byte) []byte {
 		return wire.AppendCountHLL(b, subID, n, hll)
 	}))
 }

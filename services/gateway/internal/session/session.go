@@ -67,7 +67,7 @@ func (srv *Server) Start(
 	s.workers.init(srv.cfg.Workers, max(srv.cfg.MaxSubs, srv.cfg.Workers)+srv.cfg.MaxCounts)
 	s.SetHosts(community.Hosts)
 	s.auth.challenge = newChallenge()
-	s.conn.Control(wsframe.Build(80, func(b []byte) []byte { return wire.AppendAuth(b, s.auth.challenge) }))
+	s.conn.SendControl(wsframe.Build(80, func(b []byte) []byte { return wire.AppendAuth(b, s.auth.challenge) }))
 	s.startAuthTimer()
 	if !join(s) {
 		s.Restart(time.Time{})
@@ -151,8 +151,8 @@ func (s *Session) Revoke(reason string) {
 	s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, reason, metrics.OutcomePolicy)
 }
 
-// Message handles one frame. It implements conn.Handler.
-func (s *Session) Message(text bool, msg []byte) {
+// OnMessage handles one frame. It implements conn.Handler.
+func (s *Session) OnMessage(text bool, msg []byte) {
 	defer s.recoverPanic()
 	if !s.inFlight.tryAdd() {
 		return // draining
@@ -255,9 +255,9 @@ func (s *Session) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
 	return wire.DecodeEvent(f.RawEvent, s.srv.cfg.Wire)
 }
 
-// TooBig rejects an oversized frame, given its first bytes. If they lack the event ID needed for
+// OnTooBig rejects an oversized frame, given its first bytes. If they lack the event ID needed for
 // the OK, it returns a function that scans the remaining chunks. It implements conn.Handler.
-func (s *Session) TooBig(prefix []byte) (scan func(chunk []byte) (done bool)) {
+func (s *Session) OnTooBig(prefix []byte) (scan func(chunk []byte) (done bool)) {
 	defer s.recoverPanic()
 	if !s.inFlight.tryAdd() {
 		return nil // draining
@@ -324,9 +324,9 @@ func (s *Session) rejectMalformed(err error, start time.Time) {
 	}
 }
 
-// Room sends CLOSED for lagged subscriptions now that the send queue has capacity. It implements
-// conn.Handler.
-func (s *Session) Room() {
+// OnWritable sends CLOSED for lagged subscriptions now that the send queue has capacity. It
+// implements conn.Handler.
+func (s *Session) OnWritable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sub := range s.lagged {
@@ -339,11 +339,11 @@ func (s *Session) Room() {
 }
 
 func (s *Session) sendNotice(text string) {
-	s.conn.Control(wsframe.Build(len(text)+16, func(b []byte) []byte { return wire.AppendNotice(b, text) }))
+	s.conn.SendControl(wsframe.Build(len(text)+16, func(b []byte) []byte { return wire.AppendNotice(b, text) }))
 }
 
 func (s *Session) sendClosed(subID, text string) {
-	s.conn.Control(wsframe.Build(len(subID)+len(text)+16, func(b []byte) []byte {
+	s.conn.SendControl(wsframe.Build(len(subID)+len(text)+16, func(b []byte) []byte {
 		return wire.AppendClosed(b, subID, text)
 	}))
 }
@@ -356,7 +356,7 @@ func (s *Session) respond(id nostr.ID, reason fault.Reason, msg string, start ti
 
 func (s *Session) sendOK(id nostr.ID, reason fault.Reason, msg string) {
 	text := fault.FrameText(reason, msg)
-	s.conn.Control(wsframe.Build(len(text)+88, func(b []byte) []byte {
+	s.conn.SendControl(wsframe.Build(len(text)+88, func(b []byte) []byte {
 		return wire.AppendOK(b, id, fault.Succeeded(reason), text)
 	}))
 }

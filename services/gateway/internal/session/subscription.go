@@ -105,9 +105,9 @@ func (sub *subscription) Attached() {
 
 // Deliver implements live.Target. It never blocks: if a queue is full, the subscription ends as
 // lagged.
-func (sub *subscription) Deliver(run *hub.Run) {
+func (sub *subscription) Deliver(batch *hub.Batch) {
 	defer sub.s.recoverPanic()
-	if outcome := sub.enqueue(run); outcome != "" {
+	if outcome := sub.enqueue(batch); outcome != "" {
 		sub.s.srv.Metrics.Dropped(sub.s.ctx, outcome, 1)
 		sub.lag(outcome)
 	}
@@ -115,17 +115,17 @@ func (sub *subscription) Deliver(run *hub.Run) {
 
 // enqueue sends or buffers events. On overflow it returns the metric label of the full queue, and
 // otherwise "".
-func (sub *subscription) enqueue(run *hub.Run) string {
+func (sub *subscription) enqueue(batch *hub.Batch) string {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	// Fast path: no event can be a duplicate, so send the frames shared by all subscribers.
-	if sub.phase == phaseLive && allAfterSnapshot(sub.snapshot, run) && (sub.dedup == nil || !run.HasChannelState()) {
-		if !sub.s.conn.Event(run.Frames(sub.id, sub.prefix)...) {
-			return metrics.OutcomeQueue
+	if sub.phase == phaseLive && allAfterSnapshot(sub.snapshot, batch) && (sub.dedup == nil || !batch.HasChannelState()) {
+		if !sub.s.conn.SendEvents(batch.Frames(sub.id, sub.prefix)...) {
+			return metrics.OutcomeQueueFull
 		}
 		return ""
 	}
-	for _, ev := range run.Events() {
+	for _, ev := range batch.Events() {
 		if outcome := sub.enqueueOneLocked(ev); outcome != "" {
 			return outcome
 		}
@@ -141,15 +141,15 @@ func (sub *subscription) enqueueOneLocked(ev *hub.Event) string {
 	case sub.dedup != nil && hub.IsChannelState(ev.Header.GetKind()) && sub.dedup.seen(ev.Header.GetId()):
 		return ""
 	case sub.phase == phaseLive:
-		if !sub.s.conn.Event(ev.Fresh(sub.prefix)) {
-			return metrics.OutcomeQueue
+		if !sub.s.conn.SendEvents(ev.Frame(sub.prefix)) {
+			return metrics.OutcomeQueueFull
 		}
 		return ""
 	}
 	cfg := &sub.s.srv.cfg
 	if len(sub.buffered) >= cfg.LiveBufferEvents ||
 		(len(sub.buffered) > 0 && sub.bufferedBytes+ev.Size() > cfg.LiveBufferBytes) {
-		return metrics.OutcomeHeld
+		return metrics.OutcomeBufferFull
 	}
 	sub.buffered = append(sub.buffered, ev)
 	sub.bufferedBytes += ev.Size()
@@ -166,7 +166,7 @@ func (sub *subscription) lag(outcome string) {
 	s.mu.Lock()
 	s.lagged = append(s.lagged, sub)
 	s.mu.Unlock()
-	s.conn.WantRoom()
+	s.conn.NotifyWritable()
 }
 
 // Lost implements live.Target.
@@ -185,7 +185,7 @@ func (sub *subscription) Lost(reason fault.Reason) {
 	case !attached:
 		text = fault.FrameText(fault.Overloaded, "")
 	default:
-		sub.s.srv.Metrics.Lagged(sub.s.ctx, metrics.OutcomeGone)
+		sub.s.srv.Metrics.Lagged(sub.s.ctx, metrics.OutcomePositionLost)
 	}
 	sub.fail(text)
 }
@@ -263,7 +263,7 @@ func (sub *subscription) send(f wsframe.Frame) bool {
 	if sub.phase == phaseClosed {
 		return false
 	}
-	sub.s.conn.History(f)
+	sub.s.conn.SendHistory(f)
 	return true
 }
 
@@ -275,7 +275,7 @@ func (sub *subscription) sendEOSE() bool {
 		return false
 	}
 	sub.phase = phaseCatchUp
-	sub.s.conn.Control(wsframe.Build(len(sub.id)+16, func(b []byte) []byte { return wire.AppendEOSE(b, sub.id) }))
+	sub.s.conn.SendControl(wsframe.Build(len(sub.id)+16, func(b []byte) []byte { return wire.AppendEOSE(b, sub.id) }))
 	return true
 }
 
@@ -318,8 +318,8 @@ func snapshotIncludes(snap *commonv1.Snapshot, h *commonv1.Header) bool {
 
 // allAfterSnapshot reports, in constant time, whether snap includes none of the events. It may
 // return false negatives.
-func allAfterSnapshot(snap *commonv1.Snapshot, run *hub.Run) bool {
-	return snap == nil || run.Oldest() == 0 || run.Oldest() >= snap.GetXmax()
+func allAfterSnapshot(snap *commonv1.Snapshot, batch *hub.Batch) bool {
+	return snap == nil || batch.MinXID() == 0 || batch.MinXID() >= snap.GetXmax()
 }
 
 // recentIDs is a ring buffer that deduplicates channel state events, which arrive on both the

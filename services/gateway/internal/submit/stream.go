@@ -33,7 +33,7 @@ type stream struct {
 	wake    chan struct{}                 // wakes the sender
 }
 
-var errLeft = errors.New("replica drained")
+var errDrained = errors.New("replica drained")
 
 // enqueue appends j. The stream must not have ended.
 func (st *stream) enqueue(j *job) {
@@ -50,13 +50,13 @@ func (st *stream) notify() {
 	}
 }
 
-// take moves the next batch from queue to pending. It returns nil if the queue is empty or the
+// nextBatch moves the next batch from queue to pending. It returns nil if the queue is empty or the
 // window is full.
-func (st *stream) take(cfg Config) *ingestv1.PublishRequest {
+func (st *stream) nextBatch(cfg Config) *ingestv1.PublishRequest {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	var batch []*job
-	for most, bytes := min(cfg.BatchEvents, cfg.Window-len(st.pending)), 0; len(batch) < most && !st.queue.Empty(); {
+	for limit, bytes := min(cfg.BatchEvents, cfg.Window-len(st.pending)), 0; len(batch) < limit && !st.queue.Empty(); {
 		bytes += proto.Size(st.queue.Peek().Event)
 		if len(batch) > 0 && bytes > cfg.BatchBytes {
 			break
@@ -78,8 +78,8 @@ func (st *stream) take(cfg Config) *ingestv1.PublishRequest {
 	return req
 }
 
-// settle removes and returns the pending job with the given ref.
-func (st *stream) settle(ref uint64) (*job, bool) {
+// complete removes and returns the pending job with the given ref.
+func (st *stream) complete(ref uint64) (*job, bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	j, ok := st.pending[ref]
@@ -138,16 +138,16 @@ func (st *stream) idle() bool {
 // serve keeps a stream to n open until n leaves or ctx is done.
 func (s *Submitter) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 	rpc.Reconnect(ctx, left, func() (bool, error) {
-		err := s.stream(ctx, n, left)
-		return errors.Is(err, errLeft), err
+		err := s.runStream(ctx, n, left)
+		return errors.Is(err, errDrained), err
 	}, func(err error) {
 		s.log.LogAttrs(ctx, slog.LevelWarn, "ingest stream failed, reconnecting",
 			slog.String(telemetry.KeyPeer, n.Name), slog.Any(telemetry.KeyError, err))
 	})
 }
 
-// stream opens a stream, runs it until it ends, and requeues its unfinished jobs.
-func (s *Submitter) stream(ctx context.Context, n rpc.Peer, left <-chan struct{}) error {
+// runStream opens a stream, runs it until it ends, and requeues its unfinished jobs.
+func (s *Submitter) runStream(ctx context.Context, n rpc.Peer, left <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	rpcStream, err := ingestv1.NewIngestServiceClient(n.Conn).Publish(ctx)
@@ -162,7 +162,7 @@ func (s *Submitter) stream(ctx context.Context, n rpc.Peer, left <-chan struct{}
 	cancel(err)
 	wg.Wait()
 
-	s.forget(ctx, st)
+	s.requeue(ctx, st)
 	return context.Cause(ctx)
 }
 
@@ -170,7 +170,7 @@ func (s *Submitter) stream(ctx context.Context, n rpc.Peer, left <-chan struct{}
 func (s *Submitter) send(ctx context.Context, st *stream, left <-chan struct{}) error {
 	leaving := false
 	for {
-		for req := st.take(s.cfg); req != nil; req = st.take(s.cfg) {
+		for req := st.nextBatch(s.cfg); req != nil; req = st.nextBatch(s.cfg) {
 			if err := st.rpc.Send(req); err != nil {
 				// Recv reports the actual error.
 				<-ctx.Done()
@@ -178,12 +178,12 @@ func (s *Submitter) send(ctx context.Context, st *stream, left <-chan struct{}) 
 			}
 		}
 		if leaving && st.idle() {
-			return errLeft
+			return errDrained
 		}
 		select {
 		case <-st.wake:
 		case <-left:
-			s.remove(st)
+			s.markLeaving(st)
 			leaving, left = true, nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -199,7 +199,7 @@ func (s *Submitter) receive(st *stream) error {
 			return err
 		}
 		for _, v := range resp.GetVerdicts() {
-			if j, ok := st.settle(v.GetRef()); ok {
+			if j, ok := st.complete(v.GetRef()); ok {
 				j.Done(Verdict{Reason: v.GetReason(), Message: v.GetMessage()})
 			}
 		}

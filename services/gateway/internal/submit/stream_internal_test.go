@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-func waiting(affinity, ref uint64) *job {
+func newJob(affinity, ref uint64) *job {
 	return &job{Submission: Submission{Affinity: affinity, Event: &ingestv1.Submission{Ref: ref}}}
 }
 
@@ -20,19 +20,19 @@ func TestStream_LimitsInFlightEvents(t *testing.T) {
 	st := &stream{pending: make(map[uint64]*job), wake: make(chan struct{}, 1)}
 	cfg := Config{BatchEvents: 3, BatchBytes: 1 << 20, Window: 4}
 	for range 10 {
-		st.enqueue(waiting(1, 0))
+		st.enqueue(newJob(1, 0))
 	}
-	st.enqueue(waiting(2, 0))
-	require.Len(t, st.take(cfg).GetSubmissions(), 3)
-	require.Len(t, st.take(cfg).GetSubmissions(), 1)
-	require.Nil(t, st.take(cfg))
+	st.enqueue(newJob(2, 0))
+	require.Len(t, st.nextBatch(cfg).GetSubmissions(), 3)
+	require.Len(t, st.nextBatch(cfg).GetSubmissions(), 1)
+	require.Nil(t, st.nextBatch(cfg))
 	require.Equal(t, uint64(2), st.pending[2].Affinity, "connections must be served round-robin")
 	<-st.wake
-	_, ok := st.settle(1)
+	_, ok := st.complete(1)
 	require.True(t, ok)
 	st.refill()
 	<-st.wake
-	require.Len(t, st.take(cfg).GetSubmissions(), 1)
+	require.Len(t, st.nextBatch(cfg).GetSubmissions(), 1)
 	require.False(t, st.idle())
 	require.Len(t, st.expired(time.Now()), 10, "jobs with a zero deadline must expire")
 	require.True(t, st.idle())
@@ -41,14 +41,14 @@ func TestStream_LimitsInFlightEvents(t *testing.T) {
 func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
 	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
-	s := New(Config{Deadline: time.Hour, Patience: time.Hour}, nil, slog.New(slog.DiscardHandler), m)
+	s := New(Config{Deadline: time.Hour, ConnectTimeout: time.Hour}, nil, slog.New(slog.DiscardHandler), m)
 	cfg := Config{BatchEvents: 10, BatchBytes: 1 << 20, Window: 10}
 	submit := func(id byte) {
 		s.Submit(Submission{Affinity: 1, Event: &ingestv1.Submission{Raw: []byte{id}}, Done: func(Verdict) {}})
 	}
 	ids := func(st *stream) string {
 		var got []byte
-		for _, sub := range st.take(cfg).GetSubmissions() {
+		for _, sub := range st.nextBatch(cfg).GetSubmissions() {
 			got = append(got, sub.GetRaw()...)
 		}
 		return string(got)
@@ -62,15 +62,15 @@ func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
 	submit('a')
 	require.Equal(t, "a", ids(one))
 	submit('b')
-	s.remove(one) // the replica leaves with "a" in flight
+	s.markLeaving(one) // the replica leaves with "a" in flight
 	submit('c')
-	s.forget(t.Context(), one)
+	s.requeue(t.Context(), one)
 	submit('d')
 	two := open("two")
 	submit('e')
 	require.Equal(t, "abcde", ids(two))
 	three := open("three")
-	s.forget(t.Context(), two)
+	s.requeue(t.Context(), two)
 	submit('f')
 	require.Equal(t, "bcdef", ids(three), "event a has used both attempts")
 	require.True(t, two.idle())

@@ -20,8 +20,8 @@ type Config struct {
 	Gateway string
 	// Deadline is how long a submission may wait for its verdict, including the retry.
 	Deadline time.Duration
-	// Patience is how long a submission may wait for a replica to become reachable.
-	Patience time.Duration
+	// ConnectTimeout is how long a submission may wait for a replica to become reachable.
+	ConnectTimeout time.Duration
 	// BatchEvents and BatchBytes limit the size of one gRPC message.
 	BatchEvents, BatchBytes int
 	// Window is the maximum number of submissions in flight per replica.
@@ -52,47 +52,47 @@ const maxAttempts = 2
 // stream.pending. The goroutine that removes it must complete or requeue it.
 type job struct {
 	Submission
-	attempts int
-	deadline time.Time
-	parkEnd  time.Time
+	attempts        int
+	deadline        time.Time
+	connectDeadline time.Time
 }
 
 func (j *job) fail(r fault.Reason) { j.Done(Verdict{Reason: r}) }
 
 // Submitter distributes submissions over the ingest replicas. It is safe for concurrent use.
 type Submitter struct {
-	cfg   Config
-	log   *slog.Logger
-	m     *metrics.Metrics
-	nodes *rpc.Peers
+	cfg     Config
+	log     *slog.Logger
+	metrics *metrics.Metrics
+	nodes   *rpc.Peers
 
 	mu      sync.Mutex
 	stopped bool
 	streams []*stream // usable, sorted by name
 	leaving []*stream // no longer usable, still waiting for verdicts
-	parked  []*job    // submitted while no stream was usable
+	waiting []*job    // submitted while no stream was usable
 }
 
 // New returns a Submitter. Submissions are queued until Run is called.
 func New(cfg Config, nodes *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Submitter {
-	return &Submitter{cfg: cfg, nodes: nodes, log: log, m: m}
+	return &Submitter{cfg: cfg, nodes: nodes, log: log, metrics: m}
 }
 
 // Submit queues sub without blocking. The caller must limit the number of unfinished submissions.
 func (s *Submitter) Submit(sub Submission) {
 	now := time.Now()
-	j := &job{Submission: sub, deadline: now.Add(s.cfg.Deadline), parkEnd: now.Add(s.cfg.Patience)}
+	j := &job{Submission: sub, deadline: now.Add(s.cfg.Deadline), connectDeadline: now.Add(s.cfg.ConnectTimeout)}
 	s.mu.Lock()
-	placed := s.placeLocked(j)
+	queued := s.dispatchLocked(j)
 	s.mu.Unlock()
-	if !placed {
+	if !queued {
 		j.fail(fault.Overloaded)
 	}
 }
 
-// placeLocked queues j on a stream, or in waiting if there is none. It returns false after Run has
-// stopped.
-func (s *Submitter) placeLocked(j *job) bool {
+// dispatchLocked queues j on a stream, or in waiting if there is none. It returns false after Run
+// has stopped.
+func (s *Submitter) dispatchLocked(j *job) bool {
 	if n := uint64(len(s.streams)); n > 0 {
 		s.streams[j.Affinity%n].enqueue(j)
 		return true
@@ -100,12 +100,12 @@ func (s *Submitter) placeLocked(j *job) bool {
 	if s.stopped {
 		return false
 	}
-	s.parked = append(s.parked, j)
+	s.waiting = append(s.waiting, j)
 	return true
 }
 
-// remove makes a stream unusable for new submissions.
-func (s *Submitter) remove(st *stream) {
+// markLeaving makes a stream unusable for new submissions.
+func (s *Submitter) markLeaving(st *stream) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i := slices.Index(s.streams, st); i >= 0 {
@@ -120,17 +120,17 @@ func (s *Submitter) add(st *stream) {
 	defer s.mu.Unlock()
 	s.streams = append(s.streams, st)
 	slices.SortFunc(s.streams, func(a, b *stream) int { return cmp.Compare(a.name, b.name) })
-	parked := s.parked
-	s.parked = nil
-	for _, j := range parked {
-		s.placeLocked(j) // cannot fail with a usable stream
+	waiting := s.waiting
+	s.waiting = nil
+	for _, j := range waiting {
+		s.dispatchLocked(j) // cannot fail with a usable stream
 	}
 }
 
-// forget removes an ended stream and requeues its jobs ahead of newer ones. Jobs that have used all
-// attempts fail.
-func (s *Submitter) forget(ctx context.Context, st *stream) {
-	patience := time.Now().Add(s.cfg.Patience)
+// requeue removes an ended stream and requeues its jobs ahead of newer ones. Jobs that have used
+// all attempts fail.
+func (s *Submitter) requeue(ctx context.Context, st *stream) {
+	connectDeadline := time.Now().Add(s.cfg.ConnectTimeout)
 	var failed []*job
 	s.mu.Lock()
 	isThis := func(other *stream) bool { return other == st }
@@ -138,16 +138,16 @@ func (s *Submitter) forget(ctx context.Context, st *stream) {
 	sent, unsent := st.end()
 	sent = slices.DeleteFunc(sent, func(j *job) bool {
 		if j.attempts < maxAttempts {
-			j.parkEnd = patience
+			j.connectDeadline = connectDeadline
 			return false
 		}
 		failed = append(failed, j)
 		return true
 	})
-	later := s.parked // submitted while st was leaving
-	s.parked = nil
+	later := s.waiting // submitted while st was leaving
+	s.waiting = nil
 	for _, j := range slices.Concat(sent, unsent, later) {
-		if !s.placeLocked(j) {
+		if !s.dispatchLocked(j) {
 			failed = append(failed, j)
 		}
 	}
@@ -156,7 +156,7 @@ func (s *Submitter) forget(ctx context.Context, st *stream) {
 		j.fail(fault.Overloaded)
 	}
 	if len(sent) > 0 {
-		s.m.Retried(ctx, int64(len(sent)))
+		s.metrics.Retried(ctx, int64(len(sent)))
 	}
 }
 
@@ -164,15 +164,15 @@ func (s *Submitter) forget(ctx context.Context, st *stream) {
 // submissions.
 func (s *Submitter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	wg.Go(func() { s.janitor(ctx) })
+	wg.Go(func() { s.sweepLoop(ctx) })
 	s.nodes.Each(ctx, s.serve)
 	wg.Wait()
 	s.mu.Lock()
 	s.stopped = true
-	parked := s.parked
-	s.parked = nil
+	waiting := s.waiting
+	s.waiting = nil
 	s.mu.Unlock()
-	for _, j := range parked {
+	for _, j := range waiting {
 		j.fail(fault.Overloaded)
 	}
 }
@@ -180,8 +180,8 @@ func (s *Submitter) Run(ctx context.Context) {
 // sweepInterval is the resolution of deadlines.
 const sweepInterval = 100 * time.Millisecond
 
-// janitor periodically fails the jobs that have timed out.
-func (s *Submitter) janitor(ctx context.Context) {
+// sweepLoop periodically fails the jobs that have timed out.
+func (s *Submitter) sweepLoop(ctx context.Context) {
 	tick := time.NewTicker(sweepInterval)
 	defer tick.Stop()
 	for {
@@ -197,16 +197,16 @@ func (s *Submitter) janitor(ctx context.Context) {
 func (s *Submitter) sweep(now time.Time) {
 	s.mu.Lock()
 	streams := slices.Concat(s.streams, s.leaving)
-	var impatient []*job
-	s.parked = slices.DeleteFunc(s.parked, func(j *job) bool {
-		if now.Before(j.parkEnd) && now.Before(j.deadline) {
+	var timedOut []*job
+	s.waiting = slices.DeleteFunc(s.waiting, func(j *job) bool {
+		if now.Before(j.connectDeadline) && now.Before(j.deadline) {
 			return false
 		}
-		impatient = append(impatient, j)
+		timedOut = append(timedOut, j)
 		return true
 	})
 	s.mu.Unlock()
-	for _, j := range impatient {
+	for _, j := range timedOut {
 		j.fail(fault.Overloaded)
 	}
 	for _, st := range streams {
