@@ -8,8 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-// Who sends a creation again, because the first answer was lost, is told the channel's id as well.
-func TestACreationSentAgainIsAnsweredAsTheFirst(t *testing.T) {
+func TestCreateChannel_RetryReturnsSameChannelID(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)

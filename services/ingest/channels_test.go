@@ -12,10 +12,8 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// Of several replicas that find a channel whose time is over, one archives it, and says so once.
-func TestChannelsAreKeptByOneReplica(t *testing.T) {
+func TestChannelTTL_ArchivesOnceAcrossReplicas(t *testing.T) {
 	h := newHarness(t)
-	withKey := func(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex()) }
 	r := h.start("one", withKey)
 	h.awaitStreams()
 	community := h.community(r, "one.example", open)
@@ -29,14 +27,13 @@ func TestChannelsAreKeptByOneReplica(t *testing.T) {
 		h.start(name, withKey)
 	}
 	archived := func() bool { return h.count(`SELECT count(*) FROM ingest.channels WHERE archived_at IS NOT NULL`) == 1 }
-	require.Eventually(t, archived, patience, 10*time.Millisecond, "no other sign")
+	require.Eventually(t, archived, patience, 10*time.Millisecond, "the channel was not archived")
 	v := c.offer(by(community, event(t, "alice", nostrtest.Kind(9), nostrtest.Channel("hall")), "alice"))
 	requireVerdict(t, invalid, "channel is archived", v)
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE raw LIKE '%channel_auto_archived%'::bytea`))
 }
 
-// What may be made is counted by what the service was told; who wants more is told so.
-func TestChannelsAndConversationsAreBounded(t *testing.T) {
+func TestPublish_EnforcesChannelAndConversationQuotas(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one", func(o *options) {
 		o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex())

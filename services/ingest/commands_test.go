@@ -20,9 +20,7 @@ import (
 // withKey gives the relay a key.
 func withKey(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex()) }
 
-// Whoever changes the roster, the relay says so, to those who listen as well: the operator,
-// moderators, and who joins over HTTP or by an event.
-func TestTheRosterIsPublishedWhoeverChangesIt(t *testing.T) {
+func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one", withKey), h.start("two", withKey)
 	h.awaitStreams()
@@ -46,8 +44,7 @@ func TestTheRosterIsPublishedWhoeverChangesIt(t *testing.T) {
 		&ingestv1.ClaimInviteRequest{Community: community, Pubkey: bob[:], Code: invite.GetCode()})
 	require.Equal(t, codes.PermissionDenied, status.Code(err), "bob is banned")
 
-	// A request to join is of an ephemeral kind, but is carried out; the same event at another
-	// replica, as after a broken stream, is not carried out again.
+	// A join request is not stored, but a retry on another replica must still be deduplicated.
 	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.GetCode()))
 	requireVerdict(t, commonv1.Reason_REASON_UNSPECIFIED, "info: welcome to this relay",
 		h.open(one).offer(by(community, join, "dave")))
@@ -74,7 +71,7 @@ func TestTheRosterIsPublishedWhoeverChangesIt(t *testing.T) {
 	require.Equal(t, 3, last.Tags.Count("member"), "owner, carol and dave")
 }
 
-func TestInviteRefusals(t *testing.T) {
+func TestInvites_RejectInvalidRequests(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "team.example", closed)
@@ -86,10 +83,10 @@ func TestInviteRefusals(t *testing.T) {
 		"no actor":     {&ingestv1.MintInviteRequest{Community: community}, codes.InvalidArgument},
 		"no moderator": {&ingestv1.MintInviteRequest{Community: community, Actor: stranger[:]}, codes.PermissionDenied},
 		"no community": {&ingestv1.MintInviteRequest{Community: community + 9, Actor: owner[:]}, codes.PermissionDenied},
-		"a short life": {
+		"TTL too short": {
 			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(0)}, codes.InvalidArgument,
 		},
-		"a long life": {
+		"TTL too long": {
 			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(31 * 24 * time.Hour)},
 			codes.InvalidArgument,
 		},
@@ -100,7 +97,7 @@ func TestInviteRefusals(t *testing.T) {
 		_, err := r.invites.MintInvite(t.Context(), c.req)
 		require.Equal(t, c.code, status.Code(err), name)
 	}
-	// Without a key of the relay there is a code, and no event of it; commands are refused.
+	// Without a relay key, codes work over RPC, but there is no invite event and join commands fail.
 	invite, err := r.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{
 		Community: community, Actor: owner[:], Life: durationpb.New(time.Hour), MaxUses: 1,
 	})
@@ -129,8 +126,7 @@ func TestInviteRefusals(t *testing.T) {
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.events`))
 }
 
-// What has to be accepted by whoever joins is the same on each replica, and so are its receipts.
-func TestJoinPolicy(t *testing.T) {
+func TestJoinPolicy_ReceiptIsValidOnEveryReplica(t *testing.T) {
 	h := newHarness(t)
 	asks := func(o *options) {
 		withKey(o)
@@ -166,7 +162,7 @@ func TestJoinPolicy(t *testing.T) {
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
 		require.Equal(t, c.message, status.Convert(err).Message())
 	}
-	_, err = accept("whether good or not is not told", got.GetPolicy().GetVersion(), true)
+	_, err = accept("unknown codes also get a receipt", got.GetPolicy().GetVersion(), true)
 	require.NoError(t, err)
 	receipt, err := accept(invite.GetCode(), got.GetPolicy().GetVersion(), true)
 	require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-func TestDirectory(t *testing.T) {
+func TestDirectory_ManagesCommunityAndMembers(t *testing.T) {
 	h := newHarness(t)
 	d := h.start("one").directory
 	owner, bob := nostrtest.PubKey("owner"), nostrtest.PubKey("bob")
@@ -56,7 +56,7 @@ func TestDirectory(t *testing.T) {
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.community_members`))
 }
 
-func TestDirectoryRefusals(t *testing.T) {
+func TestDirectory_RejectsInvalidRequests(t *testing.T) {
 	h := newHarness(t)
 	d := h.start("one").directory
 	h.community(h.start("two"), "team.example", open)
@@ -67,19 +67,19 @@ func TestDirectoryRefusals(t *testing.T) {
 		call func() error
 		code codes.Code
 	}{
-		{"a path", func() error { return create(t, d, "a.example/x", "", open, key) }, codes.InvalidArgument},
-		{"an underscore", func() error { return create(t, d, "a_b.example", "", open, key) }, codes.InvalidArgument},
+		{"path in host", func() error { return create(t, d, "a.example/x", "", open, key) }, codes.InvalidArgument},
+		{"underscore in host", func() error { return create(t, d, "a_b.example", "", open, key) }, codes.InvalidArgument},
 		{"no host", func() error { return create(t, d, "", "", open, key) }, codes.InvalidArgument},
 		{"a long name", func() error { return create(t, d, "a.example", long, open, key) }, codes.InvalidArgument},
-		{"a NUL", func() error { return create(t, d, "a.example", "a\x00", open, key) }, codes.InvalidArgument},
+		{"NUL in name", func() error { return create(t, d, "a.example", "a\x00", open, key) }, codes.InvalidArgument},
 		{"no access", func() error { return create(t, d, "a.example", "", 0, key) }, codes.InvalidArgument},
 		{
-			"no owner of a closed one", func() error {
+			"closed without owner", func() error {
 				return create(t, d, "a.example", "", closed, nil)
 			}, codes.InvalidArgument,
 		},
 		{"a short owner", func() error { return create(t, d, "a.example", "", open, key[:31]) }, codes.InvalidArgument},
-		{"a role that is none", func() error {
+		{"invalid role", func() error {
 			_, err := d.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "team.example", Pubkey: key, Role: "king"})
 			return err
 		}, codes.InvalidArgument},
@@ -91,15 +91,15 @@ func TestDirectoryRefusals(t *testing.T) {
 			_, err := d.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "other.example", Pubkey: key, Role: "member"})
 			return err
 		}, codes.NotFound},
-		{"an unknown host to change", func() error {
+		{"update of unknown host", func() error {
 			_, err := d.UpdateCommunity(t.Context(), &ingestv1.UpdateCommunityRequest{Host: "other.example"})
 			return err
 		}, codes.NotFound},
-		{"an access that is none", func() error {
+		{"invalid access", func() error {
 			_, err := d.UpdateCommunity(t.Context(), &ingestv1.UpdateCommunityRequest{Host: "team.example", Access: 9})
 			return err
 		}, codes.InvalidArgument},
-		{"no such rule for kinds", func() error {
+		{"invalid kind policy", func() error {
 			_, err := d.UpdateCommunity(t.Context(), &ingestv1.UpdateCommunityRequest{Host: "team.example", UnknownKinds: 9})
 			return err
 		}, codes.InvalidArgument},

@@ -11,9 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestOKWaitsForTheDisk runs on a database that by default answers commits before they are on the
-// disk.
-func TestOKWaitsForTheDisk(t *testing.T) {
+func TestCommit_IsSynchronousDespiteDatabaseDefault(t *testing.T) {
 	h := newHarness(t)
 	_, err := h.admin.Exec(t.Context(),
 		`ALTER DATABASE `+pgx.Identifier{h.admin.Config().ConnConfig.Database}.Sanitize()+` SET synchronous_commit = off`)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -39,7 +40,7 @@ func proxied(tb testing.TB) (*faultproxy.Proxy, option) {
 	return proxy, func(o *options) { o.db.URL = config.NewSecret(through.String()) }
 }
 
-// notes makes n submissions.
+// notes returns n distinct submissions.
 func notes(tb testing.TB, community int64, author, text string, n int) []*ingestv1.Submission {
 	tb.Helper()
 	list := make([]*ingestv1.Submission, n)
@@ -64,10 +65,10 @@ func requireOnce(tb testing.TB, got []*commonv1.Envelope, want ...*ingestv1.Subm
 		raw(len(got), func(i int) []byte { return got[i].GetRaw() }))
 }
 
-func TestPostgresMayComeLateAndGo(t *testing.T) {
+func TestPublish_RecoversFromPostgresOutages(t *testing.T) {
 	h := newHarness(t)
 	proxy, through := proxied(t)
-	other := h.start("other") // has its own way to the database
+	other := h.start("other") // bypasses the proxy
 	community := h.community(other, "one.example", open)
 	proxy.Cut()
 	r := h.start("one", through)
@@ -86,8 +87,7 @@ func TestPostgresMayComeLateAndGo(t *testing.T) {
 	for _, v := range c.verdicts(c.send(list...)...) {
 		requireVerdict(t, accepted, "", v)
 	}
-	// Connections that died while they were idle are no fault of the events that get them, however
-	// many there are.
+	// A pool full of dead idle connections must not fail an event.
 	for i := range 5 {
 		r.fillPool(t)
 		proxy.Reset()
@@ -101,7 +101,7 @@ func TestPostgresMayComeLateAndGo(t *testing.T) {
 	requireVerdict(t, duplicate, "already have this event", c.offer(list[0]))
 }
 
-func TestPostgresHangs(t *testing.T) {
+func TestPublish_TimesOutWhenPostgresHangs(t *testing.T) {
 	h := newHarness(t)
 	proxy, through := proxied(t)
 	r := h.start("one", through, func(o *options) { o.cfg.CommitTimeout = 500 * time.Millisecond })
@@ -115,7 +115,7 @@ func TestPostgresHangs(t *testing.T) {
 	c.accept(notes(t, community, "alice", "after ", 1)...)
 }
 
-func TestNATSMayComeLateAndGo(t *testing.T) {
+func TestPublish_AcceptsEventsDuringNATSOutages(t *testing.T) {
 	h := newHarness(t)
 	h.nats.Stop(t)
 	r := h.start("one")
@@ -148,9 +148,7 @@ func TestNATSMayComeLateAndGo(t *testing.T) {
 	requireOnce(t, h.published(), all...)
 }
 
-// TestCrashBetweenCommitAndPublish stops a replica, without a drain, that has committed what it
-// could not publish; two others find it.
-func TestCrashBetweenCommitAndPublish(t *testing.T) {
+func TestOutbox_RecoversFromCrashBeforePublish(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one", func(o *options) { o.cfg.OutboxInterval = time.Hour })
 	community := h.community(r, "one.example", open)
@@ -164,7 +162,7 @@ func TestCrashBetweenCommitAndPublish(t *testing.T) {
 	}
 	require.NoError(t, r.stop(false))
 	rows := h.count(`SELECT count(*) FROM ingest.outbox`)
-	require.Greater(t, rows, 50, "each of the first was a commit of its own")
+	require.Greater(t, rows, 50, "the first 50 events were committed separately")
 
 	h.nats.Restart(t)
 	h.start("two")
@@ -176,8 +174,7 @@ func TestCrashBetweenCommitAndPublish(t *testing.T) {
 	require.EqualValues(t, rows, state.LastSeq, "one message for each row")
 }
 
-// TestRepublishedRowsAreStoredOnce puts rows back that were published already.
-func TestRepublishedRowsAreStoredOnce(t *testing.T) {
+func TestOutbox_RepublishedRowsAreDeduplicated(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -188,12 +185,13 @@ CREATE TRIGGER keep BEFORE DELETE ON ingest.outbox FOR EACH ROW EXECUTE FUNCTION
 	list := notes(t, community, "alice", "note ", 5)
 	h.open(r).accept(list...)
 	h.events().await(t, len(list))
-	// The sweeper finds the rows again and again now; the trigger counts that.
+	// The trigger prevents deletion, so the sweeper keeps republishing. Count its attempts.
 	_, err = h.admin.Exec(t.Context(), `
 CREATE TABLE swept (n bigint); GRANT ALL ON swept TO apiary_ingest; GRANT USAGE ON SCHEMA public TO apiary_ingest;
-CREATE OR REPLACE FUNCTION pg_temp_keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.swept VALUES (OLD.id); RETURN NULL; END $$`)
+CREATE OR REPLACE FUNCTION pg_temp_keep() RETURNS trigger LANGUAGE plpgsql AS
+$$ BEGIN INSERT INTO public.swept VALUES (OLD.batch_id); RETURN NULL; END $$`)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { // nobody tells when a sweep has been
+	require.Eventually(t, func() bool {
 		return h.count(`SELECT count(*) FROM swept`) >= 10
 	}, patience, 10*time.Millisecond)
 	_, err = h.admin.Exec(t.Context(), `DROP TRIGGER keep ON ingest.outbox`)
@@ -202,11 +200,10 @@ CREATE OR REPLACE FUNCTION pg_temp_keep() RETURNS trigger LANGUAGE plpgsql AS $$
 	requireOnce(t, h.published(), list...)
 }
 
-// TestRowsThatCannotBePublishedHoldUpNobody has more than a page of them in front of what waits for
-// NATS.
-func TestRowsThatCannotBePublishedHoldUpNobody(t *testing.T) {
-	const broken = 50
-	h := newHarness(t)
+func TestOutbox_OversizedRowsDoNotBlockLaterRows(t *testing.T) {
+const broken = 50 // more than one sweeper page
+const maxPayload = 64 << 10
+h := newHarness(t, bustest.MaxPayload(maxPayload))
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
 	h.awaitStreams()
@@ -217,18 +214,18 @@ WITH oversized AS (
     RETURNING batch_id
 )
 INSERT INTO ingest.outbox SELECT setval('commitlog.batches_id_seq', batch_id), now() - interval '1 day' FROM oversized`,
-		broken, 1<<20+1)
+		broken, maxPayload+1)
 	require.NoError(t, err)
 	list := notes(t, community, "alice", "note ", 20)
 	h.open(r).accept(list...)
 	h.nats.Restart(t)
 	requireOnce(t, h.events().await(t, len(list)), list...)
-	require.Eventually(t, func() bool { // the last of them is deleted, and nobody is told
+	require.Eventually(t, func() bool {
 		return h.count(`SELECT count(*) FROM ingest.outbox`) == broken
 	}, patience, 10*time.Millisecond)
 }
 
-func TestDrain(t *testing.T) {
+func TestDrain_PublishesAllAcceptedEvents(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -239,8 +236,7 @@ func TestDrain(t *testing.T) {
 	refs := c.send(list[1:]...)
 	require.NoError(t, r.stop(true))
 
-	// What was answered with OK is stored and published, and everything else was refused or its stream
-	// ended.
+	// Each submission is accepted, rejected as retryable, or cut off by the end of the stream.
 	stored := 1
 	for {
 		resp, err := c.stream.Recv()
@@ -258,12 +254,11 @@ func TestDrain(t *testing.T) {
 		}
 	}
 	require.Equal(t, stored, h.count(`SELECT count(*) FROM ingest.events`))
-	require.Zero(t, h.count(`SELECT count(*) FROM ingest.outbox`), "drain publishes what was committed")
+	require.Zero(t, h.count(`SELECT count(*) FROM ingest.outbox`), "draining must empty the outbox")
 	require.Len(t, h.published(), stored)
 }
 
-// TestBrokenStream ends a stream without reading verdicts: what was read is stored nevertheless.
-func TestBrokenStream(t *testing.T) {
+func TestPublish_RetryAfterBrokenStreamStoresOnce(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -289,8 +284,7 @@ func TestBrokenStream(t *testing.T) {
 	requireOnce(t, h.published(), list...)
 }
 
-// TestOneBadEventHarmsNobody makes the database refuse some events of a batch.
-func TestOneBadEventHarmsNobody(t *testing.T) {
+func TestPublish_DatabaseErrorRejectsOnlyOffendingEvents(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)

@@ -33,17 +33,16 @@ import (
 
 func TestMain(m *testing.M) {
 	const nats = "github.com/nats-io/nats-server/v2/server"
-	// A NATS server that is shut down while it makes a stream leaves the goroutines of that stream's
-	// store behind.
+	// The NATS server leaks these goroutines if it shuts down while creating a stream.
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreTopFunction(nats+".(*fileStore).flushStreamStateLoop"),
 		goleak.IgnoreTopFunction(nats+"/ats.Register.func1"))
 }
 
-// patience is how long a test waits for something that should come at once.
+// waitTimeout is generous so that tests pass on a busy machine.
 const patience = 30 * time.Second
 
-// harness is a database, a NATS server and any number of replicas on them.
+// harness provides a database and a NATS server for any number of replicas.
 type harness struct {
 	tb     testing.TB
 	admin  *pgxpool.Pool
@@ -75,7 +74,7 @@ type replica struct {
 	moderator ingestv1.ModerationServiceClient
 	invites   ingestv1.InviteServiceClient
 	pool      *pgxpool.Pool
-	// stop ends Run, after a drain if one is wanted, and returns what Run returned.
+	// stop optionally drains the replica, then stops it and returns the result of Run.
 	stop func(drain bool) error
 }
 
@@ -146,7 +145,7 @@ func (h *harness) start(name string, opts ...option) *replica {
 	return r
 }
 
-// fillPool leaves all connections that the replica may have idle in its pool.
+// fillPool fills the replica's pool with idle connections.
 func (r *replica) fillPool(tb testing.TB) {
 	tb.Helper()
 	for range r.pool.Config().MaxConns {
@@ -163,7 +162,7 @@ func (h *harness) count(query string, args ...any) int {
 	return n
 }
 
-// community makes an open community, or a closed one with an owner.
+// createCommunity creates a community owned by "owner" and returns its ID.
 func (h *harness) community(r *replica, host string, access ingestv1.Access) int64 {
 	h.tb.Helper()
 	owner := nostrtest.PubKey("owner")
@@ -173,13 +172,13 @@ func (h *harness) community(r *replica, host string, access ingestv1.Access) int
 	return got.GetCommunity()
 }
 
-// event signs an event of author that is made now.
+// event returns a signed event with the current time.
 func event(tb testing.TB, author string, opts ...nostrtest.Option) *nostr.Event {
 	tb.Helper()
 	return nostrtest.Event(tb, author, append([]nostrtest.Option{nostrtest.CreatedAt(time.Now().Unix())}, opts...)...)
 }
 
-// by makes a submission of an event by the principal of these names.
+// submitAs returns a submission from a client authenticated as the named users.
 func by(community int64, ev *nostr.Event, names ...string) *ingestv1.Submission {
 	s := &ingestv1.Submission{Community: community, Raw: nostrtest.Raw(ev), Principal: &commonv1.Principal{}}
 	for _, n := range names {
@@ -194,7 +193,7 @@ type client struct {
 	tb     testing.TB
 	stream grpc.BidiStreamingClient[ingestv1.PublishRequest, ingestv1.PublishResponse]
 	refs   uint64
-	early  map[uint64]*ingestv1.Verdict // received and not asked for yet
+	early  map[uint64]*ingestv1.Verdict // verdicts not yet returned to the test
 }
 
 func (h *harness) open(r *replica) *client {
@@ -261,7 +260,7 @@ type listener struct {
 	arrived   chan struct{}
 }
 
-// listen collects everything of a stream from its beginning, also what comes later.
+// listen collects a stream's past and future envelopes until the test ends.
 func (h *harness) listen(stream, filter string) *listener {
 	h.tb.Helper()
 	l := &listener{arrived: make(chan struct{}, 1)}
@@ -301,7 +300,7 @@ func (h *harness) ephemeral() *listener {
 	return h.listen(subject.StreamEphemeral, subject.AllEphemeral)
 }
 
-// await waits until n envelopes have arrived and returns all that have.
+// await waits for at least n envelopes and returns all received so far.
 func (l *listener) await(tb testing.TB, n int) []*commonv1.Envelope {
 	tb.Helper()
 	late := time.After(patience)
@@ -320,7 +319,7 @@ func (l *listener) await(tb testing.TB, n int) []*commonv1.Envelope {
 	}
 }
 
-// published waits until the outbox is empty and returns all that the stream of events holds then.
+// published waits until the outbox is empty and returns the contents of the EVENTS stream.
 func (h *harness) published() []*commonv1.Envelope {
 	h.tb.Helper()
 	h.awaitEmptyOutbox()
@@ -342,7 +341,7 @@ func (h *harness) published() []*commonv1.Envelope {
 // awaitEmptyOutbox waits until every row is published and deleted.
 func (h *harness) awaitEmptyOutbox() {
 	h.tb.Helper()
-	require.Eventually(h.tb, func() bool { // the rows are deleted in the background, and nobody is told
+	require.Eventually(h.tb, func() bool {
 		return h.count(`SELECT count(*) FROM ingest.outbox`) == 0
 	}, patience, 10*time.Millisecond)
 }
@@ -351,7 +350,7 @@ func (h *harness) awaitEmptyOutbox() {
 func (h *harness) awaitStreams() {
 	h.tb.Helper()
 	b := h.nats.Connect(h.tb)
-	require.Eventually(h.tb, func() bool { // defined in the background, and nobody is told
+	require.Eventually(h.tb, func() bool {
 		_, err := b.StreamState(h.tb.Context(), subject.StreamEphemeral)
 		return err == nil
 	}, patience, 10*time.Millisecond)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -21,7 +22,7 @@ var (
 	batchBuckets   = []float64{1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024}
 )
 
-// Classes of kinds, a closed set for labels.
+// Values of the kind_class label.
 const (
 	classRegular = iota
 	classReplaceable
@@ -52,7 +53,7 @@ func classOfKind(k nostr.Kind) int {
 	return classRegular
 }
 
-// metrics are the instruments of ingest. Attribute sets are made once.
+// metrics holds the instruments, with precomputed attribute sets for the hot path.
 type metrics struct {
 	events    metric.Int64Counter
 	submit    metric.Float64Histogram
@@ -64,6 +65,7 @@ type metrics struct {
 	expired   metric.Int64Counter
 	reminders metric.Int64Counter
 	drained   metric.Int64Counter
+dropped metric.Int64Counter
 	streams   metric.Int64UpDownCounter
 
 	verdicts [][classes]metric.MeasurementOption // by reason
@@ -84,23 +86,23 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		return h
 	}
 	x := &metrics{
-		events: counter("events", "Submissions answered, by reason (accepted, duplicate, invalid, ...) and "+
-			"class of kind."),
-		submit:    seconds("submission", "Time from reading a submission to its verdict."),
-		verify:    seconds("verify", "Time to decode and verify one event."),
-		commit:    seconds("commit", "Time of one transaction of a batch, by outcome."),
-		publish:   seconds("publish", "Time from a commit to the acknowledgement of its last message."),
-		left:      counter("outbox_left", "Outbox rows left to the sweeper because they could not be published at once."),
-		expired:   counter("expired_events", "Events removed because they had expired (NIP-40)."),
-		reminders: counter("reminders", "Reminders passed on because their time had come (NIP-ER)."),
-		drained:   counter("drained_rows", "Rows removed because their community was deleted."),
+		events: counter("events", "Submitted events, by verdict reason and kind class."),
+		submit: seconds("submission_duration", "Time from receiving a submission to its verdict."),
+		verify: seconds("verify_duration", "Time to decode and verify one event."),
+		commit: seconds("commit_duration", "Duration of batch transactions, by outcome."),
+		publish: seconds("publish_duration", "Time from a commit until JetStream acknowledges its last message."),
+		left: counter("outbox_deferred_rows", "Outbox rows that could not be published immediately."),
+		expired: counter("expired_events", "Events deleted because they expired (NIP-40)."),
+		reminders: counter("reminders", "Due reminders that were published (NIP-ER)."),
+		drained: counter("purged_rows", "Rows purged from deleted communities."),
+		dropped: counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
 	}
 	var err error
 	x.batch, err = m.Int64Histogram("apiary_ingest_batch_events", metric.WithDescription("Events in one transaction."),
 		metric.WithExplicitBucketBoundaries(batchBuckets...))
 	errs = append(errs, err)
 	x.streams, err = m.Int64UpDownCounter("apiary_ingest_streams",
-		metric.WithDescription("Publish streams that are open."))
+		metric.WithDescription("Open Publish streams."))
 	errs = append(errs, err)
 
 	x.verdicts = make([][classes]metric.MeasurementOption, len(commonv1.Reason_name))
@@ -116,7 +118,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	return x, errors.Join(errs...)
 }
 
-// watch registers the gauges that are read when somebody asks.
+// observeOutbox registers the outbox gauges.
 func (x *metrics) watch(m metric.Meter, publisher *outbox.Publisher, sweeper *outbox.Sweeper) error {
 	var errs []error
 	gauge := func(name, help, unit string, read func() int64) {
@@ -127,20 +129,49 @@ func (x *metrics) watch(m metric.Meter, publisher *outbox.Publisher, sweeper *ou
 			}))
 		errs = append(errs, err)
 	}
-	gauge("outbox_pending", "Outbox rows of this replica on their way to JetStream.", "", func() int64 {
+	gauge("outbox_pending_rows", "Outbox rows that this replica is publishing.", "", func() int64 {
 		return int64(publisher.Pending())
 	})
-	gauge("outbox_backlog", "Outbox rows of the whole cluster, at most 10,000.", "", func() int64 {
+	gauge("outbox_backlog_rows", "Unpublished outbox rows in the cluster, capped at 10,000.", "", func() int64 {
 		rows, _ := sweeper.Backlog()
 		return rows
 	})
-	gauge("outbox_stuck", "Overdue outbox rows that could not be published when this replica last went through "+
-		"all of them.", "", sweeper.Stuck)
-	gauge("outbox_oldest", "Age of the oldest outbox row.", "s", func() int64 {
+	gauge("outbox_stuck_rows", "Outbox rows that failed to publish in this replica's last sweep.", "", sweeper.Stuck)
+	gauge("outbox_oldest_age", "Age of the oldest outbox row.", "s", func() int64 {
 		_, oldest := sweeper.Backlog()
 		return int64(oldest / time.Second)
 	})
 	return errors.Join(errs...)
+}
+
+// observeLog registers the commit log gauges and returns a function that updates them. Ingest exports them so that they remain available while a consumer is down.
+func observeLog(m metric.Meter) (update func(*outbox.LogStats), err error) {
+var errs []error
+gauge := func(name, help, unit string) metric.Int64ObservableGauge {
+g, err := m.Int64ObservableGauge("apiary_ingest_log_"+name, metric.WithDescription(help), metric.WithUnit(unit))
+errs = append(errs, err)
+return g
+}
+size := gauge("size", "Size of the commit log on disk.", "By")
+lag := gauge("consumer_lag", "Age of the oldest unprocessed batch, by consumer.", "s")
+dead := gauge("dead_letters", "Messages that could not be processed, by consumer.", "")
+purges := gauge("pending_purges", "Unacknowledged community deletions and vanish requests, by consumer.", "")
+var latest atomic.Pointer[outbox.LogStats]
+_, err = m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+stats := latest.Load()
+if stats == nil {
+return nil
+}
+o.ObserveInt64(size, stats.Bytes)
+for _, c := range stats.Consumers {
+consumer := metric.WithAttributes(attribute.String("consumer", c.Name))
+o.ObserveInt64(lag, int64(c.Lag/time.Second), consumer)
+o.ObserveInt64(dead, c.DeadLetters, consumer)
+o.ObserveInt64(purges, c.PendingPurges, consumer)
+}
+return nil
+}, size, lag, dead, purges)
+return latest.Store, errors.Join(append(errs, err)...)
 }
 
 func (x *metrics) answered(ctx context.Context, class int, v policy.Verdict, took time.Duration) {

@@ -15,7 +15,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// moderate asks for one change as the owner.
+// moderate calls Moderate. The actor defaults to the owner.
 func moderate(tb testing.TB, r *replica, req *ingestv1.ModerateRequest) (*ingestv1.ModerateResponse, error) {
 	tb.Helper()
 	if req.Actor == nil {
@@ -25,7 +25,7 @@ func moderate(tb testing.TB, r *replica, req *ingestv1.ModerateRequest) (*ingest
 	return r.moderator.Moderate(tb.Context(), req)
 }
 
-func TestModeration(t *testing.T) {
+func TestModerate_AppliesEachChange(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -82,7 +82,9 @@ func TestModeration(t *testing.T) {
 		_, err := moderate(t, r, req)
 		require.NoError(t, err, req)
 	}
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.communities WHERE name = 'Team' AND description = 'All of us' AND icon = '' AND min_pow = 64`))
+	require.Equal(t, 1, h.count(`
+	SELECT count(*) FROM ingest.communities
+	WHERE name = 'Team' AND description = 'All of us' AND icon = '' AND min_pow = 64`))
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.blocked_networks`))
 	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED, "kind 7 is not accepted here",
 		c.offer(by(community, event(t, "bob", nostrtest.Kind(7)), "bob")))
@@ -96,7 +98,7 @@ func TestModeration(t *testing.T) {
 	c.accept(by(community, event(t, "bob", nostrtest.Kind(7)), "bob"))
 }
 
-func TestModerationRefusals(t *testing.T) {
+func TestModerate_RejectsInvalidRequests(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -106,18 +108,18 @@ func TestModerationRefusals(t *testing.T) {
 		req  *ingestv1.ModerateRequest
 		code codes.Code
 	}{
-		{"nothing", &ingestv1.ModerateRequest{}, codes.InvalidArgument},
+		{"no change", &ingestv1.ModerateRequest{}, codes.InvalidArgument},
 		{
 			"a short actor", &ingestv1.ModerateRequest{
 				Actor: bob[:31], Change: &ingestv1.ModerateRequest_Name{Name: "x"},
 			}, codes.InvalidArgument,
 		},
 		{
-			"a stranger", &ingestv1.ModerateRequest{Actor: bob[:], Change: &ingestv1.ModerateRequest_Name{Name: "x"}},
+			"not an admin", &ingestv1.ModerateRequest{Actor: bob[:], Change: &ingestv1.ModerateRequest_Name{Name: "x"}},
 			codes.PermissionDenied,
 		},
 		{
-			"the owner", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: owner[:]}},
+			"ban owner", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: owner[:]}},
 			codes.PermissionDenied,
 		},
 		{
@@ -134,27 +136,27 @@ func TestModerationRefusals(t *testing.T) {
 			codes.InvalidArgument,
 		},
 		{
-			"a kind that is none", &ingestv1.ModerateRequest{
+			"kind out of range", &ingestv1.ModerateRequest{
 				Change: &ingestv1.ModerateRequest_AllowKind{AllowKind: 65536},
 			}, codes.InvalidArgument,
 		},
 		{
-			"an address that is none", &ingestv1.ModerateRequest{
+			"malformed IP", &ingestv1.ModerateRequest{
 				Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "192.0.2"},
 			}, codes.InvalidArgument,
 		},
 		{
-			"an address of a link", &ingestv1.ModerateRequest{
+			"IP with zone", &ingestv1.ModerateRequest{
 				Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "fe80::1%eth0"},
 			}, codes.InvalidArgument,
 		},
 		{
-			"more than all of IPv4", &ingestv1.ModerateRequest{
+			"mapped prefix wider than IPv4", &ingestv1.ModerateRequest{
 				Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "::ffff:0.0.0.0/90"},
 			}, codes.InvalidArgument,
 		},
 		{
-			"everybody", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "0.0.0.0/0"}},
+			"all addresses", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "0.0.0.0/0"}},
 			codes.InvalidArgument,
 		},
 		{
@@ -172,7 +174,7 @@ func TestModerationRefusals(t *testing.T) {
 			}, codes.InvalidArgument,
 		},
 		{
-			"an icon that is a script", &ingestv1.ModerateRequest{
+			"javascript icon", &ingestv1.ModerateRequest{
 				Change: &ingestv1.ModerateRequest_Icon{Icon: "javascript:alert(1)"},
 			}, codes.InvalidArgument,
 		},
@@ -182,7 +184,7 @@ func TestModerationRefusals(t *testing.T) {
 			}, codes.InvalidArgument,
 		},
 		{
-			"too much work", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_MinPow{MinPow: 65}},
+			"difficulty too high", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_MinPow{MinPow: 65}},
 			codes.InvalidArgument,
 		},
 	} {
@@ -194,8 +196,7 @@ func TestModerationRefusals(t *testing.T) {
 	}
 }
 
-// TestTokensAreUsedOnce shows one token to two replicas.
-func TestTokensAreUsedOnce(t *testing.T) {
+func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one"), h.start("two")
 	community := h.community(one, "one.example", open)
@@ -224,8 +225,8 @@ func TestTokensAreUsedOnce(t *testing.T) {
 	require.Equal(t, codes.NotFound, status.Code(err), err)
 }
 
-// TestVanishedInTheBackground has more events than one transaction removes.
-func TestVanishedInTheBackground(t *testing.T) {
+// The user has more events than one transaction deletes.
+func TestVanish_FinishesInBackground(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -252,8 +253,7 @@ func TestVanishedInTheBackground(t *testing.T) {
 		c.offer(by(community, event(t, "alice", nostrtest.Content("x"), nostrtest.CreatedAt(at)), "alice")))
 }
 
-// TestProtectedEvents shows what only its author may publish.
-func TestProtectedEvents(t *testing.T) {
+func TestPublish_AcceptsProtectedEventOnlyFromAuthor(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)

@@ -32,7 +32,7 @@ const (
 	closed      = ingestv1.Access_ACCESS_CLOSED
 )
 
-func TestVerdicts(t *testing.T) {
+func TestPublish_ReturnsVerdicts(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	h.awaitStreams()
@@ -66,11 +66,11 @@ func TestVerdicts(t *testing.T) {
 		reason  commonv1.Reason
 		message string
 	}{
-		{"again", note, duplicate, "already have this event"},
+		{"duplicate", note, duplicate, "already have this event"},
 		{"no JSON", raw(func(string) string { return "nonsense" }), invalid, ""},
 		{"no community", by(0, event(t, "alice"), "alice"), invalid, "no community"},
-		{"nobody", by(one, event(t, "alice")), authNeeded, "not authenticated"},
-		{"another's", by(one, event(t, "bob"), "alice"), invalid, "event pubkey does not match authenticated identity"},
+		{"unauthenticated", by(one, event(t, "alice")), authNeeded, "not authenticated"},
+		{"wrong author", by(one, event(t, "bob"), "alice"), invalid, "event pubkey does not match authenticated identity"},
 		{
 			"changed", raw(func(s string) string { return strings.Replace(s, "original", "changed", 1) }), invalid,
 			nostr.ErrBadID.Error(),
@@ -90,7 +90,7 @@ func TestVerdicts(t *testing.T) {
 		{"expired", alice(nostrtest.Tag("expiration", "5")), invalid, "event has expired"},
 		{"AUTH", alice(kind(22242)), invalid, "AUTH events cannot be submitted"},
 		{"relay-only", alice(kind(39000)), restricted, "relay-only kind"},
-		{"a command", alice(kind(9010), h9("open")), unsupported, "kind 9010 is not supported"},
+		{"unsupported command", alice(kind(9010), h9("open")), unsupported, "kind 9010 is not supported"},
 		{"unknown channel", alice(kind(9), h9("unknown")), restricted, "not a channel member"},
 		{"hidden channel", alice(kind(9), h9("private")), restricted, "not a channel member"},
 		{"no channel", alice(kind(9)), invalid, "channel-scoped events must include an h tag"},
@@ -128,7 +128,7 @@ func TestVerdicts(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-func TestAcceptedEventsArePublished(t *testing.T) {
+func TestPublish_SendsEventsToJetStreamInOrder(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -143,16 +143,14 @@ func TestAcceptedEventsArePublished(t *testing.T) {
 	got := h.events().await(t, len(list))
 	require.Len(t, got, len(list))
 	for i, e := range got {
-		require.Equal(t, string(list[i].GetRaw()), string(e.GetRaw()), "in the order of the client")
+		require.Equal(t, string(list[i].GetRaw()), string(e.GetRaw()), "events must keep the client's order")
 		require.NotZero(t, e.GetHeader().GetCommitXid())
 		require.NotZero(t, e.GetHeader().GetDatabaseId())
 	}
 	h.awaitEmptyOutbox()
 }
 
-// A server that takes only small messages gets small ones, and an event that it would not take at
-// all is not accepted: what is committed is passed on.
-func TestBatchesFitTheServersMessages(t *testing.T) {
+func TestPublish_RespectsNATSMaxPayload(t *testing.T) {
 	const most = 64 << 10
 	h := newHarness(t, bustest.MaxPayload(most))
 	r := h.start("one")
@@ -170,7 +168,7 @@ func TestBatchesFitTheServersMessages(t *testing.T) {
 	require.Len(t, h.events().await(t, len(list)), len(list))
 	h.awaitEmptyOutbox()
 
-	const largest = most - 1024 - 384 - (1536 + 384) // with the summary of a thread
+	const largest = most - 1024 - 384 - (1536 + 384) // minus headroom, envelope and thread summary
 	of := func(size int, opts ...nostrtest.Option) *ingestv1.Submission {
 		small := len(nostrtest.Raw(event(t, "alice", append(opts, nostrtest.Content(""))...)))
 		return by(community, event(t, "alice", append(opts, nostrtest.Content(strings.Repeat("x", size-small)))...), "alice")
@@ -184,9 +182,8 @@ func TestBatchesFitTheServersMessages(t *testing.T) {
 	h.awaitEmptyOutbox()
 }
 
-// What could not be passed on together with what the relay may sign because of it is refused with
-// the reason, not committed; what has less signed is taken, as is everything without a key.
-func TestCommandsFitTheServersMessages(t *testing.T) {
+// A command must fit in one NATS message with its relay-signed follow-up events. A relay without a key signs none.
+func TestPublish_CountsFollowUpsTowardMaxPayload(t *testing.T) {
 	h := newHarness(t, bustest.MaxPayload(64<<10))
 	keyless, signing := h.start("one"), h.start("two", withKey)
 	h.awaitStreams()
@@ -195,8 +192,7 @@ func TestCommandsFitTheServersMessages(t *testing.T) {
 	alice := func(opts ...nostrtest.Option) *ingestv1.Submission {
 		return by(community, event(t, "alice", append(opts, nostrtest.Channel("c"))...), "alice")
 	}
-	const tooSmall = "the max_payload of this relay's NATS is too small for what the relay may have to sign " +
-		"because of this"
+	const tooSmall = "event and its relay-signed follow-ups could exceed the relay's NATS max_payload"
 	requireVerdict(t, invalid, tooSmall, two.offer(alice(nostrtest.Kind(nostr.KindCreateGroup))))
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.channels`))
 	one.accept(alice(nostrtest.Kind(nostr.KindCreateGroup)))
@@ -213,8 +209,7 @@ func TestCommandsFitTheServersMessages(t *testing.T) {
 	h.awaitEmptyOutbox()
 }
 
-// TestPipelinedOrder sends what depends on each other without waiting for verdicts.
-func TestPipelinedOrder(t *testing.T) {
+func TestPublish_AppliesPipelinedEventsInOrder(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -248,7 +243,7 @@ func TestPipelinedOrder(t *testing.T) {
 	require.Equal(t, 4, h.count(`SELECT count(*) FROM ingest.events`), "channel, message, deletion, profile")
 }
 
-func TestEphemeral(t *testing.T) {
+func TestPublish_DeliversEphemeralEventsWithoutStoring(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	h.awaitStreams()
@@ -277,7 +272,7 @@ func TestEphemeral(t *testing.T) {
 	requireVerdict(t, overloaded, "cannot deliver events at the moment, try again", got)
 }
 
-func TestStreamErrors(t *testing.T) {
+func TestPublish_RejectsTooManySubmissions(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	c := h.open(r)
@@ -290,8 +285,7 @@ func TestStreamErrors(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, status.Code(err), err)
 }
 
-// TestWindow offers more than a stream may have under way, without reading a verdict.
-func TestWindow(t *testing.T) {
+func TestPublish_AcceptsMoreEventsThanStreamWindow(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one", func(o *options) { o.cfg.StreamWindow = 4 })
 	community := h.community(r, "one.example", open)

@@ -20,7 +20,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-func TestSixtyFourWritersOfOneAddress(t *testing.T) {
+func TestPublish_ConcurrentVersionsKeepNewest(t *testing.T) {
 	h := newHarness(t)
 	replicas := []*replica{h.start("one"), h.start("two")}
 	community := h.community(replicas[0], "one.example", open)
@@ -66,14 +66,15 @@ func TestSixtyFourWritersOfOneAddress(t *testing.T) {
 		require.NotSame(t, best, versions[i])
 	}
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events`))
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events e JOIN ingest.addresses a USING (community_id, created_at, id) WHERE e.id = $1`, best.ID[:]))
+	require.Equal(t, 1, h.count(`
+	SELECT count(*) FROM ingest.events e JOIN ingest.addresses a USING (community_id, created_at, id)
+	WHERE e.id = $1`, best.ID[:]))
 	require.Equal(t, 2, h.count(`SELECT count(*) FROM ingest.event_tags`), "d and t of the winner")
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.event_ids`))
-	require.Len(t, h.published(), won, "every version that was accepted was passed on")
+	require.Len(t, h.published(), won, "every accepted version must be published")
 }
 
-// TestRemovalDuringALoad removes a member while both replicas are busy with its events.
-func TestRemovalDuringALoad(t *testing.T) {
+func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
 	h := newHarness(t)
 	replicas := []*replica{h.start("one"), h.start("two")}
 	community := h.community(replicas[0], "closed.example", closed)
@@ -118,7 +119,7 @@ func TestRemovalDuringALoad(t *testing.T) {
 		&ingestv1.RemoveMemberRequest{Host: "closed.example", Pubkey: alice[:]})
 	require.NoError(t, err)
 	require.EqualValues(t, 3, removed.GetAclVersion())
-	// From here on nothing of alice's is accepted, so both writers are refused and end.
+	// Each writer exits on its first rejection.
 	count := h.count(`SELECT count(*) FROM ingest.events`)
 	writers.Wait()
 	require.Empty(t, wrong)
@@ -128,7 +129,7 @@ func TestRemovalDuringALoad(t *testing.T) {
 	}
 }
 
-func TestTraces(t *testing.T) {
+func TestPublish_PropagatesSampledTraces(t *testing.T) {
 	h := newHarness(t)
 	spans := tracetest.NewInMemoryExporter()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(spans),
@@ -166,8 +167,8 @@ func TestTraces(t *testing.T) {
 		envelopes[0].GetHeader().GetTraceparent())
 	require.Empty(t, envelopes[1].GetHeader().GetTraceparent())
 	require.Empty(t, envelopes[2].GetHeader().GetTraceparent())
-	require.Equal(t, "00-0af7651916cd43dd8448eb211c80319c-"+byName["ingest.publish"][1].SpanContext.SpanID().String()+
-		"-01",
+	ephemeralSpan := byName["ingest.publish"][1].SpanContext.SpanID()
+	require.Equal(t, "00-0af7651916cd43dd8448eb211c80319c-"+ephemeralSpan.String()+"-01",
 		h.ephemeral().await(t, 1)[0].GetHeader().GetTraceparent())
 	require.NotZero(t, h.ephemeral().await(t, 1)[0].GetHeader().GetAuthorizedAt())
 }

@@ -23,42 +23,39 @@ import (
 )
 
 const (
-	// maxSubmissions is the promise of the contract for one PublishRequest.
+	// maxSubmissions limits one PublishRequest.
 	maxSubmissions = 256
-	// maxVerdicts is how many verdicts go in one PublishResponse.
+	// maxVerdicts limits one PublishResponse.
 	maxVerdicts = 1024
 )
 
-// stream is one Publish call.
+// stream is the state of one Publish call. It uses three goroutines:
 //
-//	goroutine   does                                            ends
-//	reader      Recv, starts submissions                        when the stream ends, in whatever way, and everything
-//	                                                            that it started is verified
-//	sequencer   takes submissions, when verified and in the     when the reader has ended and everything
-//	            order of their client, to their queue           it started is handed on
-//	handler     sends verdicts                                  when everything is answered, or the stream died
+//   - The reader receives submissions and starts their verification. It exits after the stream
+//     ends and those verifications finish.
+//   - The sequencer passes verified submissions to a commit queue, in order for each client. It
+//     exits after the reader.
+//   - The gRPC handler sends verdicts until all are sent or the stream fails.
 //
-// A submission holds one of the window's slots from being read until its verdict is sent, so lines,
-// verified and verdicts never hold more than the window. What a client has sent waits for what it
-// sent before; it does not wait for others, whose events may be large.
+// A submission holds a slot from receipt until its verdict is sent, which bounds all of the stream's buffers.
 type stream struct {
 	svc    *Service
-	ctx    context.Context // the call's values without its end, for what outlives it
-	slots  chan struct{}   // one element per submission under way
-	wake   chan struct{}   // tells the handler that there are verdicts
+	ctx    context.Context // the call's context without cancellation
+	slots  chan struct{} // semaphore for in-flight submissions
+	wake   chan struct{} // signals new verdicts to the handler
 	ended  chan struct{}   // closed when the reader has ended
-	endErr error           // why; set before ended is closed
+	endErr error // the reader's error; set before ended is closed
 
-	verified  chan *submission // to the sequencer; never full, because of slots
-	verifying sync.WaitGroup   // submissions that are on the way there
+	verified  chan *submission // input of the sequencer; sends never block
+	verifying sync.WaitGroup // submissions in the verify pool
 
 	mu       sync.Mutex
-	lines    map[policy.Client][]*submission // read and not handed on, in order; guarded by mu
+	lines    map[policy.Client][]*submission // not yet queued for commit; guarded by mu
 	verdicts []*ingestv1.Verdict             // not sent yet; guarded by mu
-	open     int                             // read and not answered; guarded by mu
+	open     int // submissions without a verdict; guarded by mu
 }
 
-// submission is one event of a stream on its way; it is the commit.Item of its event.
+// submission is an in-flight event. It implements commit.Item.
 type submission struct {
 	stream *stream
 	ref    uint64
@@ -86,8 +83,7 @@ func (s *Service) Publish(srv ingestv1.IngestService_PublishServer) error {
 	ctx := srv.Context()
 	s.metrics.streams.Add(ctx, 1)
 	defer s.metrics.streams.Add(ctx, -1)
-	// The handler does not wait for the other two: the reader leaves Recv only after the handler has
-	// returned, when it is the handler that ends the stream, and what was read outlives the stream.
+	// The handler cannot wait for these goroutines, because Recv may block until the handler returns. The service waits for them at shutdown.
 	if !s.track(2) {
 		return errDraining
 	}
@@ -136,8 +132,7 @@ func (st *stream) read(srv ingestv1.IngestService_PublishServer) {
 	}
 }
 
-// start takes one submission. It waits for a slot, for bytes and for the verifiers: backpressure.
-// An error means that the stream died meanwhile.
+// start begins processing a submission. It applies backpressure by waiting for a slot, the byte budget and the verify queue. It fails only if the stream ends in the meantime.
 func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway string) error {
 	svc := st.svc
 	select {
@@ -161,7 +156,7 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 	}
 	if spanned, span := svc.startSpan(ctx, in.GetTraceparent()); span != nil {
 		sub.span = span
-		sub.job.Submission.Traceparent = telemetry.TraceParent(spanned) // the event carries it from here on
+		sub.job.Submission.Traceparent = telemetry.TraceParent(spanned) // propagated in the envelope
 	}
 	if err := svc.inFlight.Acquire(ctx, int64(len(offered.Raw))); err != nil {
 		sub.Answer(policy.Overloaded)
@@ -177,7 +172,7 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 		st.verifying.Done()
 	}
 	if err := svc.verifier.Submit(ctx, &sub.job); err != nil {
-		// It stays in its line, where nothing comes after it: the stream has ended.
+		// Leaving it in byClient blocks nothing, because the stream has ended.
 		st.verifying.Done()
 		sub.Answer(policy.Overloaded)
 		return err
@@ -185,7 +180,7 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 	return nil
 }
 
-// offer checks the frame of a submission: what the caller, not the client, is responsible for.
+// parseSubmission validates a submission's metadata and size without decoding the event.
 func (s *Service) offer(in *ingestv1.Submission) (policy.Submission, policy.Verdict) {
 	maxEvent := s.maxEvent()
 	out := policy.Submission{Community: in.GetCommunity(), Raw: in.GetRaw()}
@@ -213,8 +208,7 @@ func (s *Service) offer(in *ingestv1.Submission) (policy.Submission, policy.Verd
 	return out, policy.Verdict{}
 }
 
-// startSpan begins the span of a sampled submission, which Answer ends. The span is nil when the
-// submission is not sampled.
+// startSpan starts a submission's span. It returns a nil span if the submission is not sampled.
 func (s *Service) startSpan(ctx context.Context, traceparent string) (context.Context, trace.Span) {
 	if traceparent == "" {
 		return ctx, nil
@@ -223,12 +217,11 @@ func (s *Service) startSpan(ctx context.Context, traceparent string) (context.Co
 	if !trace.SpanContextFromContext(ctx).IsSampled() {
 		return ctx, nil
 	}
-	//nolint:spancheck // Answer ends it
+	//nolint:spancheck // Complete ends it
 	return s.tracer.Start(ctx, "ingest.publish", trace.WithSpanKind(trace.SpanKindServer))
 }
 
-// sequence hands verified submissions on, those of each client in the order in which they were
-// read. It goes on when the stream has died: only its verdicts are lost with it.
+// sequence queues verified submissions in per-client order. It continues after the stream fails, so only the verdicts are lost.
 func (st *stream) sequence() {
 	for sub := range st.verified {
 		for _, next := range st.next(sub) {
@@ -237,7 +230,7 @@ func (st *stream) sequence() {
 	}
 }
 
-// next notes that a submission is verified, and takes out of its line what need not wait any more.
+// markVerified marks sub as verified, then removes and returns its client's verified prefix.
 func (st *stream) next(sub *submission) []*submission {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -253,11 +246,11 @@ func (st *stream) next(sub *submission) []*submission {
 	}
 	st.lines[client] = line[n:]
 	ready := slices.Clone(line[:n])
-	clear(line[:n]) // what is answered is not kept by the line
+	clear(line[:n]) // allow garbage collection
 	return ready
 }
 
-// hand gives a verified submission to the queue that it belongs to.
+// enqueue passes a verified submission to its commit queue, or rejects it.
 func (st *stream) hand(sub *submission) {
 	if !sub.job.Verdict.Accepted() {
 		sub.Answer(sub.job.Verdict)
@@ -271,7 +264,7 @@ func (st *stream) hand(sub *submission) {
 	if sub.job.Candidate.IsEphemeral() {
 		queue = st.svc.ephemerals
 	}
-	// This context never ends: the queues outlive the streams, and are always emptied.
+	// st.ctx is never canceled. That is safe because the queues outlive all streams.
 	if err := queue.Submit(st.ctx, sub); err != nil {
 		sub.Answer(policy.Overloaded)
 	}
@@ -310,8 +303,7 @@ func (s *submission) endSpan(v policy.Verdict) {
 	s.span.End()
 }
 
-// write sends verdicts, as many at once as there are, until everything is answered and nothing more
-// comes, or the stream has died.
+// write sends verdicts in batches. It returns when the stream fails, or when no submissions are pending after the reader has ended or draining has begun.
 func (st *stream) write(ctx context.Context, srv ingestv1.IngestService_PublishServer) error {
 	ended, draining := st.ended, st.svc.draining
 	for {
@@ -337,7 +329,7 @@ func (st *stream) write(ctx context.Context, srv ingestv1.IngestService_PublishS
 	}
 }
 
-// send sends what is there and returns how many submissions are not answered yet.
+// send sends the available verdicts and returns the number of submissions still without one.
 func (st *stream) send(srv ingestv1.IngestService_PublishServer) (open int, err error) {
 	for {
 		st.mu.Lock()

@@ -13,15 +13,13 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// TestNobodyWaitsForTheLargeEventsOfOthers has a large event that takes until the test lets it go.
-// Who has sent it waits with what came after it; who shares nothing but the stream does not.
-func TestNobodyWaitsForTheLargeEventsOfOthers(t *testing.T) {
+func TestPublish_LargeEventDelaysOnlyItsClient(t *testing.T) {
 	h := newHarness(t)
 	hold, held := make(chan struct{}), make(chan struct{})
 	var armed atomic.Bool
 	r := h.start("one", func(o *options) {
 		o.cfg.VerifyWorkers = 2
-		o.now = func() time.Time { // the last thing that verifying an event asks for
+		o.now = func() time.Time { // called at the end of verification, so it can stall the large event
 			if armed.CompareAndSwap(true, false) {
 				close(held)
 				<-hold
@@ -40,7 +38,7 @@ func TestNobodyWaitsForTheLargeEventsOfOthers(t *testing.T) {
 	after := c.send(by(community, next, "alice"))
 	c.accept(by(community, event(t, "bob", nostrtest.Content("meanwhile")), "bob"),
 		by(community, event(t, "bob", nostrtest.Content("and more")), "bob"))
-	require.Zero(t, h.count(`SELECT count(*) FROM ingest.events WHERE id = $1`, next.ID[:]), "what came after it")
+	require.Zero(t, h.count(`SELECT count(*) FROM ingest.events WHERE id = $1`, next.ID[:]), "alice's next event must wait")
 	close(hold)
 	for _, v := range c.verdicts(append(large, after...)...) {
 		requireVerdict(t, commonv1.Reason_REASON_UNSPECIFIED, "", v)

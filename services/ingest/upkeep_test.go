@@ -13,14 +13,14 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest"
 )
 
-func TestUpkeep(t *testing.T) {
+func TestMaintenance_CreatesPartitionsAndDeletesExpiredEvents(t *testing.T) {
 	h := newHarness(t)
 	noon := time.Date(2023, time.December, 31, 12, 0, 0, 0, time.UTC)
 	r := h.start("one", func(o *options) {
 		o.cfg.ExpiryInterval = 20 * time.Millisecond
 		o.now = func() time.Time { return noon }
 	})
-	require.Eventually(t, func() bool { // made in the background, and nobody is told
+	require.Eventually(t, func() bool {
 		return h.count(`SELECT count(*) FROM pg_inherits WHERE inhparent = 'ingest.events'::regclass`) == 6
 	}, patience, 10*time.Millisecond, "November to March, and the default")
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM pg_class WHERE relname = 'events_y2024m03'`))
@@ -40,8 +40,7 @@ func TestUpkeep(t *testing.T) {
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.event_ids`))
 }
 
-// TestStreamsComeBack gives NATS a new disk.
-func TestStreamsComeBack(t *testing.T) {
+func TestMaintenance_RecreatesLostStreams(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
@@ -53,7 +52,7 @@ func TestStreamsComeBack(t *testing.T) {
 	requireOnce(t, h.published(), list...)
 }
 
-func TestConfig(t *testing.T) {
+func TestConfig_RejectsInvalidSettings(t *testing.T) {
 	cfg := ingest.DefaultConfig()
 	require.NoError(t, cfg.Validate())
 	bad := ingest.Config{BatchSize: 5, MaxEventSize: 10, ExpiryInterval: -1}
@@ -66,16 +65,14 @@ func TestConfig(t *testing.T) {
 	_, err = ingest.New(cfg, ingest.Deps{})
 	require.Error(t, err)
 	cfg.JoinTerms = "Be kind."
-	require.NoError(t, cfg.Validate(), "the all-in-one makes its key later")
+	require.NoError(t, cfg.Validate(), "the all-in-one generates its key after validation")
 	_, err = ingest.New(cfg, ingest.Deps{})
 	require.ErrorContains(t, err, "configure ingest: join-terms, join-privacy and join-age-attestation require relay-key")
 }
 
-// What is due, and what has expired, the database's clock says: a replica with a wrong clock
-// neither reminds early nor holds back, and removes nothing that is still good.
-func TestWhatIsDueGoesByTheDatabase(t *testing.T) {
+func TestMaintenance_UsesDatabaseClock(t *testing.T) {
 	for name, off := range map[string]time.Duration{
-		"a clock that is ahead": 48 * time.Hour, "a clock that is behind": -48 * time.Hour,
+		"replica clock ahead": 48 * time.Hour, "replica clock behind": -48 * time.Hour,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

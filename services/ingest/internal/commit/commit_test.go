@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// item is an Item that remembers its answers.
+// item is an Item that records its verdicts.
 type item struct {
 	n         int
 	candidate *policy.Candidate
@@ -37,7 +37,7 @@ type item struct {
 func (i *item) Candidate() *policy.Candidate { return i.candidate }
 func (i *item) Answer(v policy.Verdict)      { i.answers = append(i.answers, v) }
 
-// make returns an item of an unsigned event: what is decided here needs no signature.
+// makeItem returns item number n. Its event is unsigned because batching ignores signatures.
 func makeItem(n int, client, author byte, ev nostr.Event) *item {
 	ev.PubKey = nostr.PubKey{author}
 	if ev.ID.IsZero() {
@@ -89,7 +89,7 @@ var (
 	ample = Limits{Events: 1000, Bytes: 16 << 20, Topics: 100}
 )
 
-func TestPick(t *testing.T) {
+func TestPick_FormsIndependentBatch(t *testing.T) {
 	note := nostr.Event{Kind: 1}
 	profile := nostr.Event{Kind: 0}
 	deletion := nostr.Event{Kind: 5}
@@ -107,56 +107,56 @@ func TestPick(t *testing.T) {
 		batch   []int
 	}{
 		{
-			"what is independent goes together", wide,
+			"independent events share a batch", wide,
 			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1, 2},
 		},
 		{
-			"up to so many", Limits{Events: 2, Bytes: 1 << 20, Topics: 9},
+			"event limit", Limits{Events: 2, Bytes: 1 << 20, Topics: 9},
 			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1},
 		},
 		{
-			"up to so many bytes", Limits{Events: 9, Bytes: 1000, Topics: 9},
+			"byte limit", Limits{Events: 9, Bytes: 1000, Topics: 9},
 			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1},
 		},
 		{
-			"one always", Limits{Events: 9, Bytes: 1, Topics: 1},
+			"first event always fits", Limits{Events: 9, Bytes: 1, Topics: 1},
 			[]*item{makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, note)}, []int{0},
 		},
-		{"up to so many topics", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
+		{"topic limit", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
 			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, in(9, "a")), makeItem(2, 2, 2, in(9, "b")),
 			makeItem(3, 3, 3, in(9, "c")), makeItem(4, 4, 4, in(9, "a")),
 		}, []int{0, 1, 2, 4}},
-		{"up to so many erasures", Limits{Events: 9, Bytes: 1 << 20, Erasures: 2, Topics: 9}, []*item{
+		{"erasure limit", Limits{Events: 9, Bytes: 1 << 20, Erasures: 2, Topics: 9}, []*item{
 			makeItem(0, 1, 1, profile), makeItem(1, 2, 2, note), makeItem(2, 3, 3, profile), makeItem(3, 4, 4, profile),
 			makeItem(4, 5, 5, note),
 		}, []int{0, 1, 2, 4}},
 		{
-			"a gift wrap waits for deletions, which may be its recipient's", wide,
+			"gift wrap waits for deletion", wide,
 			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, note)}, []int{0, 2},
 		},
 		{
-			"and a deletion for gift wraps", wide,
+			"deletion waits for gift wraps", wide,
 			[]*item{makeItem(0, 1, 1, wrap), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, deletion)}, []int{0, 1},
 		},
 		{
-			"what an event is about comes before it", wide, []*item{
+			"event waits for its target", wide, []*item{
 				makeItem(0, 1, 1, same), makeItem(1, 2, 2, to(same.ID)), makeItem(2, 2, 2, note),
 				makeItem(3, 3, 3, to(nostr.ID{8})),
 			}, []int{0, 3},
 		},
-		{"the unknown channel of a target is a topic", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
+		{"target's channel counts as a topic", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
 			makeItem(0, 1, 1, to(nostr.ID{7})), makeItem(1, 2, 2, to(nostr.ID{7})), makeItem(2, 3, 3, to(nostr.ID{8})),
 			makeItem(3, 4, 4, to(nostr.ID{9})),
 		}, []int{0, 1, 2}},
 		{
-			"one of each id", wide, []*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)},
+			"duplicate ID", wide, []*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)},
 			[]int{0, 2},
 		},
-		{"one of each address, and what its client sent later waits with it", wide, []*item{
+		{"duplicate address defers the client's later events", wide, []*item{
 			makeItem(0, 1, 1, profile), makeItem(1, 1, 1, profile), makeItem(2, 1, 1, note), makeItem(3, 2, 2, profile),
 		}, []int{0, 3}},
 		{
-			"a deletion ends its client's part", wide,
+			"deletion defers the client's later events", wide,
 			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 2},
 		},
 		{
@@ -164,58 +164,58 @@ func TestPick(t *testing.T) {
 			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, deletion), makeItem(2, 2, 2, note)}, []int{0, 2},
 		},
 		{
-			"also those of another client", wide,
+			"deletion waits for its author's events from another client", wide,
 			[]*item{makeItem(0, 1, 7, note), makeItem(1, 2, 7, deletion), makeItem(2, 2, 2, note)}, []int{0},
 		},
 		{
-			"and its author's events wait for it", wide,
+			"author's events wait for deletion", wide,
 			[]*item{makeItem(0, 1, 7, deletion), makeItem(1, 2, 7, note), makeItem(2, 3, 3, note)}, []int{0, 2},
 		},
 		{
-			"a request to vanish is alone with its community", wide,
+			"vanish request excludes its community", wide,
 			[]*item{makeItem(0, 1, 1, vanish), makeItem(1, 2, 2, note), elsewhere(makeItem(2, 3, 3, note))}, []int{0, 2},
 		},
 		{
-			"and waits for it", wide, []*item{
+			"vanish request waits for its community", wide, []*item{
 				elsewhere(makeItem(0, 1, 1, vanish)), makeItem(1, 2, 2, note), makeItem(2, 1, 1, vanish), makeItem(3, 3, 3, note),
 			}, []int{0, 1, 3},
 		},
 		{
-			"a command is alone with its community", ample, []*item{
+			"community command excludes its community", ample, []*item{
 				makeItem(0, 1, 1, in(9030, "")), makeItem(1, 2, 2, note), elsewhere(makeItem(2, 1, 1, note)),
 				elsewhere(makeItem(3, 3, 3, in(9030, ""))),
 			}, []int{0, 2},
 		},
 		{
-			"and waits for it", ample, []*item{
+			"community command waits for its community", ample, []*item{
 				makeItem(0, 2, 2, in(9, "a")), makeItem(1, 1, 1, in(9030, "")), makeItem(2, 1, 1, note), makeItem(3, 3, 3, note),
 			}, []int{0, 3},
 		},
-		{"a command in a channel is alone with the channel", ample, []*item{
+		{"channel command excludes its channel", ample, []*item{
 			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 1, 1, in(9, "b")), makeItem(2, 2, 2, in(9, "a")),
 			makeItem(3, 3, 3, in(9, "b")), makeItem(4, 4, 4, in(9000, "b")), makeItem(5, 5, 5, in(9000, "c")),
 		}, []int{0, 3, 5}},
-		{"one about conversations is alone with those of its community", ample, []*item{
+		{"one conversation command per community", ample, []*item{
 			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 2, 2, nostr.Event{Kind: 41010}),
 			makeItem(2, 3, 3, nostr.Event{Kind: 41010}), makeItem(3, 2, 2, note),
 			makeItem(4, 4, 4, in(9000, "a")), makeItem(5, 5, 5, in(9000, "b")),
 			elsewhere(makeItem(6, 6, 6, nostr.Event{Kind: 41010})), makeItem(7, 7, 7, note),
 		}, []int{0, 1, 5, 6, 7}},
 		{
-			"what follows from a command needs room", wide, []*item{
+			"follow-up events count toward the byte limit", wide, []*item{
 				makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")),
 				makeItem(3, 4, 4, in(9000, "d")),
 			}, []int{0, 1},
 		},
-		{"and what has no room holds up its client and its channel, not others", wide, []*item{
+		{"oversized command blocks only its client and channel", wide, []*item{
 			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")),
 			makeItem(3, 3, 3, note), makeItem(4, 4, 4, in(9, "c")), makeItem(5, 4, 4, note), makeItem(6, 5, 5, in(9, "d")),
 		}, []int{0, 1, 6}},
-		{"nor another community", Limits{Events: 9, Bytes: 1000, Topics: 9}, []*item{
+		{"oversized command blocks only its community", Limits{Events: 9, Bytes: 1000, Topics: 9}, []*item{
 			makeItem(0, 1, 1, note), elsewhere(makeItem(1, 2, 2, in(9030, ""))), elsewhere(makeItem(2, 3, 3, note)),
 			makeItem(3, 4, 4, note),
 		}, []int{0, 3}},
-		{"a creation ends its client's part, and others' use of the channel", wide, []*item{
+		{"channel creation blocks its client and channel", wide, []*item{
 			makeItem(0, 1, 1, in(9007, "a")), makeItem(1, 1, 1, in(9, "b")), makeItem(2, 2, 2, in(9, "a")),
 			makeItem(3, 3, 3, in(9007, "a")), makeItem(4, 4, 4, in(9, "b")),
 		}, []int{0, 4}},
@@ -236,9 +236,7 @@ func TestPick(t *testing.T) {
 	}
 }
 
-// TestPickProperties forms batches from random lines until nothing waits, and checks what must hold
-// of all of them.
-func TestPickProperties(t *testing.T) {
+func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limits := Limits{
 			Events: rapid.IntRange(1, 12).Draw(t, "events"),
@@ -277,7 +275,7 @@ func TestPickProperties(t *testing.T) {
 				c := it.Candidate()
 				n := it.(*item).n
 				if before, ok := last[c.Client()]; ok {
-					require.Less(t, before, n, "a client's events in the order of sending")
+					require.Less(t, before, n, "a client's events must stay in order")
 				}
 				last[c.Client()] = n
 				for _, other := range batch[:i] {
@@ -303,17 +301,14 @@ func TestPickProperties(t *testing.T) {
 	})
 }
 
-// requireApart checks that b is not about what a holds.
+// requireNoLockConflict checks that b does not use the key that a locks exclusively.
 func requireApart(t *rapid.T, a, b *policy.Candidate) {
 	if held, ok := a.ExclusiveLock(); ok {
 		require.NotContains(t, topics(b), held)
 	}
 }
 
-// Behind as many commands as a connection may have in flight, of many clients, an event of another
-// community is in the first transaction; each of the commands has its turn, in the order of
-// sending.
-func TestCommandsHoldUpOnlyTheirCommunity(t *testing.T) {
+func TestPick_CommandBacklogDoesNotDelayOtherCommunities(t *testing.T) {
 	limits := Limits{Events: 1024, Bytes: 917504, Erasures: 10000, Topics: 1000}
 	const n = 2048
 	for _, kind := range []nostr.Kind{nostr.KindPutUser, nostr.KindRelayAddMember} {
@@ -333,14 +328,14 @@ func TestCommandsHoldUpOnlyTheirCommunity(t *testing.T) {
 			for ; len(rest) > 0; transactions++ {
 				first := rest[0].(*item).n
 				batch, rest = pick(rest, limits)
-				require.Contains(t, numbers(batch), first, "nothing is passed over for ever")
+				require.Contains(t, numbers(batch), first, "the oldest event must be picked")
 			}
 			require.LessOrEqual(t, transactions, n)
 		}
 	}
 }
 
-func TestQueueGathersWhileItCommits(t *testing.T) {
+func TestQueue_BatchesDuringFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var batches [][]int
 		q := NewQueue(100, always(wide), func(_ context.Context, batch []Item) {
@@ -374,12 +369,12 @@ func TestQueueGathersWhileItCommits(t *testing.T) {
 	})
 }
 
-func TestQueueIsBoundedAndAnswersEverybody(t *testing.T) {
+func TestQueue_IsBoundedAndCompletesAllItemsOnStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := NewQueue(2, always(Limits{Events: 1, Bytes: 1 << 20, Topics: 9}), func(ctx context.Context, batch []Item) {
 			pause := time.NewTimer(time.Hour)
 			<-pause.C
-			require.NoError(t, ctx.Err(), "a batch on its way is not aborted")
+			require.NoError(t, ctx.Err(), "an in-flight batch must not be canceled")
 			answer(batch, policy.Verdict{})
 		})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -398,7 +393,7 @@ func TestQueueIsBoundedAndAnswersEverybody(t *testing.T) {
 			items = append(items, it)
 			synctest.Wait()
 		}
-		require.Len(t, items, 3, "one is being committed, two wait")
+		require.Len(t, items, 3, "want one in flight and two queued")
 		cancel()
 		require.NoError(t, <-done)
 		require.Equal(t, []policy.Verdict{{}}, items[0].answers)
@@ -408,7 +403,7 @@ func TestQueueIsBoundedAndAnswersEverybody(t *testing.T) {
 	})
 }
 
-// refusing is a Store whose transactions fail if they hold certain events.
+// failingStore fails any batch with an item for which err returns an error.
 type refusing struct {
 	err     func(n int) error
 	batches [][]int
@@ -449,7 +444,7 @@ func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *re
 	return items, s, published
 }
 
-func TestBadDataIsIsolated(t *testing.T) {
+func TestFlush_BisectsOnDataError(t *testing.T) {
 	bad := []int{3, 40}
 	items, s, published := flushWith(t, 64, func(n int) error {
 		if slices.Contains(bad, n) {
@@ -460,16 +455,16 @@ func TestBadDataIsIsolated(t *testing.T) {
 	for _, it := range items {
 		if slices.Contains(bad, it.n) {
 			require.Equal(t, fault.InternalFault, it.answers[0].Reason)
-			require.NotContains(t, it.answers[0].Message, "byte sequence", "the driver's text stays here")
+			require.NotContains(t, it.answers[0].Message, "byte sequence", "database errors must not reach clients")
 		} else {
 			require.Equal(t, policy.Verdict{}, it.answers[0])
 		}
 	}
-	require.Less(t, len(s.batches), 30, "by halves, not one by one")
-	require.Equal(t, 10, published, "five good parts of each half")
+	require.Less(t, len(s.batches), 30, "want bisection, not one transaction per event")
+	require.Equal(t, 10, published, "want five successful batches per half")
 }
 
-func TestOutageIsNotBisected(t *testing.T) {
+func TestFlush_DoesNotBisectOnTransientError(t *testing.T) {
 	for name, err := range map[string]error{
 		"deadlock":         &pgconn.PgError{Code: "40P01"},
 		"lock timeout":     &pgconn.PgError{Code: "55P03"},
@@ -489,9 +484,7 @@ func TestOutageIsNotBisected(t *testing.T) {
 	}
 }
 
-// What fails for a reason of its own does not take its neighbours along, be it a fault or a
-// refusal.
-func TestFailuresAreIsolated(t *testing.T) {
+func TestFlush_IsolatesErrorsAndRejections(t *testing.T) {
 	tooMuch := &txn.RejectedError{Verdict: policy.EmitTooLarge}
 	items, _, published := flushWith(t, 8, func(n int) error {
 		switch n {

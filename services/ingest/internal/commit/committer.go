@@ -17,37 +17,32 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Store makes batches durable; *events.Store does.
+// Store commits a batch in one transaction.
 type Store interface {
 	Commit(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
 }
 
-// Committer is the flush function of the queue of stored events.
+// Committer flushes batches of events that are stored in Postgres.
 type Committer struct {
-	// Store makes batches durable.
 	Store Store
-	// Publish takes the outbox row of each commit. It must not block.
+	// Publish receives the outbox row of each commit. It must not block.
 	Publish func(ctx context.Context, row *outbox.Row)
-	// Left is told when a commit left something to Store's SweepVanished. It must not block; may be
-	// nil.
+	// OnPurgePending, if set, is called when a vanish request needs background cleanup. It must not block.
 	Left func()
 	// Timeout bounds one batch, retries included.
 	Timeout time.Duration
-	// Observe is told of each transaction: how many events, how long, and whether it failed; may be
-	// nil.
+	// Observe, if set, is called after each transaction.
 	Observe func(ctx context.Context, events int, took time.Duration, failed bool)
-	// Tracer makes a span of a batch that holds sampled events, linked to theirs.
+	// Tracer creates a span for each batch with sampled events, linked to their spans.
 	Tracer trace.Tracer
-	// Log is for faults; best a sampled one.
+	// Log should be sampled, because an outage fails every batch.
 	Log *slog.Logger
 }
 
 // maxLinks bounds the links of one span.
 const maxLinks = 32
 
-// Flush commits a batch and answers its items, each only when its outcome is known. If one event
-// makes the transaction fail, whatever the reason, the batch is split until that event is alone,
-// and only it is refused. A batch that fails because of an outage is not split.
+// Flush commits a batch and gives each item its verdict. If the transaction fails for any reason other than an outage, Flush bisects the batch so that only the offending events are rejected.
 func (c *Committer) Flush(ctx context.Context, batch []Item) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -90,7 +85,7 @@ func (c *Committer) flush(ctx context.Context, batch []Item) {
 		}
 	// A conflict that outlasts the retries is probably caused by one event, so it splits the batch.
 	case ctx.Err() != nil, txn.IsTransient(err) && (len(batch) == 1 || !errors.Is(err, txn.ErrConflict)):
-		c.Log.LogAttrs(ctx, slog.LevelWarn, "batch not committed", slog.Int("events", len(batch)), slog.Any("error", err))
+		c.Log.LogAttrs(ctx, slog.LevelWarn, "failed to commit batch", slog.Int("events", len(batch)), slog.Any("error", err))
 		answer(batch, policy.Overloaded)
 	case len(batch) > 1:
 		c.flush(ctx, batch[:len(batch)/2])
@@ -99,7 +94,7 @@ func (c *Committer) flush(ctx context.Context, batch []Item) {
 		answer(batch, refused.Verdict)
 	default:
 		internal := fault.Internal(err)
-		c.Log.LogAttrs(ctx, slog.LevelError, "event refused by the database", slog.Any("error", internal))
+		c.Log.LogAttrs(ctx, slog.LevelError, "failed to store event", slog.Any("error", internal))
 		answer(batch, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
 	}
 }

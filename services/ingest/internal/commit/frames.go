@@ -7,20 +7,17 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// frameAgents is of how many agents the frames are counted; the one that has sent none for longest
-// is forgotten.
+// maxTrackedAgents limits the rate limiter's memory. The least recently active agent is evicted.
 const frameAgents = 1 << 16
 
-// Frames bounds how often agents send observer frames (NIP-AO), each in its community. What owners
-// send to them is not counted: it must get through when an agent talks too much. It is safe for
-// concurrent use.
+// FrameLimiter rate-limits observer frames (NIP-AO) per agent and community. Frames from an agent's owner are exempt, so the owner can still control a noisy agent. It is safe for concurrent use.
 type Frames struct {
 	perSecond int
 	now       func() time.Time
 	agents    *limit.Keyed[policy.MemberKey]
 }
 
-// NewFrames returns a bound of so many frames a second, and at once; 0 is no bound.
+// NewFrameLimiter returns a limiter whose rate and burst are perSecond. 0 disables the limit.
 func NewFrames(perSecond int, now func() time.Time) *Frames {
 	return &Frames{perSecond, now, limit.NewKeyed[policy.MemberKey](float64(perSecond), max(perSecond, 1), frameAgents)}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-func TestFramesOfAnAgentAreBounded(t *testing.T) {
+func TestFrameLimiter_LimitsEachAgent(t *testing.T) {
 	now := time.Unix(nostrtest.Epoch, 0)
 	frames := NewFrames(2, func() time.Time { return now })
 	send := func(community int64, author, agent string) policy.Verdict {
@@ -27,8 +27,8 @@ func TestFramesOfAnAgentAreBounded(t *testing.T) {
 	require.Equal(t, "observer frame rate exceeded (2/sec per agent)", policy.TooManyFrames(2).Message)
 	require.Equal(t, policy.Verdict{}, send(2, "bot", "bot"), "in another community")
 	require.Equal(t, policy.Verdict{}, send(1, "other", "other"))
-	require.Equal(t, policy.Verdict{}, send(1, "bob", "bot"), "its owner gets through")
-	require.Equal(t, policy.Verdict{}, frames.admit(&policy.Candidate{Event: &nostr.Event{}}), "what is no frame")
+	require.Equal(t, policy.Verdict{}, send(1, "bob", "bot"), "the owner is exempt")
+	require.Equal(t, policy.Verdict{}, frames.admit(&policy.Candidate{Event: &nostr.Event{}}), "not a frame")
 	now = now.Add(time.Second)
 	require.Equal(t, policy.Verdict{}, send(1, "bot", "bot"))
 

@@ -7,22 +7,19 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Limits bound one batch.
+// Limits caps the size of a batch. The first event always fits.
 type Limits struct {
-	// Events is the greatest number of events.
+	// Events is the maximum number of events.
 	Events int
-	// Bytes bounds the envelopes together, so that also a batch that is all in one partition makes one
-	// message that the bus takes. One event always fits.
+	// Bytes limits the total envelope size, so that the batch fits in one NATS message even if it is all in one partition.
 	Bytes int
-	// Erasures bounds the stored events that the batch may replace or delete; they are read. One event
-	// always fits. 0 is no limit.
+	// Erasures limits the stored events that the batch may have to read in order to replace or delete them. 0 means no limit.
 	Erasures int
-	// Topics bounds the distinct communities and channels, and with them the locks of the transaction:
-	// Postgres has one lock table for all.
+	// Topics limits the distinct communities and channels. Each takes an entry in Postgres's shared lock table.
 	Topics int
 }
 
-// address is where at most one version is kept.
+// address identifies a replaceable or addressable event.
 type address struct {
 	policy.Client // the author
 	policy.Coordinate
@@ -35,36 +32,32 @@ type picker struct {
 	erasures  int
 	ids       map[policy.EventKey]bool
 	addresses map[address]bool
-	held      map[policy.ChannelKey]bool // channels that a command of the batch holds, or one that waits for room
-	authors   map[policy.Client]bool     // who has an event in the batch
+	held      map[policy.ChannelKey]bool // channels reserved for a command
+	authors   map[policy.Client]bool // authors with an event in the batch
 	deleters  map[policy.Client]bool     // authors whose deletion is in the batch
 	deletions map[int64]bool             // communities with a deletion in the batch
 	wraps     map[int64]bool             // communities with a gift wrap in the batch
 	topics    map[policy.ChannelKey]bool
-	followed  map[policy.EventKey]bool // targets whose channels, unknown as yet, are topics too
-	follows   map[int64]bool           // communities with an event in the batch that follows its target
-	changed   map[int64]bool           // communities with a command in one of their channels in the batch
-	whole     map[int64]bool           // the same of communities
-	blocked   map[policy.Client]bool   // clients that have an event held back
+	followed  map[policy.EventKey]bool // targets whose unknown channel counts as a topic
+	follows   map[int64]bool // communities with an event that inherits its channel
+	changed   map[int64]bool // communities with a channel command
+	whole     map[int64]bool // communities reserved for a single event
+	blocked   map[policy.Client]bool // clients whose later events must wait
 }
 
-// pick takes from waiting, in order, what may go into one transaction, and returns the rest in
-// order.
+// pick splits waiting into the next batch and the remainder, preserving order in both.
 //
-// Inside a transaction the events are judged against the same State, so none may depend on another:
-// a batch holds one event of an id or an address, a deletion is alone with its author and without
-// gift wraps, which it may be meant for, a request to vanish is alone with its community (it takes
-// gift wraps of others along), a command alone with its channel, or its community if it is in no
-// channel, and what an event is about comes before it. What follows a target into its channel may
-// be in any, so it is not together with a command in some channel of the community. What conflicts
-// is held back for the next batch, and so is everything that the same client sent after it, as well
-// as after a deletion or a command: what one client sends takes effect in the order of sending.
-// Other clients are not held up by it.
+// All events in a batch are authorized against the same state, so they must be independent. These pairs never share a batch:
 //
-// What there is no room for waits as well, and with a command what is in its channel or community:
-// the rest of the line goes on without it, so that the large ones of some do not make the batches
-// of all small. Nothing waits for ever, since nothing comes before what waits but what was before
-// it, and the first one always goes.
+//   - two events with the same ID or address
+//   - an event and an earlier event that it targets
+//   - a deletion and another event by its author, or a gift wrap in its community
+//   - an event that locks a channel or community exclusively, and another event there
+//   - an event that inherits its target's channel, and a channel command in its community
+//
+// Each client's events take effect in the order sent. Once a client's event is deferred, or its deletion or command is picked, its later events wait. Other clients are unaffected.
+//
+// An event that exceeds the limits is skipped so that smaller ones can fill the batch, but it still reserves the channel or community that it would lock. No event starves, because the oldest is always picked.
 func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 	p := &picker{
 		limits: limits, ids: map[policy.EventKey]bool{}, addresses: map[address]bool{},
@@ -99,10 +92,10 @@ func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 	return batch, rest
 }
 
-// full reports whether there is no room even for the smallest event.
+// full reports whether even the smallest event would exceed the byte limit.
 func (p *picker) full(n int) bool { return n > 0 && p.bytes+policy.EnvelopeOverhead > p.limits.Bytes }
 
-// fits reports whether there is room; the first event always has it.
+// fits reports whether c fits in a batch that has n events.
 func (p *picker) fits(c *policy.Candidate, n int) bool {
 	if n == 0 {
 		return true
@@ -131,8 +124,7 @@ func erasures(c *policy.Candidate) int {
 	return 0
 }
 
-// topics are what the candidate locks: its community, its channel, and what it holds as if it were
-// one.
+// topics returns the keys that the candidate locks, in shared or exclusive mode.
 func topics(c *policy.Candidate) []policy.ChannelKey {
 	list := make([]policy.ChannelKey, 1, 4)
 	list[0].Community = c.Community
@@ -148,7 +140,7 @@ func topics(c *policy.Candidate) []policy.ChannelKey {
 	return list
 }
 
-// targets are the events that have to be stored before the candidate is judged.
+// targets returns the events that must be stored before the candidate can be authorized.
 func targets(c *policy.Candidate) []policy.EventKey {
 	ids := c.Targets()
 	keys := make([]policy.EventKey, len(ids))
@@ -223,7 +215,7 @@ func (p *picker) add(c *policy.Candidate) {
 	}
 }
 
-// hold keeps what comes later out of the community or channel that the event is alone with.
+// reserve keeps later events out of the community or channel that c locks exclusively.
 func (p *picker) hold(c *policy.Candidate) {
 	if c.LocksCommunity() {
 		p.whole[c.Community] = true

@@ -1,12 +1,6 @@
-// Package commit forms batches. It owns the waiting lines before the database and before the memory
-// stream, the rule which events may share a batch, and what happens to a batch when something
-// fails. It must never write SQL or talk to a client.
+// Package commit implements group commit. It queues verified events, forms batches of independent events, and isolates the events that make a batch fail.
 //
-// A Queue has one goroutine. While it commits a batch, events gather; when it is done, all that may
-// go together goes in the next one. So a batch is as large as the load makes it, nobody waits for a
-// timer, and an idle relay commits each event at once.
-//
-// Every item that Submit took is answered exactly once, whatever happens.
+// Events accumulate while the previous batch commits. There are no timers, so batches grow with load and an idle relay commits each event immediately. Every queued item gets exactly one verdict.
 package commit
 
 import (
@@ -15,31 +9,28 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Item is one event that waits to be committed.
+// Item is an event waiting to be committed.
 type Item interface {
-	// Candidate is the event; the same at every call.
+	// Candidate returns the event. It always returns the same value.
 	Candidate() *policy.Candidate
-	// Answer takes the verdict. It must not block.
+	// Complete delivers the verdict. It must not block.
 	Answer(v policy.Verdict)
 }
 
-// Queue gathers items and hands them to a flush function, one batch at a time.
+// Queue collects items and passes them to a flush function, one batch at a time.
 type Queue struct {
 	in      chan Item
 	limits  func() Limits
 	flush   func(ctx context.Context, batch []Item)
-	waiting []Item // only the Run goroutine
+	waiting []Item // owned by the Run goroutine
 }
 
-// NewQueue returns a queue that holds up to size items twice: on their way in, and held back from a
-// batch. limits is asked before each batch. flush answers every item of its batch; its context is
-// not cancelled by the end of the queue's, because a batch that is on its way should arrive.
+// NewQueue returns a queue that holds up to size new items and size deferred items. It calls limits before each batch. flush must complete every item. Its context is not canceled at shutdown, so an in-flight batch can finish.
 func NewQueue(size int, limits func() Limits, flush func(ctx context.Context, batch []Item)) *Queue {
 	return &Queue{in: make(chan Item, max(size, 1)), limits: limits, flush: flush}
 }
 
-// Submit queues an item. It blocks while the queue is full, and returns the cause of ctx's end,
-// without having taken the item, if that comes first.
+// Submit queues an item, blocking while the queue is full. If ctx is done first, the item is not queued and Submit returns the cause.
 func (q *Queue) Submit(ctx context.Context, it Item) error {
 	select {
 	case q.in <- it:
@@ -49,8 +40,7 @@ func (q *Queue) Submit(ctx context.Context, it Item) error {
 	}
 }
 
-// Run commits until ctx is done, finishes the batch in hand and refuses what is still waiting. It
-// implements lifecycle.Service; nothing may be submitted after its context ended.
+// Run flushes batches until ctx is done, then finishes the current batch and rejects the remaining items. Do not call Submit after ctx is done.
 func (q *Queue) Run(ctx context.Context, ready func()) error {
 	ready()
 	for q.gather(ctx) {
@@ -62,8 +52,7 @@ func (q *Queue) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// gather waits for the first item, if none was held back, and then takes what else is there. It
-// reports false when ctx is done.
+// gather waits until there is at least one item and collects all that are available. It returns false if ctx is done.
 func (q *Queue) gather(ctx context.Context) bool {
 	if ctx.Err() != nil {
 		return false
