@@ -56,3 +56,16 @@ func TestPublish_EnforcesChannelAndConversationQuotas(t *testing.T) {
 	require.Contains(t, c.offer(talk("bob")).GetMessage(), `"created":true`)
 	requireVerdict(t, restricted, "the community has 1 conversations, as many as it may have", c.offer(talk("carol")))
 }
+
+func TestCreateChannel_RetryReturnsSameChannelID(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("one")
+	community := h.community(r, "one.example", open)
+	c := h.open(r)
+	creation := event(t, "alice", nostrtest.Kind(9007), nostrtest.Tag("name", "Hall"))
+	first := c.verdicts(c.send(by(community, creation, "alice"))...)[0]
+	require.Contains(t, first.GetMessage(), `response:{"channel_id":"`)
+	again := c.verdicts(c.send(by(community, creation, "alice"))...)[0]
+	requireVerdict(t, first.GetReason(), first.GetMessage(), again)
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.channels`))
+}

@@ -70,7 +70,7 @@ func TestDirectory_RejectsInvalidRequests(t *testing.T) {
 		{"path in host", func() error { return create(t, d, "a.example/x", "", open, key) }, codes.InvalidArgument},
 		{"underscore in host", func() error { return create(t, d, "a_b.example", "", open, key) }, codes.InvalidArgument},
 		{"no host", func() error { return create(t, d, "", "", open, key) }, codes.InvalidArgument},
-		{"a long name", func() error { return create(t, d, "a.example", long, open, key) }, codes.InvalidArgument},
+		{"long name", func() error { return create(t, d, "a.example", long, open, key) }, codes.InvalidArgument},
 		{"NUL in name", func() error { return create(t, d, "a.example", "a\x00", open, key) }, codes.InvalidArgument},
 		{"no access", func() error { return create(t, d, "a.example", "", 0, key) }, codes.InvalidArgument},
 		{
@@ -78,16 +78,16 @@ func TestDirectory_RejectsInvalidRequests(t *testing.T) {
 				return create(t, d, "a.example", "", closed, nil)
 			}, codes.InvalidArgument,
 		},
-		{"a short owner", func() error { return create(t, d, "a.example", "", open, key[:31]) }, codes.InvalidArgument},
+		{"short owner", func() error { return create(t, d, "a.example", "", open, key[:31]) }, codes.InvalidArgument},
 		{"invalid role", func() error {
 			_, err := d.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "team.example", Pubkey: key, Role: "king"})
 			return err
 		}, codes.InvalidArgument},
-		{"a short member", func() error {
+		{"short member", func() error {
 			_, err := d.RemoveMember(t.Context(), &ingestv1.RemoveMemberRequest{Host: "team.example", Pubkey: key[:3]})
 			return err
 		}, codes.InvalidArgument},
-		{"an unknown host", func() error {
+		{"unknown host", func() error {
 			_, err := d.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: "other.example", Pubkey: key, Role: "member"})
 			return err
 		}, codes.NotFound},

@@ -201,9 +201,9 @@ $$ BEGIN INSERT INTO public.swept VALUES (OLD.batch_id); RETURN NULL; END $$`)
 }
 
 func TestOutbox_OversizedRowsDoNotBlockLaterRows(t *testing.T) {
-const broken = 50 // more than one sweeper page
-const maxPayload = 64 << 10
-h := newHarness(t, bustest.MaxPayload(maxPayload))
+	const broken = 50 // more than one sweeper page
+	const maxPayload = 64 << 10
+	h := newHarness(t, bustest.MaxPayload(maxPayload))
 	r := h.start("one")
 	community := h.community(r, "one.example", open)
 	h.awaitStreams()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric"
 	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
@@ -62,6 +63,7 @@ type options struct {
 	log    *slog.Logger
 	tracer trace.Tracer
 	now    func() time.Time
+	meter  metric.Meter
 }
 
 type option func(*options)
@@ -83,7 +85,7 @@ func (h *harness) start(name string, opts ...option) *replica {
 	h.tb.Helper()
 	o := options{
 		cfg: ingest.DefaultConfig(), db: pgtest.Config(h.tb), log: slog.New(slog.DiscardHandler),
-		tracer: tracenoop.NewTracerProvider().Tracer(""),
+		tracer: tracenoop.NewTracerProvider().Tracer(""), meter: metricnoop.Meter{},
 	}
 	o.cfg.OutboxInterval, o.cfg.OutboxAge = 50*time.Millisecond, 300*time.Millisecond
 	o.cfg.CommitTimeout = 5 * time.Second
@@ -97,7 +99,7 @@ func (h *harness) start(name string, opts ...option) *replica {
 	draining := make(chan struct{})
 	service, err := ingest.New(o.cfg, ingest.Deps{
 		Draining: draining, Log: o.log,
-		Meter: metricnoop.NewMeterProvider().Meter(""), Tracer: o.tracer, DB: pool, Bus: b, Now: o.now,
+		Meter: o.meter, Tracer: o.tracer, DB: pool, Bus: b, Now: o.now,
 	})
 	require.NoError(h.tb, err)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(h.tb.Context()))

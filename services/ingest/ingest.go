@@ -35,49 +35,43 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
-// maxTopics bounds the advisory locks of one transaction. Postgres has room for 6,400 locks by
-// default (64 for each of 100 connections), for all replicas together.
+// maxTopics limits the advisory locks of one transaction. By default, Postgres has about 6,400 lock table entries for all replicas combined.
 const maxTopics = 256
 
-// maxErasures bounds the stored events that one transaction may replace or delete, each as large as
-// an event may be.
+// maxErasures limits the stored events that one transaction reads in order to replace or delete them.
 const maxErasures = 256
 
-// stopMargin is how much longer than a batch the stop of a part may take.
+// stopMargin is added to the commit timeout to get a component's stop timeout.
 const stopMargin = 5 * time.Second
 
-// faultInterval is how often a repeated fault is logged.
+// logSampleInterval is the minimum time between repeats of a log message.
 const faultInterval = 5 * time.Second
 
-// Role is the database role that ingest works under.
+// Role is ingest's database role.
 const Role = "apiary_ingest"
 
-// Deps is what ingest consumes.
+// Deps holds the dependencies of a Service.
 type Deps struct {
-	// Log takes faults and rare changes of state.
-	Log *slog.Logger
-	// Meter makes the instruments.
-	Meter metric.Meter
-	// Tracer makes the spans of sampled submissions.
+	Log    *slog.Logger
+	Meter  metric.Meter
 	Tracer trace.Tracer
 	// DB is a pool with the role Role. The caller closes it after Run has returned.
 	DB *pgxpool.Pool
-	// Bus is where committed events go. The caller closes it after Run has returned.
+	// Bus is the NATS connection. The caller closes it after Run has returned.
 	Bus *bus.Bus
 	// Draining is closed to reject new submissions and end the Publish streams. May be nil.
 	Draining <-chan struct{}
-	// Now is the clock that created_at and expiration of what is submitted are compared with; nil is
-	// the system's. What is due is decided by the database's.
+	// Now is the clock for validating submitted events. The default is time.Now. Deletions and reminders use the database's clock instead.
 	Now func() time.Time
 }
 
-// Service is ingest: a lifecycle.Service and a lifecycle.Drainer.
+// Service is the ingest service. It implements lifecycle.Service and lifecycle.Drainer.
 type Service struct {
 	ingestv1.UnimplementedIngestServiceServer
 
 	cfg     Config
 	log     *slog.Logger
-	faults  *slog.Logger // log, for what may go wrong again and again
+	faults  *slog.Logger // for errors that repeat during an outage
 	tracer  trace.Tracer
 	metrics *metrics
 	now     func() time.Time
@@ -100,38 +94,42 @@ type Service struct {
 
 	inFlight *semaphore.Weighted // bytes of submissions without a verdict
 	draining <-chan struct{}     // closed when draining begins
-	left     chan struct{}       // has an element when a request to vanish left something
-	doomed   chan struct{}       // has an element when the deletion of a community was asked for
-	name     string              // of this process, among replicas that drain communities
+	vanished trigger             // a vanish request needs background cleanup
+	deleted  trigger             // a community deletion was requested
+	name     string              // identifies this process in purge leases
 
 	mu      sync.Mutex
 	closed  bool           // no more streams; guarded by mu
 	streams sync.WaitGroup // readers and sequencers; Add only with mu held and closed false
 }
 
-// New builds the service; nothing is opened or started before Run.
+// New returns a Service. It performs no I/O and starts no goroutines.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := errors.Join(cfg.Validate(), cfg.CheckKey()); err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
 	if deps.DB == nil || deps.Bus == nil || deps.Log == nil || deps.Meter == nil || deps.Tracer == nil {
-		return nil, errors.New("configure ingest: DB, Bus, Log, Meter and Tracer are needed")
+		return nil, errors.New("configure ingest: DB, Bus, Log, Meter and Tracer are required")
 	}
 	if deps.Now == nil {
 		deps.Now = time.Now
 	}
 	x, err := newMetrics(deps.Meter)
 	if err != nil {
-		return nil, fmt.Errorf("make instruments: %w", err)
+		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	s := &Service{
-		cfg: cfg, log: deps.Log, faults: telemetry.Sampled(deps.Log, faultInterval), tracer: deps.Tracer,
-		metrics: x, now: deps.Now,
+		cfg:      cfg,
+		log:      deps.Log,
+		faults:   telemetry.Sampled(deps.Log, faultInterval),
+		tracer:   deps.Tracer,
+		metrics:  x,
+		now:      deps.Now,
 		bus:      deps.Bus,
 		inFlight: semaphore.NewWeighted(cfg.TotalPendingSize),
 		draining: deps.Draining,
-		left:     make(chan struct{}, 1),
-		doomed:   make(chan struct{}, 1),
+		vanished: make(trigger, 1),
+		deleted:  make(trigger, 1),
 		name:     rand.Text(),
 	}
 	key, err := cfg.relayKey()
@@ -154,7 +152,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterDirectoryServiceServer(r, &directory.Server{
-			Store: s.directory, Announce: s.announce, WakePurge: s.drainLater,
+			Store: s.directory, Announce: s.announce, WakePurge: s.deleted.fire,
 		})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})
@@ -165,9 +163,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,
 		s.events, s.faults)
 	if err := x.watch(deps.Meter, s.publisher, sweeper); err != nil {
-		return nil, fmt.Errorf("make instruments: %w", err)
+		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	s.assemble(deps, sweeper)
+	s.assemble(sweeper)
 	return s, nil
 }
 
@@ -188,9 +186,8 @@ func (s *Service) buildQueues(deps Deps) {
 		}
 	}
 	committer := &commit.Committer{
-		Store: s.store, Publish: s.publisher.Publish, Left: s.vanishLater, Timeout: s.cfg.CommitTimeout,
-		Observe: s.metrics.committed,
-		Tracer:  deps.Tracer, Log: s.faults,
+		Store: s.store, Publish: s.publisher.Publish, Left: s.vanished.fire,
+		Timeout: s.cfg.CommitTimeout, Observe: s.metrics.committed, Tracer: deps.Tracer, Log: s.faults,
 	}
 	s.commits = commit.NewQueue(s.cfg.QueueEvents, limits, committer.Flush)
 	ephemeral := &commit.Ephemeral{
@@ -201,44 +198,27 @@ func (s *Service) buildQueues(deps Deps) {
 	s.ephemerals = commit.NewQueue(s.cfg.QueueEvents, limits, ephemeral.Flush)
 }
 
-// assemble puts the parts in the order of start. They stop in reverse: first no new calls, then the
-// streams end, then what they were waiting for.
-func (s *Service) assemble(deps Deps, sweeper *outbox.Sweeper) {
+// assemble adds the components in start order. They stop in reverse, so the Publish streams finish before the queues that they depend on.
+func (s *Service) assemble(sweeper *outbox.Sweeper) {
 	s.group = lifecycle.NewGroup(lifecycle.Config{
 		Log: s.log,
-		// Streams end when their batches have, one way or the other.
+		// A stream ends only after its last batch commits or times out.
 		StopTimeout: s.cfg.CommitTimeout + stopMargin,
 	})
-	s.group.Add("streams-definition", lifecycle.Func(func(ctx context.Context, ready func()) error {
-		return s.ensureStreams(ctx, ready, deps.Bus)
-	}))
-	s.group.Add("settings", lifecycle.Func(s.watchSettings))
-	s.group.Add("partitions", lifecycle.Func(s.keepPartitions))
-	s.group.Add("expiry", lifecycle.Func(s.sweepExpired))
-	s.group.Add("vanished", lifecycle.Func(s.sweepVanished))
-	s.group.Add("outdated", lifecycle.Func(s.sweepOutdated))
-	s.group.Add("moderation", lifecycle.Func(s.forgetModeration))
-	s.group.Add("channels", lifecycle.Func(s.keepChannels))
-	s.group.Add("rosters", lifecycle.Func(s.keepRosters))
-	s.group.Add("reminders", lifecycle.Func(s.remind))
-	s.group.Add("attestations", lifecycle.Func(s.endAttestations))
-	s.group.Add("journal", lifecycle.Func(s.trimJournal))
 	s.group.Add("sweeper", sweeper)
 	s.group.Add("publisher", s.publisher)
 	s.group.Add("commits", s.commits, "publisher")
 	s.group.Add("presence", s.presence)
-	s.group.Add("deletions", lifecycle.Func(s.drainDeleted), "presence")
+	s.group.Add("maintenance", lifecycle.Func(s.runJobs), "presence")
 	s.group.Add("ephemerals", s.ephemerals, "presence")
 	s.group.Add("verifier", s.verifier)
 	s.group.Add("open-streams", lifecycle.OnStop(s.waitStreams), "commits", "ephemerals", "verifier")
 }
 
-// messageHeadroom is what a message on the bus holds besides envelopes: its id and framing.
+// messageHeadroom is reserved for a NATS message's headers and framing.
 const messageHeadroom = 1 << 10
 
-// messageBytes is what the envelopes of one message may weigh. What NATS would not take must not be
-// committed, since it could never be passed on. Until NATS was reached once the configuration alone
-// has to do.
+// maxMessageBytes returns the maximum size of the envelopes in one NATS message. A larger message must not be committed, because it could never be published. There is no limit until the first connection to NATS.
 func (s *Service) messageBytes() int {
 	most := s.bus.MaxPayload()
 	if most == 0 {
@@ -247,30 +227,26 @@ func (s *Service) messageBytes() int {
 	return int(most) - messageHeadroom
 }
 
-// maxEvent is how many bytes of JSON an event may have. A reply goes in one message with the
-// summary of its thread.
+// maxEventBytes returns the maximum size of an event's JSON. It leaves space for the thread summary that is published with a reply.
 func (s *Service) maxEvent() int {
 	return min(s.cfg.MaxEventSize, s.messageBytes()-policy.SummaryBytes-2*policy.EnvelopeOverhead)
 }
 
-// checkRoom refuses an event that would not go in one message with what the relay may sign because
-// of it. Without a key it signs nothing.
+// checkMessageSize rejects an event that might not fit in one NATS message together with its relay-signed follow-up events.
 func (s *Service) checkRoom(c *policy.Candidate) policy.Verdict {
 	if !s.cfg.RelayKey.IsSet() || c.Size() <= s.messageBytes() {
 		return policy.Verdict{}
 	}
 	return policy.Verdict{
 		Reason:  fault.Invalid,
-		Message: "the max_payload of this relay's NATS is too small for what the relay may have to sign because of this",
+		Message: "event and its relay-signed follow-ups could exceed the relay's NATS max_payload",
 	}
 }
 
-// Run serves until ctx is done. It is ready when the server listens: neither Postgres nor NATS is
-// waited for.
+// Run runs the service until ctx is done. Readiness does not depend on Postgres or NATS.
 func (s *Service) Run(ctx context.Context, ready func()) error { return s.group.Run(ctx, ready) }
 
-// Drain refuses new submissions, answers those under way, and publishes what was committed, by
-// ctx's deadline.
+// Drain waits until committed events are published or ctx is done.
 func (s *Service) Drain(ctx context.Context) error { return s.group.Drain(ctx) }
 
 // Register adds the service to a gRPC server, which must drain and stop before the service does.
@@ -285,7 +261,7 @@ func (s *Service) isDraining() bool {
 	}
 }
 
-// track counts n goroutines of a new stream; false when no more may start.
+// track registers n stream goroutines. It returns false after shutdown has begun.
 func (s *Service) track(n int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -296,7 +272,7 @@ func (s *Service) track(n int) bool {
 	return true
 }
 
-// waitStreams runs when the server has stopped, so no stream can be added.
+// waitStreams rejects new streams and waits for the goroutines of existing ones.
 func (s *Service) waitStreams() error {
 	s.mu.Lock()
 	s.closed = true

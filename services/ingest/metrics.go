@@ -65,8 +65,10 @@ type metrics struct {
 	expired   metric.Int64Counter
 	reminders metric.Int64Counter
 	drained   metric.Int64Counter
-dropped metric.Int64Counter
+	dropped   metric.Int64Counter
 	streams   metric.Int64UpDownCounter
+
+	setLogStats func(*outbox.LogStats)
 
 	verdicts [][classes]metric.MeasurementOption // by reason
 	outcomes [2]metric.MeasurementOption         // ok, failed
@@ -86,16 +88,16 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		return h
 	}
 	x := &metrics{
-		events: counter("events", "Submitted events, by verdict reason and kind class."),
-		submit: seconds("submission_duration", "Time from receiving a submission to its verdict."),
-		verify: seconds("verify_duration", "Time to decode and verify one event."),
-		commit: seconds("commit_duration", "Duration of batch transactions, by outcome."),
-		publish: seconds("publish_duration", "Time from a commit until JetStream acknowledges its last message."),
-		left: counter("outbox_deferred_rows", "Outbox rows that could not be published immediately."),
-		expired: counter("expired_events", "Events deleted because they expired (NIP-40)."),
+		events:    counter("events", "Submitted events, by verdict reason and kind class."),
+		submit:    seconds("submission_duration", "Time from receiving a submission to its verdict."),
+		verify:    seconds("verify_duration", "Time to decode and verify one event."),
+		commit:    seconds("commit_duration", "Duration of batch transactions, by outcome."),
+		publish:   seconds("publish_duration", "Time from a commit until JetStream acknowledges its last message."),
+		left:      counter("outbox_deferred_rows", "Outbox rows that could not be published immediately."),
+		expired:   counter("expired_events", "Events deleted because they expired (NIP-40)."),
 		reminders: counter("reminders", "Due reminders that were published (NIP-ER)."),
-		drained: counter("purged_rows", "Rows purged from deleted communities."),
-		dropped: counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
+		drained:   counter("purged_rows", "Rows purged from deleted communities."),
+		dropped:   counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
 	}
 	var err error
 	x.batch, err = m.Int64Histogram("apiary_ingest_batch_events", metric.WithDescription("Events in one transaction."),
@@ -103,6 +105,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	errs = append(errs, err)
 	x.streams, err = m.Int64UpDownCounter("apiary_ingest_streams",
 		metric.WithDescription("Open Publish streams."))
+	errs = append(errs, err)
+	x.setLogStats, err = observeLog(m)
 	errs = append(errs, err)
 
 	x.verdicts = make([][classes]metric.MeasurementOption, len(commonv1.Reason_name))
@@ -146,32 +150,32 @@ func (x *metrics) watch(m metric.Meter, publisher *outbox.Publisher, sweeper *ou
 
 // observeLog registers the commit log gauges and returns a function that updates them. Ingest exports them so that they remain available while a consumer is down.
 func observeLog(m metric.Meter) (update func(*outbox.LogStats), err error) {
-var errs []error
-gauge := func(name, help, unit string) metric.Int64ObservableGauge {
-g, err := m.Int64ObservableGauge("apiary_ingest_log_"+name, metric.WithDescription(help), metric.WithUnit(unit))
-errs = append(errs, err)
-return g
-}
-size := gauge("size", "Size of the commit log on disk.", "By")
-lag := gauge("consumer_lag", "Age of the oldest unprocessed batch, by consumer.", "s")
-dead := gauge("dead_letters", "Messages that could not be processed, by consumer.", "")
-purges := gauge("pending_purges", "Unacknowledged community deletions and vanish requests, by consumer.", "")
-var latest atomic.Pointer[outbox.LogStats]
-_, err = m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-stats := latest.Load()
-if stats == nil {
-return nil
-}
-o.ObserveInt64(size, stats.Bytes)
-for _, c := range stats.Consumers {
-consumer := metric.WithAttributes(attribute.String("consumer", c.Name))
-o.ObserveInt64(lag, int64(c.Lag/time.Second), consumer)
-o.ObserveInt64(dead, c.DeadLetters, consumer)
-o.ObserveInt64(purges, c.PendingPurges, consumer)
-}
-return nil
-}, size, lag, dead, purges)
-return latest.Store, errors.Join(append(errs, err)...)
+	var errs []error
+	gauge := func(name, help, unit string) metric.Int64ObservableGauge {
+		g, err := m.Int64ObservableGauge("apiary_ingest_log_"+name, metric.WithDescription(help), metric.WithUnit(unit))
+		errs = append(errs, err)
+		return g
+	}
+	size := gauge("size", "Size of the commit log on disk.", "By")
+	lag := gauge("consumer_lag", "Age of the oldest unprocessed batch, by consumer.", "s")
+	dead := gauge("dead_letters", "Messages that could not be processed, by consumer.", "")
+	purges := gauge("pending_purges", "Unacknowledged community deletions and vanish requests, by consumer.", "")
+	var latest atomic.Pointer[outbox.LogStats]
+	_, err = m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+		stats := latest.Load()
+		if stats == nil {
+			return nil
+		}
+		o.ObserveInt64(size, stats.Bytes)
+		for _, c := range stats.Consumers {
+			consumer := metric.WithAttributes(attribute.String("consumer", c.Name))
+			o.ObserveInt64(lag, int64(c.Lag/time.Second), consumer)
+			o.ObserveInt64(dead, c.DeadLetters, consumer)
+			o.ObserveInt64(purges, c.PendingPurges, consumer)
+		}
+		return nil
+	}, size, lag, dead, purges)
+	return latest.Store, errors.Join(append(errs, err)...)
 }
 
 func (x *metrics) answered(ctx context.Context, class int, v policy.Verdict, took time.Duration) {

@@ -110,7 +110,7 @@ func TestModerate_RejectsInvalidRequests(t *testing.T) {
 	}{
 		{"no change", &ingestv1.ModerateRequest{}, codes.InvalidArgument},
 		{
-			"a short actor", &ingestv1.ModerateRequest{
+			"short actor", &ingestv1.ModerateRequest{
 				Actor: bob[:31], Change: &ingestv1.ModerateRequest_Name{Name: "x"},
 			}, codes.InvalidArgument,
 		},
@@ -123,16 +123,16 @@ func TestModerate_RejectsInvalidRequests(t *testing.T) {
 			codes.PermissionDenied,
 		},
 		{
-			"a long reason", &ingestv1.ModerateRequest{
+			"long reason", &ingestv1.ModerateRequest{
 				Reason: strings.Repeat("x", 1025), Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:]},
 			}, codes.InvalidArgument,
 		},
 		{
-			"a short key", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:31]}},
+			"short key", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:31]}},
 			codes.InvalidArgument,
 		},
 		{
-			"a short id", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanEvent{BanEvent: bob[:31]}},
+			"short id", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanEvent{BanEvent: bob[:31]}},
 			codes.InvalidArgument,
 		},
 		{
@@ -160,16 +160,16 @@ func TestModerate_RejectsInvalidRequests(t *testing.T) {
 			codes.InvalidArgument,
 		},
 		{
-			"a long name", &ingestv1.ModerateRequest{
+			"long name", &ingestv1.ModerateRequest{
 				Change: &ingestv1.ModerateRequest_Name{Name: strings.Repeat("x", 257)},
 			}, codes.InvalidArgument,
 		},
 		{
-			"a NUL", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Description{Description: "a\x00"}},
+			"NUL", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Description{Description: "a\x00"}},
 			codes.InvalidArgument,
 		},
 		{
-			"a long description", &ingestv1.ModerateRequest{
+			"long description", &ingestv1.ModerateRequest{
 				Change: &ingestv1.ModerateRequest_Description{Description: strings.Repeat("x", 4097)},
 			}, codes.InvalidArgument,
 		},
@@ -179,7 +179,7 @@ func TestModerate_RejectsInvalidRequests(t *testing.T) {
 			}, codes.InvalidArgument,
 		},
 		{
-			"a long icon", &ingestv1.ModerateRequest{
+			"long icon", &ingestv1.ModerateRequest{
 				Change: &ingestv1.ModerateRequest_Icon{Icon: "https://x/" + strings.Repeat("x", 2048)},
 			}, codes.InvalidArgument,
 		},
@@ -246,6 +246,10 @@ func TestVanish_FinishesInBackground(t *testing.T) {
 	}
 	c.accept(by(community, event(t, "alice", nostrtest.Kind(62), nostrtest.CreatedAt(at),
 		nostrtest.Tag("relay", "ws://one.example")), "alice"))
+	alice := nostrtest.PubKey("alice")
+	require.Equal(t, 1, h.count(`
+SELECT count(*) FROM commitlog.purges WHERE consumer = 'search' AND community_id = $1 AND pubkey = $2 AND until = $3`,
+		community, alice[:], at))
 	require.LessOrEqual(t, h.count(`SELECT count(*) FROM ingest.events`), 21)
 	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, patience,
 		10*time.Millisecond)

@@ -41,18 +41,18 @@ const (
 type stream struct {
 	svc    *Service
 	ctx    context.Context // the call's context without cancellation
-	slots  chan struct{} // semaphore for in-flight submissions
-	wake   chan struct{} // signals new verdicts to the handler
+	slots  chan struct{}   // semaphore for in-flight submissions
+	wake   chan struct{}   // signals new verdicts to the handler
 	ended  chan struct{}   // closed when the reader has ended
-	endErr error // the reader's error; set before ended is closed
+	endErr error           // the reader's error; set before ended is closed
 
 	verified  chan *submission // input of the sequencer; sends never block
-	verifying sync.WaitGroup // submissions in the verify pool
+	verifying sync.WaitGroup   // submissions in the verify pool
 
 	mu       sync.Mutex
 	lines    map[policy.Client][]*submission // not yet queued for commit; guarded by mu
 	verdicts []*ingestv1.Verdict             // not sent yet; guarded by mu
-	open     int // submissions without a verdict; guarded by mu
+	open     int                             // submissions without a verdict; guarded by mu
 }
 
 // submission is an in-flight event. It implements commit.Item.

@@ -19,22 +19,8 @@ CREATE INDEX documents_author ON search.documents (pubkey, community_id, created
 GRANT SELECT, INSERT, UPDATE, DELETE ON search.documents TO apiary_search;
 
 INSERT INTO commitlog.consumers (name, wants_envelopes) VALUES ('search', true);
--- +goose StatementBegin
-CREATE FUNCTION search.forget_community(community bigint, most integer) RETURNS integer
-LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    WITH gone AS (
-        DELETE FROM search.documents
-        WHERE community_id = $1 AND id = ANY (ARRAY(SELECT d.id FROM search.documents d WHERE d.community_id = $1 LIMIT $2))
-        RETURNING 1)
-    SELECT count(*)::integer FROM gone
-$$;
--- +goose StatementEnd
-REVOKE ALL ON FUNCTION search.forget_community(bigint, integer) FROM PUBLIC;
-GRANT USAGE ON SCHEMA search TO apiary_ingest;
-GRANT EXECUTE ON FUNCTION search.forget_community(bigint, integer) TO apiary_ingest;
 
 -- +goose Down
 DELETE FROM commitlog.consumers WHERE name = 'search';
 DELETE FROM commitlog.deliveries WHERE consumer = 'search';
 DROP TABLE search.documents;
-DROP FUNCTION search.forget_community;

@@ -33,16 +33,16 @@ type picker struct {
 	ids       map[policy.EventKey]bool
 	addresses map[address]bool
 	held      map[policy.ChannelKey]bool // channels reserved for a command
-	authors   map[policy.Client]bool // authors with an event in the batch
+	authors   map[policy.Client]bool     // authors with an event in the batch
 	deleters  map[policy.Client]bool     // authors whose deletion is in the batch
 	deletions map[int64]bool             // communities with a deletion in the batch
 	wraps     map[int64]bool             // communities with a gift wrap in the batch
 	topics    map[policy.ChannelKey]bool
 	followed  map[policy.EventKey]bool // targets whose unknown channel counts as a topic
-	follows   map[int64]bool // communities with an event that inherits its channel
-	changed   map[int64]bool // communities with a channel command
-	whole     map[int64]bool // communities reserved for a single event
-	blocked   map[policy.Client]bool // clients whose later events must wait
+	follows   map[int64]bool           // communities with an event that inherits its channel
+	changed   map[int64]bool           // communities with a channel command
+	whole     map[int64]bool           // communities reserved for a single event
+	blocked   map[policy.Client]bool   // clients whose later events must wait
 }
 
 // pick splits waiting into the next batch and the remainder, preserving order in both.

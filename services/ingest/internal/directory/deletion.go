@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// Indexes: community_deletions_pkey, community_deletions_community_id_key.
+	// Indexes: community_deletions_pkey, community_deletions_community_id_key, purges_community.
 	sqlDeletion = `
 SELECT request_id, community_id, uuid::text, owner, hosts, requested_at, lease_until > '-infinity', removed,
     finished_at IS NOT NULL
-FROM ingest.community_deletions WHERE request_id = $1 OR community_id = $2
+        AND NOT EXISTS (SELECT FROM commitlog.purges p WHERE p.community_id = d.community_id AND p.pubkey IS NULL)
+FROM ingest.community_deletions d WHERE request_id = $1 OR community_id = $2
 ORDER BY request_id = $1 DESC LIMIT 1`
 
 	// Indexes: communities_pkey, community_hosts_community.
@@ -53,7 +54,7 @@ type Deletion struct {
 	// Owner requested the deletion at time Requested.
 	Owner     nostr.PubKey
 	Requested time.Time
-	// Started and Finished track the purge.
+	// Started and Finished track the purge. Finished requires an acknowledgment from every service.
 	Started, Finished bool
 	// Removed is the number of rows purged so far.
 	Removed uint64

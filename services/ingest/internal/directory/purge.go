@@ -8,6 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -46,9 +48,6 @@ WHERE t.community_id = $1 AND t.name = q.name AND t.value = q.value AND t.create
 SELECT set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
     set_config('enable_mergejoin', 'off', true), set_config('enable_bitmapscan', 'off', true)`
 
-	// The search service owns the text index and provides this function.
-	sqlPurgeDocuments = `SELECT search.forget_community($1, $2)`
-
 	// The community's hosts remain and become retired. Index: communities_pkey.
 	sqlDropCommunity = `DELETE FROM ingest.communities WHERE id = $1`
 
@@ -59,9 +58,7 @@ WHERE request_id = $1 AND finished_at IS NULL AND drained_by = $2
 RETURNING community_id`
 )
 
-// purgeStatements each delete up to $2 rows of community $1. Order matters. Event IDs go before the
-// text index, because the indexer adds a document only while its ID exists. Referencing rows go
-// before referenced ones, to avoid unbounded cascades.
+// purgeStatements each delete up to $2 rows of community $1. Referencing rows go before referenced ones, to avoid unbounded cascades.
 var purgeStatements = []string{
 	purgeTable("event_ids"), sqlPurgeEvents, sqlPurgeEventTags, purgeTable("addresses"),
 	purgeTable("tombstones"), purgeTable("address_tombstones"),
@@ -73,7 +70,6 @@ var purgeStatements = []string{
 	purgeTable("vanished"), purgeTable("reminders"), purgeTable("http_tokens"), purgeTable("commands"),
 	purgeTable("invites"),
 	purgeTable("agents"), purgeTable("community_members"),
-	sqlPurgeDocuments,
 }
 
 // purgeTable returns the purge statement for an unpartitioned table with an index that starts with
@@ -129,14 +125,6 @@ func purgeRows(ctx context.Context, conn *pgx.Conn, community int64, limit int) 
 		if removed >= limit {
 			break
 		}
-		if statement == sqlPurgeDocuments {
-			var n int
-			if err := conn.QueryRow(ctx, statement, community, limit-removed).Scan(&n); err != nil {
-				return 0, fmt.Errorf("purge documents: %w", err)
-			}
-			removed += n
-			continue
-		}
 		tag, err := conn.Exec(ctx, statement, community, limit-removed)
 		if err != nil {
 			return 0, fmt.Errorf("purge rows: %w", err)
@@ -146,8 +134,7 @@ func purgeRows(ctx context.Context, conn *pgx.Conn, community int64, limit int) 
 	return removed, nil
 }
 
-// FinishDeletion deletes the row of a fully purged community and retires its hosts. It returns
-// false if another replica has taken over the lease.
+// FinishDeletion deletes the row of a fully purged community, retires its hosts and asks the other services to purge their data. It returns false if another replica has taken over the lease.
 func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (bool, error) {
 	finished := false
 	err := s.db.InTx(ctx, txn.Locks{}, func(conn *pgx.Conn) error {
@@ -160,8 +147,10 @@ func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (
 			return err
 		}
 		finished = true
-		_, err := conn.Exec(ctx, sqlDropCommunity, community)
-		return err
+		b := &pgx.Batch{}
+		b.Queue(sqlDropCommunity, community)
+		commitlog.Purge{Community: tenant.ID(community)}.Queue(b)
+		return conn.SendBatch(ctx, b).Close()
 	})
 	if err != nil {
 		return false, fmt.Errorf("finish deletion: %w", err)

@@ -23,7 +23,6 @@ import (
 var keptTables = []string{
 	// Lets a repeated request report completion. It holds no content.
 	"ingest.community_deletions",
-	"commitlog.purges", // deleted when each service acknowledges
 }
 
 // communityTables returns the tables in all schemas that have a community_id column, except
@@ -34,7 +33,7 @@ func communityTables(f *storetest.Fixture) []string {
 SELECT n.nspname || '.' || c.relname FROM pg_class c
 JOIN pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_attribute a ON a.attrelid = c.oid AND a.attname = 'community_id' AND NOT a.attisdropped
-WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname = 'ingest'
 ORDER BY 1`)
 	require.NoError(f.T, err)
 	all, err := pgx.CollectRows(rows, pgx.RowTo[string])
@@ -225,6 +224,11 @@ func TestPurgeCommunity_LeaseFailsOver(t *testing.T) {
 	purge(f, "second", 1000)
 	d, err = f.Directory.DeleteCommunity(t.Context(), directory.Ref{Host: "one.example"},
 		nostrtest.PubKey("owner"), "request-1")
+	require.NoError(t, err)
+	require.False(t, d.Finished, "the other services have not acknowledged the purge")
+	_, err = f.Admin.Exec(t.Context(), `DELETE FROM commitlog.purges WHERE community_id = $1`, f.Community)
+	require.NoError(t, err)
+	d, err = f.Directory.DeleteCommunity(t.Context(), directory.Ref{Host: "one.example"}, d.Owner, "request-1")
 	require.NoError(t, err)
 	require.True(t, d.Finished)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events`))

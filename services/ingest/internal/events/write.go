@@ -8,8 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/placement"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
@@ -62,6 +64,7 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 		if e.Vanish != nil {
 			queueErase(b, e.erase, true)
 			b.Queue(sqlInsertVanished, e.Community, e.Event.PubKey[:], e.Event.CreatedAt, e.Event.ID[:])
+			commitlog.Purge{Community: tenant.ID(e.Community), PubKey: &e.Event.PubKey, Until: e.Event.CreatedAt}.Queue(b)
 			t.audit(e, audit.UserVanished, audit.User(e.Event.PubKey))
 		}
 	}

@@ -11,9 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// announce tells gateways of an access that was taken. It does not wait, and what is lost is not
-// sent again: gateways ask by themselves every now and then, and when the bus comes back. While the
-// bus is away it is an error, which is logged.
+// announce notifies gateways of a revocation, and logs and returns any error. It does not retry, because gateways also revalidate periodically and after reconnecting to NATS.
 func (s *Service) announce(ctx context.Context, r txn.Revocation) error {
 	revocation := &busv1.Revocation{AclVersion: r.ACLVersion}
 	switch {
@@ -29,7 +27,7 @@ func (s *Service) announce(ctx context.Context, r txn.Revocation) error {
 		err = s.bus.Notify(ctx, subject.Control(r.Community), payload)
 	}
 	if err != nil {
-		s.log.LogAttrs(ctx, slog.LevelWarn, "revocation not announced", slog.Any("error", err))
+		s.log.LogAttrs(ctx, slog.LevelWarn, "failed to notify gateways of revocation", slog.Any("error", err))
 	}
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -50,6 +52,33 @@ func TestMaintenance_RecreatesLostStreams(t *testing.T) {
 	list := notes(t, community, "alice", "note ", 3)
 	h.open(r).accept(list...)
 	requireOnce(t, h.published(), list...)
+}
+
+func TestMaintenance_EnforcesAndReportsCommitLogRetention(t *testing.T) {
+	h := newHarness(t)
+	_, err := h.admin.Exec(t.Context(), `
+INSERT INTO commitlog.batches (created_at) VALUES (now() - interval '30 days'), (now() - interval '1 hour');
+INSERT INTO commitlog.deliveries SELECT 'search', id FROM commitlog.batches`)
+	require.NoError(t, err)
+	reader := sdkmetric.NewManualReader()
+	h.start("one", func(o *options) { o.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("") })
+
+	var lagSeconds int64
+	require.Eventually(t, func() bool {
+		var collected metricdata.ResourceMetrics
+		require.NoError(t, reader.Collect(t.Context(), &collected))
+		for _, m := range collected.ScopeMetrics[0].Metrics {
+			if m.Name == "apiary_ingest_log_consumer_lag" {
+				for _, point := range m.Data.(metricdata.Gauge[int64]).DataPoints {
+					lagSeconds += point.Value
+				}
+			}
+		}
+		return lagSeconds > 0
+	}, patience, 10*time.Millisecond)
+	require.InDelta(t, 3600, lagSeconds, 600)
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM commitlog.batches`))
+	require.Equal(t, 1, h.count(`SELECT dropped_batches FROM commitlog.consumers WHERE name = 'search'`))
 }
 
 func TestConfig_RejectsInvalidSettings(t *testing.T) {

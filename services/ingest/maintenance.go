@@ -1,0 +1,209 @@
+package ingest
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
+)
+
+// Page sizes of maintenance jobs. The small ones limit how long a community stays locked.
+const (
+	rowPage      = 1000
+	logPage      = 256 // batches of up to about 1 MiB
+	expiryPage   = 200
+	channelPage  = 100
+	reminderPage = 100
+	vanishPage   = 16 // users
+)
+
+const (
+	// pruneGrace keeps expired rows a little longer, for processes whose clocks are behind.
+	pruneGrace = 5 * time.Minute
+	// deletedChannelGrace is how long a deleted channel's events are kept, so that resubmissions are rejected as duplicates.
+	deletedChannelGrace = time.Hour
+	// purgeTimeout limits one step of a community purge. The lease is longer, so only a crashed or disconnected replica loses it.
+	purgeTimeout = 10 * time.Second
+	purgeLease   = purgeTimeout + 5*time.Second
+)
+
+func (s *Service) jobs() []job {
+	return []job{
+		// Nothing is delivered live until the streams exist, so retry quickly.
+		{name: "streams", interval: 30 * time.Second, retry: time.Second, wake: s.bus.Changed, step: s.ensureStreams},
+		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
+		{name: "partitions", interval: 24 * time.Hour, step: s.ensurePartitions},
+		{name: "expired-events", interval: s.cfg.ExpiryInterval, step: untilEmpty(expiryPage, s.olderThan(0, s.expireEvents))},
+		{name: "reminders", interval: time.Second, step: whileFull(reminderPage, s.olderThan(0, s.publishReminders))},
+		{name: "attestations", interval: time.Second, step: whileFull(rowPage, s.members.ExpireAttestations)},
+		{name: "moderation-log", interval: time.Hour, step: whileFull(rowPage, s.olderThan(s.cfg.ModerationRetention, s.pruneModerationLog))},
+		{name: "vanished-users", interval: 10 * time.Minute, wake: s.vanished.fired, step: untilEmpty(vanishPage, s.store.SweepVanished)},
+		{name: "deleted-communities", interval: 5 * time.Second, wake: s.deleted.fired, step: s.purgeCommunity},
+		{name: "member-lists", interval: time.Second, step: sequence(
+			whileFull(channelPage, s.channels.SignMemberLists),
+			whileFull(channelPage, s.members.SignMemberLists),
+		)},
+		{name: "channels", interval: 10 * time.Second, step: sequence(
+			whileFull(channelPage, s.olderThan(0, s.channels.ArchiveIdle)),
+			whileFull(channelPage, s.channels.SignSnapshots),
+			untilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted)),
+		)},
+		{name: "expired-rows", interval: time.Minute, step: sequence(
+			whileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTokens)),
+			whileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneOperatorTokens)),
+			whileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTimeouts)),
+			whileFull(rowPage, s.olderThan(pruneGrace, s.store.PruneCommands)),
+			whileFull(rowPage, s.olderThan(pruneGrace, s.members.PruneInvites)),
+			whileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
+			whileFull(rowPage, s.moderation.ExpireBans),
+		)},
+		{name: "commit-log", interval: 5 * time.Second, step: sequence(
+			whileFull(rowPage, s.trimJournal),
+			whileFull(rowPage, s.expireDeliveries),
+			whileFull(logPage, s.outbox.TrimLog),
+			s.updateLogMetrics,
+		)},
+	}
+}
+
+func (s *Service) runJobs(ctx context.Context, ready func()) error {
+	var running sync.WaitGroup
+	for _, j := range s.jobs() {
+		running.Go(func() { j.run(ctx, s.faults) })
+	}
+	ready()
+	running.Wait()
+	return nil
+}
+
+// olderThan calls fn with the database's time minus age. A replica's own clock could be wrong and make it delete data too early.
+func (s *Service) olderThan(age time.Duration, fn func(context.Context, time.Time, int) (int, error)) pageFunc {
+	return func(ctx context.Context, limit int) (int, error) {
+		now, err := s.store.Now(ctx)
+		if err != nil {
+			return 0, err
+		}
+		return fn(ctx, now.Add(-age), limit)
+	}
+}
+
+// ensureStreams creates the streams and the presence bucket, which NATS may have lost.
+func (s *Service) ensureStreams(ctx context.Context) (more bool, err error) {
+	if !s.bus.Connected() {
+		return false, nil
+	}
+	err = s.bus.EnsureStreams(ctx, bus.StreamOptions{
+		Replicas: s.cfg.StreamReplicas, Partitions: s.cfg.Partitions,
+		EventsMaxBytes: s.cfg.EventStreamSize, EphemeralMaxBytes: s.cfg.EphemeralStreamSize,
+	})
+	if err != nil {
+		return false, err
+	}
+	err = s.bus.EnsureBucket(ctx, bus.BucketOptions{
+		Name: subject.BucketPresence, Description: "Online users, with one key per user and gateway.",
+		TTL: s.cfg.PresenceTTL, MaxBytes: s.cfg.PresenceBucketSize, Replicas: s.cfg.StreamReplicas,
+	})
+	if err != nil {
+		return false, err
+	}
+	_, err = s.events.Sync(ctx) // subscriptions cannot resume until the journal has the new epoch
+	return false, err
+}
+
+// checkDurability warns about unsafe Postgres settings. They are not an error, because test servers use them on purpose.
+func (s *Service) checkDurability(ctx context.Context) (more bool, err error) {
+	unsafe, err := s.store.UnsafeSettings(ctx)
+	if len(unsafe) > 0 {
+		s.log.LogAttrs(ctx, slog.LevelWarn,
+			"unsafe Postgres settings: a host crash may lose acknowledged events and corrupt the database",
+			slog.Any("settings_off", unsafe))
+	}
+	return false, err
+}
+
+// ensurePartitions creates the monthly table partitions. It includes the previous month, for events signed just before midnight.
+func (s *Service) ensurePartitions(ctx context.Context) (more bool, err error) {
+	year, month, _ := s.now().UTC().Date()
+	from := time.Date(year, month-1, 1, 0, 0, 0, 0, time.UTC)
+	created, err := s.store.EnsurePartitions(ctx, from, s.cfg.PartitionMonths+1)
+	if created > 0 {
+		s.log.LogAttrs(ctx, slog.LevelInfo, "created event partitions", slog.Int("tables", created))
+	}
+	return false, err
+}
+
+func (s *Service) expireEvents(ctx context.Context, now time.Time, limit int) (int, error) {
+	deleted, err := s.store.SweepExpired(ctx, now, limit)
+	s.metrics.expired.Add(ctx, int64(deleted))
+	return deleted, err
+}
+
+func (s *Service) publishReminders(ctx context.Context, now time.Time, limit int) (int, error) {
+	published, found, err := s.store.Remind(ctx, now, limit)
+	s.metrics.reminders.Add(ctx, int64(published))
+	return found, err
+}
+
+func (s *Service) pruneModerationLog(ctx context.Context, before time.Time, limit int) (int, error) {
+	if s.cfg.ModerationRetention == 0 {
+		return 0, nil
+	}
+	return modlog.Prune(ctx, s.store.DB, before, limit)
+}
+
+// purgeCommunity deletes one page of a deleted community's rows, or finishes the deletion.
+func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
+	defer cancel()
+	start := time.Now()
+	page, err := s.directory.PurgeCommunity(ctx, s.name, purgeLease, rowPage)
+	if err != nil || page.RequestID == "" {
+		return false, err
+	}
+	ctx = tenant.With(ctx, tenant.ID(page.Community))
+	s.metrics.drained.Add(ctx, int64(page.Removed))
+	if !page.Empty {
+		lifecycle.Sleep(ctx, time.Since(start)) // limit the load on the database
+		return true, nil
+	}
+	if err := s.presence.Purge(ctx, page.Community); err != nil {
+		return false, err
+	}
+	finished, err := s.directory.FinishDeletion(ctx, page.RequestID, s.name)
+	if finished {
+		s.log.LogAttrs(ctx, slog.LevelInfo, "community deleted", slog.String("request", page.RequestID))
+	}
+	return true, err
+}
+
+// trimJournal does nothing while NATS is unavailable, because it may come back empty.
+func (s *Service) trimJournal(ctx context.Context, limit int) (int, error) {
+	if _, err := s.events.Sync(ctx); err != nil {
+		return 0, nil //nolint:nilerr // the outbox sweeper logs this error
+	}
+	return s.outbox.TrimJournal(ctx, s.cfg.JournalKept, limit)
+}
+
+func (s *Service) expireDeliveries(ctx context.Context, limit int) (int, error) {
+	dropped, err := s.outbox.ExpireDeliveries(ctx, s.cfg.CommitLogRetention, limit)
+	s.metrics.dropped.Add(ctx, int64(dropped))
+	if dropped > 0 {
+		s.faults.LogAttrs(ctx, slog.LevelError,
+			"dropped unprocessed batches; fix the lagging consumer or raise commit-log-retention", slog.Int("batches", dropped))
+	}
+	return dropped, err
+}
+
+func (s *Service) updateLogMetrics(ctx context.Context) (more bool, err error) {
+	stats, err := s.outbox.LogStats(ctx)
+	if err == nil {
+		s.metrics.setLogStats(&stats)
+	}
+	return false, err
+}
