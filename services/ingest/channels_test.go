@@ -16,10 +16,10 @@ func TestChannelTTL_ArchivesOnceAcrossReplicas(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one", withKey)
 	h.awaitStreams()
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
-	made := nostrtest.CreatedAt(time.Now().Add(-10 * time.Minute).Unix())
-	c.accept(by(community, event(t, "alice", nostrtest.Kind(9007), made, nostrtest.Channel("hall"),
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
+	createdAt := nostrtest.CreatedAt(time.Now().Add(-10 * time.Minute).Unix())
+	c.mustAccept(submitAs(community, event(t, "alice", nostrtest.Kind(9007), createdAt, nostrtest.Channel("hall"),
 		nostrtest.Tag("ttl", "60")), "alice"))
 	_, err := h.admin.Exec(t.Context(), `UPDATE ingest.channels SET ttl_deadline = now() - interval '1 second'`)
 	require.NoError(t, err)
@@ -27,8 +27,8 @@ func TestChannelTTL_ArchivesOnceAcrossReplicas(t *testing.T) {
 		h.start(name, withKey)
 	}
 	archived := func() bool { return h.count(`SELECT count(*) FROM ingest.channels WHERE archived_at IS NOT NULL`) == 1 }
-	require.Eventually(t, archived, patience, 10*time.Millisecond, "the channel was not archived")
-	v := c.offer(by(community, event(t, "alice", nostrtest.Kind(9), nostrtest.Channel("hall")), "alice"))
+	require.Eventually(t, archived, waitTimeout, 10*time.Millisecond, "the channel was not archived")
+	v := c.submit(submitAs(community, event(t, "alice", nostrtest.Kind(9), nostrtest.Channel("hall")), "alice"))
 	requireVerdict(t, invalid, "channel is archived", v)
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE raw LIKE '%channel_auto_archived%'::bytea`))
 }
@@ -39,33 +39,33 @@ func TestPublish_EnforcesChannelAndConversationQuotas(t *testing.T) {
 		o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex())
 		o.cfg.ChannelsPerMember, o.cfg.ConversationsPerCommunity = 1, 1
 	})
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	create := func(author, h string) *ingestv1.Submission {
-		return by(community, event(t, author, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h),
+		return submitAs(community, event(t, author, nostrtest.Kind(nostr.KindCreateGroup), nostrtest.Channel(h),
 			nostrtest.Tag("name", h)), author)
 	}
-	talk := func(with string) *ingestv1.Submission {
+	openDM := func(with string) *ingestv1.Submission {
 		other := nostrtest.PubKey(with)
-		return by(community, event(t, "alice", nostrtest.Kind(nostr.KindOpenConversation),
+		return submitAs(community, event(t, "alice", nostrtest.Kind(nostr.KindOpenConversation),
 			nostrtest.Tag("p", other.String())), "alice")
 	}
-	c.accept(create("alice", "hall"), create("bob", "den"))
+	c.mustAccept(create("alice", "hall"), create("bob", "den"))
 	requireVerdict(t, restricted, "you and your agents have made 1 channels, as many as you may",
-		c.offer(create("alice", "loft")))
-	require.Contains(t, c.offer(talk("bob")).GetMessage(), `"created":true`)
-	requireVerdict(t, restricted, "the community has 1 conversations, as many as it may have", c.offer(talk("carol")))
+		c.submit(create("alice", "loft")))
+	require.Contains(t, c.submit(openDM("bob")).GetMessage(), `"created":true`)
+	requireVerdict(t, restricted, "the community has 1 conversations, as many as it may have", c.submit(openDM("carol")))
 }
 
 func TestCreateChannel_RetryReturnsSameChannelID(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	creation := event(t, "alice", nostrtest.Kind(9007), nostrtest.Tag("name", "Hall"))
-	first := c.verdicts(c.send(by(community, creation, "alice"))...)[0]
+	first := c.verdicts(c.send(submitAs(community, creation, "alice"))...)[0]
 	require.Contains(t, first.GetMessage(), `response:{"channel_id":"`)
-	again := c.verdicts(c.send(by(community, creation, "alice"))...)[0]
+	again := c.verdicts(c.send(submitAs(community, creation, "alice"))...)[0]
 	requireVerdict(t, first.GetReason(), first.GetMessage(), again)
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.channels`))
 }

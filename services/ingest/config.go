@@ -40,7 +40,7 @@ type Config struct {
 	JoinPrivacy        string `help:"Privacy policy that users must accept to claim an invite. Requires a relay key." placeholder:"MARKDOWN" group:"Invites"`
 	JoinAgeAttestation bool   `help:"Require users to confirm their age to claim an invite. Requires a relay key." group:"Invites"`
 
-	JournalKept         time.Duration `help:"Time to keep published batches in Postgres, so that subscriptions can resume if NATS loses data." default:"2m" group:"Retention"`
+	JournalRetention    time.Duration `help:"Time to keep published batches in Postgres, so that subscriptions can resume if NATS loses data." default:"2m" group:"Retention"`
 	CommitLogRetention  time.Duration `help:"Maximum time to keep committed batches in Postgres for a consumer service that has not processed them. The consumer misses older batches." default:"168h" group:"Retention"`
 	ModerationRetention time.Duration `help:"Time to keep moderation log entries. The latest 500 per community are always kept. 0 keeps all." default:"8760h" min:"0" group:"Retention"`
 	ExpiryInterval      time.Duration `help:"Interval between purges of expired events (NIP-40). 0 disables purging." default:"30s" min:"0" advanced:"" group:"Retention"`

@@ -16,15 +16,15 @@ func TestDirectory_ManagesCommunityAndMembers(t *testing.T) {
 	d := h.start("one").directory
 	owner, bob := nostrtest.PubKey("owner"), nostrtest.PubKey("bob")
 
-	made, err := d.CreateCommunity(t.Context(),
+	created, err := d.CreateCommunity(t.Context(),
 		&ingestv1.CreateCommunityRequest{Host: "Team.Example.:443", Name: "Team", Access: closed, Owner: owner[:]})
 	require.NoError(t, err)
-	require.True(t, made.GetCreated())
+	require.True(t, created.GetCreated())
 	again, err := d.CreateCommunity(t.Context(),
 		&ingestv1.CreateCommunityRequest{Host: "team.example", Name: "Other", Access: open})
 	require.NoError(t, err)
 	require.False(t, again.GetCreated())
-	require.Equal(t, made.GetCommunity(), again.GetCommunity())
+	require.Equal(t, created.GetCommunity(), again.GetCommunity())
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.communities WHERE name = 'Team' AND access = 'closed'`),
 		"unchanged")
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.community_members WHERE role = 'owner' AND pubkey = $1`,
@@ -59,7 +59,7 @@ func TestDirectory_ManagesCommunityAndMembers(t *testing.T) {
 func TestDirectory_RejectsInvalidRequests(t *testing.T) {
 	h := newHarness(t)
 	d := h.start("one").directory
-	h.community(h.start("two"), "team.example", open)
+	h.createCommunity(h.start("two"), "team.example", open)
 	key := make([]byte, 32)
 	long := string(make([]byte, 300))
 	for _, c := range []struct {

@@ -1,11 +1,14 @@
-// Package ingest is the only service that writes events. It verifies and authorizes them, commits them in batches together with a commit log entry, and publishes them to JetStream.
+// Package ingest is the only service that writes events. It verifies and authorizes them, commits
+// them in batches together with a commit log entry, and publishes them to JetStream.
 //
 // # Pipeline
 //
 //	stream reader → verify.Pool → stream sequencer → commit.Queue → Postgres → outbox.Publisher
 //	                (any order)   (per-client order)                   └→ verdict → stream writer
 //
-// Every stage is bounded. A full stage blocks the previous one, until gRPC flow control slows the caller. Delivering a verdict never blocks, because a stream reserves space for it before accepting the submission.
+// Every stage is bounded. A full stage blocks the previous one, until gRPC flow control slows the
+// caller. Delivering a verdict never blocks, because a stream reserves space for it before
+// accepting the submission.
 //
 // # Invariants
 //

@@ -17,14 +17,15 @@ func TestCommit_IsSynchronousDespiteDatabaseDefault(t *testing.T) {
 		`ALTER DATABASE `+pgx.Identifier{h.admin.Config().ConnConfig.Database}.Sanitize()+` SET synchronous_commit = off`)
 	require.NoError(t, err)
 	_, err = h.admin.Exec(t.Context(), `
-CREATE TABLE commits (setting text); GRANT ALL ON commits TO apiary_ingest; GRANT USAGE ON SCHEMA public TO apiary_ingest;
+CREATE TABLE commits (setting text); GRANT ALL ON commits TO apiary_ingest;
+GRANT USAGE ON SCHEMA public TO apiary_ingest;
 CREATE FUNCTION record_setting() RETURNS trigger LANGUAGE plpgsql AS
 $$ BEGIN INSERT INTO public.commits VALUES (current_setting('synchronous_commit')); RETURN NULL; END $$;
 CREATE TRIGGER record_setting AFTER INSERT ON ingest.outbox FOR EACH ROW EXECUTE FUNCTION record_setting();
 CREATE TRIGGER record_setting AFTER INSERT ON ingest.community_hosts FOR EACH ROW EXECUTE FUNCTION record_setting()`)
 	require.NoError(t, err)
 	r := h.start("one")
-	h.open(r).accept(notes(t, h.community(r, "one.example", open), "alice", "note ", 3)...)
+	h.openStream(r).mustAccept(notes(t, h.createCommunity(r, "one.example", open), "alice", "note ", 3)...)
 	require.Equal(t, 4, h.count(`SELECT count(*) FROM commits WHERE setting = 'on'`))
 	require.Equal(t, 4, h.count(`SELECT count(*) FROM commits`))
 }

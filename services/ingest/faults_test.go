@@ -23,8 +23,8 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// proxied sends a replica's database connections through a proxy.
-func proxied(tb testing.TB) (*faultproxy.Proxy, option) {
+// proxyPostgres sends a replica's database connections through a proxy.
+func proxyPostgres(tb testing.TB) (*faultproxy.Proxy, option) {
 	tb.Helper()
 	direct, err := pgx.ParseConfig(pgtest.URL(tb))
 	require.NoError(tb, err)
@@ -33,11 +33,11 @@ func proxied(tb testing.TB) (*faultproxy.Proxy, option) {
 		target = filepath.Join(direct.Host, ".s.PGSQL."+strconv.Itoa(int(direct.Port)))
 	}
 	proxy := faultproxy.New(tb, target)
-	through := url.URL{
+	viaProxy := url.URL{
 		Scheme: "postgres", User: url.UserPassword(direct.User, direct.Password), Host: proxy.Addr(),
 		Path: direct.Database, RawQuery: "sslmode=disable",
 	}
-	return proxy, func(o *options) { o.db.URL = config.NewSecret(through.String()) }
+	return proxy, func(o *options) { o.db.URL = config.NewSecret(viaProxy.String()) }
 }
 
 // notes returns n distinct submissions.
@@ -45,7 +45,7 @@ func notes(tb testing.TB, community int64, author, text string, n int) []*ingest
 	tb.Helper()
 	list := make([]*ingestv1.Submission, n)
 	for i := range list {
-		list[i] = by(community, event(tb, author, nostrtest.Content(text+strconv.Itoa(i))), author)
+		list[i] = submitAs(community, event(tb, author, nostrtest.Content(text+strconv.Itoa(i))), author)
 	}
 	return list
 }
@@ -67,12 +67,12 @@ func requireOnce(tb testing.TB, got []*commonv1.Envelope, want ...*ingestv1.Subm
 
 func TestPublish_RecoversFromPostgresOutages(t *testing.T) {
 	h := newHarness(t)
-	proxy, through := proxied(t)
+	proxy, viaProxy := proxyPostgres(t)
 	other := h.start("other") // bypasses the proxy
-	community := h.community(other, "one.example", open)
+	community := h.createCommunity(other, "one.example", open)
 	proxy.Cut()
-	r := h.start("one", through)
-	c := h.open(r)
+	r := h.start("one", viaProxy)
+	c := h.openStream(r)
 	list := notes(t, community, "alice", "note ", 10)
 
 	for _, v := range c.verdicts(c.send(list...)...) {
@@ -91,38 +91,38 @@ func TestPublish_RecoversFromPostgresOutages(t *testing.T) {
 	for i := range 5 {
 		r.fillPool(t)
 		proxy.Reset()
-		requireVerdict(t, accepted, "", c.offer(notes(t, community, "alice", "after reset "+strconv.Itoa(i), 1)[0]))
+		requireVerdict(t, accepted, "", c.submit(notes(t, community, "alice", "after reset "+strconv.Itoa(i), 1)[0]))
 	}
 
 	proxy.Cut()
 	requireVerdict(t, overloaded, "cannot store events at the moment, try again",
-		c.offer(notes(t, community, "alice", "lost ", 1)[0]))
+		c.submit(notes(t, community, "alice", "lost ", 1)[0]))
 	proxy.Heal()
-	requireVerdict(t, duplicate, "already have this event", c.offer(list[0]))
+	requireVerdict(t, duplicate, "already have this event", c.submit(list[0]))
 }
 
 func TestPublish_TimesOutWhenPostgresHangs(t *testing.T) {
 	h := newHarness(t)
-	proxy, through := proxied(t)
-	r := h.start("one", through, func(o *options) { o.cfg.CommitTimeout = 500 * time.Millisecond })
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
-	c.accept(notes(t, community, "alice", "before ", 1)...)
+	proxy, viaProxy := proxyPostgres(t)
+	r := h.start("one", viaProxy, func(o *options) { o.cfg.CommitTimeout = 500 * time.Millisecond })
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
+	c.mustAccept(notes(t, community, "alice", "before ", 1)...)
 	proxy.Blackhole()
 	stuck := notes(t, community, "alice", "stuck ", 1)[0]
-	requireVerdict(t, overloaded, "cannot store events at the moment, try again", c.offer(stuck))
+	requireVerdict(t, overloaded, "cannot store events at the moment, try again", c.submit(stuck))
 	proxy.Heal()
-	c.accept(notes(t, community, "alice", "after ", 1)...)
+	c.mustAccept(notes(t, community, "alice", "after ", 1)...)
 }
 
 func TestPublish_AcceptsEventsDuringNATSOutages(t *testing.T) {
 	h := newHarness(t)
 	h.nats.Stop(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	first := notes(t, community, "alice", "before NATS ", 20)
-	c.accept(first[:10]...)
+	c.mustAccept(first[:10]...)
 	for _, v := range c.verdicts(c.send(first[10:]...)...) {
 		requireVerdict(t, accepted, "", v)
 	}
@@ -151,12 +151,12 @@ func TestPublish_AcceptsEventsDuringNATSOutages(t *testing.T) {
 func TestOutbox_RecoversFromCrashBeforePublish(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one", func(o *options) { o.cfg.OutboxInterval = time.Hour })
-	community := h.community(r, "one.example", open)
+	community := h.createCommunity(r, "one.example", open)
 	h.awaitStreams()
 	h.nats.Stop(t)
 	list := notes(t, community, "alice", "note ", 100)
-	c := h.open(r)
-	c.accept(list[:50]...)
+	c := h.openStream(r)
+	c.mustAccept(list[:50]...)
 	for _, v := range c.verdicts(c.send(list[50:]...)...) {
 		requireVerdict(t, accepted, "", v)
 	}
@@ -177,13 +177,13 @@ func TestOutbox_RecoversFromCrashBeforePublish(t *testing.T) {
 func TestOutbox_RepublishedRowsAreDeduplicated(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
+	community := h.createCommunity(r, "one.example", open)
 	_, err := h.admin.Exec(t.Context(), `
 CREATE FUNCTION pg_temp_keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$;
 CREATE TRIGGER keep BEFORE DELETE ON ingest.outbox FOR EACH ROW EXECUTE FUNCTION pg_temp_keep()`)
 	require.NoError(t, err)
 	list := notes(t, community, "alice", "note ", 5)
-	h.open(r).accept(list...)
+	h.openStream(r).mustAccept(list...)
 	h.events().await(t, len(list))
 	// The trigger prevents deletion, so the sweeper keeps republishing. Count its attempts.
 	_, err = h.admin.Exec(t.Context(), `
@@ -193,7 +193,7 @@ $$ BEGIN INSERT INTO public.swept VALUES (OLD.batch_id); RETURN NULL; END $$`)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
 		return h.count(`SELECT count(*) FROM swept`) >= 10
-	}, patience, 10*time.Millisecond)
+	}, waitTimeout, 10*time.Millisecond)
 	_, err = h.admin.Exec(t.Context(), `DROP TRIGGER keep ON ingest.outbox`)
 	require.NoError(t, err)
 	h.awaitEmptyOutbox()
@@ -201,11 +201,11 @@ $$ BEGIN INSERT INTO public.swept VALUES (OLD.batch_id); RETURN NULL; END $$`)
 }
 
 func TestOutbox_OversizedRowsDoNotBlockLaterRows(t *testing.T) {
-	const broken = 50 // more than one sweeper page
+	const oversized = 50 // more than one sweeper page
 	const maxPayload = 64 << 10
 	h := newHarness(t, bustest.MaxPayload(maxPayload))
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
+	community := h.createCommunity(r, "one.example", open)
 	h.awaitStreams()
 	h.nats.Stop(t)
 	_, err := h.admin.Exec(t.Context(), `
@@ -214,25 +214,25 @@ WITH oversized AS (
     RETURNING batch_id
 )
 INSERT INTO ingest.outbox SELECT setval('commitlog.batches_id_seq', batch_id), now() - interval '1 day' FROM oversized`,
-		broken, maxPayload+1)
+		oversized, maxPayload+1)
 	require.NoError(t, err)
 	list := notes(t, community, "alice", "note ", 20)
-	h.open(r).accept(list...)
+	h.openStream(r).mustAccept(list...)
 	h.nats.Restart(t)
 	requireOnce(t, h.events().await(t, len(list)), list...)
 	require.Eventually(t, func() bool {
-		return h.count(`SELECT count(*) FROM ingest.outbox`) == broken
-	}, patience, 10*time.Millisecond)
+		return h.count(`SELECT count(*) FROM ingest.outbox`) == oversized
+	}, waitTimeout, 10*time.Millisecond)
 }
 
 func TestDrain_PublishesAllAcceptedEvents(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
+	community := h.createCommunity(r, "one.example", open)
 	h.awaitStreams()
-	c := h.open(r)
+	c := h.openStream(r)
 	list := notes(t, community, "alice", "note ", 200)
-	c.accept(list[0])
+	c.mustAccept(list[0])
 	refs := c.send(list[1:]...)
 	require.NoError(t, r.stop(true))
 
@@ -261,16 +261,16 @@ func TestDrain_PublishesAllAcceptedEvents(t *testing.T) {
 func TestPublish_RetryAfterBrokenStreamStoresOnce(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
+	community := h.createCommunity(r, "one.example", open)
 	list := notes(t, community, "alice", "note ", 50)
-	c := h.open(r)
-	c.accept(list[0])
+	c := h.openStream(r)
+	c.mustAccept(list[0])
 	c.send(list[1:]...)
 	require.NoError(t, r.stop(false))
 	stored := h.count(`SELECT count(*) FROM ingest.events`)
 
 	again := h.start("two")
-	c = h.open(again)
+	c = h.openStream(again)
 	duplicates := 0
 	for _, v := range c.verdicts(c.send(list...)...) {
 		if v.GetReason() == duplicate {
@@ -287,13 +287,13 @@ func TestPublish_RetryAfterBrokenStreamStoresOnce(t *testing.T) {
 func TestPublish_DatabaseErrorRejectsOnlyOffendingEvents(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
+	community := h.createCommunity(r, "one.example", open)
 	_, err := h.admin.Exec(t.Context(),
 		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (encode(raw, 'escape') NOT LIKE '%poison%')`)
 	require.NoError(t, err)
 	good, bad := notes(t, community, "alice", "note ", 60), notes(t, community, "bob", "poison ", 3)
 	list := append(append(append(append([]*ingestv1.Submission{}, good[:20]...), bad[:2]...), good[20:]...), bad[2])
-	c := h.open(r)
+	c := h.openStream(r)
 	for i, v := range c.verdicts(c.send(list...)...) {
 		if i == 20 || i == 21 || i == len(list)-1 {
 			require.Equal(t, commonv1.Reason_REASON_INTERNAL, v.GetReason())

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 }
 
 // waitTimeout is generous so that tests pass on a busy machine.
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
 // harness provides a database and a NATS server for any number of replicas.
 type harness struct {
@@ -114,7 +114,7 @@ func (h *harness) start(name string, opts ...option) *replica {
 	case <-ready:
 	case err := <-result:
 		require.NoError(h.tb, err, "replica ended before it was ready")
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		require.FailNow(h.tb, "replica is not ready")
 	}
 	conn, err := rpc.Dial("mem:///"+name, rpc.Deps{Memory: h.memory})
@@ -130,9 +130,9 @@ func (h *harness) start(name string, opts ...option) *replica {
 	r.stop = func(drain bool) error {
 		once.Do(func() {
 			if drain {
-				within, cancelDrain := context.WithTimeout(context.WithoutCancel(h.tb.Context()), patience)
+				drainCtx, cancelDrain := context.WithTimeout(context.WithoutCancel(h.tb.Context()), waitTimeout)
 				defer cancelDrain()
-				stopErr = group.Drain(within)
+				stopErr = group.Drain(drainCtx)
 			}
 			cancel()
 			if err := <-result; stopErr == nil {
@@ -165,7 +165,7 @@ func (h *harness) count(query string, args ...any) int {
 }
 
 // createCommunity creates a community owned by "owner" and returns its ID.
-func (h *harness) community(r *replica, host string, access ingestv1.Access) int64 {
+func (h *harness) createCommunity(r *replica, host string, access ingestv1.Access) int64 {
 	h.tb.Helper()
 	owner := nostrtest.PubKey("owner")
 	got, err := r.directory.CreateCommunity(h.tb.Context(),
@@ -181,7 +181,7 @@ func event(tb testing.TB, author string, opts ...nostrtest.Option) *nostr.Event 
 }
 
 // submitAs returns a submission from a client authenticated as the named users.
-func by(community int64, ev *nostr.Event, names ...string) *ingestv1.Submission {
+func submitAs(community int64, ev *nostr.Event, names ...string) *ingestv1.Submission {
 	s := &ingestv1.Submission{Community: community, Raw: nostrtest.Raw(ev), Principal: &commonv1.Principal{}}
 	for _, n := range names {
 		p := nostrtest.PubKey(n)
@@ -192,17 +192,17 @@ func by(community int64, ev *nostr.Event, names ...string) *ingestv1.Submission 
 
 // client is one Publish stream.
 type client struct {
-	tb     testing.TB
-	stream grpc.BidiStreamingClient[ingestv1.PublishRequest, ingestv1.PublishResponse]
-	refs   uint64
-	early  map[uint64]*ingestv1.Verdict // verdicts not yet returned to the test
+	tb       testing.TB
+	stream   grpc.BidiStreamingClient[ingestv1.PublishRequest, ingestv1.PublishResponse]
+	refs     uint64
+	received map[uint64]*ingestv1.Verdict // verdicts not yet returned to the test
 }
 
-func (h *harness) open(r *replica) *client {
+func (h *harness) openStream(r *replica) *client {
 	h.tb.Helper()
 	stream, err := r.publisher.Publish(h.tb.Context())
 	require.NoError(h.tb, err)
-	return &client{tb: h.tb, stream: stream, early: map[uint64]*ingestv1.Verdict{}}
+	return &client{tb: h.tb, stream: stream, received: map[uint64]*ingestv1.Verdict{}}
 }
 
 // send sends submissions in one request and returns their refs.
@@ -222,31 +222,31 @@ func (c *client) verdicts(refs ...uint64) []*ingestv1.Verdict {
 	c.tb.Helper()
 	list := make([]*ingestv1.Verdict, len(refs))
 	for i, ref := range refs {
-		for c.early[ref] == nil {
+		for c.received[ref] == nil {
 			resp, err := c.stream.Recv()
 			require.NoError(c.tb, err)
 			for _, v := range resp.GetVerdicts() {
-				require.Nil(c.tb, c.early[v.GetRef()], "two verdicts for one submission")
-				c.early[v.GetRef()] = v
+				require.Nil(c.tb, c.received[v.GetRef()], "two verdicts for one submission")
+				c.received[v.GetRef()] = v
 			}
 		}
-		list[i] = c.early[ref]
-		delete(c.early, ref)
+		list[i] = c.received[ref]
+		delete(c.received, ref)
 	}
 	return list
 }
 
-// offer sends one submission and returns its verdict.
-func (c *client) offer(s *ingestv1.Submission) *ingestv1.Verdict {
+// submit sends one submission and returns its verdict.
+func (c *client) submit(s *ingestv1.Submission) *ingestv1.Verdict {
 	c.tb.Helper()
 	return c.verdicts(c.send(s)...)[0]
 }
 
-// accept sends submissions one by one, each of which must be accepted.
-func (c *client) accept(list ...*ingestv1.Submission) {
+// mustAccept sends submissions one by one, each of which must be accepted.
+func (c *client) mustAccept(list ...*ingestv1.Submission) {
 	c.tb.Helper()
 	for _, s := range list {
-		requireVerdict(c.tb, commonv1.Reason_REASON_UNSPECIFIED, "", c.offer(s))
+		requireVerdict(c.tb, commonv1.Reason_REASON_UNSPECIFIED, "", c.submit(s))
 	}
 }
 
@@ -305,7 +305,7 @@ func (h *harness) ephemeral() *listener {
 // await waits for at least n envelopes and returns all received so far.
 func (l *listener) await(tb testing.TB, n int) []*commonv1.Envelope {
 	tb.Helper()
-	late := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		l.mu.Lock()
 		got := append([]*commonv1.Envelope{}, l.envelopes...)
@@ -315,7 +315,7 @@ func (l *listener) await(tb testing.TB, n int) []*commonv1.Envelope {
 		}
 		select {
 		case <-l.arrived:
-		case <-late:
+		case <-timeout:
 			require.FailNow(tb, "not all events were published", "%d of %d", len(got), n)
 		}
 	}
@@ -345,7 +345,7 @@ func (h *harness) awaitEmptyOutbox() {
 	h.tb.Helper()
 	require.Eventually(h.tb, func() bool {
 		return h.count(`SELECT count(*) FROM ingest.outbox`) == 0
-	}, patience, 10*time.Millisecond)
+	}, waitTimeout, 10*time.Millisecond)
 }
 
 // awaitStreams waits until the streams are defined.
@@ -355,5 +355,5 @@ func (h *harness) awaitStreams() {
 	require.Eventually(h.tb, func() bool {
 		_, err := b.StreamState(h.tb.Context(), subject.StreamEphemeral)
 		return err == nil
-	}, patience, 10*time.Millisecond)
+	}, waitTimeout, 10*time.Millisecond)
 }

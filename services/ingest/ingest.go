@@ -35,17 +35,19 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
-// maxTopics limits the advisory locks of one transaction. By default, Postgres has about 6,400 lock table entries for all replicas combined.
+// maxTopics limits the advisory locks of one transaction. By default, Postgres has about 6,400 lock
+// table entries for all replicas combined.
 const maxTopics = 256
 
-// maxErasures limits the stored events that one transaction reads in order to replace or delete them.
+// maxErasures limits the stored events that one transaction reads in order to replace or delete
+// them.
 const maxErasures = 256
 
 // stopMargin is added to the commit timeout to get a component's stop timeout.
 const stopMargin = 5 * time.Second
 
 // logSampleInterval is the minimum time between repeats of a log message.
-const faultInterval = 5 * time.Second
+const logSampleInterval = 5 * time.Second
 
 // Role is ingest's database role.
 const Role = "apiary_ingest"
@@ -61,7 +63,8 @@ type Deps struct {
 	Bus *bus.Bus
 	// Draining is closed to reject new submissions and end the Publish streams. May be nil.
 	Draining <-chan struct{}
-	// Now is the clock for validating submitted events. The default is time.Now. Deletions and reminders use the database's clock instead.
+	// Now is the clock for validating submitted events. The default is time.Now. Deletions and
+	// reminders use the database's clock instead.
 	Now func() time.Time
 }
 
@@ -69,34 +72,34 @@ type Deps struct {
 type Service struct {
 	ingestv1.UnimplementedIngestServiceServer
 
-	cfg     Config
-	log     *slog.Logger
-	faults  *slog.Logger // for errors that repeat during an outage
-	tracer  trace.Tracer
-	metrics *metrics
-	now     func() time.Time
+	cfg        Config
+	log        *slog.Logger
+	sampledLog *slog.Logger // for errors that repeat during an outage
+	tracer     trace.Tracer
+	metrics    *metrics
+	now        func() time.Time
 
-	bus        *bus.Bus
-	store      *events.Store
-	channels   *channel.Store
-	members    *membership.Store
-	moderation *moderation.Store
-	directory  *directory.Store
-	verifier   *verify.Pool
-	commits    *commit.Queue
-	ephemerals *commit.Queue
-	presence   *presence.Service
-	outbox     *outbox.Store
-	events     *outbox.Stream
-	publisher  *outbox.Publisher
-	register   func(grpc.ServiceRegistrar)
-	group      *lifecycle.Group
+	bus         *bus.Bus
+	store       *events.Store
+	channels    *channel.Store
+	members     *membership.Store
+	moderation  *moderation.Store
+	directory   *directory.Store
+	verifier    *verify.Pool
+	commits     *commit.Queue
+	ephemerals  *commit.Queue
+	presence    *presence.Service
+	outbox      *outbox.Store
+	eventStream *outbox.Stream
+	publisher   *outbox.Publisher
+	register    func(grpc.ServiceRegistrar)
+	group       *lifecycle.Group
 
-	inFlight *semaphore.Weighted // bytes of submissions without a verdict
-	draining <-chan struct{}     // closed when draining begins
-	vanished trigger             // a vanish request needs background cleanup
-	deleted  trigger             // a community deletion was requested
-	name     string              // identifies this process in purge leases
+	inFlight  *semaphore.Weighted // bytes of submissions without a verdict
+	draining  <-chan struct{}     // closed when draining begins
+	vanished  trigger             // a vanish request needs background cleanup
+	deleted   trigger             // a community deletion was requested
+	replicaID string              // identifies this process in purge leases
 
 	mu      sync.Mutex
 	closed  bool           // no more streams; guarded by mu
@@ -119,18 +122,18 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	s := &Service{
-		cfg:      cfg,
-		log:      deps.Log,
-		faults:   telemetry.Sampled(deps.Log, faultInterval),
-		tracer:   deps.Tracer,
-		metrics:  x,
-		now:      deps.Now,
-		bus:      deps.Bus,
-		inFlight: semaphore.NewWeighted(cfg.TotalPendingSize),
-		draining: deps.Draining,
-		vanished: make(trigger, 1),
-		deleted:  make(trigger, 1),
-		name:     rand.Text(),
+		cfg:        cfg,
+		log:        deps.Log,
+		sampledLog: telemetry.Sampled(deps.Log, logSampleInterval),
+		tracer:     deps.Tracer,
+		metrics:    x,
+		now:        deps.Now,
+		bus:        deps.Bus,
+		inFlight:   semaphore.NewWeighted(cfg.TotalPendingSize),
+		draining:   deps.Draining,
+		vanished:   make(trigger, 1),
+		deleted:    make(trigger, 1),
+		replicaID:  rand.Text(),
 	}
 	key, err := cfg.relayKey()
 	if err != nil {
@@ -146,7 +149,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})
 	s.presence = presence.New(presence.Config{TTL: cfg.PresenceTTL, Partitions: cfg.Partitions}, presence.Deps{
-		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.faults,
+		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.sampledLog,
 	})
 	s.buildQueues(deps)
 	s.register = func(r grpc.ServiceRegistrar) {
@@ -161,8 +164,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	}
 	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,
-		s.events, s.faults)
-	if err := x.watch(deps.Meter, s.publisher, sweeper); err != nil {
+		s.eventStream, s.sampledLog)
+	if err := x.observeOutbox(deps.Meter, s.publisher, sweeper); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	s.assemble(sweeper)
@@ -171,34 +174,36 @@ func New(cfg Config, deps Deps) (*Service, error) {
 
 func (s *Service) buildQueues(deps Deps) {
 	s.outbox = outbox.NewStore(deps.DB)
-	s.events = outbox.NewStream(deps.Bus, s.outbox)
-	s.publisher = outbox.NewPublisher(s.events, s.outbox, s.faults,
+	s.eventStream = outbox.NewStream(deps.Bus, s.outbox)
+	s.publisher = outbox.NewPublisher(s.eventStream, s.outbox, s.sampledLog,
 		func(ctx context.Context, took time.Duration, ok bool) {
 			if ok {
 				s.metrics.publish.Record(ctx, took.Seconds())
 			} else {
-				s.metrics.left.Add(ctx, 1)
+				s.metrics.deferred.Add(ctx, 1)
 			}
 		})
 	limits := func() commit.Limits {
 		return commit.Limits{
-			Events: s.cfg.BatchEvents, Bytes: min(s.cfg.BatchSize, s.messageBytes()), Erasures: maxErasures, Topics: maxTopics,
+			Events: s.cfg.BatchEvents, Bytes: min(s.cfg.BatchSize, s.maxMessageBytes()), Erasures: maxErasures,
+			Topics: maxTopics,
 		}
 	}
 	committer := &commit.Committer{
-		Store: s.store, Publish: s.publisher.Publish, Left: s.vanished.fire,
-		Timeout: s.cfg.CommitTimeout, Observe: s.metrics.committed, Tracer: deps.Tracer, Log: s.faults,
+		Store: s.store, Publish: s.publisher.Publish, OnPurgePending: s.vanished.fire,
+		Timeout: s.cfg.CommitTimeout, Observe: s.metrics.recordCommit, Tracer: deps.Tracer, Log: s.sampledLog,
 	}
 	s.commits = commit.NewQueue(s.cfg.QueueEvents, limits, committer.Flush)
 	ephemeral := &commit.Ephemeral{
 		Store: s.store, Bus: deps.Bus, Partitions: s.cfg.Partitions, Timeout: s.cfg.CommitTimeout,
-		Presence: s.presence, Log: s.faults,
-		Frames: commit.NewFrames(s.cfg.AgentFramesPerSecond, s.now),
+		Presence: s.presence, Log: s.sampledLog,
+		Frames: commit.NewFrameLimiter(s.cfg.AgentFramesPerSecond, s.now),
 	}
 	s.ephemerals = commit.NewQueue(s.cfg.QueueEvents, limits, ephemeral.Flush)
 }
 
-// assemble adds the components in start order. They stop in reverse, so the Publish streams finish before the queues that they depend on.
+// assemble adds the components in start order. They stop in reverse, so the Publish streams finish
+// before the queues that they depend on.
 func (s *Service) assemble(sweeper *outbox.Sweeper) {
 	s.group = lifecycle.NewGroup(lifecycle.Config{
 		Log: s.log,
@@ -218,23 +223,27 @@ func (s *Service) assemble(sweeper *outbox.Sweeper) {
 // messageHeadroom is reserved for a NATS message's headers and framing.
 const messageHeadroom = 1 << 10
 
-// maxMessageBytes returns the maximum size of the envelopes in one NATS message. A larger message must not be committed, because it could never be published. There is no limit until the first connection to NATS.
-func (s *Service) messageBytes() int {
-	most := s.bus.MaxPayload()
-	if most == 0 {
+// maxMessageBytes returns the maximum size of the envelopes in one NATS message. A larger message
+// must not be committed, because it could never be published. There is no limit until the first
+// connection to NATS.
+func (s *Service) maxMessageBytes() int {
+	maxPayload := s.bus.MaxPayload()
+	if maxPayload == 0 {
 		return math.MaxInt
 	}
-	return int(most) - messageHeadroom
+	return int(maxPayload) - messageHeadroom
 }
 
-// maxEventBytes returns the maximum size of an event's JSON. It leaves space for the thread summary that is published with a reply.
-func (s *Service) maxEvent() int {
-	return min(s.cfg.MaxEventSize, s.messageBytes()-policy.SummaryBytes-2*policy.EnvelopeOverhead)
+// maxEventBytes returns the maximum size of an event's JSON. It leaves space for the thread summary
+// that is published with a reply.
+func (s *Service) maxEventBytes() int {
+	return min(s.cfg.MaxEventSize, s.maxMessageBytes()-policy.SummaryBytes-2*policy.EnvelopeOverhead)
 }
 
-// checkMessageSize rejects an event that might not fit in one NATS message together with its relay-signed follow-up events.
-func (s *Service) checkRoom(c *policy.Candidate) policy.Verdict {
-	if !s.cfg.RelayKey.IsSet() || c.Size() <= s.messageBytes() {
+// checkMessageSize rejects an event that might not fit in one NATS message together with its
+// relay-signed follow-up events.
+func (s *Service) checkMessageSize(c *policy.Candidate) policy.Verdict {
+	if !s.cfg.RelayKey.IsSet() || c.Size() <= s.maxMessageBytes() {
 		return policy.Verdict{}
 	}
 	return policy.Verdict{

@@ -18,7 +18,8 @@ const (
 // step does a bounded amount of work and reports whether to run again immediately.
 type step func(ctx context.Context) (more bool, err error)
 
-// job is a maintenance task that runs at startup and then periodically. Every replica runs every job, so steps coordinate through the database.
+// job is a maintenance task that runs at startup and then periodically. Every replica runs every
+// job, so steps coordinate through the database.
 type job struct {
 	name string
 	// interval is the delay between runs. 0 disables the job.
@@ -56,7 +57,8 @@ func (j job) run(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// sequence returns a step that runs all of steps in order, even if some fail. Unlike separate jobs, they use only one database connection at a time.
+// sequence returns a step that runs all of steps in order, even if some fail. Unlike separate jobs,
+// they use only one database connection at a time.
 func sequence(steps ...step) step {
 	return func(ctx context.Context) (more bool, err error) {
 		for _, s := range steps {

@@ -26,9 +26,11 @@ const (
 const (
 	// pruneGrace keeps expired rows a little longer, for processes whose clocks are behind.
 	pruneGrace = 5 * time.Minute
-	// deletedChannelGrace is how long a deleted channel's events are kept, so that resubmissions are rejected as duplicates.
+	// deletedChannelGrace is how long a deleted channel's events are kept, so that resubmissions are
+	// rejected as duplicates.
 	deletedChannelGrace = time.Hour
-	// purgeTimeout limits one step of a community purge. The lease is longer, so only a crashed or disconnected replica loses it.
+	// purgeTimeout limits one step of a community purge. The lease is longer, so only a crashed or
+	// disconnected replica loses it.
 	purgeTimeout = 10 * time.Second
 	purgeLease   = purgeTimeout + 5*time.Second
 )
@@ -39,11 +41,19 @@ func (s *Service) jobs() []job {
 		{name: "streams", interval: 30 * time.Second, retry: time.Second, wake: s.bus.Changed, step: s.ensureStreams},
 		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
 		{name: "partitions", interval: 24 * time.Hour, step: s.ensurePartitions},
-		{name: "expired-events", interval: s.cfg.ExpiryInterval, step: untilEmpty(expiryPage, s.olderThan(0, s.expireEvents))},
+		{
+			name: "expired-events", interval: s.cfg.ExpiryInterval, step: untilEmpty(expiryPage, s.olderThan(0, s.expireEvents)),
+		},
 		{name: "reminders", interval: time.Second, step: whileFull(reminderPage, s.olderThan(0, s.publishReminders))},
 		{name: "attestations", interval: time.Second, step: whileFull(rowPage, s.members.ExpireAttestations)},
-		{name: "moderation-log", interval: time.Hour, step: whileFull(rowPage, s.olderThan(s.cfg.ModerationRetention, s.pruneModerationLog))},
-		{name: "vanished-users", interval: 10 * time.Minute, wake: s.vanished.fired, step: untilEmpty(vanishPage, s.store.SweepVanished)},
+		{
+			name: "moderation-log", interval: time.Hour,
+			step: whileFull(rowPage, s.olderThan(s.cfg.ModerationRetention, s.pruneModerationLog)),
+		},
+		{
+			name: "vanished-users", interval: 10 * time.Minute, wake: s.vanished.fired,
+			step: untilEmpty(vanishPage, s.store.SweepVanished),
+		},
 		{name: "deleted-communities", interval: 5 * time.Second, wake: s.deleted.fired, step: s.purgeCommunity},
 		{name: "member-lists", interval: time.Second, step: sequence(
 			whileFull(channelPage, s.channels.SignMemberLists),
@@ -75,14 +85,15 @@ func (s *Service) jobs() []job {
 func (s *Service) runJobs(ctx context.Context, ready func()) error {
 	var running sync.WaitGroup
 	for _, j := range s.jobs() {
-		running.Go(func() { j.run(ctx, s.faults) })
+		running.Go(func() { j.run(ctx, s.sampledLog) })
 	}
 	ready()
 	running.Wait()
 	return nil
 }
 
-// olderThan calls fn with the database's time minus age. A replica's own clock could be wrong and make it delete data too early.
+// olderThan calls fn with the database's time minus age. A replica's own clock could be wrong and
+// make it delete data too early.
 func (s *Service) olderThan(age time.Duration, fn func(context.Context, time.Time, int) (int, error)) pageFunc {
 	return func(ctx context.Context, limit int) (int, error) {
 		now, err := s.store.Now(ctx)
@@ -112,11 +123,12 @@ func (s *Service) ensureStreams(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	_, err = s.events.Sync(ctx) // subscriptions cannot resume until the journal has the new epoch
+	_, err = s.eventStream.Sync(ctx) // subscriptions cannot resume until the journal has the new epoch
 	return false, err
 }
 
-// checkDurability warns about unsafe Postgres settings. They are not an error, because test servers use them on purpose.
+// checkDurability warns about unsafe Postgres settings. They are not an error, because test servers
+// use them on purpose.
 func (s *Service) checkDurability(ctx context.Context) (more bool, err error) {
 	unsafe, err := s.store.UnsafeSettings(ctx)
 	if len(unsafe) > 0 {
@@ -127,7 +139,8 @@ func (s *Service) checkDurability(ctx context.Context) (more bool, err error) {
 	return false, err
 }
 
-// ensurePartitions creates the monthly table partitions. It includes the previous month, for events signed just before midnight.
+// ensurePartitions creates the monthly table partitions. It includes the previous month, for events
+// signed just before midnight.
 func (s *Service) ensurePartitions(ctx context.Context) (more bool, err error) {
 	year, month, _ := s.now().UTC().Date()
 	from := time.Date(year, month-1, 1, 0, 0, 0, 0, time.UTC)
@@ -162,12 +175,12 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
 	defer cancel()
 	start := time.Now()
-	page, err := s.directory.PurgeCommunity(ctx, s.name, purgeLease, rowPage)
+	page, err := s.directory.PurgeCommunity(ctx, s.replicaID, purgeLease, rowPage)
 	if err != nil || page.RequestID == "" {
 		return false, err
 	}
 	ctx = tenant.With(ctx, tenant.ID(page.Community))
-	s.metrics.drained.Add(ctx, int64(page.Removed))
+	s.metrics.purged.Add(ctx, int64(page.Removed))
 	if !page.Empty {
 		lifecycle.Sleep(ctx, time.Since(start)) // limit the load on the database
 		return true, nil
@@ -175,7 +188,7 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 	if err := s.presence.Purge(ctx, page.Community); err != nil {
 		return false, err
 	}
-	finished, err := s.directory.FinishDeletion(ctx, page.RequestID, s.name)
+	finished, err := s.directory.FinishDeletion(ctx, page.RequestID, s.replicaID)
 	if finished {
 		s.log.LogAttrs(ctx, slog.LevelInfo, "community deleted", slog.String("request", page.RequestID))
 	}
@@ -184,17 +197,17 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 
 // trimJournal does nothing while NATS is unavailable, because it may come back empty.
 func (s *Service) trimJournal(ctx context.Context, limit int) (int, error) {
-	if _, err := s.events.Sync(ctx); err != nil {
+	if _, err := s.eventStream.Sync(ctx); err != nil {
 		return 0, nil //nolint:nilerr // the outbox sweeper logs this error
 	}
-	return s.outbox.TrimJournal(ctx, s.cfg.JournalKept, limit)
+	return s.outbox.TrimJournal(ctx, s.cfg.JournalRetention, limit)
 }
 
 func (s *Service) expireDeliveries(ctx context.Context, limit int) (int, error) {
 	dropped, err := s.outbox.ExpireDeliveries(ctx, s.cfg.CommitLogRetention, limit)
 	s.metrics.dropped.Add(ctx, int64(dropped))
 	if dropped > 0 {
-		s.faults.LogAttrs(ctx, slog.LevelError,
+		s.sampledLog.LogAttrs(ctx, slog.LevelError,
 			"dropped unprocessed batches; fix the lagging consumer or raise commit-log-retention", slog.Int("batches", dropped))
 	}
 	return dropped, err

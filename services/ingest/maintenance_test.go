@@ -24,20 +24,20 @@ func TestMaintenance_CreatesPartitionsAndDeletesExpiredEvents(t *testing.T) {
 	})
 	require.Eventually(t, func() bool {
 		return h.count(`SELECT count(*) FROM pg_inherits WHERE inhparent = 'ingest.events'::regclass`) == 6
-	}, patience, 10*time.Millisecond, "November to March, and the default")
+	}, waitTimeout, 10*time.Millisecond, "November to March, and the default")
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM pg_class WHERE relname = 'events_y2024m03'`))
 
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	at := noon.Unix()
 	note := func(opts ...nostrtest.Option) { // at the service's time
-		c.accept(by(community, nostrtest.Event(t, "alice", append(opts, nostrtest.CreatedAt(at))...), "alice"))
+		c.mustAccept(submitAs(community, nostrtest.Event(t, "alice", append(opts, nostrtest.CreatedAt(at))...), "alice"))
 	}
 	note(nostrtest.Content("stays"))
 	note(nostrtest.Content("stays a while"), nostrtest.Tag("expiration", "1900000000"))
 	_, err := h.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = $1 WHERE expires_at IS NOT NULL`, at)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, patience,
+	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, waitTimeout,
 		10*time.Millisecond)
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.event_ids`))
 }
@@ -45,12 +45,12 @@ func TestMaintenance_CreatesPartitionsAndDeletesExpiredEvents(t *testing.T) {
 func TestMaintenance_RecreatesLostStreams(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
+	community := h.createCommunity(r, "one.example", open)
 	h.awaitStreams()
 	h.nats.RestartEmpty(t)
 	h.awaitStreams()
 	list := notes(t, community, "alice", "note ", 3)
-	h.open(r).accept(list...)
+	h.openStream(r).mustAccept(list...)
 	requireOnce(t, h.published(), list...)
 }
 
@@ -75,7 +75,7 @@ INSERT INTO commitlog.deliveries SELECT 'search', id FROM commitlog.batches`)
 			}
 		}
 		return lagSeconds > 0
-	}, patience, 10*time.Millisecond)
+	}, waitTimeout, 10*time.Millisecond)
 	require.InDelta(t, 3600, lagSeconds, 600)
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM commitlog.batches`))
 	require.Equal(t, 1, h.count(`SELECT dropped_batches FROM commitlog.consumers WHERE name = 'search'`))
@@ -110,19 +110,19 @@ func TestMaintenance_UsesDatabaseClock(t *testing.T) {
 				o.cfg.ExpiryInterval, o.cfg.MaxClockSkew = 20*time.Millisecond, 0
 				o.now = func() time.Time { return time.Now().Add(off) }
 			})
-			community := h.community(r, "one.example", open)
+			community := h.createCommunity(r, "one.example", open)
 			after := func(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).Unix(), 10) }
 			reminder := func(d, due string) *ingestv1.Submission {
-				return by(community, event(t, "alice", nostrtest.Kind(nostr.KindReminder),
+				return submitAs(community, event(t, "alice", nostrtest.Kind(nostr.KindReminder),
 					nostrtest.Tag("d", d), nostrtest.Tag("not_before", due)), "alice")
 			}
-			c := h.open(r)
-			c.accept(reminder("soon", after(2*time.Second)), reminder("tomorrow", after(24*time.Hour)),
-				by(community, event(t, "alice", nostrtest.Tag("expiration", after(72*time.Hour))), "alice"))
+			c := h.openStream(r)
+			c.mustAccept(reminder("soon", after(2*time.Second)), reminder("tomorrow", after(24*time.Hour)),
+				submitAs(community, event(t, "alice", nostrtest.Tag("expiration", after(72*time.Hour))), "alice"))
 			_, err := h.admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = $1 WHERE expires_at IS NOT NULL`,
 				after(24*time.Hour))
 			require.NoError(t, err)
-			require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.reminders`) == 1 }, patience,
+			require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.reminders`) == 1 }, waitTimeout,
 				10*time.Millisecond)
 			require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.reminders WHERE due_at > extract(epoch FROM now())`))
 			require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE expires_at IS NOT NULL`))

@@ -24,7 +24,7 @@ func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one", withKey), h.start("two", withKey)
 	h.awaitStreams()
-	community := h.community(one, "team.example", closed)
+	community := h.createCommunity(one, "team.example", closed)
 	owner, bob, carol := nostrtest.PubKey("owner"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
 	_, err := two.directory.PutMember(t.Context(),
 		&ingestv1.PutMemberRequest{Host: "team.example", Pubkey: bob[:], Role: "member"})
@@ -47,12 +47,12 @@ func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 	// A join request is not stored, but a retry on another replica must still be deduplicated.
 	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.GetCode()))
 	requireVerdict(t, commonv1.Reason_REASON_UNSPECIFIED, "info: welcome to this relay",
-		h.open(one).offer(by(community, join, "dave")))
+		h.openStream(one).submit(submitAs(community, join, "dave")))
 	requireVerdict(t, commonv1.Reason_REASON_DUPLICATE, "you are already a member of this relay",
-		h.open(two).offer(by(community, join, "dave")))
+		h.openStream(two).submit(submitAs(community, join, "dave")))
 	bad := event(t, "erin", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", "x"))
 	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED, "that is an invalid invite code",
-		h.open(one).offer(by(community, bad, "erin")))
+		h.openStream(one).submit(submitAs(community, bad, "erin")))
 
 	count := map[nostr.Kind]int{}
 	var last *nostr.Event
@@ -74,20 +74,20 @@ func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 func TestInvites_RejectInvalidRequests(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "team.example", closed)
-	owner, stranger := nostrtest.PubKey("owner"), nostrtest.PubKey("stranger")
+	community := h.createCommunity(r, "team.example", closed)
+	owner, nonMember := nostrtest.PubKey("owner"), nostrtest.PubKey("non-member")
 	for name, c := range map[string]struct {
 		req  *ingestv1.MintInviteRequest
 		code codes.Code
 	}{
 		"no actor":     {&ingestv1.MintInviteRequest{Community: community}, codes.InvalidArgument},
-		"no moderator": {&ingestv1.MintInviteRequest{Community: community, Actor: stranger[:]}, codes.PermissionDenied},
+		"no moderator": {&ingestv1.MintInviteRequest{Community: community, Actor: nonMember[:]}, codes.PermissionDenied},
 		"no community": {&ingestv1.MintInviteRequest{Community: community + 9, Actor: owner[:]}, codes.PermissionDenied},
 		"TTL too short": {
-			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(0)}, codes.InvalidArgument,
+			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Ttl: durationpb.New(0)}, codes.InvalidArgument,
 		},
 		"TTL too long": {
-			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Life: durationpb.New(31 * 24 * time.Hour)},
+			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Ttl: durationpb.New(31 * 24 * time.Hour)},
 			codes.InvalidArgument,
 		},
 		"too many uses": {
@@ -99,12 +99,12 @@ func TestInvites_RejectInvalidRequests(t *testing.T) {
 	}
 	// Without a relay key, codes work over RPC, but there is no invite event and join commands fail.
 	invite, err := r.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{
-		Community: community, Actor: owner[:], Life: durationpb.New(time.Hour), MaxUses: 1,
+		Community: community, Actor: owner[:], Ttl: durationpb.New(time.Hour), MaxUses: 1,
 	})
 	require.NoError(t, err)
 	require.Empty(t, invite.GetEvent())
 	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.GetCode()))
-	got := h.open(r).offer(by(community, join, "dave"))
+	got := h.openStream(r).submit(submitAs(community, join, "dave"))
 	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED,
 		"this relay has no key to sign with, so it does not take this command", got)
 	for _, c := range []struct {
@@ -128,12 +128,12 @@ func TestInvites_RejectInvalidRequests(t *testing.T) {
 
 func TestJoinPolicy_ReceiptIsValidOnEveryReplica(t *testing.T) {
 	h := newHarness(t)
-	asks := func(o *options) {
+	withPolicy := func(o *options) {
 		withKey(o)
 		o.cfg.JoinTerms, o.cfg.JoinAgeAttestation = "# Terms", true
 	}
-	one, two := h.start("one", asks), h.start("two", asks)
-	community := h.community(one, "team.example", closed)
+	one, two := h.start("one", withPolicy), h.start("two", withPolicy)
+	community := h.createCommunity(one, "team.example", closed)
 	owner, carol := nostrtest.PubKey("owner"), nostrtest.PubKey("carol")
 	invite, err := one.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{Community: community, Actor: owner[:]})
 	require.NoError(t, err)

@@ -61,10 +61,10 @@ type metrics struct {
 	commit    metric.Float64Histogram
 	batch     metric.Int64Histogram
 	publish   metric.Float64Histogram
-	left      metric.Int64Counter
+	deferred  metric.Int64Counter
 	expired   metric.Int64Counter
 	reminders metric.Int64Counter
-	drained   metric.Int64Counter
+	purged    metric.Int64Counter
 	dropped   metric.Int64Counter
 	streams   metric.Int64UpDownCounter
 
@@ -93,10 +93,10 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		verify:    seconds("verify_duration", "Time to decode and verify one event."),
 		commit:    seconds("commit_duration", "Duration of batch transactions, by outcome."),
 		publish:   seconds("publish_duration", "Time from a commit until JetStream acknowledges its last message."),
-		left:      counter("outbox_deferred_rows", "Outbox rows that could not be published immediately."),
+		deferred:  counter("outbox_deferred_rows", "Outbox rows that could not be published immediately."),
 		expired:   counter("expired_events", "Events deleted because they expired (NIP-40)."),
 		reminders: counter("reminders", "Due reminders that were published (NIP-ER)."),
-		drained:   counter("purged_rows", "Rows purged from deleted communities."),
+		purged:    counter("purged_rows", "Rows purged from deleted communities."),
 		dropped:   counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
 	}
 	var err error
@@ -123,7 +123,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 }
 
 // observeOutbox registers the outbox gauges.
-func (x *metrics) watch(m metric.Meter, publisher *outbox.Publisher, sweeper *outbox.Sweeper) error {
+func (x *metrics) observeOutbox(m metric.Meter, publisher *outbox.Publisher, sweeper *outbox.Sweeper) error {
 	var errs []error
 	gauge := func(name, help, unit string, read func() int64) {
 		_, err := m.Int64ObservableGauge("apiary_ingest_"+name, metric.WithDescription(help), metric.WithUnit(unit),
@@ -148,7 +148,8 @@ func (x *metrics) watch(m metric.Meter, publisher *outbox.Publisher, sweeper *ou
 	return errors.Join(errs...)
 }
 
-// observeLog registers the commit log gauges and returns a function that updates them. Ingest exports them so that they remain available while a consumer is down.
+// observeLog registers the commit log gauges and returns a function that updates them. Ingest
+// exports them so that they remain available while a consumer is down.
 func observeLog(m metric.Meter) (update func(*outbox.LogStats), err error) {
 	var errs []error
 	gauge := func(name, help, unit string) metric.Int64ObservableGauge {
@@ -178,14 +179,14 @@ func observeLog(m metric.Meter) (update func(*outbox.LogStats), err error) {
 	return latest.Store, errors.Join(append(errs, err)...)
 }
 
-func (x *metrics) answered(ctx context.Context, class int, v policy.Verdict, took time.Duration) {
+func (x *metrics) recordVerdict(ctx context.Context, class int, v policy.Verdict, took time.Duration) {
 	if reason := int(v.Reason); reason >= 0 && reason < len(x.verdicts) {
 		x.events.Add(ctx, 1, x.verdicts[reason][class])
 	}
 	x.submit.Record(ctx, took.Seconds())
 }
 
-func (x *metrics) committed(ctx context.Context, events int, took time.Duration, failed bool) {
+func (x *metrics) recordCommit(ctx context.Context, events int, took time.Duration, failed bool) {
 	outcome := 0
 	if failed {
 		outcome = 1

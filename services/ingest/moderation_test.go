@@ -28,11 +28,11 @@ func moderate(tb testing.TB, r *replica, req *ingestv1.ModerateRequest) (*ingest
 func TestModerate_AppliesEachChange(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	bob := nostrtest.PubKey("bob")
 	note := event(t, "bob", nostrtest.Content("1"))
-	c.accept(by(community, note, "bob"))
+	c.mustAccept(submitAs(community, note, "bob"))
 
 	banned, err := moderate(t, r, &ingestv1.ModerateRequest{
 		Community: community, Reason: "spam", Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:]},
@@ -40,22 +40,22 @@ func TestModerate_AppliesEachChange(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 2, banned.GetAclVersion())
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "you are banned from this community",
-		c.offer(by(community, event(t, "bob"), "bob")))
+		c.submit(submitAs(community, event(t, "bob"), "bob")))
 	h.awaitStreams()
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "you are banned from this community",
-		c.offer(by(community, event(t, "bob", nostrtest.Kind(20001)), "bob")))
+		c.submit(submitAs(community, event(t, "bob", nostrtest.Kind(20001)), "bob")))
 	_, err = moderate(t, r, &ingestv1.ModerateRequest{
 		Community: community, Change: &ingestv1.ModerateRequest_AllowPubkey{AllowPubkey: bob[:]},
 	})
 	require.NoError(t, err)
-	c.accept(by(community, event(t, "bob", nostrtest.Content("2")), "bob"))
+	c.mustAccept(submitAs(community, event(t, "bob", nostrtest.Content("2")), "bob"))
 
 	_, err = moderate(t, r, &ingestv1.ModerateRequest{
 		Community: community, Change: &ingestv1.ModerateRequest_BanEvent{BanEvent: note.ID[:]},
 	})
 	require.NoError(t, err)
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "event was removed by a moderator",
-		c.offer(by(community, note, "bob")))
+		c.submit(submitAs(community, note, "bob")))
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events`))
 
 	for _, text := range []string{"192.0.2.77/24", "::ffff:192.0.2.1/120", "192.0.2.0/24"} {
@@ -87,21 +87,21 @@ func TestModerate_AppliesEachChange(t *testing.T) {
 	WHERE name = 'Team' AND description = 'All of us' AND icon = '' AND min_pow = 64`))
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.blocked_networks`))
 	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED, "kind 7 is not accepted here",
-		c.offer(by(community, event(t, "bob", nostrtest.Kind(7)), "bob")))
-	require.Equal(t, commonv1.Reason_REASON_POW, c.offer(by(community, note, "bob")).GetReason())
+		c.submit(submitAs(community, event(t, "bob", nostrtest.Kind(7)), "bob")))
+	require.Equal(t, commonv1.Reason_REASON_POW, c.submit(submitAs(community, note, "bob")).GetReason())
 	_, err = moderate(t, r, &ingestv1.ModerateRequest{Community: community, Change: &ingestv1.ModerateRequest_MinPow{}})
 	require.NoError(t, err)
 	_, err = moderate(t, r, &ingestv1.ModerateRequest{
 		Community: community, Change: &ingestv1.ModerateRequest_DisallowKind{DisallowKind: 1},
 	})
 	require.NoError(t, err)
-	c.accept(by(community, event(t, "bob", nostrtest.Kind(7)), "bob"))
+	c.mustAccept(submitAs(community, event(t, "bob", nostrtest.Kind(7)), "bob"))
 }
 
 func TestModerate_RejectsInvalidRequests(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
+	community := h.createCommunity(r, "one.example", open)
 	owner, bob := nostrtest.PubKey("owner"), nostrtest.PubKey("bob")
 	for _, c := range []struct {
 		name string
@@ -199,7 +199,7 @@ func TestModerate_RejectsInvalidRequests(t *testing.T) {
 func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one"), h.start("two")
-	community := h.community(one, "one.example", open)
+	community := h.createCommunity(one, "one.example", open)
 	id := make([]byte, 32)
 	token := func(in time.Duration) *ingestv1.ConsumeTokenRequest {
 		return &ingestv1.ConsumeTokenRequest{
@@ -229,13 +229,13 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 func TestVanish_FinishesInBackground(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	at := time.Now().Unix()
 	list := make([]*ingestv1.Submission, 0, 250)
 	var refs []uint64
 	for i := range 520 {
-		list = append(list, by(community,
+		list = append(list, submitAs(community,
 			event(t, "alice", nostrtest.Content(strings.Repeat("x", i+1)), nostrtest.CreatedAt(at)), "alice"))
 		if len(list) == cap(list) || i == 519 {
 			refs, list = append(refs, c.send(list...)...), list[:0]
@@ -244,29 +244,29 @@ func TestVanish_FinishesInBackground(t *testing.T) {
 	for _, v := range c.verdicts(refs...) {
 		requireVerdict(t, commonv1.Reason_REASON_UNSPECIFIED, "", v)
 	}
-	c.accept(by(community, event(t, "alice", nostrtest.Kind(62), nostrtest.CreatedAt(at),
+	c.mustAccept(submitAs(community, event(t, "alice", nostrtest.Kind(62), nostrtest.CreatedAt(at),
 		nostrtest.Tag("relay", "ws://one.example")), "alice"))
 	alice := nostrtest.PubKey("alice")
 	require.Equal(t, 1, h.count(`
 SELECT count(*) FROM commitlog.purges WHERE consumer = 'search' AND community_id = $1 AND pubkey = $2 AND until = $3`,
 		community, alice[:], at))
 	require.LessOrEqual(t, h.count(`SELECT count(*) FROM ingest.events`), 21)
-	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, patience,
+	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, waitTimeout,
 		10*time.Millisecond)
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "this key asked to vanish",
-		c.offer(by(community, event(t, "alice", nostrtest.Content("x"), nostrtest.CreatedAt(at)), "alice")))
+		c.submit(submitAs(community, event(t, "alice", nostrtest.Content("x"), nostrtest.CreatedAt(at)), "alice")))
 }
 
 func TestPublish_AcceptsProtectedEventOnlyFromAuthor(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	protected := event(t, "alice", nostrtest.Tag("-"))
 	requireVerdict(t, commonv1.Reason_REASON_AUTH_REQUIRED, "this event may only be published by its author",
-		c.offer(by(community, protected, "bob")))
-	c.accept(by(community, protected, "alice"))
+		c.submit(submitAs(community, protected, "bob")))
+	c.mustAccept(submitAs(community, protected, "alice"))
 	repost := event(t, "bob", nostrtest.Kind(6), nostrtest.Content(string(nostrtest.Raw(protected))))
 	requireVerdict(t, commonv1.Reason_REASON_INVALID, "reposts must not embed a protected event",
-		c.offer(by(community, repost, "bob")))
+		c.submit(submitAs(community, repost, "bob")))
 }

@@ -19,58 +19,61 @@ import (
 )
 
 const (
-	accepted    = commonv1.Reason_REASON_UNSPECIFIED
-	duplicate   = commonv1.Reason_REASON_DUPLICATE
-	invalid     = commonv1.Reason_REASON_INVALID
-	restricted  = commonv1.Reason_REASON_RESTRICTED
-	blocked     = commonv1.Reason_REASON_BLOCKED
-	exists      = commonv1.Reason_REASON_EXISTS
-	unsupported = commonv1.Reason_REASON_UNSUPPORTED
-	authNeeded  = commonv1.Reason_REASON_AUTH_REQUIRED
-	overloaded  = commonv1.Reason_REASON_OVERLOADED
-	open        = ingestv1.Access_ACCESS_OPEN
-	closed      = ingestv1.Access_ACCESS_CLOSED
+	accepted     = commonv1.Reason_REASON_UNSPECIFIED
+	duplicate    = commonv1.Reason_REASON_DUPLICATE
+	invalid      = commonv1.Reason_REASON_INVALID
+	restricted   = commonv1.Reason_REASON_RESTRICTED
+	blocked      = commonv1.Reason_REASON_BLOCKED
+	exists       = commonv1.Reason_REASON_EXISTS
+	unsupported  = commonv1.Reason_REASON_UNSUPPORTED
+	authRequired = commonv1.Reason_REASON_AUTH_REQUIRED
+	overloaded   = commonv1.Reason_REASON_OVERLOADED
+	open         = ingestv1.Access_ACCESS_OPEN
+	closed       = ingestv1.Access_ACCESS_CLOSED
 )
 
 func TestPublish_ReturnsVerdicts(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	h.awaitStreams()
-	one, members := h.community(r, "one.example", open), h.community(r, "closed.example", closed)
-	c := h.open(r)
+	one, members := h.createCommunity(r, "one.example", open), h.createCommunity(r, "closed.example", closed)
+	c := h.openStream(r)
 	alice := func(opts ...nostrtest.Option) *ingestv1.Submission {
-		return by(one, event(t, "alice", opts...), "alice")
+		return submitAs(one, event(t, "alice", opts...), "alice")
 	}
 	raw := func(edit func(string) string) *ingestv1.Submission {
 		s := alice(nostrtest.Content("original"))
 		s.Raw = []byte(edit(string(s.GetRaw())))
 		return s
 	}
-	kind, h9 := nostrtest.Kind, nostrtest.Channel
+	kind, channel := nostrtest.Kind, nostrtest.Channel
 
 	note := alice(nostrtest.Content("hello"))
-	c.accept(
+	c.mustAccept(
 		note,
-		by(one, event(t, "owner", kind(9007), h9("open")), "owner"),
-		by(one, event(t, "owner", kind(9007), h9("private"), nostrtest.Tag("private")), "owner"),
-		alice(kind(9), h9("open")),
-		by(one, event(t, "owner", kind(9), h9("private")), "owner"),
-		by(members, event(t, "owner"), "owner"),
-		by(one, event(t, "throw-away", kind(1059)), "alice"),
-		by(one, event(t, "bob"), "alice", "bob"),
+		submitAs(one, event(t, "owner", kind(9007), channel("open")), "owner"),
+		submitAs(one, event(t, "owner", kind(9007), channel("private"), nostrtest.Tag("private")), "owner"),
+		alice(kind(9), channel("open")),
+		submitAs(one, event(t, "owner", kind(9), channel("private")), "owner"),
+		submitAs(members, event(t, "owner"), "owner"),
+		submitAs(one, event(t, "throw-away", kind(1059)), "alice"),
+		submitAs(one, event(t, "bob"), "alice", "bob"),
 		alice(kind(20001)),
 	)
 	for _, tc := range []struct {
-		name    string
-		offer   *ingestv1.Submission
-		reason  commonv1.Reason
-		message string
+		name       string
+		submission *ingestv1.Submission
+		reason     commonv1.Reason
+		message    string
 	}{
 		{"duplicate", note, duplicate, "already have this event"},
 		{"no JSON", raw(func(string) string { return "nonsense" }), invalid, ""},
-		{"no community", by(0, event(t, "alice"), "alice"), invalid, "no community"},
-		{"unauthenticated", by(one, event(t, "alice")), authNeeded, "not authenticated"},
-		{"wrong author", by(one, event(t, "bob"), "alice"), invalid, "event pubkey does not match authenticated identity"},
+		{"no community", submitAs(0, event(t, "alice"), "alice"), invalid, "no community"},
+		{"unauthenticated", submitAs(one, event(t, "alice")), authRequired, "not authenticated"},
+		{
+			"wrong author", submitAs(one, event(t, "bob"), "alice"), invalid,
+			"event pubkey does not match authenticated identity",
+		},
 		{
 			"changed", raw(func(s string) string { return strings.Replace(s, "original", "changed", 1) }), invalid,
 			nostr.ErrBadID.Error(),
@@ -90,19 +93,19 @@ func TestPublish_ReturnsVerdicts(t *testing.T) {
 		{"expired", alice(nostrtest.Tag("expiration", "5")), invalid, "event has expired"},
 		{"AUTH", alice(kind(22242)), invalid, "AUTH events cannot be submitted"},
 		{"relay-only", alice(kind(39000)), restricted, "relay-only kind"},
-		{"unsupported command", alice(kind(9010), h9("open")), unsupported, "kind 9010 is not supported"},
-		{"unknown channel", alice(kind(9), h9("unknown")), restricted, "not a channel member"},
-		{"hidden channel", alice(kind(9), h9("private")), restricted, "not a channel member"},
+		{"unsupported command", alice(kind(9010), channel("open")), unsupported, "kind 9010 is not supported"},
+		{"unknown channel", alice(kind(9), channel("unknown")), restricted, "not a channel member"},
+		{"hidden channel", alice(kind(9), channel("private")), restricted, "not a channel member"},
 		{"no channel", alice(kind(9)), invalid, "channel-scoped events must include an h tag"},
-		{"existing channel", alice(kind(9007), h9("open")), exists, "channel already exists"},
-		{"closed community", by(members, event(t, "alice"), "alice"), restricted, "not a relay member"},
-		{"ephemeral, hidden channel", alice(kind(20002), h9("private")), restricted, "not a channel member"},
+		{"existing channel", alice(kind(9007), channel("open")), exists, "channel already exists"},
+		{"closed community", submitAs(members, event(t, "alice"), "alice"), restricted, "not a relay member"},
+		{"ephemeral, hidden channel", alice(kind(20002), channel("private")), restricted, "not a channel member"},
 		{
-			"ephemeral, closed community", by(members, event(t, "alice", kind(20001)), "alice"), restricted,
+			"ephemeral, closed community", submitAs(members, event(t, "alice", kind(20001)), "alice"), restricted,
 			"not a relay member",
 		},
 		{
-			"too many keys", by(one, event(t, "alice"), strings.Split(strings.Repeat("alice,", 17), ",")[:17]...), invalid,
+			"too many keys", submitAs(one, event(t, "alice"), strings.Split(strings.Repeat("alice,", 17), ",")[:17]...), invalid,
 			"too many authenticated keys",
 		},
 		{
@@ -114,7 +117,7 @@ func TestPublish_ReturnsVerdicts(t *testing.T) {
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got := c.offer(tc.offer)
+			got := c.submit(tc.submission)
 			require.Equal(t, tc.reason.String(), got.GetReason().String(), got.GetMessage())
 			if tc.message == "" {
 				require.NotEmpty(t, got.GetMessage())
@@ -131,11 +134,11 @@ func TestPublish_ReturnsVerdicts(t *testing.T) {
 func TestPublish_SendsEventsToJetStreamInOrder(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	var list []*ingestv1.Submission
 	for i := range 200 {
-		list = append(list, by(community, event(t, "alice", nostrtest.Content(strconv.Itoa(i))), "alice"))
+		list = append(list, submitAs(community, event(t, "alice", nostrtest.Content(strconv.Itoa(i))), "alice"))
 	}
 	for _, v := range c.verdicts(c.send(list...)...) {
 		requireVerdict(t, accepted, "", v)
@@ -151,15 +154,16 @@ func TestPublish_SendsEventsToJetStreamInOrder(t *testing.T) {
 }
 
 func TestPublish_RespectsNATSMaxPayload(t *testing.T) {
-	const most = 64 << 10
-	h := newHarness(t, bustest.MaxPayload(most))
+	const maxPayload = 64 << 10
+	h := newHarness(t, bustest.MaxPayload(maxPayload))
 	r := h.start("one")
 	h.awaitStreams()
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	var list []*ingestv1.Submission
 	for i := range 40 {
-		list = append(list, by(community, event(t, "alice", nostrtest.Content(strconv.Itoa(i)+strings.Repeat("x", 10_000))),
+		list = append(list, submitAs(community,
+			event(t, "alice", nostrtest.Content(strconv.Itoa(i)+strings.Repeat("x", 10_000))),
 			"alice"))
 	}
 	for _, v := range c.verdicts(c.send(list...)...) {
@@ -168,54 +172,56 @@ func TestPublish_RespectsNATSMaxPayload(t *testing.T) {
 	require.Len(t, h.events().await(t, len(list)), len(list))
 	h.awaitEmptyOutbox()
 
-	const largest = most - 1024 - 384 - (1536 + 384) // minus headroom, envelope and thread summary
-	of := func(size int, opts ...nostrtest.Option) *ingestv1.Submission {
+	const largest = maxPayload - 1024 - 384 - (1536 + 384) // minus headroom, envelope and thread summary
+	ofSize := func(size int, opts ...nostrtest.Option) *ingestv1.Submission {
 		small := len(nostrtest.Raw(event(t, "alice", append(opts, nostrtest.Content(""))...)))
-		return by(community, event(t, "alice", append(opts, nostrtest.Content(strings.Repeat("x", size-small)))...), "alice")
+		return submitAs(community, event(t, "alice", append(opts, nostrtest.Content(strings.Repeat("x", size-small)))...),
+			"alice")
 	}
-	for _, v := range c.verdicts(c.send(of(largest+1), of(largest+1, nostrtest.Kind(20001)))...) {
+	for _, v := range c.verdicts(c.send(ofSize(largest+1), ofSize(largest+1, nostrtest.Kind(20001)))...) {
 		require.Equal(t, invalid, v.GetReason())
 		require.Equal(t, "event exceeds maximum size of 62208 bytes (got 62209)", v.GetMessage())
 	}
-	c.accept(of(largest))
+	c.mustAccept(ofSize(largest))
 	h.events().await(t, len(list)+1)
 	h.awaitEmptyOutbox()
 }
 
-// A command must fit in one NATS message with its relay-signed follow-up events. A relay without a key signs none.
+// A command must fit in one NATS message with its relay-signed follow-up events. A relay without a
+// key signs none.
 func TestPublish_CountsFollowUpsTowardMaxPayload(t *testing.T) {
 	h := newHarness(t, bustest.MaxPayload(64<<10))
 	keyless, signing := h.start("one"), h.start("two", withKey)
 	h.awaitStreams()
-	community := h.community(keyless, "one.example", open)
-	one, two := h.open(keyless), h.open(signing)
+	community := h.createCommunity(keyless, "one.example", open)
+	one, two := h.openStream(keyless), h.openStream(signing)
 	alice := func(opts ...nostrtest.Option) *ingestv1.Submission {
-		return by(community, event(t, "alice", append(opts, nostrtest.Channel("c"))...), "alice")
+		return submitAs(community, event(t, "alice", append(opts, nostrtest.Channel("c"))...), "alice")
 	}
 	const tooSmall = "event and its relay-signed follow-ups could exceed the relay's NATS max_payload"
-	requireVerdict(t, invalid, tooSmall, two.offer(alice(nostrtest.Kind(nostr.KindCreateGroup))))
+	requireVerdict(t, invalid, tooSmall, two.submit(alice(nostrtest.Kind(nostr.KindCreateGroup))))
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.channels`))
-	one.accept(alice(nostrtest.Kind(nostr.KindCreateGroup)))
+	one.mustAccept(alice(nostrtest.Kind(nostr.KindCreateGroup)))
 	message := event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("c"))
-	two.accept(by(community, message, "alice"),
+	two.mustAccept(submitAs(community, message, "alice"),
 		alice(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Tag("e", message.ID.String())))
 
 	targets := []nostrtest.Option{nostrtest.Kind(nostr.KindDeletion), nostrtest.Content(strings.Repeat("x", 10_000))}
 	for i := range 32 {
 		targets = append(targets, nostrtest.Tag("e", nostr.ID{byte(i), 1}.String()))
 	}
-	requireVerdict(t, invalid, tooSmall, two.offer(by(community, event(t, "alice", targets...), "alice")))
-	one.accept(by(community, event(t, "alice", targets...), "alice"))
+	requireVerdict(t, invalid, tooSmall, two.submit(submitAs(community, event(t, "alice", targets...), "alice")))
+	one.mustAccept(submitAs(community, event(t, "alice", targets...), "alice"))
 	h.awaitEmptyOutbox()
 }
 
 func TestPublish_AppliesPipelinedEventsInOrder(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	alice := func(opts ...nostrtest.Option) *ingestv1.Submission {
-		return by(community, event(t, "alice", opts...), "alice")
+		return submitAs(community, event(t, "alice", opts...), "alice")
 	}
 	now := time.Now().Unix()
 	target := event(t, "alice", nostrtest.Content("target"))
@@ -226,9 +232,9 @@ func TestPublish_AppliesPipelinedEventsInOrder(t *testing.T) {
 		alice(nostrtest.Kind(9), nostrtest.Channel("c"), nostrtest.Content("too early")),
 		alice(nostrtest.Kind(9007), nostrtest.Channel("c")),
 		alice(nostrtest.Kind(9), nostrtest.Channel("c"), nostrtest.Content("in time")),
-		by(community, target, "alice"),
+		submitAs(community, target, "alice"),
 		alice(nostrtest.Kind(5), nostrtest.Tag("e", target.ID.String())),
-		by(community, target, "alice"),
+		submitAs(community, target, "alice"),
 		profile(1), profile(2), profile(3), profile(0),
 	)
 	var got []string
@@ -247,11 +253,11 @@ func TestPublish_DeliversEphemeralEventsWithoutStoring(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	h.awaitStreams()
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
-	c.accept(by(community, event(t, "alice", nostrtest.Kind(9007), nostrtest.Channel("c")), "alice"))
-	typing := by(community, event(t, "alice", nostrtest.Kind(20002), nostrtest.Channel("c")), "alice")
-	presence := by(community, event(t, "alice", nostrtest.Kind(20001)), "alice")
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
+	c.mustAccept(submitAs(community, event(t, "alice", nostrtest.Kind(9007), nostrtest.Channel("c")), "alice"))
+	typing := submitAs(community, event(t, "alice", nostrtest.Kind(20002), nostrtest.Channel("c")), "alice")
+	presence := submitAs(community, event(t, "alice", nostrtest.Kind(20001)), "alice")
 	for _, v := range c.verdicts(c.send(typing, presence)...) {
 		requireVerdict(t, accepted, "", v)
 	}
@@ -268,14 +274,14 @@ func TestPublish_DeliversEphemeralEventsWithoutStoring(t *testing.T) {
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events`), "only the channel")
 
 	h.nats.Stop(t)
-	got := c.offer(by(community, event(t, "alice", nostrtest.Kind(20001), nostrtest.Content("away")), "alice"))
+	got := c.submit(submitAs(community, event(t, "alice", nostrtest.Kind(20001), nostrtest.Content("away")), "alice"))
 	requireVerdict(t, overloaded, "cannot deliver events at the moment, try again", got)
 }
 
 func TestPublish_RejectsTooManySubmissions(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	c := h.open(r)
+	c := h.openStream(r)
 	list := make([]*ingestv1.Submission, 257)
 	for i := range list {
 		list[i] = &ingestv1.Submission{}
@@ -288,11 +294,11 @@ func TestPublish_RejectsTooManySubmissions(t *testing.T) {
 func TestPublish_AcceptsMoreEventsThanStreamWindow(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one", func(o *options) { o.cfg.StreamWindow = 4 })
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 	var refs []uint64
 	for i := range 40 {
-		refs = append(refs, c.send(by(community, event(t, "alice", nostrtest.Content(strconv.Itoa(i))), "alice"))...)
+		refs = append(refs, c.send(submitAs(community, event(t, "alice", nostrtest.Content(strconv.Itoa(i))), "alice"))...)
 	}
 	for _, v := range c.verdicts(refs...) {
 		requireVerdict(t, accepted, "", v)

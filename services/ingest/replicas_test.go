@@ -23,7 +23,7 @@ import (
 func TestPublish_ConcurrentVersionsKeepNewest(t *testing.T) {
 	h := newHarness(t)
 	replicas := []*replica{h.start("one"), h.start("two")}
-	community := h.community(replicas[0], "one.example", open)
+	community := h.createCommunity(replicas[0], "one.example", open)
 	now := time.Now().Unix()
 	versions := make([]*nostr.Event, 64)
 	for i := range versions {
@@ -39,12 +39,12 @@ func TestPublish_ConcurrentVersionsKeepNewest(t *testing.T) {
 	var writers sync.WaitGroup
 	streams := make([]*client, len(versions))
 	for i := range versions {
-		streams[i] = h.open(replicas[i%2])
+		streams[i] = h.openStream(replicas[i%2])
 	}
 	verdicts := make([]*ingestv1.Verdict, len(versions))
 	for i, c := range streams {
 		writers.Go(func() {
-			s := by(community, versions[i], "alice")
+			s := submitAs(community, versions[i], "alice")
 			s.Ref = 1
 			if c.stream.Send(&ingestv1.PublishRequest{Submissions: []*ingestv1.Submission{s}}) != nil {
 				return
@@ -77,7 +77,7 @@ func TestPublish_ConcurrentVersionsKeepNewest(t *testing.T) {
 func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
 	h := newHarness(t)
 	replicas := []*replica{h.start("one"), h.start("two")}
-	community := h.community(replicas[0], "closed.example", closed)
+	community := h.createCommunity(replicas[0], "closed.example", closed)
 	alice := nostrtest.PubKey("alice")
 	put, err := replicas[0].directory.PutMember(t.Context(),
 		&ingestv1.PutMemberRequest{Host: "closed.example", Pubkey: alice[:], Role: "member"})
@@ -88,20 +88,20 @@ func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
 	defer stop()
 	var writers sync.WaitGroup
 	started := make(chan struct{}, 2)
-	wrong := make(chan string, 2)
+	failures := make(chan string, 2)
 	for i, r := range replicas {
-		c := h.open(r)
+		c := h.openStream(r)
 		writers.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
-				s := by(community, event(t, "alice", nostrtest.Content(fmt.Sprint(i, " ", n))), "alice")
+				s := submitAs(community, event(t, "alice", nostrtest.Content(fmt.Sprint(i, " ", n))), "alice")
 				s.Ref = uint64(n)
 				if err := c.stream.Send(&ingestv1.PublishRequest{Submissions: []*ingestv1.Submission{s}}); err != nil {
-					wrong <- err.Error()
+					failures <- err.Error()
 					return
 				}
 				resp, err := c.stream.Recv()
 				if err != nil {
-					wrong <- err.Error()
+					failures <- err.Error()
 					return
 				}
 				if n == 10 {
@@ -122,7 +122,7 @@ func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
 	// Each writer exits on its first rejection.
 	count := h.count(`SELECT count(*) FROM ingest.events`)
 	writers.Wait()
-	require.Empty(t, wrong)
+	require.Empty(t, failures)
 	require.Equal(t, count, h.count(`SELECT count(*) FROM ingest.events`))
 	for _, e := range h.events().await(t, count) {
 		require.EqualValues(t, 2, e.GetHeader().GetCommunityAclVersion())
@@ -137,19 +137,19 @@ func TestPublish_PropagatesSampledTraces(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, provider.Shutdown(context.WithoutCancel(t.Context()))) })
 	r := h.start("one", func(o *options) { o.tracer = provider.Tracer("ingest") })
 	h.awaitStreams()
-	community := h.community(r, "one.example", open)
-	c := h.open(r)
+	community := h.createCommunity(r, "one.example", open)
+	c := h.openStream(r)
 
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
-	sampled := by(community, event(t, "alice", nostrtest.Content("sampled")), "alice")
+	sampled := submitAs(community, event(t, "alice", nostrtest.Content("sampled")), "alice")
 	sampled.Traceparent = parent
-	ephemeral := by(community, event(t, "alice", nostrtest.Kind(20001)), "alice")
+	ephemeral := submitAs(community, event(t, "alice", nostrtest.Kind(20001)), "alice")
 	ephemeral.Traceparent = parent
-	unsampled := by(community, event(t, "alice", nostrtest.Content("unsampled")), "alice")
+	unsampled := submitAs(community, event(t, "alice", nostrtest.Content("unsampled")), "alice")
 	unsampled.Traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00"
-	malformed := by(community, event(t, "alice", nostrtest.Content("malformed")), "alice")
+	malformed := submitAs(community, event(t, "alice", nostrtest.Content("malformed")), "alice")
 	malformed.Traceparent = "nonsense"
-	c.accept(sampled, ephemeral, unsampled, malformed)
+	c.mustAccept(sampled, ephemeral, unsampled, malformed)
 
 	byName := map[string]tracetest.SpanStubs{}
 	for _, s := range spans.GetSpans() {

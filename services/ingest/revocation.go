@@ -11,7 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// announce notifies gateways of a revocation, and logs and returns any error. It does not retry, because gateways also revalidate periodically and after reconnecting to NATS.
+// announce notifies gateways of a revocation, and logs and returns any error. It does not retry,
+// because gateways also revalidate periodically and after reconnecting to NATS.
 func (s *Service) announce(ctx context.Context, r txn.Revocation) error {
 	revocation := &busv1.Revocation{AclVersion: r.ACLVersion}
 	switch {

@@ -23,7 +23,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 		Partitions:      s.cfg.Partitions,
 		Commands:        commands,
 		Key:             key,
-		MaxMessageBytes: s.messageBytes,
+		MaxMessageBytes: s.maxMessageBytes,
 		Publish:         func(ctx context.Context, row *outbox.Row) { s.publisher.Publish(ctx, row) },
 		OnRevoke:        func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
 	})

@@ -37,7 +37,8 @@ const (
 //     exits after the reader.
 //   - The gRPC handler sends verdicts until all are sent or the stream fails.
 //
-// A submission holds a slot from receipt until its verdict is sent, which bounds all of the stream's buffers.
+// A submission holds a slot from receipt until its verdict is sent, which bounds all of the
+// stream's buffers.
 type stream struct {
 	svc    *Service
 	ctx    context.Context // the call's context without cancellation
@@ -50,20 +51,20 @@ type stream struct {
 	verifying sync.WaitGroup   // submissions in the verify pool
 
 	mu       sync.Mutex
-	lines    map[policy.Client][]*submission // not yet queued for commit; guarded by mu
+	byClient map[policy.Client][]*submission // not yet queued for commit; guarded by mu
 	verdicts []*ingestv1.Verdict             // not sent yet; guarded by mu
-	open     int                             // submissions without a verdict; guarded by mu
+	pending  int                             // submissions without a verdict; guarded by mu
 }
 
 // submission is an in-flight event. It implements commit.Item.
 type submission struct {
-	stream *stream
-	ref    uint64
-	size   int64
-	began  time.Time
-	span   trace.Span
-	job    verify.Job
-	ready  bool // verified; guarded by the stream's mu
+	stream   *stream
+	ref      uint64
+	size     int64
+	received time.Time
+	span     trace.Span
+	job      verify.Job
+	ready    bool // verified; guarded by the stream's mu
 }
 
 // Candidate implements commit.Item.
@@ -76,14 +77,15 @@ func (s *Service) Publish(srv ingestv1.IngestService_PublishServer) error {
 		ctx:      context.WithoutCancel(srv.Context()),
 		slots:    make(chan struct{}, s.cfg.StreamWindow),
 		verified: make(chan *submission, s.cfg.StreamWindow),
-		lines:    make(map[policy.Client][]*submission),
+		byClient: make(map[policy.Client][]*submission),
 		wake:     make(chan struct{}, 1),
 		ended:    make(chan struct{}),
 	}
 	ctx := srv.Context()
 	s.metrics.streams.Add(ctx, 1)
 	defer s.metrics.streams.Add(ctx, -1)
-	// The handler cannot wait for these goroutines, because Recv may block until the handler returns. The service waits for them at shutdown.
+	// The handler cannot wait for these goroutines, because Recv may block until the handler returns.
+	// The service waits for them at shutdown.
 	if !s.track(2) {
 		return errDraining
 	}
@@ -132,7 +134,8 @@ func (st *stream) read(srv ingestv1.IngestService_PublishServer) {
 	}
 }
 
-// start begins processing a submission. It applies backpressure by waiting for a slot, the byte budget and the verify queue. It fails only if the stream ends in the meantime.
+// start begins processing a submission. It applies backpressure by waiting for a slot, the byte
+// budget and the verify queue. It fails only if the stream ends in the meantime.
 func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway string) error {
 	svc := st.svc
 	select {
@@ -140,31 +143,31 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	sub := &submission{stream: st, ref: in.GetRef(), began: time.Now()}
-	offered, verdict := svc.offer(in)
-	offered.Gateway = gateway
-	sub.job.Submission = offered
+	sub := &submission{stream: st, ref: in.GetRef(), received: time.Now()}
+	parsed, verdict := svc.parseSubmission(in)
+	parsed.Gateway = gateway
+	sub.job.Submission = parsed
 	st.mu.Lock()
-	st.open++
+	st.pending++
 	st.mu.Unlock()
 	if verdict.Accepted() && svc.isDraining() {
 		verdict = policy.Draining
 	}
 	if !verdict.Accepted() {
-		sub.Answer(verdict)
+		sub.Complete(verdict)
 		return nil
 	}
-	if spanned, span := svc.startSpan(ctx, in.GetTraceparent()); span != nil {
+	if spanCtx, span := svc.startSpan(ctx, in.GetTraceparent()); span != nil {
 		sub.span = span
-		sub.job.Submission.Traceparent = telemetry.TraceParent(spanned) // propagated in the envelope
+		sub.job.Submission.Traceparent = telemetry.TraceParent(spanCtx) // propagated in the envelope
 	}
-	if err := svc.inFlight.Acquire(ctx, int64(len(offered.Raw))); err != nil {
-		sub.Answer(policy.Overloaded)
+	if err := svc.inFlight.Acquire(ctx, int64(len(parsed.Raw))); err != nil {
+		sub.Complete(policy.Overloaded)
 		return err
 	}
-	sub.size = int64(len(offered.Raw))
+	sub.size = int64(len(parsed.Raw))
 	st.mu.Lock()
-	st.lines[offered.Client()] = append(st.lines[offered.Client()], sub)
+	st.byClient[parsed.Client()] = append(st.byClient[parsed.Client()], sub)
 	st.mu.Unlock()
 	st.verifying.Add(1)
 	sub.job.Done = func() {
@@ -174,15 +177,15 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 	if err := svc.verifier.Submit(ctx, &sub.job); err != nil {
 		// Leaving it in byClient blocks nothing, because the stream has ended.
 		st.verifying.Done()
-		sub.Answer(policy.Overloaded)
+		sub.Complete(policy.Overloaded)
 		return err
 	}
 	return nil
 }
 
 // parseSubmission validates a submission's metadata and size without decoding the event.
-func (s *Service) offer(in *ingestv1.Submission) (policy.Submission, policy.Verdict) {
-	maxEvent := s.maxEvent()
+func (s *Service) parseSubmission(in *ingestv1.Submission) (policy.Submission, policy.Verdict) {
+	maxEvent := s.maxEventBytes()
 	out := policy.Submission{Community: in.GetCommunity(), Raw: in.GetRaw()}
 	keys := in.GetPrincipal().GetPubkeys()
 	switch {
@@ -221,43 +224,44 @@ func (s *Service) startSpan(ctx context.Context, traceparent string) (context.Co
 	return s.tracer.Start(ctx, "ingest.publish", trace.WithSpanKind(trace.SpanKindServer))
 }
 
-// sequence queues verified submissions in per-client order. It continues after the stream fails, so only the verdicts are lost.
+// sequence queues verified submissions in per-client order. It continues after the stream fails, so
+// only the verdicts are lost.
 func (st *stream) sequence() {
 	for sub := range st.verified {
-		for _, next := range st.next(sub) {
-			st.hand(next)
+		for _, next := range st.markVerified(sub) {
+			st.enqueue(next)
 		}
 	}
 }
 
 // markVerified marks sub as verified, then removes and returns its client's verified prefix.
-func (st *stream) next(sub *submission) []*submission {
+func (st *stream) markVerified(sub *submission) []*submission {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	sub.ready = true
 	client := sub.job.Submission.Client()
-	line, n := st.lines[client], 0
-	for n < len(line) && line[n].ready {
+	queue, n := st.byClient[client], 0
+	for n < len(queue) && queue[n].ready {
 		n++
 	}
-	if n == len(line) {
-		delete(st.lines, client)
-		return line
+	if n == len(queue) {
+		delete(st.byClient, client)
+		return queue
 	}
-	st.lines[client] = line[n:]
-	ready := slices.Clone(line[:n])
-	clear(line[:n]) // allow garbage collection
+	st.byClient[client] = queue[n:]
+	ready := slices.Clone(queue[:n])
+	clear(queue[:n]) // allow garbage collection
 	return ready
 }
 
 // enqueue passes a verified submission to its commit queue, or rejects it.
-func (st *stream) hand(sub *submission) {
+func (st *stream) enqueue(sub *submission) {
 	if !sub.job.Verdict.Accepted() {
-		sub.Answer(sub.job.Verdict)
+		sub.Complete(sub.job.Verdict)
 		return
 	}
-	if v := st.svc.checkRoom(sub.job.Candidate); !v.Accepted() {
-		sub.Answer(v)
+	if v := st.svc.checkMessageSize(sub.job.Candidate); !v.Accepted() {
+		sub.Complete(v)
 		return
 	}
 	queue := st.svc.commits
@@ -266,20 +270,20 @@ func (st *stream) hand(sub *submission) {
 	}
 	// st.ctx is never canceled. That is safe because the queues outlive all streams.
 	if err := queue.Submit(st.ctx, sub); err != nil {
-		sub.Answer(policy.Overloaded)
+		sub.Complete(policy.Overloaded)
 	}
 }
 
-// Answer implements commit.Item. It never blocks.
-func (s *submission) Answer(v policy.Verdict) {
+// Complete implements commit.Item. It never blocks.
+func (s *submission) Complete(v policy.Verdict) {
 	st := s.stream
 	if s.size > 0 {
 		st.svc.inFlight.Release(s.size)
 	}
-	st.svc.metrics.answered(st.ctx, classOf(s.job.Candidate), v, time.Since(s.began))
+	st.svc.metrics.recordVerdict(st.ctx, classOf(s.job.Candidate), v, time.Since(s.received))
 	s.endSpan(v)
 	st.mu.Lock()
-	st.open--
+	st.pending--
 	st.verdicts = append(st.verdicts, &ingestv1.Verdict{Ref: s.ref, Reason: v.Reason, Message: v.Message})
 	st.mu.Unlock()
 	select {
@@ -303,7 +307,8 @@ func (s *submission) endSpan(v policy.Verdict) {
 	s.span.End()
 }
 
-// write sends verdicts in batches. It returns when the stream fails, or when no submissions are pending after the reader has ended or draining has begun.
+// write sends verdicts in batches. It returns when the stream fails, or when no submissions are
+// pending after the reader has ended or draining has begun.
 func (st *stream) write(ctx context.Context, srv ingestv1.IngestService_PublishServer) error {
 	ended, draining := st.ended, st.svc.draining
 	for {
@@ -316,11 +321,11 @@ func (st *stream) write(ctx context.Context, srv ingestv1.IngestService_PublishS
 		case <-draining:
 			draining = nil
 		}
-		open, err := st.send(srv)
+		pending, err := st.send(srv)
 		switch {
 		case err != nil:
 			return err
-		case open > 0:
+		case pending > 0:
 		case ended == nil:
 			return st.endErr
 		case draining == nil:
@@ -330,18 +335,18 @@ func (st *stream) write(ctx context.Context, srv ingestv1.IngestService_PublishS
 }
 
 // send sends the available verdicts and returns the number of submissions still without one.
-func (st *stream) send(srv ingestv1.IngestService_PublishServer) (open int, err error) {
+func (st *stream) send(srv ingestv1.IngestService_PublishServer) (pending int, err error) {
 	for {
 		st.mu.Lock()
 		ready := st.verdicts[:min(len(st.verdicts), maxVerdicts)]
 		st.verdicts = st.verdicts[len(ready):]
-		open = st.open
+		pending = st.pending
 		st.mu.Unlock()
 		if len(ready) == 0 {
-			return open, nil
+			return pending, nil
 		}
 		if err := srv.Send(&ingestv1.PublishResponse{Verdicts: ready}); err != nil {
-			return open, err
+			return pending, err
 		}
 		for range ready {
 			<-st.slots

@@ -27,18 +27,19 @@ func TestPublish_LargeEventDelaysOnlyItsClient(t *testing.T) {
 			return time.Now()
 		}
 	})
-	community := h.community(r, "team.example", ingestv1.Access_ACCESS_OPEN)
-	c := h.open(r)
-	c.accept(by(community, event(t, "alice"), "alice"), by(community, event(t, "bob"), "bob"))
+	community := h.createCommunity(r, "team.example", ingestv1.Access_ACCESS_OPEN)
+	c := h.openStream(r)
+	c.mustAccept(submitAs(community, event(t, "alice"), "alice"), submitAs(community, event(t, "bob"), "bob"))
 
 	armed.Store(true)
-	large := c.send(by(community, event(t, "alice", nostrtest.Content(strings.Repeat("x", 32<<10))), "alice"))
+	large := c.send(submitAs(community, event(t, "alice", nostrtest.Content(strings.Repeat("x", 32<<10))), "alice"))
 	<-held
 	next := event(t, "alice", nostrtest.Content("next"))
-	after := c.send(by(community, next, "alice"))
-	c.accept(by(community, event(t, "bob", nostrtest.Content("meanwhile")), "bob"),
-		by(community, event(t, "bob", nostrtest.Content("and more")), "bob"))
-	require.Zero(t, h.count(`SELECT count(*) FROM ingest.events WHERE id = $1`, next.ID[:]), "alice's next event must wait")
+	after := c.send(submitAs(community, next, "alice"))
+	c.mustAccept(submitAs(community, event(t, "bob", nostrtest.Content("meanwhile")), "bob"),
+		submitAs(community, event(t, "bob", nostrtest.Content("and more")), "bob"))
+	require.Zero(t, h.count(`SELECT count(*) FROM ingest.events WHERE id = $1`, next.ID[:]),
+		"alice's next event must wait")
 	close(hold)
 	for _, v := range c.verdicts(append(large, after...)...) {
 		requireVerdict(t, commonv1.Reason_REASON_UNSPECIFIED, "", v)

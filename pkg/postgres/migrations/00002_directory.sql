@@ -58,7 +58,7 @@ CREATE TABLE ingest.community_deletions (
     owner        bytea       NOT NULL CHECK (octet_length(owner) = 32),
     hosts        text[]      NOT NULL,
     requested_at timestamptz NOT NULL DEFAULT now(),
-    drained_by   text        NOT NULL DEFAULT '',
+    lease_holder text        NOT NULL DEFAULT '',
     lease_until  timestamptz NOT NULL DEFAULT '-infinity',
     removed      bigint      NOT NULL DEFAULT 0,
     finished_at  timestamptz
@@ -139,7 +139,7 @@ CREATE UNIQUE INDEX channels_participants ON ingest.channels (community_id, part
 CREATE INDEX channels_members_due ON ingest.channels (members_due_at)
     WHERE members_due_at IS NOT NULL;
 -- Enforces the channel and DM quotas.
-CREATE INDEX channels_made ON ingest.channels (type, community_id, created_by);
+CREATE INDEX channels_creator ON ingest.channels (type, community_id, created_by);
 
 CREATE TABLE ingest.channel_members (
     community_id bigint      NOT NULL,

@@ -32,7 +32,7 @@ CREATE INDEX events_channel ON ingest.events (community_id, channel_id, created_
     WHERE channel_id IS NOT NULL;
 CREATE INDEX events_expiry ON ingest.events (expires_at) WHERE expires_at IS NOT NULL;
 -- Reads a channel's timeline without scanning thread replies.
-CREATE INDEX events_shown ON ingest.events (community_id, channel_id, created_at DESC, id)
+CREATE INDEX events_timeline ON ingest.events (community_id, channel_id, created_at DESC, id)
     WHERE channel_id IS NOT NULL AND NOT in_thread;
 CREATE TABLE ingest.events_default PARTITION OF ingest.events DEFAULT;
 

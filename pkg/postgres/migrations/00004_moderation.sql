@@ -109,7 +109,7 @@ CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens (expires_at);
 -- key can appear twice. OFFSET 0 forces the planner to look up the agent first and then its owner,
 -- regardless of statistics.
 
-CREATE VIEW ingest.admitted AS
+CREATE VIEW ingest.effective_members AS
 SELECT m.community_id, m.pubkey FROM ingest.community_members m
 UNION ALL
 SELECT a.community_id, a.pubkey FROM ingest.agents a
@@ -118,7 +118,7 @@ WHERE (a.until IS NULL OR a.until > now())
     AND EXISTS (SELECT FROM ingest.community_members m
         WHERE m.community_id = a.community_id AND m.pubkey = a.owner OFFSET 0);
 
-CREATE VIEW ingest.barred AS
+CREATE VIEW ingest.effective_bans AS
 SELECT b.community_id, b.pubkey FROM ingest.banned_pubkeys b
 WHERE b.expires_at IS NULL OR b.expires_at > now()
 UNION ALL
@@ -126,7 +126,7 @@ SELECT a.community_id, a.pubkey FROM ingest.agents a
 WHERE EXISTS (SELECT FROM ingest.banned_pubkeys b
     WHERE b.community_id = a.community_id AND b.pubkey = a.owner AND (b.expires_at IS NULL OR b.expires_at > now()) OFFSET 0);
 
-CREATE VIEW ingest.silenced AS
+CREATE VIEW ingest.effective_timeouts AS
 SELECT t.community_id, t.pubkey, t.expires_at FROM ingest.timeouts t
 WHERE t.expires_at > now()
 UNION ALL
@@ -141,13 +141,13 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.banned_pubkeys, ingest.timeouts,
     ingest.blocked_networks, ingest.http_tokens, ingest.operator_tokens TO apiary_ingest;
 GRANT SELECT ON ingest.banned_pubkeys, ingest.timeouts, ingest.banned_events,
     ingest.decided_reports, ingest.report_decisions, ingest.allowed_kinds, ingest.blocked_networks,
-    ingest.moderation_actions, ingest.admitted, ingest.barred TO apiary_search;
+    ingest.moderation_actions, ingest.effective_members, ingest.effective_bans TO apiary_search;
 GRANT SELECT, INSERT, DELETE ON ingest.moderation_actions TO apiary_ingest;
-GRANT SELECT ON ingest.admitted, ingest.barred, ingest.silenced
+GRANT SELECT ON ingest.effective_members, ingest.effective_bans, ingest.effective_timeouts
     TO apiary_ingest;
 
 -- +goose Down
-DROP VIEW ingest.admitted, ingest.barred, ingest.silenced;
+DROP VIEW ingest.effective_members, ingest.effective_bans, ingest.effective_timeouts;
 DROP TABLE ingest.banned_pubkeys, ingest.timeouts, ingest.banned_events, ingest.decided_reports,
     ingest.report_decisions, ingest.allowed_kinds, ingest.blocked_networks,
     ingest.moderation_actions, ingest.http_tokens, ingest.operator_tokens;

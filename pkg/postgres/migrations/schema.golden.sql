@@ -71,17 +71,6 @@ BEGIN
 END
 $$;
 
-CREATE FUNCTION search.forget_community(community bigint, most integer) RETURNS integer
-    LANGUAGE sql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $_$
-    WITH gone AS (
-        DELETE FROM search.documents
-        WHERE community_id = $1 AND id = ANY (ARRAY(SELECT d.id FROM search.documents d WHERE d.community_id = $1 LIMIT $2))
-        RETURNING 1)
-    SELECT count(*)::integer FROM gone
-$_$;
-
 CREATE TABLE commitlog.batches (
     id bigint NOT NULL,
     created_at timestamp with time zone DEFAULT now() NOT NULL,
@@ -178,53 +167,6 @@ CREATE TABLE ingest.agents (
     CONSTRAINT agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
-CREATE TABLE ingest.communities (
-    id bigint NOT NULL,
-    name text DEFAULT ''::text NOT NULL,
-    description text DEFAULT ''::text NOT NULL,
-    icon text DEFAULT ''::text NOT NULL,
-    access text DEFAULT 'closed'::text NOT NULL,
-    acl_version bigint DEFAULT 1 NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    min_pow smallint DEFAULT 0 NOT NULL,
-    unknown_kinds text DEFAULT 'allow'::text NOT NULL,
-    uuid uuid DEFAULT gen_random_uuid() NOT NULL,
-    archived_at timestamp with time zone,
-    deleting_at timestamp with time zone,
-    agents text DEFAULT 'admit'::text NOT NULL,
-    members_due_at timestamp with time zone,
-    CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text]))),
-    CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
-    CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
-    CONSTRAINT communities_min_pow_check CHECK (((min_pow >= 0) AND (min_pow <= 64))),
-    CONSTRAINT communities_unknown_kinds_check CHECK ((unknown_kinds = ANY (ARRAY['allow'::text, 'registry-only'::text])))
-);
-
-CREATE TABLE ingest.community_members (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    role text NOT NULL,
-    added_at timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT community_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
-    CONSTRAINT community_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text])))
-);
-
-CREATE VIEW ingest.admitted AS
- SELECT m.community_id,
-    m.pubkey
-   FROM ingest.community_members m
-UNION ALL
- SELECT a.community_id,
-    a.pubkey
-   FROM ingest.agents a
-  WHERE (((a.until IS NULL) OR (a.until > now())) AND (EXISTS ( SELECT
-           FROM ingest.communities c
-          WHERE ((c.id = a.community_id) AND (c.agents = 'admit'::text))
-         OFFSET 0)) AND (EXISTS ( SELECT
-           FROM ingest.community_members m
-          WHERE ((m.community_id = a.community_id) AND (m.pubkey = a.owner))
-         OFFSET 0)));
-
 CREATE TABLE ingest.allowed_kinds (
     community_id bigint NOT NULL,
     kind integer NOT NULL,
@@ -249,20 +191,6 @@ CREATE TABLE ingest.banned_pubkeys (
     expires_at timestamp with time zone,
     CONSTRAINT banned_pubkeys_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
-
-CREATE VIEW ingest.barred AS
- SELECT b.community_id,
-    b.pubkey
-   FROM ingest.banned_pubkeys b
-  WHERE ((b.expires_at IS NULL) OR (b.expires_at > now()))
-UNION ALL
- SELECT a.community_id,
-    a.pubkey
-   FROM ingest.agents a
-  WHERE (EXISTS ( SELECT
-           FROM ingest.banned_pubkeys b
-          WHERE ((b.community_id = a.community_id) AND (b.pubkey = a.owner) AND ((b.expires_at IS NULL) OR (b.expires_at > now())))
-         OFFSET 0));
 
 CREATE TABLE ingest.blocked_networks (
     community_id bigint NOT NULL,
@@ -348,6 +276,28 @@ CREATE TABLE ingest.commands (
     CONSTRAINT commands_id_check CHECK ((octet_length(id) = 32))
 );
 
+CREATE TABLE ingest.communities (
+    id bigint NOT NULL,
+    name text DEFAULT ''::text NOT NULL,
+    description text DEFAULT ''::text NOT NULL,
+    icon text DEFAULT ''::text NOT NULL,
+    access text DEFAULT 'closed'::text NOT NULL,
+    acl_version bigint DEFAULT 1 NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    min_pow smallint DEFAULT 0 NOT NULL,
+    unknown_kinds text DEFAULT 'allow'::text NOT NULL,
+    uuid uuid DEFAULT gen_random_uuid() NOT NULL,
+    archived_at timestamp with time zone,
+    deleting_at timestamp with time zone,
+    agents text DEFAULT 'admit'::text NOT NULL,
+    members_due_at timestamp with time zone,
+    CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text]))),
+    CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
+    CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
+    CONSTRAINT communities_min_pow_check CHECK (((min_pow >= 0) AND (min_pow <= 64))),
+    CONSTRAINT communities_unknown_kinds_check CHECK ((unknown_kinds = ANY (ARRAY['allow'::text, 'registry-only'::text])))
+);
+
 ALTER TABLE ingest.communities ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     SEQUENCE NAME ingest.communities_id_seq
     START WITH 1
@@ -364,7 +314,7 @@ CREATE TABLE ingest.community_deletions (
     owner bytea NOT NULL,
     hosts text[] NOT NULL,
     requested_at timestamp with time zone DEFAULT now() NOT NULL,
-    drained_by text DEFAULT ''::text NOT NULL,
+    lease_holder text DEFAULT ''::text NOT NULL,
     lease_until timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
     removed bigint DEFAULT 0 NOT NULL,
     finished_at timestamp with time zone,
@@ -377,6 +327,15 @@ CREATE TABLE ingest.community_hosts (
     community_id bigint,
     is_primary boolean DEFAULT false NOT NULL,
     CONSTRAINT community_hosts_host_check CHECK (((host = lower(host)) AND (host <> ''::text)))
+);
+
+CREATE TABLE ingest.community_members (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    role text NOT NULL,
+    added_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT community_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT community_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text])))
 );
 
 CREATE TABLE ingest.decided_reports (
@@ -392,6 +351,63 @@ CREATE TABLE ingest.deleted_channels (
     channel_id bigint NOT NULL,
     deleted_at timestamp with time zone DEFAULT now() NOT NULL
 );
+
+CREATE VIEW ingest.effective_bans AS
+ SELECT b.community_id,
+    b.pubkey
+   FROM ingest.banned_pubkeys b
+  WHERE ((b.expires_at IS NULL) OR (b.expires_at > now()))
+UNION ALL
+ SELECT a.community_id,
+    a.pubkey
+   FROM ingest.agents a
+  WHERE (EXISTS ( SELECT
+           FROM ingest.banned_pubkeys b
+          WHERE ((b.community_id = a.community_id) AND (b.pubkey = a.owner) AND ((b.expires_at IS NULL) OR (b.expires_at > now())))
+         OFFSET 0));
+
+CREATE VIEW ingest.effective_members AS
+ SELECT m.community_id,
+    m.pubkey
+   FROM ingest.community_members m
+UNION ALL
+ SELECT a.community_id,
+    a.pubkey
+   FROM ingest.agents a
+  WHERE (((a.until IS NULL) OR (a.until > now())) AND (EXISTS ( SELECT
+           FROM ingest.communities c
+          WHERE ((c.id = a.community_id) AND (c.agents = 'admit'::text))
+         OFFSET 0)) AND (EXISTS ( SELECT
+           FROM ingest.community_members m
+          WHERE ((m.community_id = a.community_id) AND (m.pubkey = a.owner))
+         OFFSET 0)));
+
+CREATE TABLE ingest.timeouts (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    reason text DEFAULT ''::text NOT NULL,
+    decided_by bytea NOT NULL,
+    decided_at timestamp with time zone DEFAULT now() NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    CONSTRAINT timeouts_decided_by_check CHECK ((octet_length(decided_by) = 32)),
+    CONSTRAINT timeouts_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE VIEW ingest.effective_timeouts AS
+ SELECT t.community_id,
+    t.pubkey,
+    t.expires_at
+   FROM ingest.timeouts t
+  WHERE (t.expires_at > now())
+UNION ALL
+ SELECT a.community_id,
+    a.pubkey,
+    t.expires_at
+   FROM (ingest.agents a
+     CROSS JOIN LATERAL ( SELECT t_1.expires_at
+           FROM ingest.timeouts t_1
+          WHERE ((t_1.community_id = a.community_id) AND (t_1.pubkey = a.owner) AND (t_1.expires_at > now()))
+         OFFSET 0) t);
 
 CREATE TABLE ingest.event_ids (
     community_id bigint NOT NULL,
@@ -577,33 +593,6 @@ CREATE TABLE ingest.report_decisions (
     CONSTRAINT report_decisions_report_id_check CHECK ((octet_length(report_id) = 32)),
     CONSTRAINT report_decisions_status_check CHECK ((status = ANY (ARRAY['resolved'::text, 'dismissed'::text, 'escalated'::text])))
 );
-
-CREATE TABLE ingest.timeouts (
-    community_id bigint NOT NULL,
-    pubkey bytea NOT NULL,
-    reason text DEFAULT ''::text NOT NULL,
-    decided_by bytea NOT NULL,
-    decided_at timestamp with time zone DEFAULT now() NOT NULL,
-    expires_at timestamp with time zone NOT NULL,
-    CONSTRAINT timeouts_decided_by_check CHECK ((octet_length(decided_by) = 32)),
-    CONSTRAINT timeouts_pubkey_check CHECK ((octet_length(pubkey) = 32))
-);
-
-CREATE VIEW ingest.silenced AS
- SELECT t.community_id,
-    t.pubkey,
-    t.expires_at
-   FROM ingest.timeouts t
-  WHERE (t.expires_at > now())
-UNION ALL
- SELECT a.community_id,
-    a.pubkey,
-    t.expires_at
-   FROM (ingest.agents a
-     CROSS JOIN LATERAL ( SELECT t_1.expires_at
-           FROM ingest.timeouts t_1
-          WHERE ((t_1.community_id = a.community_id) AND (t_1.pubkey = a.owner) AND (t_1.expires_at > now()))
-         OFFSET 0) t);
 
 CREATE TABLE ingest.tombstones (
     community_id bigint NOT NULL,
@@ -795,7 +784,7 @@ CREATE INDEX channel_members_hidden ON ingest.channel_members USING btree (commu
 
 CREATE INDEX channel_members_pubkey ON ingest.channel_members USING btree (community_id, pubkey);
 
-CREATE INDEX channels_made ON ingest.channels USING btree (type, community_id, created_by);
+CREATE INDEX channels_creator ON ingest.channels USING btree (type, community_id, created_by);
 
 CREATE INDEX channels_members_due ON ingest.channels USING btree (members_due_at) WHERE (members_due_at IS NOT NULL);
 
@@ -831,7 +820,7 @@ CREATE INDEX events_channel ON ONLY ingest.events USING btree (community_id, cha
 
 CREATE INDEX events_default_community_id_channel_id_created_at_id_idx ON ingest.events_default USING btree (community_id, channel_id, created_at DESC, id) WHERE (channel_id IS NOT NULL);
 
-CREATE INDEX events_shown ON ONLY ingest.events USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
+CREATE INDEX events_timeline ON ONLY ingest.events USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
 
 CREATE INDEX events_default_community_id_channel_id_created_at_id_idx1 ON ingest.events_default USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
 
@@ -881,7 +870,7 @@ ALTER INDEX ingest.event_tags_action ATTACH PARTITION ingest.event_tags_default_
 
 ALTER INDEX ingest.events_channel ATTACH PARTITION ingest.events_default_community_id_channel_id_created_at_id_idx;
 
-ALTER INDEX ingest.events_shown ATTACH PARTITION ingest.events_default_community_id_channel_id_created_at_id_idx1;
+ALTER INDEX ingest.events_timeline ATTACH PARTITION ingest.events_default_community_id_channel_id_created_at_id_idx1;
 
 ALTER INDEX ingest.events_time ATTACH PARTITION ingest.events_default_community_id_created_at_id_idx;
 
@@ -989,7 +978,6 @@ GRANT USAGE ON SCHEMA ingest TO apiary_search;
 GRANT USAGE ON SCHEMA media TO apiary_media;
 
 GRANT USAGE ON SCHEMA search TO apiary_search;
-GRANT USAGE ON SCHEMA search TO apiary_ingest;
 
 GRANT USAGE ON SCHEMA workflow TO apiary_workflow;
 
@@ -1002,9 +990,6 @@ REVOKE ALL ON FUNCTION commitlog.requeue_dead_letters(consumer_name text) FROM P
 
 REVOKE ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) FROM PUBLIC;
 GRANT ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) TO apiary_ingest;
-
-REVOKE ALL ON FUNCTION search.forget_community(community bigint, most integer) FROM PUBLIC;
-GRANT ALL ON FUNCTION search.forget_community(community bigint, most integer) TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.batches TO apiary_ingest;
 GRANT SELECT ON TABLE commitlog.batches TO apiary_search;
@@ -1053,15 +1038,6 @@ GRANT SELECT ON TABLE ingest.addresses TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.agents TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.agents TO apiary_search;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.communities TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.communities TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_members TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.community_members TO apiary_search;
-
-GRANT SELECT ON TABLE ingest.admitted TO apiary_search;
-GRANT SELECT ON TABLE ingest.admitted TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.allowed_kinds TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
 
@@ -1070,9 +1046,6 @@ GRANT SELECT ON TABLE ingest.banned_events TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_pubkeys TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.banned_pubkeys TO apiary_search;
-
-GRANT SELECT ON TABLE ingest.barred TO apiary_search;
-GRANT SELECT ON TABLE ingest.barred TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.blocked_networks TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.blocked_networks TO apiary_search;
@@ -1089,15 +1062,32 @@ GRANT SELECT ON TABLE ingest.channels TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.commands TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.communities TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.communities TO apiary_search;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_deletions TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_hosts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.community_hosts TO apiary_search;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_members TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.community_members TO apiary_search;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.decided_reports TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.deleted_channels TO apiary_ingest;
+
+GRANT SELECT ON TABLE ingest.effective_bans TO apiary_search;
+GRANT SELECT ON TABLE ingest.effective_bans TO apiary_ingest;
+
+GRANT SELECT ON TABLE ingest.effective_members TO apiary_search;
+GRANT SELECT ON TABLE ingest.effective_members TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.timeouts TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
+
+GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_ids TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.event_ids TO apiary_search;
@@ -1138,11 +1128,6 @@ GRANT SELECT ON TABLE ingest.reply_counts TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.report_decisions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.report_decisions TO apiary_search;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.timeouts TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
-
-GRANT SELECT ON TABLE ingest.silenced TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.tombstones TO apiary_search;

@@ -80,7 +80,7 @@ func (d *Directory) Delete(ctx context.Context, host, owner, requestID string) e
 	case ingestv1.DeletionStage_DELETION_STAGE_DELETED:
 		return d.printf("deleted %s (%d rows); its hostnames are reserved until released", canonical(host),
 			response.GetRemoved())
-	case ingestv1.DeletionStage_DELETION_STAGE_DRAINING:
+	case ingestv1.DeletionStage_DELETION_STAGE_PURGING:
 		return d.printf("deleting %s (%d rows so far)", canonical(host), response.GetRemoved())
 	default:
 		return d.printf("scheduled %s for deletion; repeat this command to see the progress", canonical(host))

@@ -31,7 +31,7 @@ func (a *API) MintInvite(w http.ResponseWriter, r *http.Request) {
 		}
 		in := &ingestv1.MintInviteRequest{Community: req.community.ID, Actor: req.PubKey[:]}
 		if params.TTL != nil {
-			in.Life = &durationpb.Duration{Seconds: *params.TTL}
+			in.Ttl = &durationpb.Duration{Seconds: *params.TTL}
 		}
 		if params.MaxUses != nil {
 			if *params.MaxUses == 0 {

@@ -280,7 +280,7 @@ func (a *API) transferCommunity(ctx context.Context, _ *http.Request, body []byt
 
 var stages = map[ingestv1.DeletionStage]string{
 	ingestv1.DeletionStage_DELETION_STAGE_REQUESTED: "requested",
-	ingestv1.DeletionStage_DELETION_STAGE_DRAINING:  "draining",
+	ingestv1.DeletionStage_DELETION_STAGE_PURGING:   "purging",
 	ingestv1.DeletionStage_DELETION_STAGE_DELETED:   "deleted",
 }
 

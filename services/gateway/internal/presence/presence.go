@@ -177,7 +177,7 @@ func (r *Roster) report(ctx context.Context) time.Duration {
 	}
 	sessions := make([]*ingestv1.Session, len(batch))
 	for i, e := range batch {
-		sessions[i] = &ingestv1.Session{Community: e.community, Pubkey: e.pubkey[:], Gone: e.disconnected}
+		sessions[i] = &ingestv1.Session{Community: e.community, Pubkey: e.pubkey[:], Disconnected: e.disconnected}
 	}
 	callCtx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()

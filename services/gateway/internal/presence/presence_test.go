@@ -45,7 +45,7 @@ func (i *fakeIngest) ReportSessions(
 	i.reports = append(i.reports, len(req.GetSessions()))
 	for _, s := range req.GetSessions() {
 		k := nostr.PubKey(s.GetPubkey())
-		if s.GetGone() {
+		if s.GetDisconnected() {
 			delete(i.present, k)
 		} else {
 			i.present[k] = true

@@ -141,7 +141,7 @@ func (r *pageReader) summaries(ctx context.Context, rows []cursor) ([]*ingestv1.
 		content := fmt.Sprintf(`{"reply_count":%d,"descendant_count":%d,"last_reply_at":%d,"participants":[%s]}`,
 			t.GetReplies(), t.GetDescendants(), t.GetLastReplyAt(), strings.Join(participants, ","))
 		overlays = append(overlays, &ingestv1.Overlay{
-			Kind: uint32(nostr.KindThreadSummary), Content: content, LeastCreatedAt: t.GetSummaryAt(),
+			Kind: uint32(nostr.KindThreadSummary), Content: content, MinCreatedAt: t.GetSummaryAt(),
 			Tags: []*ingestv1.OverlayTag{
 				{Values: []string{"e", root}}, {Values: []string{"d", root}}, {Values: []string{"h", r.channel}},
 			},

@@ -161,13 +161,13 @@ func TestRevocation_UpdatesPresenceImmediately(t *testing.T) {
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
 	gw.SlowLogin(t, `["REQ","s",{"limit":0}]`)
 	key := nostrtest.PubKey(gatewaytest.SlowUser)
-	require.False(t, gatewaytest.Receive(t, gw.Presence.Sessions).GetGone())
+	require.False(t, gatewaytest.Receive(t, gw.Presence.Sessions).GetDisconnected())
 
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	start := time.Now()
 	control.Revoke(t, gatewaytest.OpenCommunity, keyRevocation(key))
 	report := gatewaytest.Receive(t, gw.Presence.Sessions)
-	require.True(t, report.GetGone())
+	require.True(t, report.GetDisconnected())
 	require.Equal(t, key[:], report.GetPubkey())
 	require.Less(t, time.Since(start), 4*time.Second, "must not wait for the 5 s handshake timeout")
 }

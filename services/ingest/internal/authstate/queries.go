@@ -20,7 +20,7 @@ JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h`
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
 WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.community_id AND c.access = 'closed' OFFSET 0)
-    AND EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
+    AND EXISTS (SELECT FROM ingest.effective_members m WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
 
 	// Checks private channels only. Indexes: channels_h_key, channel_members_pkey.
 	sqlChannelMembers = `
@@ -41,14 +41,14 @@ WHERE EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.commun
 	sqlBannedPubKeys = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
-WHERE EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = q.community_id AND b.pubkey = q.pubkey OFFSET 0)`
+WHERE EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = q.community_id AND b.pubkey = q.pubkey OFFSET 0)`
 
 	// Indexes: timeouts_pkey, agents_pkey.
 	sqlTimedOut = `
 SELECT q.n, ceil(extract(epoch FROM t.expires_at))::bigint
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
 CROSS JOIN LATERAL (
-    SELECT max(s.expires_at) AS expires_at FROM ingest.silenced s
+    SELECT max(s.expires_at) AS expires_at FROM ingest.effective_timeouts s
     WHERE s.community_id = q.community_id AND s.pubkey = q.pubkey OFFSET 0
 ) AS t
 WHERE t.expires_at IS NOT NULL`

@@ -34,7 +34,7 @@ JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_i
     AND m.pubkey = i.created_by
     AND m.role IN ('owner', 'admin')
 WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
-    AND NOT EXISTS (SELECT FROM ingest.barred b
+    AND NOT EXISTS (SELECT FROM ingest.effective_bans b
         WHERE b.community_id = i.community_id AND b.pubkey = i.created_by OFFSET 0)`
 
 	// Scans at most maxInvites rows. Index: channel_invites_pkey.

@@ -26,8 +26,8 @@ ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.rol
 	// agent profile (kind 10100). Indexes: communities_pkey, community_members_pkey, agents_pkey,
 	// banned_pubkeys_pkey, addresses_pkey, events_time.
 	sqlInvitee = `
-SELECT (c.access = 'open' OR EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = c.id AND m.pubkey = $2))
-        AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = $2),
+SELECT (c.access = 'open' OR EXISTS (SELECT FROM ingest.effective_members m WHERE m.community_id = c.id AND m.pubkey = $2))
+        AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = $2),
     (SELECT a.owner FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $2),
     (SELECT e.raw FROM ingest.addresses a
         JOIN ingest.events e ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id

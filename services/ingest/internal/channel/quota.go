@@ -11,7 +11,7 @@ import (
 const (
 	// Counts the channels of types $3 created by user $2 together with its owner and agents (up to
 	// $4), and in the whole community (up to $5). Also returns whether the user is a moderator.
-	// Indexes: agents_pkey, agents_owner, community_members_pkey, channels_made.
+	// Indexes: agents_pkey, agents_owner, community_members_pkey, channels_creator.
 	sqlQuotaUsage = `
 WITH member AS MATERIALIZED (
     SELECT coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $2), $2) AS key

@@ -31,11 +31,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type item struct {
 	n         int
 	candidate *policy.Candidate
-	answers   []policy.Verdict
+	verdicts  []policy.Verdict
 }
 
 func (i *item) Candidate() *policy.Candidate { return i.candidate }
-func (i *item) Answer(v policy.Verdict)      { i.answers = append(i.answers, v) }
+func (i *item) Complete(v policy.Verdict)    { i.verdicts = append(i.verdicts, v) }
 
 // makeItem returns item number n. Its event is unsigned because batching ignores signatures.
 func makeItem(n int, client, author byte, ev nostr.Event) *item {
@@ -68,8 +68,8 @@ func makeItem(n int, client, author byte, ev nostr.Event) *item {
 	return &item{n: n, candidate: c}
 }
 
-// elsewhere moves an item to another community.
-func elsewhere(i *item) *item {
+// inOtherCommunity moves an item to another community.
+func inOtherCommunity(i *item) *item {
 	i.candidate.Community = 2
 	return i
 }
@@ -82,11 +82,11 @@ func numbers(items []Item) []int {
 	return list
 }
 
-func always(l Limits) func() Limits { return func() Limits { return l } }
+func fixedLimits(l Limits) func() Limits { return func() Limits { return l } }
 
 var (
-	wide  = Limits{Events: 1000, Bytes: 1 << 20, Topics: 100}
-	ample = Limits{Events: 1000, Bytes: 16 << 20, Topics: 100}
+	defaultLimits = Limits{Events: 1000, Bytes: 1 << 20, Topics: 100}
+	largeLimits   = Limits{Events: 1000, Bytes: 16 << 20, Topics: 100}
 )
 
 func TestPick_FormsIndependentBatch(t *testing.T) {
@@ -107,7 +107,7 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 		batch   []int
 	}{
 		{
-			"independent events share a batch", wide,
+			"independent events share a batch", defaultLimits,
 			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1, 2},
 		},
 		{
@@ -131,15 +131,15 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 			makeItem(4, 5, 5, note),
 		}, []int{0, 1, 2, 4}},
 		{
-			"gift wrap waits for deletion", wide,
+			"gift wrap waits for deletion", defaultLimits,
 			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, note)}, []int{0, 2},
 		},
 		{
-			"deletion waits for gift wraps", wide,
+			"deletion waits for gift wraps", defaultLimits,
 			[]*item{makeItem(0, 1, 1, wrap), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, deletion)}, []int{0, 1},
 		},
 		{
-			"event waits for its target", wide, []*item{
+			"event waits for its target", defaultLimits, []*item{
 				makeItem(0, 1, 1, same), makeItem(1, 2, 2, to(same.ID)), makeItem(2, 2, 2, note),
 				makeItem(3, 3, 3, to(nostr.ID{8})),
 			}, []int{0, 3},
@@ -149,73 +149,75 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 			makeItem(3, 4, 4, to(nostr.ID{9})),
 		}, []int{0, 1, 2}},
 		{
-			"duplicate ID", wide, []*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)},
+			"duplicate ID", defaultLimits, []*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)},
 			[]int{0, 2},
 		},
-		{"duplicate address defers the client's later events", wide, []*item{
+		{"duplicate address defers the client's later events", defaultLimits, []*item{
 			makeItem(0, 1, 1, profile), makeItem(1, 1, 1, profile), makeItem(2, 1, 1, note), makeItem(3, 2, 2, profile),
 		}, []int{0, 3}},
 		{
-			"deletion defers the client's later events", wide,
+			"deletion defers the client's later events", defaultLimits,
 			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 2},
 		},
 		{
-			"a deletion waits for its author's events", wide,
+			"a deletion waits for its author's events", defaultLimits,
 			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, deletion), makeItem(2, 2, 2, note)}, []int{0, 2},
 		},
 		{
-			"deletion waits for its author's events from another client", wide,
+			"deletion waits for its author's events from another client", defaultLimits,
 			[]*item{makeItem(0, 1, 7, note), makeItem(1, 2, 7, deletion), makeItem(2, 2, 2, note)}, []int{0},
 		},
 		{
-			"author's events wait for deletion", wide,
+			"author's events wait for deletion", defaultLimits,
 			[]*item{makeItem(0, 1, 7, deletion), makeItem(1, 2, 7, note), makeItem(2, 3, 3, note)}, []int{0, 2},
 		},
 		{
-			"vanish request excludes its community", wide,
-			[]*item{makeItem(0, 1, 1, vanish), makeItem(1, 2, 2, note), elsewhere(makeItem(2, 3, 3, note))}, []int{0, 2},
+			"vanish request excludes its community", defaultLimits,
+			[]*item{makeItem(0, 1, 1, vanish), makeItem(1, 2, 2, note), inOtherCommunity(makeItem(2, 3, 3, note))}, []int{0, 2},
 		},
 		{
-			"vanish request waits for its community", wide, []*item{
-				elsewhere(makeItem(0, 1, 1, vanish)), makeItem(1, 2, 2, note), makeItem(2, 1, 1, vanish), makeItem(3, 3, 3, note),
+			"vanish request waits for its community", defaultLimits, []*item{
+				inOtherCommunity(makeItem(0, 1, 1, vanish)), makeItem(1, 2, 2, note), makeItem(2, 1, 1, vanish),
+				makeItem(3, 3, 3, note),
 			}, []int{0, 1, 3},
 		},
 		{
-			"community command excludes its community", ample, []*item{
-				makeItem(0, 1, 1, in(9030, "")), makeItem(1, 2, 2, note), elsewhere(makeItem(2, 1, 1, note)),
-				elsewhere(makeItem(3, 3, 3, in(9030, ""))),
+			"community command excludes its community", largeLimits, []*item{
+				makeItem(0, 1, 1, in(9030, "")), makeItem(1, 2, 2, note), inOtherCommunity(makeItem(2, 1, 1, note)),
+				inOtherCommunity(makeItem(3, 3, 3, in(9030, ""))),
 			}, []int{0, 2},
 		},
 		{
-			"community command waits for its community", ample, []*item{
+			"community command waits for its community", largeLimits, []*item{
 				makeItem(0, 2, 2, in(9, "a")), makeItem(1, 1, 1, in(9030, "")), makeItem(2, 1, 1, note), makeItem(3, 3, 3, note),
 			}, []int{0, 3},
 		},
-		{"channel command excludes its channel", ample, []*item{
+		{"channel command excludes its channel", largeLimits, []*item{
 			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 1, 1, in(9, "b")), makeItem(2, 2, 2, in(9, "a")),
 			makeItem(3, 3, 3, in(9, "b")), makeItem(4, 4, 4, in(9000, "b")), makeItem(5, 5, 5, in(9000, "c")),
 		}, []int{0, 3, 5}},
-		{"one conversation command per community", ample, []*item{
+		{"one conversation command per community", largeLimits, []*item{
 			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 2, 2, nostr.Event{Kind: 41010}),
 			makeItem(2, 3, 3, nostr.Event{Kind: 41010}), makeItem(3, 2, 2, note),
 			makeItem(4, 4, 4, in(9000, "a")), makeItem(5, 5, 5, in(9000, "b")),
-			elsewhere(makeItem(6, 6, 6, nostr.Event{Kind: 41010})), makeItem(7, 7, 7, note),
+			inOtherCommunity(makeItem(6, 6, 6, nostr.Event{Kind: 41010})), makeItem(7, 7, 7, note),
 		}, []int{0, 1, 5, 6, 7}},
 		{
-			"follow-up events count toward the byte limit", wide, []*item{
+			"follow-up events count toward the byte limit", defaultLimits, []*item{
 				makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")),
 				makeItem(3, 4, 4, in(9000, "d")),
 			}, []int{0, 1},
 		},
-		{"oversized command blocks only its client and channel", wide, []*item{
+		{"oversized command blocks only its client and channel", defaultLimits, []*item{
 			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")),
 			makeItem(3, 3, 3, note), makeItem(4, 4, 4, in(9, "c")), makeItem(5, 4, 4, note), makeItem(6, 5, 5, in(9, "d")),
 		}, []int{0, 1, 6}},
 		{"oversized command blocks only its community", Limits{Events: 9, Bytes: 1000, Topics: 9}, []*item{
-			makeItem(0, 1, 1, note), elsewhere(makeItem(1, 2, 2, in(9030, ""))), elsewhere(makeItem(2, 3, 3, note)),
+			makeItem(0, 1, 1, note), inOtherCommunity(makeItem(1, 2, 2, in(9030, ""))),
+			inOtherCommunity(makeItem(2, 3, 3, note)),
 			makeItem(3, 4, 4, note),
 		}, []int{0, 3}},
-		{"channel creation blocks its client and channel", wide, []*item{
+		{"channel creation blocks its client and channel", defaultLimits, []*item{
 			makeItem(0, 1, 1, in(9007, "a")), makeItem(1, 1, 1, in(9, "b")), makeItem(2, 2, 2, in(9, "a")),
 			makeItem(3, 3, 3, in(9007, "a")), makeItem(4, 4, 4, in(9, "b")),
 		}, []int{0, 4}},
@@ -229,9 +231,9 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 					rest = append(rest, it.n)
 				}
 			}
-			batch, left := pick(waiting, c.limits)
+			batch, deferred := pick(waiting, c.limits)
 			require.Equal(t, c.batch, numbers(batch))
-			require.Equal(t, append([]int{}, rest...), numbers(left))
+			require.Equal(t, append([]int{}, rest...), numbers(deferred))
 		})
 	}
 }
@@ -285,8 +287,8 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 					require.False(t, (changesChannel(o) && c.InheritsChannel()) || (changesChannel(c) && o.InheritsChannel()))
 					require.False(t, o.Event.PubKey == c.Event.PubKey && (o.Deletion != nil || c.Deletion != nil))
 					require.False(t, o.LocksCommunity() || c.LocksCommunity())
-					requireApart(t, o, c)
-					requireApart(t, c, o)
+					requireNoLockConflict(t, o, c)
+					requireNoLockConflict(t, c, o)
 					require.False(t, o.Client() == c.Client() && (o.Deletion != nil || o.Command != nil))
 					if at, ok := addressOf(c); ok {
 						oat, ook := addressOf(o)
@@ -302,9 +304,9 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 }
 
 // requireNoLockConflict checks that b does not use the key that a locks exclusively.
-func requireApart(t *rapid.T, a, b *policy.Candidate) {
-	if held, ok := a.ExclusiveLock(); ok {
-		require.NotContains(t, topics(b), held)
+func requireNoLockConflict(t *rapid.T, a, b *policy.Candidate) {
+	if key, ok := a.ExclusiveLock(); ok {
+		require.NotContains(t, topics(b), key)
 	}
 }
 
@@ -321,7 +323,7 @@ func TestPick_CommandBacklogDoesNotDelayOtherCommunities(t *testing.T) {
 				}
 				waiting = append(waiting, makeItem(i, byte(i%clients), byte(i%clients), ev))
 			}
-			waiting = append(waiting, elsewhere(makeItem(n, 1, 1, nostr.Event{Kind: 1})))
+			waiting = append(waiting, inOtherCommunity(makeItem(n, 1, 1, nostr.Event{Kind: 1})))
 			batch, rest := pick(waiting, limits)
 			require.Contains(t, numbers(batch), n)
 			transactions := 1
@@ -338,11 +340,11 @@ func TestPick_CommandBacklogDoesNotDelayOtherCommunities(t *testing.T) {
 func TestQueue_BatchesDuringFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var batches [][]int
-		q := NewQueue(100, always(wide), func(_ context.Context, batch []Item) {
+		q := NewQueue(100, fixedLimits(defaultLimits), func(_ context.Context, batch []Item) {
 			batches = append(batches, numbers(batch))
 			pause := time.NewTimer(time.Second) // a slow database
 			<-pause.C
-			answer(batch, policy.Verdict{})
+			completeAll(batch, policy.Verdict{})
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
@@ -364,18 +366,18 @@ func TestQueue_BatchesDuringFlush(t *testing.T) {
 		require.NoError(t, <-done)
 		require.Equal(t, [][]int{{0}, {1, 2}, {3}}, batches)
 		for _, it := range items {
-			require.Equal(t, []policy.Verdict{{}}, it.answers)
+			require.Equal(t, []policy.Verdict{{}}, it.verdicts)
 		}
 	})
 }
 
 func TestQueue_IsBoundedAndCompletesAllItemsOnStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := NewQueue(2, always(Limits{Events: 1, Bytes: 1 << 20, Topics: 9}), func(ctx context.Context, batch []Item) {
+		q := NewQueue(2, fixedLimits(Limits{Events: 1, Bytes: 1 << 20, Topics: 9}), func(ctx context.Context, batch []Item) {
 			pause := time.NewTimer(time.Hour)
 			<-pause.C
 			require.NoError(t, ctx.Err(), "an in-flight batch must not be canceled")
-			answer(batch, policy.Verdict{})
+			completeAll(batch, policy.Verdict{})
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
@@ -383,8 +385,8 @@ func TestQueue_IsBoundedAndCompletesAllItemsOnStop(t *testing.T) {
 		items := []*item{}
 		for n := range 10 {
 			it := makeItem(n, 1, 1, nostr.Event{Kind: 1})
-			within, stop := context.WithTimeout(t.Context(), time.Minute)
-			err := q.Submit(within, it)
+			submitCtx, stop := context.WithTimeout(t.Context(), time.Minute)
+			err := q.Submit(submitCtx, it)
 			stop()
 			if err != nil {
 				require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -396,21 +398,21 @@ func TestQueue_IsBoundedAndCompletesAllItemsOnStop(t *testing.T) {
 		require.Len(t, items, 3, "want one in flight and two queued")
 		cancel()
 		require.NoError(t, <-done)
-		require.Equal(t, []policy.Verdict{{}}, items[0].answers)
+		require.Equal(t, []policy.Verdict{{}}, items[0].verdicts)
 		for _, it := range items[1:] {
-			require.Equal(t, []policy.Verdict{policy.Draining}, it.answers)
+			require.Equal(t, []policy.Verdict{policy.Draining}, it.verdicts)
 		}
 	})
 }
 
 // failingStore fails any batch with an item for which err returns an error.
-type refusing struct {
+type failingStore struct {
 	err     func(n int) error
 	batches [][]int
 	items   map[*policy.Candidate]*item
 }
 
-func (r *refusing) Commit(_ context.Context, batch []*policy.Candidate) (events.Result, error) {
+func (r *failingStore) Commit(_ context.Context, batch []*policy.Candidate) (events.Result, error) {
 	var list []int
 	for _, c := range batch {
 		list = append(list, r.items[c].n)
@@ -424,9 +426,9 @@ func (r *refusing) Commit(_ context.Context, batch []*policy.Candidate) (events.
 	return events.Result{Verdicts: make([]policy.Verdict, len(batch)), Row: &outbox.Row{ID: int64(len(r.batches))}}, nil
 }
 
-func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *refusing, published int) {
+func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *failingStore, published int) {
 	t.Helper()
-	s = &refusing{err: err, items: map[*policy.Candidate]*item{}}
+	s = &failingStore{err: err, items: map[*policy.Candidate]*item{}}
 	c := &Committer{
 		Store: s, Publish: func(context.Context, *outbox.Row) { published++ }, Timeout: time.Minute,
 		Tracer: tracenoop.NewTracerProvider().Tracer(""), Log: slog.New(slog.DiscardHandler),
@@ -439,7 +441,7 @@ func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *re
 	}
 	c.Flush(t.Context(), batch)
 	for _, it := range items {
-		require.Len(t, it.answers, 1)
+		require.Len(t, it.verdicts, 1)
 	}
 	return items, s, published
 }
@@ -454,10 +456,10 @@ func TestFlush_BisectsOnDataError(t *testing.T) {
 	})
 	for _, it := range items {
 		if slices.Contains(bad, it.n) {
-			require.Equal(t, fault.InternalFault, it.answers[0].Reason)
-			require.NotContains(t, it.answers[0].Message, "byte sequence", "database errors must not reach clients")
+			require.Equal(t, fault.InternalFault, it.verdicts[0].Reason)
+			require.NotContains(t, it.verdicts[0].Message, "byte sequence", "database errors must not reach clients")
 		} else {
-			require.Equal(t, policy.Verdict{}, it.answers[0])
+			require.Equal(t, policy.Verdict{}, it.verdicts[0])
 		}
 	}
 	require.Less(t, len(s.batches), 30, "want bisection, not one transaction per event")
@@ -478,20 +480,20 @@ func TestFlush_DoesNotBisectOnTransientError(t *testing.T) {
 			require.Len(t, s.batches, 1)
 			require.Zero(t, published)
 			for _, it := range items {
-				require.Equal(t, policy.Overloaded, it.answers[0])
+				require.Equal(t, policy.Overloaded, it.verdicts[0])
 			}
 		})
 	}
 }
 
 func TestFlush_IsolatesErrorsAndRejections(t *testing.T) {
-	tooMuch := &txn.RejectedError{Verdict: policy.EmitTooLarge}
+	tooLarge := &txn.RejectedError{Verdict: policy.EmitTooLarge}
 	items, _, published := flushWith(t, 8, func(n int) error {
 		switch n {
 		case 2:
 			return errors.New("surprise")
 		case 5:
-			return fmt.Errorf("commit: %w", tooMuch)
+			return fmt.Errorf("commit: %w", tooLarge)
 		}
 		return nil
 	})
@@ -499,11 +501,11 @@ func TestFlush_IsolatesErrorsAndRejections(t *testing.T) {
 	for _, it := range items {
 		switch it.n {
 		case 2:
-			require.Equal(t, fault.InternalFault, it.answers[0].Reason)
+			require.Equal(t, fault.InternalFault, it.verdicts[0].Reason)
 		case 5:
-			require.Equal(t, policy.EmitTooLarge, it.answers[0])
+			require.Equal(t, policy.EmitTooLarge, it.verdicts[0])
 		default:
-			require.Equal(t, policy.Verdict{}, it.answers[0])
+			require.Equal(t, policy.Verdict{}, it.verdicts[0])
 		}
 	}
 }
@@ -531,6 +533,6 @@ func TestFlush_IsolatesPersistentConflict(t *testing.T) {
 		if it.n == 5 {
 			want = policy.Overloaded
 		}
-		require.Equal(t, want, it.answers[0], "event %d", it.n)
+		require.Equal(t, want, it.verdicts[0], "event %d", it.n)
 	}
 }

@@ -27,8 +27,9 @@ type Committer struct {
 	Store Store
 	// Publish receives the outbox row of each commit. It must not block.
 	Publish func(ctx context.Context, row *outbox.Row)
-	// OnPurgePending, if set, is called when a vanish request needs background cleanup. It must not block.
-	Left func()
+	// OnPurgePending, if set, is called when a vanish request needs background cleanup. It must not
+	// block.
+	OnPurgePending func()
 	// Timeout bounds one batch, retries included.
 	Timeout time.Duration
 	// Observe, if set, is called after each transaction.
@@ -42,7 +43,8 @@ type Committer struct {
 // maxLinks bounds the links of one span.
 const maxLinks = 32
 
-// Flush commits a batch and gives each item its verdict. If the transaction fails for any reason other than an outage, Flush bisects the batch so that only the offending events are rejected.
+// Flush commits a batch and gives each item its verdict. If the transaction fails for any reason
+// other than an outage, Flush bisects the batch so that only the offending events are rejected.
 func (c *Committer) Flush(ctx context.Context, batch []Item) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -66,41 +68,41 @@ func (c *Committer) flush(ctx context.Context, batch []Item) {
 	for i, it := range batch {
 		candidates[i] = it.Candidate()
 	}
-	began := time.Now()
+	start := time.Now()
 	result, err := c.Store.Commit(ctx, candidates)
 	if c.Observe != nil {
-		c.Observe(ctx, len(batch), time.Since(began), err != nil)
+		c.Observe(ctx, len(batch), time.Since(start), err != nil)
 	}
-	var refused *txn.RejectedError
+	var rejected *txn.RejectedError
 	switch {
 	case err == nil:
 		if result.Row != nil {
 			c.Publish(ctx, result.Row)
 		}
-		if result.CleanupPending && c.Left != nil {
-			c.Left()
+		if result.CleanupPending && c.OnPurgePending != nil {
+			c.OnPurgePending()
 		}
 		for i, it := range batch {
-			it.Answer(result.Verdicts[i])
+			it.Complete(result.Verdicts[i])
 		}
 	// A conflict that outlasts the retries is probably caused by one event, so it splits the batch.
 	case ctx.Err() != nil, txn.IsTransient(err) && (len(batch) == 1 || !errors.Is(err, txn.ErrConflict)):
 		c.Log.LogAttrs(ctx, slog.LevelWarn, "failed to commit batch", slog.Int("events", len(batch)), slog.Any("error", err))
-		answer(batch, policy.Overloaded)
+		completeAll(batch, policy.Overloaded)
 	case len(batch) > 1:
 		c.flush(ctx, batch[:len(batch)/2])
 		c.flush(ctx, batch[len(batch)/2:])
-	case errors.As(err, &refused):
-		answer(batch, refused.Verdict)
+	case errors.As(err, &rejected):
+		completeAll(batch, rejected.Verdict)
 	default:
 		internal := fault.Internal(err)
 		c.Log.LogAttrs(ctx, slog.LevelError, "failed to store event", slog.Any("error", internal))
-		answer(batch, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
+		completeAll(batch, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
 	}
 }
 
-func answer(batch []Item, v policy.Verdict) {
+func completeAll(batch []Item, v policy.Verdict) {
 	for _, it := range batch {
-		it.Answer(v)
+		it.Complete(v)
 	}
 }

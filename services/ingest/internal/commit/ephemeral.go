@@ -44,7 +44,7 @@ type Ephemeral struct {
 	Timeout  time.Duration
 	Presence Presence
 	// Frames rate-limits agent observer frames.
-	Frames *Frames
+	Frames *FrameLimiter
 	// Log should be sampled, because an outage fails every batch.
 	Log *slog.Logger
 
@@ -53,8 +53,8 @@ type Ephemeral struct {
 	instance string
 }
 
-// sending is a message awaiting acknowledgment.
-type sending struct {
+// pendingMessage is a message awaiting acknowledgment.
+type pendingMessage struct {
 	items  []Item
 	future *bus.Future
 	err    error
@@ -72,26 +72,26 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 	if err != nil {
 		e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to authorize ephemeral batch", slog.Int("events", len(batch)),
 			slog.Any("error", err))
-		answer(batch, policy.Overloaded)
+		completeAll(batch, policy.Overloaded)
 		return
 	}
-	admitted := make(map[uint32][]Item)
+	authorized := make(map[uint32][]Item)
 	envelopes := &outbox.Entry{}
 	for _, it := range batch {
 		v := policy.Authorize(it.Candidate(), state)
 		if v.Accepted() {
-			v = e.Frames.admit(it.Candidate())
+			v = e.Frames.allow(it.Candidate())
 		}
 		if !v.Accepted() || it.Candidate().IsDropped() {
-			it.Answer(v)
+			it.Complete(v)
 			continue
 		}
 		header := e.header(it.Candidate(), state)
 		p := header.GetPartition()
 		envelopes.AddEnvelope(p, &commonv1.Envelope{Header: header, Raw: it.Candidate().Raw})
-		admitted[p] = append(admitted[p], it)
+		authorized[p] = append(authorized[p], it)
 	}
-	e.publish(ctx, admitted, envelopes)
+	e.publish(ctx, authorized, envelopes)
 }
 
 func (e *Ephemeral) header(c *policy.Candidate, state *policy.State) *commonv1.Header {
@@ -103,13 +103,13 @@ func (e *Ephemeral) header(c *policy.Candidate, state *policy.State) *commonv1.H
 }
 
 // publish sends all messages before waiting for any acknowledgment.
-func (e *Ephemeral) publish(ctx context.Context, admitted map[uint32][]Item, envelopes *outbox.Entry) {
+func (e *Ephemeral) publish(ctx context.Context, authorized map[uint32][]Item, envelopes *outbox.Entry) {
 	messages, err := envelopes.Messages()
 	if err != nil {
 		internal := fault.Internal(err)
 		e.Log.LogAttrs(ctx, slog.LevelError, "failed to encode ephemeral batch", slog.Any("error", internal))
-		for _, items := range admitted {
-			answer(items, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
+		for _, items := range authorized {
+			completeAll(items, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
 		}
 		return
 	}
@@ -117,9 +117,9 @@ func (e *Ephemeral) publish(ctx context.Context, admitted map[uint32][]Item, env
 		e.instance = rand.Text()
 	}
 	e.batches++
-	list := make([]sending, 0, len(admitted))
+	list := make([]pendingMessage, 0, len(authorized))
 	for _, p := range messages {
-		s := sending{items: admitted[p.Partition]}
+		s := pendingMessage{items: authorized[p.Partition]}
 		// Batches are never republished. The ID only deduplicates the NATS client's own retries.
 		id := fmt.Sprintf("%s.%d.%d", e.instance, e.batches, p.Partition)
 		s.future, s.err = e.Bus.PublishAsync(ctx, subject.Ephemeral(p.Partition), id, p.Data)
@@ -132,7 +132,7 @@ func (e *Ephemeral) publish(ctx context.Context, admitted map[uint32][]Item, env
 		if s.err != nil {
 			e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to publish ephemeral batch", slog.Int("events", len(s.items)),
 				slog.Any("error", s.err))
-			answer(s.items, policy.Undelivered)
+			completeAll(s.items, policy.Undelivered)
 			continue
 		}
 		e.accept(ctx, s.items)
@@ -147,11 +147,11 @@ func (e *Ephemeral) accept(ctx context.Context, items []Item) {
 		if c := it.Candidate(); c.IsPresenceUpdate() {
 			announcements, announcing = append(announcements, c), append(announcing, it)
 		} else {
-			it.Answer(policy.Verdict{})
+			it.Complete(policy.Verdict{})
 		}
 	}
 	if len(announcements) > 0 {
 		e.Presence.Announce(ctx, announcements)
-		answer(announcing, policy.Verdict{})
+		completeAll(announcing, policy.Verdict{})
 	}
 }

@@ -8,21 +8,24 @@ import (
 )
 
 // maxTrackedAgents limits the rate limiter's memory. The least recently active agent is evicted.
-const frameAgents = 1 << 16
+const maxTrackedAgents = 1 << 16
 
-// FrameLimiter rate-limits observer frames (NIP-AO) per agent and community. Frames from an agent's owner are exempt, so the owner can still control a noisy agent. It is safe for concurrent use.
-type Frames struct {
+// FrameLimiter rate-limits observer frames (NIP-AO) per agent and community. Frames from an agent's
+// owner are exempt, so the owner can still control a noisy agent. It is safe for concurrent use.
+type FrameLimiter struct {
 	perSecond int
 	now       func() time.Time
 	agents    *limit.Keyed[policy.MemberKey]
 }
 
 // NewFrameLimiter returns a limiter whose rate and burst are perSecond. 0 disables the limit.
-func NewFrames(perSecond int, now func() time.Time) *Frames {
-	return &Frames{perSecond, now, limit.NewKeyed[policy.MemberKey](float64(perSecond), max(perSecond, 1), frameAgents)}
+func NewFrameLimiter(perSecond int, now func() time.Time) *FrameLimiter {
+	return &FrameLimiter{
+		perSecond, now, limit.NewKeyed[policy.MemberKey](float64(perSecond), max(perSecond, 1), maxTrackedAgents),
+	}
 }
 
-func (f *Frames) admit(c *policy.Candidate) policy.Verdict {
+func (f *FrameLimiter) allow(c *policy.Candidate) policy.Verdict {
 	if c.AgentLink == nil || c.Event.PubKey != c.AgentLink.Agent {
 		return policy.Verdict{}
 	}

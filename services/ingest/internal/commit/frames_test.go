@@ -13,9 +13,9 @@ import (
 
 func TestFrameLimiter_LimitsEachAgent(t *testing.T) {
 	now := time.Unix(nostrtest.Epoch, 0)
-	frames := NewFrames(2, func() time.Time { return now })
+	frames := NewFrameLimiter(2, func() time.Time { return now })
 	send := func(community int64, author, agent string) policy.Verdict {
-		return frames.admit(&policy.Candidate{
+		return frames.allow(&policy.Candidate{
 			Submission: policy.Submission{Community: community}, Event: &nostr.Event{PubKey: nostrtest.PubKey(author)},
 			AgentLink: &policy.AgentLink{Agent: nostrtest.PubKey(agent), Frame: true},
 		})
@@ -28,13 +28,13 @@ func TestFrameLimiter_LimitsEachAgent(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, send(2, "bot", "bot"), "in another community")
 	require.Equal(t, policy.Verdict{}, send(1, "other", "other"))
 	require.Equal(t, policy.Verdict{}, send(1, "bob", "bot"), "the owner is exempt")
-	require.Equal(t, policy.Verdict{}, frames.admit(&policy.Candidate{Event: &nostr.Event{}}), "not a frame")
+	require.Equal(t, policy.Verdict{}, frames.allow(&policy.Candidate{Event: &nostr.Event{}}), "not a frame")
 	now = now.Add(time.Second)
 	require.Equal(t, policy.Verdict{}, send(1, "bot", "bot"))
 
-	unbounded := NewFrames(0, time.Now)
+	unbounded := NewFrameLimiter(0, time.Now)
 	for range 1000 {
 		require.Equal(t, policy.Verdict{},
-			unbounded.admit(&policy.Candidate{Event: &nostr.Event{}, AgentLink: &policy.AgentLink{Frame: true}}))
+			unbounded.allow(&policy.Candidate{Event: &nostr.Event{}, AgentLink: &policy.AgentLink{Frame: true}}))
 	}
 }

@@ -11,11 +11,14 @@ import (
 type Limits struct {
 	// Events is the maximum number of events.
 	Events int
-	// Bytes limits the total envelope size, so that the batch fits in one NATS message even if it is all in one partition.
+	// Bytes limits the total envelope size, so that the batch fits in one NATS message even if it is
+	// all in one partition.
 	Bytes int
-	// Erasures limits the stored events that the batch may have to read in order to replace or delete them. 0 means no limit.
+	// Erasures limits the stored events that the batch may have to read in order to replace or delete
+	// them. 0 means no limit.
 	Erasures int
-	// Topics limits the distinct communities and channels. Each takes an entry in Postgres's shared lock table.
+	// Topics limits the distinct communities and channels. Each takes an entry in Postgres's shared
+	// lock table.
 	Topics int
 }
 
@@ -27,27 +30,28 @@ type address struct {
 
 // picker forms one batch.
 type picker struct {
-	limits    Limits
-	bytes     int
-	erasures  int
-	ids       map[policy.EventKey]bool
-	addresses map[address]bool
-	held      map[policy.ChannelKey]bool // channels reserved for a command
-	authors   map[policy.Client]bool     // authors with an event in the batch
-	deleters  map[policy.Client]bool     // authors whose deletion is in the batch
-	deletions map[int64]bool             // communities with a deletion in the batch
-	wraps     map[int64]bool             // communities with a gift wrap in the batch
-	topics    map[policy.ChannelKey]bool
-	followed  map[policy.EventKey]bool // targets whose unknown channel counts as a topic
-	follows   map[int64]bool           // communities with an event that inherits its channel
-	changed   map[int64]bool           // communities with a channel command
-	whole     map[int64]bool           // communities reserved for a single event
-	blocked   map[policy.Client]bool   // clients whose later events must wait
+	limits            Limits
+	bytes             int
+	erasures          int
+	ids               map[policy.EventKey]bool
+	addresses         map[address]bool
+	lockedChannels    map[policy.ChannelKey]bool // channels reserved for a command
+	authors           map[policy.Client]bool     // authors with an event in the batch
+	deleters          map[policy.Client]bool     // authors whose deletion is in the batch
+	deletions         map[int64]bool             // communities with a deletion in the batch
+	wraps             map[int64]bool             // communities with a gift wrap in the batch
+	topics            map[policy.ChannelKey]bool
+	inheritedFrom     map[policy.EventKey]bool // targets whose unknown channel counts as a topic
+	inheritors        map[int64]bool           // communities with an event that inherits its channel
+	channelCommands   map[int64]bool           // communities with a channel command
+	lockedCommunities map[int64]bool           // communities reserved for a single event
+	blocked           map[policy.Client]bool   // clients whose later events must wait
 }
 
 // pick splits waiting into the next batch and the remainder, preserving order in both.
 //
-// All events in a batch are authorized against the same state, so they must be independent. These pairs never share a batch:
+// All events in a batch are authorized against the same state, so they must be independent. These
+// pairs never share a batch:
 //
 //   - two events with the same ID or address
 //   - an event and an earlier event that it targets
@@ -55,16 +59,19 @@ type picker struct {
 //   - an event that locks a channel or community exclusively, and another event there
 //   - an event that inherits its target's channel, and a channel command in its community
 //
-// Each client's events take effect in the order sent. Once a client's event is deferred, or its deletion or command is picked, its later events wait. Other clients are unaffected.
+// Each client's events take effect in the order sent. Once a client's event is deferred, or its
+// deletion or command is picked, its later events wait. Other clients are unaffected.
 //
-// An event that exceeds the limits is skipped so that smaller ones can fill the batch, but it still reserves the channel or community that it would lock. No event starves, because the oldest is always picked.
+// An event that exceeds the limits is skipped so that smaller ones can fill the batch, but it still
+// reserves the channel or community that it would lock. No event starves, because the oldest is
+// always picked.
 func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 	p := &picker{
 		limits: limits, ids: map[policy.EventKey]bool{}, addresses: map[address]bool{},
-		held: map[policy.ChannelKey]bool{}, authors: map[policy.Client]bool{}, deleters: map[policy.Client]bool{},
+		lockedChannels: map[policy.ChannelKey]bool{}, authors: map[policy.Client]bool{}, deleters: map[policy.Client]bool{},
 		deletions: map[int64]bool{}, wraps: map[int64]bool{},
-		topics: map[policy.ChannelKey]bool{}, followed: map[policy.EventKey]bool{}, follows: map[int64]bool{},
-		changed: map[int64]bool{}, whole: map[int64]bool{}, blocked: map[policy.Client]bool{},
+		topics: map[policy.ChannelKey]bool{}, inheritedFrom: map[policy.EventKey]bool{}, inheritors: map[int64]bool{},
+		channelCommands: map[int64]bool{}, lockedCommunities: map[int64]bool{}, blocked: map[policy.Client]bool{},
 	}
 	for i, it := range waiting {
 		c := it.Candidate()
@@ -79,7 +86,7 @@ func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 		}
 		if !p.fits(c, len(batch)) {
 			p.blocked[from] = true
-			p.hold(c)
+			p.reserve(c)
 			rest = append(rest, it)
 			continue
 		}
@@ -100,16 +107,16 @@ func (p *picker) fits(c *policy.Candidate, n int) bool {
 	if n == 0 {
 		return true
 	}
-	more := 0
-	if c.InheritsChannel() && !p.followed[targets(c)[0]] {
-		more++
+	newTopics := 0
+	if c.InheritsChannel() && !p.inheritedFrom[targets(c)[0]] {
+		newTopics++
 	}
 	for _, t := range topics(c) {
 		if !p.topics[t] {
-			more++
+			newTopics++
 		}
 	}
-	return p.bytes+c.Size() <= p.limits.Bytes && len(p.topics)+len(p.followed)+more <= p.limits.Topics &&
+	return p.bytes+c.Size() <= p.limits.Bytes && len(p.topics)+len(p.inheritedFrom)+newTopics <= p.limits.Topics &&
 		(p.limits.Erasures == 0 || p.erasures+erasures(c) <= p.limits.Erasures)
 }
 
@@ -131,11 +138,11 @@ func topics(c *policy.Candidate) []policy.ChannelKey {
 	if c.Channel != "" {
 		list = append(list, c.ChannelKey())
 	}
-	if held, ok := c.ExclusiveLock(); ok && !slices.Contains(list, held) {
-		list = append(list, held)
+	if key, ok := c.ExclusiveLock(); ok && !slices.Contains(list, key) {
+		list = append(list, key)
 	}
-	if counted, ok := c.QuotaLock(); ok {
-		list = append(list, counted)
+	if quota, ok := c.QuotaLock(); ok {
+		list = append(list, quota)
 	}
 	return list
 }
@@ -166,16 +173,16 @@ func (p *picker) conflicts(c *policy.Candidate) bool {
 	if p.ids[c.Key()] || p.deleters[author(c)] || (c.Deletion != nil && p.authors[author(c)]) {
 		return true
 	}
-	if p.whole[c.Community] || (c.LocksCommunity() && p.topics[policy.ChannelKey{Community: c.Community}]) {
+	if p.lockedCommunities[c.Community] || (c.LocksCommunity() && p.topics[policy.ChannelKey{Community: c.Community}]) {
 		return true
 	}
-	if (c.InheritsChannel() && p.changed[c.Community]) || (changesChannel(c) && p.follows[c.Community]) {
+	if (c.InheritsChannel() && p.channelCommands[c.Community]) || (changesChannel(c) && p.inheritors[c.Community]) {
 		return true
 	}
-	if c.Channel != "" && p.held[c.ChannelKey()] {
+	if c.Channel != "" && p.lockedChannels[c.ChannelKey()] {
 		return true
 	}
-	if held, ok := c.ExclusiveLock(); ok && (p.held[held] || p.topics[held]) {
+	if key, ok := c.ExclusiveLock(); ok && (p.lockedChannels[key] || p.topics[key]) {
 		return true
 	}
 	if (c.Deletion != nil && p.wraps[c.Community]) || (isWrap(c) && p.deletions[c.Community]) {
@@ -207,20 +214,20 @@ func (p *picker) add(c *policy.Candidate) {
 		p.deletions[c.Community] = true
 	}
 	if c.InheritsChannel() {
-		p.followed[targets(c)[0]], p.follows[c.Community] = true, true
+		p.inheritedFrom[targets(c)[0]], p.inheritors[c.Community] = true, true
 	}
-	p.hold(c)
+	p.reserve(c)
 	if changesChannel(c) {
-		p.changed[c.Community] = true
+		p.channelCommands[c.Community] = true
 	}
 }
 
 // reserve keeps later events out of the community or channel that c locks exclusively.
-func (p *picker) hold(c *policy.Candidate) {
+func (p *picker) reserve(c *policy.Candidate) {
 	if c.LocksCommunity() {
-		p.whole[c.Community] = true
+		p.lockedCommunities[c.Community] = true
 	}
-	if held, ok := c.ExclusiveLock(); ok {
-		p.held[held] = true
+	if key, ok := c.ExclusiveLock(); ok {
+		p.lockedChannels[key] = true
 	}
 }

@@ -1,6 +1,9 @@
-// Package commit implements group commit. It queues verified events, forms batches of independent events, and isolates the events that make a batch fail.
+// Package commit implements group commit. It queues verified events, forms batches of independent
+// events, and isolates the events that make a batch fail.
 //
-// Events accumulate while the previous batch commits. There are no timers, so batches grow with load and an idle relay commits each event immediately. Every queued item gets exactly one verdict.
+// Events accumulate while the previous batch commits. There are no timers, so batches grow with
+// load and an idle relay commits each event immediately. Every queued item gets exactly one
+// verdict.
 package commit
 
 import (
@@ -14,7 +17,7 @@ type Item interface {
 	// Candidate returns the event. It always returns the same value.
 	Candidate() *policy.Candidate
 	// Complete delivers the verdict. It must not block.
-	Answer(v policy.Verdict)
+	Complete(v policy.Verdict)
 }
 
 // Queue collects items and passes them to a flush function, one batch at a time.
@@ -25,12 +28,15 @@ type Queue struct {
 	waiting []Item // owned by the Run goroutine
 }
 
-// NewQueue returns a queue that holds up to size new items and size deferred items. It calls limits before each batch. flush must complete every item. Its context is not canceled at shutdown, so an in-flight batch can finish.
+// NewQueue returns a queue that holds up to size new items and size deferred items. It calls limits
+// before each batch. flush must complete every item. Its context is not canceled at shutdown, so an
+// in-flight batch can finish.
 func NewQueue(size int, limits func() Limits, flush func(ctx context.Context, batch []Item)) *Queue {
 	return &Queue{in: make(chan Item, max(size, 1)), limits: limits, flush: flush}
 }
 
-// Submit queues an item, blocking while the queue is full. If ctx is done first, the item is not queued and Submit returns the cause.
+// Submit queues an item, blocking while the queue is full. If ctx is done first, the item is not
+// queued and Submit returns the cause.
 func (q *Queue) Submit(ctx context.Context, it Item) error {
 	select {
 	case q.in <- it:
@@ -40,7 +46,8 @@ func (q *Queue) Submit(ctx context.Context, it Item) error {
 	}
 }
 
-// Run flushes batches until ctx is done, then finishes the current batch and rejects the remaining items. Do not call Submit after ctx is done.
+// Run flushes batches until ctx is done, then finishes the current batch and rejects the remaining
+// items. Do not call Submit after ctx is done.
 func (q *Queue) Run(ctx context.Context, ready func()) error {
 	ready()
 	for q.gather(ctx) {
@@ -48,11 +55,12 @@ func (q *Queue) Run(ctx context.Context, ready func()) error {
 		q.waiting = rest
 		q.flush(context.WithoutCancel(ctx), batch)
 	}
-	q.refuse()
+	q.rejectRemaining()
 	return nil
 }
 
-// gather waits until there is at least one item and collects all that are available. It returns false if ctx is done.
+// gather waits until there is at least one item and collects all that are available. It returns
+// false if ctx is done.
 func (q *Queue) gather(ctx context.Context) bool {
 	if ctx.Err() != nil {
 		return false
@@ -76,15 +84,15 @@ func (q *Queue) gather(ctx context.Context) bool {
 	return true
 }
 
-func (q *Queue) refuse() {
+func (q *Queue) rejectRemaining() {
 	for _, it := range q.waiting {
-		it.Answer(policy.Draining)
+		it.Complete(policy.Draining)
 	}
 	q.waiting = nil
 	for {
 		select {
 		case it := <-q.in:
-			it.Answer(policy.Draining)
+			it.Complete(policy.Draining)
 		default:
 			return
 		}

@@ -18,10 +18,10 @@ const (
 	// its lease from overlapping with the next holder. Index: community_deletions_open.
 	sqlLease = `
 UPDATE ingest.community_deletions d
-SET drained_by = $1, lease_until = now() + make_interval(secs => $2)
+SET lease_holder = $1, lease_until = now() + make_interval(secs => $2)
 FROM (
     SELECT request_id FROM ingest.community_deletions
-    WHERE finished_at IS NULL AND (drained_by = $1 OR lease_until < now())
+    WHERE finished_at IS NULL AND (lease_holder = $1 OR lease_until < now())
     ORDER BY requested_at, request_id LIMIT 1 FOR UPDATE SKIP LOCKED) AS q
 WHERE d.request_id = q.request_id
 RETURNING d.request_id, d.community_id`
@@ -54,11 +54,12 @@ SELECT set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 
 	// Index: community_deletions_pkey.
 	sqlFinishDeletion = `
 UPDATE ingest.community_deletions SET finished_at = now()
-WHERE request_id = $1 AND finished_at IS NULL AND drained_by = $2
+WHERE request_id = $1 AND finished_at IS NULL AND lease_holder = $2
 RETURNING community_id`
 )
 
-// purgeStatements each delete up to $2 rows of community $1. Referencing rows go before referenced ones, to avoid unbounded cascades.
+// purgeStatements each delete up to $2 rows of community $1. Referencing rows go before referenced
+// ones, to avoid unbounded cascades.
 var purgeStatements = []string{
 	purgeTable("event_ids"), sqlPurgeEvents, sqlPurgeEventTags, purgeTable("addresses"),
 	purgeTable("tombstones"), purgeTable("address_tombstones"),
@@ -134,7 +135,8 @@ func purgeRows(ctx context.Context, conn *pgx.Conn, community int64, limit int) 
 	return removed, nil
 }
 
-// FinishDeletion deletes the row of a fully purged community, retires its hosts and asks the other services to purge their data. It returns false if another replica has taken over the lease.
+// FinishDeletion deletes the row of a fully purged community, retires its hosts and asks the other
+// services to purge their data. It returns false if another replica has taken over the lease.
 func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (bool, error) {
 	finished := false
 	err := s.db.InTx(ctx, txn.Locks{}, func(conn *pgx.Conn) error {

@@ -265,7 +265,7 @@ func (s *Server) DeleteCommunity(
 	case d.Finished:
 		resp.Stage = ingestv1.DeletionStage_DELETION_STAGE_DELETED
 	case d.Started:
-		resp.Stage = ingestv1.DeletionStage_DELETION_STAGE_DRAINING
+		resp.Stage = ingestv1.DeletionStage_DELETION_STAGE_PURGING
 	default:
 		resp.Stage = ingestv1.DeletionStage_DELETION_STAGE_REQUESTED
 		s.WakePurge()

@@ -19,8 +19,8 @@ const (
 	// agents_owner.
 	sqlAttestationState = `
 SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
-    EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = $2)
-        OR EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = $3),
+    EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = $2)
+        OR EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = $3),
     EXISTS (SELECT FROM ingest.community_members m WHERE m.community_id = c.id AND m.pubkey = $3),
     known.owner, known.owner = $3 AND (known.until IS NULL OR coalesce(known.until >= $4, false)),
     EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $3)

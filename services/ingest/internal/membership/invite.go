@@ -29,14 +29,14 @@ RETURNING expires_at`
 	// moderator and is not banned. Indexes: invites_pkey, community_members_pkey, agents_pkey,
 	// banned_pubkeys_pkey.
 	sqlCheckClaim = `
-SELECT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = $2),
+SELECT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = $2),
     coalesce((SELECT m.role FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = $2), ''),
     coalesce(i.role, ''), coalesce(i.expires_at <= now(), false), coalesce(i.uses >= i.max_uses, false)
 FROM (SELECT) AS one
 LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
     AND EXISTS (SELECT FROM ingest.community_members c
         WHERE c.community_id = $1 AND c.pubkey = i.created_by AND c.role IN ('owner', 'admin'))
-    AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = i.created_by OFFSET 0)`
+    AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = i.created_by OFFSET 0)`
 
 	// Scans at most MaxInvites rows. Index: invites_pkey.
 	sqlDeleteInvitesBy = `DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`

@@ -39,7 +39,7 @@ func (s *InviteServer) MintInvite(
 		return nil, err
 	}
 	ttl := defaultInviteTTL
-	if d := req.GetLife(); d != nil {
+	if d := req.GetTtl(); d != nil {
 		ttl = d.AsDuration()
 		if !d.IsValid() || ttl < minInviteTTL || ttl > maxInviteTTL {
 			return nil, fault.New(fault.Invalid,

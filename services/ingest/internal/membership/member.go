@@ -31,8 +31,8 @@ RETURNING xmax = 0`
 	sqlAdmittedBy = `
 SELECT a.owner FROM ingest.agents a
 WHERE a.community_id = $1 AND a.pubkey = $2
-    AND EXISTS (SELECT FROM ingest.admitted m WHERE m.community_id = $1 AND m.pubkey = $2 OFFSET 0)
-    AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = $2 OFFSET 0)`
+    AND EXISTS (SELECT FROM ingest.effective_members m WHERE m.community_id = $1 AND m.pubkey = $2 OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = $2 OFFSET 0)`
 )
 
 var (

@@ -54,7 +54,7 @@ func (s *Service) SignOverlays(
 		if err != nil {
 			return nil, err
 		}
-		ev.CreatedAt = max(s.now().Unix(), o.GetLeastCreatedAt())
+		ev.CreatedAt = max(s.now().Unix(), o.GetMinCreatedAt())
 		if err := ev.Sign(s.key); err != nil {
 			return nil, fmt.Errorf("sign overlay: %w", err)
 		}

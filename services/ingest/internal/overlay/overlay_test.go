@@ -24,7 +24,7 @@ func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
 	s := overlay.New(nostrtest.Key("relay"), now)
 	resp, err := s.SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{Overlays: []*ingestv1.Overlay{
 		{Kind: 39006, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby:head"}}}, Content: "{}"},
-		{Kind: 39005, LeastCreatedAt: now().Unix() + 5},
+		{Kind: 39005, MinCreatedAt: now().Unix() + 5},
 	}})
 	require.NoError(t, err)
 	require.Len(t, resp.GetEvents(), 2)

@@ -86,7 +86,7 @@ func report(tb testing.TB, s *Service, gateway string, disconnected bool, names 
 	req := &ingestv1.ReportSessionsRequest{Gateway: gateway}
 	for _, name := range names {
 		key := nostrtest.PubKey(name)
-		req.Sessions = append(req.Sessions, &ingestv1.Session{Community: 1, Pubkey: key[:], Gone: disconnected})
+		req.Sessions = append(req.Sessions, &ingestv1.Session{Community: 1, Pubkey: key[:], Disconnected: disconnected})
 	}
 	resp, err := s.ReportSessions(tb.Context(), req)
 	require.NoError(tb, err)

@@ -38,7 +38,7 @@ func (s *Service) ReportSessions(
 	}
 	reports := make([]sessionReport, len(req.GetSessions()))
 	for i, r := range req.GetSessions() {
-		reports[i].disconnected = r.GetGone()
+		reports[i].disconnected = r.GetDisconnected()
 		if reports[i].key, err = parseKey(r.GetCommunity(), r.GetPubkey()); err != nil {
 			return nil, err
 		}

@@ -20,7 +20,7 @@ const (
 	sqlRole = `SELECT role FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
 
 	// Indexes: banned_pubkeys_pkey, agents_pkey.
-	sqlIsBanned = `SELECT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)`
+	sqlIsBanned = `SELECT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = $1 AND pubkey = $2)`
 
 	// Index: communities_pkey.
 	sqlBumpACL = `

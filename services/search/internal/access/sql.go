@@ -32,9 +32,11 @@ const (
     FROM ingest.communities c
     CROSS JOIN LATERAL (
         SELECT ARRAY(SELECT q.key FROM unnest(@keys::bytea[]) AS q (key)
-            WHERE NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = q.key OFFSET 0)
+            WHERE NOT EXISTS (SELECT FROM ingest.effective_bans b
+                WHERE b.community_id = c.id AND b.pubkey = q.key OFFSET 0)
                 AND (c.access = 'open' OR EXISTS (
-                    SELECT FROM ingest.admitted m WHERE m.community_id = c.id AND m.pubkey = q.key OFFSET 0))) OFFSET 0
+                    SELECT FROM ingest.effective_members m
+                    WHERE m.community_id = c.id AND m.pubkey = q.key OFFSET 0))) OFFSET 0
     ) AS k (keys)
     WHERE c.id = @community AND c.archived_at IS NULL)`
 

@@ -21,7 +21,7 @@
 //	action   one #p, and only needs-action kinds   event_tags_action, events_time
 //	tag      a selective tag other than #h         event_tags_value, events_time
 //	channel  #h                                    channels_h_key, events_channel
-//	         #h, top-level events only             channels_h_key, events_shown
+//	         #h, top-level events only             channels_h_key, events_timeline
 //	authors  authors                               events_author
 //	tag      an unselective tag (#k, #l)           event_tags_value, events_time
 //	kinds    kinds                                 events_kind

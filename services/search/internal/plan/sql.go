@@ -70,7 +70,7 @@ const (
 	// notInThread lets a top-level channel query use its partial index. The topLevel check still
 	// excludes replies that were stored without the in_thread flag.
 	//
-	// Index: events_shown.
+	// Index: events_timeline.
 	notInThread = ` AND NOT e.in_thread`
 
 	// topLevel is true if e is not a reply, or is a direct reply that was broadcast to the channel.

@@ -95,10 +95,10 @@ const topicAccess = `
 SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bigint,
     c.id IS NOT NULL AND c.archived_at IS NULL, coalesce(c.access = 'open', false), coalesce(c.acl_version, 0),
     ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key)
-        WHERE c.access <> 'open' AND EXISTS (SELECT FROM ingest.admitted m
+        WHERE c.access <> 'open' AND EXISTS (SELECT FROM ingest.effective_members m
             WHERE m.community_id = c.id AND m.pubkey = q.key OFFSET 0)),
     ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key)
-        WHERE EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = c.id AND b.pubkey = q.key OFFSET 0)),
+        WHERE EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = q.key OFFSET 0)),
     ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key)
         WHERE EXISTS (SELECT FROM ingest.community_members m
             WHERE m.community_id = c.id AND m.role IN ('owner', 'admin') AND m.pubkey = q.key OFFSET 0)),

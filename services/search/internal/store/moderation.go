@@ -66,7 +66,7 @@ ORDER BY decided_at DESC, network LIMIT $2`,
 const isModerator = `
 SELECT EXISTS (SELECT FROM ingest.community_members
     WHERE community_id = $1 AND pubkey = $2 AND role IN ('owner', 'admin'))
-    AND NOT EXISTS (SELECT FROM ingest.barred WHERE community_id = $1 AND pubkey = $2)
+    AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = $1 AND pubkey = $2)
     AND EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND archived_at IS NULL)`
 
 // decidedTargets selects the events in $2 that are banned or were reviewed since their latest

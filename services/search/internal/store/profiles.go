@@ -44,7 +44,7 @@ SELECT e.raw FROM (
 ) AS e
 WHERE octet_length(e.raw) <= $6
     AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL OFFSET 0)
-    AND NOT EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = e.pubkey OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = e.pubkey OFFSET 0)
     AND NOT EXISTS (SELECT FROM ingest.vanished v
         WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)
 ORDER BY e.added_at, e.pubkey LIMIT $5`

@@ -77,7 +77,8 @@ WITH newest AS MATERIALIZED (
     SELECT k.pubkey,
         coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = k.pubkey),
             k.pubkey) AS member,
-        EXISTS (SELECT FROM ingest.barred b WHERE b.community_id = $1 AND b.pubkey = k.pubkey OFFSET 0) AS banned
+        EXISTS (SELECT FROM ingest.effective_bans b
+            WHERE b.community_id = $1 AND b.pubkey = k.pubkey OFFSET 0) AS banned
     FROM (SELECT DISTINCT pubkey FROM newest) AS k
 ), shared AS (
     SELECT n.created_at, n.id, n.size, row_number() OVER own AS nth, sum(n.size) OVER own AS bytes

@@ -242,8 +242,8 @@ const (
 	DeletionStage_DELETION_STAGE_UNSPECIFIED DeletionStage = 0
 	// DELETION_STAGE_REQUESTED means that the deletion has not started.
 	DeletionStage_DELETION_STAGE_REQUESTED DeletionStage = 1
-	// DELETION_STAGE_DRAINING means that at least one service is still deleting data.
-	DeletionStage_DELETION_STAGE_DRAINING DeletionStage = 2
+	// DELETION_STAGE_PURGING means that at least one service is still deleting data.
+	DeletionStage_DELETION_STAGE_PURGING DeletionStage = 2
 	// DELETION_STAGE_DELETED means that every service has deleted the community's data.
 	DeletionStage_DELETION_STAGE_DELETED DeletionStage = 3
 )
@@ -253,13 +253,13 @@ var (
 	DeletionStage_name = map[int32]string{
 		0: "DELETION_STAGE_UNSPECIFIED",
 		1: "DELETION_STAGE_REQUESTED",
-		2: "DELETION_STAGE_DRAINING",
+		2: "DELETION_STAGE_PURGING",
 		3: "DELETION_STAGE_DELETED",
 	}
 	DeletionStage_value = map[string]int32{
 		"DELETION_STAGE_UNSPECIFIED": 0,
 		"DELETION_STAGE_REQUESTED":   1,
-		"DELETION_STAGE_DRAINING":    2,
+		"DELETION_STAGE_PURGING":     2,
 		"DELETION_STAGE_DELETED":     3,
 	}
 )
@@ -2160,11 +2160,11 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"\bExisting\x12\x18\n" +
 	"\x14EXISTING_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fEXISTING_REFUSE\x10\x01\x12\x19\n" +
-	"\x15EXISTING_ROTATE_OWNER\x10\x02*\x86\x01\n" +
+	"\x15EXISTING_ROTATE_OWNER\x10\x02*\x85\x01\n" +
 	"\rDeletionStage\x12\x1e\n" +
 	"\x1aDELETION_STAGE_UNSPECIFIED\x10\x00\x12\x1c\n" +
-	"\x18DELETION_STAGE_REQUESTED\x10\x01\x12\x1b\n" +
-	"\x17DELETION_STAGE_DRAINING\x10\x02\x12\x1a\n" +
+	"\x18DELETION_STAGE_REQUESTED\x10\x01\x12\x1a\n" +
+	"\x16DELETION_STAGE_PURGING\x10\x02\x12\x1a\n" +
 	"\x16DELETION_STAGE_DELETED\x10\x032\xf4\t\n" +
 	"\x10DirectoryService\x12f\n" +
 	"\x0fCreateCommunity\x12(.apiary.ingest.v1.CreateCommunityRequest\x1a).apiary.ingest.v1.CreateCommunityResponse\x12N\n" +

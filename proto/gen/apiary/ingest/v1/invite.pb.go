@@ -99,8 +99,8 @@ type MintInviteRequest struct {
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// actor is the authenticated key, 32 bytes.
 	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// life is the code's lifetime, from one second to 30 days. The default is 72 hours.
-	Life *durationpb.Duration `protobuf:"bytes,3,opt,name=life,proto3" json:"life,omitempty"`
+	// ttl is the code's lifetime, from one second to 30 days. The default is 72 hours.
+	Ttl *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// max_uses limits the number of claims, up to 10,000. 0 means unlimited.
 	MaxUses       uint32 `protobuf:"varint,4,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -151,9 +151,9 @@ func (x *MintInviteRequest) GetActor() []byte {
 	return nil
 }
 
-func (x *MintInviteRequest) GetLife() *durationpb.Duration {
+func (x *MintInviteRequest) GetTtl() *durationpb.Duration {
 	if x != nil {
-		return x.Life
+		return x.Ttl
 	}
 	return nil
 }
@@ -637,11 +637,11 @@ var File_apiary_ingest_v1_invite_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_invite_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/ingest/v1/invite.proto\x12\x10apiary.ingest.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x91\x01\n" +
+	"\x1dapiary/ingest/v1/invite.proto\x12\x10apiary.ingest.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8f\x01\n" +
 	"\x11MintInviteRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
-	"\x05actor\x18\x02 \x01(\fR\x05actor\x12-\n" +
-	"\x04life\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04life\x12\x19\n" +
+	"\x05actor\x18\x02 \x01(\fR\x05actor\x12+\n" +
+	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x19\n" +
 	"\bmax_uses\x18\x04 \x01(\rR\amaxUses\"y\n" +
 	"\x12MintInviteResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x129\n" +
@@ -716,7 +716,7 @@ var file_apiary_ingest_v1_invite_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),    // 11: google.protobuf.Timestamp
 }
 var file_apiary_ingest_v1_invite_proto_depIdxs = []int32{
-	10, // 0: apiary.ingest.v1.MintInviteRequest.life:type_name -> google.protobuf.Duration
+	10, // 0: apiary.ingest.v1.MintInviteRequest.ttl:type_name -> google.protobuf.Duration
 	11, // 1: apiary.ingest.v1.MintInviteResponse.expires_at:type_name -> google.protobuf.Timestamp
 	0,  // 2: apiary.ingest.v1.ClaimInviteResponse.outcome:type_name -> apiary.ingest.v1.ClaimOutcome
 	5,  // 3: apiary.ingest.v1.GetJoinPolicyResponse.policy:type_name -> apiary.ingest.v1.JoinPolicy

@@ -76,11 +76,11 @@ type Overlay struct {
 	Tags []*OverlayTag `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
 	// content is at most 16 KiB.
 	Content string `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
-	// least_created_at is a lower bound for created_at in Unix seconds. It keeps the overlay from
+	// min_created_at is a lower bound for created_at in Unix seconds. It keeps the overlay from
 	// being older than its previous version.
-	LeastCreatedAt int64 `protobuf:"varint,4,opt,name=least_created_at,json=leastCreatedAt,proto3" json:"least_created_at,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	MinCreatedAt  int64 `protobuf:"varint,4,opt,name=min_created_at,json=minCreatedAt,proto3" json:"min_created_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Overlay) Reset() {
@@ -134,9 +134,9 @@ func (x *Overlay) GetContent() string {
 	return ""
 }
 
-func (x *Overlay) GetLeastCreatedAt() int64 {
+func (x *Overlay) GetMinCreatedAt() int64 {
 	if x != nil {
-		return x.LeastCreatedAt
+		return x.MinCreatedAt
 	}
 	return 0
 }
@@ -239,12 +239,12 @@ const file_apiary_ingest_v1_overlay_proto_rawDesc = "" +
 	"\n" +
 	"\x1eapiary/ingest/v1/overlay.proto\x12\x10apiary.ingest.v1\"L\n" +
 	"\x13SignOverlaysRequest\x125\n" +
-	"\boverlays\x18\x01 \x03(\v2\x19.apiary.ingest.v1.OverlayR\boverlays\"\x93\x01\n" +
+	"\boverlays\x18\x01 \x03(\v2\x19.apiary.ingest.v1.OverlayR\boverlays\"\x8f\x01\n" +
 	"\aOverlay\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x120\n" +
 	"\x04tags\x18\x02 \x03(\v2\x1c.apiary.ingest.v1.OverlayTagR\x04tags\x12\x18\n" +
-	"\acontent\x18\x03 \x01(\tR\acontent\x12(\n" +
-	"\x10least_created_at\x18\x04 \x01(\x03R\x0eleastCreatedAt\"$\n" +
+	"\acontent\x18\x03 \x01(\tR\acontent\x12$\n" +
+	"\x0emin_created_at\x18\x04 \x01(\x03R\fminCreatedAt\"$\n" +
 	"\n" +
 	"OverlayTag\x12\x16\n" +
 	"\x06values\x18\x01 \x03(\tR\x06values\".\n" +

@@ -85,8 +85,8 @@ type Session struct {
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// pubkey is the authenticated key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	// gone is set when the last connection has ended.
-	Gone          bool `protobuf:"varint,3,opt,name=gone,proto3" json:"gone,omitempty"`
+	// disconnected is set when the last connection has ended.
+	Disconnected  bool `protobuf:"varint,3,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,9 +135,9 @@ func (x *Session) GetPubkey() []byte {
 	return nil
 }
 
-func (x *Session) GetGone() bool {
+func (x *Session) GetDisconnected() bool {
 	if x != nil {
-		return x.Gone
+		return x.Disconnected
 	}
 	return false
 }
@@ -352,11 +352,11 @@ const file_apiary_ingest_v1_presence_proto_rawDesc = "" +
 	"\x1fapiary/ingest/v1/presence.proto\x12\x10apiary.ingest.v1\x1a\x1egoogle/protobuf/duration.proto\"h\n" +
 	"\x15ReportSessionsRequest\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x125\n" +
-	"\bsessions\x18\x02 \x03(\v2\x19.apiary.ingest.v1.SessionR\bsessions\"S\n" +
+	"\bsessions\x18\x02 \x03(\v2\x19.apiary.ingest.v1.SessionR\bsessions\"c\n" +
 	"\aSession\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
-	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x12\n" +
-	"\x04gone\x18\x03 \x01(\bR\x04gone\"E\n" +
+	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\"\n" +
+	"\fdisconnected\x18\x03 \x01(\bR\fdisconnected\"E\n" +
 	"\x16ReportSessionsResponse\x12+\n" +
 	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"L\n" +
 	"\x12GetPresenceRequest\x12\x1c\n" +
