@@ -51,10 +51,10 @@ func TestPublish_EnforcesChannelAndConversationQuotas(t *testing.T) {
 			nostrtest.Tag("p", other.String())), "alice")
 	}
 	c.mustAccept(create("alice", "hall"), create("bob", "den"))
-	requireVerdict(t, restricted, "you and your agents have made 1 channels, as many as you may",
+	requireVerdict(t, restricted, "you and your agents have reached the limit of 1 channels",
 		c.submit(create("alice", "loft")))
 	require.Contains(t, c.submit(openDM("bob")).GetMessage(), `"created":true`)
-	requireVerdict(t, restricted, "the community has 1 conversations, as many as it may have", c.submit(openDM("carol")))
+	requireVerdict(t, restricted, "the community has reached its limit of 1 conversations", c.submit(openDM("carol")))
 }
 
 func TestCreateChannel_RetryReturnsSameChannelID(t *testing.T) {

@@ -106,7 +106,7 @@ func TestInvites_RejectInvalidRequests(t *testing.T) {
 	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.GetCode()))
 	got := h.openStream(r).submit(submitAs(community, join, "dave"))
 	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED,
-		"this relay has no key to sign with, so it does not take this command", got)
+		"this command requires a relay signing key, which is not configured", got)
 	for _, c := range []struct {
 		name, code string
 		want       ingestv1.ClaimOutcome

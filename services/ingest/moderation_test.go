@@ -210,7 +210,7 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 	require.NoError(t, err)
 	_, err = two.moderator.ConsumeToken(t.Context(), token(time.Minute))
 	require.Equal(t, codes.PermissionDenied, status.Code(err), err)
-	require.ErrorContains(t, err, "token was used")
+	require.ErrorContains(t, err, "token was already used")
 
 	for _, req := range []*ingestv1.ConsumeTokenRequest{
 		{Community: community, EventId: id}, {Community: community, EventId: id[:5], ExpiresAt: timestamppb.Now()},
@@ -253,7 +253,7 @@ SELECT count(*) FROM commitlog.purges WHERE consumer = 'search' AND community_id
 	require.LessOrEqual(t, h.count(`SELECT count(*) FROM ingest.events`), 21)
 	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, waitTimeout,
 		10*time.Millisecond)
-	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "this key asked to vanish",
+	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "event is covered by a request to vanish",
 		c.submit(submitAs(community, event(t, "alice", nostrtest.Content("x"), nostrtest.CreatedAt(at)), "alice")))
 }
 

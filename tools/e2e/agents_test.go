@@ -322,7 +322,7 @@ func testOwnerManagesAgent(t *testing.T, c *e2e.Cluster) {
 	requestTag := nostrtest.Tag("e", request.ID.String())
 	agent.MustPublish(nostrtest.Kind(nostr.KindJobAccepted), nostrtest.Channel(h), requestTag)
 	verdict = carol.Publish(carol.Sign(nostrtest.Kind(nostr.KindJobResult), nostrtest.Channel(h), requestTag))
-	require.Equal(t, "invalid: job request not found, or not yours to answer", verdict.Message)
+	require.Equal(t, "invalid: job request not found or not accessible", verdict.Message)
 	owner.MustPublish(nostrtest.Kind(nostr.KindJobCancel), nostrtest.Channel(h), requestTag)
 
 	agent.MustPublish(nostrtest.Kind(nostr.KindAgentProfile), nostrtest.Content(`{"channel_add_policy":"owner_only"}`))

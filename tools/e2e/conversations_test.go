@@ -145,7 +145,7 @@ func testConversationDiscovery(t *testing.T, c *e2e.Cluster) {
 		Kinds: []nostr.Kind{nostr.KindOpenConversation}, Authors: byAuthor(user(t, "alice")).Authors,
 	}))
 	verdict := bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindLeaveRequest), nostrtest.Channel(dm.Channel)))
-	require.Equal(t, "invalid: the members of a dm do not change", verdict.Message)
+	require.Equal(t, "invalid: DM participants cannot be changed", verdict.Message)
 	// Any leaked event would arrive before Eve's own conversation.
 	own := openConversation(t, eve, "mallory")
 	d, _ := outside.Next().Tags.First("d")

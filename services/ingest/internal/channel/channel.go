@@ -103,7 +103,7 @@ type Channel struct {
 var (
 	notInChannel    = policy.Invalid("actor is not an active member")
 	notAuthorized   = policy.Invalid("actor not authorized")
-	fixedMembership = policy.Invalid("the members of a dm do not change")
+	fixedMembership = policy.Invalid("DM participants cannot be changed")
 )
 
 // Load reads channel h and the roles that tx.Actor and target have in it. A missing channel is not

@@ -114,7 +114,7 @@ func TestPreviousRequired_RejectsUnknownReferences(t *testing.T) {
 	require.Equal(t, 1, meta.Tags.Count("previous_required"))
 	outside := h.Candidate("bob", nostrtest.Content("outside"))
 	h.MustAccept(outside)
-	const want = "messages here must refer to earlier events of the channel, and to no others (previous tag)"
+	const want = "previous tag is required and must reference only events in this channel"
 	first, members := meta.ID.String()[:8], stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).ID.String()[:8]
 	require.True(t, message("bob", first).Accepted())
 	require.True(t, message("bob", first, members).Accepted())

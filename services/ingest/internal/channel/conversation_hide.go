@@ -44,7 +44,7 @@ var (
 	// Hidden is the OK response to kind 41012.
 	Hidden = policy.Response(map[string]any{})
 	// TooManyHidden rejects hiding more than MaxHidden conversations.
-	TooManyHidden = policy.Restricted("you have hidden as many conversations as you may")
+	TooManyHidden = policy.Restricted("hidden conversation limit reached")
 )
 
 // HideConversation is the payload of kind 41012. It hides conversation H from the author's list

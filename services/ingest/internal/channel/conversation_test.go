@@ -137,14 +137,14 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 		opts []nostrtest.Option
 		want string
 	}{
-		{"alice", nostr.KindPutUser, []nostrtest.Option{storetest.P("carol")}, "the members of a dm do not change"},
+		{"alice", nostr.KindPutUser, []nostrtest.Option{storetest.P("carol")}, "DM participants cannot be changed"},
 		{
 			"alice", nostr.KindPutUser, []nostrtest.Option{storetest.P("alice"), role},
 			"only owners/admins may change an active member's role",
 		},
 		{"alice", nostr.KindRemoveUser, []nostrtest.Option{storetest.P("bob")}, "actor not authorized"},
-		{"alice", nostr.KindRemoveUser, []nostrtest.Option{storetest.P("alice")}, "the members of a dm do not change"},
-		{"alice", nostr.KindLeaveRequest, nil, "the members of a dm do not change"},
+		{"alice", nostr.KindRemoveUser, []nostrtest.Option{storetest.P("alice")}, "DM participants cannot be changed"},
+		{"alice", nostr.KindLeaveRequest, nil, "DM participants cannot be changed"},
 		{"alice", nostr.KindCreateInvite, []nostrtest.Option{code}, "actor not authorized"},
 		{"alice", nostr.KindDeleteGroup, nil, "only owner can delete group"},
 		{"alice", nostr.KindEditMetadata, []nostrtest.Option{nostrtest.Tag("visibility", "open")}, "actor not authorized"},
@@ -180,9 +180,9 @@ func TestOpenConversation_ChecksParticipants(t *testing.T) {
 	try := func(by string, with ...string) policy.Verdict {
 		return f.Submit(f.newCommand(by, nostr.KindOpenConversation, pTags(with...)...))
 	}
-	require.Equal(t, policy.NotMember, try("stranger", "alice"))
+	require.Equal(t, policy.NotMember, try("outsider", "alice"))
 	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "target is not a relay member"},
-		try("alice", "bob", "stranger"))
+		try("alice", "bob", "outsider"))
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channels`))
 	require.True(t, parseOpenResponse(t, try("alice", "bob")).Created)
 

@@ -64,7 +64,7 @@ func parseCreate(c *policy.Candidate) (*Create, policy.Verdict) {
 		switch spec.Type = Type(text); spec.Type {
 		case Stream, Forum, Workflow:
 		case Direct:
-			return nil, policy.Invalid("a dm is opened with kind 41010")
+			return nil, policy.Invalid("use kind 41010 to open a DM")
 		default:
 			return nil, policy.Invalid("channel_type must be stream, forum or workflow")
 		}

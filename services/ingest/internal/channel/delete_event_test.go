@@ -49,7 +49,7 @@ func TestDeleteEvent_HidesRestrictedTargets(t *testing.T) {
 	}
 	verdict := h.Submit(h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"),
 		nostrtest.Tag("previous", hidden.Event.ID.String()[:8])))
-	require.Equal(t, "messages here must refer to earlier events of the channel, and to no others (previous tag)",
+	require.Equal(t, "previous tag is required and must reference only events in this channel",
 		verdict.Message)
 	h.mustSend("carol", nostr.KindDeleteEvent, e)
 }

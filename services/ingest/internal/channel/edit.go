@@ -98,7 +98,7 @@ var textTags = []struct {
 // parseFields parses the settings tags that kinds 9002 and 9007 share.
 func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 	if tags.Count("parent")+tags.Count("child") > 0 {
-		return nil, policy.Verdict{Reason: fault.Unsupported, Message: "channels have no subgroups"}
+		return nil, policy.Verdict{Reason: fault.Unsupported, Message: "subgroups are not supported"}
 	}
 	edit := &Edit{}
 	for _, f := range textTags {
@@ -220,7 +220,7 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 	case e.needsManager() && !ch.canManage():
 		return notAuthorized
 	case ch.Type == Direct && e.Private != nil && !*e.Private:
-		return policy.Invalid("a dm is private")
+		return policy.Invalid("a DM cannot be made public")
 	}
 	return policy.Verdict{}
 }

@@ -104,7 +104,7 @@ func (*CreateInvite) Authorize(ch *Channel, open int) policy.Verdict {
 	case ch.Type == Direct:
 		return fixedMembership
 	case open >= maxInvites:
-		return policy.Restricted("the channel has as many open invites as it may have")
+		return policy.Restricted("channel invite limit reached")
 	}
 	return policy.Verdict{}
 }

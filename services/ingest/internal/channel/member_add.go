@@ -40,7 +40,7 @@ const MaxMembers = 10_000
 
 var (
 	// JoinDenied rejects a request to join a private or missing channel without revealing which it is.
-	JoinDenied = policy.Restricted("there is no such channel, or it is private and needs an invite code")
+	JoinDenied = policy.Restricted("channel not found or invite code required")
 	// AlreadyMember rejects a join request from a member.
 	AlreadyMember = policy.Verdict{Reason: fault.Exists, Message: "you are already a member of this channel"}
 )
@@ -91,7 +91,7 @@ func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
 // that all of them were applied.
 func parseUser(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
 	if c.Event.Tags.Count("p") > 1 {
-		return nostr.PubKey{}, policy.Invalid("one p tag at a time")
+		return nostr.PubKey{}, policy.Invalid("only one p tag is allowed")
 	}
 	return command.ParseTarget(c)
 }
@@ -110,7 +110,7 @@ func (p *PutUser) Authorize(ch *Channel, self bool) policy.Verdict {
 	case ch.TargetRole == "" && p.Role.Manages() && !ch.ActorRole.Manages():
 		return policy.Invalid("only owners/admins may make others owners/admins")
 	case ch.TargetRole == "" && ch.Members >= MaxMembers:
-		return policy.Restricted("the channel has as many members as it may have")
+		return policy.Restricted("channel member limit reached")
 	case ch.TargetRole == "":
 		return p.authorizeOwnerChange(ch)
 	case p.Role == "" || p.Role == ch.TargetRole:
@@ -135,7 +135,7 @@ func (*PutUser) authorizeReAdd(ch *Channel, self bool) policy.Verdict {
 // authorizeOwnerChange allows only owners to grant or revoke ownership.
 func (p *PutUser) authorizeOwnerChange(ch *Channel) policy.Verdict {
 	if (p.Role == RoleOwner || ch.TargetRole == RoleOwner) && ch.ActorRole != RoleOwner {
-		return policy.Invalid("only owners may say who is an owner")
+		return policy.Invalid("only owners may grant or revoke ownership")
 	}
 	return policy.Verdict{}
 }
@@ -225,7 +225,7 @@ func (*Join) Authorize(ch *Channel, validCode bool) policy.Verdict {
 	case ch.Type == Direct:
 		return fixedMembership
 	case ch.Members >= MaxMembers:
-		return policy.Restricted("the channel has as many members as it may have")
+		return policy.Restricted("channel member limit reached")
 	}
 	return policy.Verdict{}
 }

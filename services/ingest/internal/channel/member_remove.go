@@ -54,7 +54,7 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 	case ch.TargetRole == RoleOwner && ch.Owners == 1:
 		return policy.Invalid("cannot remove the last owner")
 	case ch.TargetRole == RoleOwner && ch.ActorRole != RoleOwner && !owns:
-		return policy.Invalid("only owners may say who is an owner")
+		return policy.Invalid("only owners may grant or revoke ownership")
 	}
 	return policy.Verdict{}
 }

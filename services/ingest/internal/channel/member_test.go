@@ -33,7 +33,7 @@ func TestPutUser_AddsMembersAndChangesRoles(t *testing.T) {
 		}
 	}
 	// Even a non-member can add members to an open channel.
-	h.mustSend("stranger", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "bot"))
+	h.mustSend("outsider", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "bot"))
 	h.mustSend("bob", nostr.KindPutUser, storetest.P("bob")) // no-op
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("dave"), nostrtest.Tag("role", "admin"))
 	require.Equal(t, rolesByKey("alice", "owner", "bob", "member", "carol", "bot", "dave", "admin"), h.members())
@@ -44,14 +44,14 @@ func TestPutUser_AddsMembersAndChangesRoles(t *testing.T) {
 	h.mustReject("only owners/admins may make others owners/admins", "eve", nostr.KindPutUser, storetest.P("eve"), owner)
 	h.mustReject("only owners/admins may change an active member's role", "bob", nostr.KindPutUser,
 		storetest.P("bob"), admin)
-	h.mustReject("only owners may say who is an owner", "dave", nostr.KindPutUser, storetest.P("dave"), owner)
+	h.mustReject("only owners may grant or revoke ownership", "dave", nostr.KindPutUser, storetest.P("dave"), owner)
 	h.mustReject("cannot demote the last owner — transfer ownership first", "alice", nostr.KindPutUser,
 		storetest.P("alice"), guest)
 	h.mustReject("cannot demote the last owner — transfer ownership first", "dave", nostr.KindPutUser,
 		storetest.P("alice"), guest)
 	h.mustSend("dave", nostr.KindPutUser, storetest.P("bob"), guest)
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), owner)
-	h.mustReject("only owners may say who is an owner", "dave", nostr.KindPutUser, storetest.P("alice"), guest)
+	h.mustReject("only owners may grant or revoke ownership", "dave", nostr.KindPutUser, storetest.P("alice"), guest)
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("alice"), guest)
 	require.Equal(t, rolesByKey("alice", "guest", "bob", "owner", "carol", "bot", "dave", "admin"), h.members())
 	requireSnapshots(h.Fixture, "hall")
@@ -101,7 +101,7 @@ func TestRemoveUser_EnforcesRolesAndNotifies(t *testing.T) {
 	h.mustReject("actor not authorized", "bob", nostr.KindRemoveUser, storetest.P("carol"))
 	h.mustReject("not a channel member", "eve", nostr.KindRemoveUser, storetest.P("carol"))
 	h.mustReject("target is not an active member", "admin", nostr.KindRemoveUser, storetest.P("eve"))
-	h.mustReject("only owners may say who is an owner", "admin", nostr.KindRemoveUser, storetest.P("second"))
+	h.mustReject("only owners may grant or revoke ownership", "admin", nostr.KindRemoveUser, storetest.P("second"))
 	h.mustSend("alice", nostr.KindRemoveUser, storetest.P("second"))
 	h.mustReject("cannot remove the last owner", "admin", nostr.KindRemoveUser, storetest.P("alice"))
 	h.mustReject("cannot remove the last owner", "alice", nostr.KindRemoveUser, storetest.P("alice"))

@@ -59,7 +59,7 @@ func TestParse_ChannelCommands(t *testing.T) {
 			"forum", 9007, []nostrtest.Option{tag("channel_type", "forum")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Forum}}, "",
 		},
-		{"conversation", 9007, []nostrtest.Option{tag("channel_type", "dm")}, nil, "a dm is opened with kind 41010"},
+		{"conversation", 9007, []nostrtest.Option{tag("channel_type", "dm")}, nil, "use kind 41010 to open a DM"},
 		{
 			"invalid type", 9007, []nostrtest.Option{tag("channel_type", "x")}, nil,
 			"channel_type must be stream, forum or workflow",
@@ -92,7 +92,7 @@ func TestParse_ChannelCommands(t *testing.T) {
 			"ttl overflow", 9002, []nostrtest.Option{tag("ttl", "2147483648")}, nil,
 			"ttl must be a positive number of seconds, or empty for none",
 		},
-		{"subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil, "channels have no subgroups"},
+		{"subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil, "subgroups are not supported"},
 		{"delete channel", 9008, nil, &channel.Delete{}, ""},
 
 		{"put", 9000, []nostrtest.Option{p}, &channel.PutUser{Target: alice}, ""},
@@ -106,7 +106,7 @@ func TestParse_ChannelCommands(t *testing.T) {
 		},
 		{"put with invalid role", 9000, []nostrtest.Option{p, tag("role", "king")}, nil, `invalid role: "king"`},
 		{"put without target", 9000, nil, nil, "missing or invalid p tag"},
-		{"put with two targets", 9000, []nostrtest.Option{p, p}, nil, "one p tag at a time"},
+		{"put with two targets", 9000, []nostrtest.Option{p, p}, nil, "only one p tag is allowed"},
 		{"remove", 9001, []nostrtest.Option{p}, &channel.RemoveUser{Target: alice}, ""},
 		{"join", 9021, []nostrtest.Option{tag("code", "secret")}, &channel.Join{Code: "secret"}, ""},
 		{"leave", 9022, nil, &channel.Leave{}, ""},

@@ -59,9 +59,9 @@ func (q Quota) check(ctx context.Context, tx *txn.Tx, noun string, types ...Type
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("count %s: %w", noun, err)
 	case q.Community > 0 && total >= q.Community:
-		return policy.Restricted(fmt.Sprintf("the community has %d %s, as many as it may have", q.Community, noun)), nil
+		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d %s", q.Community, noun)), nil
 	case q.Member > 0 && byMember >= q.Member && !isModerator:
-		return policy.Restricted(fmt.Sprintf("you and your agents have made %d %s, as many as you may", q.Member, noun)), nil
+		return policy.Restricted(fmt.Sprintf("you and your agents have reached the limit of %d %s", q.Member, noun)), nil
 	}
 	return policy.Verdict{}, nil
 }

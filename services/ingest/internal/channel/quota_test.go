@@ -19,14 +19,14 @@ import (
 
 func memberQuotaReached(n int, operation string) policy.Verdict {
 	return policy.Verdict{
-		Reason: fault.Restricted, Message: fmt.Sprintf("you and your agents have made %d %s, as many as you may", n,
+		Reason: fault.Restricted, Message: fmt.Sprintf("you and your agents have reached the limit of %d %s", n,
 			operation),
 	}
 }
 
 func communityQuotaReached(n int, operation string) policy.Verdict {
 	return policy.Verdict{
-		Reason: fault.Restricted, Message: fmt.Sprintf("the community has %d %s, as many as it may have", n, operation),
+		Reason: fault.Restricted, Message: fmt.Sprintf("the community has reached its limit of %d %s", n, operation),
 	}
 }
 

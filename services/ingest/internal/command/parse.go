@@ -22,7 +22,7 @@ func ParseTarget(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
 // has already rejected times in the past.
 func ParseExpiration(c *policy.Candidate) (int64, policy.Verdict) {
 	if c.ExpiresAt > maxTimestamp {
-		return 0, policy.Invalid("expiration is too far away")
+		return 0, policy.Invalid("expiration is too far in the future")
 	}
 	return c.ExpiresAt, policy.Verdict{}
 }

@@ -38,7 +38,7 @@ var (
 	// ErrTooManyHosts means that the community already has MaxHosts hosts.
 	ErrTooManyHosts = errors.New("too many hosts")
 	// ErrPrimaryHost is returned for an attempt to remove a community's primary host.
-	ErrPrimaryHost = errors.New("the first host of a community stays with it")
+	ErrPrimaryHost = errors.New("the primary host cannot be removed")
 )
 
 // HostError means that a host is unavailable.
@@ -54,12 +54,12 @@ type HostError struct {
 // Error explains why the host is unavailable.
 func (e *HostError) Error() string {
 	if e.Retired {
-		return e.Host + " was the host of a community that was deleted"
+		return e.Host + " belonged to a deleted community"
 	}
 	if e.InUse {
-		return e.Host + " still has its community: delete that, and wait until all of it is removed"
+		return e.Host + " is still in use: delete its community and wait for the purge to finish"
 	}
-	return e.Host + " is the host of another community"
+	return e.Host + " belongs to another community"
 }
 
 type hostRecord struct {

@@ -32,7 +32,7 @@ var (
 	// ErrNoOwner means that the community has no owner.
 	ErrNoOwner = errors.New("the community has no owner")
 	// ErrOwnerConflict means that the expected owner does not own the community.
-	ErrOwnerConflict = errors.New("somebody else owns the community")
+	ErrOwnerConflict = errors.New("the community has a different owner")
 )
 
 // OwnerQuotaError means that a user already owns the maximum number of communities.
@@ -40,7 +40,7 @@ type OwnerQuotaError struct{ Max int }
 
 // Error includes the limit.
 func (e *OwnerQuotaError) Error() string {
-	return fmt.Sprintf("the key owns %d communities, as many as it may", e.Max)
+	return fmt.Sprintf("the owner has reached the limit of %d communities", e.Max)
 }
 
 // Transfer is the result of TransferCommunity.

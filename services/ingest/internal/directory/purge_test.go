@@ -290,7 +290,7 @@ func TestDeleteCommunity_IdempotentAndRetiresHosts(t *testing.T) {
 	require.NotEqual(t, uuid, again.UUID)
 	_, err = f.Directory.ReleaseHost(t.Context(), "one.example")
 	require.ErrorAs(t, err, &taken)
-	require.ErrorContains(t, err, "still has its community")
+	require.ErrorContains(t, err, "is still in use")
 	require.ErrorIs(t, remove(ref, owner, "request-1"), directory.ErrDeletionConflict,
 		"the request ID belongs to the previous community")
 }

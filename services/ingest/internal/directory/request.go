@@ -103,7 +103,7 @@ func parseRef(ref *ingestv1.CommunityRef) (r Ref, err error) {
 			err = fault.New(fault.Invalid, "malformed community id")
 		}
 	default:
-		err = fault.New(fault.Invalid, "a host or a community id is needed")
+		err = fault.New(fault.Invalid, "a host or a community ID is required")
 	}
 	return r, err
 }
@@ -174,17 +174,17 @@ func rpcError(err error) error {
 	case errors.Is(err, ErrNoOwner):
 		return fault.Wrap(fault.NotFound, "the community has no owner", err)
 	case errors.Is(err, ErrNoMembers):
-		return fault.Wrap(fault.Invalid, "no_members: nobody could use the community if it were closed: add an owner first",
+		return fault.Wrap(fault.Invalid, "no_members: add an owner before closing the community",
 			err)
 	case errors.Is(err, ErrCommunityExists):
 		return fault.Wrap(fault.Exists, "community already exists", err)
 	case errors.Is(err, ErrOwnerConflict):
-		return fault.Wrap(fault.Exists, "owner_conflict: somebody else owns the community", err)
+		return fault.Wrap(fault.Exists, "owner_conflict: the community has a different owner", err)
 	case errors.Is(err, ErrNotArchived):
 		return fault.Wrap(fault.Exists, "not_archived: archive the community first", err)
 	case errors.Is(err, ErrDeletionConflict):
 		return fault.Wrap(fault.Exists,
-			"deletion_conflict: the deletion has another request id, or the id is that of another deletion", err)
+			"deletion_conflict: request_id does not match this community's deletion request", err)
 	case errors.As(err, &host) && host.Retired:
 		return fault.Wrap(fault.Exists, "host_retired: "+host.Error(), err)
 	case errors.As(err, &host):
@@ -192,7 +192,7 @@ func rpcError(err error) error {
 	case errors.As(err, &quota):
 		return fault.Wrap(fault.Exists, "limit_reached: "+quota.Error(), err)
 	case errors.Is(err, ErrTooManyHosts):
-		return fault.Wrap(fault.Invalid, fmt.Sprintf("a community has at most %d hosts", MaxHosts), err)
+		return fault.Wrap(fault.Invalid, fmt.Sprintf("a community can have at most %d hosts", MaxHosts), err)
 	case errors.Is(err, ErrPrimaryHost):
 		return fault.Wrap(fault.Invalid, err.Error(), err)
 	case errors.Is(err, membership.ErrBanned):

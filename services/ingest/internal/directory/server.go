@@ -249,7 +249,7 @@ func (s *Server) DeleteCommunity(
 		return nil, err
 	}
 	if req.GetRequestId() == "" {
-		return nil, fault.New(fault.Invalid, "request_id is needed")
+		return nil, fault.New(fault.Invalid, "request_id is required")
 	}
 	if err := checkText("request_id", req.GetRequestId(), maxRequestIDBytes); err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func TestACLVersion_ChangesOnlyWithAccess(t *testing.T) {
 func TestUpdateCommunity_CannotCloseWithoutMembers(t *testing.T) {
 	f := storetest.New(t)
 	created, err := f.Directory.CreateCommunity(t.Context(),
-		directory.Spec{Host: "nobody.example", Access: directory.AccessOpen})
+		directory.Spec{Host: "empty.example", Access: directory.AccessOpen})
 	require.NoError(t, err)
 	_, err = f.Directory.UpdateCommunity(t.Context(), created.ID,
 		directory.Update{Access: new(directory.AccessClosed), Name: new("renamed")})

@@ -54,7 +54,7 @@ func TestJob_AuthorizesUpdates(t *testing.T) {
 		about := func(author string, kind nostr.Kind, h string) *policy.Candidate {
 			return f.Candidate(author, in(h, nostrtest.Kind(kind), nostrtest.Tag("e", request.Event.ID.String()))...)
 		}
-		rejected := policy.Verdict{Reason: fault.Invalid, Message: "job request not found, or not yours to answer"}
+		rejected := policy.Verdict{Reason: fault.Invalid, Message: "job request not found or not accessible"}
 		for _, kind := range []nostr.Kind{
 			nostr.KindJobAccepted, nostr.KindJobProgress, nostr.KindJobResult, nostr.KindJobError,
 		} {

@@ -1,10 +1,13 @@
 package events_test
 
 import (
+	"context"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -273,4 +276,53 @@ func TestReadState_SetsReadAt(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, state.ReadAt, before)
 	require.LessOrEqual(t, state.ReadAt, databaseTime(f))
+}
+
+// roundTripCounter is a pgx tracer that counts queries and non-empty batches.
+type roundTripCounter struct{ n int }
+
+func (c *roundTripCounter) TraceQueryStart(
+	ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData,
+) context.Context {
+	c.n++
+	return ctx
+}
+
+func (c *roundTripCounter) TraceBatchStart(
+	ctx context.Context, _ *pgx.Conn, data pgx.TraceBatchStartData,
+) context.Context {
+	c.n += min(data.Batch.Len(), 1)
+	return ctx
+}
+
+func (*roundTripCounter) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData)     {}
+func (*roundTripCounter) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
+func (*roundTripCounter) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
+
+func TestCommit_TakesThreeRoundTrips(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("general")
+	message, note := f.Chat("alice", "general", "hello"), f.Candidate("erin")
+	f.MustAccept(message, note)
+
+	counter, cfg := &roundTripCounter{}, f.Events.Pool.Config()
+	cfg.ConnConfig.Tracer = counter
+	pool, err := pgxpool.NewWithConfig(t.Context(), cfg)
+	require.NoError(t, err)
+	defer pool.Close()
+	require.NoError(t, pool.Ping(t.Context()))
+	counter.n = 0 // exclude connection setup
+
+	store := events.New(pool, events.Config{
+		Partitions: storetest.Partitions, Commands: f.Commands, Key: nostrtest.Key("relay"),
+	})
+	result, err := store.Commit(t.Context(), []*policy.Candidate{
+		f.Chat("bob", "general", "reply", reply(message)),
+		newReaction(f, "carol", "+", storetest.E(message)),
+		f.Candidate("dave", nostrtest.Kind(10002)),
+		f.Candidate("erin", storetest.Deletion(storetest.E(note))...),
+	})
+	require.NoError(t, err)
+	require.Equal(t, make([]policy.Verdict, 4), result.Verdicts)
+	require.Equal(t, 3, counter.n)
 }

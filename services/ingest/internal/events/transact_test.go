@@ -83,3 +83,12 @@ SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) >= m
 	release()
 	waiting.Wait()
 }
+
+func TestEmit_LastDraftOfCoordinateWins(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	owner, bob := nostrtest.PubKey("owner"), nostrtest.PubKey("bob")
+	// A transfer changes two members, and each change emits the member list.
+	_, err := f.Directory.TransferCommunity(t.Context(), f.Community, bob, &owner)
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{bob.String(): "owner", owner.String(): "member"}, f.MemberList(f.Community))
+}

@@ -93,7 +93,7 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		want     policy.Verdict
 	}{
 		{"member adds", "member", 9030, []nostrtest.Option{storetest.P("x")}, notModerator},
-		{"non-member adds", "stranger", 9030, []nostrtest.Option{storetest.P("x")}, policy.NotMember},
+		{"non-member adds", "outsider", 9030, []nostrtest.Option{storetest.P("x")}, policy.NotMember},
 		{
 			"admin adds an admin", "admin", 9030, []nostrtest.Option{storetest.P("x"), role("admin")},
 			invalid("actor not authorized: only an owner can grant the admin role"),
@@ -119,7 +119,7 @@ func TestCommands_EnforceRoles(t *testing.T) {
 			invalid("actor not authorized: cannot remove yourself"),
 		},
 		{
-			"admin removes a non-member", "admin", 9031, []nostrtest.Option{storetest.P("nobody")},
+			"admin removes a non-member", "admin", 9031, []nostrtest.Option{storetest.P("outsider")},
 			invalid("target is not a relay member"),
 		},
 		{"owner removes an admin", "owner", 9031, []nostrtest.Option{storetest.P("admin2")}, ok},
@@ -137,18 +137,18 @@ func TestCommands_EnforceRoles(t *testing.T) {
 			invalid("actor not authorized: cannot change the role of an owner"),
 		},
 		{
-			"owner changes a non-member's role", "owner", 9032, []nostrtest.Option{storetest.P("nobody"), role("member")},
+			"owner changes a non-member's role", "owner", 9032, []nostrtest.Option{storetest.P("outsider"), role("member")},
 			invalid("target is not a relay member"),
 		},
 		{"admin sets the icon", "admin", 9033, []nostrtest.Option{nostrtest.Tag("icon", "https://example.com/i.png")}, ok},
 		{"admin sets thread display", "admin", 9033, []nostrtest.Option{replies("off")}, ok},
 		{"member sets thread display", "one", 9033, []nostrtest.Option{replies("false")}, notModerator},
-		{"non-member leaves", "stranger", 28936, []nostrtest.Option{nostrtest.Tag("-")}, policy.NotMember},
+		{"non-member leaves", "outsider", 28936, []nostrtest.Option{nostrtest.Tag("-")}, policy.NotMember},
 		{"owner leaves", "owner", 28936, []nostrtest.Option{nostrtest.Tag("-")}, invalid("relay owner cannot leave")},
 		{"member leaves", "one", 28936, []nostrtest.Option{nostrtest.Tag("-")}, membership.Left},
 		{"member joins", "member", 28934, nil, membership.AlreadyMember},
 		{
-			"non-member joins with an invalid code", "stranger", 28934,
+			"non-member joins with an invalid code", "outsider", 28934,
 			[]nostrtest.Option{nostrtest.Tag("claim", "garbage.code")}, membership.InviteInvalid,
 		},
 	} {

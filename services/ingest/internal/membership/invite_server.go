@@ -43,11 +43,11 @@ func (s *InviteServer) MintInvite(
 		ttl = d.AsDuration()
 		if !d.IsValid() || ttl < minInviteTTL || ttl > maxInviteTTL {
 			return nil, fault.New(fault.Invalid,
-				fmt.Sprintf("an invite lives %d to %d seconds", minInviteTTL/time.Second, maxInviteTTL/time.Second))
+				fmt.Sprintf("invite TTL must be between %d and %d seconds", minInviteTTL/time.Second, maxInviteTTL/time.Second))
 		}
 	}
 	if req.GetMaxUses() > maxUses {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("an invite is good for at most %d uses", maxUses))
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("max_uses must be at most %d", maxUses))
 	}
 	invite, err := s.Store.MintInvite(ctx, req.GetCommunity(), actor, ttl, int(req.GetMaxUses()))
 	if err != nil {

@@ -29,7 +29,7 @@ func TestInvite_Lifecycle(t *testing.T) {
 		require.NoError(t, err)
 		return invite
 	}
-	for _, name := range []string{"member", "stranger"} {
+	for _, name := range []string{"member", "outsider"} {
 		_, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey(name), time.Hour, 0)
 		require.ErrorIs(t, err, membership.ErrNotModerator)
 	}

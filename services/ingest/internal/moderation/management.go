@@ -66,7 +66,7 @@ const MaxNetworks = 1024
 var ErrTooManyNetworks = errors.New("too many blocked networks")
 
 // OwnerBanned rejects allowing an agent that would remain banned through its owner.
-var OwnerBanned = policy.Invalid("target is banned with its owner: lift that ban first")
+var OwnerBanned = policy.Invalid("target's owner is banned: lift that ban first")
 
 // Request identifies the caller of a NIP-86 method.
 type Request struct {

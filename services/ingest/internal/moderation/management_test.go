@@ -55,7 +55,7 @@ func TestModerate_RequiresModerator(t *testing.T) {
 		{"owner", f.Community, true},
 		{"admin", f.Community, true},
 		{"member", f.Community, false},
-		{"stranger", f.Community, false},
+		{"outsider", f.Community, false},
 		{"admin", second, false},
 		{"owner", 999, false},
 	} {

@@ -49,11 +49,11 @@ func TestParse_ModerationCommands(t *testing.T) {
 		{
 			"channel invite expiration out of range", 9009, []nostrtest.Option{
 				nostrtest.Channel("hall"), tag("code", "12345678"), tag("expiration", "9223372036854775807"),
-			}, nil, "expiration is too far away",
+			}, nil, "expiration is too far in the future",
 		},
 		{
 			"ban expiration out of range", 9040, []nostrtest.Option{p, tag("expiration", "253402300800")}, nil,
-			"expiration is too far away",
+			"expiration is too far in the future",
 		},
 		{"expired ban", 9040, []nostrtest.Option{p, tag("expiration", "1")}, nil, "event has expired"},
 		{
@@ -94,7 +94,7 @@ func TestParse_ModerationCommands(t *testing.T) {
 		{
 			"dismissed with ban", 9044, []nostrtest.Option{
 				about, tag("status", "dismissed"), tag("action", "ban"),
-			}, nil, "a dismissed report has the action dismiss",
+			}, nil, "status dismissed requires action dismiss",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -71,9 +71,9 @@ var (
 	// ReportNotFound rejects a decision on an unknown report.
 	ReportNotFound = policy.Invalid("report not found")
 	// ReportHasNoEvent rejects the delete action for a report that references no event.
-	ReportHasNoEvent = policy.Invalid("the report names no event")
+	ReportHasNoEvent = policy.Invalid("the report does not reference an event")
 	// ReportHasNoUser rejects a sanction for a report that identifies no user.
-	ReportHasNoUser = policy.Invalid("the report names nobody")
+	ReportHasNoUser = policy.Invalid("the report does not identify a user")
 )
 
 // ResolveReport is the payload of kind 9044, which decides a report (NIP-56) and applies the
@@ -122,7 +122,7 @@ func parseResolveReport(c *policy.Candidate) (*ResolveReport, policy.Verdict) {
 	}, r.Action):
 		return nil, policy.Invalid("action must be delete, kick, ban, timeout, dismiss or escalate")
 	case r.Status == ReportDismissed && r.Action != ReportDismiss:
-		return nil, policy.Invalid("a dismissed report has the action dismiss")
+		return nil, policy.Invalid("status dismissed requires action dismiss")
 	case r.Action == ReportTimeout:
 		r.Until, v = parseTimeoutEnd(c)
 	case r.Action == ReportBan:

@@ -168,7 +168,7 @@ func parseNetwork(text string) (netip.Prefix, error) {
 		network = netip.PrefixFrom(addr.Unmap(), network.Bits()-96)
 	}
 	if network.Bits() == 0 {
-		return netip.Prefix{}, fault.New(fault.Invalid, "ip must not be the whole Internet")
+		return netip.Prefix{}, fault.New(fault.Invalid, "ip must not be a /0 network")
 	}
 	return network.Masked(), nil
 }
@@ -202,7 +202,7 @@ func rpcError(err error) error {
 	case errors.Is(err, ErrTooManyNetworks):
 		return fault.Wrap(fault.Restricted, fmt.Sprintf("at most %d networks can be blocked", MaxNetworks), err)
 	case errors.Is(err, ErrTokenUsed):
-		return fault.Wrap(fault.Restricted, "token was used", err)
+		return fault.Wrap(fault.Restricted, "token was already used", err)
 	case errors.Is(err, txn.ErrNoCommunity):
 		return fault.Wrap(fault.NotFound, "no such community", err)
 	}

@@ -122,10 +122,10 @@ func TestCheck_ParsesJobs(t *testing.T) {
 		require.Equal(t, "a job request must have exactly one p tag, with the key of an agent", msg)
 	}
 	_, msg = checkAsBot(t, nostr.KindJobRequest, keyTag("p", "bot"))
-	require.Equal(t, "a job is asked of somebody else", msg)
+	require.Equal(t, "a job request cannot name its author as the agent", msg)
 	for k := nostr.KindJobAccepted; k <= nostr.KindJobError; k++ {
 		_, msg = checkAsBot(t, k)
-		require.Equal(t, "an event of a job must reference its request via e tag", msg)
+		require.Equal(t, "a job update must reference its request via e tag", msg)
 		c, msg = checkAsBot(t, k, nostrtest.Tag("e", nostr.ID{1}.String()))
 		require.Empty(t, msg)
 		require.True(t, c.NeedsRelation())

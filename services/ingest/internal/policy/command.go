@@ -79,7 +79,7 @@ func (c *Candidate) parseCommand(commands CommandParser, now time.Time) (v Verdi
 	case !c.IsStored():
 		v = checkTime(c.Event.CreatedAt, commandWindow, now)
 	case c.ExpiresAt != 0:
-		v = Invalid("the record of a channel cannot expire")
+		v = Invalid("this command must not have an expiration tag")
 	}
 	if v.Accepted() {
 		c.Command, v = commands.Parse(c)
@@ -119,4 +119,4 @@ func authorizeCommand(c *Candidate, st *State, community Community) Verdict {
 var Processed = Verdict{fault.Duplicate, "already processed"}
 
 // NoKey rejects a command that needs a relay key when none is configured.
-var NoKey = Verdict{fault.Restricted, "this relay has no key to sign with, so it does not take this command"}
+var NoKey = Verdict{fault.Restricted, "this command requires a relay signing key, which is not configured"}

@@ -22,7 +22,7 @@ func TestCheck_StoredCommandsCannotExpire(t *testing.T) {
 			nostrtest.Tag("code", "12345678"), later)
 		_, v := storetest.Check(ev)
 		if stored {
-			require.Equal(t, "the record of a channel cannot expire", v.Message, kind)
+			require.Equal(t, "this command must not have an expiration tag", v.Message, kind)
 		} else {
 			require.True(t, v.Accepted(), "kind %d: %s", kind, v.Message)
 		}

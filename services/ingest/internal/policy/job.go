@@ -8,7 +8,7 @@ import (
 // and must be in the same channel. The relay checks who sends each update, but not their content or
 // order.
 
-var noJob = Invalid("job request not found, or not yours to answer")
+var noJob = Invalid("job request not found or not accessible")
 
 // checkJob requires a request to name exactly one agent other than its author.
 func checkJob(ev *nostr.Event) Verdict {
@@ -17,14 +17,14 @@ func checkJob(ev *nostr.Event) Verdict {
 	case !ok:
 		return Invalid("a job request must have exactly one p tag, with the key of an agent")
 	case agent == ev.PubKey:
-		return Invalid("a job is asked of somebody else")
+		return Invalid("a job request cannot name its author as the agent")
 	}
 	return Verdict{}
 }
 
 // jobUpdate allows only the named agent to send acceptance, progress, result and error events.
 var jobUpdate = referenceRule{
-	untagged:      Invalid("an event of a job must reference its request via e tag"),
+	untagged:      Invalid("a job update must reference its request via e tag"),
 	missing:       noJob,
 	needsRelation: true,
 	authorize: func(_ *Candidate, t Target, s Relation) Verdict {

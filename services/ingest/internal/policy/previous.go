@@ -19,8 +19,7 @@ type ReferenceKey struct {
 // maxReferences is the maximum number of references per event.
 const maxReferences = 50
 
-var invalidPrevious = Invalid("messages here must refer to earlier events of the channel, and to no others " +
-	"(previous tag)")
+var invalidPrevious = Invalid("previous tag is required and must reference only events in this channel")
 
 // References returns the distinct references in the previous tags. ok is false if one is malformed
 // or there are too many.

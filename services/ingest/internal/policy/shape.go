@@ -32,7 +32,7 @@ func checkShape(ev *nostr.Event) Verdict {
 	case rules.Shape.Encrypted && !isNIP44(ev.Content):
 		return Invalid(fmt.Sprintf("kind:%d content must be encrypted (NIP-44)", ev.Kind))
 	case rules.Readers == kind.Shared && !validSharedTag(ev.Tags):
-		return Invalid(`a shared tag must be exactly ["shared","true"], and there only once`)
+		return Invalid(`a shared tag must be exactly ["shared","true"] and appear at most once`)
 	}
 	return Verdict{}
 }
@@ -49,7 +49,7 @@ func checkDTag(ev *nostr.Event, rule kind.DTagRule) Verdict {
 	case ev.DTag() == "":
 		return Invalid("empty d tag")
 	case rule == kind.SlugDTag && !isSlug(ev.DTag()):
-		return Invalid("d tag must be a slug: 1 to 64 of a-z, 0-9, and after the first also _ and -")
+		return Invalid("d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}")
 	case rule == kind.HashDTag && nostr.ParseHex(make([]byte, 32), ev.DTag()) != nil:
 		return Invalid("d tag must be 64 lower-case hexadecimal digits")
 	}

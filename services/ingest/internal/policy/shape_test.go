@@ -25,19 +25,19 @@ func TestCheck_EnforcesKindShape(t *testing.T) {
 		{nostr.KindPersona, []nostrtest.Option{d(strings.Repeat("a", 64))}, ""},
 		{
 			nostr.KindPersona, []nostrtest.Option{d(strings.Repeat("a", 65))},
-			"d tag must be a slug: 1 to 64 of a-z, 0-9, and after the first also _ and -",
+			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
 		},
 		{
 			nostr.KindPersona, []nostrtest.Option{d("-cook")},
-			"d tag must be a slug: 1 to 64 of a-z, 0-9, and after the first also _ and -",
+			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
 		},
 		{
 			nostr.KindPersona, []nostrtest.Option{d("Cook")},
-			"d tag must be a slug: 1 to 64 of a-z, 0-9, and after the first also _ and -",
+			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
 		},
 		{
 			nostr.KindPersona, []nostrtest.Option{d("a/b")},
-			"d tag must be a slug: 1 to 64 of a-z, 0-9, and after the first also _ and -",
+			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
 		},
 		{nostr.KindPersona, nil, "missing d tag"},
 		{nostr.KindPersona, []nostrtest.Option{d("a"), d("a")}, "duplicate d tag"},
@@ -45,25 +45,25 @@ func TestCheck_EnforcesKindShape(t *testing.T) {
 		{nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared", "true")}, ""},
 		{
 			nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared", "false")},
-			`a shared tag must be exactly ["shared","true"], and there only once`,
+			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{
 			nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared")},
-			`a shared tag must be exactly ["shared","true"], and there only once`,
+			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{
 			nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared", "true", "")},
-			`a shared tag must be exactly ["shared","true"], and there only once`,
+			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{
 			nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared", "true"), tag("shared", "true")},
-			`a shared tag must be exactly ["shared","true"], and there only once`,
+			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{nostr.KindTeamCatalog, []nostrtest.Option{d("Any Name")}, ""},
 		{nostr.KindTeamCatalog, []nostrtest.Option{d("")}, "empty d tag"},
 		{
 			nostr.KindTeamCatalog, []nostrtest.Option{d("a"), tag("shared", "1")},
-			`a shared tag must be exactly ["shared","true"], and there only once`,
+			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{nostr.KindTeam, []nostrtest.Option{d("a"), tag("shared", "whatever")}, ""},
 		{nostr.KindTeam, nil, "missing d tag"},

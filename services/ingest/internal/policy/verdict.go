@@ -28,7 +28,7 @@ var (
 	// Undelivered means that an ephemeral event could not be published. The client can retry.
 	Undelivered = Verdict{fault.Overloaded, "cannot deliver events at the moment, try again"}
 	// EmitTooLarge rejects a change whose relay-signed events do not fit in a bus message.
-	EmitTooLarge = Verdict{fault.Invalid, "what the relay would have to sign because of this is too large"}
+	EmitTooLarge = Verdict{fault.Invalid, "the resulting relay-signed events are too large"}
 	// Draining rejects submissions during shutdown.
 	Draining = Verdict{fault.Overloaded, "shutting down, try again"}
 	// Deleted rejects an event covered by a deletion request (NIP-09).
@@ -40,11 +40,11 @@ var (
 	// BannedEvent rejects an event that a moderator has removed.
 	BannedEvent = Verdict{fault.Blocked, "event was removed by a moderator"}
 	// Vanished rejects an event covered by a vanish request (NIP-62).
-	Vanished = Verdict{fault.Blocked, "this key asked to vanish"}
+	Vanished = Verdict{fault.Blocked, "event is covered by a request to vanish"}
 	// WrongRelay rejects a vanish request addressed to other relays.
 	WrongRelay = Verdict{fault.Invalid, "the request to vanish does not name this relay"}
 	// DeletionTooLarge rejects a deletion whose targets are too large for one transaction.
-	DeletionTooLarge = Verdict{fault.Restricted, "deletion covers too many bytes of events, split it"}
+	DeletionTooLarge = Verdict{fault.Restricted, "deletion targets are too large; split the request"}
 	// ReactionExists rejects a second reaction with the same author, target and emoji.
 	ReactionExists = Verdict{fault.Exists, "reaction already exists"}
 	// NotChannelMember rejects a write to a missing or hidden channel without revealing which it is.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -133,4 +134,19 @@ func indexedTags(ev *nostr.Event) int {
 		return len(distinct) + 1
 	}
 	return len(distinct)
+}
+
+// AuditRecords returns all audit records in the commit log, oldest first.
+func (f *Fixture) AuditRecords() (records []*busv1.AuditRecord) {
+	f.T.Helper()
+	rows, err := f.Admin.Query(f.T.Context(), `SELECT audit FROM commitlog.batches WHERE audit IS NOT NULL ORDER BY id`)
+	require.NoError(f.T, err)
+	batches, err := pgx.CollectRows(rows, pgx.RowTo[[]byte])
+	require.NoError(f.T, err)
+	for _, data := range batches {
+		var batch busv1.AuditBatch
+		require.NoError(f.T, proto.Unmarshal(data, &batch))
+		records = append(records, batch.GetRecords()...)
+	}
+	return records
 }
