@@ -76,10 +76,11 @@ func (t *transfer) finish() {
 	t.stopUploadLocked()
 }
 
-// stopUploadLocked interrupts a pending Read and fails later ones.
+// stopUploadLocked fails later Reads and gives a pending one a second to return. Interrupting it
+// immediately would break the body, which the gateway still drains to avoid a TCP reset.
 func (t *transfer) stopUploadLocked() {
 	if t.uploading && !t.finished {
-		_ = t.rc.SetReadDeadline(time.Now())
+		_ = t.rc.SetReadDeadline(time.Now().Add(time.Second))
 	}
 	t.finished = true
 }

@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -76,13 +77,29 @@ type lookupKey struct{}
 // CommunityFrom returns the community of a request that a Router has dispatched.
 func CommunityFrom(ctx context.Context) *Community { return ctx.Value(lookupKey{}).(lookup).community }
 
+// lingerTimeout is how long an unused request body is discarded after the response.
+const lingerTimeout = time.Second
+
 // ServeHTTP implements http.Handler.
 func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength != 0 {
-		// Keep net/http from waiting for an unused body. Packages httpauth and httpproxy undo this.
-		w.Header().Set("Connection", "close")
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now())
+	if r.ContentLength == 0 {
+		rt.dispatch(w, r)
+		return
 	}
+	// Without this header, net/http waits for an unused body before it responds. Packages httpauth and
+	// httpproxy remove it once they have read the body.
+	w.Header().Set("Connection", "close")
+	rt.dispatch(w, r)
+	if w.Header().Get("Connection") == "close" {
+		// Closing during an upload would reset the connection before the client reads the response.
+		rc := http.NewResponseController(w)
+		_ = rc.Flush()
+		_ = rc.SetReadDeadline(time.Now().Add(lingerTimeout))
+		_, _ = io.Copy(io.Discard, r.Body)
+	}
+}
+
+func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	host, err := rt.host(r)
 	if err != nil || path.Clean("/"+r.URL.Path) != r.URL.Path { // the mux would redirect an unclean path
 		notFound(w, r)

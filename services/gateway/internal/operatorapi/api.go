@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpjson"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -84,7 +85,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, ops operations) {
 	var result any
 	policy := httpauth.Policy{MaxBody: maxBody, CheckKey: a.checkKey}
 	err := a.Auth.Do(w, r, policy, func(ctx context.Context, req *httpauth.Request) (err error) {
-		result, err = op(httpauth.WithCaller(ctx, req.Caller), r, req.Body)
+		result, err = op(rpc.WithOperator(ctx, req.PubKey), r, req.Body)
 		return err
 	})
 	a.Metrics.HTTPRequest(r.Context(), err)
