@@ -109,7 +109,7 @@ func readText(argument string, stdin io.Reader) (string, error) {
 type eventFlags struct {
 	Channel string   `help:"Channel to publish in." env:"-" placeholder:"ID"`
 	Kind    []int    `help:"Event kind. Default: 1, or 9 in a channel." env:"-" placeholder:"N" sep:"none"`
-	Tag     []string `help:"Tag to add, as NAME=VALUE, a bare NAME or a JSON array. A value may be an npub, note, nevent or naddr. Repeatable." env:"-" placeholder:"NAME=VALUE" sep:"none"`
+	Tag     []string `help:"Tag to add, as NAME=VALUE, a bare NAME or a JSON array. A value may be an npub, note, nevent or naddr. The name - marks a protected event (NIP-70). Repeatable." env:"-" placeholder:"NAME=VALUE" sep:"none"`
 	Text    string   `arg:"" help:"Event content, or - to read standard input."`
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"syscall"
 	"time"
@@ -47,6 +48,8 @@ func (e *opError) cause() string {
 		netErr *net.OpError
 	)
 	switch err := e.err; {
+	case errors.Is(err, context.DeadlineExceeded) && errors.As(err, new(*url.Error)):
+		return "connect to " + location(e.cfg) + ": timed out"
 	case errors.Is(err, context.DeadlineExceeded):
 		return "timed out waiting for " + location(e.cfg)
 	case errors.As(err, &closed):
