@@ -10,10 +10,13 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -380,4 +383,17 @@ func testDeleteCommunity(t *testing.T, c *e2e.Cluster) {
 	bob := e2e.DialHost(t, c.Gateway(1), host, user(t, "bob"))
 	require.Empty(t, bob.Query(nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}}), "old events survived deletion")
 	bob.MustPublish(nostrtest.Content("a new one"))
+}
+
+func TestOperatorAPI_AuditsOperatorKey(t *testing.T) {
+	c, db := e2e.New(t), pgtest.New(t)
+	callOperator(t, c, 0, http.StatusOK, http.MethodPost, "",
+		fmt.Sprintf(`{"host":"audited.example","initial_owner_pubkey":%q}`, pubkeyHex(t, "owner")))
+	var data []byte
+	require.NoError(t, db.QueryRow(t.Context(),
+		`SELECT audit FROM commitlog.batches WHERE position('audited.example'::bytea IN audit) > 0`).Scan(&data))
+	var batch busv1.AuditBatch
+	require.NoError(t, proto.Unmarshal(data, &batch))
+	operator := nostrtest.PubKey(e2e.OperatorKey)
+	require.Equal(t, operator[:], batch.GetRecords()[0].GetActor())
 }

@@ -85,6 +85,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, ops operations) {
 	var result any
 	policy := httpauth.Policy{MaxBody: maxBody, CheckKey: a.checkKey}
 	err := a.Auth.Do(w, r, policy, func(ctx context.Context, req *httpauth.Request) (err error) {
+		ctx = rpc.WithOperator(ctx, req.Caller.PubKey)
 		result, err = op(rpc.WithOperator(ctx, req.PubKey), r, req.Body)
 		return err
 	})

@@ -86,16 +86,19 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		{nostr.KindRelayChangeRole, "owner", tags{bob, tag("role", "admin")}, `member.role_changed pubkey:bob role=admin`},
 		{nostr.KindRelayRemoveMember, "owner", tags{bob}, `member.removed pubkey:bob`},
 		{
-			nostr.KindRelaySetProfile, "owner", tags{tag("icon", "https://a.example/"+secret)},
+			nostr.KindRelaySetProfile, "owner",
+			tags{tag("icon", "https://a.example/"+secret)},
 			`community.updated community setting=profile`,
 		},
 
 		{
-			nostr.KindCreateGroup, "owner", tags{hall, tag("name", secret)},
+			nostr.KindCreateGroup, "owner",
+			tags{hall, tag("name", secret)},
 			`channel.created channel:hall #hall type=stream visibility=open`,
 		},
 		{
-			nostr.KindEditMetadata, "owner", tags{hall, tag("private"), tag("topic", secret)},
+			nostr.KindEditMetadata, "owner",
+			tags{hall, tag("private"), tag("topic", secret)},
 			`channel.updated channel:hall #hall visibility=private`,
 		},
 		{
@@ -114,11 +117,13 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		{nostr.KindHideConversation, "bob", tags{tag("h", dm)}, `conversation.hidden pubkey:bob`},
 
 		{
-			nostr.KindDeleteEvent, "owner", tags{tag("h", "general"), storetest.E(first)},
+			nostr.KindDeleteEvent, "owner",
+			tags{tag("h", "general"), storetest.E(first)},
 			`event.deleted event:` + storetest.HexID(first) + ` #general`,
 		},
 		{
-			nostr.KindDeletion, "bob", tags{storetest.E(second), storetest.E(report)},
+			nostr.KindDeletion, "bob",
+			tags{storetest.E(second), storetest.E(report)},
 			`event.deleted event:` + storetest.HexID(second) + ` #general`,
 		},
 		{
@@ -173,4 +178,25 @@ func TestAudit_CommitsWithChange(t *testing.T) {
 	_, err = f.Events.Commit(t.Context(), []*policy.Candidate{ban})
 	require.Error(t, err)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`), "a change must not commit without its record")
+}
+
+func TestAudit_RecordsIndirectChannelChanges(t *testing.T) {
+	f := &recorder{Fixture: storetest.New(t)}
+	f.MustAccept(
+		f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("shared")),
+		f.Command(f.Community, "bob", nostr.KindJoinRequest, nostrtest.Channel("shared")),
+		f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("open"), nostrtest.Tag("ttl", "60")),
+		f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("solo"), nostrtest.Tag("private")),
+	)
+	f.next()
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
+	_, err := f.Channels.ArchiveIdle(t.Context(), time.Now().Add(time.Hour), 10)
+	require.NoError(t, err)
+	require.Equal(t, []string{
+		"channel_member.set pubkey:bob #shared cause=succession role=owner",
+		"channel_member.set pubkey:" + nostrtest.PubKey("owner").String() + " #open cause=succession role=owner",
+		"channel.deleted channel:solo #solo cause=abandoned",
+		"user.banned pubkey:" + nostrtest.PubKey("alice").String(),
+		"channel.updated channel:open #open archived=true cause=idle",
+	}, strings.Split(summarize(f.next()), "; "))
 }

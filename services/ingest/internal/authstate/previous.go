@@ -7,11 +7,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
-	// Finds the ID prefixes that match an event in their channel, ignoring kinds $5. Checks only
-	// channels that require previous tags. IDs are uniformly distributed, so each range holds few
-	// rows. Indexes: channels_h_key, event_ids_pkey, events_time.
-	sqlReferenced = `
+// Finds the ID prefixes that match an event in their channel, ignoring kinds $5. Checks only
+// channels that require previous tags. IDs are uniformly distributed, so each range holds few rows.
+// Indexes: channels_h_key, event_ids_pkey, events_time.
+const sqlReferenced = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::bytea[]) WITH ORDINALITY AS q (community_id, h, low, high, n)
 JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h AND c.previous_required
@@ -20,7 +19,6 @@ WHERE EXISTS (
     JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
     WHERE i.community_id = q.community_id AND i.id BETWEEN q.low AND q.high AND e.channel_id = c.id
         AND e.kind <> ALL ($5::integer[]))`
-)
 
 // restrictedKinds are the kinds that not every reader of a channel can see.
 var restrictedKinds = kind.List(func(r kind.Rules) bool { return r.Readers != kind.Public })

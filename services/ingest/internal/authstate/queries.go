@@ -20,7 +20,8 @@ JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h`
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
 WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.community_id AND c.access = 'closed' OFFSET 0)
-    AND EXISTS (SELECT FROM ingest.effective_members m WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
+    AND EXISTS (SELECT FROM ingest.effective_members m
+        WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
 
 	// Checks private channels only. Indexes: channels_h_key, channel_members_pkey.
 	sqlChannelMembers = `
@@ -41,7 +42,8 @@ WHERE EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.commun
 	sqlBannedPubKeys = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
-WHERE EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = q.community_id AND b.pubkey = q.pubkey OFFSET 0)`
+WHERE EXISTS (SELECT FROM ingest.effective_bans b
+    WHERE b.community_id = q.community_id AND b.pubkey = q.pubkey OFFSET 0)`
 
 	// Indexes: timeouts_pkey, agents_pkey.
 	sqlTimedOut = `
@@ -93,8 +95,8 @@ WHERE EXISTS (SELECT FROM ingest.address_tombstones t
     WHERE t.community_id = q.community_id AND t.kind = q.kind AND t.pubkey = q.pubkey AND t.d = q.d
         AND q.created_at <= t.until OFFSET 0)`
 
-	// Finds commands that were already executed, whether stored or not. Indexes: event_ids_pkey,
-	// commands_pkey.
+	// Finds commands that were already executed, whether stored or not.
+	// Indexes: event_ids_pkey, commands_pkey.
 	sqlProcessed = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)

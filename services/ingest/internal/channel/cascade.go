@@ -21,41 +21,44 @@ WHERE m.community_id = $1 AND m.pubkey = $2
     AND i.community_id = $1 AND i.channel_id = m.channel_id AND i.created_by = $2`
 
 	// Removes users $2 from all channels except conversations. For each affected channel, it bumps the
-	// ACL version, schedules a new member list, and returns whether an owner was removed. Indexes:
-	// channel_members_pubkey, channels_pkey.
+	// ACL version, schedules a new member list, and returns whether an owner was removed.
+	// Indexes: channel_members_pubkey, channels_pkey.
 	sqlLeaveChannels = `
-WITH gone AS (
+WITH deleted AS (
     DELETE FROM ingest.channel_members m
     USING ingest.channels c
     WHERE m.community_id = $1 AND m.pubkey = ANY ($2::bytea[]) AND c.community_id = $1 AND c.id = m.channel_id
         AND c.type <> 'dm'
     RETURNING m.channel_id, m.role
 ), left_channels AS (
-    SELECT channel_id, bool_or(role = 'owner') AS owned FROM gone GROUP BY channel_id
-), raised AS (
+    SELECT channel_id, bool_or(role = 'owner') AS owned FROM deleted GROUP BY channel_id
+), bumped AS (
     UPDATE ingest.channels c SET acl_version = acl_version + 1,
         members_due_at = coalesce(members_due_at, now() + make_interval(secs => $3))
     FROM left_channels l WHERE c.community_id = $1 AND c.id = l.channel_id
     RETURNING c.id, c.h, l.owned
 )
-SELECT id, h, owned FROM raised ORDER BY id`
+SELECT id, h, owned FROM bumped ORDER BY id`
 
 	// In each ownerless channel, promotes the longest-serving admin, or else the longest-serving
-	// member. Index: channel_members_pkey.
+	// member.
+	// Index: channel_members_pkey.
 	sqlInheritChannels = `
 UPDATE ingest.channel_members m SET role = 'owner'
 FROM unnest($2::bigint[]) AS q (channel_id)
 CROSS JOIN LATERAL (
-    SELECT heir.pubkey FROM ingest.channel_members heir
-    WHERE heir.community_id = $1 AND heir.channel_id = q.channel_id AND heir.role IN ('admin', 'member')
+    SELECT successor.pubkey FROM ingest.channel_members successor
+    WHERE successor.community_id = $1 AND successor.channel_id = q.channel_id AND successor.role IN ('admin', 'member')
         AND NOT EXISTS (SELECT FROM ingest.channel_members o
             WHERE o.community_id = $1 AND o.channel_id = q.channel_id AND o.role = 'owner')
-    ORDER BY heir.role, heir.added_at, heir.pubkey LIMIT 1
+    ORDER BY successor.role, successor.added_at, successor.pubkey LIMIT 1
 ) AS next
-WHERE m.community_id = $1 AND m.channel_id = q.channel_id AND m.pubkey = next.pubkey`
+WHERE m.community_id = $1 AND m.channel_id = q.channel_id AND m.pubkey = next.pubkey
+RETURNING m.channel_id, m.pubkey`
 
 	// Gives the channels that are still ownerless to a community owner not in $3. Skips empty private
-	// channels. Indexes: community_members_pkey, channels_pkey, channel_members_pkey.
+	// channels.
+	// Indexes: community_members_pkey, channels_pkey, channel_members_pkey.
 	sqlAdoptChannels = `
 INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 SELECT $1, c.id, o.pubkey, 'owner'
@@ -68,10 +71,11 @@ WHERE NOT EXISTS (
         SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id AND m.role = 'owner')
     AND (c.visibility = 'open'
         OR EXISTS (SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id))
-ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role`
+ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role
+RETURNING channel_id, pubkey`
 
-	// Returns the private channels in $2 that have no members. Indexes: channels_pkey,
-	// channel_members_pkey.
+	// Returns the private channels in $2 that have no members.
+	// Indexes: channels_pkey, channel_members_pkey.
 	sqlAbandonedChannels = `
 SELECT c.id, c.h
 FROM unnest($2::bigint[]) AS q (channel_id)
@@ -109,11 +113,13 @@ func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, 
 	}
 	var ids, lostOwner []int64
 	var hs []string
+	hByID := map[int64]string{}
 	var id int64
 	var h string
 	var wasOwner bool
 	_, err = pgx.ForEachRow(rows, []any{&id, &h, &wasOwner}, func() error {
 		hs, ids = append(hs, h), append(ids, id)
+		hByID[id] = h
 		if wasOwner {
 			lostOwner = append(lostOwner, id)
 		}
@@ -123,12 +129,12 @@ func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, 
 		return false, fmt.Errorf("leave channels: %w", err)
 	}
 	if len(lostOwner) > 0 {
-		if _, err := tx.Conn.Exec(ctx, sqlInheritChannels, tx.Community, lostOwner); err != nil {
+		if err := assignOwners(ctx, tx, hByID, sqlInheritChannels, tx.Community, lostOwner); err != nil {
 			return false, fmt.Errorf("promote new channel owners: %w", err)
 		}
 	}
 	if len(ids) > 0 {
-		if _, err := tx.Conn.Exec(ctx, sqlAdoptChannels, tx.Community, ids, pubkeys); err != nil {
+		if err := assignOwners(ctx, tx, hByID, sqlAdoptChannels, tx.Community, ids, pubkeys); err != nil {
 			return false, fmt.Errorf("assign channels to community owner: %w", err)
 		}
 		if err := dropAbandoned(ctx, tx, ids); err != nil {
@@ -136,6 +142,23 @@ func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, 
 		}
 	}
 	return len(ids) > 0, emitMemberLists(ctx, tx, hs[:min(len(hs), maxInlineChannels)])
+}
+
+// assignOwners runs a statement that returns (channel_id, pubkey) for each new owner, and audits
+// the promotions.
+func assignOwners(ctx context.Context, tx *txn.Tx, hByID map[int64]string, query string, args ...any) error {
+	rows, err := tx.Conn.Query(ctx, query, args...)
+	if err != nil {
+		return err
+	}
+	var id int64
+	var pubkey []byte
+	_, err = pgx.ForEachRow(rows, []any{&id, &pubkey}, func() error {
+		owner := audit.User(nostr.PubKey(pubkey)).In(hByID[id])
+		tx.Audit(audit.ChannelMemberSet, owner.With("role", string(RoleOwner)).With("cause", "succession"))
+		return nil
+	})
+	return err
 }
 
 // dropAbandoned deletes the empty private channels among channels.

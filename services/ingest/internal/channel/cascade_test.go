@@ -20,7 +20,8 @@ func TestRemoveFromAll_ReassignsOrDeletesOwnerlessChannels(t *testing.T) {
 		want    map[string]string
 	}{
 		"member inherits": {
-			true, []string{"bot", "bot", "guest", "guest", "bob", "member"},
+			true,
+			[]string{"bot", "bot", "guest", "guest", "bob", "member"},
 			rolesByKey("bot", "bot", "guest", "guest", "bob", "owner"),
 		},
 		"only guests and bots remain": {

@@ -22,8 +22,8 @@ SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visi
 FROM ingest.channels WHERE community_id = $1 AND h = $2`
 
 	// Returns the roles of actor $3 and target $4, the owner and member counts, whether one of the
-	// actor's agents owns the channel, and whether the target is the actor's agent. Indexes:
-	// channel_members_pkey, agents_pkey, agents_owner.
+	// actor's agents owns the channel, and whether the target is the actor's agent.
+	// Indexes: channel_members_pkey, agents_pkey, agents_owner.
 	sqlRoles = `
 SELECT coalesce(max(role) FILTER (WHERE pubkey = $3), ''), coalesce(max(role) FILTER (WHERE pubkey = $4), ''),
     count(*) FILTER (WHERE role = 'owner'), count(*),
@@ -117,7 +117,7 @@ func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Chan
 	case errors.Is(err, pgx.ErrNoRows):
 		return ch, nil
 	case err != nil:
-		return nil, fmt.Errorf("read Channel: %w", err)
+		return nil, fmt.Errorf("read channel: %w", err)
 	}
 	ch.Exists = true
 	err = tx.Conn.QueryRow(ctx, sqlRoles, tx.Community, ch.ID, tx.Actor[:], target[:]).

@@ -22,18 +22,18 @@ const (
 	// Index: channels_participants.
 	sqlConversation = `SELECT h FROM ingest.channels WHERE community_id = $1 AND participants = $2`
 
-	// Inserts a conversation and its participants. conversationLock rules out a conflict. Index:
-	// channels_participants.
+	// Inserts a conversation and its participants. conversationLock rules out a conflict.
+	// Index: channels_participants.
 	sqlCreateConversation = `
-WITH made AS (
+WITH created AS (
     INSERT INTO ingest.channels (community_id, h, type, visibility, participants, snapshot_due, created_by)
     VALUES ($1, $2, 'dm', 'private', $3, $4, $5)
     RETURNING id, acl_version
 ), joined AS (
     INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
-    SELECT $1, made.id, q.pubkey, 'member' FROM made, unnest($6::bytea[]) AS q (pubkey)
+    SELECT $1, created.id, q.pubkey, 'member' FROM created, unnest($6::bytea[]) AS q (pubkey)
 )
-SELECT id, acl_version FROM made`
+SELECT id, acl_version FROM created`
 )
 
 const (

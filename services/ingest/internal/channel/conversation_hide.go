@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// Sets the hidden flag to $4. Affects no row if the flag already has that value. Indexes:
-	// channels_h_key, channel_members_pkey.
+	// Sets the hidden flag to $4. Affects no row if the flag already has that value.
+	// Indexes: channels_h_key, channel_members_pkey.
 	sqlHideConversation = `
 UPDATE ingest.channel_members m SET hidden_at = CASE WHEN $4 THEN now() END
 FROM ingest.channels c

@@ -139,7 +139,8 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 	}{
 		{"alice", nostr.KindPutUser, []nostrtest.Option{storetest.P("carol")}, "DM participants cannot be changed"},
 		{
-			"alice", nostr.KindPutUser, []nostrtest.Option{storetest.P("alice"), role},
+			"alice", nostr.KindPutUser,
+			[]nostrtest.Option{storetest.P("alice"), role},
 			"only owners/admins may change an active member's role",
 		},
 		{"alice", nostr.KindRemoveUser, []nostrtest.Option{storetest.P("bob")}, "actor not authorized"},
@@ -255,12 +256,12 @@ func TestHideConversation_EnforcesLimit(t *testing.T) {
 	bob := f.open("alice", "bob")
 	alice := nostrtest.PubKey("alice")
 	_, err := f.Admin.Exec(t.Context(), `
-WITH made AS (
+WITH created AS (
     INSERT INTO ingest.channels (community_id, h, type, visibility, participants, snapshot_due, created_by)
     SELECT $1, lpad(n::text, 36, 'x'), 'dm', 'private', sha256(n::text::bytea), false, $2
     FROM generate_series(1, $3) AS n RETURNING id)
 INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, hidden_at) SELECT $1, id, $2, 'member',
-    now() FROM made`,
+    now() FROM created`,
 		f.Community, alice[:], channel.MaxHidden-1)
 	require.NoError(t, err)
 	carol := f.open("alice", "carol")

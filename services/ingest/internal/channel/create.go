@@ -13,22 +13,20 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Inserts the channel and its owner. The exclusive channel lock rules out a conflict. Index:
-	// channels_h_key.
-	sqlCreateChannel = `
-WITH made AS (
+// Inserts the channel and its owner. The exclusive channel lock rules out a conflict.
+// Index: channels_h_key.
+const sqlCreateChannel = `
+WITH created AS (
     INSERT INTO ingest.channels (community_id, h, name, about, picture, banner, topic, purpose, type, visibility,
         ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by)
     VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, CASE WHEN $10 THEN 'private' ELSE 'open' END,
         nullif($11, 0), now() + make_interval(secs => nullif($11, 0)), $12, $13, $14)
     RETURNING id, acl_version, ttl_deadline
 ), owner AS (
-    INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role) SELECT $1, made.id, $14, 'owner'
-    FROM made
+    INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
+    SELECT $1, created.id, $14, 'owner' FROM created
 )
-SELECT id, acl_version, ttl_deadline FROM made`
-)
+SELECT id, acl_version, ttl_deadline FROM created`
 
 // AlreadyExists rejects the creation of a channel whose ID is taken.
 var AlreadyExists = policy.Verdict{Reason: fault.Exists, Message: "channel already exists"}
@@ -90,7 +88,7 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 		c.Type, c.Private, c.TTL, c.PreviousRequired, tx.Key == nil, tx.Actor[:],
 	).Scan(&ch.ID, &ch.aclVersion, &ch.deadline)
 	if err != nil {
-		return policy.Verdict{}, fmt.Errorf("create Channel: %w", err)
+		return policy.Verdict{}, fmt.Errorf("create channel: %w", err)
 	}
 	ch.Exists, ch.Spec = true, c.Spec
 	updateState(tx, ch)

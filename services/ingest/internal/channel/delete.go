@@ -10,14 +10,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: channels_pkey.
-	sqlDeleteChannel = `
-WITH gone AS (
+// Index: channels_pkey.
+const sqlDeleteChannel = `
+WITH deleted AS (
     DELETE FROM ingest.channels WHERE community_id = $1 AND id = $2
 )
 INSERT INTO ingest.deleted_channels (community_id, channel_id) VALUES ($1, $2)`
-)
 
 // Delete is the payload of kind 9008. The channel's events become unreadable immediately, and
 // Store.SweepDeleted removes them later.

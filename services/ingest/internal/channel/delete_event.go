@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// Returns a visible event in the channel, and whether an agent of $4 wrote it. Indexes:
-	// event_ids_pkey, events_time, agents_pkey, vanished_pkey.
+	// Returns a visible event in the channel, and whether an agent of $4 wrote it.
+	// Indexes: event_ids_pkey, events_time, agents_pkey, vanished_pkey.
 	sqlChannelEvent = `
 SELECT e.raw, EXISTS (SELECT FROM ingest.agents a
     WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND a.owner = $4) FROM ingest.event_ids i

@@ -15,16 +15,14 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Every edit restarts the idle timer. Index: channels_pkey.
-	sqlUpdateChannel = `
+// Every edit restarts the idle timer. Index: channels_pkey.
+const sqlUpdateChannel = `
 UPDATE ingest.channels SET name = $3, about = $4, picture = $5, banner = $6, topic = $7, purpose = $8,
     visibility = CASE WHEN $9 THEN 'private' ELSE 'open' END,
     ttl_seconds = nullif($10, 0), ttl_deadline = now() + make_interval(secs => nullif($10, 0)), previous_required = $11,
     archived_at = CASE WHEN $12 THEN coalesce(archived_at, now()) END
 WHERE community_id = $1 AND id = $2
 RETURNING ttl_deadline`
-)
 
 // Values of the visibility tag.
 const (

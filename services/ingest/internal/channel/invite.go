@@ -26,8 +26,8 @@ VALUES ($1, $2, $3, $4, $5)
 ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE
 SET created_by = excluded.created_by, expires_at = excluded.expires_at`
 
-	// A code is valid only while its creator manages the channel and is not banned. Indexes:
-	// channel_invites_pkey, channel_members_pkey, agents_pkey, banned_pubkeys_pkey.
+	// A code is valid only while its creator manages the channel and is not banned.
+	// Indexes: channel_invites_pkey, channel_members_pkey, agents_pkey, banned_pubkeys_pkey.
 	sqlInviteValid = `
 SELECT i.expires_at > now() FROM ingest.channel_invites i
 JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_id = i.channel_id

@@ -25,7 +25,8 @@ const (
 	sqlIsSnapshotDue = `SELECT snapshot_due FROM ingest.channels WHERE community_id = $1 AND id = $2`
 
 	// Skips communities that are being deleted. Their lists are never signed and would fill every
-	// page. Indexes: channels_members_due, communities_pkey.
+	// page.
+	// Indexes: channels_members_due, communities_pkey.
 	sqlChannelMembersDue = `
 SELECT c.community_id, c.h FROM ingest.channels c
 WHERE c.members_due_at <= now()
@@ -42,7 +43,8 @@ SELECT community_id, h FROM ingest.channels
 WHERE archived_at IS NULL AND ttl_deadline <= $1 ORDER BY ttl_deadline LIMIT $2`
 
 	// Returns the time of the newest event that is not a system message or a state event. Only a few
-	// of those occur in a row, so the scan is short. Index: events_channel.
+	// of those occur in a row, so the scan is short.
+	// Index: events_channel.
 	sqlLastActivity = `
 SELECT created_at FROM ingest.events
 WHERE community_id = $1 AND channel_id = $2 AND kind <> 40099 AND kind NOT BETWEEN 39000 AND 39009
@@ -157,7 +159,7 @@ func archiveIfIdle(ctx context.Context, tx *txn.Tx, ch *Channel, now time.Time) 
 		return emitSnapshot(ctx, tx, ch, metadataPart)
 	}
 	if _, err := tx.Conn.Exec(ctx, sqlArchiveChannel, tx.Community, ch.ID); err != nil {
-		return fmt.Errorf("archive Channel: %w", err)
+		return fmt.Errorf("archive channel: %w", err)
 	}
 	ch.Archived = true
 	if err := bumpACL(ctx, tx, ch); err != nil {
@@ -193,7 +195,7 @@ func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (
 		_, err = s.db.Pool.Exec(ctx, sqlFinishSweep, community, channel)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("sweep deleted Channel: %w", err)
+		return 0, fmt.Errorf("sweep deleted channel: %w", err)
 	}
 	return max(removed, 1), nil
 }

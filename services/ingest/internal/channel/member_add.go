@@ -23,10 +23,12 @@ INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role) VALU
 ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role`
 
 	// Returns whether a user has access to the community, the user's owner if it is an agent, and its
-	// agent profile (kind 10100). Indexes: communities_pkey, community_members_pkey, agents_pkey,
-	// banned_pubkeys_pkey, addresses_pkey, events_time.
+	// agent profile (kind 10100).
+	// Indexes: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
+	// addresses_pkey, events_time.
 	sqlInvitee = `
-SELECT (c.access = 'open' OR EXISTS (SELECT FROM ingest.effective_members m WHERE m.community_id = c.id AND m.pubkey = $2))
+SELECT (c.access = 'open' OR EXISTS (SELECT FROM ingest.effective_members m
+    WHERE m.community_id = c.id AND m.pubkey = $2))
         AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = $2),
     (SELECT a.owner FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $2),
     (SELECT e.raw FROM ingest.addresses a

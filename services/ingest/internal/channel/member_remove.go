@@ -11,11 +11,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: channel_members_pkey.
-	sqlRemoveMember = `
+// Index: channel_members_pkey.
+const sqlRemoveMember = `
 DELETE FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $3`
-)
 
 // RemoveUser is the payload of kind 9001.
 type RemoveUser struct{ Target nostr.PubKey }

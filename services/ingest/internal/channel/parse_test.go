@@ -35,33 +35,42 @@ func TestParse_ChannelCommands(t *testing.T) {
 			}, "",
 		},
 		{
-			"name with # prefix", 9007, []nostrtest.Option{tag("name", "#general")},
+			"name with # prefix", 9007,
+			[]nostrtest.Option{tag("name", "#general")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Stream, Name: "general"}}, "",
 		},
 		{"empty name", 9007, []nostrtest.Option{tag("name", "#")}, nil, "channel name is required"},
 		{
-			"private", 9007, []nostrtest.Option{tag("private")},
+			"private", 9007,
+			[]nostrtest.Option{tag("private")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Stream, Private: true}}, "",
 		},
 		{
-			"private by visibility", 9007, []nostrtest.Option{tag("visibility", "private")},
+			"private by visibility", 9007,
+			[]nostrtest.Option{tag("visibility", "private")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Stream, Private: true}}, "",
 		},
 		{
-			"open by visibility", 9007, []nostrtest.Option{tag("visibility", "open")},
+			"open by visibility", 9007,
+			[]nostrtest.Option{tag("visibility", "open")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Stream}}, "",
 		},
 		{
-			"both", 9007, []nostrtest.Option{tag("private"), tag("visibility", "open")}, nil,
+			"both", 9007,
+			[]nostrtest.Option{tag("private"), tag("visibility", "open")},
+			nil,
 			"a channel cannot be both private and public",
 		},
 		{
-			"forum", 9007, []nostrtest.Option{tag("channel_type", "forum")},
+			"forum", 9007,
+			[]nostrtest.Option{tag("channel_type", "forum")},
 			&channel.Create{Spec: channel.Spec{Type: channel.Forum}}, "",
 		},
 		{"conversation", 9007, []nostrtest.Option{tag("channel_type", "dm")}, nil, "use kind 41010 to open a DM"},
 		{
-			"invalid type", 9007, []nostrtest.Option{tag("channel_type", "x")}, nil,
+			"invalid type", 9007,
+			[]nostrtest.Option{tag("channel_type", "x")},
+			nil,
 			"channel_type must be stream, forum or workflow",
 		},
 
@@ -81,15 +90,21 @@ func TestParse_ChannelCommands(t *testing.T) {
 		},
 		{"invalid archived", 9002, []nostrtest.Option{tag("archived", "yes")}, nil, "archived must be true or false"},
 		{
-			"invalid visibility", 9002, []nostrtest.Option{tag("visibility", "secret")}, nil,
+			"invalid visibility", 9002,
+			[]nostrtest.Option{tag("visibility", "secret")},
+			nil,
 			"visibility must be open or private",
 		},
 		{
-			"negative ttl", 9002, []nostrtest.Option{tag("ttl", "-1")}, nil,
+			"negative ttl", 9002,
+			[]nostrtest.Option{tag("ttl", "-1")},
+			nil,
 			"ttl must be a positive number of seconds, or empty for none",
 		},
 		{
-			"ttl overflow", 9002, []nostrtest.Option{tag("ttl", "2147483648")}, nil,
+			"ttl overflow", 9002,
+			[]nostrtest.Option{tag("ttl", "2147483648")},
+			nil,
 			"ttl must be a positive number of seconds, or empty for none",
 		},
 		{"subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil, "subgroups are not supported"},
@@ -97,11 +112,13 @@ func TestParse_ChannelCommands(t *testing.T) {
 
 		{"put", 9000, []nostrtest.Option{p}, &channel.PutUser{Target: alice}, ""},
 		{
-			"put with a role", 9000, []nostrtest.Option{p, tag("role", "bot")},
+			"put with a role", 9000,
+			[]nostrtest.Option{p, tag("role", "bot")},
 			&channel.PutUser{Target: alice, Role: channel.RoleBot}, "",
 		},
 		{
-			"put with NIP-29 role", 9000, []nostrtest.Option{tag("p", alice.String(), "admin")},
+			"put with NIP-29 role", 9000,
+			[]nostrtest.Option{tag("p", alice.String(), "admin")},
 			&channel.PutUser{Target: alice, Role: channel.RoleAdmin}, "",
 		},
 		{"put with invalid role", 9000, []nostrtest.Option{p, tag("role", "king")}, nil, `invalid role: "king"`},
@@ -152,7 +169,8 @@ func TestParse_ConversationCommands(t *testing.T) {
 		{"no participants", 41010, nil, nil, tooFew},
 		{"only the author", 41010, []nostrtest.Option{p("alice")}, nil, tooFew},
 		{
-			"duplicates and author", 41010, []nostrtest.Option{p("bob"), p("alice"), p("bob")},
+			"duplicates and author", 41010,
+			[]nostrtest.Option{p("bob"), p("alice"), p("bob")},
 			&channel.OpenConversation{Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
 		},
 		{
@@ -163,12 +181,15 @@ func TestParse_ConversationCommands(t *testing.T) {
 		{"empty p tag", 41010, []nostrtest.Option{p("bob"), nostrtest.Tag("p")}, nil, "missing or invalid p tag"},
 		{"add without h tag", 41011, []nostrtest.Option{p("bob")}, nil, "missing or invalid h tag"},
 		{
-			"add with invalid h tag", 41011, []nostrtest.Option{p("bob"), nostrtest.Channel(":dm")}, nil,
+			"add with invalid h tag", 41011,
+			[]nostrtest.Option{p("bob"), nostrtest.Channel(":dm")},
+			nil,
 			"missing or invalid h tag",
 		},
 		{"add without participants", 41011, []nostrtest.Option{nostrtest.Channel("dm")}, nil, tooFew},
 		{
-			"add one participant", 41011, []nostrtest.Option{nostrtest.Channel("dm"), p("bob")},
+			"add one participant", 41011,
+			[]nostrtest.Option{nostrtest.Channel("dm"), p("bob")},
 			&channel.OpenConversation{Base: "dm", Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
 		},
 		{"hide without h tag", 41012, nil, nil, "missing or invalid h tag"},

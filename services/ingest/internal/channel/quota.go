@@ -8,32 +8,30 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Counts the channels of types $3 created by user $2 together with its owner and agents (up to
-	// $4), and in the whole community (up to $5). Also returns whether the user is a moderator.
-	// Indexes: agents_pkey, agents_owner, community_members_pkey, channels_creator.
-	sqlQuotaUsage = `
+// Counts the channels of types $3 created by user $2 together with its owner and agents (up to $4),
+// and in the whole community (up to $5). Also returns whether the user is a moderator.
+// Indexes: agents_pkey, agents_owner, community_members_pkey, channels_creator.
+const sqlQuotaUsage = `
 WITH member AS MATERIALIZED (
     SELECT coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $2), $2) AS key
-), maker AS MATERIALIZED (
+), creator AS MATERIALIZED (
     SELECT key FROM member
     UNION ALL
     SELECT a.pubkey FROM member JOIN ingest.agents a ON a.owner = member.key AND a.community_id = $1
 )
 SELECT
     (SELECT count(*) FROM (
-        SELECT FROM maker CROSS JOIN unnest($3::text[]) AS t (type)
+        SELECT FROM creator CROSS JOIN unnest($3::text[]) AS t (type)
         CROSS JOIN LATERAL (
             SELECT FROM ingest.channels c
-            WHERE c.type = t.type AND c.community_id = $1 AND c.created_by = maker.key LIMIT $4
-        ) AS c LIMIT $4) AS made),
+            WHERE c.type = t.type AND c.community_id = $1 AND c.created_by = creator.key LIMIT $4
+        ) AS c LIMIT $4) AS created),
     (SELECT count(*) FROM (
         SELECT FROM unnest($3::text[]) AS t (type)
         CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = $1 LIMIT $5) AS c
-        LIMIT $5) AS made),
+        LIMIT $5) AS created),
     EXISTS (SELECT FROM ingest.community_members m
         WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role IN ('owner', 'admin'))`
-)
 
 // Quota limits the number of channels or conversations, including archived ones. Zero means
 // unlimited.

@@ -17,16 +17,16 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-func memberQuotaReached(n int, operation string) policy.Verdict {
+func memberQuotaReached(n int, noun string) policy.Verdict {
 	return policy.Verdict{
 		Reason: fault.Restricted, Message: fmt.Sprintf("you and your agents have reached the limit of %d %s", n,
-			operation),
+			noun),
 	}
 }
 
-func communityQuotaReached(n int, operation string) policy.Verdict {
+func communityQuotaReached(n int, noun string) policy.Verdict {
 	return policy.Verdict{
-		Reason: fault.Restricted, Message: fmt.Sprintf("the community has reached its limit of %d %s", n, operation),
+		Reason: fault.Restricted, Message: fmt.Sprintf("the community has reached its limit of %d %s", n, noun),
 	}
 }
 

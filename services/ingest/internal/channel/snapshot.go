@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// Lists owners, then admins, then other members, each in order of joining. Index:
-	// channel_members_pkey.
+	// Lists owners, then admins, then other members, each in order of joining.
+	// Index: channel_members_pkey.
 	sqlListMembers = `
 SELECT pubkey, role FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2
 ORDER BY CASE role WHEN 'owner' THEN 0 WHEN 'admin' THEN 1 ELSE 2 END, added_at, pubkey
@@ -32,8 +32,8 @@ UPDATE ingest.channels
 SET snapshot_due = snapshot_due AND NOT $3, members_due_at = CASE WHEN NOT $4 THEN members_due_at END
 WHERE community_id = $1 AND id = $2 AND (snapshot_due AND $3 OR members_due_at IS NOT NULL AND $4)`
 
-	// Only the first change sets the due time, so later changes are signed together with it. Index:
-	// channels_pkey.
+	// Only the first change sets the due time, so later changes are signed together with it.
+	// Index: channels_pkey.
 	sqlDeferMembers = `
 UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3)
 WHERE community_id = $1 AND id = $2 AND members_due_at IS NULL`

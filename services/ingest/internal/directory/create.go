@@ -18,8 +18,8 @@ import (
 const (
 	sqlInsertCommunity = `INSERT INTO ingest.communities (name, description, access) VALUES ($1, $2, $3) RETURNING id`
 
-	// The first host is the primary one. A conflict means that a concurrent call took a host. Index:
-	// community_hosts_pkey.
+	// The first host is the primary one. A conflict means that a concurrent call took a host.
+	// Index: community_hosts_pkey.
 	sqlInsertHosts = `
 INSERT INTO ingest.community_hosts (host, community_id, is_primary)
 SELECT q.host, $2, q.n = 1 FROM unnest($1::text[]) WITH ORDINALITY AS q (host, n)

@@ -52,13 +52,13 @@ type Transfer struct {
 	Previous *nostr.PubKey
 }
 
-// TransferCommunity makes to an owner and demotes the previous owner to member. The previous owner
-// is expected or, if that is nil, the longest-serving owner. It can return ErrNoOwner,
-// ErrOwnerConflict, membership.ErrBanned and an *OwnerQuotaError.
+// TransferCommunity promotes newOwner and demotes oldOwner to member. If oldOwner is nil, it
+// demotes the longest-serving owner. It can return ErrNoOwner, ErrOwnerConflict,
+// membership.ErrBanned and an *OwnerQuotaError.
 func (s *Store) TransferCommunity(
-	ctx context.Context, id int64, to nostr.PubKey, expected *nostr.PubKey,
+	ctx context.Context, id int64, newOwner nostr.PubKey, oldOwner *nostr.PubKey,
 ) (result Transfer, err error) {
-	if result, err = s.transfer(ctx, id, to, expected, policy.RoleMember); err != nil {
+	if result, err = s.transfer(ctx, id, newOwner, oldOwner, policy.RoleMember); err != nil {
 		return Transfer{}, err
 	}
 	result.Community, err = s.community(ctx, id)
@@ -67,31 +67,31 @@ func (s *Store) TransferCommunity(
 
 // transfer implements TransferCommunity. It does not fill in the result's Community.
 func (s *Store) transfer(
-	ctx context.Context, id int64, to nostr.PubKey, expected *nostr.PubKey, demoteTo policy.Role,
+	ctx context.Context, id int64, newOwner nostr.PubKey, oldOwner *nostr.PubKey, demoteTo policy.Role,
 ) (result Transfer, err error) {
 	_, err = s.db.Modify(ctx, id, rpc.Operator(ctx), func(tx *txn.Tx) error {
 		result = Transfer{}
-		role, err := tx.Role(ctx, to)
+		role, err := tx.Role(ctx, newOwner)
 		if err != nil || role == policy.RoleOwner {
 			return err
 		}
-		from, err := previousOwner(ctx, tx, expected)
+		from, err := previousOwner(ctx, tx, oldOwner)
 		if err != nil {
 			return err
 		}
-		switch banned, err := tx.IsBanned(ctx, to); {
+		switch banned, err := tx.IsBanned(ctx, newOwner); {
 		case err != nil:
 			return err
 		case banned:
 			return membership.ErrBanned
 		}
-		if err := s.checkOwnerQuota(ctx, tx, to); err != nil {
+		if err := s.checkOwnerQuota(ctx, tx, newOwner); err != nil {
 			return err
 		}
-		if err := membership.Put(ctx, tx, to, policy.RoleOwner); err != nil {
+		if err := membership.Put(ctx, tx, newOwner, policy.RoleOwner); err != nil {
 			return err
 		}
-		object := audit.Community().With("owner", to.String())
+		object := audit.Community().With("owner", newOwner.String())
 		if from != nil {
 			if err := membership.Put(ctx, tx, *from, demoteTo); err != nil {
 				return err
@@ -101,7 +101,7 @@ func (s *Store) transfer(
 		result = Transfer{Changed: true, Previous: from}
 		tx.Audit(audit.CommunityTransferred, object)
 		return nil
-	}, txn.OwnerLock(to))
+	}, txn.OwnerLock(newOwner))
 	return result, err
 }
 

@@ -15,7 +15,8 @@ import (
 
 const (
 	// Renews the caller's lease or takes over an expired one. The row lock keeps a step that outlives
-	// its lease from overlapping with the next holder. Index: community_deletions_open.
+	// its lease from overlapping with the next holder.
+	// Index: community_deletions_open.
 	sqlLease = `
 UPDATE ingest.community_deletions d
 SET lease_holder = $1, lease_until = now() + make_interval(secs => $2)

@@ -14,7 +14,8 @@ import (
 
 const (
 	// A NULL argument leaves its column unchanged. Returns whether the access or agents setting
-	// changed. Index: communities_pkey.
+	// changed.
+	// Index: communities_pkey.
 	sqlUpdateCommunity = `
 WITH old AS (SELECT access, agents FROM ingest.communities WHERE id = $1)
 UPDATE ingest.communities c

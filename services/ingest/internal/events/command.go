@@ -70,8 +70,12 @@ func (t *transaction) executeEntry(ctx context.Context, tx *txn.Tx, e *entry) (e
 		e.verdict = policy.NoKey
 		return nil
 	case !e.precheck.Accepted():
-		e.verdict = e.precheck
-		return nil
+		// The first result may be stale, so recheck under the shared lock. If the command now passes, the
+		// retry takes its exclusive locks.
+		if e.verdict, err = t.cfg.Commands.Precheck(ctx, tx.Conn, e.Candidate); err == nil && e.verdict.Accepted() {
+			return txn.ErrConflict
+		}
+		return err
 	}
 	if e.verdict, err = t.cfg.Commands.Execute(ctx, tx, e.Candidate); err != nil || !e.verdict.Accepted() {
 		return err

@@ -11,8 +11,8 @@ import (
 const (
 	// Returns the targets that the author may delete: the author's own events, and gift wraps
 	// addressed to the author (NIP-59). Deletions, vanish requests and NIP-29 commands are permanent.
-	// raw is NULL once the running total exceeds $4 bytes. Indexes: event_ids_pkey, events_time,
-	// event_tags_value.
+	// raw is NULL once the running total exceeds $4 bytes.
+	// Indexes: event_ids_pkey, events_time, event_tags_value.
 	sqlDeletionTargets = `
 SELECT q.n, e.community_id,
     CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $4 THEN e.raw END
@@ -26,7 +26,8 @@ WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey =
         AND p.created_at = e.created_at AND p.id = e.id)))`
 
 	// Returns the targeted addresses' versions created up to $6. raw is NULL once the running total
-	// exceeds $5 bytes. Indexes: addresses_pkey, events_time.
+	// exceeds $5 bytes.
+	// Indexes: addresses_pkey, events_time.
 	sqlDeletionTargetVersions = `
 SELECT q.n, e.community_id,
     CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $5 THEN e.raw END
@@ -39,8 +40,8 @@ JOIN ingest.events e
 WHERE a.created_at <= $6`
 
 	// Returns the channel of the first target that is stored, belongs to the author and has a channel.
-	// Targets given by ID come first. OFFSET 0 forces index lookups. Indexes: event_ids_pkey,
-	// addresses_pkey, events_time, channels_pkey.
+	// Targets given by ID come first. OFFSET 0 forces index lookups.
+	// Indexes: event_ids_pkey, addresses_pkey, events_time, channels_pkey.
 	sqlDeletionChannel = `
 SELECT c.h, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.acl_version
 FROM (

@@ -29,7 +29,8 @@ USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
 WHERE i.community_id = q.community_id AND i.id = q.id`
 
 	// The caller recomputes the tags from the event, because an index on id would slow down every
-	// insert. Index: event_tags_value.
+	// insert.
+	// Index: event_tags_value.
 	sqlEraseTags = `
 DELETE FROM ingest.event_tags t
 USING unnest($1::bigint[], $2::text[], $3::bytea[], $4::bigint[], $5::bytea[])

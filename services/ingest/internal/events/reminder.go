@@ -27,7 +27,8 @@ USING unnest($1::bigint[], $2::bigint[], $3::bytea[]) AS q (community_id, due_at
 WHERE r.community_id = q.community_id AND r.due_at = q.due_at AND r.id = q.id`
 
 	// Returns the communities with due reminders, most overdue first. Archived communities are
-	// skipped. Indexes: reminders_due, communities_pkey.
+	// skipped.
+	// Indexes: reminders_due, communities_pkey.
 	sqlRemindCommunities = `
 SELECT community_id FROM (
     SELECT r.community_id, r.due_at FROM ingest.reminders r
@@ -38,8 +39,8 @@ GROUP BY community_id ORDER BY min(due_at)`
 
 	// Locks and returns due reminders, skipping those locked by another transaction. size includes $5
 	// bytes of envelope overhead, and is 0 if the event is deleted, expired or vanished. raw is NULL
-	// in that case, and also once the running total exceeds $4, except for the first event. Indexes:
-	// reminders_pkey, events_time.
+	// in that case, and also once the running total exceeds $4, except for the first event.
+	// Indexes: reminders_pkey, events_time.
 	sqlDueReminders = `
 WITH due AS MATERIALIZED (
     SELECT community_id, due_at, id, created_at FROM ingest.reminders

@@ -24,14 +24,16 @@ ON CONFLICT DO NOTHING
 RETURNING community_id, id`
 
 	// Returns the events whose address was new. ON CONFLICT DO UPDATE cannot return the old version,
-	// so sqlLockAddresses reads it separately. Index: addresses_pkey.
+	// so sqlLockAddresses reads it separately.
+	// Index: addresses_pkey.
 	sqlReserveAddresses = `
 INSERT INTO ingest.addresses (community_id, kind, pubkey, d, created_at, id)
 SELECT * FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bytea[])
 ON CONFLICT DO NOTHING
 RETURNING community_id, id`
 
-	// Locks the address rows in input order and returns their current versions. Index: addresses_pkey.
+	// Locks the address rows in input order and returns their current versions.
+	// Index: addresses_pkey.
 	sqlLockAddresses = `
 SELECT q.n, a.created_at, a.id
 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])

@@ -12,10 +12,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Returns the creation time and channel of the stored version at each address. Indexes:
-	// addresses_pkey, events_time.
-	sqlSignedVersions = `
+// Returns the creation time and channel of the stored version at each address.
+// Indexes: addresses_pkey, events_time.
+const sqlSignedVersions = `
 SELECT q.n, a.created_at, coalesce(e.channel_id, 0)
 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
@@ -25,7 +24,6 @@ LEFT JOIN LATERAL (
     SELECT e.channel_id FROM ingest.events e
     WHERE e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id OFFSET 0
 ) AS e ON true`
-)
 
 // Index: event_ids_pkey.
 const sqlIDExists = `SELECT EXISTS (SELECT FROM ingest.event_ids WHERE community_id = $1 AND id = $2)`

@@ -13,11 +13,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
-	// For each stored root, returns its channel, the number of counted replies that have expired by
-	// $3, and one row for each of its newest unexpired replies. Indexes: event_ids_pkey, events_time,
-	// channels_pkey, replies_expiring, replies_root.
-	sqlThreads = `
+// For each stored root, returns its channel, the number of counted replies that have expired by $3,
+// and one row for each of its newest unexpired replies.
+// Indexes: event_ids_pkey, events_time, channels_pkey, replies_expiring, replies_root.
+const sqlThreads = `
 SELECT q.n, c.h, c.id, c.acl_version, x.replies, x.descendants, r.created_at, r.pubkey
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
 CROSS JOIN LATERAL (
@@ -41,7 +40,6 @@ LEFT JOIN LATERAL (
     ORDER BY r.created_at DESC, r.id DESC LIMIT 32
 ) AS r ON true
 ORDER BY q.n, r.created_at DESC`
-)
 
 // thread is a thread whose counts the transaction changed.
 type thread struct {

@@ -7,11 +7,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Takes locks $1 in modes $2, plus shared locks on the channels of events ($3, $4), all in
-	// ascending order. Returns the keys. The key expression must match txn.ChannelLock. OFFSET 0
-	// forces lookups by event_ids_pkey, events_time and channels_pkey.
-	sqlLockWithTargets = `
+// Takes locks $1 in modes $2, plus shared locks on the channels of events ($3, $4), all in
+// ascending order. Returns the keys. The key expression must match txn.ChannelLock. OFFSET 0
+// forces lookups by event_ids_pkey, events_time and channels_pkey.
+const sqlLockWithTargets = `
 SELECT key, CASE WHEN exclusive THEN pg_advisory_xact_lock(key)::text ELSE pg_advisory_xact_lock_shared(key)::text END
 FROM (
     SELECT key, bool_or(exclusive) AS exclusive
@@ -37,7 +36,6 @@ FROM (
     ) AS each_lock (key, exclusive)
     GROUP BY key ORDER BY key
 ) AS sorted`
-)
 
 // inheritingEntries returns the entries that inherit their target's channel.
 func (t *transaction) inheritingEntries() []*entry {

@@ -13,9 +13,10 @@ import (
 const (
 	// Inserts replies, adds the new ones to the counts of their parent and root in key order, and
 	// returns the updated counts. summary_at becomes $10, or one second past its old value if that is
-	// later. Indexes: replies_pkey, reply_counts_pkey.
+	// later.
+	// Indexes: replies_pkey, reply_counts_pkey.
 	sqlInsertReplies = `
-WITH made AS (
+WITH created AS (
     INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
     SELECT community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, nullif(expires_at, 0)
     FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::smallint[], $6::boolean[], $7::bytea[],
@@ -23,52 +24,52 @@ WITH made AS (
         AS q (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at, expires_at)
     ON CONFLICT DO NOTHING
     RETURNING community_id, root_id, parent_id
-), more AS (
+), increments AS (
     SELECT community_id, id, sum(replies) AS replies, sum(descendants) AS descendants
     FROM (
-        SELECT community_id, parent_id, 1, 0 FROM made
+        SELECT community_id, parent_id, 1, 0 FROM created
         UNION ALL
-        SELECT community_id, root_id, 0, 1 FROM made
+        SELECT community_id, root_id, 0, 1 FROM created
     ) AS each_reply (community_id, id, replies, descendants)
     GROUP BY community_id, id
 )
 INSERT INTO ingest.reply_counts AS c (community_id, id, replies, descendants, summary_at)
-SELECT community_id, id, replies, descendants, $10::bigint FROM more ORDER BY community_id, id
+SELECT community_id, id, replies, descendants, $10::bigint FROM increments ORDER BY community_id, id
 ON CONFLICT (community_id, id) DO UPDATE
 SET replies = c.replies + excluded.replies, descendants = c.descendants + excluded.descendants,
     summary_at = greatest(excluded.summary_at, c.summary_at + 1)
 RETURNING community_id, id, replies, descendants, summary_at`
 
 	// Deletes replies and decrements the counts. A count row is deleted once both its event and its
-	// last reply are gone. Requires the exclusive channel or community lock. Indexes: replies_pkey,
-	// reply_counts_pkey, event_ids_pkey.
+	// last reply are gone. Requires the exclusive channel or community lock.
+	// Indexes: replies_pkey, reply_counts_pkey, event_ids_pkey.
 	sqlEraseReplies = `
-WITH gone AS (
+WITH deleted AS (
     DELETE FROM ingest.replies r USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
     WHERE r.community_id = q.community_id AND r.id = q.id
     RETURNING r.community_id, r.root_id, r.parent_id
-), less AS (
+), decrements AS (
     SELECT community_id, id, sum(replies) AS replies, sum(descendants) AS descendants
     FROM (
-        SELECT community_id, parent_id, 1, 0 FROM gone
+        SELECT community_id, parent_id, 1, 0 FROM deleted
         UNION ALL
-        SELECT community_id, root_id, 0, 1 FROM gone
+        SELECT community_id, root_id, 0, 1 FROM deleted
     ) AS each_reply (community_id, id, replies, descendants)
     GROUP BY community_id, id
-), rest AS (
-    SELECT less.*, c.replies = less.replies AND c.descendants = less.descendants AND NOT EXISTS (
-        SELECT FROM ingest.event_ids i WHERE i.community_id = c.community_id AND i.id = c.id) AS ended
-    FROM less JOIN ingest.reply_counts c ON c.community_id = less.community_id AND c.id = less.id
-), ended AS (
-    DELETE FROM ingest.reply_counts c USING rest
-    WHERE rest.ended AND c.community_id = rest.community_id AND c.id = rest.id
+), changes AS (
+    SELECT decrements.*, c.replies = decrements.replies AND c.descendants = decrements.descendants AND NOT EXISTS (
+        SELECT FROM ingest.event_ids i WHERE i.community_id = c.community_id AND i.id = c.id) AS orphaned
+    FROM decrements JOIN ingest.reply_counts c ON c.community_id = decrements.community_id AND c.id = decrements.id
+), orphaned AS (
+    DELETE FROM ingest.reply_counts c USING changes
+    WHERE changes.orphaned AND c.community_id = changes.community_id AND c.id = changes.id
 )
 UPDATE ingest.reply_counts c
-SET replies = c.replies - less.replies, descendants = c.descendants - less.descendants,
+SET replies = c.replies - decrements.replies, descendants = c.descendants - decrements.descendants,
     summary_at = greatest($3::bigint, c.summary_at + 1)
-FROM rest AS less
-WHERE NOT less.ended AND c.community_id = less.community_id AND c.id = less.id
-RETURNING c.community_id, c.id, c.replies, c.descendants, c.summary_at, less.descendants > 0`
+FROM changes AS decrements
+WHERE NOT decrements.orphaned AND c.community_id = decrements.community_id AND c.id = decrements.id
+RETURNING c.community_id, c.id, c.replies, c.descendants, c.summary_at, decrements.descendants > 0`
 
 	// Deletes the count rows of erased events that have no replies left. Index: reply_counts_pkey.
 	sqlEraseReplyCounts = `

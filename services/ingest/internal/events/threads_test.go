@@ -92,7 +92,10 @@ func TestReply_StoresThreadPosition(t *testing.T) {
 		depth         int
 		broadcast     bool
 	}{
-		{direct, first, 1, false}, {both, first, 1, true}, {nested, direct, 2, false}, {short, direct, 2, false},
+		{direct, first, 1, false},
+		{both, first, 1, true},
+		{nested, direct, 2, false},
+		{short, direct, 2, false},
 		{late, reference, 2, false},
 	} {
 		r, p, depth, broadcast := threadPosition(f, c.reply)

@@ -33,7 +33,8 @@ WHERE t.community_id = $1 AND t.name = 'p' AND t.value = $2 AND t.created_at <= 
 LIMIT $4`
 
 	// Returns the vanished users who still have stored events. A hex key is short enough to be its own
-	// tag key. Indexes: events_author, event_tags_value.
+	// tag key.
+	// Indexes: events_author, event_tags_value.
 	sqlUnfinishedVanished = `
 SELECT v.community_id, v.pubkey, v.until FROM ingest.vanished v
 WHERE EXISTS (

@@ -84,7 +84,8 @@ func TestVanish_RequiresMatchingRelay(t *testing.T) {
 	}{
 		{"matching host", f.Community, []string{"wss://ONE.example"}, policy.Verdict{}},
 		{
-			"without TLS, among others", f.Community, []string{"nonsense", "wss://other.example", "ws://one.example:80/"},
+			"without TLS, among others", f.Community,
+			[]string{"nonsense", "wss://other.example", "ws://one.example:80/"},
 			policy.Verdict{},
 		},
 		{"unregistered port", f.Community, []string{"ws://one.example:7777"}, policy.Verdict{}},

@@ -15,7 +15,8 @@ import (
 
 const (
 	// Returns the attestationState for agent $2, owner $3 and expiration $4. Counts the owner's agents
-	// up to $5. Indexes: communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey,
+	// up to $5.
+	// Indexes: communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey,
 	// agents_owner.
 	sqlAttestationState = `
 SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
@@ -31,16 +32,16 @@ FROM ingest.communities c
 LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = $2
 WHERE c.id = $1 AND c.archived_at IS NULL`
 
-	// Keeps the later expiration, because the agent could present that attestation again. Index:
-	// agents_pkey.
+	// Keeps the later expiration, because the agent could present that attestation again.
+	// Index: agents_pkey.
 	sqlAttest = `
 INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES ($1, $2, $3, $4)
 ON CONFLICT (community_id, pubkey) DO UPDATE
 SET until = CASE WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL
     ELSE greatest(agents.until, excluded.until) END`
 
-	// Returns an owner's agents and whether each one is a member in its own right. Indexes:
-	// agents_owner, community_members_pkey.
+	// Returns an owner's agents and whether each one is a member in its own right.
+	// Indexes: agents_owner, community_members_pkey.
 	sqlAgentsOf = `
 SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m
     WHERE m.community_id = $1 AND m.pubkey = a.pubkey OFFSET 0)
@@ -52,8 +53,8 @@ ORDER BY a.pubkey`
 SELECT community_id FROM ingest.agents WHERE until > '-infinity' AND until <= now()
 GROUP BY community_id ORDER BY min(until) LIMIT $1`
 
-	// Marks expired attestations as handled by setting until to -infinity. Indexes: agents_until,
-	// agents_pkey.
+	// Marks expired attestations as handled by setting until to -infinity.
+	// Indexes: agents_until, agents_pkey.
 	sqlExpireAttestations = `
 UPDATE ingest.agents a SET until = '-infinity'
 FROM (

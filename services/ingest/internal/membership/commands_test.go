@@ -95,7 +95,8 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		{"member adds", "member", 9030, []nostrtest.Option{storetest.P("x")}, notModerator},
 		{"non-member adds", "outsider", 9030, []nostrtest.Option{storetest.P("x")}, policy.NotMember},
 		{
-			"admin adds an admin", "admin", 9030, []nostrtest.Option{storetest.P("x"), role("admin")},
+			"admin adds an admin", "admin", 9030,
+			[]nostrtest.Option{storetest.P("x"), role("admin")},
 			invalid("actor not authorized: only an owner can grant the admin role"),
 		},
 		{"admin adds a member", "admin", 9030, []nostrtest.Option{storetest.P("one")}, ok},
@@ -103,41 +104,50 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		{"adding again keeps the role", "owner", 9030, []nostrtest.Option{storetest.P("two"), role("member")}, ok},
 		{"member removes", "member", 9031, []nostrtest.Option{storetest.P("one")}, notModerator},
 		{
-			"admin removes an admin", "admin", 9031, []nostrtest.Option{storetest.P("admin2")},
+			"admin removes an admin", "admin", 9031,
+			[]nostrtest.Option{storetest.P("admin2")},
 			invalid("actor not authorized: only an owner can remove an admin"),
 		},
 		{
-			"admin removes an owner", "admin", 9031, []nostrtest.Option{storetest.P("owner")},
+			"admin removes an owner", "admin", 9031,
+			[]nostrtest.Option{storetest.P("owner")},
 			invalid("actor not authorized: cannot remove an owner"),
 		},
 		{
-			"owner removes an owner", "owner", 9031, []nostrtest.Option{storetest.P("other")},
+			"owner removes an owner", "owner", 9031,
+			[]nostrtest.Option{storetest.P("other")},
 			invalid("actor not authorized: cannot remove an owner"),
 		},
 		{
-			"admin removes self", "admin", 9031, []nostrtest.Option{storetest.P("admin")},
+			"admin removes self", "admin", 9031,
+			[]nostrtest.Option{storetest.P("admin")},
 			invalid("actor not authorized: cannot remove yourself"),
 		},
 		{
-			"admin removes a non-member", "admin", 9031, []nostrtest.Option{storetest.P("outsider")},
+			"admin removes a non-member", "admin", 9031,
+			[]nostrtest.Option{storetest.P("outsider")},
 			invalid("target is not a relay member"),
 		},
 		{"owner removes an admin", "owner", 9031, []nostrtest.Option{storetest.P("admin2")}, ok},
 		{
-			"admin changes a role", "admin", 9032, []nostrtest.Option{storetest.P("member"), role("admin")},
+			"admin changes a role", "admin", 9032,
+			[]nostrtest.Option{storetest.P("member"), role("admin")},
 			invalid("actor not authorized: must be owner"),
 		},
 		{"owner changes a role", "owner", 9032, []nostrtest.Option{storetest.P("member"), role("admin")}, ok},
 		{
-			"owner changes own role", "owner", 9032, []nostrtest.Option{storetest.P("owner"), role("member")},
+			"owner changes own role", "owner", 9032,
+			[]nostrtest.Option{storetest.P("owner"), role("member")},
 			invalid("actor not authorized: cannot change your own role"),
 		},
 		{
-			"owner changes another owner's role", "owner", 9032, []nostrtest.Option{storetest.P("other"), role("member")},
+			"owner changes another owner's role", "owner", 9032,
+			[]nostrtest.Option{storetest.P("other"), role("member")},
 			invalid("actor not authorized: cannot change the role of an owner"),
 		},
 		{
-			"owner changes a non-member's role", "owner", 9032, []nostrtest.Option{storetest.P("outsider"), role("member")},
+			"owner changes a non-member's role", "owner", 9032,
+			[]nostrtest.Option{storetest.P("outsider"), role("member")},
 			invalid("target is not a relay member"),
 		},
 		{"admin sets the icon", "admin", 9033, []nostrtest.Option{nostrtest.Tag("icon", "https://example.com/i.png")}, ok},
@@ -149,7 +159,8 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		{"member joins", "member", 28934, nil, membership.AlreadyMember},
 		{
 			"non-member joins with an invalid code", "outsider", 28934,
-			[]nostrtest.Option{nostrtest.Tag("claim", "garbage.code")}, membership.InviteInvalid,
+			[]nostrtest.Option{nostrtest.Tag("claim", "garbage.code")},
+			membership.InviteInvalid,
 		},
 	} {
 		v := f.Submit(f.Command(closed, c.by, c.kind, c.opts...))
@@ -195,7 +206,8 @@ SELECT count(*) FROM ingest.moderation_actions WHERE community_id = $1 AND actio
 	}{
 		{nostr.KindRelayAddMember, []nostrtest.Option{storetest.P("dave")}, modlog.Allow, "member"},
 		{
-			nostr.KindRelayChangeRole, []nostrtest.Option{storetest.P("dave"), nostrtest.Tag("role", "admin")},
+			nostr.KindRelayChangeRole,
+			[]nostrtest.Option{storetest.P("dave"), nostrtest.Tag("role", "admin")},
 			modlog.Role, "admin",
 		},
 		{nostr.KindRelayRemoveMember, []nostrtest.Option{storetest.P("dave")}, modlog.Kick, ""},

@@ -26,8 +26,8 @@ VALUES ($1, $2, $3, $4, now() + make_interval(secs => $5), nullif($6, 0))
 RETURNING expires_at`
 
 	// Always returns one row, even for an unknown code. A code is valid only while its creator is a
-	// moderator and is not banned. Indexes: invites_pkey, community_members_pkey, agents_pkey,
-	// banned_pubkeys_pkey.
+	// moderator and is not banned.
+	// Indexes: invites_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey.
 	sqlCheckClaim = `
 SELECT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = $2),
     coalesce((SELECT m.role FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = $2), ''),

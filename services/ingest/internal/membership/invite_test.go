@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -194,4 +196,34 @@ func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 	v, row := f.Execute(join)
 	require.Equal(t, policy.NotMember, v)
 	require.Nil(t, row)
+}
+
+func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	closed := f.NewClosedCommunity()
+	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 0)
+	require.NoError(t, err)
+	for _, tt := range []struct {
+		member, code string
+		want         policy.Verdict
+	}{
+		{"bob", "invalid", membership.InviteInvalid},
+		{"carol", invite.Code, membership.Welcome},
+	} {
+		join := f.Command(closed, tt.member, nostr.KindRelayJoinRequest, nostrtest.Tag("claim", tt.code))
+		release := f.HoldLock(txn.CommunityLock(closed), true)
+		var result events.Result
+		var group errgroup.Group
+		group.Go(func() (err error) {
+			result, err = f.Events.Commit(t.Context(), []*policy.Candidate{join})
+			return err
+		})
+		f.AwaitWaiters("advisory", 1)
+		_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.community_members WHERE pubkey = $1`,
+			storetest.Key(tt.member))
+		require.NoError(t, err)
+		release()
+		require.NoError(t, group.Wait())
+		require.Equal(t, []policy.Verdict{tt.want}, result.Verdicts)
+	}
 }

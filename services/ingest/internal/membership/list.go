@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Lists owners, then admins, then members, each in order of joining. Index:
-	// community_members_pkey.
+	// Lists owners, then admins, then members, each in order of joining.
+	// Index: community_members_pkey.
 	sqlListMembers = `
 SELECT pubkey, role FROM ingest.community_members WHERE community_id = $1
 ORDER BY CASE role WHEN 'owner' THEN 0 WHEN 'admin' THEN 1 ELSE 2 END, added_at, pubkey
@@ -23,12 +23,12 @@ LIMIT $2`
 	// Index: communities_members_due.
 	sqlListsDue = `SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`
 
-	// A second replica blocks on the row and then finds that the list is no longer due. Index:
-	// communities_pkey.
+	// A second replica blocks on the row and then finds that the list is no longer due.
+	// Index: communities_pkey.
 	sqlClaimList = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at <= now()`
 
-	// Only the first change sets the due time, so later changes are signed together with it. Index:
-	// communities_pkey.
+	// Only the first change sets the due time, so later changes are signed together with it.
+	// Index: communities_pkey.
 	sqlDeferList = `
 UPDATE ingest.communities SET members_due_at = now() + make_interval(secs => $2)
 WHERE id = $1 AND members_due_at IS NULL`

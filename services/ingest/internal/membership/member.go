@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// Returns true for an insert, false for a role change, and no row if nothing changed. Index:
-	// community_members_pkey.
+	// Returns true for an insert, false for a role change, and no row if nothing changed.
+	// Index: community_members_pkey.
 	sqlPutMember = `
 INSERT INTO ingest.community_members (community_id, pubkey, role) VALUES ($1, $2, $3)
 ON CONFLICT (community_id, pubkey) DO UPDATE SET role = excluded.role
@@ -26,8 +26,8 @@ RETURNING xmax = 0`
 	// Index: community_members_pkey.
 	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
 
-	// Returns the owner through whom a non-member agent has access. Indexes: agents_pkey,
-	// communities_pkey, community_members_pkey, banned_pubkeys_pkey.
+	// Returns the owner through whom a non-member agent has access.
+	// Indexes: agents_pkey, communities_pkey, community_members_pkey, banned_pubkeys_pkey.
 	sqlAdmittedBy = `
 SELECT a.owner FROM ingest.agents a
 WHERE a.community_id = $1 AND a.pubkey = $2

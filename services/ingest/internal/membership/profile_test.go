@@ -21,7 +21,8 @@ func TestSetProfile_Parse(t *testing.T) {
 		msg  string
 	}{
 		{
-			"icon", []nostrtest.Option{tag(icon, "https://a.example/i.png")},
+			"icon",
+			[]nostrtest.Option{tag(icon, "https://a.example/i.png")},
 			&membership.SetProfile{Icon: new("https://a.example/i.png")}, "",
 		},
 		{"empty icon", []nostrtest.Option{tag(icon, "")}, &membership.SetProfile{Icon: new("")}, ""},
@@ -30,19 +31,24 @@ func TestSetProfile_Parse(t *testing.T) {
 		{"inline replies false", []nostrtest.Option{tag(replies, "false")}, &membership.SetProfile{Display: true}, ""},
 		{"inline replies Off", []nostrtest.Option{tag(replies, "Off")}, &membership.SetProfile{Display: true}, ""},
 		{
-			"icon and inline replies off", []nostrtest.Option{tag(replies, "0"), tag(icon, "")},
+			"icon and inline replies off",
+			[]nostrtest.Option{tag(replies, "0"), tag(icon, "")},
 			&membership.SetProfile{Icon: new(""), Display: true}, "",
 		},
 		{"inline replies on", []nostrtest.Option{tag(replies, "yes")}, nil, membership.NoRepliesInChannel.Message},
 		{
-			"icon and inline replies on", []nostrtest.Option{tag(icon, ""), tag(replies, "true")}, nil,
+			"icon and inline replies on",
+			[]nostrtest.Option{tag(icon, ""), tag(replies, "true")},
+			nil,
 			membership.NoRepliesInChannel.Message,
 		},
 		{
 			"inline replies empty", []nostrtest.Option{tag(replies, "")}, nil, "thread_replies_in_channel must be true or false",
 		},
 		{
-			"invalid icon URL", []nostrtest.Option{tag(replies, "no"), tag(icon, "javascript:x")}, nil,
+			"invalid icon URL",
+			[]nostrtest.Option{tag(replies, "no"), tag(icon, "javascript:x")},
+			nil,
 			"icon must be an http or https URL, or an image as a data URL",
 		},
 	} {

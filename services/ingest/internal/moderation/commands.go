@@ -15,10 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Index: timeouts_pkey.
-	sqlUntimeout = `DELETE FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2`
-)
+// Index: timeouts_pkey.
+const sqlUntimeout = `DELETE FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2`
 
 const (
 	maxReasonBytes = 1024

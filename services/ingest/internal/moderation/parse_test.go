@@ -34,16 +34,21 @@ func TestParse_ModerationCommands(t *testing.T) {
 	}{
 		{"ban", 9040, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
 		{
-			"temporary ban", 9040, []nostrtest.Option{p, inAnHour, tag("reason", "rude")},
+			"temporary ban", 9040,
+			[]nostrtest.Option{p, inAnHour, tag("reason", "rude")},
 			&moderation.Sanction{Target: bob, Reason: "rude", Until: hour}, "",
 		},
 		{"ban without target", 9040, nil, nil, "missing or invalid p tag"},
 		{
-			"reason too long", 9040, []nostrtest.Option{p, tag("reason", strings.Repeat("x", 1025))}, nil,
+			"reason too long", 9040,
+			[]nostrtest.Option{p, tag("reason", strings.Repeat("x", 1025))},
+			nil,
 			"reason must be text of at most 1024 bytes",
 		},
 		{
-			"reason with NUL", 9040, []nostrtest.Option{p, tag("reason", "\x00")}, nil,
+			"reason with NUL", 9040,
+			[]nostrtest.Option{p, tag("reason", "\x00")},
+			nil,
 			"reason must be text of at most 1024 bytes",
 		},
 		{
@@ -52,12 +57,16 @@ func TestParse_ModerationCommands(t *testing.T) {
 			}, nil, "expiration is too far in the future",
 		},
 		{
-			"ban expiration out of range", 9040, []nostrtest.Option{p, tag("expiration", "253402300800")}, nil,
+			"ban expiration out of range", 9040,
+			[]nostrtest.Option{p, tag("expiration", "253402300800")},
+			nil,
 			"expiration is too far in the future",
 		},
 		{"expired ban", 9040, []nostrtest.Option{p, tag("expiration", "1")}, nil, "event has expired"},
 		{
-			"stale ban", 9040, []nostrtest.Option{p, nostrtest.CreatedAt(nostrtest.Epoch - 121)}, nil,
+			"stale ban", 9040,
+			[]nostrtest.Option{p, nostrtest.CreatedAt(nostrtest.Epoch - 121)},
+			nil,
 			"event timestamp too far from server time",
 		},
 		{"unban", 9041, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
@@ -65,30 +74,41 @@ func TestParse_ModerationCommands(t *testing.T) {
 		{"timeout without expiration", 9042, []nostrtest.Option{p}, nil, "missing expiration tag"},
 		{"timeout too long", 9042, []nostrtest.Option{p, later}, nil, "a timeout lasts at most 365 days"},
 		{"untimeout", 9043, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
-		{"resolve with delete", 9044, []nostrtest.Option{about, tag("status", "resolved"), tag("action", "delete")},
+		{
+			"resolve with delete", 9044,
+			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "delete")},
 			&moderation.ResolveReport{
 				Report: report, Status: moderation.ReportResolved, Action: moderation.ReportDelete,
-			}, ""},
+			}, "",
+		},
 		{"resolve with timeout", 9044, []nostrtest.Option{
 			about, inAnHour, tag("status", "resolved"), tag("action", "timeout"),
 		}, &moderation.ResolveReport{
 			Report: report, Status: moderation.ReportResolved, Action: moderation.ReportTimeout, Until: hour,
 		}, ""},
-		{"escalate", 9044,
-			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "escalate")}, &moderation.ResolveReport{
+		{
+			"escalate", 9044,
+			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "escalate")},
+			&moderation.ResolveReport{
 				Report: report, Status: moderation.ReportEscalated, Action: moderation.ReportEscalate,
-			}, ""},
+			}, "",
+		},
 		{
 			"resolve with timeout but no expiration", 9044,
-			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "timeout")}, nil, "missing expiration tag",
+			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "timeout")},
+			nil, "missing expiration tag",
 		},
 		{"resolve without report", 9044, []nostrtest.Option{p}, nil, "missing or invalid report tag"},
 		{
-			"invalid status", 9044, []nostrtest.Option{about, tag("status", "escalated")}, nil,
+			"invalid status", 9044,
+			[]nostrtest.Option{about, tag("status", "escalated")},
+			nil,
 			"status must be resolved or dismissed",
 		},
 		{
-			"missing action", 9044, []nostrtest.Option{about, tag("status", "resolved")}, nil,
+			"missing action", 9044,
+			[]nostrtest.Option{about, tag("status", "resolved")},
+			nil,
 			"action must be delete, kick, ban, timeout, dismiss or escalate",
 		},
 		{

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// Returns the highest moderator role among an owner's agents. Indexes: agents_owner,
-	// community_members_pkey.
+	// Returns the highest moderator role among an owner's agents.
+	// Indexes: agents_owner, community_members_pkey.
 	sqlAgentRole = `
 SELECT m.role FROM ingest.agents a
 JOIN ingest.community_members m ON m.community_id = a.community_id AND m.pubkey = a.pubkey

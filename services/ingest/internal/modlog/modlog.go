@@ -18,7 +18,8 @@ INSERT INTO ingest.moderation_actions (community_id, action, actor, command_id, 
 VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, to_timestamp(nullif($10::bigint, 0)))`
 
 	// Deletes up to $2 entries older than $1 but keeps each community's newest $3. It scans in ID
-	// order, which approximates time order. Index: moderation_actions_pkey.
+	// order, which approximates time order.
+	// Index: moderation_actions_pkey.
 	sqlPrune = `
 DELETE FROM ingest.moderation_actions a
 USING (

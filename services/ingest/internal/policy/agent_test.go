@@ -71,15 +71,18 @@ func TestCheck_ParsesFramesAndMetrics(t *testing.T) {
 			[]nostrtest.Option{p, agent, frame, frame}, nil, "observer frame must have exactly one frame tag",
 		},
 		"two recipients": {
-			[]nostrtest.Option{p, keyTag("p", "carol"), agent, frame}, nil,
+			[]nostrtest.Option{p, keyTag("p", "carol"), agent, frame},
+			nil,
 			"kind:24200 must have exactly one p tag, with a public key",
 		},
 		"old": {
-			[]nostrtest.Option{p, agent, frame, nostrtest.CreatedAt(nostrtest.Epoch - 301)}, nil,
+			[]nostrtest.Option{p, agent, frame, nostrtest.CreatedAt(nostrtest.Epoch - 301)},
+			nil,
 			"observer frame timestamp outside ±5 minute freshness window",
 		},
 		"early": {
-			[]nostrtest.Option{p, agent, frame, nostrtest.CreatedAt(nostrtest.Epoch + 301)}, nil,
+			[]nostrtest.Option{p, agent, frame, nostrtest.CreatedAt(nostrtest.Epoch + 301)},
+			nil,
 			"observer frame timestamp outside ±5 minute freshness window",
 		},
 	} {

@@ -48,14 +48,18 @@ func TestAuthorize_Verdicts(t *testing.T) {
 		{name: "member of a closed community", by: in(closed), change: func(_ *policy.Candidate, s *policy.State) {
 			s.Members = map[policy.MemberKey]bool{{Community: closed, PubKey: alice}: true}
 		}},
-		{name: "another key of the principal is the member", by: in(closed), want: policy.NotMember,
+		{
+			name: "another key of the principal is the member", by: in(closed), want: policy.NotMember,
 			change: func(_ *policy.Candidate, s *policy.State) {
 				s.Members = map[policy.MemberKey]bool{{Community: closed, PubKey: nostrtest.PubKey("bob")}: true}
-			}},
-		{name: "gift wrap may use any key of the principal", by: in(closed),
+			},
+		},
+		{
+			name: "gift wrap may use any key of the principal", by: in(closed),
 			opts: []nostrtest.Option{nostrtest.Kind(1059)}, change: func(_ *policy.Candidate, s *policy.State) {
 				s.Members = map[policy.MemberKey]bool{{Community: closed, PubKey: nostrtest.PubKey("bob")}: true}
-			}},
+			},
+		},
 		{name: "open channel", by: in(open), opts: []nostrtest.Option{chat, nostrtest.Channel("open")}},
 		{
 			name: "unknown channel", by: in(open), opts: []nostrtest.Option{chat, nostrtest.Channel("unknown")},
@@ -91,14 +95,18 @@ func TestAuthorize_Verdicts(t *testing.T) {
 		}, change: func(_ *policy.Candidate, s *policy.State) {
 			s.DisallowedKinds = map[policy.KindKey]bool{{Community: open, Kind: 1}: true}
 		}},
-		{name: "membership is checked before kind", by: in(closed), want: policy.NotMember,
+		{
+			name: "membership is checked before kind", by: in(closed), want: policy.NotMember,
 			change: func(_ *policy.Candidate, s *policy.State) {
 				s.DisallowedKinds = map[policy.KindKey]bool{{Community: closed, Kind: 1}: true}
-			}},
-		{name: "unlisted kind in a registry-only community", by: in(open), opts: []nostrtest.Option{nostrtest.Kind(1234)},
+			},
+		},
+		{
+			name: "unlisted kind in a registry-only community", by: in(open), opts: []nostrtest.Option{nostrtest.Kind(1234)},
 			want: policy.UnknownKind, change: func(_ *policy.Candidate, s *policy.State) {
 				s.Communities[open] = policy.Community{RegistryOnly: true}
-			}},
+			},
+		},
 		{name: "listed kind in a registry-only community", by: in(open), change: func(_ *policy.Candidate, s *policy.State) {
 			s.Communities[open] = policy.Community{RegistryOnly: true}
 		}},
@@ -113,16 +121,20 @@ func TestAuthorize_Verdicts(t *testing.T) {
 			c.Event.ID = nostr.ID{0x07}
 			s.Communities[open] = policy.Community{MinPow: 5}
 		}},
-		{name: "committed difficulty too low", by: in(open), opts: []nostrtest.Option{nostrtest.Tag("nonce", "1", "4")},
+		{
+			name: "committed difficulty too low", by: in(open), opts: []nostrtest.Option{nostrtest.Tag("nonce", "1", "4")},
 			want: policy.Verdict{Reason: fault.Pow, Message: "committed difficulty 4 is less than 5"},
 			change: func(c *policy.Candidate, s *policy.State) {
 				c.Event.ID = nostr.ID{0x07}
 				s.Communities[open] = policy.Community{MinPow: 5}
-			}},
-		{name: "removed by a moderator", by: in(open), want: policy.BannedEvent,
+			},
+		},
+		{
+			name: "removed by a moderator", by: in(open), want: policy.BannedEvent,
 			change: func(c *policy.Candidate, s *policy.State) {
 				s.BannedEvents = map[policy.EventKey]bool{c.Key(): true}
-			}},
+			},
+		},
 		{name: "vanished", by: in(open), want: policy.Vanished, change: func(c *policy.Candidate, s *policy.State) {
 			s.Vanished = map[policy.EventKey]bool{c.Key(): true}
 		}},

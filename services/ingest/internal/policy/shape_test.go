@@ -24,19 +24,23 @@ func TestCheck_EnforcesKindShape(t *testing.T) {
 		{nostr.KindPersona, []nostrtest.Option{d("2")}, ""},
 		{nostr.KindPersona, []nostrtest.Option{d(strings.Repeat("a", 64))}, ""},
 		{
-			nostr.KindPersona, []nostrtest.Option{d(strings.Repeat("a", 65))},
+			nostr.KindPersona,
+			[]nostrtest.Option{d(strings.Repeat("a", 65))},
 			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
 		},
 		{
-			nostr.KindPersona, []nostrtest.Option{d("-cook")},
+			nostr.KindPersona,
+			[]nostrtest.Option{d("-cook")},
 			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
 		},
 		{
-			nostr.KindPersona, []nostrtest.Option{d("Cook")},
+			nostr.KindPersona,
+			[]nostrtest.Option{d("Cook")},
 			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
 		},
 		{
-			nostr.KindPersona, []nostrtest.Option{d("a/b")},
+			nostr.KindPersona,
+			[]nostrtest.Option{d("a/b")},
 			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
 		},
 		{nostr.KindPersona, nil, "missing d tag"},
@@ -44,25 +48,30 @@ func TestCheck_EnforcesKindShape(t *testing.T) {
 		{nostr.KindPersona, []nostrtest.Option{d("")}, "empty d tag"},
 		{nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared", "true")}, ""},
 		{
-			nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared", "false")},
+			nostr.KindPersona,
+			[]nostrtest.Option{d("a"), tag("shared", "false")},
 			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{
-			nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared")},
+			nostr.KindPersona,
+			[]nostrtest.Option{d("a"), tag("shared")},
 			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{
-			nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared", "true", "")},
+			nostr.KindPersona,
+			[]nostrtest.Option{d("a"), tag("shared", "true", "")},
 			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{
-			nostr.KindPersona, []nostrtest.Option{d("a"), tag("shared", "true"), tag("shared", "true")},
+			nostr.KindPersona,
+			[]nostrtest.Option{d("a"), tag("shared", "true"), tag("shared", "true")},
 			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{nostr.KindTeamCatalog, []nostrtest.Option{d("Any Name")}, ""},
 		{nostr.KindTeamCatalog, []nostrtest.Option{d("")}, "empty d tag"},
 		{
-			nostr.KindTeamCatalog, []nostrtest.Option{d("a"), tag("shared", "1")},
+			nostr.KindTeamCatalog,
+			[]nostrtest.Option{d("a"), tag("shared", "1")},
 			`a shared tag must be exactly ["shared","true"] and appear at most once`,
 		},
 		{nostr.KindTeam, []nostrtest.Option{d("a"), tag("shared", "whatever")}, ""},
@@ -73,11 +82,13 @@ func TestCheck_EnforcesKindShape(t *testing.T) {
 		{nostr.KindAgentMemory, []nostrtest.Option{d(hash), keyTag("p", "alice"), encrypted(99)}, ""},
 		{nostr.KindAgentMemory, []nostrtest.Option{d(hash), keyTag("p", "alice"), encrypted(1 + 32 + 65_538 + 32)}, ""},
 		{
-			nostr.KindAgentMemory, []nostrtest.Option{d(hash), keyTag("p", "alice"), encrypted(98)},
+			nostr.KindAgentMemory,
+			[]nostrtest.Option{d(hash), keyTag("p", "alice"), encrypted(98)},
 			"kind:30174 content must be encrypted (NIP-44)",
 		},
 		{
-			nostr.KindAgentMemory, []nostrtest.Option{d(hash), keyTag("p", "alice"), encrypted(1 + 32 + 65_538 + 33)},
+			nostr.KindAgentMemory,
+			[]nostrtest.Option{d(hash), keyTag("p", "alice"), encrypted(1 + 32 + 65_538 + 33)},
 			"kind:30174 content must be encrypted (NIP-44)",
 		},
 		{
@@ -91,23 +102,28 @@ func TestCheck_EnforcesKindShape(t *testing.T) {
 			}, "kind:30174 content must be encrypted (NIP-44)",
 		},
 		{
-			nostr.KindAgentMemory, []nostrtest.Option{d(hash[1:]), keyTag("p", "alice"), encrypted(99)},
+			nostr.KindAgentMemory,
+			[]nostrtest.Option{d(hash[1:]), keyTag("p", "alice"), encrypted(99)},
 			"d tag must be 64 lower-case hexadecimal digits",
 		},
 		{
-			nostr.KindAgentMemory, []nostrtest.Option{d(strings.ToUpper(hash)), keyTag("p", "alice"), encrypted(99)},
+			nostr.KindAgentMemory,
+			[]nostrtest.Option{d(strings.ToUpper(hash)), keyTag("p", "alice"), encrypted(99)},
 			"d tag must be 64 lower-case hexadecimal digits",
 		},
 		{
-			nostr.KindAgentMemory, []nostrtest.Option{d(hash), encrypted(99)},
+			nostr.KindAgentMemory,
+			[]nostrtest.Option{d(hash), encrypted(99)},
 			"kind:30174 must have exactly one p tag, with a public key",
 		},
 		{
-			nostr.KindAgentMemory, []nostrtest.Option{d(hash), keyTag("p", "alice"), keyTag("p", "bob"), encrypted(99)},
+			nostr.KindAgentMemory,
+			[]nostrtest.Option{d(hash), keyTag("p", "alice"), keyTag("p", "bob"), encrypted(99)},
 			"kind:30174 must have exactly one p tag, with a public key",
 		},
 		{
-			nostr.KindAgentMemory, []nostrtest.Option{d(hash), tag("p", "alice"), encrypted(99)},
+			nostr.KindAgentMemory,
+			[]nostrtest.Option{d(hash), tag("p", "alice"), encrypted(99)},
 			"kind:30174 must have exactly one p tag, with a public key",
 		},
 	} {

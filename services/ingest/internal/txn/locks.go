@@ -24,13 +24,11 @@ const (
 	classShift = 56
 )
 
-const (
-	// Takes the locks in array order: unnest preserves the order and count consumes rows one at a
-	// time.
-	sqlLock = `
+// Takes the locks in array order: unnest preserves the order and count consumes rows one at a
+// time.
+const sqlLock = `
 SELECT count(CASE WHEN exclusive THEN pg_advisory_xact_lock(key)::text ELSE pg_advisory_xact_lock_shared(key)::text END)
 FROM unnest($1::bigint[], $2::boolean[]) AS l (key, exclusive)`
-)
 
 // CommunityLock returns the key that guards a community's members, access settings and tombstones.
 func CommunityLock(community int64) int64 {
