@@ -69,8 +69,8 @@ linters:
         - fmt.Fprintln
     gosec:
       excludes:
-        - G104 # errcheck does this with an exclusion list
-        - G115 # conversions are bounded where they matter; the rule cannot see the bounds
+        - G104 # covered by errcheck
+        - G115 # reports integer conversions that are bounds-checked elsewhere
     revive:
       rules:
         - name: exported
@@ -93,9 +93,9 @@ linters:
       analyze-types: true
       forbid:
         - pattern: ^time\.Sleep$
-          msg: "wait for what you need (channel, synctest, readiness); in production code use a timer with ctx"
+          msg: "in tests, wait on a condition or use synctest; elsewhere, use lifecycle.Sleep"
         - pattern: ^fmt\.Print(f|ln)?$
-          msg: "write to the io.Writer you were given"
+          msg: "write to an injected io.Writer"
         - pattern: ^context\.(Background|TODO)$
           msg: "take ctx from the caller; tests use t.Context()"
         - pattern: ^os\.(Exit|Getenv|LookupEnv)$
@@ -105,9 +105,9 @@ linters:
         - pattern: ^slog\.(Default|SetDefault)$
           msg: "use the injected *slog.Logger"
         - pattern: ^http\.(DefaultClient|DefaultServeMux|Get|Post|Handle|HandleFunc)$
-          msg: "make a client or mux with timeouts"
+          msg: "create a dedicated mux, or a client with timeouts"
         - pattern: ^prometheus\.(MustRegister|DefaultRegisterer)$
-          msg: "metrics go through the otel Meter that was injected"
+          msg: "use the injected OpenTelemetry Meter"
         - pattern: ^assert\.
           msg: "use require"
     depguard:
@@ -119,8 +119,8 @@ linters:
         gateway:
           files: ["**/services/gateway/**"]
           deny:
-            - {pkg: github.com/jackc/pgx, desc: "the gateway has no database: ask search or ingest"}
-            - {pkg: github.com/nats-io, desc: "use pkg/bus, for revocations alone: fan-out delivers"}
+            - {pkg: github.com/jackc/pgx, desc: "the gateway has no database access; call search or ingest"}
+            - {pkg: github.com/nats-io, desc: "use pkg/bus, and only for revocations; events arrive through fanout"}
             - {pkg: github.com/apiary-relay/apiary/services/ingest, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/fanout, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/search, desc: "services never import each other"}
@@ -133,7 +133,7 @@ linters:
         fanout:
           files: ["**/services/fanout/**"]
           deny:
-            - {pkg: github.com/jackc/pgx, desc: "fan-out has no database: ask search"}
+            - {pkg: github.com/jackc/pgx, desc: "fanout has no database access; call search"}
             - {pkg: github.com/apiary-relay/apiary/services/gateway, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/ingest, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/search, desc: "services never import each other"}
@@ -150,7 +150,7 @@ linters:
         hot-path-json:
           files: ["**/services/gateway/internal/conn/**", "**/services/gateway/internal/session/**", "**/services/gateway/internal/hub/**", "!**/*_test.go"]
           deny:
-            - {pkg: encoding/json, desc: "frames are made and read by pkg/nostr/wire"}
+            - {pkg: encoding/json, desc: "encode and decode frames with pkg/nostr/wire"}
     importas:
       alias:
         - {pkg: github.com/apiary-relay/apiary/proto/gen/apiary/common/v1, alias: commonv1}

@@ -1,4 +1,4 @@
-# Apiary: every target is a line or two; `make help` lists them.
+# Run `make help` to list the targets.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
@@ -9,12 +9,12 @@ export PATH := $(CURDIR)/.bin:$(PATH)
 export GOFLAGS += -trimpath
 MODULES  := proto pkg services tools
 SERVICES := gateway ingest fanout search audit workflow media
-# Restamped only when the pinned tools change, so that nobody builds them twice.
+# Stamp files are named after the go.sum hash, so tools are rebuilt only when their versions change.
 TOOLS_SUM   := $(firstword $(shell sha256sum tools/dev/go.sum 2>/dev/null || shasum -a 256 tools/dev/go.sum))
 TOOLS_STAMP := .bin/.tools-$(TOOLS_SUM)
 CHART_SUM   := $(firstword $(shell sha256sum tools/dev/chart/go.sum 2>/dev/null || shasum -a 256 tools/dev/chart/go.sum))
 CHART_STAMP := .bin/.chart-tools-$(CHART_SUM)
-# The release whose API the chart is checked against.
+# Kubernetes version that the chart is validated against.
 KUBERNETES  := v1.37.2
 
 PORT     ?= 3000
@@ -29,22 +29,25 @@ SECONDS ?= 60
 ONLY     ?=
 FUZZTIME ?= 20s
 BENCHTIME ?= 1x
-# Arithmetic on curve points shares nothing between goroutines, and takes thirty times as long when the race detector watches it:
-# most of what the tests would do is sign and verify.
+# Curve arithmetic is excluded from race detection. It shares no state between goroutines, and
+# instrumenting it makes signing and verification about 30 times slower.
 export RACE := -race -gcflags=github.com/decred/dcrd/...=-race=false -gcflags=github.com/btcsuite/btcd/...=-race=false
 # Not every shell expands ~ after DATA=.
 data_flag = $(if $(DATA),--data "$(patsubst ~/%,$(HOME)/%,$(DATA))")
 
-.PHONY: help up cluster build test test-go test-short interop conformance conformance-local walkthrough bench hostile chaos bench-fanout bench-memory peers bench-go fuzz-short tools gen fmt lint proto-check chart-tools chart-test chart-golden kube-schemas tidy check doc clean ci postgres go nats-server gotestsum
+.PHONY: help up cluster build test test-go test-short interop conformance conformance-local
+.PHONY: walkthrough bench hostile chaos bench-fanout bench-memory peers bench-go fuzz-short tools
+.PHONY: gen fmt lint proto-check chart-tools chart-test chart-golden kube-schemas tidy check doc
+.PHONY: clean ci postgres go nats-server gotestsum
 
 help: ## List the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 19
 
-up: postgres ## Build and run everything in one process (PORT, DATA, ARGS)
+up: postgres ## Build and run the all-in-one server (PORT, DATA, ARGS)
 	@$(MAKE) -s bin/apiary
 	@exec bin/apiary serve --listen 127.0.0.1:$(PORT) $(data_flag) $(ARGS)
 
-cluster: postgres build nats-server ## Run the split topology here (GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
+cluster: postgres build nats-server ## Run each service as a local process (GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
 	@exec bin/cluster --bin bin --nats-server .bin/nats-server --port $(PORT) --gateways $(GATEWAYS) --ingests $(INGESTS) \
 		--fanouts $(FANOUTS) --searches $(SEARCHES) $(data_flag) $(ARGS)
 
@@ -63,7 +66,7 @@ FORCE:
 go:
 	@command -v go >/dev/null || { echo "go is not on the PATH: install Go $(word 2,$(shell grep '^go ' go.work)) or newer, see https://go.dev/dl/" >&2; exit 1; }
 
-postgres: go ## Get Postgres from the system's packages if there is none
+postgres: go ## Install Postgres with the system package manager if it is missing
 	@tools/setup/postgres.sh
 
 test: postgres ## Run every test: Go with -race -shuffle=on, then the interop suite
@@ -71,7 +74,7 @@ test: postgres ## Run every test: Go with -race -shuffle=on, then the interop su
 	@$(MAKE) test-go
 	@$(MAKE) interop
 
-test-go: postgres nats-server gotestsum ## Run the Go tests on a throw-away Postgres
+test-go: postgres nats-server gotestsum ## Run the Go tests against a temporary Postgres
 	@go run ./tools/pgtmp -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- $(RACE) -shuffle=on $(ARGS) work
 
 test-short: postgres nats-server ## Run the Go tests without the race detector
@@ -80,41 +83,41 @@ test-short: postgres nats-server ## Run the Go tests without the race detector
 interop: postgres build nats-server ## Run nostr-tools, NDK and go-nostr against both topologies
 	@tools/interop/run.sh
 
-conformance: go ## Hold any relay to the NIPs (URL=ws://…)
-	@go run ./tools/conformance/cmd/conformance run $(ARGS) $(or $(URL),$(error say which relay: make conformance URL=ws://localhost:3000))
+conformance: go ## Run the NIP conformance suite against any relay (URL, ARGS)
+	@go run ./tools/conformance/cmd/conformance run $(ARGS) $(or $(URL),$(error URL is required; example: make conformance URL=ws://localhost:3000))
 
-conformance-local: postgres build nats-server ## Hold the all-in-one and a split cluster to the NIPs; starts them itself
+conformance-local: postgres build nats-server ## Start both topologies and run the conformance suite against each
 	@go run ./tools/conformance/cmd/conformance local $(ARGS)
 
-walkthrough: postgres ## Type what services/docs/getting-started/walkthrough.md shows and compare what comes out
+walkthrough: postgres ## Run the commands in the walkthrough and check their output
 	@$(MAKE) -s bin/apiary
 	@go run ./tools/walk --bin bin services/docs/getting-started/walkthrough.md
 
-bench: postgres build ## Measure this machine: a table, then one RESULT line
+bench: postgres build ## Measure throughput and latency (ARGS)
 	@bin/bench $(ARGS)
 
-hostile: postgres build ## Attack a relay with MB megabytes and measure what others notice (MB, ARGS)
+hostile: postgres build ## Send abusive traffic and measure its effect on other clients (MB, ARGS)
 	@bin/bench hostile -mb $(MB) $(ARGS)
 
-bench-fanout: postgres build nats-server peers ## Measure live delivery side by side with khatru, rely and Centrifugo, and with 1 to 3 fan-out nodes (ARGS)
+bench-fanout: postgres build nats-server peers ## Compare live delivery with khatru, rely and Centrifugo (ARGS)
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)
 
-bench-memory: postgres build nats-server ## Measure the memory of 10,000 idle connections, in one process and split (ARGS)
+bench-memory: postgres build nats-server ## Measure the memory used by 10,000 idle connections (ARGS)
 	@bin/bench memory $(ARGS)
 
 CENTRIFUGO := v6.9.1
-peers: go ## Build the servers that bench-fanout compares with into .bin/peers
+peers: go ## Build the comparison servers for bench-fanout into .bin/peers
 	@mkdir -p .bin/peers
 	@[ -e .bin/peers/khatru ] || echo "building khatru, rely and Centrifugo (once; several minutes)"
 	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./khatru ./rely
 	@[ -e .bin/peers/.centrifugo-$(CENTRIFUGO) ] || { GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers \
 		go install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO) && touch .bin/peers/.centrifugo-$(CENTRIFUGO); }
 
-chaos: postgres build nats-server ## Break a cluster while clients use it and check what they get (SECONDS each, ONLY=names, ARGS)
+chaos: postgres build nats-server ## Inject faults under load and verify delivery (SECONDS per scenario, ONLY, ARGS)
 	@bin/chaos --bin bin --nats-server .bin/nats-server --seconds $(SECONDS) --only '$(ONLY)' $(ARGS)
 
-bench-go: postgres ## Run the Go benchmarks (BENCHTIME; ARGS=-short with small data)
+bench-go: postgres ## Run the Go benchmarks (BENCHTIME; ARGS=-short uses small data sets)
 	@go run ./tools/pgtmp -- go test -run '^$$' -bench . -benchtime=$(BENCHTIME) $(ARGS) \
 		$$(grep -rl --include='*_test.go' '^func Benchmark' $(MODULES) | xargs -n1 dirname | sort -u | sed 's|^|./|')
 
@@ -123,7 +126,7 @@ fuzz-short: go ## Run every fuzz target for FUZZTIME
 
 tools: $(TOOLS_STAMP) ## Build the pinned developer tools into .bin/
 
-# The two that running and testing need are built alone, unless all are there: nobody waits for linters to try a cluster.
+# Builds a single pinned tool, so that running and testing do not require building the linters.
 define tool
 	@[ -e $(TOOLS_STAMP) ] || [ -e .bin/.$@-$(TOOLS_SUM) ] || { mkdir -p .bin && echo "building the pinned $@ (once)" && \
 		GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev install $(1) && touch .bin/.$@-$(TOOLS_SUM); }
@@ -142,26 +145,26 @@ $(TOOLS_STAMP): | go
 chart-tools: $(CHART_STAMP) ## Build helm, helm-unittest and kubeconform into .bin/
 $(CHART_STAMP): | go
 	@mkdir -p .bin && rm -f .bin/.chart-tools-*
-	@echo "building the pinned tools for charts (once; several minutes)"
+	@echo "building the pinned chart tools (once; several minutes)"
 	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev/chart install tool
 	@touch $@
 
-chart-test: $(CHART_STAMP) ## Check the chart without a cluster: lint, renders, refusals, unit tests, the API's schemas
+chart-test: $(CHART_STAMP) ## Lint, render, validate and unit-test the Helm chart
 	@tools/setup/chart-test.sh
 
-chart-golden: $(CHART_STAMP) ## Write the chart's golden renders anew, and check it
+chart-golden: $(CHART_STAMP) ## Update the chart's golden files, then test the chart
 	@tools/setup/chart-test.sh --update
 
-kube-schemas: go ## Write the schemas of the Kubernetes objects that the chart makes
+kube-schemas: go ## Regenerate the Kubernetes schemas used by chart-test
 	@dir=$$(GOWORK=off GOFLAGS= go mod download -json k8s.io/kubernetes@$(KUBERNETES) | sed -n 's/^\t"Dir": "\(.*\)",*$$/\1/p') && rm -rf tools/kubeschema/schemas && \
 		go run ./tools/kubeschema -swagger "$$dir/api/openapi-spec/swagger.json" -o tools/kubeschema/schemas ConfigMap Deployment HorizontalPodAutoscaler \
 		Ingress Job NetworkPolicy Pod PodDisruptionBudget Secret Service ServiceAccount StatefulSet
 
-gen: $(TOOLS_STAMP) ## Regenerate what is generated: protobuf code and reference pages
+gen: $(TOOLS_STAMP) ## Regenerate protobuf code and reference pages
 	@cd proto && rm -rf gen && buf generate
 	@$(MAKE) doc
 
-doc: build ## Regenerate services/docs/reference and the README and schema of the chart
+doc: build ## Regenerate the reference pages and the chart's README and schema
 	@bin/confdoc --bin bin -o services/docs/reference
 	@go run ./tools/kinddoc -o services/docs/reference/kinds.md
 	@go run ./tools/conformance/cmd/conformance list -o services/docs/reference/conformance-cases.md
@@ -171,24 +174,24 @@ fmt: $(TOOLS_STAMP) ## Format Go and protobuf
 	@golangci-lint fmt $(foreach m,$(filter-out proto,$(MODULES)),./$(m)/...)
 	@cd proto && buf format -w
 
-proto-check: $(TOOLS_STAMP) ## Lint the contract and refuse breaking changes
+proto-check: $(TOOLS_STAMP) ## Lint the protos and check for breaking changes
 	@cd proto && buf format --diff --exit-code && buf lint
 	@if git rev-parse -q --verify origin/main >/dev/null && git cat-file -e origin/main:proto/buf.yaml 2>/dev/null; then \
 		cd proto && buf breaking --against '../.git#ref=origin/main,subdir=proto'; fi
 
-lint: $(TOOLS_STAMP) proto-check ## Lint all modules; go vet's analyses are among the linters
+lint: $(TOOLS_STAMP) proto-check ## Lint all modules (includes go vet)
 	@golangci-lint run $(foreach m,$(MODULES),./$(m)/...)
 
 tidy: ## Tidy every module and the workspace
 	@go work sync
 	@for m in $(MODULES); do (cd $$m && GOWORK=off go mod tidy); done
 
-check: ## Build each module alone, so that the go.mod files are honest
+check: ## Verify that each module is tidy and builds outside the workspace
 	@for m in $(MODULES); do (cd $$m && GOWORK=off go build ./...); done
 	@for m in $(MODULES); do (cd $$m && GOWORK=off go mod tidy -diff); done
 
-clean: ## Remove what was built
+clean: ## Remove build output
 	@rm -rf bin coverage.out
 
-ci: ## What .ci/run runs
+ci: ## Run the full CI pipeline
 	@.ci/run

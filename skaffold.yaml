@@ -1,4 +1,4 @@
-# The loop of development in a cluster: skaffold dev. Images are built here and loaded into the cluster of the moment.
+# `skaffold dev` builds the images locally and deploys them to the current kubectl context.
 apiVersion: skaffold/v4beta11
 kind: Config
 metadata: {name: apiary}
@@ -19,7 +19,7 @@ deploy:
         createNamespace: true
         wait: true
         valuesFiles: [charts/apiary/ci/evaluation-values.yaml]
-        # A local image is tagged with its own id.
+        # Skaffold tags each local image with its image ID.
         setValueTemplates:
           image.tags.gateway: "{{.IMAGE_TAG_apiary_gateway}}"
           image.tags.ingest: "{{.IMAGE_TAG_apiary_ingest}}"

@@ -4,6 +4,6 @@ description: A Nostr relay for team workspaces, as a cluster of small services.
 type: application
 version: 0.1.0
 appVersion: dev
-# preStop.sleep is in every cluster from 1.30 on.
+# preStop.sleep requires Kubernetes 1.30.
 kubeVersion: ">=1.30.0-0"
 keywords: [nostr, relay, chat, websocket]

@@ -1,309 +1,309 @@
-# -- Replaces the chart's name in the names of objects.
+# -- Overrides the chart name in resource names.
 nameOverride: ""
-# -- Replaces the whole prefix of the names of objects.
+# -- Overrides the entire prefix of resource names.
 fullnameOverride: ""
-# -- Labels of every object.
+# -- Labels added to every resource.
 commonLabels: {}
-# -- Annotations of every object.
+# -- Annotations added to every resource.
 commonAnnotations: {}
 
 image:
-  # -- Host of the registry; empty is the container runtime's default.
+  # -- Registry host. Empty uses the container runtime's default.
   registry: ""
-  # -- The image of a component is registry/repository/COMPONENT.
+  # -- Repository prefix. Images are named REGISTRY/REPOSITORY/COMPONENT.
   repository: apiary
-  # -- Empty is the chart's appVersion.
+  # -- Image tag. Defaults to the chart's appVersion.
   tag: ""
-  # -- Tags of single images, where they differ: gateway, ingest, fanout, search, and apiary for the Jobs.
+  # -- Tag overrides by component name. Jobs use the apiary image.
   tags: {}
-  # -- When the kubelet pulls.
+  # -- Image pull policy.
   pullPolicy: IfNotPresent
-  # -- Secrets to pull with: a list of names.
+  # -- Names of image pull Secrets.
   pullSecrets: []
 
-# What several services have to know and must agree on; see "Constraints between settings" in services/docs/reference/configuration.md.
+# Settings that must be identical in every service.
 cluster:
-  # -- Partitions of the event streams. Fixed for a cluster's life: an upgrade with another number is refused by ingest.
+  # -- Number of event stream partitions. Cannot be changed after installation.
   partitions: 64
-  # -- Default and largest number of stored events for one filter.
+  # -- Default and maximum number of stored events returned per filter.
   maxLimit: 500
-  # -- Largest content of an event in bytes.
+  # -- Maximum size of an event's content, in bytes or with a unit.
   maxContentSize: 256KiB
-  # -- How far an event's created_at may be from now.
+  # -- Maximum difference between an event's created_at and server time.
   maxClockSkew: 15m
 
 postgres:
-  # -- Secret with the URL of your Postgres. Needed unless evaluation.enabled.
+  # -- Secret that contains the Postgres URL. Required unless evaluation.enabled is set.
   existingSecret: ""
-  # -- Its key: postgres://user:password@host:5432/database?sslmode=…
+  # -- Secret key of the URL, which has the form postgres://user:password@host:5432/database.
   urlKey: url
   migration:
-    # -- Secret for the migration Job, if its user (the schema's owner) is another; empty takes the one above.
+    # -- Secret with the schema owner's URL, for migrations. Defaults to postgres.existingSecret.
     existingSecret: ""
-    # -- Its key.
+    # -- Secret key of the schema owner's URL.
     urlKey: url
 
 nats:
-  # -- Secret with the URL of your NATS. Needed unless evaluation.enabled.
+  # -- Secret that contains the NATS URL. Required unless evaluation.enabled is set.
   existingSecret: ""
-  # -- Its key: nats://user:password@host:4222, or several separated by commas.
+  # -- Secret key of the URL (nats://user:password@host:4222) or a comma-separated list of URLs.
   urlKey: url
-  # -- Key of a credentials file (JWT and seed) in the same Secret; empty uses none.
+  # -- Secret key of an optional NATS credentials file (JWT and seed).
   credentialsKey: ""
-  # -- Key of the certificates that the server's must be signed by; empty uses none.
+  # -- Secret key of an optional CA bundle for verifying the NATS server.
   caKey: ""
-  # -- Copies of each stream: 3 in a NATS cluster, 1 alone.
+  # -- Replicas of each JetStream stream. Use 3 for a NATS cluster and 1 for a single server.
   streamReplicas: 3
 
 relayKey:
-  # -- Secret with the key that the relay signs with. Without one, what it would have to sign is refused or left out.
+  # -- Secret with the relay's signing key pair. Without it, relay-signed events are unavailable.
   existingSecret: ""
-  # -- Its key for the secret key in hexadecimal.
+  # -- Name of the Secret entry that contains the hex-encoded private key.
   secretKey: relay-key
-  # -- Its key for the public key in hexadecimal.
-  publicKey: self
+  # -- Name of the Secret entry that contains the hex-encoded public key.
+  publicKey: relay-pubkey
 
-# What holds for every component unless its own block says otherwise; each block below takes the same keys.
+# Defaults for all components. Each component's block can override any of these keys.
 defaults:
-  # -- Number of pods. Not used where autoscaling is enabled.
+  # -- Number of pods. Ignored when autoscaling is enabled.
   replicas: 2
   autoscaling:
-    # -- A HorizontalPodAutoscaler decides on the number of pods.
+    # -- Create a HorizontalPodAutoscaler.
     enabled: false
-    # -- Fewest pods.
+    # -- Minimum number of pods.
     minReplicas: 2
-    # -- Most pods.
+    # -- Maximum number of pods.
     maxReplicas: 10
-    # -- Per cent of the requested CPU to aim at; null does not look at it.
+    # -- Target CPU utilization, in percent of the request. null disables this metric.
     targetCPU: 70
-    # -- Per cent of the requested memory to aim at; null does not look at it.
+    # -- Target memory utilization, in percent of the request. null disables this metric.
     targetMemory: null
-    # -- Further metrics, as in autoscaling/v2.
+    # -- Additional autoscaling/v2 metrics.
     metrics: []
-    # -- How fast it scales. One pod a minute down: each pod that leaves has its clients or peers move.
+    # -- Scaling behavior. Scale-down is slow because each removed pod causes reconnections.
     behavior:
       scaleDown:
         stabilizationWindowSeconds: 300
         policies: [{type: Pods, value: 1, periodSeconds: 60}]
-  # -- Settings of services/docs/reference/configuration.md by their flags' names, for example log.level: debug.
+  # -- Service settings keyed by flag name, for example log.level: debug.
   config: {}
   pdb:
-    # -- Makes a PodDisruptionBudget, if there may be more than one pod.
+    # -- Create a PodDisruptionBudget if the component can have more than one pod.
     enabled: true
-    # -- Pods that may be away on purpose at a time.
+    # -- Maximum number of pods unavailable during a voluntary disruption.
     maxUnavailable: 1
   drain:
-    # -- Seconds from the end of a pod's membership in its Services to SIGTERM, for proxies to notice.
+    # -- Delay before SIGTERM, in seconds, so that proxies can stop routing to the pod.
     preStopSeconds: 5
-    # -- Longest time in seconds for finishing what is in hand. The grace period is computed from both.
+    # -- Maximum time to finish in-flight work after SIGTERM, in seconds.
     timeoutSeconds: 20
   probes:
-    # -- Starting up: fails for 5 minutes at most.
+    # -- Startup probe timing. The default allows 5 minutes.
     startup: {periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 150}
-    # -- Whether the process turns; it asks for nothing outside.
+    # -- Liveness probe timing. The probe does not check dependencies.
     liveness: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-    # -- Whether it has started and does not drain; it asks for nothing outside.
+    # -- Readiness probe timing. A pod is ready from the end of startup until it drains.
     readiness: {periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 2}
   topologySpread:
-    # -- Spreads pods over zones and nodes.
+    # -- Spread pods across zones and nodes.
     enabled: true
-    # -- What happens if zones do not allow it: ScheduleAnyway or DoNotSchedule, which leaves pods pending where nodes have no zone.
+    # -- whenUnsatisfiable for zones. DoNotSchedule leaves pods pending if nodes have no zone label.
     zone: ScheduleAnyway
-    # -- What happens if nodes do not allow it, likewise.
+    # -- whenUnsatisfiable for nodes: ScheduleAnyway or DoNotSchedule.
     node: ScheduleAnyway
-  # -- Labels of the pods.
+  # -- Additional pod labels.
   podLabels: {}
-  # -- Annotations of the pods.
+  # -- Additional pod annotations.
   podAnnotations: {}
-  # -- Further environment variables, as in a container's env.
+  # -- Additional environment variables.
   extraEnv: []
-  # -- Further volumes, as in a pod.
+  # -- Additional volumes.
   extraVolumes: []
-  # -- Where they are mounted.
+  # -- Additional volume mounts.
   extraVolumeMounts: []
-  # -- Which nodes may be used.
+  # -- Node selector.
   nodeSelector: {}
-  # -- Taints that are tolerated.
+  # -- Pod tolerations.
   tolerations: []
-  # -- Affinity rules, as in a pod.
+  # -- Pod affinity rules.
   affinity: {}
-  # -- Priority class of the pods.
+  # -- Pod priority class.
   priorityClassName: ""
   serviceAccount:
-    # -- Annotations of the component's service account. It has no token in the pods.
+    # -- Annotations for the component's ServiceAccount. Its token is not mounted.
     annotations: {}
 
-# -- Client sockets. Needs memory with the number of connections.
+# -- Serves client connections. Memory use grows with the connection count.
 gateway:
-  # -- CPU and memory. The memory limit is also what Go's garbage collector aims at; null for one is none.
+  # -- Resource requests and limits. GOMEMLIMIT is derived from the memory limit.
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
   drain:
     timeoutSeconds: 45
   service:
-    # -- Type of the clients' Service.
+    # -- Type of the client-facing Service.
     type: ClusterIP
-    # -- Its port.
+    # -- Port of the client-facing Service.
     port: 80
-    # -- Local keeps clients' addresses with a load balancer or node ports; null leaves it to the cluster.
+    # -- Set to Local to preserve client IPs with a LoadBalancer or NodePort Service.
     externalTrafficPolicy: null
-    # -- Its annotations, such as what a load balancer wants to know.
+    # -- Annotations for the client-facing Service.
     annotations: {}
 
-# -- Every write.
+# -- Validates and stores events.
 ingest:
-  # -- CPU and memory.
+  # -- Resource requests and limits.
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 1Gi}
 
-# -- The live index. Scale it by itself: gateways notice within seconds.
+# -- Matches live events against subscriptions.
 fanout:
-  # -- CPU and memory.
+  # -- Resource requests and limits.
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
 
-# -- Every read.
+# -- Serves queries and access checks.
 search:
-  # -- CPU and memory.
+  # -- Resource requests and limits.
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
 
-# -- Communities to have: host, owner (public key in hex or npub), and optionally name, description, access (open or closed; closed is the default) and aliases.
-# What exists already is left alone, whatever is said here: communities are data that their owners change.
+# -- Communities to create. Fields: host, owner (hex or npub), and optionally name, description,
+# aliases and access (open or closed; default closed). Existing communities are never modified.
 communities: []
 
 migrations:
-  # -- Runs apiary migrate up in a Job.
+  # -- Run apiary migrate up in a Job.
   enabled: true
-  # -- As a hook before install and upgrade. false makes a plain Job with a name of its own for whatever it runs, for tools that know no hooks.
+  # -- Run Jobs as Helm hooks. If false, they are plain Jobs named after a hash of their spec.
   useHelmHooks: true
-  # -- Annotations of the Job and its network policy, such as Argo CD's sync wave: it is to be done before the services are replaced.
+  # -- Annotations for the migration Job and its NetworkPolicy, such as an Argo CD sync wave.
   annotations: {}
-  # -- Seconds after which it has failed.
+  # -- Job deadline, in seconds.
   activeDeadlineSeconds: 900
-  # -- Tries before it has failed.
+  # -- Number of retries before the Job fails.
   backoffLimit: 10
-  # -- CPU and memory.
+  # -- Resource requests and limits.
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 256Mi}
 
-# What the pods of the chart's Jobs (migrations, communities) and of helm test have besides.
+# Pod settings for the migration Job, the community Job and helm test.
 jobs:
-  # -- Labels of the pods.
+  # -- Additional pod labels.
   podLabels: {}
-  # -- Annotations of the pods.
+  # -- Additional pod annotations.
   podAnnotations: {}
-  # -- Further environment variables, as in a container's env.
+  # -- Additional environment variables.
   extraEnv: []
-  # -- Further volumes, as in a pod.
+  # -- Additional volumes.
   extraVolumes: []
-  # -- Where they are mounted.
+  # -- Additional volume mounts.
   extraVolumeMounts: []
-  # -- Which nodes may be used.
+  # -- Node selector.
   nodeSelector: {}
-  # -- Taints that are tolerated.
+  # -- Pod tolerations.
   tolerations: []
-  # -- Affinity rules, as in a pod.
+  # -- Pod affinity rules.
   affinity: {}
-  # -- Priority class of the pods.
+  # -- Pod priority class.
   priorityClassName: ""
 
 ingress:
-  # -- Makes an Ingress to the gateways.
+  # -- Create an Ingress for the gateways.
   enabled: false
-  # -- Its class.
+  # -- Ingress class name.
   className: ""
-  # -- Its annotations. Proxies cut idle WebSockets: let them wait for longer than the gateway's ping-interval (30s).
+  # -- Ingress annotations. The proxy's idle timeout must exceed gateway.ping-interval (30s).
   annotations: {}
-  # -- Host names, each that of a community.
+  # -- Community hostnames to route.
   hosts: []
-  # -- TLS, as in an Ingress.
+  # -- Ingress TLS configuration.
   tls: []
 
 httpRoute:
-  # -- Makes an HTTPRoute (Gateway API) to the gateways.
+  # -- Create a Gateway API HTTPRoute for the gateways.
   enabled: false
-  # -- Its annotations.
+  # -- HTTPRoute annotations.
   annotations: {}
-  # -- Gateways that it belongs to, as in an HTTPRoute.
+  # -- Gateway resources that the route attaches to.
   parentRefs: []
-  # -- Host names, each that of a community; empty takes the Gateway's.
+  # -- Community hostnames to route. Empty inherits the Gateway's hostnames.
   hostnames: []
 
 networkPolicy:
-  # -- Allows what the architecture needs, and nothing else.
+  # -- Create NetworkPolicies that allow only the traffic that the services need.
   enabled: true
-  # -- Who may reach the gateways' port, as in a NetworkPolicy's from; empty is anybody.
+  # -- Peers allowed to reach the gateway's client port. Empty allows all.
   clientsFrom: []
-  # -- Who may reach the admin port (metrics) of all components, likewise; empty is nobody but the kubelet.
+  # -- Peers allowed to reach the admin (metrics) ports. Empty allows only the kubelet.
   metricsFrom: []
-  # -- Who may call ingest and search as operators do, likewise; empty is nobody. Pods with the label apiary/operator: "true" always may.
+  # -- Peers allowed to make operator gRPC calls, in addition to pods labeled apiary/operator=true.
   operatorsFrom: []
-  # -- Where your Postgres is, as in a NetworkPolicy's to; empty is anywhere, at the port below.
+  # -- Egress peers for Postgres. Empty allows any destination on postgresPort.
   postgresTo: []
-  # -- Its port.
+  # -- Postgres port.
   postgresPort: 5432
-  # -- Where the migration finds your Postgres, if that is elsewhere, such as past a pool; empty is the same.
+  # -- Egress peers for migrations, for example to bypass a pooler. Defaults to postgresTo.
   migrationTo: []
-  # -- Its port; null is the same.
+  # -- Postgres port for migrations. Defaults to postgresPort.
   migrationPort: null
-  # -- Where your NATS is, likewise.
+  # -- Egress peers for NATS. Empty allows any destination on natsPort.
   natsTo: []
-  # -- Its port.
+  # -- NATS port.
   natsPort: 4222
-  # -- Port of the cluster's DNS in its pods.
+  # -- Container port of the cluster's DNS pods.
   dnsPort: 53
-  # -- Further rules of egress for components, Jobs and helm test, such as to a collector of traces.
+  # -- Additional egress rules for components, Jobs and helm test, such as for a trace collector.
   extraEgress: []
 
 serviceMonitor:
-  # -- Makes a ServiceMonitor for the Prometheus Operator.
+  # -- Create a Prometheus Operator ServiceMonitor.
   enabled: false
-  # -- Labels that your Prometheus selects by.
+  # -- Labels that match your Prometheus's serviceMonitorSelector.
   labels: {}
-  # -- Time between two scrapes.
+  # -- Scrape interval.
   interval: 30s
 
 test:
-  # -- Host of the community that helm test makes for itself.
+  # -- Hostname of the open community that helm test creates.
   host: helm-test.invalid
 
-# A small Postgres and a small NATS of three nodes beside the relay. NOT FOR PRODUCTION: no backups, no TLS, passwords in these values.
+# Bundled Postgres and three-node NATS. NOT FOR PRODUCTION: no backups, no TLS, plaintext passwords.
 evaluation:
-  # -- Runs them, instead of your own.
+  # -- Deploy the bundled Postgres and NATS.
   enabled: false
-  # -- Storage class of their volumes; empty is the cluster's default.
+  # -- Storage class for the Postgres and NATS volumes. Empty uses the cluster's default.
   storageClassName: ""
-  # -- Which nodes may be used.
+  # -- Node selector.
   nodeSelector: {}
-  # -- Taints that are tolerated.
+  # -- Pod tolerations.
   tolerations: []
   postgres:
-    # -- Image of Postgres.
+    # -- Postgres image.
     image: postgres:17-bookworm
-    # -- User and group that the image runs as.
+    # -- User and group ID of the Postgres container.
     runAsUser: 999
-    # -- Password of the user apiary. It is set when the volume is empty, and cannot be changed here later.
+    # -- Password of the Postgres user apiary. Applied only when the volume is initialized.
     password: evaluation
-    # -- Size of the volume, which cannot be changed later.
+    # -- Volume size. Cannot be changed after installation.
     storage: 8Gi
-    # -- CPU and memory.
+    # -- Resource requests and limits.
     resources:
       requests: {cpu: 100m, memory: 256Mi}
       limits: {memory: 1Gi}
   nats:
-    # -- Image of NATS.
+    # -- NATS image.
     image: nats:2.12-alpine
-    # -- Password of the user apiary.
+    # -- Password of the NATS user apiary.
     password: evaluation
-    # -- Size of the volume of each node, which cannot be changed later.
+    # -- Volume size per NATS server. Cannot be changed after installation.
     storage: 4Gi
-    # -- CPU and memory of each node.
+    # -- Resource requests and limits per NATS server.
     resources:
       requests: {cpu: 50m, memory: 128Mi}
       limits: {memory: 768Mi}

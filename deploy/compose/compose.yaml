@@ -1,5 +1,8 @@
-# Every service once, on one machine, for a trial: docker compose -f deploy/compose/compose.yaml up --build
-# Then: apiary client ping        (the community is localhost, open to every key; NOT FOR PRODUCTION)
+# Evaluation setup with one replica per service and an open community on localhost.
+# NOT FOR PRODUCTION.
+#
+#   docker compose -f deploy/compose/compose.yaml up --build
+#   apiary client ping
 x-service: &service
   restart: unless-stopped
   read_only: true

@@ -1,10 +1,11 @@
 # syntax=docker/dockerfile:1
-# One file for every image: docker build -f deploy/docker/Dockerfile --build-arg SERVICE=gateway -t apiary/gateway:dev .
-# SERVICE is gateway, ingest, fanout, search, audit, workflow, media, or apiary (the all-in-one and the command line).
+# Builds the image for SERVICE: gateway, ingest, fanout, search, audit, workflow, media or apiary.
+#
+#   docker build -f deploy/docker/Dockerfile --build-arg SERVICE=gateway -t apiary/gateway:dev .
 ARG GO=1.26
 FROM --platform=$BUILDPLATFORM golang:${GO}-bookworm AS build
 WORKDIR /src
-# The modules' libraries are one layer that all images share.
+# Download dependencies first so that all images share this layer.
 COPY go.work go.work.sum ./
 COPY proto/go.mod proto/go.sum proto/
 COPY pkg/go.mod pkg/go.sum pkg/
@@ -18,7 +19,7 @@ ARG SERVICE
 ARG TARGETOS
 ARG TARGETARCH
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-    test -n "$SERVICE" || { echo "say which: --build-arg SERVICE=gateway" >&2; exit 1; }; \
+    test -n "$SERVICE" || { echo "SERVICE is required, for example --build-arg SERVICE=gateway" >&2; exit 1; }; \
     CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
     go build -trimpath -buildvcs=false -ldflags '-s -w' -o /out/service ./services/$SERVICE/cmd/$SERVICE
 
@@ -26,6 +27,6 @@ FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /usr/share/zoneinfo /usr/share/zoneinfo
 COPY --from=build /out/service /service
-# Nobody, also where numbers are all that is known of users. Nothing is written but to volumes.
+# A numeric ID lets Kubernetes verify runAsNonRoot.
 USER 65532:65532
 ENTRYPOINT ["/service"]

@@ -1,17 +1,17 @@
 #!/usr/bin/env node
-// Two people chat through a relay: Alice with nostr-tools, Bob with NDK, in a channel that Alice makes (NIP-29).
+// Runs a chat in a new NIP-29 channel between Alice (nostr-tools) and Bob (NDK).
 //
 // usage: node chat.mjs ws://HOST[:PORT] [--connect HOST:PORT] [--messages N]
 //
-// The URL's host is that of a community that both may use, an open one; --connect says where to reach it if DNS does not, such
-// as a Service's address. Each says N things (default 20) in turn with the other. Whatever is said must be heard by the
-// other live, once and in order, and be found stored afterwards by somebody who comes later. Exits 0 if it is.
+// The URL must name an open community. --connect overrides the address to dial. The users alternate,
+// sending N messages each (default 20). The script exits 0 if both receive every message exactly once
+// and in order, and a third user can query all of them afterward.
 import net from 'node:net'
 import { parseArgs } from 'node:util'
 import NDK, { NDKEvent, NDKPrivateKeySigner, NDKRelayAuthPolicies, NDKSubscriptionCacheUsage } from '@nostr-dev-kit/ndk'
 import { useWebSocketImplementation } from 'nostr-tools/relay'
 import WebSocket from 'ws'
-import { Person, listen, now, query, within } from './client.mjs'
+import { User, listen, now, query, within } from './client.mjs'
 
 const chat = 9
 
@@ -24,30 +24,30 @@ function options() {
   const messages = Number(values.messages)
   const connect = values.connect && new URL(`tcp://${values.connect}`)
   if (positionals.length !== 1 || !/^wss?:\/\//.test(url) || !(messages > 0) || (connect && !connect.port)) {
-    throw new Error('say which relay: node chat.mjs ws://HOST[:PORT] [--connect HOST:PORT] [--messages N]')
+    throw new Error('usage: node chat.mjs ws://HOST[:PORT] [--connect HOST:PORT] [--messages N]')
   }
-  if (connect && url.startsWith('wss:')) throw new Error('--connect is for ws: with wss a certificate has to fit the name')
+  if (connect && url.startsWith('wss:')) throw new Error('--connect requires a ws:// URL')
   return { url, connect, messages }
 }
 
-// dialTo makes both libraries connect to one address whatever the URL says; the Host header stays the URL's.
+// dialTo returns a WebSocket class that dials address but sends the URL's Host header.
 function dialTo(address) {
-  class Directed extends WebSocket {
+  class FixedAddressWebSocket extends WebSocket {
     constructor(url, protocols) {
       super(url, protocols, { createConnection: () => net.connect(Number(address.port), address.hostname) })
     }
   }
-  return address ? Directed : WebSocket
+  return address ? FixedAddressWebSocket : WebSocket
 }
 
-// speak opens Bob's side: NDK, authenticated and subscribed; heard() resolves to the next message.
-async function speak(url, h) {
+// connectNDK authenticates and subscribes to channel h. next() resolves to the next message.
+async function connectNDK(url, h) {
   const signer = NDKPrivateKeySigner.generate()
   const ndk = new NDK({ explicitRelayUrls: [url], signer, enableOutboxModel: false })
   ndk.relayAuthDefaultPolicy = NDKRelayAuthPolicies.signIn({ ndk, signer })
   const authenticated = new Promise((resolve) => ndk.pool.on('relay:authed', resolve))
   await ndk.connect(10000)
-  await within(authenticated, 'authentication of NDK')
+  await within(authenticated, 'NDK authentication')
   const queue = []
   const waiting = []
   await within(
@@ -62,8 +62,8 @@ async function speak(url, h) {
   )
   return {
     pubkey: (await signer.user()).pubkey,
-    heard: () => within(queue.length > 0 ? Promise.resolve(queue.shift()) : new Promise((r) => waiting.push(r)), 'live event for NDK'),
-    say: async (content) => {
+    next: () => within(queue.length > 0 ? Promise.resolve(queue.shift()) : new Promise((r) => waiting.push(r)), 'live event for NDK'),
+    publish: async (content) => {
       const event = new NDKEvent(ndk, { kind: chat, content, tags: [['h', h]], created_at: now() })
       await event.publish()
       return event.id
@@ -80,47 +80,47 @@ async function main() {
   globalThis.WebSocket = implementation
 
   const h = `chat-${Date.now()}`
-  const alice = new Person()
-  const carol = new Person()
+  const alice = new User()
+  const carol = new User()
   const relay = await alice.connect(url)
   await relay.publish(alice.sign(9007, '', [['h', h], ['name', 'Chat'], ['public'], ['open']]))
-  const ears = await listen(relay, [{ kinds: [chat], '#h': [h] }])
-  const bob = await speak(url, h)
+  const aliceSub = await listen(relay, [{ kinds: [chat], '#h': [h] }])
+  const bob = await connectNDK(url, h)
 
-  // both waits for a message at both ends, where it must be the next: whoever publishes hears it too.
-  const said = []
-  const took = []
-  async function both(id, sent) {
-    said.push(id)
-    const [a, b] = await Promise.all([ears.next(), bob.heard()])
-    took.push(performance.now() - sent)
-    if (a.id !== id || b.id !== id) throw new Error(`message ${said.length}: said ${id}, Alice heard ${a.id}, Bob heard ${b.id}`)
+  const ids = []
+  const latencies = []
+  // expectDelivery checks that id is the next message for both users, including its author.
+  async function expectDelivery(id, sent) {
+    ids.push(id)
+    const [a, b] = await Promise.all([aliceSub.next(), bob.next()])
+    latencies.push(performance.now() - sent)
+    if (a.id !== id || b.id !== id) throw new Error(`message ${ids.length}: sent ${id}, Alice got ${a.id}, Bob got ${b.id}`)
   }
   for (let i = 1; i <= messages; i++) {
     let sent = performance.now()
     const event = alice.sign(chat, `Alice ${i}`, [['h', h]])
     await relay.publish(event)
-    await both(event.id, sent)
+    await expectDelivery(event.id, sent)
     sent = performance.now()
-    await both(await bob.say(`Bob ${i}`), sent)
+    await expectDelivery(await bob.publish(`Bob ${i}`), sent)
   }
-  if (ears.pending() + bob.pending() > 0) throw new Error('something came twice')
+  if (aliceSub.pending() + bob.pending() > 0) throw new Error('received a duplicate event')
 
-  const later = await carol.connect(url)
-  const stored = (await query(later, [{ kinds: [chat], '#h': [h] }])).map((event) => event.id)
-  if (stored.length !== said.length || !said.every((id) => stored.includes(id))) {
-    throw new Error(`${said.length} messages were said, ${stored.length} are stored`)
+  const carolRelay = await carol.connect(url)
+  const stored = (await query(carolRelay, [{ kinds: [chat], '#h': [h] }])).map((event) => event.id)
+  if (stored.length !== ids.length || !ids.every((id) => stored.includes(id))) {
+    throw new Error(`${ids.length} messages were sent, but ${stored.length} are stored`)
   }
-  took.sort((a, b) => a - b)
-  console.log(`${said.length} messages between nostr-tools and NDK: each heard by both, once and in order, and stored; ` +
-    `half within ${Math.round(took[took.length >> 1])} ms, all within ${Math.round(took[took.length - 1])} ms`)
+  latencies.sort((a, b) => a - b)
+  console.log(`${ids.length} messages between nostr-tools and NDK: all stored and delivered once, in order; ` +
+    `median ${Math.round(latencies[latencies.length >> 1])} ms, max ${Math.round(latencies[latencies.length - 1])} ms`)
   alice.close()
   carol.close()
   bob.close()
 }
 
 main().then(
-  () => process.exit(0), // NDK keeps timers
+  () => process.exit(0), // NDK's timers would keep the process alive
   (error) => {
     console.error(`chat: ${error.message ?? error}`)
     process.exit(1)

@@ -1,4 +1,4 @@
-// What the suites and chat.mjs share: people, and small promises around nostr-tools.
+// Promise-based helpers for nostr-tools, shared by the test suites and chat.mjs.
 import { useWebSocketImplementation, Relay } from 'nostr-tools/relay'
 import { finalizeEvent, generateSecretKey, getPublicKey } from 'nostr-tools/pure'
 import WebSocket from 'ws'
@@ -7,8 +7,8 @@ useWebSocketImplementation(WebSocket)
 
 export const now = () => Math.floor(Date.now() / 1000)
 
-// A person has a key, and opens authenticated connections.
-export class Person {
+// User owns a key pair and opens authenticated connections.
+export class User {
   constructor() {
     this.secret = generateSecretKey()
     this.pubkey = getPublicKey(this.secret)
@@ -21,7 +21,7 @@ export class Person {
 
   async connect(url) {
     const relay = new Relay(url)
-    // The library verifies signatures on this thread, which can keep it from reading an OK for a while.
+    // nostr-tools verifies signatures on the main thread, which can delay reading an OK.
     relay.publishTimeout = 60000
     this.open.push(relay)
     const challenged = new Promise((resolve) => {
@@ -41,7 +41,7 @@ export class Person {
   }
 }
 
-// within rejects when the promise takes longer than a person would wait.
+// within rejects if promise does not settle in ms milliseconds. what names the awaited result.
 export function within(promise, what, ms = 15000) {
   let timer
   const late = new Promise((_, reject) => {
@@ -72,7 +72,7 @@ export function query(relay, filters) {
   )
 }
 
-// listen subscribes and resolves, after EOSE, to an object whose next() gives the live events in order.
+// listen subscribes and resolves after EOSE. The result's next() returns events in arrival order.
 export function listen(relay, filters) {
   const queue = []
   const waiting = []

@@ -1,6 +1,5 @@
-// Package interop runs the clients people use against a running Apiary: go-nostr here, nostr-tools
-// and NDK beside it. It is a module of its own, outside the workspace, so that a client's
-// dependencies never move the product's.
+// Package interop tests go-nostr against a running relay. It is a separate module outside the
+// workspace, so that go-nostr does not affect Apiary's dependency versions.
 package interop
 
 import (
@@ -13,8 +12,7 @@ import (
 	"github.com/nbd-wtf/go-nostr"
 )
 
-// relays are the gateways under test: events are published through the first and read from the
-// last.
+// relays returns the URLs of the gateways to publish to and read from.
 func relays(t *testing.T) (write, read string) {
 	t.Helper()
 	urls := strings.Split(os.Getenv("APIARY_RELAYS"), ",")
@@ -33,8 +31,8 @@ func connect(t *testing.T, url, secret string) *nostr.Relay {
 	t.Cleanup(func() { _ = relay.Close() })
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	// go-nostr does not tell when it has the challenge, which comes before any answer: so ask, and be
-	// refused.
+	// go-nostr does not signal the arrival of the AUTH challenge. The challenge precedes any
+	// response, so wait for a subscription to be rejected.
 	sub, err := relay.Subscribe(ctx, nostr.Filters{{Kinds: []int{1}, Limit: 1}})
 	if err != nil {
 		t.Fatalf("subscribe at %s: %v", url, err)
@@ -45,7 +43,7 @@ func connect(t *testing.T, url, secret string) *nostr.Relay {
 			t.Fatalf("closed with %q before authentication", reason)
 		}
 	case <-ctx.Done():
-		t.Fatal("a subscription before authentication was not refused")
+		t.Fatal("unauthenticated subscription was not rejected")
 	}
 	if err := relay.Auth(ctx, func(event *nostr.Event) error { return event.Sign(secret) }); err != nil {
 		t.Fatalf("authenticate with %s: %v", url, err)
@@ -62,7 +60,7 @@ func signed(t *testing.T, secret string, kind int, content string, tags nostr.Ta
 	return event
 }
 
-func TestGoNostrPublishesAndReceivesLive(t *testing.T) {
+func TestGoNostr_PublishesAndReceivesLive(t *testing.T) {
 	write, read := relays(t)
 	secret := nostr.GeneratePrivateKey()
 	pubkey, err := nostr.GetPublicKey(secret)
@@ -102,7 +100,7 @@ func TestGoNostrPublishesAndReceivesLive(t *testing.T) {
 	}
 }
 
-func TestGoNostrQueriesDeletesAndCounts(t *testing.T) {
+func TestGoNostr_QueriesDeletesAndCounts(t *testing.T) {
 	write, read := relays(t)
 	secret := nostr.GeneratePrivateKey()
 	pubkey, err := nostr.GetPublicKey(secret)
@@ -137,6 +135,6 @@ func TestGoNostrQueriesDeletesAndCounts(t *testing.T) {
 	}
 	err = publisher.Publish(ctx, first)
 	if err == nil || !strings.Contains(err.Error(), "blocked:") {
-		t.Fatalf("a deleted event came back: %v", err)
+		t.Fatalf("republish a deleted event: got %v, want a blocked error", err)
 	}
 }

@@ -1,4 +1,4 @@
-// NDK against a running Apiary: another client stack, with its own ideas about connecting and authenticating.
+// Tests NDK against a running relay.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import NDK, { NDKEvent, NDKKind, NDKPrivateKeySigner, NDKRelayAuthPolicies, NDKRelaySet } from '@nostr-dev-kit/ndk'
@@ -30,7 +30,7 @@ describe('NDK', () => {
     for (const c of [alice, bob]) for (const relay of c.ndk.pool.relays.values()) relay.disconnect()
   })
 
-  it('receives live what another client publishes', async () => {
+  it('receives live events from another client', async () => {
     const { pubkey } = await alice.signer.user()
     let received
     const got = new Promise((resolve) => { received = resolve })
@@ -45,7 +45,7 @@ describe('NDK', () => {
     assert.equal((await within(got, 'live event')).id, event.id)
   })
 
-  it('fetches what is stored', async () => {
+  it('fetches a stored event', async () => {
     const event = new NDKEvent(alice.ndk, { kind: NDKKind.Text, content: 'stored', tags: [['t', 'ndk']], created_at: now() })
     await event.publish()
     const found = await within(bob.ndk.fetchEvent({ ids: [event.id] }, { groupable: false }), 'stored event')
@@ -62,7 +62,7 @@ describe('NDK', () => {
     assert.deepEqual([...found].map((e) => JSON.parse(e.content).name), ['second'])
   })
 
-  it('is told why an event is refused', async () => {
+  it('reports a rejected event', async () => {
     const event = new NDKEvent(alice.ndk, { kind: 1, content: 'from the past', tags: [], created_at: 1000 })
     await event.sign()
     const relays = NDKRelaySet.fromRelayUrls([writeURL], alice.ndk)

@@ -1,15 +1,15 @@
-// nostr-tools against a running Apiary: what an ordinary client does all day.
+// Tests nostr-tools against a running relay.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { Relay } from 'nostr-tools/relay'
 import { matchFilter } from 'nostr-tools/filter'
 import { verifyEvent } from 'nostr-tools/pure'
-import { Person, listen, now, query, within } from './client.mjs'
+import { User, listen, now, query, within } from './client.mjs'
 import { readURL, writeURL } from './relays.mjs'
 
 describe('nostr-tools', () => {
-  const alice = new Person()
-  const bob = new Person()
+  const alice = new User()
+  const bob = new User()
   let writer, reader
 
   before(async () => {
@@ -21,7 +21,7 @@ describe('nostr-tools', () => {
     bob.close()
   })
 
-  it('is told who the relay is (NIP-11)', async () => {
+  it('fetches the relay information document (NIP-11)', async () => {
     const response = await fetch(writeURL.replace(/^ws/, 'http'), { headers: { accept: 'application/nostr+json' } })
     assert.equal(response.status, 200)
     assert.equal(response.headers.get('access-control-allow-origin'), '*')
@@ -31,7 +31,7 @@ describe('nostr-tools', () => {
     assert.equal(info.limitation.max_subscriptions, 1024)
   })
 
-  it('is refused before it authenticates (NIP-42)', async () => {
+  it('is rejected before authentication (NIP-42)', async () => {
     const relay = new Relay(writeURL)
     await relay.connect()
     await assert.rejects(relay.publish(alice.sign(1, 'unauthenticated')), /auth-required:/)
@@ -43,7 +43,7 @@ describe('nostr-tools', () => {
     relay.close()
   })
 
-  it('publishes, receives live on another gateway, and finds it stored', async () => {
+  it('receives and queries a published event on another gateway', async () => {
     const filter = { kinds: [1], authors: [alice.pubkey], '#t': ['live'] }
     const live = await listen(reader, [filter])
     const event = alice.sign(1, 'hello <>& \u2028 "quoted" \\ \u{1F41D}', [['t', 'live']])
@@ -59,7 +59,7 @@ describe('nostr-tools', () => {
     assert.ok(matchFilter(filter, stored[0]))
   })
 
-  it('answers a duplicate as a success', async () => {
+  it('accepts a duplicate', async () => {
     const event = alice.sign(1, 'once')
     await writer.publish(event)
     const other = await alice.connect(readURL)
@@ -67,7 +67,7 @@ describe('nostr-tools', () => {
     assert.equal((await query(reader, [{ ids: [event.id] }])).length, 1)
   })
 
-  it('refuses a forged signature', async () => {
+  it('rejects a forged signature', async () => {
     const event = alice.sign(1, 'forged')
     const broken = { ...event, sig: event.sig.replace(/^./, (c) => (c === '0' ? '1' : '0')) }
     await assert.rejects(writer.publish(broken), /invalid:/)
@@ -99,7 +99,7 @@ describe('nostr-tools', () => {
     }
   })
 
-  it('deletes its own events for good, and nobody else’s (NIP-09)', async () => {
+  it('lets only the author delete an event, permanently (NIP-09)', async () => {
     const mine = alice.sign(1, 'to be deleted')
     await writer.publish(mine)
     const bobWriter = await bob.connect(writeURL)
@@ -126,7 +126,7 @@ describe('nostr-tools', () => {
     assert.equal(await within(reader.count([{ kinds: [1], '#t': ['counting'], authors: [alice.pubkey] }], {}), 'COUNT'), 3)
   })
 
-  it('talks in an open channel (NIP-29)', async () => {
+  it('posts to an open channel (NIP-29)', async () => {
     const h = `interop-${now()}-${alice.pubkey.slice(0, 8)}`
     await writer.publish(alice.sign(9007, '', [['h', h], ['name', 'Interop']]))
     const live = await listen(reader, [{ kinds: [9], '#h': [h] }])
@@ -140,7 +140,7 @@ describe('nostr-tools', () => {
     assert.equal(live.pending(), 0)
   })
 
-  it('keeps a subscription with limit 0 open and sends EOSE at once', async () => {
+  it('keeps a subscription with limit 0 open and sends EOSE immediately', async () => {
     const live = await listen(reader, [{ kinds: [1], authors: [alice.pubkey], limit: 0 }])
     assert.equal(live.pending(), 0)
     const event = alice.sign(1, 'after limit 0')
@@ -149,24 +149,24 @@ describe('nostr-tools', () => {
     live.close()
   })
 
-  it('serves 200 clients at once', async () => {
-    const clients = await Promise.all(Array.from({ length: 200 }, () => new Person()))
-    const tag = `crowd-${alice.pubkey.slice(0, 8)}`
+  it('serves 200 concurrent clients', async () => {
+    const clients = await Promise.all(Array.from({ length: 200 }, () => new User()))
+    const tag = `broadcast-${alice.pubkey.slice(0, 8)}`
     const listening = []
     for (let i = 0; i < clients.length; i += 25) {
       listening.push(
         ...(await Promise.all(
-          clients.slice(i, i + 25).map(async (person, n) => {
-            const relay = await person.connect((i + n) % 2 ? writeURL : readURL)
-            return { person, relay, live: await listen(relay, [{ kinds: [1], '#t': [tag] }]) }
+          clients.slice(i, i + 25).map(async (user, n) => {
+            const relay = await user.connect((i + n) % 2 ? writeURL : readURL)
+            return { user, relay, live: await listen(relay, [{ kinds: [1], '#t': [tag] }]) }
           }),
         )),
       )
     }
     const published = new Set()
     await Promise.all(
-      listening.slice(0, 10).map(async ({ person, relay }) => {
-        const event = person.sign(1, 'hello all', [['t', tag]])
+      listening.slice(0, 10).map(async ({ user, relay }) => {
+        const event = user.sign(1, 'hello all', [['t', tag]])
         published.add(event.id)
         await relay.publish(event)
       }),
@@ -176,12 +176,12 @@ describe('nostr-tools', () => {
         const seen = new Set()
         while (seen.size < published.size) {
           const event = await live.next(30000)
-          assert.ok(!seen.has(event.id), 'no event twice')
+          assert.ok(!seen.has(event.id), 'duplicate event')
           seen.add(event.id)
         }
         assert.deepEqual([...seen].sort(), [...published].sort())
       }),
     )
-    clients.forEach((person) => person.close())
+    clients.forEach((user) => user.close())
   })
 })

@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# Runs the interop suite against both topologies, each started from bin/ on fresh data and free ports:
-# the all-in-one, then the split cluster with two of everything, where tests publish through one gateway
-# and listen on another. Fails, rather than skips, when Node or npm is missing.
+# Runs the interop suite against the all-in-one server and then against a local cluster. Both start
+# from bin/ with empty data directories and free ports. Missing prerequisites are an error.
 #
-# usage: run.sh [--check]     --check only looks for what the suite needs
+# usage: run.sh [--check]     --check only verifies the prerequisites
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD
@@ -15,7 +14,7 @@ node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' || { echo "
 [ "${1-}" != --check ] || exit 0
 
 data=$(mktemp -d)
-chmod 755 "$data" # Postgres, which refuses root, runs as another user and has to reach its directory
+chmod 755 "$data" # when started by root, Postgres runs as another user
 server=
 cleanup() {
 	if [ -n "$server" ]; then
@@ -29,7 +28,7 @@ free_port() {
 	node -e 'const s=require("net").createServer().listen(0,"127.0.0.1",()=>{console.log(s.address().port);s.close()})'
 }
 
-# start NAME COMMAND...: runs it in the background and waits for the line that says it is ready.
+# start NAME COMMAND... runs COMMAND in the background and waits for its "ready" line.
 start() {
 	local name=$1
 	shift
@@ -48,7 +47,7 @@ start() {
 stop() {
 	kill -INT "$server"
 	if ! wait "$server"; then
-		echo "$1 did not end cleanly:" >&2
+		echo "$1 did not exit cleanly:" >&2
 		cat "$data/$1.log" >&2
 		exit 1
 	fi

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs every fuzz target for the given time each: `go test -fuzz` takes one target of one package at a time.
+# Runs each fuzz target for the given duration. `go test -fuzz` accepts only one target at a time.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 time=${1:-20s}
@@ -7,6 +7,6 @@ grep -rlE '^func Fuzz[A-Z]' --include='*_test.go' pkg services | while read -r f
 	dir=$(dirname "$file")
 	grep -hoE '^func Fuzz[A-Za-z0-9_]+' "$file" | sed 's/^func //' | while read -r target; do
 		echo "== $dir $target"
-		go test "./$dir" -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1s # else a minute for each input of interest
+		go test "./$dir" -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 1s # the default is 60s per input
 	done
 done

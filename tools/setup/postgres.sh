@@ -1,36 +1,32 @@
 #!/bin/sh
-# Makes sure that this machine has Postgres server binaries (initdb and postgres, version 15 or newer),
-# which `make up`, `make test` and `make cluster` run as private, unprivileged servers of their own.
-# When they are there already, or when DATABASE_URL names a server to use, it says nothing and changes
-# nothing. Otherwise it asks the system's package manager (as root, or through a sudo that does not ask
-# for a password), and where that is impossible it says in one sentence what to install.
+# Installs the Postgres server binaries (version 15 or newer) for `make up`, `make test` and
+# `make cluster`. Does nothing if they are present or DATABASE_URL is set. Installation requires root
+# or passwordless sudo; otherwise the script prints the command to run. It never starts a server.
 #
-# It never starts a server: where the package would make and start a default cluster, that is held off.
-#
-# usage: postgres.sh [--check]     --check only looks: prints the directory of the binaries, exit 1 if none
+# usage: postgres.sh [--check]     --check prints the binary directory, or exits 1 if there is none
 set -eu
 
 minimum=15
 
-# major_of DIR prints the major version of the postgres in DIR, nothing when there is none.
+# major_of DIR prints the major version of the Postgres installation in DIR, if any.
 major_of() {
     [ -x "$1/postgres" ] && [ -x "$1/initdb" ] || return 0
     "$1/postgres" --version 2>/dev/null | sed -n 's/^postgres (PostgreSQL) \([0-9][0-9]*\).*/\1/p'
 }
 
-# candidates prints the directories to look in, in the order of pkg/postgres/local.
+# candidates prints the directories to search, in the same order as pkg/postgres/local.
 candidates() {
     on_path=$(command -v postgres 2>/dev/null || true)
     [ -z "$on_path" ] || dirname "$on_path"
     ! command -v pg_config >/dev/null 2>&1 || pg_config --bindir 2>/dev/null || true
-    # Newest first; a glob that matches nothing stays as it is and is not executable.
+    # Newest first. An unmatched glob is printed literally and skipped by major_of.
     for dir in /usr/lib/postgresql/*/bin /usr/pgsql-*/bin /usr/libexec/postgresql* \
         /opt/homebrew/opt/postgresql@*/bin /usr/local/opt/postgresql@*/bin; do
         echo "$dir"
     done | sort -rV 2>/dev/null || true
 }
 
-# find_postgres prints the first directory with binaries that are new enough; it fails when none is.
+# find_postgres prints the first directory with a supported version, or fails.
 find_postgres() {
     candidates | while IFS= read -r dir; do
         major=$(major_of "$dir")
@@ -41,7 +37,7 @@ find_postgres() {
     done | grep .
 }
 
-# as_root runs a command as root, without ever asking for a password.
+# as_root runs a command as root without prompting for a password.
 as_root() {
     if [ "$(id -u)" -eq 0 ]; then
         "$@"
@@ -54,14 +50,13 @@ can_be_root() {
     [ "$(id -u)" -eq 0 ] || { command -v sudo >/dev/null 2>&1 && sudo -n true 2>/dev/null; }
 }
 
-# give_up says what a person has to do, on stderr, and ends the script.
+# give_up prints the remedy in $1 and exits.
 give_up() {
-    echo "postgres.sh: no Postgres $minimum or newer on this machine: $1; or set DATABASE_URL to a server that you have." >&2
+    echo "postgres.sh: Postgres $minimum or newer not found: $1, or set DATABASE_URL to use an existing server" >&2
     exit 1
 }
 
-# The Debian family makes and starts a cluster on port 5432 when the server package is installed. A drop-in
-# that is there only while the package is configured prevents that and leaves nothing behind.
+# Debian's package creates and starts a cluster on port 5432. A temporary drop-in prevents that.
 install_apt() {
     dropin=/etc/postgresql-common/createcluster.d/apiary-setup.conf
     as_root mkdir -p "${dropin%/*}"
@@ -74,7 +69,7 @@ install_apt() {
     return "$status"
 }
 
-# install_dnf takes the newest module stream where the distribution has streams (their default is too old).
+# install_dnf enables the newest module stream, because the default stream is too old.
 install_dnf() {
     for stream in 17 16 15; do
         if as_root dnf -q -y module enable "postgresql:$stream" >/dev/null 2>&1; then
@@ -93,7 +88,7 @@ install_apk() {
     return 1
 }
 
-# The messages of package managers go to stderr: stdout belongs to the caller.
+# Package manager output goes to stderr because callers parse stdout.
 main() {
     if found=$(find_postgres); then
         [ "${1-}" != --check ] || echo "$found"
@@ -120,7 +115,7 @@ main() {
     else
         give_up "install the Postgres server with this system's package manager"
     fi
-    find_postgres >/dev/null || give_up "the system's packages are older; take them from https://www.postgresql.org/download/"
+    find_postgres >/dev/null || give_up "the system package is too old; install from https://www.postgresql.org/download/"
 }
 
 main "$@"

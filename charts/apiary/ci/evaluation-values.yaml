@@ -1,4 +1,4 @@
-# Everything on one small node, with a Postgres and a NATS for trying it out.
+# Evaluation setup for one small node, with bundled Postgres and NATS.
 evaluation: {enabled: true}
 communities:
   - {host: chat.example, access: open}

@@ -1,4 +1,4 @@
-# What Argo CD and Flux are given: no hooks, custom resources of the Gateway API and the Prometheus Operator, one pod of each.
+# GitOps setup: no Helm hooks, an HTTPRoute, a ServiceMonitor and one pod per component.
 postgres: {existingSecret: apiary-postgres}
 nats: {existingSecret: apiary-nats, streamReplicas: 1}
 communities:

@@ -1,4 +1,4 @@
-# A Postgres and a NATS of one's own, everything that is optional, and autoscaling.
+# Production setup: external Postgres and NATS, autoscaling and the optional features.
 image: {registry: registry.example, tag: "1.2.3", pullSecrets: [pull]}
 commonLabels: {team: chat}
 commonAnnotations: {owner: platform}

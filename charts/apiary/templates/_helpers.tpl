@@ -1,6 +1,6 @@
-{{- /* What the chart knows of each component; everything that it makes for them ranges over this.
-port, protocol: where it is called. postgres, nats: what it needs. calls: the components that it calls, which are the arrows of
-services/docs/architecture.md, and so its targets and the network policies. operators: whether operators' commands call it. */ -}}
+{{- /* The component table, from which all workloads and network policies are rendered.
+port, protocol: the main listener. postgres, nats: required infrastructure. calls: the components
+that this one calls. operators: whether the operator CLI calls it. */ -}}
 {{- define "apiary.components" -}}
 gateway: {port: 3000, protocol: http, postgres: false, nats: true, calls: [ingest, fanout, search], operators: false}
 ingest: {port: 7401, protocol: grpc, postgres: true, nats: true, calls: [], operators: true}
@@ -24,35 +24,36 @@ search: {port: 7403, protocol: grpc, postgres: true, nats: true, calls: [], oper
 {{- end -}}
 {{- end -}}
 
-{{- /* The settings of a component: the defaults and what its own block says. Takes a dict of root and name. */ -}}
+{{- /* A component's values merged over the defaults. Arguments: root, name. */ -}}
 {{- define "apiary.settings" -}}
 {{- mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (index .root.Values .name)) | toYaml -}}
 {{- end -}}
 
-{{- /* Labels that select pods; they never change. Takes a dict of root and name. */ -}}
+{{- /* Immutable selector labels. Arguments: root, name. */ -}}
 {{- define "apiary.selector" -}}
 app.kubernetes.io/name: {{ include "apiary.name" .root | quote }}
 app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
 app.kubernetes.io/component: {{ .name }}
 {{- end -}}
 
-{{- /* Labels of an object. Takes a dict of root, name (component), and optionally further ones as labels. */ -}}
+{{- /* Resource labels. Arguments: root, name and optionally labels. */ -}}
 {{- define "apiary.labels" -}}
-{{- $own := dict
+{{- $reserved := dict
   "app.kubernetes.io/part-of" "apiary"
   "app.kubernetes.io/managed-by" .root.Release.Service
   "app.kubernetes.io/version" (.root.Values.image.tag | default .root.Chart.AppVersion | regexFind "^[^@]*" | trunc 63 | trimAll "-_.")
   "helm.sh/chart" (printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace "+" "_") -}}
-{{- merge (include "apiary.selector" . | fromYaml) $own (default dict .labels) (default dict .root.Values.commonLabels) | toYaml -}}
+{{- merge (include "apiary.selector" . | fromYaml) $reserved (default dict .labels) (default dict .root.Values.commonLabels) | toYaml -}}
 {{- end -}}
 
-{{- /* Labels of pods: a new chart version alone replaces none. Takes further ones as own, which the chart needs, and labels. */ -}}
+{{- /* Pod labels. They omit the chart version so that a version bump does not restart pods.
+Arguments: root, name and optionally labels and reserved (which users cannot override). */ -}}
 {{- define "apiary.podLabels" -}}
-{{- $own := merge (dict "app.kubernetes.io/part-of" "apiary") (default dict .own) -}}
-{{- merge (include "apiary.selector" . | fromYaml) $own (default dict .labels) (default dict .root.Values.commonLabels) | toYaml -}}
+{{- $reserved := merge (dict "app.kubernetes.io/part-of" "apiary") (default dict .reserved) -}}
+{{- merge (include "apiary.selector" . | fromYaml) $reserved (default dict .labels) (default dict .root.Values.commonLabels) | toYaml -}}
 {{- end -}}
 
-{{- /* Metadata of an object. Takes a dict of root, name (component), and optionally suffix, labels and annotations. */ -}}
+{{- /* Resource metadata. Arguments: root, name and optionally suffix, labels, annotations. */ -}}
 {{- define "apiary.metadata" -}}
 name: {{ include "apiary.fullname" .root }}-{{ .name }}{{ .suffix }}
 namespace: {{ .root.Release.Namespace | quote }}
@@ -69,22 +70,22 @@ annotations:
 {{- with $i.registry }}{{ . }}/{{ end }}{{ $i.repository }}/{{ .name }}:{{ index (default dict $i.tags) .name | default $i.tag | default .root.Chart.AppVersion }}
 {{- end -}}
 
-{{- /* Where another component is called: every address of its headless Service is a replica. The short name is found in the pod's own
-namespace by the first question to DNS, whatever the cluster's domain is. */ -}}
+{{- /* The gRPC target of a component's headless Service. The unqualified name resolves on the first
+DNS query, regardless of the cluster domain. Arguments: root, name, port. */ -}}
 {{- define "apiary.target" -}}
 dns:///{{ include "apiary.fullname" .root }}-{{ .name }}-peers:{{ .port }}
 {{- end -}}
 
 {{- define "apiary.env" -}}APIARY_{{ . | upper | replace "." "_" | replace "-" "_" }}{{- end -}}
 
-{{- /* The environment of a component as a flat map of names to texts: what the chart sets, and config on top. Takes a dict of root, name,
-facts, all (components) and settings. */ -}}
+{{- /* A component's environment as a string map. The user's config overrides the chart's settings.
+Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- define "apiary.environment" -}}
 {{- $c := .root.Values.cluster -}}
 {{- $env := dict "APIARY_ADMIN_LISTEN" (printf "0.0.0.0:%s" (include "apiary.adminPort" .)) "APIARY_DRAIN_TIMEOUT" (printf "%ds" (int .settings.drain.timeoutSeconds)) -}}
-{{- $listen := printf "0.0.0.0:%d" (int .facts.port) -}}
-{{- if eq .facts.protocol "grpc" }}{{ $_ := set $env "APIARY_GRPC_LISTEN" $listen }}{{ else }}{{ $_ := set $env "APIARY_GATEWAY_LISTEN" $listen }}{{ end -}}
-{{- range .facts.calls -}}
+{{- $listen := printf "0.0.0.0:%d" (int .component.port) -}}
+{{- if eq .component.protocol "grpc" }}{{ $_ := set $env "APIARY_GRPC_LISTEN" $listen }}{{ else }}{{ $_ := set $env "APIARY_GATEWAY_LISTEN" $listen }}{{ end -}}
+{{- range .component.calls -}}
 {{- $_ := set $env (include "apiary.env" (printf "%s.targets" .)) (include "apiary.target" (dict "root" $.root "name" . "port" (index $.all . "port"))) -}}
 {{- end -}}
 {{- $shared := dict "partitions" $c.partitions "max-limit" $c.maxLimit "max-content-size" $c.maxContentSize "max-clock-skew" $c.maxClockSkew -}}
@@ -93,7 +94,7 @@ facts, all (components) and settings. */ -}}
 {{- $_ := set $env (include "apiary.env" $flag) (include "apiary.text" $value) -}}
 {{- end -}}
 {{- if and (eq .name "ingest") .root.Values.evaluation.enabled -}}
-{{- /* What fits into the evaluation's NATS. */ -}}
+{{- /* Sized for the bundled NATS. */ -}}
 {{- $_ := merge $env (dict "APIARY_INGEST_EVENT_STREAM_SIZE" "2GiB" "APIARY_INGEST_EPHEMERAL_STREAM_SIZE" "64MiB" "APIARY_INGEST_PRESENCE_BUCKET_SIZE" "16MiB") -}}
 {{- end -}}
 {{- range $flag, $value := .settings.config -}}
@@ -102,19 +103,19 @@ facts, all (components) and settings. */ -}}
 {{- toYaml $env -}}
 {{- end -}}
 
-{{- /* A value as a text: numbers without an exponent, lists with commas. */ -}}
+{{- /* Formats a setting: integers without an exponent, lists comma-separated. */ -}}
 {{- define "apiary.text" -}}
 {{- if kindIs "float64" . }}{{ if eq (floor .) . }}{{ int64 . }}{{ else }}{{ . }}{{ end }}{{ else if kindIs "slice" . }}{{ join "," . }}{{ else }}{{ . }}{{ end -}}
 {{- end -}}
 
-{{- /* Environment from Secrets, as a list. Takes a dict of root and facts. */ -}}
+{{- /* Environment variables that come from Secrets. Arguments: root, name, component. */ -}}
 {{- define "apiary.secretEnv" -}}
 {{- $v := .root.Values -}}
-{{- if .facts.postgres }}
+{{- if .component.postgres }}
 - name: APIARY_POSTGRES_URL
   valueFrom: {secretKeyRef: {name: {{ include "apiary.postgresSecret" .root | quote }}, key: {{ include "apiary.postgresKey" .root | quote }}}}
 {{- end }}
-{{- if .facts.nats }}
+{{- if .component.nats }}
 - name: APIARY_NATS_URL
   valueFrom: {secretKeyRef: {name: {{ include "apiary.natsSecret" .root | quote }}, key: {{ include "apiary.natsKey" .root | quote }}}}
 {{- with $v.nats.credentialsKey }}
@@ -145,7 +146,7 @@ facts, all (components) and settings. */ -}}
 {{- end -}}
 {{- define "apiary.natsKey" -}}{{ if .Values.evaluation.enabled }}nats-url{{ else }}{{ .Values.nats.urlKey }}{{ end }}{{- end -}}
 
-{{- /* What PodSecurity's restricted level asks for. Both take the user's id. */ -}}
+{{- /* Security contexts for the restricted Pod Security Standard. podSecurity takes a UID. */ -}}
 {{- define "apiary.podSecurity" -}}
 runAsNonRoot: true
 runAsUser: {{ int64 . }}
@@ -160,7 +161,7 @@ readOnlyRootFilesystem: true
 capabilities: {drop: [ALL]}
 {{- end -}}
 
-{{- /* What every pod of ours begins with. */ -}}
+{{- /* Fields shared by all pod specs. */ -}}
 {{- define "apiary.podCommon" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
@@ -172,31 +173,31 @@ imagePullSecrets:
 {{- end }}
 {{- end -}}
 
-{{- /* What a dict holds, without what is empty. */ -}}
-{{- define "apiary.given" -}}
-{{- $given := dict -}}
-{{- range $key, $value := . }}{{ if $value }}{{ $_ := set $given $key $value }}{{ end }}{{ end -}}
-{{- if $given }}{{ toYaml $given }}{{ end -}}
+{{- /* Renders a dict without its empty values. */ -}}
+{{- define "apiary.omitEmpty" -}}
+{{- $result := dict -}}
+{{- range $key, $value := . }}{{ if $value }}{{ $_ := set $result $key $value }}{{ end }}{{ end -}}
+{{- if $result }}{{ toYaml $result }}{{ end -}}
 {{- end -}}
 
-{{- /* Where pods may run. Takes a block of values. */ -}}
+{{- /* Renders the scheduling fields of a values block. */ -}}
 {{- define "apiary.scheduling" -}}
-{{- include "apiary.given" (pick . "priorityClassName" "nodeSelector" "tolerations" "affinity") -}}
+{{- include "apiary.omitEmpty" (pick . "priorityClassName" "nodeSelector" "tolerations" "affinity") -}}
 {{- end -}}
 
-{{- /* What the pods of Jobs have besides, as keys of a container. Takes the block jobs. */ -}}
+{{- /* Renders the extra container fields in .Values.jobs. */ -}}
 {{- define "apiary.jobContainer" -}}
-{{- include "apiary.given" (dict "env" .extraEnv "volumeMounts" .extraVolumeMounts) -}}
+{{- include "apiary.omitEmpty" (dict "env" .extraEnv "volumeMounts" .extraVolumeMounts) -}}
 {{- end -}}
 
-{{- /* The pods of a component. Takes a dict of root and name. */ -}}
+{{- /* Selects a component's pods. Arguments: root, name. */ -}}
 {{- define "apiary.podSelector" -}}
 podSelector:
   matchLabels:
     {{- include "apiary.selector" . | nindent 4 }}
 {{- end -}}
 
-{{- /* Rules of egress that several policies have. */ -}}
+{{- /* Egress rules shared by several policies. */ -}}
 {{- define "apiary.dnsEgress" -}}
 {{- $port := .Values.networkPolicy.dnsPort -}}
 - ports: [{port: {{ $port }}, protocol: UDP}, {port: {{ $port }}, protocol: TCP}]
@@ -207,7 +208,7 @@ podSelector:
 {{- end }}
 {{- end -}}
 
-{{- /* Takes a dict of root, and to and port where they differ from those of the components. */ -}}
+{{- /* The Postgres egress rule. Arguments: root and the optional overrides to and port. */ -}}
 {{- define "apiary.postgresEgress" -}}
 {{- $p := .root.Values.networkPolicy -}}
 {{- if .root.Values.evaluation.enabled -}}

@@ -1,17 +1,17 @@
-{{- $as := dict "root" . "name" "gateway" -}}
-{{- $s := include "apiary.settings" $as | fromYaml -}}
+{{- $ctx := dict "root" . "name" "gateway" -}}
+{{- $s := include "apiary.settings" $ctx | fromYaml -}}
 {{- $service := printf "%s-gateway" (include "apiary.fullname" .) -}}
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "apiary.metadata" (merge (dict "annotations" $s.service.annotations) $as) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "annotations" $s.service.annotations) $ctx) | nindent 2 }}
 spec:
   type: {{ $s.service.type }}
   {{- with $s.service.externalTrafficPolicy }}
   externalTrafficPolicy: {{ . }}
   {{- end }}
   selector:
-    {{- include "apiary.selector" $as | nindent 4 }}
+    {{- include "apiary.selector" $ctx | nindent 4 }}
   ports:
     - {name: http, port: {{ $s.service.port }}, targetPort: http, appProtocol: http}
 {{- with .Values.ingress }}
@@ -20,7 +20,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  {{- include "apiary.metadata" (merge (dict "annotations" .annotations) $as) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "annotations" .annotations) $ctx) | nindent 2 }}
 spec:
   {{- with .className }}
   ingressClassName: {{ . | quote }}
@@ -44,7 +44,7 @@ spec:
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata:
-  {{- include "apiary.metadata" (merge (dict "annotations" .annotations) $as) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "annotations" .annotations) $ctx) | nindent 2 }}
 spec:
   parentRefs:
     {{- toYaml .parentRefs | nindent 4 }}

@@ -1,13 +1,13 @@
 {{- with .Values.communities }}
-{{- $as := dict "root" $ "name" "communities" }}
+{{- $ctx := dict "root" $ "name" "communities" }}
 {{- $m := $.Values.migrations }}
-{{- $pod := include "apiary.communitiesPod" (dict "root" $ "as" $as) }}
+{{- $pod := include "apiary.communitiesPod" (dict "root" $ "ctx" $ctx) }}
 {{- $suffix := $m.useHelmHooks | ternary "" (printf "-%s" (sha256sum (printf "%s %v %v" $pod $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
 {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-weight" "1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "apiary.metadata" (merge (dict "suffix" $suffix "annotations" ($m.useHelmHooks | ternary $hook dict)) $as) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "suffix" $suffix "annotations" ($m.useHelmHooks | ternary $hook dict)) $ctx) | nindent 2 }}
 spec:
   activeDeadlineSeconds: {{ int64 $m.activeDeadlineSeconds }}
   backoffLimit: {{ $m.backoffLimit }}
@@ -19,7 +19,7 @@ spec:
 {{- $v := .root.Values -}}
 metadata:
   labels:
-    {{- include "apiary.podLabels" (merge (dict "own" (dict "apiary/operator" "true") "labels" $v.jobs.podLabels) .as) | nindent 4 }}
+    {{- include "apiary.podLabels" (merge (dict "reserved" (dict "apiary/operator" "true") "labels" $v.jobs.podLabels) .ctx) | nindent 4 }}
   {{- with $v.jobs.podAnnotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
@@ -36,7 +36,7 @@ spec:
   restartPolicy: Never
   securityContext:
     {{- include "apiary.podSecurity" 65532 | nindent 4 }}
-  # One after the other; the last one is the pod's own container.
+  # Init containers create the communities in order. The main container creates the last one.
   {{- with initial $v.communities }}
   initContainers:
     {{- range $i, $c := . }}

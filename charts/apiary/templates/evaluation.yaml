@@ -3,7 +3,7 @@
 {{- $full := include "apiary.fullname" . }}
 {{- $pg := dict "root" . "name" "postgres" }}
 {{- $nats := dict "root" . "name" "nats" }}
-# NOT FOR PRODUCTION: for trying the chart without a Postgres and a NATS of one's own.
+# Bundled Postgres and NATS for evaluation. NOT FOR PRODUCTION.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -11,7 +11,7 @@ metadata:
 stringData:
   postgres-password: {{ $e.postgres.password | quote }}
   postgres-url: postgres://apiary:{{ include "apiary.userinfo" $e.postgres.password }}@{{ $full }}-postgres:5432/apiary?sslmode=disable
-  # NATS reads it as it reads a file of settings, where only what is quoted is a text whatever it looks like.
+  # Quoted twice because NATS parses environment variables as configuration syntax.
   nats-password: {{ $e.nats.password | quote | quote }}
   nats-url: nats://apiary:{{ include "apiary.userinfo" $e.nats.password }}@{{ $full }}-nats:4222
 ---
@@ -97,7 +97,7 @@ metadata:
   {{- include "apiary.metadata" $nats | nindent 2 }}
 spec:
   clusterIP: None
-  # The nodes have to find each other before they are ready.
+  # NATS servers must discover each other to become ready.
   publishNotReadyAddresses: true
   selector:
     {{- include "apiary.selector" $nats | nindent 4 }}
@@ -182,8 +182,8 @@ spec:
   ingress:
     - ports: [{port: 5432}]
       from:
-        {{- range $name, $facts := include "apiary.components" . | fromYaml }}
-        {{- if $facts.postgres }}
+        {{- range $name, $component := include "apiary.components" . | fromYaml }}
+        {{- if $component.postgres }}
         - {{- include "apiary.podSelector" (dict "root" $ "name" $name) | nindent 10 }}
         {{- end }}
         {{- end }}
@@ -199,8 +199,8 @@ spec:
   ingress:
     - ports: [{port: 4222}]
       from:
-        {{- range $name, $facts := include "apiary.components" . | fromYaml }}
-        {{- if $facts.nats }}
+        {{- range $name, $component := include "apiary.components" . | fromYaml }}
+        {{- if $component.nats }}
         - {{- include "apiary.podSelector" (dict "root" $ "name" $name) | nindent 10 }}
         {{- end }}
         {{- end }}
@@ -225,7 +225,7 @@ spec:
   resources: {requests: {storage: {{ .storage }}}}
 {{- end -}}
 
-{{- /* A password as a part of a URL; there + is not a space, as it is in a query. */ -}}
+{{- /* Escapes a password for a URL's userinfo, where + does not mean a space. */ -}}
 {{- define "apiary.userinfo" -}}{{ . | urlquery | replace "+" "%20" }}{{- end -}}
 
 {{- define "apiary.natsConfig" -}}
@@ -236,7 +236,7 @@ jetstream {
   store_dir: /data
   max_mem: 256M
   max_file: 3G
-  # Each message is on the disk before it is acknowledged.
+  # Sync each message to disk before acknowledging it.
   sync_interval: always
 }
 authorization { user: apiary, password: $NATS_PASSWORD }

@@ -1,11 +1,11 @@
 {{- if .Values.migrations.enabled }}
 {{- $m := .Values.migrations }}
-{{- $as := dict "root" . "name" "migrate" }}
-{{- $own := not (or (empty .Values.postgres.migration.existingSecret) .Values.evaluation.enabled) }}
-{{- $pod := include "apiary.migratePod" (dict "root" . "as" $as "own" $own) }}
-{{- /* With an own Postgres the schema is there before the services; the evaluation's comes with the release, and the services wait. */}}
+{{- $ctx := dict "root" . "name" "migrate" }}
+{{- $separateSecret := not (or (empty .Values.postgres.migration.existingSecret) .Values.evaluation.enabled) }}
+{{- $pod := include "apiary.migratePod" (dict "root" . "ctx" $ctx "separateSecret" $separateSecret) }}
+{{- /* The bundled Postgres is part of the release, so it can be migrated only after install. */}}
 {{- $when := .Values.evaluation.enabled | ternary "post-install,pre-upgrade" "pre-install,pre-upgrade" }}
-{{- /* A Job cannot be changed: as a plain object it gets a new name with whatever it consists of. */}}
+{{- /* Jobs are immutable, so a plain Job's name includes a hash of its spec. */}}
 {{- $suffix := $m.useHelmHooks | ternary "" (printf "-%s" (sha256sum (printf "%s %v %v" $pod $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
 {{- $hook := dict "helm.sh/hook" $when "helm.sh/hook-weight" "0" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $annotations := default dict $m.annotations }}
@@ -16,9 +16,9 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  {{- include "apiary.metadata" (merge (dict "annotations" (merge ($m.useHelmHooks | ternary $before dict) $annotations)) $as) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "annotations" (merge ($m.useHelmHooks | ternary $before dict) $annotations)) $ctx) | nindent 2 }}
 spec:
-  {{- include "apiary.podSelector" $as | nindent 2 }}
+  {{- include "apiary.podSelector" $ctx | nindent 2 }}
   policyTypes: [Ingress, Egress]
   egress:
     {{- include "apiary.dnsEgress" . | nindent 4 }}
@@ -31,7 +31,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "apiary.metadata" (merge (dict "suffix" $suffix "annotations" (merge ($m.useHelmHooks | ternary $hook dict) $annotations)) $as) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "suffix" $suffix "annotations" (merge ($m.useHelmHooks | ternary $hook dict) $annotations)) $ctx) | nindent 2 }}
 spec:
   activeDeadlineSeconds: {{ int64 $m.activeDeadlineSeconds }}
   backoffLimit: {{ $m.backoffLimit }}
@@ -43,7 +43,7 @@ spec:
 {{- $v := .root.Values -}}
 metadata:
   labels:
-    {{- include "apiary.podLabels" (merge (dict "labels" $v.jobs.podLabels) .as) | nindent 4 }}
+    {{- include "apiary.podLabels" (merge (dict "labels" $v.jobs.podLabels) .ctx) | nindent 4 }}
   {{- with $v.jobs.podAnnotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
@@ -57,7 +57,7 @@ spec:
   volumes:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  # A new pod for each try: the log of one that failed stays.
+  # Each attempt gets a new pod, which preserves the logs of failed attempts.
   restartPolicy: Never
   securityContext:
     {{- include "apiary.podSecurity" 65532 | nindent 4 }}
@@ -72,8 +72,8 @@ spec:
         - name: DATABASE_URL
           valueFrom:
             secretKeyRef:
-              name: {{ .own | ternary $v.postgres.migration.existingSecret (include "apiary.postgresSecret" .root) | quote }}
-              key: {{ .own | ternary $v.postgres.migration.urlKey (include "apiary.postgresKey" .root) | quote }}
+              name: {{ .separateSecret | ternary $v.postgres.migration.existingSecret (include "apiary.postgresSecret" .root) | quote }}
+              key: {{ .separateSecret | ternary $v.postgres.migration.urlKey (include "apiary.postgresKey" .root) | quote }}
         {{- with $v.jobs.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

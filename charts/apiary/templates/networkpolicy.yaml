@@ -1,33 +1,33 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $p := .Values.networkPolicy }}
 {{- $all := include "apiary.components" . | fromYaml }}
-{{- range $name, $facts := $all }}
-{{- $as := dict "root" $ "name" $name }}
+{{- range $name, $component := $all }}
+{{- $ctx := dict "root" $ "name" $name }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  {{- include "apiary.metadata" $as | nindent 2 }}
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
 spec:
-  {{- include "apiary.podSelector" $as | nindent 2 }}
+  {{- include "apiary.podSelector" $ctx | nindent 2 }}
   policyTypes: [Ingress, Egress]
   ingress:
-    {{- if eq $facts.protocol "http" }}
-    - ports: [{port: {{ $facts.port }}}]
+    {{- if eq $component.protocol "http" }}
+    - ports: [{port: {{ $component.port }}}]
       {{- with $p.clientsFrom }}
       from:
         - podSelector: {matchLabels: {app.kubernetes.io/instance: {{ $.Release.Name | quote }}, apiary/operator: "true"}}
         {{- toYaml . | nindent 8 }}
       {{- end }}
     {{- else }}
-    - ports: [{port: {{ $facts.port }}}]
+    - ports: [{port: {{ $component.port }}}]
       from:
-        {{- range $caller, $its := $all }}
-        {{- if has $name $its.calls }}
+        {{- range $caller, $callerSpec := $all }}
+        {{- if has $name $callerSpec.calls }}
         - {{- include "apiary.podSelector" (dict "root" $ "name" $caller) | nindent 10 }}
         {{- end }}
         {{- end }}
-        {{- if $facts.operators }}
+        {{- if $component.operators }}
         - podSelector: {matchLabels: {apiary/operator: "true"}}
         {{- with $p.operatorsFrom }}
         {{- toYaml . | nindent 8 }}
@@ -41,15 +41,15 @@ spec:
     {{- end }}
   egress:
     {{- include "apiary.dnsEgress" $ | nindent 4 }}
-    {{- range $facts.calls }}
+    {{- range $component.calls }}
     - ports: [{port: {{ index $all . "port" }}}]
       to:
         - {{- include "apiary.podSelector" (dict "root" $ "name" .) | nindent 10 }}
     {{- end }}
-    {{- if $facts.postgres }}
+    {{- if $component.postgres }}
     {{- include "apiary.postgresEgress" (dict "root" $) | nindent 4 }}
     {{- end }}
-    {{- if $facts.nats }}
+    {{- if $component.nats }}
     {{- if $.Values.evaluation.enabled }}
     - ports: [{port: 4222}]
       to:
@@ -67,7 +67,7 @@ spec:
     {{- end }}
 {{- end }}
 ---
-# What works as an operator: helm test, and the Job that makes communities.
+# Policy for operator pods: helm test and the community Job.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -80,9 +80,9 @@ spec:
   policyTypes: [Ingress, Egress]
   egress:
     {{- include "apiary.dnsEgress" . | nindent 4 }}
-    {{- range $name, $facts := $all }}
-    {{- if or $facts.operators (eq $facts.protocol "http") }}
-    - ports: [{port: {{ $facts.port }}}]
+    {{- range $name, $component := $all }}
+    {{- if or $component.operators (eq $component.protocol "http") }}
+    - ports: [{port: {{ $component.port }}}]
       to:
         - {{- include "apiary.podSelector" (dict "root" $ "name" $name) | nindent 10 }}
     {{- end }}

@@ -1,20 +1,20 @@
 {{- $all := include "apiary.components" . | fromYaml -}}
-{{- range $name, $facts := $all }}
+{{- range $name, $component := $all }}
 {{- $s := include "apiary.settings" (dict "root" $ "name" $name) | fromYaml }}
-{{- $as := dict "root" $ "name" $name }}
-{{- $environment := include "apiary.environment" (dict "root" $ "name" $name "facts" $facts "all" $all "settings" $s) }}
+{{- $ctx := dict "root" $ "name" $name }}
+{{- $environment := include "apiary.environment" (dict "root" $ "name" $name "component" $component "all" $all "settings" $s) }}
 {{- $grace := add $s.drain.preStopSeconds $s.drain.timeoutSeconds 15 }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  {{- include "apiary.metadata" (merge (dict "annotations" $s.serviceAccount.annotations) $as) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "annotations" $s.serviceAccount.annotations) $ctx) | nindent 2 }}
 automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "apiary.metadata" $as | nindent 2 }}
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
 data:
   {{- range $key, $value := fromYaml $environment }}
   {{ $key }}: {{ $value | quote }}
@@ -23,7 +23,7 @@ data:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  {{- include "apiary.metadata" $as | nindent 2 }}
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
 spec:
   {{- if not $s.autoscaling.enabled }}
   replicas: {{ $s.replicas }}
@@ -34,47 +34,47 @@ spec:
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
   selector:
     matchLabels:
-      {{- include "apiary.selector" $as | nindent 6 }}
+      {{- include "apiary.selector" $ctx | nindent 6 }}
   template:
     metadata:
       labels:
-        {{- include "apiary.podLabels" (merge (dict "labels" $s.podLabels) $as) | nindent 8 }}
+        {{- include "apiary.podLabels" (merge (dict "labels" $s.podLabels) $ctx) | nindent 8 }}
       annotations:
         {{- merge (dict "checksum/config" (sha256sum $environment)) (default dict $s.podAnnotations) | toYaml | nindent 8 }}
     spec:
       {{- include "apiary.podCommon" $ | nindent 6 }}
       serviceAccountName: {{ include "apiary.fullname" $ }}-{{ $name }}
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: {{ $grace }}
       securityContext:
         {{- include "apiary.podSecurity" 65532 | nindent 8 }}
       {{- if $s.topologySpread.enabled }}
       topologySpreadConstraints:
-        {{- range $where := list "zone" "node" }}
-        - topologyKey: {{ eq $where "zone" | ternary "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        {{- range $domain := list "zone" "node" }}
+        - topologyKey: {{ eq $domain "zone" | ternary "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
           maxSkew: 1
-          whenUnsatisfiable: {{ index $s.topologySpread $where }}
+          whenUnsatisfiable: {{ index $s.topologySpread $domain }}
           labelSelector:
             matchLabels:
-              {{- include "apiary.selector" $as | nindent 14 }}
+              {{- include "apiary.selector" $ctx | nindent 14 }}
           matchLabelKeys: [pod-template-hash]
         {{- end }}
       {{- end }}
       containers:
         - name: {{ $name }}
-          image: {{ include "apiary.image" $as }}
+          image: {{ include "apiary.image" $ctx }}
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
           securityContext:
             {{- include "apiary.containerSecurity" . | nindent 12 }}
           envFrom:
             - configMapRef: {name: {{ include "apiary.fullname" $ }}-{{ $name }}}
           env:
-            {{- include "apiary.secretEnv" (dict "root" $ "name" $name "facts" $facts) | trim | nindent 12 }}
+            {{- include "apiary.secretEnv" (dict "root" $ "name" $name "component" $component) | trim | nindent 12 }}
             {{- with $s.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
           ports:
-            - {name: {{ $facts.protocol }}, containerPort: {{ $facts.port }}}
+            - {name: {{ $component.protocol }}, containerPort: {{ $component.port }}}
             - {name: admin, containerPort: {{ include "apiary.adminPort" . }}}
           startupProbe:
             httpGet: {path: /readyz, port: admin}
@@ -128,25 +128,25 @@ spec:
       {{- . | nindent 6 }}
       {{- end }}
 ---
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "apiary.metadata" (merge (dict "suffix" "-peers") $as) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "suffix" "-peers") $ctx) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    {{- include "apiary.selector" $as | nindent 4 }}
+    {{- include "apiary.selector" $ctx | nindent 4 }}
   ports:
-    - {name: {{ $facts.protocol }}, port: {{ $facts.port }}, targetPort: {{ $facts.protocol }}, appProtocol: {{ eq $facts.protocol "grpc" | ternary "kubernetes.io/h2c" "http" }}}
+    - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: {{ eq $component.protocol "grpc" | ternary "kubernetes.io/h2c" "http" }}}
     - {name: admin, port: {{ include "apiary.adminPort" . }}, targetPort: admin, appProtocol: http}
 {{- if $s.autoscaling.enabled }}
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
-  {{- include "apiary.metadata" $as | nindent 2 }}
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: {{ include "apiary.fullname" $ }}-{{ $name }}}
   minReplicas: {{ $s.autoscaling.minReplicas }}
@@ -171,13 +171,13 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  {{- include "apiary.metadata" $as | nindent 2 }}
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
 spec:
   maxUnavailable: {{ $s.pdb.maxUnavailable }}
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
-      {{- include "apiary.selector" $as | nindent 6 }}
+      {{- include "apiary.selector" $ctx | nindent 6 }}
 {{- end }}
 {{- end }}

@@ -1,2 +1,2 @@
-# What the cases in refused/ are laid over; without them it is accepted.
+# Minimal valid values. Each case in invalid/ is applied on top of them.
 evaluation: {enabled: true}

@@ -323,7 +323,7 @@ spec:
               app.kubernetes.io/component: nats
 ---
 # Source: apiary/templates/networkpolicy.yaml
-# What works as an operator: helm test, and the Job that makes communities.
+# Policy for operator pods: helm test and the community Job.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -386,7 +386,7 @@ metadata:
     helm.sh/chart: apiary-0.1.0
 spec:
   maxUnavailable: 1
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -410,7 +410,7 @@ metadata:
     helm.sh/chart: apiary-0.1.0
 spec:
   maxUnavailable: 1
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -434,7 +434,7 @@ metadata:
     helm.sh/chart: apiary-0.1.0
 spec:
   maxUnavailable: 1
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -458,7 +458,7 @@ metadata:
     helm.sh/chart: apiary-0.1.0
 spec:
   maxUnavailable: 1
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -531,7 +531,7 @@ metadata:
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/evaluation.yaml
-# NOT FOR PRODUCTION: for trying the chart without a Postgres and a NATS of one's own.
+# Bundled Postgres and NATS for evaluation. NOT FOR PRODUCTION.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -548,7 +548,7 @@ metadata:
 stringData:
   postgres-password: "evaluation"
   postgres-url: postgres://apiary:evaluation@apiary-postgres:5432/apiary?sslmode=disable
-  # NATS reads it as it reads a file of settings, where only what is quoted is a text whatever it looks like.
+  # Quoted twice because NATS parses environment variables as configuration syntax.
   nats-password: "\"evaluation\""
   nats-url: nats://apiary:evaluation@apiary-nats:4222
 ---
@@ -574,7 +574,7 @@ data:
       store_dir: /data
       max_mem: 256M
       max_file: 3G
-      # Each message is on the disk before it is acknowledged.
+      # Sync each message to disk before acknowledging it.
       sync_interval: always
     }
     authorization { user: apiary, password: $NATS_PASSWORD }
@@ -750,7 +750,7 @@ metadata:
     helm.sh/chart: apiary-0.1.0
 spec:
   clusterIP: None
-  # The nodes have to find each other before they are ready.
+  # NATS servers must discover each other to become ready.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: "apiary"
@@ -761,7 +761,7 @@ spec:
     - {name: cluster, port: 6222, targetPort: cluster}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -787,7 +787,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -813,7 +813,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -839,7 +839,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -902,7 +902,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       serviceAccountName: apiary-fanout
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -1009,7 +1009,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       serviceAccountName: apiary-gateway
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 65
       securityContext:
         runAsNonRoot: true
@@ -1116,7 +1116,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       serviceAccountName: apiary-ingest
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -1225,7 +1225,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       serviceAccountName: apiary-search
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -1410,7 +1410,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: f0ab91808a702d2427da08213fbe6594109f3c7b7b711efff7407594b44fc631
+        checksum/config: d43cad5c7b33e68e20abc19c232cfb60213991c07021c9afb40c2135d1144937
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1508,7 +1508,7 @@ spec:
               app.kubernetes.io/component: postgres
 ---
 # Source: apiary/templates/tests/ping.yaml
-# helm test: makes a community of its own, publishes an event through the clients' Service, and waits for it on a second connection.
+# Creates a test community, publishes an event and waits for it on a second connection.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -1604,7 +1604,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # One after the other; the last one is the pod's own container.
+      # Init containers create the communities in order. The main container creates the last one.
       containers:
         -
           name: community-0
@@ -1656,7 +1656,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A new pod for each try: the log of one that failed stays.
+      # Each attempt gets a new pod, which preserves the logs of failed attempts.
       restartPolicy: Never
       securityContext:
         runAsNonRoot: true

@@ -184,7 +184,7 @@ spec:
     - {name: http, port: 80, targetPort: http, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -210,7 +210,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -236,7 +236,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -262,7 +262,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -325,7 +325,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       serviceAccountName: apiary-fanout
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -432,7 +432,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       serviceAccountName: apiary-gateway
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 65
       securityContext:
         runAsNonRoot: true
@@ -539,7 +539,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       serviceAccountName: apiary-ingest
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -648,7 +648,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       serviceAccountName: apiary-search
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -723,7 +723,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-8081435a
+  name: apiary-communities-5f06b3e4
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -755,7 +755,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # One after the other; the last one is the pod's own container.
+      # Init containers create the communities in order. The main container creates the last one.
       containers:
         -
           name: community-0
@@ -780,7 +780,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-migrate-6136aa85
+  name: apiary-migrate-bb50c465
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: migrate
@@ -803,7 +803,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A new pod for each try: the log of one that failed stays.
+      # Each attempt gets a new pod, which preserves the logs of failed attempts.
       restartPolicy: Never
       securityContext:
         runAsNonRoot: true
@@ -883,7 +883,7 @@ spec:
     - {port: admin, path: /metrics, interval: "30s"}
 ---
 # Source: apiary/templates/tests/ping.yaml
-# helm test: makes a community of its own, publishes an event through the clients' Service, and waits for it on a second connection.
+# Creates a test community, publishes an event and waits for it on a second connection.
 apiVersion: v1
 kind: Pod
 metadata:

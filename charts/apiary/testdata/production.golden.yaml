@@ -234,7 +234,7 @@ spec:
       - port: 4317
 ---
 # Source: apiary/templates/networkpolicy.yaml
-# What works as an operator: helm test, and the Job that makes communities.
+# Policy for operator pods: helm test and the community Job.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -305,7 +305,7 @@ metadata:
     owner: platform
 spec:
   maxUnavailable: 1
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -332,7 +332,7 @@ metadata:
     owner: platform
 spec:
   maxUnavailable: 1
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -359,7 +359,7 @@ metadata:
     owner: platform
 spec:
   maxUnavailable: 1
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -386,7 +386,7 @@ metadata:
     owner: platform
 spec:
   maxUnavailable: 25%
-  # A pod that is broken anyway does not hold up the draining of its node.
+  # Unhealthy pods must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -614,7 +614,7 @@ spec:
     - {name: http, port: 443, targetPort: http, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -643,7 +643,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -672,7 +672,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -701,7 +701,7 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
-# Every pod by its address, ready or not: who calls it asks the pod itself whether it is healthy.
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
 metadata:
@@ -773,7 +773,7 @@ spec:
       imagePullSecrets:
         - name: "pull"
       serviceAccountName: apiary-fanout
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -896,7 +896,7 @@ spec:
       imagePullSecrets:
         - name: "pull"
       serviceAccountName: apiary-gateway
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 65
       securityContext:
         runAsNonRoot: true
@@ -940,7 +940,7 @@ spec:
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
             - name: APIARY_GATEWAY_RELAY_PUBKEY
-              valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "self"}}
+              valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-pubkey"}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -1021,7 +1021,7 @@ spec:
       imagePullSecrets:
         - name: "pull"
       serviceAccountName: apiary-ingest
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -1150,7 +1150,7 @@ spec:
       imagePullSecrets:
         - name: "pull"
       serviceAccountName: apiary-search
-      # preStop, drain.timeout, and what stopping takes after that.
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -1409,7 +1409,7 @@ spec:
       - port: 4317
 ---
 # Source: apiary/templates/tests/ping.yaml
-# helm test: makes a community of its own, publishes an event through the clients' Service, and waits for it on a second connection.
+# Creates a test community, publishes an event and waits for it on a second connection.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -1542,7 +1542,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # One after the other; the last one is the pod's own container.
+      # Init containers create the communities in order. The main container creates the last one.
       initContainers:
         -
           name: community-0
@@ -1643,7 +1643,7 @@ spec:
         - configMap:
             name: postgres-ca
           name: ca
-      # A new pod for each try: the log of one that failed stays.
+      # Each attempt gets a new pod, which preserves the logs of failed attempts.
       restartPolicy: Never
       securityContext:
         runAsNonRoot: true

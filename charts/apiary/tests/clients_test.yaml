@@ -1,4 +1,4 @@
-suite: what clients and Prometheus come to
+suite: client Service and ServiceMonitor
 values: [../testdata/base.yaml]
 release: {name: apiary, namespace: apiary}
 capabilities: {majorVersion: "1", minorVersion: "37"}
@@ -7,12 +7,12 @@ set:
   commonLabels: {team: chat, release: other}
   commonAnnotations: {owner: platform, note: from all}
 tests:
-  - it: gives its own annotations to the clients' Service
+  - it: merges Service annotations over the common annotations
     set: {gateway.service.annotations: {note: from service}}
     documentSelector: {path: kind, value: Service}
     asserts:
       - equal: {path: metadata.annotations, value: {owner: platform, note: from service}}
-  - it: labels and annotates the ServiceMonitor as every object, and as Prometheus selects it
+  - it: applies common metadata and selector labels to the ServiceMonitor
     set: {serviceMonitor: {enabled: true, labels: {release: prometheus}}}
     documentSelector: {path: kind, value: ServiceMonitor}
     asserts:

@@ -1,4 +1,4 @@
-suite: what Jobs and helm test have besides
+suite: Job pod settings
 values: [../testdata/base.yaml]
 release: {name: apiary, namespace: apiary}
 capabilities: {majorVersion: "1", minorVersion: "37"}
@@ -12,7 +12,7 @@ set:
     extraVolumeMounts: [{name: ca, mountPath: /ca}]
     tolerations: [{key: pool, operator: Exists}]
 tests:
-  - it: comes to the migration
+  - it: applies them to the migration Job
     templates: [templates/migrate.yaml]
     documentSelector: {path: kind, value: Job}
     asserts: &job
@@ -22,7 +22,7 @@ tests:
       - equal: {path: "spec.template.spec.volumes[0].name", value: ca}
       - contains: {path: "spec.template.spec.containers[0].env", content: {name: PGSSLROOTCERT, value: /ca/ca.crt}}
       - equal: {path: "spec.template.spec.containers[0].volumeMounts[0].mountPath", value: /ca}
-  - it: comes to the Job that makes communities, which stays an operator
+  - it: applies them to the community Job but keeps the operator label
     templates: [templates/communities.yaml]
     documentSelector: {path: kind, value: Job}
     asserts:
@@ -31,7 +31,7 @@ tests:
       - equal: {path: "spec.template.spec.tolerations[0].key", value: pool}
       - equal: {path: "spec.template.spec.initContainers[0].volumeMounts[0].mountPath", value: /ca}
       - contains: {path: "spec.template.spec.containers[0].env", content: {name: PGSSLROOTCERT, value: /ca/ca.crt}}
-  - it: comes to helm test
+  - it: applies them to the test pod
     templates: [templates/tests/ping.yaml]
     asserts:
       - equal: {path: metadata.labels.tier, value: jobs}
@@ -39,7 +39,7 @@ tests:
       - equal: {path: "spec.tolerations[0].key", value: pool}
       - equal: {path: "spec.volumes[1].name", value: ca}
       - equal: {path: "spec.containers[0].volumeMounts[1].mountPath", value: /ca}
-  - it: orders a migration that is no hook
+  - it: annotates a plain migration Job
     templates: [templates/migrate.yaml]
     set: {migrations: {useHelmHooks: false, annotations: {argocd.argoproj.io/sync-wave: "-1"}}}
     documentSelector: {path: kind, value: Job}

@@ -6,23 +6,23 @@ set:
   postgres.existingSecret: some
   nats.existingSecret: some
 tests:
-  - it: come before the pods, with a Postgres of one's own
+  - it: runs before install with an external Postgres
     documentSelector: {path: kind, value: Job}
     asserts:
       - equal: {path: 'metadata.annotations["helm.sh/hook"]', value: "pre-install,pre-upgrade"}
       - equal: {path: metadata.name, value: apiary-migrate}
-  - it: wait for the evaluation's Postgres
+  - it: runs after install with the bundled Postgres
     set: {evaluation.enabled: true}
     documentSelector: {path: kind, value: Job}
     asserts:
       - equal: {path: 'metadata.annotations["helm.sh/hook"]', value: "post-install,pre-upgrade"}
-  - it: are a plain Job with a name of its own for GitOps
+  - it: uses a plain Job with a hashed name when hooks are disabled
     set: {migrations.useHelmHooks: false}
     documentSelector: {path: kind, value: Job}
     asserts:
       - notExists: {path: metadata.annotations}
       - matchRegex: {path: metadata.name, pattern: "^apiary-migrate-[0-9a-f]{8}$"}
-  - it: can be switched off
+  - it: can be disabled
     set: {migrations.enabled: false}
     asserts:
       - hasDocuments: {count: 0}

@@ -13,7 +13,7 @@ set:
     dnsPort: 5353
     extraEgress: [{ports: [{port: 4317}]}]
 tests:
-  - it: let helm test in, whoever else may be a client
+  - it: allows the test pod in addition to clientsFrom
     templates: [templates/networkpolicy.yaml]
     documentSelector: {path: metadata.name, value: apiary-gateway}
     asserts:
@@ -23,20 +23,20 @@ tests:
       - contains:
           path: "spec.ingress[0].from"
           content: {namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress}}}
-  - it: let everybody in if nobody is named
+  - it: allows all clients when clientsFrom is empty
     templates: [templates/networkpolicy.yaml]
     set: {networkPolicy.clientsFrom: []}
     documentSelector: {path: metadata.name, value: apiary-gateway}
     asserts:
       - notExists: {path: "spec.ingress[0].from"}
-  - it: let services to their Postgres
+  - it: allows egress from services to Postgres
     templates: [templates/networkpolicy.yaml]
     documentSelector: {path: metadata.name, value: apiary-ingest}
     asserts:
       - contains: {path: spec.egress, content: {ports: [{port: 6432}], to: [{ipBlock: {cidr: 10.1.0.0/24}}]}}
       - contains: {path: spec.egress, content: {ports: [{port: 5353, protocol: UDP}, {port: 5353, protocol: TCP}]}}
       - contains: {path: spec.egress, content: {ports: [{port: 4317}]}}
-  - it: let the migration to its own
+  - it: uses migrationTo for the migration Job
     templates: [templates/migrate.yaml]
     documentSelector: {path: kind, value: NetworkPolicy}
     asserts:

@@ -1,17 +1,17 @@
-suite: what helm says after an installation
+suite: installation notes
 values: [../testdata/base.yaml]
 release: {name: chat, namespace: team}
 capabilities: {majorVersion: "1", minorVersion: "37"}
 templates: [templates/NOTES.txt]
 tests:
-  - it: shows how to see that it works, and what to do next
+  - it: shows the test command and next steps
     set: {gateway.service.port: 8080}
     asserts:
       - matchRegexRaw: {pattern: "^This release runs its own Postgres and NATS: FOR EVALUATION, NOT FOR PRODUCTION"}
-      - matchRegexRaw: {pattern: "helm test chat -n team\n\nThen name the first community"}
+      - matchRegexRaw: {pattern: "helm test chat -n team\n\nNext, add a community"}
       - matchRegexRaw: {pattern: "kubectl -n team port-forward svc/chat-apiary-gateway 3000:8080\n  apiary client listen --relay ws://team.example"}
       - matchRegexRaw: {pattern: "The relay has no key"}
-  - it: does not explain what has been done
+  - it: omits steps that are already done
     set:
       evaluation.enabled: false
       postgres.existingSecret: postgres
@@ -20,5 +20,5 @@ tests:
       communities: [{host: a.example, access: open}, {host: b.example, access: open}]
       httpRoute: {enabled: true, parentRefs: [{name: public}]}
     asserts:
-      - matchRegexRaw: {pattern: "^See that it works[^\n]*\n\n  helm test chat -n team\n\nIts communities: a.example, b.example\\."}
-      - matchRegexRaw: {pattern: "in the Host header, which your HTTPRoute passes on\\.\n*$"}
+      - matchRegexRaw: {pattern: "^Verify the installation[^\n]*\n\n  helm test chat -n team\n\nCommunities: a.example, b.example\\."}
+      - matchRegexRaw: {pattern: "on port 80 through your HTTPRoute\\.\n*$"}

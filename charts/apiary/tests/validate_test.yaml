@@ -1,17 +1,17 @@
-suite: names of releases
+suite: release name validation
 values: [../testdata/base.yaml]
 capabilities: {majorVersion: "1", minorVersion: "37"}
 templates: [templates/validate.yaml]
 tests:
-  - it: are refused if no Service may have them
+  - it: rejects a name that starts with a digit
     release: {name: "123", namespace: apiary}
     asserts:
-      - failedTemplate: {errorPattern: "the release's name makes 123-apiary-gateway the name of a Service"}
-  - it: are refused with a dot
+      - failedTemplate: {errorPattern: "invalid Service name 123-apiary-gateway"}
+  - it: rejects a name that contains a dot
     release: {name: a.apiary, namespace: apiary}
     asserts:
-      - failedTemplate: {errorPattern: "the release's name makes a.apiary-gateway the name of a Service"}
-  - it: do not matter if another is set
+      - failedTemplate: {errorPattern: "invalid Service name a.apiary-gateway"}
+  - it: accepts any name with fullnameOverride
     release: {name: "123", namespace: apiary}
     set: {fullnameOverride: relay}
     asserts:

@@ -1,24 +1,24 @@
-suite: what every component has
+suite: component workloads
 values: [../testdata/base.yaml]
 release: {name: apiary, namespace: apiary}
 capabilities: {majorVersion: "1", minorVersion: "37"}
 templates: [templates/workloads.yaml]
 tests:
-  - it: leaves the number of pods to an autoscaler
+  - it: omits replicas with autoscaling
     set: {defaults.autoscaling.enabled: true}
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
       - notExists: {path: spec.replicas}
-  - it: says the number of pods without one
+  - it: sets replicas without autoscaling
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
       - equal: {path: spec.replicas, value: 2}
-  - it: lets one pod of several be away
+  - it: allows one pod to be disrupted
     documentSelector: {path: kind, value: PodDisruptionBudget, matchMany: true}
     asserts:
       - equal: {path: spec.maxUnavailable, value: 1}
       - notExists: {path: spec.minAvailable}
-  - it: computes the grace period from what leaving takes
+  - it: derives the grace period from the drain settings
     set:
       defaults.drain: {preStopSeconds: 7, timeoutSeconds: 100}
       gateway.drain: null
@@ -26,13 +26,13 @@ tests:
     asserts:
       - equal: {path: spec.template.spec.terminationGracePeriodSeconds, value: 122}
       - equal: {path: "spec.template.spec.containers[0].lifecycle.preStop.sleep.seconds", value: 7}
-  - it: probes nothing but the process
+  - it: probes the admin port
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
       - equal: {path: "spec.template.spec.containers[0].livenessProbe.httpGet", value: {path: /healthz, port: admin}}
       - equal: {path: "spec.template.spec.containers[0].readinessProbe.httpGet", value: {path: /readyz, port: admin}}
       - equal: {path: "spec.template.spec.containers[0].startupProbe.httpGet", value: {path: /readyz, port: admin}}
-  - it: runs as nobody, on a root that cannot be written
+  - it: runs as non-root with a read-only root filesystem
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
       - equal: {path: spec.template.spec.automountServiceAccountToken, value: false}
@@ -43,12 +43,12 @@ tests:
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
       - notEqual: {path: 'spec.template.metadata.annotations["checksum/config"]', value: ""}
-  - it: looks callees up pod by pod
+  - it: uses headless Services for peer discovery
     documentSelector: {path: kind, value: Service, matchMany: true}
     asserts:
       - equal: {path: spec.clusterIP, value: None}
       - equal: {path: spec.publishNotReadyAddresses, value: true}
-  - it: takes the tag of a single image, where one is said
+  - it: applies per-component image tags
     set: {image: {tag: "1.2.3", tags: {fanout: "1.2.4"}}}
     documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.name == 'apiary-fanout')].kind", value: Deployment}
     asserts:

@@ -1,14 +1,14 @@
 {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" -}}
-{{- $as := dict "root" . "name" "test" "labels" (merge (dict "apiary/operator" "true") (default dict .Values.jobs.podLabels)) "annotations" (merge $hook (default dict .Values.jobs.podAnnotations)) -}}
+{{- $ctx := dict "root" . "name" "test" "labels" (merge (dict "apiary/operator" "true") (default dict .Values.jobs.podLabels)) "annotations" (merge $hook (default dict .Values.jobs.podAnnotations)) -}}
 {{- $full := include "apiary.fullname" . -}}
 {{- $s := include "apiary.settings" (dict "root" . "name" "gateway") | fromYaml -}}
 {{- $image := include "apiary.image" (dict "root" . "name" "apiary") -}}
 {{- $ingest := index (include "apiary.components" . | fromYaml) "ingest" -}}
-# helm test: makes a community of its own, publishes an event through the clients' Service, and waits for it on a second connection.
+# Creates a test community, publishes an event and waits for it on a second connection.
 apiVersion: v1
 kind: Pod
 metadata:
-  {{- include "apiary.metadata" $as | nindent 2 }}
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
 spec:
   {{- include "apiary.podCommon" . | nindent 2 }}
   {{- with include "apiary.scheduling" .Values.jobs }}

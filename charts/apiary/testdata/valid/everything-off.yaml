@@ -1,4 +1,4 @@
-# Nothing that can be left out, and no limits.
+# All optional features disabled and resource limits removed.
 postgres: {existingSecret: postgres}
 nats: {existingSecret: nats}
 migrations: {enabled: false}

@@ -1,4 +1,4 @@
-# An id of a user that a number with an exponent would be, passwords that are neither words nor safe in a URL, and names that look like something else.
+# A UID that could render with an exponent, passwords that need escaping, and ambiguous names.
 fullnameOverride: "null"
 evaluation:
   enabled: true

@@ -1,4 +1,4 @@
-# What YAML would take for something else, and names of the greatest length.
+# Strings that YAML would parse as other types if unquoted, and maximum-length names.
 nameOverride: a23456789-123456789-123456789-12345678--123456789-123456789-123
 image: {registry: "10.0.0.1:5000", tag: "1.20", pullSecrets: ["7", "null"]}
 commonLabels: {"1": "true"}

@@ -1,4 +1,4 @@
-# Keys with nothing behind them, which helm takes for null.
+# Keys without a value, which Helm treats as null.
 commonLabels:
 commonAnnotations:
 image: {registry: , tag: , tags: , pullSecrets: }

@@ -1,4 +1,4 @@
-# Plain Jobs, with policies, an order, and all that pods of Jobs may have.
+# Plain Jobs with network policies, a sync wave and every pod setting.
 postgres: {existingSecret: postgres}
 nats: {existingSecret: nats}
 communities: [{host: a.example, access: open}, {host: b.example, access: open}]

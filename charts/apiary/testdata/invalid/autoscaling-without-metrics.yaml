@@ -1,2 +1,2 @@
-# wants: ingest.autoscaling: say what it looks at
+# wants: ingest.autoscaling requires targetCPU
 ingest: {autoscaling: {enabled: true, targetCPU: null}}

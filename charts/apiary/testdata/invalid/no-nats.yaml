@@ -1,3 +1,3 @@
-# wants: nats.existingSecret: name a Secret
+# wants: nats.existingSecret is required
 evaluation: {enabled: false}
 postgres: {existingSecret: some}

@@ -1,11 +1,11 @@
-suite: values that look like something else, and keys that come from several places
+suite: quoting and merging of values
 values: [../testdata/base.yaml]
 capabilities: {majorVersion: "1", minorVersion: "37"}
 release: {name: "123", namespace: "456"}
 templates: [templates/workloads.yaml]
 set: {fullnameOverride: relay}
 tests:
-  - it: keeps texts that look like numbers
+  - it: preserves strings that look like numbers
     set: {evaluation.enabled: false, postgres.existingSecret: "1e3", nats.existingSecret: "0x10", image.pullSecrets: ["7"], defaults.priorityClassName: "true"}
     documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.labels['app.kubernetes.io/component'] == 'ingest')].kind", value: Deployment}
     asserts:
@@ -15,7 +15,7 @@ tests:
       - equal: {path: "spec.template.spec.containers[0].env[1].valueFrom.secretKeyRef.name", value: "0x10"}
       - equal: {path: "spec.template.spec.imagePullSecrets[0].name", value: "7"}
       - equal: {path: spec.template.spec.priorityClassName, value: "true"}
-  - it: has no key twice, and what selects pods and replaces them stays the chart's
+  - it: merges metadata without overriding selectors or the config checksum
     set:
       commonLabels: {team: chat, app.kubernetes.io/component: mine}
       defaults.podLabels: {team: other, app.kubernetes.io/name: mine}
@@ -26,17 +26,17 @@ tests:
       - equal: {path: 'spec.template.metadata.labels["app.kubernetes.io/name"]', value: apiary}
       - equal: {path: spec.template.metadata.annotations.note, value: kept}
       - matchRegex: {path: 'spec.template.metadata.annotations["checksum/config"]', pattern: "^[0-9a-f]{64}$"}
-  - it: makes a label of any tag
+  - it: strips the image digest from the version label
     set: {image.tag: "1.2.3@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
       - equal: {path: 'metadata.labels["app.kubernetes.io/version"]', value: "1.2.3"}
-  - it: takes a limit away
+  - it: removes a limit set to null
     set: {gateway.resources.limits.memory: null}
     documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.labels['app.kubernetes.io/component'] == 'gateway')].kind", value: Deployment}
     asserts:
       - notExists: {path: "spec.template.spec.containers[0].resources.limits.memory"}
-  - it: keeps the order of what pods are spread over
+  - it: orders topology spread constraints by zone, then node
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     set: {defaults.topologySpread.node: DoNotSchedule}
     asserts:

@@ -1,4 +1,4 @@
-# All that is optional at once, with a NATS that is asked with user and password.
+# All optional features enabled, with NATS password authentication.
 commonLabels: {team: chat, release: other}
 commonAnnotations: {owner: platform, note: from all}
 postgres: {existingSecret: postgres, urlKey: POSTGRES_URL, migration: {existingSecret: owner, urlKey: OWNER_URL}}

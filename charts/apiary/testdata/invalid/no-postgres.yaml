@@ -1,3 +1,3 @@
-# wants: postgres.existingSecret: name a Secret
+# wants: postgres.existingSecret is required
 evaluation: {enabled: false}
 nats: {existingSecret: some}

@@ -1,0 +1,3 @@
+# wants: postgres.existingSecret conflicts with evaluation.enabled
+evaluation: {enabled: true}
+postgres: {existingSecret: some}

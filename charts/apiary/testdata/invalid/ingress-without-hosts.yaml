@@ -1,0 +1,2 @@
+# wants: ingress.hosts is required
+ingress: {enabled: true}

@@ -1,0 +1,2 @@
+# wants: networkPolicy.metricsFrom must select your Prometheus
+serviceMonitor: {enabled: true}

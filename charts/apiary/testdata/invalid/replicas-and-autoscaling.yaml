@@ -1,0 +1,2 @@
+# wants: fanout: replicas and autoscaling.enabled are mutually exclusive
+fanout: {replicas: 3, autoscaling: {enabled: true}}

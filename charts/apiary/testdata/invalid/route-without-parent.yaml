@@ -1,0 +1,2 @@
+# wants: httpRoute.parentRefs is required
+httpRoute: {enabled: true}

@@ -1,0 +1,2 @@
+# wants: nats.streamReplicas must be at most 3
+nats: {streamReplicas: 5}

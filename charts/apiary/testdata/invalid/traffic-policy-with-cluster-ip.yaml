@@ -1,0 +1,2 @@
+# wants: gateway.service.externalTrafficPolicy requires type NodePort or LoadBalancer
+gateway: {service: {externalTrafficPolicy: Local}}

@@ -1,2 +1,0 @@
-# wants: ingress.hosts: name the hosts of your communities
-ingress: {enabled: true}

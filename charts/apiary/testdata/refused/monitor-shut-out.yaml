@@ -1,2 +1,0 @@
-# wants: networkPolicy.metricsFrom: name your Prometheus
-serviceMonitor: {enabled: true}

@@ -1,2 +1,0 @@
-# wants: httpRoute.parentRefs: name the Gateway
-httpRoute: {enabled: true}
