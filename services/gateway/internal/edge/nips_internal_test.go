@@ -11,7 +11,7 @@ import (
 )
 
 func TestSupportedNIPs_MatchDocumentation(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/nips.md")
+	text, err := os.ReadFile("../../../docs/reference/nips.md")
 	require.NoError(t, err)
 	var advertised []int
 	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \| ● \|`).FindAllStringSubmatch(string(text), -1) {
