@@ -128,8 +128,14 @@ func TestWatch_RestartsAfterBucketLoss(t *testing.T) {
 	s.Restart(t)
 	ensureBucket(t, b, time.Hour)
 	put(t, b, "a", []byte("new"))
-	require.NotEqual(t, first, await(t, begun))
-	require.Equal(t, bus.Entry{Key: "a", Value: []byte("new"), Revision: 1}, await(t, entries))
+	// The watch may restart on the old bucket, and replay it, while the server is shutting down.
+	for await(t, begun) == first {
+	}
+	entry := await(t, entries)
+	for string(entry.Value) == "old" {
+		entry = await(t, entries)
+	}
+	require.Equal(t, bus.Entry{Key: "a", Value: []byte("new"), Revision: 1}, entry)
 }
 
 func TestBucket_EnforcesTTLAndSize(t *testing.T) {

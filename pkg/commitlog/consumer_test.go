@@ -206,6 +206,23 @@ func TestConsumer_CatchesUpWhileNATSIsDown(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
+func TestLease_CachedPlanDoesNotScanBacklog(t *testing.T) {
+	f := newFixture(t)
+	f.exec(`ANALYZE commitlog.deliveries`)
+	tx, err := f.DB.BeginTx(t.Context(), pgx.TxOptions{BeginQuery: sqlBegin})
+	require.NoError(t, err)
+	defer tx.Rollback(context.WithoutCancel(t.Context()))
+	const execute = `EXECUTE lease('audit', '1s', 32)`
+	_, err = tx.Exec(t.Context(), `SET LOCAL plan_cache_mode = force_generic_plan; PREPARE lease AS `+sqlLease+`;`+execute)
+	require.NoError(t, err)
+
+	f.exec(`SELECT commitlog.append_audit('') FROM generate_series(1, 200)`)
+	var plan string
+	require.NoError(t, tx.QueryRow(t.Context(), `EXPLAIN (ANALYZE, FORMAT YAML) `+execute).Scan(&plan))
+	require.Contains(t, plan, "Actual Rows: 32")
+	require.NotRegexp(t, `Rows Removed by Filter: [1-9]`, plan)
+}
+
 func TestConsumer_ReportsGapUntilHandled(t *testing.T) {
 	f := newFixture(t)
 	f.exec(`UPDATE commitlog.consumers SET dropped_batches = 3`)

@@ -27,11 +27,12 @@ const (
 // Every statement uses the primary keys of its tables. Statements that compare attempts have no
 // effect once another replica has taken over the lease.
 const (
+	// Matching by ctid keeps a plan that was cached for an empty table from scanning the backlog.
 	sqlLease = `
 WITH leased AS (
     UPDATE commitlog.deliveries SET available_at = now() + $2::interval, attempts = attempts + 1
-    WHERE consumer = $1 AND batch_id = ANY (ARRAY(
-        SELECT batch_id FROM commitlog.deliveries WHERE consumer = $1 AND available_at <= now()
+    WHERE ctid = ANY (ARRAY(
+        SELECT ctid FROM commitlog.deliveries WHERE consumer = $1 AND available_at <= now()
         ORDER BY batch_id LIMIT $3 FOR UPDATE SKIP LOCKED))
     RETURNING batch_id, attempts, items
 )

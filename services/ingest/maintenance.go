@@ -42,7 +42,8 @@ func (s *Service) jobs() []job {
 		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
 		{name: "partitions", interval: 24 * time.Hour, step: s.ensurePartitions},
 		{
-			name: "expired-events", interval: s.cfg.ExpiryInterval, step: untilEmpty(expiryPage, s.olderThan(0, s.expireEvents)),
+			name: "expired-events", interval: s.cfg.ExpiryInterval,
+			step: untilEmpty(expiryPage, s.olderThan(0, s.expireEvents)),
 		},
 		{name: "reminders", interval: time.Second, step: whileFull(reminderPage, s.olderThan(0, s.publishReminders))},
 		{name: "attestations", interval: time.Second, step: whileFull(rowPage, s.members.ExpireAttestations)},

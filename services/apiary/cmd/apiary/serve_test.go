@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"log/slog"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,8 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -209,6 +212,35 @@ func TestServe_RejectsSecondInstanceOnDatabase(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(dir, "other"))
 	first.kill()
 	serve(t, dir, database, "--log.level=error").stop() // hide the warning about fsync=off on the test server
+}
+
+func TestServe_RejectsPreReleaseDataDirectory(t *testing.T) {
+	dir := home(t)
+	serve(t, dir).stop()
+	// execAndDump runs sql on the data directory's database and returns its migration history and
+	// communities.
+	execAndDump := func(sql string) (dump string) {
+		cluster, err := local.Start(t.Context(), local.Config{
+			DataDir: filepath.Join(dir, "data", "postgres"), Log: slog.New(slog.DiscardHandler),
+		})
+		require.NoError(t, err)
+		defer func() { require.NoError(t, cluster.Stop(t.Context())) }()
+		conn, err := pgx.Connect(t.Context(), cluster.URL())
+		require.NoError(t, err)
+		defer conn.Close(t.Context())
+		_, err = conn.Exec(t.Context(), sql)
+		require.NoError(t, err)
+		require.NoError(t, conn.QueryRow(t.Context(), `
+SELECT schema_to_xml('public', true, false, '')::text || (SELECT json_agg(c) FROM ingest.communities c)::text`,
+		).Scan(&dump))
+		return dump
+	}
+	before := execAndDump(`ALTER TABLE apiary_migrations RENAME TO goose_db_version`)
+
+	_, stderr, code := apiary(t, dir, "serve", "--data=data", "--listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0")
+	require.Equal(t, 1, code)
+	require.Contains(t, stderr, "use a new database or data directory")
+	require.Equal(t, before, execAndDump(`SELECT`))
 }
 
 // requireStored checks that the first published event can be queried.
