@@ -22,6 +22,7 @@ linters:
     - govet
     - importas
     - ineffassign
+    - lll
     - misspell
     - nilerr
     - noctx
@@ -43,6 +44,10 @@ linters:
   settings:
     staticcheck:
       checks: ["all", "-ST1000"]
+    lll:
+      line-length: 120
+    misspell:
+      locale: US
     exhaustive:
       default-signifies-exhaustive: true
     nolintlint:
@@ -113,7 +118,7 @@ linters:
     depguard:
       rules:
         services-stay-apart:
-          files: ["**/services/**", "!**/services/apiary/**", "!**/services/internal/**", "!**/services/*/cmd/**", "!**/tools/conformance/**"]
+          files: ["**/services/**", "!**/services/apiary/**", "!**/services/*/cmd/**"]
           deny:
             - {pkg: github.com/apiary-relay/apiary/services/apiary, desc: "only cmd and tests assemble services"}
         gateway:
@@ -167,8 +172,15 @@ linters:
       - path: tools/
         linters: [forbidigo]
         text: fmt\.Print
+      # Struct tags and linter directives cannot be wrapped.
+      - source: 'help:"|//nolint:'
+        linters: [lll]
       - path: _test\.go
         linters: [gosec, unparam, errcheck, contextcheck]
+
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
 
 formatters:
   enable:
