@@ -77,6 +77,10 @@ type Request struct {
 
 // Authenticator verifies requests and limits their concurrency. It is safe for concurrent use.
 type Authenticator struct {
+	// Observe, if set before first use, receives the result of every request that requires a token.
+	// The Caller has a PubKey only if the token's signature was valid. It must not block.
+	Observe func(Caller, error)
+
 	tokens  TokenStore
 	timeout time.Duration
 	slots   *semaphore.Weighted
@@ -128,6 +132,9 @@ func (a *Authenticator) Do(
 ) (err error) {
 	req := &Request{Caller: CallerFrom(r.Context())}
 	if !p.Anonymous {
+		if a.Observe != nil {
+			defer func() { a.Observe(req.Caller, err) }()
+		}
 		if err := req.verifyToken(r); err != nil {
 			return err
 		}

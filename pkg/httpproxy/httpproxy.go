@@ -85,7 +85,8 @@ func rewrite(r *httputil.ProxyRequest) {
 func Receive(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var caller httpauth.Caller
-		if err := json.Unmarshal([]byte(r.Header.Get(callerHeader)), &caller); err != nil || caller.Community == 0 {
+		err := json.Unmarshal([]byte(r.Header.Get(callerHeader)), &caller)
+		if err != nil || (caller.Community == 0 && caller.PubKey.IsZero()) { // only operators have no community
 			httpjson.Error(w, http.StatusForbidden, "this is an internal port; send the request to the gateway")
 			return
 		}

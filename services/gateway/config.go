@@ -90,6 +90,8 @@ type Config struct {
 	Workers int `default:"8" group:"internal"`
 	// SubmitWait is how long an event waits for an ingest replica to become available.
 	SubmitWait time.Duration `default:"3s" group:"internal"`
+	// AccessLogInterval is the period over which authentication results are aggregated for audit.
+	AccessLogInterval time.Duration `default:"1m" group:"internal"`
 	// ReadBurst is the burst size for ReadRate.
 	ReadBurst int `default:"16MiB" type:"size" group:"internal"`
 	// IPReadBurst is the burst size for IPReadRate.

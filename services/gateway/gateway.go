@@ -20,8 +20,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
@@ -92,6 +94,7 @@ type Service struct {
 	directory   *edge.Directory
 	revocations *authz.RevocationLog
 	revalidator *revalidate.Revalidator
+	accessLog   *accesslog.Recorder // nil without Deps.Audit
 
 	mu   sync.Mutex
 	addr net.Addr
@@ -122,6 +125,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 
 		revocations: authz.NewRevocationLog(),
 	}
+	if deps.Audit != nil {
+		s.accessLog = accesslog.New(auditv1.NewAuditServiceClient(deps.Audit), log)
+	}
 	s.directory = edge.NewDirectory(cfg.directory(), s.search, s.revocations)
 	invites := ingestv1.NewInviteServiceClient(deps.Ingest)
 	s.revalidator = revalidate.New(cfg.revalidate(), revalidate.Deps{
@@ -137,7 +143,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
-		Live: s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule,
+		Live: s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule, AccessLog: s.accessLog,
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
 	if err != nil {
@@ -146,7 +152,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	limiter := ratelimit.New(cfg.rateLimits())
 	moderation := ingestv1.NewModerationServiceClient(deps.Ingest)
 	api := httpapi.New(httpapi.Config{Wire: cfg.wire(), Timeout: apiTimeout, MaxLimit: cfg.MaxLimit}, httpapi.Deps{
-		Log: log, Metrics: m, Auth: httpauth.New(moderation, cfg.MaxHTTPRequests, apiTimeout),
+		Log: log, Metrics: m, Auth: s.newAuthenticator(moderation), AccessLog: s.accessLog,
 		Authz: authorizer, Limiter: limiter, Queries: queries, Publisher: publisher, Invites: invites,
 		Moderation: moderation, ModerationLists: searchv1.NewModerationServiceClient(deps.Search), Search: s.search,
 	})
@@ -164,12 +170,18 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
 		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
 			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
-			Auth: httpauth.New(moderation, cfg.MaxHTTPRequests, apiTimeout),
+			Auth: s.newAuthenticator(moderation), Audit: deps.Audit,
 		}),
 	}
 	addRoutes(router, s.relay, api, deps, log)
 	s.handler = fault.Handler(log, router)
 	return s, nil
+}
+
+func (s *Service) newAuthenticator(tokens httpauth.TokenStore) *httpauth.Authenticator {
+	a := httpauth.New(tokens, s.cfg.MaxHTTPRequests, apiTimeout)
+	a.Observe = s.accessLog.HTTP
+	return a
 }
 
 // Addr returns the listen address, or nil if Run has not opened it yet.
@@ -214,6 +226,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	background.Go(func() { s.live.Run(backgroundCtx) })
 	background.Go(func() { s.roster.Run(backgroundCtx) })
 	background.Go(func() { s.revalidator.Run(backgroundCtx) })
+	background.Go(func() { s.accessLog.Run(backgroundCtx, s.cfg.AccessLogInterval) })
 
 	server := &http.Server{
 		Handler:        s.handler,

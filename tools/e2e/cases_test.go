@@ -26,6 +26,7 @@ type testCase struct {
 // them.
 var cases = []testCase{
 	{"publish and duplicate", testPublish},
+	{"audit log", testAuditLog},
 	{"invalid events are rejected", testInvalidEvents},
 	{"history and live events have no gap or overlap", testHistoryMeetsLive},
 	{"query order and filters", testQueryFilters},

@@ -45,6 +45,8 @@ func testConfig() apiary.Config {
 	cfg.Gateway.RelayPubkey = nostrtest.PubKey(RelayKey).String()
 	cfg.Gateway.OperatorHosts = []string{OperatorHost}
 	cfg.Gateway.OperatorKeys = []string{nostrtest.PubKey(OperatorKey).String()}
+	cfg.Audit.SigningKey = config.NewSecret(nostrtest.Key("audit").Hex())
+	cfg.Gateway.AccessLogInterval = time.Second
 	cfg.Ingest.PresenceTTL = presenceTTL
 	cfg.Ingest.OutboxAge = time.Second
 	cfg.Ingest.OutboxInterval = 250 * time.Millisecond

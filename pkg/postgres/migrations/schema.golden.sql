@@ -13,6 +13,48 @@ CREATE SCHEMA search;
 
 CREATE SCHEMA workflow;
 
+CREATE FUNCTION audit.prune(community bigint) RETURNS boolean
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    WITH deleted AS (
+        DELETE FROM audit.entries WHERE community_id = community
+            AND seq < (SELECT min(seq) + 10000 FROM audit.entries WHERE community_id = community)
+            AND seq < (SELECT (details ->> 'before')::bigint FROM audit.entries
+                WHERE community_id = community AND action = 'log.pruned' ORDER BY seq DESC LIMIT 1)
+            AND seq < (SELECT size FROM audit.checkpoints
+                WHERE community_id = community AND created_at < now() - interval '720 hours'
+                ORDER BY created_at DESC LIMIT 1)
+        RETURNING 1
+    )
+    SELECT count(*) > 0 FROM deleted
+$$;
+
+CREATE FUNCTION audit.purge(community bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF EXISTS (SELECT FROM audit.communities WHERE id = community) THEN
+        RAISE insufficient_privilege USING MESSAGE = 'the community has not been deleted';
+    END IF;
+    -- Waits for appends in flight, which lock this row through the foreign key.
+    PERFORM FROM audit.logs WHERE community_id = community FOR UPDATE;
+    DELETE FROM audit.entries WHERE community_id = community
+        AND seq < (SELECT min(seq) + 10000 FROM audit.entries WHERE community_id = community);
+    IF FOUND THEN
+        RETURN false;
+    END IF;
+    DELETE FROM audit.checkpoints WHERE community_id = community
+        AND first_hash < (SELECT min(first_hash) + 50000 FROM audit.checkpoints WHERE community_id = community);
+    IF FOUND THEN
+        RETURN false;
+    END IF;
+    DELETE FROM audit.logs WHERE community_id = community;
+    RETURN true;
+END
+$$;
+
 CREATE FUNCTION commitlog.append_audit(records bytea) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -70,6 +112,69 @@ BEGIN
     RETURN created;
 END
 $$;
+
+CREATE TABLE audit.checkpoints (
+    community_id bigint NOT NULL,
+    first_hash bigint NOT NULL,
+    size bigint NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    note text NOT NULL,
+    hashes bytea NOT NULL
+);
+ALTER TABLE ONLY audit.checkpoints ALTER COLUMN hashes SET STORAGE EXTERNAL;
+
+CREATE TABLE ingest.communities (
+    id bigint NOT NULL,
+    name text DEFAULT ''::text NOT NULL,
+    description text DEFAULT ''::text NOT NULL,
+    icon text DEFAULT ''::text NOT NULL,
+    access text DEFAULT 'closed'::text NOT NULL,
+    acl_version bigint DEFAULT 1 NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    min_pow smallint DEFAULT 0 NOT NULL,
+    unknown_kinds text DEFAULT 'allow'::text NOT NULL,
+    uuid uuid DEFAULT gen_random_uuid() NOT NULL,
+    archived_at timestamp with time zone,
+    deleting_at timestamp with time zone,
+    agents text DEFAULT 'admit'::text NOT NULL,
+    members_due_at timestamp with time zone,
+    CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text]))),
+    CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
+    CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
+    CONSTRAINT communities_min_pow_check CHECK (((min_pow >= 0) AND (min_pow <= 64))),
+    CONSTRAINT communities_unknown_kinds_check CHECK ((unknown_kinds = ANY (ARRAY['allow'::text, 'registry-only'::text])))
+);
+
+CREATE VIEW audit.communities AS
+ SELECT communities.id,
+    ('apiary/'::text || communities.uuid) AS log_name
+   FROM ingest.communities
+  WHERE (communities.deleting_at IS NULL)
+UNION ALL
+ SELECT (0)::bigint AS id,
+    'apiary/relay'::text AS log_name;
+
+CREATE TABLE audit.entries (
+    community_id bigint NOT NULL,
+    seq bigint NOT NULL,
+    "time" timestamp with time zone NOT NULL,
+    action text NOT NULL COLLATE pg_catalog."C",
+    actor bytea,
+    object_type text NOT NULL,
+    object_id text NOT NULL,
+    channel text NOT NULL,
+    event_id bytea,
+    details json,
+    nonce text NOT NULL,
+    prev bytea NOT NULL,
+    hash bytea NOT NULL,
+    idempotency_key text NOT NULL COLLATE pg_catalog."C"
+);
+
+CREATE TABLE audit.logs (
+    community_id bigint NOT NULL,
+    key_salt bytea NOT NULL
+);
 
 CREATE TABLE commitlog.batches (
     id bigint NOT NULL,
@@ -274,28 +379,6 @@ CREATE TABLE ingest.commands (
     id bytea NOT NULL,
     expires_at timestamp with time zone NOT NULL,
     CONSTRAINT commands_id_check CHECK ((octet_length(id) = 32))
-);
-
-CREATE TABLE ingest.communities (
-    id bigint NOT NULL,
-    name text DEFAULT ''::text NOT NULL,
-    description text DEFAULT ''::text NOT NULL,
-    icon text DEFAULT ''::text NOT NULL,
-    access text DEFAULT 'closed'::text NOT NULL,
-    acl_version bigint DEFAULT 1 NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    min_pow smallint DEFAULT 0 NOT NULL,
-    unknown_kinds text DEFAULT 'allow'::text NOT NULL,
-    uuid uuid DEFAULT gen_random_uuid() NOT NULL,
-    archived_at timestamp with time zone,
-    deleting_at timestamp with time zone,
-    agents text DEFAULT 'admit'::text NOT NULL,
-    members_due_at timestamp with time zone,
-    CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text]))),
-    CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
-    CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
-    CONSTRAINT communities_min_pow_check CHECK (((min_pow >= 0) AND (min_pow <= 64))),
-    CONSTRAINT communities_unknown_kinds_check CHECK ((unknown_kinds = ANY (ARRAY['allow'::text, 'registry-only'::text])))
 );
 
 ALTER TABLE ingest.communities ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
@@ -638,6 +721,18 @@ ALTER TABLE ONLY ingest.event_tags ATTACH PARTITION ingest.event_tags_default DE
 
 ALTER TABLE ONLY ingest.events ATTACH PARTITION ingest.events_default DEFAULT;
 
+ALTER TABLE ONLY audit.checkpoints
+    ADD CONSTRAINT checkpoints_pkey PRIMARY KEY (community_id, first_hash);
+
+ALTER TABLE ONLY audit.entries
+    ADD CONSTRAINT entries_idempotency_key UNIQUE (idempotency_key, community_id);
+
+ALTER TABLE ONLY audit.entries
+    ADD CONSTRAINT entries_pkey PRIMARY KEY (community_id, seq);
+
+ALTER TABLE ONLY audit.logs
+    ADD CONSTRAINT logs_pkey PRIMARY KEY (community_id);
+
 ALTER TABLE ONLY commitlog.batches
     ADD CONSTRAINT batches_pkey PRIMARY KEY (id);
 
@@ -770,6 +865,10 @@ ALTER TABLE ONLY public.apiary_migrations
 ALTER TABLE ONLY search.documents
     ADD CONSTRAINT documents_pkey PRIMARY KEY (community_id, id);
 
+CREATE INDEX checkpoints_time ON audit.checkpoints USING btree (community_id, created_at);
+
+CREATE INDEX entries_action ON audit.entries USING btree (action, community_id, seq) WHERE (action <> 'event.created'::text);
+
 CREATE INDEX purges_community ON commitlog.purges USING btree (community_id) WHERE (pubkey IS NULL);
 
 CREATE INDEX agents_owner ON ingest.agents USING btree (owner) INCLUDE (community_id);
@@ -880,6 +979,9 @@ ALTER INDEX ingest.events_author ATTACH PARTITION ingest.events_default_communit
 
 ALTER INDEX ingest.events_expiry ATTACH PARTITION ingest.events_default_expires_at_idx;
 
+ALTER TABLE ONLY audit.checkpoints
+    ADD CONSTRAINT checkpoints_community_id_fkey FOREIGN KEY (community_id) REFERENCES audit.logs(community_id);
+
 ALTER TABLE ONLY commitlog.purges
     ADD CONSTRAINT purges_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
 
@@ -981,6 +1083,12 @@ GRANT USAGE ON SCHEMA search TO apiary_search;
 
 GRANT USAGE ON SCHEMA workflow TO apiary_workflow;
 
+REVOKE ALL ON FUNCTION audit.prune(community bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION audit.prune(community bigint) TO apiary_audit;
+
+REVOKE ALL ON FUNCTION audit.purge(community bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION audit.purge(community bigint) TO apiary_audit;
+
 REVOKE ALL ON FUNCTION commitlog.append_audit(records bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_ingest;
 GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_workflow;
@@ -990,6 +1098,27 @@ REVOKE ALL ON FUNCTION commitlog.requeue_dead_letters(consumer_name text) FROM P
 
 REVOKE ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) FROM PUBLIC;
 GRANT ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) TO apiary_ingest;
+
+GRANT SELECT ON TABLE audit.checkpoints TO apiary_audit;
+
+GRANT INSERT(community_id) ON TABLE audit.checkpoints TO apiary_audit;
+
+GRANT INSERT(first_hash) ON TABLE audit.checkpoints TO apiary_audit;
+
+GRANT INSERT(size) ON TABLE audit.checkpoints TO apiary_audit;
+
+GRANT INSERT(note) ON TABLE audit.checkpoints TO apiary_audit;
+
+GRANT INSERT(hashes) ON TABLE audit.checkpoints TO apiary_audit;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.communities TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.communities TO apiary_search;
+
+GRANT SELECT ON TABLE audit.communities TO apiary_audit;
+
+GRANT SELECT,INSERT ON TABLE audit.entries TO apiary_audit;
+
+GRANT SELECT,INSERT ON TABLE audit.logs TO apiary_audit;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.batches TO apiary_ingest;
 GRANT SELECT ON TABLE commitlog.batches TO apiary_search;
@@ -1061,9 +1190,6 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channels TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.channels TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.commands TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.communities TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.communities TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_deletions TO apiary_ingest;
 

@@ -129,7 +129,8 @@ func New(ctx context.Context, cfg Config) (*Plan, error) {
 	return plan, nil
 }
 
-// relayKey loads or generates the relay key and passes its path to ingest.
+// relayKey loads or generates the relay key and passes its path to ingest and to audit, which
+// derives its own keys from it.
 func (p *planner) relayKey() error {
 	path := filepath.Join(p.cfg.Data, "relay.key")
 	text, _, err := datadir.LoadOrCreate(path, func() ([]byte, error) {
@@ -147,7 +148,7 @@ func (p *planner) relayKey() error {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	p.relayPubkey = key.PubKey().String()
-	p.env = append(p.env, "APIARY_INGEST_RELAY_KEY_FILE="+path)
+	p.env = append(p.env, "APIARY_INGEST_RELAY_KEY_FILE="+path, "APIARY_AUDIT_SIGNING_KEY_FILE="+path)
 	return nil
 }
 

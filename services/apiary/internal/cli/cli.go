@@ -27,6 +27,7 @@ type env struct {
 type Commands struct {
 	Serve     serveCmd       `cmd:"" help:"Run all services in one process."`
 	Client    clientCommands `cmd:"" help:"Read and publish events as a Nostr client."`
+	Audit     auditCommands  `cmd:"" help:"Read, export and verify a community's audit log."`
 	Community struct {
 		List         communityListCmd    `cmd:"" help:"List communities."`
 		Create       communityCreateCmd  `cmd:"" help:"Create a community."`

@@ -37,6 +37,7 @@ type process struct {
 	out     io.Writer
 
 	relay             identity // zero if ingest.relay-key is set
+	audit             identity // zero if audit.signing-key is set
 	operator          identity
 	sockets           map[string]string // control socket paths by service, all in one directory
 	createdControlDir bool
@@ -68,6 +69,12 @@ func newProcess(
 		}
 		p.cfg.Services.Ingest.RelayKey = config.NewSecret(p.relay.key.Hex())
 	}
+	if !p.cfg.Services.Audit.SigningKey.IsSet() {
+		if p.audit, err = loadIdentity(dir, "audit"); err != nil {
+			return nil, err
+		}
+		p.cfg.Services.Audit.SigningKey = config.NewSecret(p.audit.key.Hex())
+	}
 	for _, service := range []string{Ingest, Search} {
 		if p.sockets[service], err = ControlSocket(dir.Path(), service); err != nil {
 			return nil, err
@@ -83,7 +90,7 @@ func newProcess(
 // or printed.
 func (p *process) discard() error {
 	var errs []error
-	for _, id := range []identity{p.operator, p.relay} {
+	for _, id := range []identity{p.operator, p.relay, p.audit} {
 		if id.created {
 			errs = append(errs, os.Remove(id.path))
 		}

@@ -19,6 +19,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -45,6 +46,7 @@ type Deps struct {
 	Log             *slog.Logger
 	Metrics         *metrics.Metrics
 	Auth            *httpauth.Authenticator
+	AccessLog       *accesslog.Recorder
 	Authz           *authz.Authorizer
 	Limiter         *ratelimit.Limiter
 	Queries         *query.Executor
@@ -144,8 +146,10 @@ func (a *API) serve(
 	err := a.Auth.Do(w, r, p, func(ctx context.Context, req *httpauth.Request) error {
 		// Reply inside Do, so that its concurrency limit also bounds the responses in memory.
 		result, err := handle(ctx, a.newRequest(ctx, req))
-		a.reply(w, r, result, err)
-		return nil
+		if err == nil {
+			a.reply(w, r, result, nil)
+		}
+		return err
 	})
 	if err != nil {
 		a.fail(w, r, err)

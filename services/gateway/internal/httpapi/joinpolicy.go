@@ -128,6 +128,7 @@ func (a *API) page(w http.ResponseWriter, r *http.Request, title string, text fu
 func (a *API) AcceptPolicy(w http.ResponseWriter, r *http.Request) {
 	now := time.Now()
 	if !a.Limiter.Client(httpauth.CallerFrom(r.Context()).IP, now).AllowClaim(now) {
+		a.AccessLog.HTTP(httpauth.CallerFrom(r.Context()), ratelimit.ErrInviteAttempts)
 		a.fail(w, r, ratelimit.ErrInviteAttempts)
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -27,13 +28,15 @@ import (
 // maxBody is the maximum request body in bytes. It fits 63 aliases of 261 bytes and a description.
 const maxBody = 64 << 10
 
-// Deps holds the API's dependencies. All are required.
+// Deps holds the API's dependencies. All except Audit are required.
 type Deps struct {
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
 	Directory ingestv1.DirectoryServiceClient
 	// Auth must not be shared with other APIs, so that their load cannot lock operators out.
 	Auth *httpauth.Authenticator
+	// Audit serves the relay-wide audit log.
+	Audit *rpc.Peers
 }
 
 // API is the operator API's http.Handler.
@@ -62,6 +65,10 @@ func New(keys map[nostr.PubKey]bool, hosts []string, deps Deps) *API {
 	} {
 		a.mux.HandleFunc("/operator/communities"+path, func(w http.ResponseWriter, r *http.Request) { a.serve(w, r, ops) })
 	}
+	if deps.Audit != nil {
+		audit := httpproxy.New(deps.Audit, deps.Log)
+		a.mux.Handle("GET /audit/{resource}", a.Auth.Require(httpauth.Policy{CheckKey: a.checkKey}, audit, a.fail))
+	}
 	a.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		httpjson.Error(w, http.StatusNotFound, "not found")
 	})
@@ -85,7 +92,6 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, ops operations) {
 	var result any
 	policy := httpauth.Policy{MaxBody: maxBody, CheckKey: a.checkKey}
 	err := a.Auth.Do(w, r, policy, func(ctx context.Context, req *httpauth.Request) (err error) {
-		ctx = rpc.WithOperator(ctx, req.Caller.PubKey)
 		result, err = op(rpc.WithOperator(ctx, req.PubKey), r, req.Body)
 		return err
 	})

@@ -117,6 +117,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		s.client.RecordViolation(start)
 		s.srv.Log.LogAttrs(s.ctx, slog.LevelDebug, "authentication failed",
 			slog.Uint64(telemetry.KeyConn, s.id), slog.Any(telemetry.KeyError, err))
+		s.recordAccess(nostr.PubKey{}, fault.AuthRequired)
 		reply(fault.AuthRequired, "verification failed: "+authErrorMessage(err))
 		return
 	}
@@ -135,6 +136,9 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	s.auth.checking.Store(true)
 	defer s.auth.checking.Store(false)
 	owner, err := s.authorize(ev.PubKey, attestation)
+	if reason := fault.ReasonOf(err); reason != fault.RateLimited { // sendOK records rate limiting
+		s.recordAccess(ev.PubKey, reason)
+	}
 	if err != nil {
 		if attestation == nil && s.community.MayRequestJoin(err) { // agents get access through their owner
 			s.auth.nonMemberChecks++
@@ -156,6 +160,20 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	s.addKey(ev.PubKey, owner)
 	s.RevalidateIfChanged(mark)
 	s.sendOK(f.EventID, fault.Accepted, "")
+}
+
+// recordAccess counts a result for the audit log. key is zero if the client is unauthenticated.
+func (s *Session) recordAccess(key nostr.PubKey, reason fault.Reason) {
+	s.srv.AccessLog.WebSocket(s.community.ID, key, s.Addr(), reason)
+}
+
+// recordRateLimit attributes a rate-limited frame to the connection's first key.
+func (s *Session) recordRateLimit() {
+	var key nostr.PubKey
+	if keys := s.Principal().GetPubkeys(); len(keys) > 0 {
+		key = nostr.PubKey(keys[0])
+	}
+	s.recordAccess(key, fault.RateLimited)
 }
 
 // authorize checks the access of key within one RPC timeout. Like serveReq, it detaches from s.ctx

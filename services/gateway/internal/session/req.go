@@ -195,6 +195,7 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 	}
 	s.mu.Unlock()
 	if full {
+		s.recordRateLimit()
 		s.sendClosed(f.SubID, fault.FrameText(fault.RateLimited, "too many concurrent COUNT requests"))
 		return
 	}

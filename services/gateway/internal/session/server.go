@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -62,6 +63,7 @@ type Config struct {
 type Deps struct {
 	Log         *slog.Logger
 	Metrics     *metrics.Metrics
+	AccessLog   *accesslog.Recorder
 	Authz       *authz.Authorizer
 	Revocations *authz.RevocationLog
 	Queries     *query.Executor

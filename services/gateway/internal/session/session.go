@@ -205,12 +205,14 @@ func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 	case wire.LabelReq:
 		wait, ok := s.client.AllowRequest(now)
 		if !ok {
+			s.recordRateLimit()
 			s.rejectReq(f.SubID, fault.Frame(ratelimit.QuotaExceeded(wait)))
 		}
 		return !ok
 	case wire.LabelCount:
 		wait, ok := s.client.AllowRequest(now)
 		if !ok {
+			s.recordRateLimit()
 			s.sendClosed(f.SubID, fault.Frame(ratelimit.QuotaExceeded(wait)))
 		}
 		return !ok
@@ -355,6 +357,9 @@ func (s *Session) respond(id nostr.ID, reason fault.Reason, msg string, start ti
 }
 
 func (s *Session) sendOK(id nostr.ID, reason fault.Reason, msg string) {
+	if reason == fault.RateLimited {
+		s.recordRateLimit()
+	}
 	text := fault.FrameText(reason, msg)
 	s.conn.SendControl(wsframe.Build(len(text)+88, func(b []byte) []byte {
 		return wire.AppendOK(b, id, fault.Succeeded(reason), text)

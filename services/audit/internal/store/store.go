@@ -1,0 +1,171 @@
+// Package store keeps audit logs in Postgres.
+//
+// Appends use optimistic concurrency: a writer reads the latest checkpoint, and then inserts its
+// successor and the new entries in one statement. No lock is held between round trips, so a frozen
+// replica can neither block nor fork a log.
+package store
+
+import (
+	"bytes"
+	"context"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"golang.org/x/mod/sumdb/note"
+	"golang.org/x/mod/sumdb/tlog"
+
+	"github.com/apiary-relay/apiary/pkg/auditlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+)
+
+// RelayLog is the community ID of the relay-wide log.
+const RelayLog tenant.ID = 0
+
+// replan plans a statement on every execution. The tables start empty and grow quickly, so a cached
+// plan could keep scanning them.
+const replan = pgx.QueryExecModeCacheDescribe
+
+var (
+	// ErrNotFound means that the community does not exist or is being deleted.
+	ErrNotFound = fault.New(fault.NotFound, "community not found")
+	// ErrCorrupt means that a log was modified outside the service.
+	ErrCorrupt = errors.New("audit log is corrupt")
+)
+
+// Store reads and extends logs. It is safe for concurrent use, also across processes.
+type Store struct {
+	DB *pgxpool.Pool
+	// Secret is combined with a salt in the database to derive each log's signing key. It may be
+	// empty.
+	Secret []byte
+	// OnAppend, if set, is called with the entries of each committed append.
+	OnAppend func(context.Context, []auditlog.Entry)
+}
+
+// Log is one community's log as of its latest checkpoint.
+type Log struct {
+	auditlog.Status
+	Name string
+	Size int64
+
+	db        *pgxpool.Pool
+	community tenant.ID
+	signer    note.Signer
+	unsigned  bool // there are entries after the latest checkpoint
+}
+
+const sqlLoad = `
+SELECT c.log_name, l.key_salt, coalesce(head.size, 0), coalesce(head.note, ''),
+    coalesce((SELECT (details ->> 'before')::bigint FROM audit.entries
+        WHERE community_id = $1 AND action = 'log.pruned' ORDER BY seq DESC LIMIT 1), 0),
+    coalesce((SELECT max(seq) FROM audit.entries WHERE community_id = $1), -1) >= coalesce(head.size, 0)
+FROM audit.communities c
+LEFT JOIN audit.logs l ON l.community_id = c.id
+LEFT JOIN (SELECT size, note FROM audit.checkpoints WHERE community_id = $1 ORDER BY first_hash DESC LIMIT 1) head
+    ON true
+WHERE c.id = $1`
+
+// load reads a log's latest checkpoint without verifying it. It creates the log on first use.
+func (s *Store) load(ctx context.Context, community tenant.ID) (*Log, error) {
+	l := &Log{db: s.DB, community: community}
+	var salt []byte
+	err := s.DB.QueryRow(ctx, sqlLoad, replan, community).Scan(&l.Name, &salt, &l.Size, &l.Note, &l.First, &l.unsigned)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return nil, ErrNotFound
+	case err != nil:
+		return nil, fmt.Errorf("read checkpoint: %w", err)
+	case salt == nil:
+		const sql = `INSERT INTO audit.logs SELECT id, $2 FROM audit.communities WHERE id = $1 ON CONFLICT DO NOTHING`
+		if _, err := s.DB.Exec(ctx, sql, community, []byte(rand.Text())); err != nil {
+			return nil, fmt.Errorf("create log: %w", err)
+		}
+		return s.load(ctx, community)
+	}
+	if l.signer, l.Key, err = deriveKey(s.Secret, salt, l.Name); err != nil {
+		return nil, fmt.Errorf("derive signing key: %w", err)
+	}
+	if l.Size == 0 {
+		l.Note, err = l.sign(&auditlog.Frontier{})
+	}
+	return l, err
+}
+
+func deriveKey(secret, salt []byte, name string) (signer note.Signer, public string, err error) {
+	seed, err := hkdf.Key(sha256.New, secret, salt, "audit checkpoint "+name, sha256.Size)
+	if err != nil {
+		return nil, "", err
+	}
+	private, public, err := note.GenerateKey(bytes.NewReader(seed), name)
+	if err != nil {
+		return nil, "", err
+	}
+	signer, err = note.NewSigner(private)
+	return signer, public, err
+}
+
+func (l *Log) sign(tree *auditlog.Frontier) (string, error) {
+	return auditlog.Checkpoint{Log: l.Name, Size: tree.Size, Root: tree.Root()}.Sign(l.signer)
+}
+
+// Open returns a community's log, or ErrNotFound. If the latest checkpoint was not signed with the
+// current key, it first appends an auditlog.LogResigned entry.
+func (s *Store) Open(ctx context.Context, community tenant.ID) (*Log, error) {
+	l, err := s.load(ctx, community)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := l.Open(); err == nil {
+		return l, nil
+	}
+	if err := s.appendBatch(ctx, community, nil); err != nil {
+		return nil, err
+	}
+	return s.load(ctx, community)
+}
+
+// Communities lists the IDs of all logs, including RelayLog.
+func (s *Store) Communities(ctx context.Context) ([]tenant.ID, error) {
+	var ids []tenant.ID
+	if err := s.DB.QueryRow(ctx, `SELECT array_agg(id ORDER BY id) FROM audit.communities`).Scan(&ids); err != nil {
+		return nil, fmt.Errorf("list communities: %w", err)
+	}
+	return ids, nil
+}
+
+const sqlHashes = `
+SELECT string_agg((
+    SELECT substring(hashes FROM (index - first_hash)::integer * 32 + 1 FOR 32) FROM audit.checkpoints
+    WHERE community_id = $1 AND first_hash <= index ORDER BY first_hash DESC LIMIT 1), '' ORDER BY n)
+FROM unnest($2::bigint[]) WITH ORDINALITY AS wanted (index, n)`
+
+// Hashes returns a reader for the nodes of the log's Merkle tree, including those of pruned
+// entries.
+func (l *Log) Hashes(ctx context.Context) tlog.HashReaderFunc {
+	return func(indexes []int64) ([]tlog.Hash, error) {
+		var data []byte
+		if err := l.db.QueryRow(ctx, sqlHashes, replan, l.community, indexes).Scan(&data); err != nil {
+			return nil, fmt.Errorf("read tree hashes: %w", err)
+		}
+		if len(data) != len(indexes)*tlog.HashSize {
+			return nil, fmt.Errorf("%w: tree hashes are missing", ErrCorrupt)
+		}
+		hashes := make([]tlog.Hash, len(indexes))
+		for i := range hashes {
+			hashes[i] = tlog.Hash(data[i*tlog.HashSize:])
+		}
+		return hashes, nil
+	}
+}
+
+// frontier returns the right edge of the tree of the first size entries.
+func (l *Log) frontier(ctx context.Context, size int64) (auditlog.Frontier, error) {
+	hashes, err := tlog.ProveRecord(size+1, size, l.Hashes(ctx))
+	return auditlog.Frontier{Size: size, Hashes: hashes}, err
+}

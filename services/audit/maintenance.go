@@ -1,0 +1,59 @@
+package audit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/audit/internal/store"
+)
+
+// maintenanceDelay precedes the first run, and the run after a failure.
+const maintenanceDelay = 10 * time.Minute
+
+func (s *Service) maintainPeriodically(ctx context.Context) {
+	for delay := maintenanceDelay; lifecycle.Sleep(ctx, min(delay, s.cfg.VerifyInterval)); {
+		delay = s.cfg.VerifyInterval
+		if err := s.maintain(ctx); err != nil && ctx.Err() == nil {
+			s.log.LogAttrs(ctx, slog.LevelWarn, "audit maintenance failed, retrying", slog.Any(telemetry.KeyError, err))
+			delay = maintenanceDelay
+		}
+	}
+}
+
+// maintain verifies every log and prunes the intact ones. A corrupt log is kept as evidence.
+func (s *Service) maintain(ctx context.Context) error {
+	communities, err := s.store.Communities(ctx)
+	if err != nil {
+		return err
+	}
+	var (
+		corrupt int64
+		lastErr error
+	)
+	for _, community := range communities {
+		log, err := s.store.Verify(ctx, community)
+		if err == nil && s.cfg.Retention > 0 {
+			err = s.store.Prune(ctx, log, time.Now().Add(-s.cfg.Retention))
+		}
+		if errors.Is(err, store.ErrCorrupt) {
+			corrupt++
+			s.log.LogAttrs(tenant.With(ctx, community), slog.LevelError, "audit log failed verification",
+				slog.Any(telemetry.KeyError, err))
+		} else if err != nil && !errors.Is(err, store.ErrNotFound) {
+			lastErr = fmt.Errorf("community %d: %w", community, err)
+		}
+	}
+	if lastErr == nil || corrupt > 0 { // an incomplete run must not clear an alert
+		s.metrics.corrupt.Record(ctx, corrupt)
+	}
+	if lastErr == nil {
+		s.metrics.verifiedAt.Record(ctx, time.Now().Unix())
+	}
+	return lastErr
+}
