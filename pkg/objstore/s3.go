@@ -1,0 +1,125 @@
+package objstore
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"net/url"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+const maxS3Attempts = 3
+
+// S3 is a Store that uses an S3-compatible bucket. Create one with [New].
+type S3 struct {
+	client *minio.Client
+	bucket string
+}
+
+func newS3(cfg Config) (*S3, error) {
+	endpoint, err := cfg.endpoint()
+	if err != nil {
+		return nil, err
+	}
+	creds := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.IAM{}})
+	if cfg.AccessKey.IsSet() {
+		creds = credentials.NewStaticV4(cfg.AccessKey.Reveal(), cfg.SecretKey.Reveal(), "")
+	}
+	client, err := minio.New(endpoint.Host, &minio.Options{
+		Creds: creds, Secure: endpoint.Scheme == "https", Region: cfg.Region, MaxRetries: maxS3Attempts,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("configure S3 client: %w", err)
+	}
+	return &S3{client: client, bucket: cfg.Bucket}, nil
+}
+
+// Put implements Store. It sends a single request, because an interrupted multipart upload would
+// leave its parts in the bucket.
+func (s *S3) Put(ctx context.Context, key string, r io.Reader, size int64) error {
+	if err := checkKey(key); err != nil {
+		return err
+	}
+	if file, ok := r.(io.ReaderAt); ok {
+		r = io.NewSectionReader(file, 0, size) // can be rewound for a retry
+	} else {
+		r = io.LimitReader(r, size)
+	}
+	_, err := s.client.PutObject(ctx, s.bucket, key, r, size, minio.PutObjectOptions{DisableMultipart: true})
+	return s.wrap("write", key, err)
+}
+
+// Open implements Store.
+func (s *S3) Open(ctx context.Context, key string) (Object, error) {
+	if err := checkKey(key); err != nil {
+		return nil, err
+	}
+	object, err := s.client.GetObject(ctx, s.bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, s.wrap("open", key, err)
+	}
+	if _, err := object.Stat(); err != nil { // GetObject alone sends no request
+		object.Close()
+		return nil, s.wrap("open", key, err)
+	}
+	return object, nil
+}
+
+// Delete implements Store.
+func (s *S3) Delete(ctx context.Context, key string) error {
+	if err := checkKey(key); err != nil {
+		return err
+	}
+	err := s.client.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey { // returned by Google Cloud Storage
+		return nil
+	}
+	return s.wrap("delete", key, err)
+}
+
+// List implements Store.
+func (s *S3) List(ctx context.Context, dir string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		options := minio.ListObjectsOptions{Prefix: dir + "/", Recursive: true}
+		for object := range s.client.ListObjectsIter(ctx, s.bucket, options) {
+			if !yield(object.Key, s.wrap("list", dir, object.Err)) || object.Err != nil {
+				return
+			}
+		}
+		if ctx.Err() != nil { // the client ends a canceled listing without an error
+			yield("", ctx.Err())
+		}
+	}
+}
+
+// SignedURL returns a URL that serves the object without credentials for ttl, with the given
+// Content-Type and Content-Disposition.
+func (s *S3) SignedURL(ctx context.Context, key, contentType, disposition string, ttl time.Duration) (string, error) {
+	u, err := s.client.PresignedGetObject(ctx, s.bucket, key, ttl, url.Values{
+		"response-content-type": {contentType}, "response-content-disposition": {disposition},
+	})
+	if err != nil {
+		return "", s.wrap("sign", key, err)
+	}
+	return u.String(), nil
+}
+
+func (s *S3) wrap(op, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	switch minio.ToErrorResponse(err).Code {
+	case minio.NoSuchKey:
+		err = fs.ErrNotExist
+	case minio.NoSuchBucket:
+		err = fmt.Errorf("%w (create the bucket or check s3.bucket)", err)
+	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch:
+		err = fmt.Errorf("%w (check s3.access-key, s3.secret-key and the bucket policy)", err)
+	}
+	return fmt.Errorf("%s s3://%s/%s: %w", op, s.bucket, key, err)
+}

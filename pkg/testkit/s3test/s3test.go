@@ -1,0 +1,66 @@
+// Package s3test runs a real S3 server (versitygw) for tests.
+package s3test
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/objstore"
+)
+
+const (
+	bucket    = "test"
+	accessKey = "access"
+	secretKey = "secret"
+)
+
+// New starts a server with one empty bucket and stops it when the test ends. It skips the test if
+// versitygw is not on the PATH; "make test" builds it.
+func New(tb testing.TB) objstore.Config {
+	tb.Helper()
+	program, err := exec.LookPath("versitygw")
+	if err != nil {
+		tb.Skip(`versitygw is not on the PATH; run "make versitygw" and add .bin to the PATH`)
+	}
+	root, err := os.MkdirTemp("", "s3") //nolint:usetesting // TempDir is too long for a socket path
+	require.NoError(tb, err)
+	tb.Cleanup(func() { os.RemoveAll(root) })
+	data, socket := filepath.Join(root, "data"), filepath.Join(root, "socket")
+	require.NoError(tb, os.MkdirAll(filepath.Join(data, bucket), 0o700))
+
+	cmd := exec.CommandContext(tb.Context(), program,
+		"--quiet", "--port", socket, "--access", accessKey, "--secret", secretKey, "posix", data)
+	cmd.Stderr = tb.Output()
+	require.NoError(tb, cmd.Start())
+	tb.Cleanup(func() { _ = cmd.Wait() }) // reports the kill signal
+
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socket)
+	}
+	require.Eventually(tb, func() bool {
+		conn, err := dial(tb.Context(), "", "")
+		return err == nil && conn.Close() == nil
+	}, time.Minute, 10*time.Millisecond, "versitygw did not start")
+
+	// versitygw cannot report a port that the kernel chose, so a proxy provides the TCP address.
+	proxy := httptest.NewServer(&httputil.ReverseProxy{
+		Transport: &http.Transport{DialContext: dial, DisableCompression: true},
+		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host },
+	})
+	tb.Cleanup(proxy.Close)
+	return objstore.Config{
+		Bucket: bucket, Endpoint: proxy.URL,
+		AccessKey: config.NewSecret(accessKey), SecretKey: config.NewSecret(secretKey),
+	}
+}
