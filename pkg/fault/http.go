@@ -3,6 +3,7 @@ package fault
 import (
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 )
@@ -53,6 +54,12 @@ func (w *trackingWriter) WriteHeader(status int) {
 func (w *trackingWriter) Write(p []byte) (int, error) {
 	w.started = true
 	return w.ResponseWriter.Write(p)
+}
+
+// ReadFrom lets net/http serve files with sendfile.
+func (w *trackingWriter) ReadFrom(r io.Reader) (int64, error) {
+	w.started = true
+	return io.Copy(w.ResponseWriter, r)
 }
 
 // Unwrap supports http.ResponseController.

@@ -30,6 +30,12 @@ type Caller struct {
 	Owner nostr.PubKey `json:"owner,omitzero"`
 }
 
+// Network returns the unit of per-IP limits: an IPv4 address, or the /64 of an IPv6 address.
+func (c Caller) Network() netip.Prefix {
+	network, _ := c.IP.Prefix(min(c.IP.BitLen(), 64)) // the length is always valid
+	return network
+}
+
 type callerKey struct{}
 
 // WithCaller returns a context that carries c and, for logging, its community.

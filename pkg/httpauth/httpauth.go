@@ -144,7 +144,7 @@ func (a *Authenticator) Do(
 			return err
 		}
 	}
-	if req.Body, err = a.readBody(w, r, req.IP, p.MaxBody); err != nil {
+	if req.Body, err = a.readBody(w, r, req.Network(), p.MaxBody); err != nil {
 		return err
 	}
 	if !p.Anonymous {
@@ -187,14 +187,19 @@ func (req *Request) verifyToken(r *http.Request) error {
 	if !isRead && !auth.SignsBody(token) {
 		return unauthorized(auth.ErrPayload)
 	}
-	req.Token, req.PubKey = token, token.PubKey
+	req.Token, req.PubKey, req.Attestation = token, token.PubKey, Attestation(r, token)
+	return nil
+}
 
+// Attestation returns the NIP-OA attestation in the verified token or in r's X-Auth-Tag header. It
+// returns nil if there is no valid one.
+func Attestation(r *http.Request, token *nostr.Event) *auth.Attestation {
 	attestation, err := auth.AttestationOf(token)
 	if tags := r.Header.Values(attestationHeader); len(tags) == 1 && token.Tags.Count(auth.AttestationTag) == 0 {
 		attestation, err = auth.DecodeAttestation(tags[0], token.PubKey)
 	}
-	if err == nil && attestation.Covers(token.CreatedAt) { // an invalid attestation is ignored
-		req.Attestation = &attestation
+	if err == nil && attestation.Covers(token.CreatedAt) {
+		return &attestation
 	}
 	return nil
 }
@@ -208,11 +213,10 @@ func unauthorized(err error) error {
 	return fault.Wrap(fault.AuthRequired, err.Error(), err)
 }
 
-func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, ip netip.Addr, limit int) ([]byte, error) {
+func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, network netip.Prefix, limit int) ([]byte, error) {
 	if r.ContentLength == 0 {
 		return nil, nil
 	}
-	network, _ := ip.Prefix(min(ip.BitLen(), 64)) // an IPv6 client controls a whole /64
 	if !a.addReaders(network, 1) {
 		return nil, fault.New(fault.Overloaded, "")
 	}

@@ -57,9 +57,14 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, deps Deps, l
 		r.Handle("HEAD /media", media)
 		r.Handle("PUT /media", media)
 		r.Handle("PUT /mirror", media)
-		r.Handle("PUT /report", media)
+		r.Handle("PUT /report", api.ReportBlob)
 		r.Handle("GET /list/{pubkey}", media)
 		r.Handle("GET /media/{blob}", media)
 		r.Handle("PUT /media/upload", media)
+		r.Handle("GET /api/media/usage", api.RequireMember(0, media))
+		r.Handle("GET /api/media/settings", api.RequireMember(0, media))
+		r.Handle("PUT /api/media/settings", api.RequireMember(1<<10, media))
+		r.Handle("PUT /api/media/blocked/{blob}", api.RequireMember(0, media))
+		r.Handle("DELETE /api/media/blocked/{blob}", api.RequireMember(0, media))
 	}
 }

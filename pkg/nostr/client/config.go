@@ -49,7 +49,8 @@ func (c Config) transport() *http.Transport {
 		dial = new(net.Dialer).DialContext
 	}
 	t := &http.Transport{
-		IdleConnTimeout: 30 * time.Second,
+		IdleConnTimeout:       30 * time.Second,
+		ExpectContinueTimeout: time.Second,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return dial(ctx, network, cmp.Or(c.Addr, addr))
 		},
@@ -60,12 +61,12 @@ func (c Config) transport() *http.Transport {
 	return t
 }
 
-// signAuth signs a NIP-42 or NIP-98 authentication event.
-func (c Config) signAuth(kind nostr.Kind, tags nostr.Tags) (*nostr.Event, error) {
+// signAuth signs a NIP-42, NIP-98 or BUD-11 authentication event.
+func (c Config) signAuth(kind nostr.Kind, content string, tags nostr.Tags) (*nostr.Event, error) {
 	if c.Key == nil {
 		return nil, errors.New("sign authentication event: Config.Key is not set")
 	}
-	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Tags: append(tags, c.AuthTags...)}
+	event := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Content: content, Tags: append(tags, c.AuthTags...)}
 	if err := event.Sign(c.Key); err != nil {
 		return nil, fmt.Errorf("sign authentication event: %w", err)
 	}
@@ -74,7 +75,7 @@ func (c Config) signAuth(kind nostr.Kind, tags nostr.Tags) (*nostr.Event, error)
 
 // AuthEvent returns the signed NIP-42 response to a challenge.
 func (c Config) AuthEvent(challenge string) (*nostr.Event, error) {
-	return c.signAuth(nostr.KindAuth, nostr.Tags{{"relay", c.URL}, {"challenge", challenge}})
+	return c.signAuth(nostr.KindAuth, "", nostr.Tags{{"relay", c.URL}, {"challenge", challenge}})
 }
 
 // Event is a verified event received from the relay.

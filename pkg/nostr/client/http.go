@@ -26,7 +26,7 @@ func (c Config) Authorization(method, url string, body []byte) (string, error) {
 		sum := sha256.Sum256(body)
 		tags = append(tags, nostr.Tag{"payload", hex.EncodeToString(sum[:])})
 	}
-	event, err := c.signAuth(nostr.KindHTTPAuth, tags)
+	event, err := c.signAuth(nostr.KindHTTPAuth, "", tags)
 	if err != nil {
 		return "", err
 	}

@@ -113,6 +113,58 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION media.blob_changed() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    IF TG_OP <> 'INSERT' THEN
+        UPDATE media.communities SET blobs = blobs - 1, bytes = bytes - OLD.quota_bytes
+        WHERE id = OLD.community_id;
+        -- The delay lets a download that has just read the row open the object.
+        INSERT INTO media.garbage VALUES (OLD.object_key, now() + interval '1 minute');
+    END IF;
+    IF TG_OP <> 'DELETE' THEN
+        UPDATE media.communities SET blobs = blobs + 1, bytes = bytes + NEW.quota_bytes
+        WHERE id = NEW.community_id;
+    END IF;
+    RETURN NULL;
+END
+$$;
+
+CREATE FUNCTION media.block_blob(community bigint, hash bytea) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT media.lock_community(community);
+    INSERT INTO media.blocked VALUES (community, hash) ON CONFLICT DO NOTHING;
+    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash;
+$$;
+
+CREATE FUNCTION media.lock_community(community bigint) RETURNS void
+    LANGUAGE sql
+    AS $$
+    INSERT INTO media.communities AS c VALUES (community) ON CONFLICT (id) DO UPDATE SET blobs = c.blobs WHERE false
+$$;
+
+CREATE FUNCTION media.upload_changed() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    IF TG_OP = 'INSERT' THEN
+        INSERT INTO media.key_usage AS k VALUES (NEW.community_id, NEW.pubkey, 1, NEW.quota_bytes)
+        ON CONFLICT (community_id, pubkey) DO UPDATE SET blobs = k.blobs + 1, bytes = k.bytes + NEW.quota_bytes;
+    ELSE
+        DELETE FROM media.key_usage WHERE community_id = OLD.community_id AND pubkey = OLD.pubkey AND blobs = 1;
+        UPDATE media.key_usage SET blobs = blobs - 1, bytes = bytes - OLD.quota_bytes
+        WHERE community_id = OLD.community_id AND pubkey = OLD.pubkey;
+        DELETE FROM media.blobs WHERE community_id = OLD.community_id AND sha256 = OLD.sha256
+            AND NOT EXISTS (SELECT FROM media.uploads u
+                WHERE u.community_id = OLD.community_id AND u.sha256 = OLD.sha256);
+    END IF;
+    RETURN NULL;
+END
+$$;
+
 CREATE TABLE audit.checkpoints (
     community_id bigint NOT NULL,
     first_hash bigint NOT NULL,
@@ -692,6 +744,91 @@ CREATE TABLE ingest.vanished (
     CONSTRAINT vanished_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
+CREATE TABLE media.blobs (
+    community_id bigint NOT NULL,
+    sha256 bytea NOT NULL,
+    object_key text NOT NULL,
+    size bigint NOT NULL,
+    quota_bytes bigint NOT NULL,
+    type text NOT NULL,
+    ext text NOT NULL,
+    width integer DEFAULT 0 NOT NULL,
+    height integer DEFAULT 0 NOT NULL,
+    duration double precision DEFAULT 0 NOT NULL,
+    blurhash text DEFAULT ''::text NOT NULL,
+    CONSTRAINT blobs_sha256_check CHECK ((octet_length(sha256) = 32))
+);
+
+CREATE TABLE media.blocked (
+    community_id bigint NOT NULL,
+    sha256 bytea NOT NULL,
+    CONSTRAINT blocked_sha256_check CHECK ((octet_length(sha256) = 32))
+);
+
+CREATE TABLE media.communities (
+    id bigint NOT NULL,
+    downloads text DEFAULT 'auto'::text NOT NULL,
+    attachments text DEFAULT 'local'::text NOT NULL,
+    blobs bigint DEFAULT 0 NOT NULL,
+    bytes bigint DEFAULT 0 NOT NULL,
+    CONSTRAINT communities_attachments_check CHECK ((attachments = ANY (ARRAY['local'::text, 'any'::text]))),
+    CONSTRAINT communities_downloads_check CHECK ((downloads = ANY (ARRAY['auto'::text, 'members'::text, 'public'::text])))
+);
+
+CREATE TABLE media.garbage (
+    object_key text NOT NULL,
+    due_at timestamp with time zone NOT NULL,
+    collecting boolean DEFAULT false NOT NULL
+);
+
+CREATE TABLE media.key_usage (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    blobs bigint NOT NULL,
+    bytes bigint NOT NULL
+);
+
+CREATE TABLE media.uploads (
+    community_id bigint NOT NULL,
+    sha256 bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    quota_bytes bigint NOT NULL,
+    signed_at bigint NOT NULL,
+    uploaded_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT uploads_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE VIEW media.live_uploads AS
+ SELECT u.community_id,
+    u.sha256,
+    u.pubkey,
+    u.quota_bytes,
+    u.signed_at,
+    u.uploaded_at
+   FROM media.uploads u
+  WHERE (NOT (EXISTS ( SELECT
+           FROM ingest.vanished v
+          WHERE ((v.community_id = u.community_id) AND (v.pubkey = u.pubkey) AND (v.until >= u.signed_at))
+         OFFSET 0)));
+
+CREATE VIEW media.live_blobs AS
+ SELECT b.community_id,
+    b.sha256,
+    b.object_key,
+    b.size,
+    b.quota_bytes,
+    b.type,
+    b.ext,
+    b.width,
+    b.height,
+    b.duration,
+    b.blurhash
+   FROM media.blobs b
+  WHERE (EXISTS ( SELECT
+           FROM media.live_uploads u
+          WHERE ((u.community_id = b.community_id) AND (u.sha256 = b.sha256))
+         OFFSET 0));
+
 CREATE TABLE public.apiary_migrations (
     id integer NOT NULL,
     version_id bigint NOT NULL,
@@ -859,6 +996,24 @@ ALTER TABLE ONLY ingest.tombstones
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_pkey PRIMARY KEY (community_id, pubkey);
 
+ALTER TABLE ONLY media.blobs
+    ADD CONSTRAINT blobs_pkey PRIMARY KEY (community_id, sha256);
+
+ALTER TABLE ONLY media.blocked
+    ADD CONSTRAINT blocked_pkey PRIMARY KEY (community_id, sha256);
+
+ALTER TABLE ONLY media.communities
+    ADD CONSTRAINT communities_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY media.garbage
+    ADD CONSTRAINT garbage_pkey PRIMARY KEY (object_key);
+
+ALTER TABLE ONLY media.key_usage
+    ADD CONSTRAINT key_usage_pkey PRIMARY KEY (community_id, pubkey);
+
+ALTER TABLE ONLY media.uploads
+    ADD CONSTRAINT uploads_pkey PRIMARY KEY (community_id, sha256, pubkey);
+
 ALTER TABLE ONLY public.apiary_migrations
     ADD CONSTRAINT apiary_migrations_pkey PRIMARY KEY (id);
 
@@ -957,6 +1112,10 @@ CREATE INDEX replies_root ON ingest.replies USING btree (community_id, root_id, 
 
 CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at);
 
+CREATE INDEX garbage_due ON media.garbage USING btree (due_at);
+
+CREATE INDEX uploads_pubkey ON media.uploads USING btree (pubkey, community_id, uploaded_at, sha256);
+
 CREATE INDEX documents_author ON search.documents USING btree (pubkey, community_id, created_at);
 
 CREATE INDEX documents_time ON search.documents USING btree (community_id, created_at DESC, id);
@@ -978,6 +1137,10 @@ ALTER INDEX ingest.events_kind ATTACH PARTITION ingest.events_default_community_
 ALTER INDEX ingest.events_author ATTACH PARTITION ingest.events_default_community_id_pubkey_created_at_id_idx;
 
 ALTER INDEX ingest.events_expiry ATTACH PARTITION ingest.events_default_expires_at_idx;
+
+CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW EXECUTE FUNCTION media.blob_changed();
+
+CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads FOR EACH ROW EXECUTE FUNCTION media.upload_changed();
 
 ALTER TABLE ONLY audit.checkpoints
     ADD CONSTRAINT checkpoints_community_id_fkey FOREIGN KEY (community_id) REFERENCES audit.logs(community_id);
@@ -1042,6 +1205,15 @@ ALTER TABLE ONLY ingest.timeouts
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY media.blobs
+    ADD CONSTRAINT blobs_community_id_fkey FOREIGN KEY (community_id) REFERENCES media.communities(id);
+
+ALTER TABLE ONLY media.blocked
+    ADD CONSTRAINT blocked_community_id_fkey FOREIGN KEY (community_id) REFERENCES media.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY media.uploads
+    ADD CONSTRAINT uploads_community_id_sha256_fkey FOREIGN KEY (community_id, sha256) REFERENCES media.blobs(community_id, sha256);
+
 CREATE POLICY all_rows ON commitlog.consumers TO apiary_ingest USING (true);
 
 CREATE POLICY all_rows ON commitlog.dead_letters TO apiary_ingest USING (true);
@@ -1076,8 +1248,10 @@ GRANT USAGE ON SCHEMA commitlog TO apiary_media;
 
 GRANT USAGE ON SCHEMA ingest TO apiary_ingest;
 GRANT USAGE ON SCHEMA ingest TO apiary_search;
+GRANT USAGE ON SCHEMA ingest TO apiary_media;
 
 GRANT USAGE ON SCHEMA media TO apiary_media;
+GRANT USAGE ON SCHEMA media TO apiary_ingest;
 
 GRANT USAGE ON SCHEMA search TO apiary_search;
 
@@ -1099,6 +1273,17 @@ REVOKE ALL ON FUNCTION commitlog.requeue_dead_letters(consumer_name text) FROM P
 REVOKE ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) FROM PUBLIC;
 GRANT ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) TO apiary_ingest;
 
+REVOKE ALL ON FUNCTION media.blob_changed() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION media.block_blob(community bigint, hash bytea) FROM PUBLIC;
+GRANT ALL ON FUNCTION media.block_blob(community bigint, hash bytea) TO apiary_media;
+GRANT ALL ON FUNCTION media.block_blob(community bigint, hash bytea) TO apiary_ingest;
+
+REVOKE ALL ON FUNCTION media.lock_community(community bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION media.lock_community(community bigint) TO apiary_media;
+
+REVOKE ALL ON FUNCTION media.upload_changed() FROM PUBLIC;
+
 GRANT SELECT ON TABLE audit.checkpoints TO apiary_audit;
 
 GRANT INSERT(community_id) ON TABLE audit.checkpoints TO apiary_audit;
@@ -1113,6 +1298,7 @@ GRANT INSERT(hashes) ON TABLE audit.checkpoints TO apiary_audit;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.communities TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.communities TO apiary_search;
+GRANT SELECT ON TABLE ingest.communities TO apiary_media;
 
 GRANT SELECT ON TABLE audit.communities TO apiary_audit;
 
@@ -1166,6 +1352,7 @@ GRANT SELECT ON TABLE ingest.addresses TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.agents TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.agents TO apiary_search;
+GRANT SELECT ON TABLE ingest.agents TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.allowed_kinds TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
@@ -1198,6 +1385,7 @@ GRANT SELECT ON TABLE ingest.community_hosts TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.community_members TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.community_members TO apiary_search;
+GRANT SELECT ON TABLE ingest.community_members TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.decided_reports TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
@@ -1206,14 +1394,17 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.deleted_channels TO apiary_ing
 
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.effective_bans TO apiary_media;
 
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.effective_members TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.timeouts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
 
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_ids TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.event_ids TO apiary_search;
@@ -1260,6 +1451,25 @@ GRANT SELECT ON TABLE ingest.tombstones TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.vanished TO apiary_search;
+GRANT SELECT ON TABLE ingest.vanished TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.blobs TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.blocked TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.communities TO apiary_media;
+GRANT SELECT ON TABLE media.communities TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.garbage TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.key_usage TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.uploads TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_uploads TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_blobs TO apiary_media;
+GRANT SELECT ON TABLE media.live_blobs TO apiary_ingest;
 
 GRANT SELECT ON TABLE public.apiary_migrations TO apiary_ingest;
 GRANT SELECT ON TABLE public.apiary_migrations TO apiary_search;

@@ -28,6 +28,9 @@ type clientCommands struct {
 	React     reactCmd        `cmd:"" help:"React to an event."`
 	Edit      editCmd         `cmd:"" help:"Edit one of your channel messages."`
 	Delete    deleteCmd       `cmd:"" help:"Delete one of your events, or any event in a channel you administer."`
+	Upload    uploadCmd       `cmd:"" help:"Upload a file and print its URL."`
+	Download  downloadCmd     `cmd:"" help:"Download a file and verify its hash."`
+	Media     mediaCommands   `cmd:"" help:"Manage uploaded files and the community's media policy."`
 	Channel   channelCommands `cmd:"" help:"Manage channels and their members."`
 	DM        dmCommands      `cmd:"" name:"dm" help:"Manage direct message conversations."`
 	Invite    inviteCmd       `cmd:"" help:"Create an invite code for the community."`

@@ -143,12 +143,18 @@ func (f *eventFlags) event(stdin io.Reader) (*nostr.Event, error) {
 type publishCmd struct {
 	sendFlags  `embed:""`
 	eventFlags `embed:""`
+	Attach     []string `help:"File to upload and attach. Repeatable." env:"-" placeholder:"FILE" sep:"none"`
 }
 
 func (c *publishCmd) run(ctx context.Context, env env) error {
 	event, err := c.event(env.in)
 	if err != nil {
 		return err
+	}
+	for _, file := range c.Attach {
+		if err := c.attach(ctx, env, event, file); err != nil {
+			return err
+		}
 	}
 	return c.publish(ctx, env, func(context.Context, client.Config) (*nostr.Event, error) { return event, nil })
 }

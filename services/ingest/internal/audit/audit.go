@@ -21,6 +21,8 @@ type Action string
 const (
 	AgentAttested Action = "agent.attested"
 
+	BlobBlocked Action = "blob.blocked"
+
 	ChannelCreated       Action = "channel.created"
 	ChannelUpdated       Action = "channel.updated"
 	ChannelDeleted       Action = "channel.deleted"

@@ -38,6 +38,8 @@ type query struct {
 	parties        orderedSet[policy.MemberKey]
 	agents         orderedSet[policy.MemberKey]
 	hosts          orderedSet[string]
+	blobs          orderedSet[policy.BlobKey]
+	hasAttachments bool
 	all            []*policy.Candidate
 	deletable      []*policy.Candidate // all except deletions and vanish requests
 	addressed      []*policy.Candidate
@@ -68,6 +70,7 @@ func newQuery(candidates []*policy.Candidate) *query {
 				q.channelMembers.add(policy.ChannelMemberKey{ChannelKey: c.ChannelKey(), PubKey: w})
 			}
 		}
+		q.addAttachments(c)
 		if c.AgentLink != nil {
 			q.agents.add(policy.MemberKey{Community: c.Community, PubKey: c.AgentLink.Agent})
 		}
@@ -113,6 +116,7 @@ func (q *query) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 	// wrong one.
 	q.queueChannels(b, st)
 	if withStored {
+		q.queueAttachments(b, st)
 		q.queueReferences(b, st)
 		q.queueTargets(b, st)
 	}
@@ -180,7 +184,7 @@ func (q *query) queueChannels(b *pgx.Batch, st *policy.State) {
 		Query(forEachOrdinal(func(n int) { st.ChannelMembers[q.channelMembers.list[n]] = true }))
 }
 
-// queueModeration looks up disallowed kinds, bans, timeouts, and the hosts in vanish requests.
+// queueModeration looks up disallowed kinds, bans, timeouts, and hosts.
 func (q *query) queueModeration(b *pgx.Batch, st *policy.State) {
 	communities, kinds := make([]int64, len(q.kinds.list)), make([]int32, len(q.kinds.list))
 	for i, k := range q.kinds.list {

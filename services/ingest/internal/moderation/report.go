@@ -1,6 +1,7 @@
 package moderation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -26,8 +28,8 @@ JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.cre
 WHERE i.community_id = $1 AND i.id = $2 AND e.kind = 1984`
 
 	// Indexes: event_ids_pkey, events_time.
-	sqlAuthor = `
-SELECT e.pubkey FROM ingest.event_ids i
+	sqlReportedEvent = `
+SELECT e.pubkey, e.raw FROM ingest.event_ids i
 JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
 WHERE i.community_id = $1 AND i.id = $2`
 
@@ -70,7 +72,7 @@ const (
 var (
 	// ReportNotFound rejects a decision on an unknown report.
 	ReportNotFound = policy.Invalid("report not found")
-	// ReportHasNoEvent rejects the delete action for a report that references no event.
+	// ReportHasNoEvent rejects the delete action for a report that references no event or blob.
 	ReportHasNoEvent = policy.Invalid("the report does not reference an event")
 	// ReportHasNoUser rejects a sanction for a report that identifies no user.
 	ReportHasNoUser = policy.Invalid("the report does not identify a user")
@@ -176,8 +178,11 @@ func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Ve
 func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target reportTarget) (policy.Verdict, error) {
 	switch r.Action {
 	case ReportDelete:
-		if target.event == nil {
+		if target.event == nil && len(target.blobs) == 0 {
 			return ReportHasNoEvent, nil
+		}
+		if err := blockBlobs(ctx, tx, target.blobs); err != nil || target.event == nil {
+			return policy.Verdict{}, err
 		}
 		tx.Audit(audit.EventBanned, audit.Event(*target.event))
 		return policy.Verdict{}, banEvent(ctx, tx, *target.event, r.Reason)
@@ -210,10 +215,21 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	}
 }
 
-// reportTarget is the reported event and user. Either may be nil.
+func blockBlobs(ctx context.Context, tx *txn.Tx, hashes []blossom.Hash) error {
+	for _, hash := range hashes {
+		if _, err := tx.Conn.Exec(ctx, `SELECT media.block_blob($1, $2)`, tx.Community, hash[:]); err != nil {
+			return fmt.Errorf("block blob: %w", err)
+		}
+		tx.Audit(audit.BlobBlocked, audit.Object{Type: "blob", ID: hash.String()})
+	}
+	return nil
+}
+
+// reportTarget is the reported event, user and blobs (BUD-09). Each may be nil.
 type reportTarget struct {
 	event  *nostr.ID
 	pubkey *nostr.PubKey
+	blobs  []blossom.Hash
 }
 
 // readReportTarget looks up a report. The reporter's p tag is untrusted, so the user is taken from
@@ -235,20 +251,29 @@ func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target 
 			target.pubkey = &key
 		}
 	}
+	for tag := range ev.Tags.All("x") {
+		if hash, err := blossom.ParseHash(tag.Value()); err == nil {
+			target.blobs = append(target.blobs, hash)
+		}
+	}
 	text, _ := ev.Tags.First("e")
 	id, err := nostr.ParseID(text)
 	if err != nil {
 		return target, true, nil //nolint:nilerr // the report references no event
 	}
 	target.event = &id
-	var author []byte
-	switch err := tx.Conn.QueryRow(ctx, sqlAuthor, tx.Community, id[:]).Scan(&author); {
+	var author, reported []byte
+	switch err := tx.Conn.QueryRow(ctx, sqlReportedEvent, tx.Community, id[:]).Scan(&author, &reported); {
 	case errors.Is(err, pgx.ErrNoRows): // fall back to the p tag
 	case err != nil:
-		return target, false, fmt.Errorf("read author: %w", err)
+		return target, false, fmt.Errorf("read reported event: %w", err)
 	default:
 		key := nostr.PubKey(author)
 		target.pubkey = &key
 	}
+	// A report about an event must not trick a moderator into removing unrelated blobs.
+	target.blobs = slices.DeleteFunc(target.blobs, func(hash blossom.Hash) bool {
+		return !bytes.Contains(reported, []byte(hash.String()))
+	})
 	return target, true, nil
 }

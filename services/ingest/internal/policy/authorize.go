@@ -20,7 +20,7 @@ type State struct {
 	Communities map[int64]Community
 	// Channels omits channels that do not exist.
 	Channels map[ChannelKey]Channel
-	// Hosts maps the known hosts in vanish requests to their communities.
+	// Hosts maps the known hosts in vanish requests and attachments to their communities.
 	Hosts map[string]int64
 	// DisallowedKinds holds the kinds that a community's allow-list excludes.
 	DisallowedKinds map[KindKey]bool
@@ -53,6 +53,10 @@ type State struct {
 	Referenced map[ReferenceKey]bool
 	// RootNamed holds the replies whose root also appears in an e tag of their parent.
 	RootNamed map[EventKey]bool
+	// Blobs holds the stored blobs that attachments refer to.
+	Blobs map[BlobKey]Blob
+	// AnyAttachments holds the communities that do not validate attachments.
+	AnyAttachments map[int64]bool
 }
 
 // Community holds the community settings that affect authorization.
@@ -147,6 +151,9 @@ func Authorize(c *Candidate, st *State) Verdict {
 		return hideChannel(c, v)
 	}
 	if v := authorizeTargets(c, st); !v.Accepted() {
+		return v
+	}
+	if v := authorizeAttachments(c, st); !v.Accepted() {
 		return v
 	}
 	if c.AgentLink != nil {

@@ -60,6 +60,8 @@ type Candidate struct {
 	Reference *nostr.ID
 	// AgentLink is set for observer frames and turn metrics.
 	AgentLink *AgentLink
+	// Attachments holds the imeta tags of a channel message or edit.
+	Attachments []Attachment
 }
 
 // Vanish is a NIP-62 request to erase the author's events, and the gift wraps addressed to the

@@ -34,6 +34,7 @@ var checks = []func(*Candidate, Limits, time.Time) Verdict{
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkAddress(c.Event) },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkShape(c.Event) },
 	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkKindRules(now) },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.parseAttachments() },
 	func(c *Candidate, l Limits, now time.Time) Verdict { return c.parseCommand(l.Commands, now) },
 }
 

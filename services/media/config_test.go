@@ -1,0 +1,26 @@
+package media_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/services/media"
+)
+
+func TestConfig_Validate(t *testing.T) {
+	for want, change := range map[string]func(*media.Config){
+		"at most 5GiB":       func(c *media.Config) { c.MaxBlobSize = 6 << 30 },
+		"spool-size":         func(c *media.Config) { c.SpoolSize = c.MaxBlobSize },
+		"requires s3.bucket": func(c *media.Config) { c.RedirectTTL = time.Minute },
+		`not ".exe"`:         func(c *media.Config) { c.DenyTypes = []string{".exe"} },
+		"max-uploads":        func(c *media.Config) { c.MaxUploads = 1 },
+	} {
+		cfg := config.MustDefault(media.Config{})
+		require.NoError(t, cfg.Validate())
+		change(&cfg)
+		require.ErrorContains(t, cfg.Validate(), want)
+	}
+}

@@ -1,0 +1,87 @@
+package catalog
+
+import (
+	"context"
+	"maps"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+const (
+	// The aggregates supply defaults for a community that has no row yet.
+	sqlUsage    = `SELECT coalesce(max(blobs), 0), coalesce(max(bytes), 0) FROM media.communities WHERE id = $1`
+	sqlSettings = `
+SELECT coalesce(max(downloads), 'auto'), coalesce(max(attachments), 'local') FROM media.communities WHERE id = $1`
+
+	sqlTopKeys = `
+SELECT pubkey, blobs, bytes FROM media.key_usage WHERE community_id = $1 ORDER BY bytes DESC, pubkey LIMIT 100`
+
+	sqlUpdateSettings = `
+UPDATE media.communities
+SET downloads = coalesce(nullif($2, ''), downloads), attachments = coalesce(nullif($3, ''), attachments)
+WHERE id = $1`
+)
+
+// Usage returns the storage used by a community and by its 100 largest users.
+func (c *Catalog) Usage(ctx context.Context, community tenant.ID) (blossom.Usage, error) {
+	usage := blossom.Usage{Quota: c.CommunityQuota}
+	err := c.DB.QueryRow(ctx, sqlUsage, community).Scan(&usage.Blobs, &usage.Bytes)
+	if err != nil {
+		return usage, err
+	}
+	rows, _ := c.DB.Query(ctx, sqlTopKeys, community) // CollectRows reports the error
+	usage.Keys, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (blossom.Usage, error) {
+		key := blossom.Usage{Quota: c.KeyQuota}
+		var pubkey []byte
+		err := row.Scan(&pubkey, &key.Blobs, &key.Bytes)
+		copy(key.PubKey[:], pubkey)
+		return key, err
+	})
+	return usage, err
+}
+
+// Totals returns the quota bytes of all communities and the number of objects awaiting deletion.
+func (c *Catalog) Totals(ctx context.Context) (bytes, garbage int64, err error) {
+	err = c.DB.QueryRow(ctx,
+		`SELECT coalesce(sum(bytes), 0), (SELECT count(*) FROM media.garbage) FROM media.communities`).
+		Scan(&bytes, &garbage)
+	return bytes, garbage, err
+}
+
+// Settings returns a community's media policy.
+func (c *Catalog) Settings(ctx context.Context, community tenant.ID) (s blossom.Settings, err error) {
+	err = c.DB.QueryRow(ctx, sqlSettings, community).Scan(&s.Downloads, &s.Attachments)
+	return s, err
+}
+
+// UpdateSettings applies the non-empty fields of s on behalf of a moderator.
+func (c *Catalog) UpdateSettings(ctx context.Context, u User, s blossom.Settings) error {
+	record := &busv1.AuditRecord{
+		Community: int64(u.Community), Actor: u.PubKey[:], Action: "community.updated", ObjectType: "community",
+		Details: map[string]string{"downloads": s.Downloads, "attachments": s.Attachments},
+	}
+	maps.DeleteFunc(record.Details, func(_, value string) bool { return value == "" })
+	err := c.change(ctx, u, record, sqlUpdateSettings, u.Community, s.Downloads, s.Attachments)
+	if postgres.IsCheckViolation(err) {
+		return fault.New(fault.Invalid, "downloads must be auto, members or public, and attachments must be local or any")
+	}
+	return err
+}
+
+// Block removes a blob on behalf of a moderator and prevents it from being uploaded again. The blob
+// does not have to exist.
+func (c *Catalog) Block(ctx context.Context, u User, hash blossom.Hash) error {
+	return c.change(ctx, u, u.record("blob.blocked", hash), `SELECT media.block_blob($1, $2)`, u.Community, hash[:])
+}
+
+// Unblock allows a blocked blob to be uploaded again. It returns ErrNotFound if it is not blocked.
+func (c *Catalog) Unblock(ctx context.Context, u User, hash blossom.Hash) error {
+	return c.change(ctx, u, u.record("blob.unblocked", hash),
+		`DELETE FROM media.blocked WHERE community_id = $1 AND sha256 = $2`, u.Community, hash[:])
+}

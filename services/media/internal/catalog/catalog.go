@@ -1,0 +1,168 @@
+// Package catalog stores blobs: their metadata, uploaders and quotas in Postgres, and their bytes
+// in an object store. A blob is visible only after its bytes are durable, and a crash at any point
+// leaves nothing that garbage collection cannot find.
+package catalog
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/media/internal/inspect"
+)
+
+// ErrNotFound is returned alike for blobs that are missing, deleted or in another community.
+var ErrNotFound = fault.New(fault.NotFound, "")
+
+// Catalog is safe for concurrent use, also by multiple replicas.
+type Catalog struct {
+	DB      *pgxpool.Pool
+	Objects objstore.Store
+	// KeyQuota and CommunityQuota limit the stored bytes. Zero is unlimited.
+	KeyQuota, CommunityQuota int64
+}
+
+// User is a key in a community.
+type User struct {
+	Community tenant.ID
+	PubKey    nostr.PubKey
+}
+
+// Blob is the metadata of a stored blob.
+type Blob struct {
+	inspect.Info
+	Hash      blossom.Hash
+	Size      int64
+	ObjectKey string
+	// UploadedAt is when one particular user first uploaded the blob. Find does not set it.
+	UploadedAt time.Time
+}
+
+// ThumbnailKey returns the key under which an object's thumbnail is stored.
+func ThumbnailKey(objectKey string) string { return objectKey + "." + blossom.ThumbnailExt }
+
+const (
+	blobColumns = `sha256, object_key, size, type, ext, width, height, duration, blurhash`
+
+	sqlFind = `SELECT ` + blobColumns + ` FROM media.live_blobs WHERE community_id = $1 AND sha256 = $2`
+
+	// Index: uploads_pubkey.
+	sqlList = `
+SELECT ` + blobColumns + `, uploaded_at FROM media.live_uploads JOIN media.blobs USING (community_id, sha256)
+WHERE community_id = $1 AND pubkey = $2 AND uploaded_at >= $3 AND uploaded_at < $4
+    AND (uploaded_at, sha256) < ($5, $6)
+ORDER BY uploaded_at DESC, sha256 DESC LIMIT $7`
+
+	whereUpload = ` WHERE community_id = $1 AND pubkey = $2 AND sha256 = $3`
+)
+
+// scan reads blobColumns, followed by extra.
+func (b *Blob) scan(row pgx.Row, extra ...any) error {
+	var hash []byte
+	err := row.Scan(append([]any{
+		&hash, &b.ObjectKey, &b.Size, &b.Type, &b.Ext, &b.Width, &b.Height, &b.Duration, &b.Blurhash,
+	}, extra...)...)
+	copy(b.Hash[:], hash)
+	return notFound(err)
+}
+
+// Find returns a blob or ErrNotFound. It does not check access.
+func (c *Catalog) Find(ctx context.Context, community tenant.ID, hash blossom.Hash) (b Blob, err error) {
+	err = b.scan(c.DB.QueryRow(ctx, sqlFind, community, hash[:]))
+	return b, err
+}
+
+// Page selects part of a user's uploads.
+type Page struct {
+	Since, Until int64        // inclusive, in Unix seconds
+	Cursor       blossom.Hash // last blob of the previous page, or zero
+	Limit        int64
+}
+
+// List returns the user's uploads, newest first.
+func (c *Catalog) List(ctx context.Context, u User, p Page) ([]Blob, error) {
+	end := time.Unix(p.Until+1, 0)
+	cursorTime := end
+	if p.Cursor != (blossom.Hash{}) {
+		err := c.DB.QueryRow(ctx, `SELECT uploaded_at FROM media.live_uploads`+whereUpload,
+			u.Community, u.PubKey[:], p.Cursor[:]).Scan(&cursorTime)
+		if errors.Is(err, pgx.ErrNoRows) {
+			return nil, fault.New(fault.Invalid, "cursor is not one of this key's blobs")
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	rows, err := c.DB.Query(ctx, sqlList,
+		u.Community, u.PubKey[:], time.Unix(p.Since, 0), end, cursorTime, p.Cursor[:], p.Limit)
+	if err != nil {
+		return nil, err
+	}
+	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (b Blob, err error) {
+		err = b.scan(row, &b.UploadedAt)
+		return b, err
+	})
+}
+
+// Delete removes the user's upload of a blob, or returns ErrNotFound. The blob remains while it has
+// other uploaders.
+func (c *Catalog) Delete(ctx context.Context, u User, hash blossom.Hash) error {
+	return c.change(ctx, u, u.record("blob.deleted", hash),
+		`DELETE FROM media.uploads`+whereUpload, u.Community, u.PubKey[:], hash[:])
+}
+
+// change runs one audited statement. It returns ErrNotFound if no row was affected.
+func (c *Catalog) change(ctx context.Context, u User, record *busv1.AuditRecord, sql string, args ...any) error {
+	return c.locked(ctx, u.Community, func(tx pgx.Tx) error {
+		// The community may have been purged since the request was authorized.
+		if _, err := readAccess(ctx, tx, u); err != nil {
+			return err
+		}
+		tag, err := tx.Exec(ctx, sql, args...)
+		if err != nil {
+			return err
+		}
+		if tag.RowsAffected() == 0 {
+			return ErrNotFound
+		}
+		return commitlog.AppendAudit(ctx, tx, record)
+	})
+}
+
+// locked runs fn in a transaction that excludes other changes to the community's blobs.
+func (c *Catalog) locked(ctx context.Context, community tenant.ID, fn func(pgx.Tx) error) error {
+	return postgres.InTx(ctx, c.DB, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, `SELECT media.lock_community($1)`, community); err != nil {
+			return err
+		}
+		return fn(tx)
+	})
+}
+
+func (u User) record(action string, hash blossom.Hash) *busv1.AuditRecord {
+	return &busv1.AuditRecord{
+		Community: int64(u.Community), Actor: u.PubKey[:], Action: action, ObjectType: "blob", ObjectId: hash.String(),
+	}
+}
+
+// querier is a pool or a transaction.
+type querier interface {
+	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
+}
+
+func notFound(err error) error {
+	if errors.Is(err, pgx.ErrNoRows) {
+		return ErrNotFound
+	}
+	return err
+}

@@ -1,0 +1,164 @@
+package catalog
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strconv"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+)
+
+const (
+	// minQuotaBytes is the least that a blob counts against quotas, so that they also bound rows.
+	minQuotaBytes = 4 << 10
+	// writeTimeout limits writing a received blob to the object store.
+	writeTimeout = 15 * time.Minute
+	// reservationTTL is how long an uncommitted object is safe from garbage collection. It exceeds
+	// writeTimeout so that a write cannot finish after its object was collected.
+	reservationTTL = time.Hour
+)
+
+// Every statement uses primary keys only.
+const (
+	// The usage is NULL where the blob is already counted.
+	sqlCheckBlob = `
+SELECT EXISTS (SELECT FROM media.blocked WHERE community_id = $1 AND sha256 = $3),
+    (SELECT coalesce((SELECT bytes FROM media.key_usage WHERE community_id = $1 AND pubkey = $2), 0)
+        WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `)),
+    (SELECT coalesce((SELECT bytes FROM media.communities WHERE id = $1), 0)
+        WHERE NOT EXISTS (SELECT FROM media.blobs WHERE community_id = $1 AND sha256 = $3))`
+
+	sqlReserve = `INSERT INTO media.garbage VALUES ($1, now() + $2::interval)`
+
+	// sqlCommitBlob moves an object from the garbage to the blobs. It returns no row if the object
+	// is in neither table or is being collected.
+	sqlCommitBlob = `
+WITH reserved AS (
+    DELETE FROM media.garbage WHERE object_key = $4 AND NOT collecting RETURNING 1
+), stored AS (
+    INSERT INTO media.blobs (community_id, quota_bytes, ` + blobColumns + `)
+    SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11 FROM reserved
+    ON CONFLICT (community_id, sha256) DO UPDATE SET object_key = excluded.object_key
+)
+SELECT FROM reserved
+UNION ALL SELECT FROM media.blobs WHERE community_id = $1 AND sha256 = $3 AND object_key = $4`
+
+	sqlCommitUpload = `
+INSERT INTO media.uploads AS u (community_id, pubkey, sha256, quota_bytes, signed_at) VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT (community_id, sha256, pubkey) DO UPDATE SET signed_at = greatest(u.signed_at, $5)
+RETURNING uploaded_at`
+)
+
+// CheckBlob returns an error if the hash is blocked or the blob would exceed a quota. hash may be
+// zero if it is not known yet.
+func (c *Catalog) CheckBlob(ctx context.Context, u User, hash blossom.Hash, size int64) error {
+	return c.checkBlob(ctx, c.DB, u, hash, size)
+}
+
+func (c *Catalog) checkBlob(ctx context.Context, db querier, u User, hash blossom.Hash, size int64) error {
+	var blocked bool
+	var keyBytes, communityBytes *int64
+	err := db.QueryRow(ctx, sqlCheckBlob, u.Community, u.PubKey[:], hash[:]).Scan(&blocked, &keyBytes, &communityBytes)
+	exceeds := func(used *int64, quota int64) bool {
+		return used != nil && quota > 0 && *used+max(size, minQuotaBytes) > quota
+	}
+	switch {
+	case err != nil:
+		return err
+	case blocked:
+		return fault.New(fault.Blocked, "a moderator has blocked this file")
+	case exceeds(keyBytes, c.KeyQuota):
+		return fault.New(fault.RateLimited, fmt.Sprintf("the file exceeds your storage quota: %s of %s is in use",
+			humanize.IBytes(uint64(*keyBytes)), humanize.IBytes(uint64(c.KeyQuota))))
+	case exceeds(communityBytes, c.CommunityQuota):
+		return fault.New(fault.RateLimited, "the file exceeds the community's storage quota")
+	}
+	return nil
+}
+
+// FindIntact is like Find, but also returns ErrNotFound if the object store has lost the blob.
+// Uploading the blob again then repairs it.
+func (c *Catalog) FindIntact(ctx context.Context, u User, hash blossom.Hash) (Blob, error) {
+	b, err := c.Find(ctx, u.Community, hash)
+	if err != nil {
+		return b, err
+	}
+	object, err := c.Objects.Open(ctx, b.ObjectKey)
+	if errors.Is(err, fs.ErrNotExist) {
+		return b, ErrNotFound
+	} else if err != nil {
+		return b, fault.Wrap(fault.Overloaded, "", err)
+	}
+	return b, object.Close()
+}
+
+// Write stores a blob's bytes and optional thumbnail, and sets b.ObjectKey. They are garbage
+// collected unless Commit follows.
+func (c *Catalog) Write(ctx context.Context, u User, b *Blob, data io.Reader, thumbnail []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	// Keys are never reused, so collecting a deleted copy cannot race with a new upload.
+	b.ObjectKey = fmt.Sprintf("blobs/%d/%x/%s.%s", u.Community, b.Hash[:1], b.Hash, rand.Text())
+	err := postgres.InTx(ctx, c.DB, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, sqlReserve, b.ObjectKey, reservationTTL)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	err = c.Objects.Put(ctx, b.ObjectKey, data, b.Size)
+	if err == nil && thumbnail != nil {
+		err = c.Objects.Put(ctx, ThumbnailKey(b.ObjectKey), bytes.NewReader(thumbnail), int64(len(thumbnail)))
+	}
+	if err != nil {
+		return fault.Wrap(fault.Overloaded, "", err)
+	}
+	return nil
+}
+
+// Commit makes b visible as an upload by u, and sets b.UploadedAt. b must come from Write or
+// FindIntact. signedAt is the token's created_at. Commit repeats the access and quota checks,
+// because an upload can take a long time.
+func (c *Catalog) Commit(ctx context.Context, u User, b *Blob, signedAt int64) error {
+	return c.locked(ctx, u.Community, func(tx pgx.Tx) error {
+		access, err := readAccess(ctx, tx, u)
+		if err != nil {
+			return err
+		}
+		if err := access.CheckUpload(signedAt); err != nil {
+			return err
+		}
+		if err := c.checkBlob(ctx, tx, u, b.Hash, b.Size); err != nil {
+			return err
+		}
+		quotaBytes := max(b.Size, minQuotaBytes)
+		tag, err := tx.Exec(ctx, sqlCommitBlob, u.Community, quotaBytes,
+			b.Hash[:], b.ObjectKey, b.Size, b.Type, b.Ext, b.Width, b.Height, b.Duration, b.Blurhash)
+		if err != nil {
+			return err
+		}
+		if tag.RowsAffected() == 0 {
+			return fault.New(fault.Overloaded, "the upload expired before it was committed, try again")
+		}
+		err = tx.QueryRow(ctx, sqlCommitUpload, u.Community, u.PubKey[:], b.Hash[:], quotaBytes, signedAt).
+			Scan(&b.UploadedAt)
+		if err != nil {
+			return err
+		}
+		record := u.record("blob.uploaded", b.Hash)
+		record.Details = map[string]string{"size": strconv.FormatInt(b.Size, 10), "type": b.Type}
+		return commitlog.AppendAudit(ctx, tx, record)
+	})
+}

@@ -1,0 +1,83 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+)
+
+// download serves a blob or its thumbnail (BUD-01).
+func (s *server) download(w http.ResponseWriter, r *http.Request) error {
+	hash, ext, err := blossom.ParseName(r.PathValue("blob"))
+	if err != nil {
+		return catalog.ErrNotFound
+	}
+	community := httpauth.CallerFrom(r.Context()).Community
+	public, err := s.Catalog.IsPublic(r.Context(), community)
+	if err == nil && !public {
+		_, err = s.authenticateBlob(r, blossom.Get, hash)
+	}
+	if err != nil {
+		return err
+	}
+	b, err := s.Catalog.Find(r.Context(), community, hash)
+	switch {
+	case err != nil:
+		return err
+	case ext != blossom.ThumbnailExt:
+		return s.serveObject(w, r, b.ObjectKey, b.Type, hash.String())
+	case b.Blurhash == "":
+		return catalog.ErrNotFound
+	}
+	return s.serveObject(w, r, catalog.ThumbnailKey(b.ObjectKey), "image/jpeg", hash.String()+".thumb")
+}
+
+func (s *server) serveObject(w http.ResponseWriter, r *http.Request, key, mediaType, etag string) error {
+	h := w.Header()
+	// A signed URL is valid only for GET.
+	if bucket, ok := s.Catalog.Objects.(*objstore.S3); ok && s.cfg.RedirectTTL > 0 && r.Method == http.MethodGet {
+		url, err := bucket.SignedURL(r.Context(), key, mediaType, disposition(mediaType), s.cfg.RedirectTTL)
+		if err != nil {
+			return fault.Wrap(fault.Overloaded, "", err)
+		}
+		h.Set("Cache-Control", "no-store")
+		h.Set("Location", url)
+		w.WriteHeader(http.StatusTemporaryRedirect)
+		return nil
+	}
+	object, err := s.Catalog.Objects.Open(r.Context(), key)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fault.Internal(fmt.Errorf("blob is missing from the object store, which all replicas must share: %w", err))
+	} else if err != nil {
+		return fault.Wrap(fault.Overloaded, "", err)
+	}
+	defer object.Close()
+	h.Set("Content-Type", mediaType)
+	h.Set("Content-Disposition", disposition(mediaType))
+	h.Set("Content-Security-Policy", "default-src 'none'")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "private, max-age=86400, immutable") // a shared cache would outlive a deletion
+	h.Set("ETag", `"`+etag+`"`)
+	if strings.Contains(r.Header.Get("Range"), ",") {
+		r.Header.Del("Range") // each range would be a separate S3 request
+	}
+	http.ServeContent(w, r, "", time.Time{}, object)
+	return nil
+}
+
+// disposition lets browsers display only the types that cannot contain scripts.
+func disposition(mediaType string) string {
+	if matchType([]string{"image/*", "video/*", "audio/*"}, mediaType) && !strings.HasSuffix(mediaType, "+xml") {
+		return "inline"
+	}
+	return "attachment"
+}

@@ -1,0 +1,228 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+	"github.com/apiary-relay/apiary/services/media/internal/inspect"
+	"github.com/apiary-relay/apiary/services/media/internal/spool"
+)
+
+// route identifies one of the endpoints that store a blob.
+type route int
+
+const (
+	uploadRoute route = iota // BUD-02
+	mirrorRoute              // BUD-04
+	mediaRoute               // BUD-05: strips metadata
+	buzzRoute                // stores images and videos unchanged, with Buzz's status codes
+)
+
+// upload is an authorized request to store a blob.
+type upload struct {
+	*client
+	route route
+	hash  blossom.Hash // from X-SHA-256; zero if the header is absent
+}
+
+// authorizeUpload runs the checks that need only the headers. size is negative if it is unknown.
+func (s *server) authorizeUpload(r *http.Request, rt route, size int64) (*upload, error) {
+	verb := blossom.Upload
+	if rt == mediaRoute {
+		verb = blossom.Media
+	}
+	c, err := s.authenticate(r, verb)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.access.CheckUpload(c.token.CreatedAt); err != nil {
+		return nil, err
+	}
+	u := &upload{client: c, route: rt}
+	switch header := r.Header.Get("X-SHA-256"); {
+	case header != "":
+		if u.hash, err = blossom.ParseHash(header); err != nil {
+			return nil, fault.New(fault.Invalid, "X-SHA-256: "+err.Error())
+		}
+		if !c.covers(u.hash) {
+			return nil, errWrongBlob
+		}
+	case rt == buzzRoute:
+		return nil, fault.New(fault.AuthRequired, "missing X-SHA-256 header")
+	case c.token.Tags.Count("x") == 0:
+		return nil, errWrongBlob
+	}
+	if size > s.cfg.MaxBlobSize {
+		return nil, s.tooLarge()
+	}
+	return u, s.Catalog.CheckBlob(r.Context(), u.User, u.hash, size)
+}
+
+// preflight reports whether an upload would be accepted (BUD-06).
+func (s *server) preflight(rt route) handler {
+	return func(_ http.ResponseWriter, r *http.Request) error {
+		length := r.Header.Get("X-Content-Length")
+		if length == "" {
+			return &statusError{http.StatusLengthRequired, "missing X-Content-Length header"}
+		}
+		size, err := strconv.ParseUint(length, 10, 63)
+		if err != nil {
+			return fault.New(fault.Invalid, "X-Content-Length must be a number of bytes")
+		}
+		if _, err := s.authorizeUpload(r, rt, int64(size)); err != nil {
+			return err
+		}
+		if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("X-Content-Type")); mediaType != "" {
+			return s.checkType(rt, mediaType)
+		}
+		return nil
+	}
+}
+
+func (s *server) upload(rt route) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		ctx := r.Context()
+		u, err := s.authorizeUpload(r, rt, r.ContentLength)
+		if err != nil {
+			return err
+		}
+		if wait, ok := s.uploadRate.Allow(u.User, 1, time.Now()); !ok {
+			return fault.New(fault.RateLimited, "too many uploads").After(wait + time.Second)
+		}
+		release, err := s.slots.acquire(u.User, httpauth.CallerFrom(ctx).Network())
+		if err != nil {
+			return err
+		}
+		defer release()
+		s.activeUploads.Add(ctx, 1)
+		defer s.activeUploads.Add(ctx, -1)
+
+		receive := s.receiveBody
+		if rt == mirrorRoute {
+			receive = s.receiveMirror
+		}
+		file, err := receive(w, r)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		s.received.Add(ctx, file.Size)
+		b, created, err := s.store(ctx, u, file)
+		if err != nil {
+			return err
+		}
+		status := http.StatusOK
+		if created && rt != buzzRoute {
+			status = http.StatusCreated
+		}
+		httpjson.Write(w, status, describe(ctx, b))
+		return nil
+	}
+}
+
+func (s *server) receiveBody(w http.ResponseWriter, r *http.Request) (*spool.File, error) {
+	// Setting the deadline fails only if the connection is closed, which also ends the read.
+	interrupt := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }
+	file, err := s.receive(http.MaxBytesReader(w, r.Body, s.cfg.MaxBlobSize), interrupt)
+	switch {
+	case errors.Is(err, spool.ErrTooSlow):
+		return nil, &statusError{http.StatusRequestTimeout, err.Error()}
+	case errors.Is(err, spool.ErrRead):
+		return nil, &statusError{http.StatusBadRequest, "the body could not be read"}
+	}
+	return file, err
+}
+
+// receive spools a body that is wrapped in an http.MaxBytesReader.
+func (s *server) receive(body io.Reader, interrupt func()) (*spool.File, error) {
+	file, err := s.Spool.Receive(body, interrupt)
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return nil, s.tooLarge()
+	}
+	return file, err
+}
+
+// store validates and commits a received file. It reports whether the blob is new to the community.
+func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b catalog.Blob, created bool, err error) {
+	if !u.covers(file.Hash) || u.hash != (blossom.Hash{}) && u.hash != file.Hash {
+		if u.route == buzzRoute {
+			return b, false, errWrongBlob
+		}
+		return b, false, fault.New(fault.Conflict, "the file does not match the declared SHA-256")
+	}
+	if err := s.Catalog.CheckBlob(ctx, u.User, file.Hash, file.Size); err != nil {
+		return b, false, err
+	}
+	info, err := inspect.Detect(file.Reader())
+	if err != nil {
+		return b, false, err
+	}
+	if err := s.checkType(u.route, info.Type); err != nil {
+		return b, false, err
+	}
+	if u.route == mediaRoute {
+		stripped, err := inspect.Strip(file.Reader(), info.Type)
+		if err != nil {
+			return b, false, err
+		}
+		if file, err = s.Spool.Receive(stripped, func() {}); err != nil {
+			return b, false, err
+		}
+		defer file.Close()
+	}
+	b, err = s.Catalog.FindIntact(ctx, u.User, file.Hash)
+	if created = errors.Is(err, catalog.ErrNotFound); created {
+		b, err = s.write(ctx, u.User, file, info)
+	}
+	if err == nil {
+		err = s.Catalog.Commit(ctx, u.User, &b, u.token.CreatedAt)
+	}
+	return b, created, err
+}
+
+func (s *server) write(ctx context.Context, u catalog.User, file *spool.File, info inspect.Info) (catalog.Blob, error) {
+	b := catalog.Blob{Info: info, Hash: file.Hash, Size: file.Size}
+	thumbnail, err := s.inspector.Inspect(ctx, file.Reader(), &b.Info)
+	if err == nil {
+		err = s.Catalog.Write(ctx, u, &b, file.Reader(), thumbnail)
+	}
+	return b, err
+}
+
+func (s *server) checkType(rt route, mediaType string) error {
+	switch {
+	case !matchType(s.cfg.AllowTypes, mediaType) || matchType(s.cfg.DenyTypes, mediaType):
+		return &statusError{http.StatusUnsupportedMediaType, fmt.Sprintf("files of type %.100s are not allowed", mediaType)}
+	case (rt == mediaRoute || rt == buzzRoute) && !inspect.Supports(mediaType):
+		return &statusError{http.StatusUnsupportedMediaType, "this endpoint accepts only JPEG, PNG, GIF, WebP and MP4"}
+	}
+	return nil
+}
+
+func matchType(patterns []string, mediaType string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		matched, _ := path.Match(pattern, mediaType) // patterns are validated at startup
+		return matched
+	})
+}
+
+func (s *server) tooLarge() error {
+	return &statusError{
+		http.StatusRequestEntityTooLarge, "the file exceeds the limit of " + humanize.IBytes(uint64(s.cfg.MaxBlobSize)),
+	}
+}

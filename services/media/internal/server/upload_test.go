@@ -1,0 +1,189 @@
+package server_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+)
+
+func TestUpload_StoresOneCopyPerCommunity(t *testing.T) {
+	forEachStore(t, func(f *fixture) {
+		alice, bob, photo := f.user(openHost, "alice"), f.user(openHost, "bob"), pngImage(640)
+		d := decode[blossom.Descriptor](alice.put(photo, "Content-Type", "text/html").is(201))
+		base := "http://open.test/media/" + hashOf(photo).String()
+		require.NotEmpty(f, d.Blurhash)
+		require.Equal(f, nostr.Tags{
+			{"url", base + ".png"}, {"m", "image/png"}, {"x", hashOf(photo).String()}, {"size", strconv.Itoa(len(photo))},
+			{"dim", "640x10"}, {"blurhash", d.Blurhash}, {"thumb", base + ".thumb.jpg"},
+		}, d.NIP94)
+		require.Equal(f, d, decode[blossom.Descriptor](alice.put(photo).is(200)))
+		bob.put(photo).is(200)
+		require.Len(f, f.collect(), 2)
+
+		alice.delete(photo).is(204)
+		alice.delete(photo).is(404)
+		require.Len(f, f.collect(), 2)
+		require.Equal(f, photo, alice.get(photo).is(200).body)
+		require.Equal(f, "image/jpeg", http.DetectContentType([]byte(alice.thumbnail(photo).is(200).body)))
+
+		bob.delete(photo).is(204)
+		bob.get(photo).is(404)
+		bob.thumbnail(photo).is(404)
+		require.Empty(f, f.collect())
+
+		alice.put("").is(201)
+		require.Empty(f, alice.get("").is(200).body)
+	})
+}
+
+func TestUpload_RejectsBadInputAndStoresNothing(t *testing.T) {
+	f := newFixture(t, func(f *fixture) { f.cfg.MaxBlobSize, f.cfg.MaxPixels = 1<<10, 100 })
+	alice, other := f.user(closedHost, "alice"), hashOf("other")
+	send := func(route string, verb blossom.Verb, hash blossom.Hash, data string, header ...string) response {
+		chunked := io.MultiReader(strings.NewReader(data))
+		return f.do(alice.request(route, verb, hash, chunked), header...)
+	}
+	f.user(closedHost, "").put("x").fails(401, "missing Authorization")
+	f.user(closedHost, "mallory").put("x").fails(403, "not a relay member")
+	alice.put("x", "X-SHA-256", "nonsense").fails(400, "hex digits")
+	alice.put("x", "X-SHA-256", other.String()).fails(401, "x tag")
+	alice.put(strings.Repeat("x", 8<<20)).fails(413, "1.0 KiB")
+	alice.put("\x7fELF"+strings.Repeat("\x00", 100)).fails(415, "not allowed")
+	alice.put(pngImage(11)).fails(422, "110 pixels")
+	alice.put(pngImage(5)[:40]).fails(422, "truncated")
+	send("PUT /upload", blossom.Upload, other, strings.Repeat("x", 1025)).fails(413, "limit")
+	send("PUT /upload", blossom.Upload, other, "x").fails(409, "does not match")
+	send("PUT /upload", blossom.Upload, blossom.Hash{}, "x").fails(401, "x tag")
+	send("PUT /media", blossom.Upload, other, "other").fails(401, "t tag")
+	send("PUT /media", blossom.Media, other, "other").fails(415, "only JPEG")
+	send("PUT /media/upload", blossom.Upload, other, "other").fails(401, "X-SHA-256")
+	send("PUT /media/upload", blossom.Upload, other, "x", "X-SHA-256", other.String()).fails(401, "x tag")
+	alice.startPut("aborted")(io.ErrClosedPipe).is(0)
+	require.NoDirExists(t, f.dir+"/blobs")
+}
+
+func TestUpload_MediaStoresOnlyTheStrippedFile(t *testing.T) {
+	alice, original := newFixture(t).user(openHost, "alice"), pngImage(5)+"GPS position"
+	resp := alice.do(alice.request("PUT /media", blossom.Media, hashOf(original), strings.NewReader(original))).is(201)
+	require.Equal(t, hashOf(pngImage(5)), decode[blossom.Descriptor](resp).SHA256)
+	require.Equal(t, pngImage(5), alice.get(pngImage(5)).body)
+	alice.get(original).is(404)
+}
+
+func TestUpload_RepairsLostObject(t *testing.T) {
+	alice := newFixture(t).user(openHost, "alice")
+	alice.put("data").is(201)
+	require.NoError(t, alice.catalog.Objects.Delete(t.Context(), alice.collect()[0]))
+	alice.get("data").is(500)
+	alice.put("data").is(201)
+	require.Len(t, alice.collect(), 1)
+	alice.get("data").is(200)
+}
+
+func TestUpload_RechecksAccessAtCommit(t *testing.T) {
+	bob := newFixture(t).user(closedHost, "bob")
+	finish := bob.startPut("data")
+	bob.exec(`DELETE FROM ingest.community_members`)
+	finish(nil).fails(403, "not a relay member")
+	require.Empty(t, bob.collect())
+}
+
+func TestUpload_StalledClientCannotTakeEverySlot(t *testing.T) {
+	f := newFixture(t, func(f *fixture) { f.cfg.MaxUploads = 8 })
+	finish := f.user(openHost, "mallory").startPut("slow")
+	f.user(openHost, "mallory").put("more").fails(429, "concurrent")
+	f.user(openHost, "sock puppet").startPut("slow too")
+	f.user(closedHost, "alice").put("same IP address").fails(429, "concurrent")
+	finish(nil).is(201)
+	f.user(openHost, "mallory").put("more").is(201)
+}
+
+func TestUpload_IsRateLimitedPerKey(t *testing.T) {
+	f := newFixture(t, func(f *fixture) { f.cfg.UploadRate = 1 })
+	f.user(openHost, "alice").put("1").is(201)
+	require.NotEmpty(t, f.user(openHost, "alice").put("2").is(429).header.Get("Retry-After"))
+	f.user(openHost, "bob").put("2").is(201)
+}
+
+func TestUpload_EnforcesQuotas(t *testing.T) {
+	const block = 4 << 10 // the minimum that a blob counts
+	f := newFixture(t, func(f *fixture) { f.catalog.KeyQuota, f.catalog.CommunityQuota = 2*block, 3*block })
+	alice, bob := f.user(openHost, "alice"), f.user(openHost, "bob")
+	alice.put("shared").is(201)
+	results := make(chan int)
+	for i := range 8 {
+		go func() { results <- alice.put(strconv.Itoa(i)).status }()
+	}
+	statuses := map[int]int{}
+	for range 8 {
+		statuses[<-results]++
+	}
+	require.Equal(t, map[int]int{201: 1, 429: 7}, statuses)
+
+	bob.put("first").is(201)
+	bob.put("second").fails(429, "community's storage quota")
+	bob.put("shared", "X-SHA-256", hashOf("shared").String()).is(200)
+	alice.put("second").fails(429, "8.0 KiB of 8.0 KiB")
+	f.user(closedHost, "alice").put("second").is(201)
+
+	bob.delete("first").is(204)
+	usage, err := f.catalog.Usage(t.Context(), communities[openHost])
+	require.NoError(t, err)
+	require.Equal(t, blossom.Usage{Blobs: 2, Bytes: 2 * block, Quota: 3 * block, Keys: []blossom.Usage{
+		{PubKey: alice.id().PubKey, Blobs: 2, Bytes: 2 * block, Quota: 2 * block},
+		{PubKey: bob.id().PubKey, Blobs: 1, Bytes: block, Quota: 2 * block},
+	}}, usage)
+	require.Len(t, f.collect(), 3)
+}
+
+func TestPreflight_ChecksSizeAndType(t *testing.T) {
+	alice := newFixture(t, func(f *fixture) { f.cfg.AllowTypes = []string{"image/*"} }).user(openHost, "alice")
+	head := func(length, mediaType string) response {
+		return alice.do(alice.request("HEAD /upload", blossom.Upload, hashOf("x"), nil),
+			"X-SHA-256", hashOf("x").String(), "X-Content-Length", length, "X-Content-Type", mediaType)
+	}
+	head("10", "image/png").is(200)
+	head("", "image/png").fails(411, "X-Content-Length")
+	head("-1", "image/png").fails(400, "X-Content-Length")
+	head("9223372036854775807", "image/png").fails(413, "500 MiB")
+	head("10", "text/plain; charset=utf-8").fails(415, "text/plain")
+}
+
+func TestMirror_FetchesOnlyAllowedOrigins(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/echo/{data}", func(w http.ResponseWriter, r *http.Request) {
+		w.(http.Flusher).Flush() // omit Content-Length
+		io.WriteString(w, r.PathValue("data")+r.Header.Get("Authorization"))
+	})
+	mux.HandleFunc("/truncated", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "4") })
+	mux.Handle("/moved", http.RedirectHandler("/echo/data", http.StatusFound))
+	mux.Handle("/escape", http.RedirectHandler("http://127.0.0.2:1/", http.StatusFound))
+	origin := httptest.NewServer(mux)
+	defer origin.Close()
+
+	f := newFixture(t, func(f *fixture) { f.cfg.MirrorAllow, f.cfg.MaxBlobSize = []string{"127.0.0.1"}, 100 })
+	alice := f.user(openHost, "alice")
+	mirror := func(url string) response {
+		body := strings.NewReader(fmt.Sprintf(`{"url":%q}`, url))
+		return f.do(alice.request("PUT /mirror", blossom.Upload, hashOf("data"), body))
+	}
+	mirror("file:///etc/passwd").fails(400, "http or https")
+	mirror("http://127.0.0.2:1/").fails(403, "not a public address")
+	mirror(origin.URL+"/escape").fails(403, "not a public address")
+	mirror(origin.URL+"/missing").fails(502, "404")
+	mirror(origin.URL+"/truncated").fails(502, "download")
+	mirror(origin.URL+"/echo/other").fails(409, "does not match")
+	mux.Handle("/large", http.RedirectHandler("/echo/"+strings.Repeat("x", 101), http.StatusFound))
+	mirror(origin.URL+"/large").fails(413, "limit")
+	mirror(origin.URL + "/moved").is(201)
+	require.Equal(t, "data", alice.get("data").body)
+}
