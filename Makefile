@@ -36,7 +36,7 @@ export RACE := -race -gcflags=github.com/decred/dcrd/...=-race=false -gcflags=gi
 data_flag = $(if $(DATA),--data "$(patsubst ~/%,$(HOME)/%,$(DATA))")
 
 .PHONY: help up cluster build test test-go test-short interop conformance conformance-local
-.PHONY: walkthrough bench hostile chaos bench-fanout bench-memory peers bench-go fuzz-short tools
+.PHONY: walkthrough bench hostile chaos bench-fanout bench-memory bench-media versitygw peers bench-go fuzz-short tools
 .PHONY: gen fmt lint proto-check chart-tools chart-test chart-golden kube-schemas tidy check doc
 .PHONY: clean ci postgres go nats-server gotestsum
 
@@ -74,7 +74,7 @@ test: postgres ## Run every test: Go with -race -shuffle=on, then the interop su
 	@$(MAKE) test-go
 	@$(MAKE) interop
 
-test-go: postgres nats-server gotestsum ## Run the Go tests against a temporary Postgres
+test-go: postgres nats-server versitygw gotestsum ## Run the Go tests against a temporary Postgres
 	@go run ./tools/pgtmp -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- $(RACE) -shuffle=on $(ARGS) work
 
 test-short: postgres nats-server ## Run the Go tests without the race detector
@@ -105,6 +105,15 @@ bench-fanout: postgres build nats-server peers ## Compare live delivery with kha
 
 bench-memory: postgres build nats-server ## Measure the memory used by 10,000 idle connections (ARGS)
 	@bin/bench memory $(ARGS)
+
+bench-media: postgres build nats-server ## Measure media throughput against nginx, and memory use for a 1 GiB file (ARGS)
+	@bin/bench media $(ARGS)
+
+# The S3 server for tests. It is not in tools/dev because of its many dependencies.
+VERSITYGW := v1.8.0
+versitygw: go
+	@[ -e .bin/.versitygw-$(VERSITYGW) ] || { echo "building versitygw (first run only)" && GOWORK=off GOBIN=$(CURDIR)/.bin \
+		go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW) && touch .bin/.versitygw-$(VERSITYGW); }
 
 CENTRIFUGO := v6.9.1
 peers: go ## Build the comparison servers for bench-fanout into .bin/peers
@@ -158,7 +167,7 @@ chart-golden: $(CHART_STAMP) ## Update the chart's golden files, then test the c
 kube-schemas: go ## Regenerate the Kubernetes schemas used by chart-test
 	@dir=$$(GOWORK=off GOFLAGS= go mod download -json k8s.io/kubernetes@$(KUBERNETES) | sed -n 's/^\t"Dir": "\(.*\)",*$$/\1/p') && rm -rf tools/kubeschema/schemas && \
 		go run ./tools/kubeschema -swagger "$$dir/api/openapi-spec/swagger.json" -o tools/kubeschema/schemas ConfigMap Deployment HorizontalPodAutoscaler \
-		Ingress Job NetworkPolicy Pod PodDisruptionBudget Secret Service ServiceAccount StatefulSet
+		Ingress Job NetworkPolicy PersistentVolumeClaim Pod PodDisruptionBudget Secret Service ServiceAccount StatefulSet
 
 gen: $(TOOLS_STAMP) ## Regenerate protobuf code and reference pages
 	@cd proto && rm -rf gen && buf generate

@@ -3,6 +3,7 @@
 //	bench          signature verification, ingest, query and delivery performance
 //	bench fanout   live delivery, compared with other servers and across cluster sizes
 //	bench memory   memory per idle connection
+//	bench media    media throughput compared with nginx, and memory use for a large file
 //	bench hostile  the effect of attacks on well-behaved clients
 //
 // Each prints a table and then a final line with "RESULT" and the measurements as JSON.
@@ -82,6 +83,12 @@ func command(ctx context.Context, args []string) error {
 			return err
 		}
 		return runMemory(ctx, m, os.Stdout)
+	case len(args) > 0 && args[0] == "media":
+		var m media
+		if err := m.flags().Parse(args[1:]); err != nil {
+			return err
+		}
+		return m.run(ctx, os.Stdout)
 	case len(args) == 2 && args[0] == "attack": // internal: subprocess of bench hostile
 		return runAttack(ctx, args[1], os.Stdout)
 	}

@@ -61,6 +61,8 @@ run() { # RELAYS
 
 (cd tools/interop && npm ci --silent)
 
+export APIARY_MEDIA_MIRROR_ALLOW=127.0.0.1 # the mirror test runs its own origin server
+
 echo "== interop: all-in-one"
 port=$(free_port)
 start all-in-one bin/apiary serve --listen "127.0.0.1:$port" --admin.listen "127.0.0.1:$(free_port)" --data "$data/all-in-one"

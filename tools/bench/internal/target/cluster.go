@@ -44,6 +44,9 @@ func (s *Cluster) Addr() string {
 	return "localhost" + gateway[strings.LastIndexByte(gateway, ':'):]
 }
 
+// DataDir returns the directory that holds the services' data.
+func (s *Cluster) DataDir() string { return filepath.Join(s.dir, "data") }
+
 // Monitors returns a Monitor for each replica of a service.
 func (s *Cluster) Monitors(service string) (all []Monitor) {
 	for _, p := range s.State().Processes {

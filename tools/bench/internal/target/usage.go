@@ -182,15 +182,20 @@ func httpGet(ctx context.Context, addr, path string, dst io.Writer) error {
 }
 
 // RSSKiB returns the process's resident memory in KiB.
-func (p *Monitor) RSSKiB() (float64, error) {
+func (p *Monitor) RSSKiB() (float64, error) { return p.statusKiB("VmRSS") }
+
+// PeakRSSKiB returns the highest resident memory since the process started, in KiB.
+func (p *Monitor) PeakRSSKiB() (float64, error) { return p.statusKiB("VmHWM") }
+
+func (p *Monitor) statusKiB(field string) (float64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID))
 	if err != nil {
 		return 0, err
 	}
 	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, field+":"); ok {
 			return strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 64)
 		}
 	}
-	return 0, errors.New("no VmRSS in /proc")
+	return 0, fmt.Errorf("no %s in /proc", field)
 }
