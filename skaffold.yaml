@@ -9,6 +9,7 @@ build:
     - {image: apiary/ingest, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: ingest}}}
     - {image: apiary/fanout, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: fanout}}}
     - {image: apiary/search, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: search}}}
+    - {image: apiary/media, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: media}}}
     - {image: apiary/apiary, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: apiary}}}
 deploy:
   helm:
@@ -25,6 +26,7 @@ deploy:
           image.tags.ingest: "{{.IMAGE_TAG_apiary_ingest}}"
           image.tags.fanout: "{{.IMAGE_TAG_apiary_fanout}}"
           image.tags.search: "{{.IMAGE_TAG_apiary_search}}"
+          image.tags.media: "{{.IMAGE_TAG_apiary_media}}"
           image.tags.apiary: "{{.IMAGE_TAG_apiary_apiary}}"
 portForward:
   - {resourceType: service, resourceName: apiary-gateway, namespace: apiary, port: 80, localPort: 3000}

@@ -172,6 +172,27 @@ search:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
 
+# -- Stores and serves uploaded files.
+media:
+  # -- Resource requests and limits. Decoding an image of the maximum size can take 800 MB.
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 2Gi}
+  s3:
+    # -- Existing S3 bucket for the files. If empty, a single pod stores them on a volume.
+    bucket: ""
+    # -- URL of the S3-compatible server. Its port must be in networkPolicy.mediaEgress.
+    endpoint: https://s3.amazonaws.com
+    # -- Region of the bucket. If empty, it is detected.
+    region: ""
+    # -- Secret with the entries access-key and secret-key. If empty, the pod's IAM role is used.
+    existingSecret: ""
+  persistence:
+    # -- Size of the volume that is used without a bucket. It is kept after helm uninstall.
+    storage: 20Gi
+    # -- Storage class of the volume. Empty uses the cluster's default.
+    storageClassName: ""
+
 # -- Communities to create. Fields: host, owner (hex or npub), and optionally name, description,
 # aliases and access (open or closed; default closed). Existing communities are never modified.
 communities: []
@@ -256,6 +277,8 @@ networkPolicy:
   natsTo: []
   # -- NATS port.
   natsPort: 4222
+  # -- Egress rules that let media reach S3 and the servers that it mirrors files from.
+  mediaEgress: [{ports: [{port: 80}, {port: 443}]}]
   # -- Container port of the cluster's DNS pods.
   dnsPort: 53
   # -- Additional egress rules for components, Jobs and helm test, such as for a trace collector.

@@ -59,11 +59,19 @@ services:
     command: ["--grpc.listen", "0.0.0.0:7402", "--search.targets", "dns:///search:7403"]
     environment: {APIARY_NATS_URL: "nats://nats:4222"}
 
+  media:
+    <<: *service
+    build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: media}}
+    image: apiary/media:dev
+    command: ["--grpc.listen", "0.0.0.0:7406", "--ingest.targets", "dns:///ingest:7401", "--data", "/data"]
+    volumes: ["media:/data"]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+
   gateway:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: gateway}}
     image: apiary/gateway:dev
-    command: ["--gateway.listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403"]
+    command: ["--gateway.listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403", "--media.targets", "dns:///media:7406"]
     environment: {APIARY_NATS_URL: "nats://nats:4222"}
     ports: ["127.0.0.1:3000:3000"]
 
@@ -72,4 +80,4 @@ services:
     command: [community, create, --if-missing, --access, open, --ingest, "ingest:7401", localhost]
     depends_on: {ingest: {condition: service_healthy}}
 
-volumes: {postgres: {}, nats: {}}
+volumes: {postgres: {}, nats: {}, media: {}}

@@ -22,11 +22,14 @@ RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache
     test -n "$SERVICE" || { echo "SERVICE is required, for example --build-arg SERVICE=gateway" >&2; exit 1; }; \
     CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
     go build -trimpath -buildvcs=false -ldflags '-s -w' -o /out/service ./services/$SERVICE/cmd/$SERVICE
+RUN mkdir /out/data
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /usr/share/zoneinfo /usr/share/zoneinfo
 COPY --from=build /out/service /service
+# A named volume inherits the owner of its mount point.
+COPY --from=build --chown=65532:65532 /out/data /data
 # A numeric ID lets Kubernetes verify runAsNonRoot.
 USER 65532:65532
 ENTRYPOINT ["/service"]

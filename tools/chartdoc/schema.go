@@ -63,7 +63,7 @@ var (
 var overrides = map[string]object{
 	"commonLabels": stringMap, "commonAnnotations": stringMap,
 	"image.tags": typed("object", object{"additionalProperties": false, "properties": object{
-		"gateway": name, "ingest": name, "fanout": name, "search": name, "apiary": name,
+		"gateway": name, "ingest": name, "fanout": name, "search": name, "media": name, "apiary": name,
 	}}),
 	"image.pullPolicy": {"enum": []string{"Always", "IfNotPresent", "Never"}}, "image.pullSecrets": listOf(name),
 	"cluster.partitions": count, "cluster.maxLimit": count, "cluster.maxClockSkew": duration,
@@ -81,6 +81,8 @@ var overrides = map[string]object{
 	"serviceMonitor.labels": stringMap, "migrations.activeDeadlineSeconds": count,
 	"migrations.resources": resources, "evaluation.postgres.resources": resources, "evaluation.nats.resources": resources,
 	"test.host": host,
+
+	"media.s3.existingSecret": secret, "networkPolicy.mediaEgress": objectList,
 
 	"*.replicas": count, "*.autoscaling.minReplicas": count, "*.autoscaling.maxReplicas": count,
 	"*.autoscaling.targetCPU": percent, "*.autoscaling.targetMemory": percent, "*.autoscaling.metrics": objectList,
@@ -139,11 +141,12 @@ func schemaOf(root *value, known settings) ([]byte, error) {
 			}
 			blockProperties := block["properties"].(object)
 			blockProperties["config"] = config(flags)
-			for _, key := range []string{"resources", "service"} { // absent from the defaults block
+			for _, key := range []string{"resources", "service", "s3", "persistence"} { // absent from the defaults block
 				if keySchema, ok := s["properties"].(object)[key].(object); ok {
 					blockProperties[key] = keySchema
 					if keySchema["required"] != nil {
-						block["required"] = []string{key}
+						others, _ := block["required"].([]string)
+						block["required"] = append(others, key)
 					}
 				}
 			}

@@ -31,6 +31,8 @@ search:
   tolerations: [{key: pool, operator: Exists}]
   priorityClassName: ""
   pdb: {maxUnavailable: 25%}
+media:
+  s3: {bucket: apiary-media, region: eu-west-1, existingSecret: apiary-s3}
 ingress: {enabled: true, className: nginx, hosts: [team.example, open.example], tls: [{hosts: [team.example], secretName: team-tls}]}
 jobs:
   extraVolumes: [{name: ca, configMap: {name: postgres-ca}}]

@@ -2,10 +2,11 @@
 port, protocol: the main listener. postgres, nats: required infrastructure. calls: the components
 that this one calls. operators: whether the operator CLI calls it. */ -}}
 {{- define "apiary.components" -}}
-gateway: {port: 3000, protocol: http, postgres: false, nats: true, calls: [ingest, fanout, search], operators: false}
+gateway: {port: 3000, protocol: http, postgres: false, nats: true, calls: [ingest, fanout, search, media], operators: false}
 ingest: {port: 7401, protocol: grpc, postgres: true, nats: true, calls: [], operators: true}
 fanout: {port: 7402, protocol: grpc, postgres: false, nats: true, calls: [search], operators: false}
 search: {port: 7403, protocol: grpc, postgres: true, nats: true, calls: [], operators: true}
+media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest], operators: false}
 {{- end -}}
 
 {{- define "apiary.adminPort" -}}9090{{- end -}}
@@ -26,7 +27,29 @@ search: {port: 7403, protocol: grpc, postgres: true, nats: true, calls: [], oper
 
 {{- /* A component's values merged over the defaults. Arguments: root, name. */ -}}
 {{- define "apiary.settings" -}}
-{{- mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (index .root.Values .name)) | toYaml -}}
+{{- $s := mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (index .root.Values .name)) -}}
+{{- if eq .name "media" }}{{ include "apiary.mediaStorage" (dict "root" .root "settings" $s) }}{{ end -}}
+{{- toYaml $s -}}
+{{- end -}}
+
+{{- /* Adds the data volume and the S3 configuration to media's settings. Without a bucket, the files
+are on a ReadWriteOnce volume, so only one pod can run. Arguments: root, settings. */ -}}
+{{- define "apiary.mediaStorage" -}}
+{{- $s := .settings -}}
+{{- $config := dict "data" "/data" -}}
+{{- $volume := dict "name" "data" -}}
+{{- if $s.s3.bucket -}}
+{{- $_ := set $volume "emptyDir" dict -}}
+{{- range $key, $value := omit $s.s3 "existingSecret" }}{{ $_ := set $config (printf "media.s3.%s" $key) $value }}{{ end -}}
+{{- else -}}
+{{- $_ := set $volume "persistentVolumeClaim" (dict "claimName" (printf "%s-media" (include "apiary.fullname" .root))) -}}
+{{- $_ := set $s "recreate" true -}}
+{{- $_ := set $s "replicas" (min 1 $s.replicas) -}}
+{{- $_ := set $s.autoscaling "enabled" false -}}
+{{- end -}}
+{{- $_ := set $s "config" (mergeOverwrite $config (default dict $s.config)) -}}
+{{- $_ := set $s "extraVolumes" (append (default list $s.extraVolumes) $volume) -}}
+{{- $_ := set $s "extraVolumeMounts" (append (default list $s.extraVolumeMounts) (dict "name" "data" "mountPath" "/data")) -}}
 {{- end -}}
 
 {{- /* Immutable selector labels. Arguments: root, name. */ -}}
@@ -123,6 +146,12 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- end }}
 {{- with $v.nats.caKey }}
 - {name: APIARY_NATS_CA, value: {{ printf "/etc/apiary/nats/%s" . | quote }}}
+{{- end }}
+{{- end }}
+{{- if and (eq .name "media") $v.media.s3.existingSecret }}
+{{- range list "access-key" "secret-key" }}
+- name: {{ include "apiary.env" (printf "media.s3.%s" .) }}
+  valueFrom: {secretKeyRef: {name: {{ $v.media.s3.existingSecret | quote }}, key: {{ . }}}}
 {{- end }}
 {{- end }}
 {{- with $v.relayKey.existingSecret }}

@@ -35,6 +35,9 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
+{{- if and (not $v.media.s3.bucket) (or (gt (int $v.media.replicas) 1) (dig "autoscaling" "enabled" false $v.media) $v.media.s3.existingSecret) -}}
+{{- $errors = append $errors "media.s3.bucket is required for multiple media replicas, autoscaling or media.s3.existingSecret" -}}
+{{- end -}}
 {{- if and $v.ingress.enabled (not $v.ingress.hosts) -}}
 {{- $errors = append $errors "ingress.hosts is required: list your community hostnames" -}}
 {{- end -}}

@@ -30,8 +30,12 @@ spec:
   {{- end }}
   revisionHistoryLimit: 5
   strategy:
+    {{- if $s.recreate }}
+    type: Recreate
+    {{- else }}
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+    {{- end }}
   selector:
     matchLabels:
       {{- include "apiary.selector" $ctx | nindent 6 }}

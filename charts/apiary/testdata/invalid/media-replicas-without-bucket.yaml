@@ -1,0 +1,2 @@
+# wants: media.s3.bucket is required
+media: {replicas: 2}
