@@ -10,11 +10,11 @@ import (
 // Both statements use primary keys only.
 const (
 	sqlPublic = `
-SELECT CASE m.downloads WHEN 'public' THEN true WHEN 'members' THEN false ELSE c.access = 'open' END
+SELECT CASE m.downloads WHEN 'public' THEN true WHEN 'members' THEN false ELSE c.access <> 'closed' END
 FROM ingest.communities c LEFT JOIN media.communities m USING (id) WHERE c.id = $1 AND c.archived_at IS NULL`
 
 	sqlAccess = `
-SELECT access = 'open' OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = $1 AND pubkey = $2),
+SELECT access <> 'closed' OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = $1 AND pubkey = $2),
     EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 AND role <> 'member'),
     EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey = $2),
     EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = $1 AND pubkey = $2),

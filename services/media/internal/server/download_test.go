@@ -114,7 +114,8 @@ func TestList_PagesThroughOwnUploads(t *testing.T) {
 	for size := 1; size <= 3; size++ {
 		alice.put(strings.Repeat("x", size)).is(201)
 	}
-	f.exec(`UPDATE media.uploads u SET uploaded_at = to_timestamp(size + 0.5) FROM media.blobs b WHERE b.sha256 = u.sha256`)
+	f.exec(`UPDATE media.uploads u SET uploaded_at = to_timestamp(size + 0.5)
+		FROM media.blobs b WHERE b.sha256 = u.sha256`)
 	f.user(closedHost, "bob").put("other key").is(201)
 	f.user(openHost, "alice").put("other community").is(201)
 	list := func(u user, query string) response {
