@@ -1,5 +1,6 @@
 suite: component workloads
 values: [../testdata/base.yaml]
+set: {media.s3.bucket: files}
 release: {name: apiary, namespace: apiary}
 capabilities: {majorVersion: "1", minorVersion: "37"}
 templates: [templates/workloads.yaml]
