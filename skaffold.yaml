@@ -9,6 +9,7 @@ build:
     - {image: apiary/ingest, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: ingest}}}
     - {image: apiary/fanout, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: fanout}}}
     - {image: apiary/search, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: search}}}
+    - {image: apiary/audit, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: audit}}}
     - {image: apiary/media, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: media}}}
     - {image: apiary/apiary, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: apiary}}}
 deploy:
@@ -26,6 +27,7 @@ deploy:
           image.tags.ingest: "{{.IMAGE_TAG_apiary_ingest}}"
           image.tags.fanout: "{{.IMAGE_TAG_apiary_fanout}}"
           image.tags.search: "{{.IMAGE_TAG_apiary_search}}"
+          image.tags.audit: "{{.IMAGE_TAG_apiary_audit}}"
           image.tags.media: "{{.IMAGE_TAG_apiary_media}}"
           image.tags.apiary: "{{.IMAGE_TAG_apiary_apiary}}"
 portForward:

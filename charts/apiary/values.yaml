@@ -63,6 +63,12 @@ relayKey:
   # -- Name of the Secret entry that contains the hex-encoded public key.
   publicKey: relay-pubkey
 
+auditKey:
+  # -- Secret with the key for audit checkpoints. Without it, database access is enough to forge them.
+  existingSecret: ""
+  # -- Name of the Secret entry that contains the key, as 64 hex digits.
+  secretKey: audit-key
+
 # Defaults for all components. Each component's block can override any of these keys.
 defaults:
   # -- Number of pods. Ignored when autoscaling is enabled.
@@ -171,6 +177,13 @@ search:
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
+
+# -- Maintains the tamper-evident audit logs.
+audit:
+  # -- Resource requests and limits.
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 1Gi}
 
 # -- Stores and serves uploaded files.
 media:

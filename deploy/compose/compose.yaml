@@ -59,6 +59,13 @@ services:
     command: ["--grpc.listen", "0.0.0.0:7402", "--search.targets", "dns:///search:7403"]
     environment: {APIARY_NATS_URL: "nats://nats:4222"}
 
+  audit:
+    <<: *service
+    build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: audit}}
+    image: apiary/audit:dev
+    command: ["--grpc.listen", "0.0.0.0:7404", "--search.targets", "dns:///search:7403"]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+
   media:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: media}}
@@ -71,7 +78,7 @@ services:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: gateway}}
     image: apiary/gateway:dev
-    command: ["--gateway.listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403", "--media.targets", "dns:///media:7406"]
+    command: ["--gateway.listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403", "--audit.targets", "dns:///audit:7404", "--media.targets", "dns:///media:7406"]
     environment: {APIARY_NATS_URL: "nats://nats:4222"}
     ports: ["127.0.0.1:3000:3000"]
 

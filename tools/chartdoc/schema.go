@@ -63,13 +63,14 @@ var (
 var overrides = map[string]object{
 	"commonLabels": stringMap, "commonAnnotations": stringMap,
 	"image.tags": typed("object", object{"additionalProperties": false, "properties": object{
-		"gateway": name, "ingest": name, "fanout": name, "search": name, "media": name, "apiary": name,
+		"gateway": name, "ingest": name, "fanout": name, "search": name, "audit": name, "media": name, "apiary": name,
 	}}),
 	"image.pullPolicy": {"enum": []string{"Always", "IfNotPresent", "Never"}}, "image.pullSecrets": listOf(name),
 	"cluster.partitions": count, "cluster.maxLimit": count, "cluster.maxClockSkew": duration,
 	"cluster.maxContentSize":  {"type": []string{"integer", "string"}, "minimum": 0, "pattern": "^[0-9]+([KM]i?B)?$"},
 	"postgres.existingSecret": secret, "postgres.migration.existingSecret": secret, "nats.existingSecret": secret,
 	"relayKey.existingSecret": secret,
+	"auditKey.existingSecret": secret,
 	"nats.streamReplicas":     {"enum": []int{1, 3, 5}},
 	"communities":             listOf(community),
 	"ingress.annotations":     stringMap, "ingress.hosts": listOf(routeHost), "ingress.tls": objectList,

@@ -6,3 +6,4 @@ gateway: {resources: {requests: {cpu: 25m}}}
 ingest: {resources: {requests: {cpu: 25m}}}
 fanout: {resources: {requests: {cpu: 25m}}}
 search: {resources: {requests: {cpu: 25m}}}
+audit: {resources: {requests: {cpu: 25m}}}

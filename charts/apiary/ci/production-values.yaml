@@ -7,6 +7,7 @@ postgres:
   migration: {existingSecret: apiary-owner}
 nats: {existingSecret: apiary-nats, credentialsKey: user.creds, caKey: ca.crt}
 relayKey: {existingSecret: apiary-relay-key}
+auditKey: {existingSecret: apiary-audit-key}
 communities:
   - {host: team.example, owner: 79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798, name: The team, aliases: [chat.example]}
   - {host: open.example, access: open}

@@ -2,10 +2,11 @@
 port, protocol: the main listener. postgres, nats: required infrastructure. calls: the components
 that this one calls. operators: whether the operator CLI calls it. */ -}}
 {{- define "apiary.components" -}}
-gateway: {port: 3000, protocol: http, postgres: false, nats: true, calls: [ingest, fanout, search, media], operators: false}
+gateway: {port: 3000, protocol: http, postgres: false, nats: true, calls: [ingest, fanout, search, audit, media], operators: false}
 ingest: {port: 7401, protocol: grpc, postgres: true, nats: true, calls: [], operators: true}
 fanout: {port: 7402, protocol: grpc, postgres: false, nats: true, calls: [search], operators: false}
 search: {port: 7403, protocol: grpc, postgres: true, nats: true, calls: [], operators: true}
+audit: {port: 7404, protocol: grpc, postgres: true, nats: true, calls: [search], operators: false}
 media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest], operators: false}
 {{- end -}}
 
@@ -147,6 +148,10 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- with $v.nats.caKey }}
 - {name: APIARY_NATS_CA, value: {{ printf "/etc/apiary/nats/%s" . | quote }}}
 {{- end }}
+{{- end }}
+{{- if and (eq .name "audit") $v.auditKey.existingSecret }}
+- name: APIARY_AUDIT_SIGNING_KEY
+  valueFrom: {secretKeyRef: {name: {{ $v.auditKey.existingSecret | quote }}, key: {{ $v.auditKey.secretKey | quote }}}}
 {{- end }}
 {{- if and (eq .name "media") $v.media.s3.existingSecret }}
 {{- range list "access-key" "secret-key" }}

@@ -3,6 +3,65 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: audit
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports: [{port: 7404}]
+      from:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: gateway
+    - ports: [{port: 9090}]
+      from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+  egress:
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 7403}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: search
+    - ports: [{port: 5432}]
+      to:
+        - ipBlock:
+            cidr: 10.1.0.0/24
+    - ports: [{port: 4222}]
+      to:
+        - ipBlock:
+            cidr: 10.2.0.0/24
+    - ports:
+      - port: 4317
+---
+# Source: apiary/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
   name: apiary-fanout
   namespace: "apiary"
   labels:
@@ -116,6 +175,14 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: search
+    - ports: [{port: 7404}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: audit
     - ports: [{port: 4222}]
       to:
         - ipBlock:
@@ -207,6 +274,12 @@ spec:
             matchLabels:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: audit
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: fanout
         -
           podSelector:
@@ -285,6 +358,33 @@ spec:
               app.kubernetes.io/component: search
     - ports:
       - port: 4317
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  maxUnavailable: 1
+  # Unhealthy pods must not block a node drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: audit
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: policy/v1
@@ -398,6 +498,25 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+automountServiceAccountToken: false
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
   name: apiary-fanout
   namespace: "apiary"
   labels:
@@ -474,6 +593,34 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+data:
+  APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_DRAIN_TIMEOUT: "20s"
+  APIARY_GRPC_LISTEN: "0.0.0.0:7404"
+  APIARY_LOG_LEVEL: "warn"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
+  APIARY_PARTITIONS: "64"
+  APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
   name: apiary-fanout
   namespace: "apiary"
   labels:
@@ -517,6 +664,7 @@ metadata:
     owner: platform
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
   APIARY_DRAIN_TIMEOUT: "45s"
   APIARY_FANOUT_TARGETS: "dns:///apiary-fanout-peers:7402"
   APIARY_GATEWAY_LISTEN: "0.0.0.0:3000"
@@ -612,6 +760,35 @@ spec:
     app.kubernetes.io/component: gateway
   ports:
     - {name: http, port: 443, targetPort: http, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-audit-peers
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: audit
+  ports:
+    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -728,6 +905,133 @@ spec:
   ports:
     - {name: grpc, port: 7403, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  revisionHistoryLimit: 5
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: audit
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: audit
+        app.kubernetes.io/instance: apiary
+        app.kubernetes.io/name: apiary
+        app.kubernetes.io/part-of: apiary
+        team: chat
+      annotations:
+        checksum/config: a9bb20dfe31b72ccab31899cafa63a24b70a15d213a153befe1c2fdcf4eb59f0
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      imagePullSecrets:
+        - name: "pull"
+      serviceAccountName: apiary-audit
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
+      terminationGracePeriodSeconds: 40
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: audit
+          matchLabelKeys: [pod-template-hash]
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: audit
+          matchLabelKeys: [pod-template-hash]
+      containers:
+        - name: audit
+          image: registry.example/apiary/audit:1.2.3
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          envFrom:
+            - configMapRef: {name: apiary-audit}
+          env:
+            - name: APIARY_POSTGRES_URL
+              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
+            - name: APIARY_NATS_URL
+              valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
+            - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
+            - name: APIARY_AUDIT_SIGNING_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-audit-key", key: "audit-key"}}
+          ports:
+            - {name: grpc, containerPort: 7404}
+            - {name: admin, containerPort: 9090}
+          startupProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 150
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+            failureThreshold: 6
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 2
+            periodSeconds: 3
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 100m
+              memory: 128Mi
+          volumeMounts:
+            - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
+      volumes:
+        - name: nats
+          secret:
+            secretName: "apiary-nats"
+            items:
+              - {key: "user.creds", path: "user.creds"}
+              - {key: "ca.crt", path: "ca.crt"}
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -889,7 +1193,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 8d14db967f7aed66c9434572fa412dd1ca8702aa23accdb1a3007095334d936f
+        checksum/config: cc2ac96ca2aa6fddc81dc9a6be0e25542273d9218ba278e405ed8daee379ed8e
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1242,6 +1546,38 @@ spec:
       tolerations:
       - key: pool
         operator: Exists
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: apiary-audit}
+  minReplicas: 3
+  maxReplicas: 10
+  metrics:
+    - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}}
+    - {type: Resource, resource: {name: memory, target: {type: Utilization, averageUtilization: 80}}}
+  behavior:
+    scaleDown:
+      policies:
+      - periodSeconds: 60
+        type: Pods
+        value: 1
+      stabilizationWindowSeconds: 300
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: autoscaling/v2

@@ -17,6 +17,7 @@ tests:
       postgres.existingSecret: postgres
       nats.existingSecret: nats
       relayKey.existingSecret: key
+      auditKey.existingSecret: key
       communities: [{host: a.example, access: open}, {host: b.example, access: open}]
       httpRoute: {enabled: true, parentRefs: [{name: public}]}
     asserts:
