@@ -115,6 +115,13 @@ versitygw: go
 	@[ -e .bin/.versitygw-$(VERSITYGW) ] || { echo "building versitygw (first run only)" && GOWORK=off GOBIN=$(CURDIR)/.bin \
 		go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW) && touch .bin/.versitygw-$(VERSITYGW); }
 
+.PHONY: bench-audit chaos-audit
+bench-audit: postgres build nats-server ## Measure how fast the audit log is appended and verified (ARGS)
+	@bin/bench audit $(ARGS)
+
+chaos-audit: ## Kill, freeze and stop audit for over two minutes each, and verify its log (ARGS)
+	@$(MAKE) chaos SECONDS=130 ONLY=kill-audit,pause-audit,stop-audit
+
 CENTRIFUGO := v6.9.1
 peers: go ## Build the comparison servers for bench-fanout into .bin/peers
 	@mkdir -p .bin/peers

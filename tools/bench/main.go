@@ -4,6 +4,7 @@
 //	bench fanout   live delivery, compared with other servers and across cluster sizes
 //	bench memory   memory per idle connection
 //	bench media    media throughput compared with nginx, and memory use for a large file
+//	bench audit    appending to and verifying the audit log
 //	bench hostile  the effect of attacks on well-behaved clients
 //
 // Each prints a table and then a final line with "RESULT" and the measurements as JSON.
@@ -89,6 +90,8 @@ func command(ctx context.Context, args []string) error {
 			return err
 		}
 		return m.run(ctx, os.Stdout)
+	case len(args) > 0 && args[0] == "audit":
+		return runAudit(ctx, args[1:], os.Stdout)
 	case len(args) == 2 && args[0] == "attack": // internal: subprocess of bench hostile
 		return runAttack(ctx, args[1], os.Stdout)
 	}

@@ -81,15 +81,15 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // options configures a run. See parse for the meaning of most fields.
 type options struct {
-	bin, natsServer, data                        string
-	gateways, ingests, fanouts, searches, spares int
-	databaseURL                                  string // set in tests; empty starts a local Postgres
-	seconds, subscribers                         int
-	only                                         string
-	scenarios                                    []*scenario.Scenario
-	catchUpTimeout                               time.Duration
-	marks                                        []string // set in tests; see load.Mark
-	logger                                       *slog.Logger
+	bin, natsServer, data                                string
+	gateways, ingests, fanouts, searches, audits, spares int
+	databaseURL                                          string // set in tests; empty starts a local Postgres
+	seconds, subscribers                                 int
+	only                                                 string
+	scenarios                                            []*scenario.Scenario
+	catchUpTimeout                                       time.Duration
+	marks                                                []string // set in tests; see load.Mark
+	logger                                               *slog.Logger
 }
 
 func parse(args []string, help io.Writer) (options, error) {
@@ -104,6 +104,7 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.IntVar(&opts.ingests, "ingests", 2, "number of ingest replicas")
 	flags.IntVar(&opts.fanouts, "fanouts", 3, "number of fan-out nodes")
 	flags.IntVar(&opts.searches, "searches", 2, "number of search replicas")
+	flags.IntVar(&opts.audits, "audits", 2, "number of audit replicas")
 	flags.IntVar(&opts.spares, "spares", 1, "number of extra fan-out nodes that scenarios can start")
 	flags.IntVar(&opts.seconds, "seconds", 60, "duration of each scenario, in seconds")
 	flags.IntVar(&opts.subscribers, "subscribers", 0, "number of subscribers (default: set by each scenario)")

@@ -55,6 +55,7 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 		Bin: opts.bin, NATSServer: opts.natsServer, Data: data, DatabaseURL: opts.databaseURL,
 		Replicas: map[string]int{
 			"gateway": opts.gateways, "ingest": opts.ingests, "fanout": opts.fanouts, "search": opts.searches,
+			"audit": opts.audits,
 		},
 		SpareFanouts: opts.spares, Restart: true, Via: links.Via, Log: opts.logger,
 		PostgresLog: slog.New(slog.DiscardHandler), // too noisy during restarts
@@ -103,7 +104,7 @@ func runScenario(
 		return checker.Report{}, err
 	}
 	initial := make(map[string][]string)
-	for _, service := range []string{"nats", "ingest", "search", "fanout", "gateway"} {
+	for _, service := range []string{"nats", "ingest", "search", "fanout", "audit", "gateway"} {
 		initial[service] = cluster.Running(service)
 	}
 
@@ -124,7 +125,7 @@ func runScenario(
 	if n := clients.Abandoned(); n > 0 {
 		opts.logger.InfoContext(ctx, "some events were never acknowledged", slog.Int("count", n))
 	}
-	return log.Check(), ctx.Err()
+	return log.Check(), errors.Join(ctx.Err(), checkAudit(ctx, opts, cluster, s, log))
 }
 
 // waitForCatchUp waits until all expected deliveries have arrived, or none has arrived for timeout.
