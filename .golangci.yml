@@ -76,6 +76,7 @@ linters:
       excludes:
         - G104 # covered by errcheck
         - G115 # reports integer conversions that are bounds-checked elsewhere
+        - G602 # reports slice indexes that an earlier case has checked
     revive:
       rules:
         - name: exported
@@ -172,6 +173,9 @@ linters:
       - path: tools/
         linters: [forbidigo]
         text: fmt\.Print
+      # SQL statements that mention tokens or secrets are not credentials.
+      - source: '\bsql[A-Z]'
+        text: G101
       # Struct tags and linter directives cannot be wrapped.
       - source: 'help:"|//nolint:'
         linters: [lll]

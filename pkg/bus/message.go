@@ -17,7 +17,7 @@ var (
 	ErrRevision = errors.New("key was modified concurrently")
 	// ErrNoStream means that the stream does not exist or no stream matches the subject.
 	ErrNoStream = errors.New("no such stream")
-	// ErrStop, returned by a handler, ends consumption without an error.
+	// ErrStop is returned by a handler to end consumption without an error.
 	ErrStop = errors.New("stop consuming")
 )
 

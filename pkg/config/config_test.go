@@ -92,7 +92,9 @@ func TestParse_Precedence(t *testing.T) {
 		{"file by variable", 2, env[1:], nil, 3, config.Source{Kind: config.FromFile, Name: "app.yaml"}},
 		{"file by flag", 2, nil, []string{"--config", "app.yaml"}, 3, config.Source{Kind: config.FromFile, Name: "app.yaml"}},
 		{
-			"file by flag with =", 2, nil, []string{"--config=app.yaml"}, 3,
+			"file by flag with =", 2, nil,
+			[]string{"--config=app.yaml"},
+			3,
 			config.Source{Kind: config.FromFile, Name: "app.yaml"},
 		},
 		{"environment", 2, env, nil, 4, config.Source{Kind: config.FromEnv, Name: "APIARY_STORE_MAX_CONNS"}},

@@ -103,7 +103,7 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	}
 	served := make(chan error, len(listeners))
 	for _, l := range listeners {
-		go func() {
+		go func() { //nolint:contextcheck // serving outlives ctx so that the server can drain
 			err := s.serve(l)
 			if errors.Is(err, grpc.ErrServerStopped) {
 				err = nil // stopped before this goroutine began to serve

@@ -213,7 +213,8 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 	require.ErrorContains(t, err, "token was already used")
 
 	for _, req := range []*ingestv1.ConsumeTokenRequest{
-		{Community: community, EventId: id}, {Community: community, EventId: id[:5], ExpiresAt: timestamppb.Now()},
+		{Community: community, EventId: id},
+		{Community: community, EventId: id[:5], ExpiresAt: timestamppb.Now()},
 		token(2 * time.Hour),
 	} {
 		_, err := one.moderator.ConsumeToken(t.Context(), req)

@@ -92,7 +92,7 @@ func Run(ctx context.Context, urls []string, cfg Config, out io.Writer) (Report,
 		Timeout: cfg.Timeout, QuietPeriod: cfg.QuietPeriod, IdlePeriod: cfg.IdlePeriod, Parallel: cfg.Parallel,
 		AssumeNIPs: cfg.AssumeNIPs, Only: cfg.Only, Seed: cfg.Seed, RandomFilters: cfg.RandomFilters,
 	}
-	list := cases.All() //nolint:contextcheck // cases get their context from suite.T
+	list := cases.All()
 	for _, prefix := range cfg.Only {
 		if !slices.ContainsFunc(list, func(c suite.Case) bool { return strings.HasPrefix(c.Name(), prefix) }) {
 			return nil, fmt.Errorf(`no case name starts with %q; run "conformance list" to see the names`, prefix)

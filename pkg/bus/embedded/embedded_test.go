@@ -95,7 +95,8 @@ func TestStart_ReportsErrors(t *testing.T) {
 		"bad address":  {t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: "nonsense"}, "listen address"},
 		"bad port":     {t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: "127.0.0.1:70000"}, "bad port"},
 		"port taken": {
-			t.Context(), embedded.Config{StoreDir: t.TempDir(), Listen: strings.TrimPrefix(taken.URL(), "nats://")},
+			t.Context(),
+			embedded.Config{StoreDir: t.TempDir(), Listen: strings.TrimPrefix(taken.URL(), "nats://")},
 			"already in use",
 		},
 		"bad directory": {t.Context(), embedded.Config{StoreDir: "/dev/null/x"}, "nats"},

@@ -11,8 +11,6 @@ import (
 )
 
 // This example subscribes to a new user's events, publishes a note and receives it live.
-//
-//nolint:forbidigo // an example is written like a main function
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

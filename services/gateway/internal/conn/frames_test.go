@@ -98,20 +98,24 @@ func TestGateway_RepliesToOversizedMessageBeforeClosing(t *testing.T) {
 			require.Equal(t, ev.ID, f.EventID)
 			require.False(t, f.OK)
 		}},
-		{"event whose id comes last",
+		{
+			"event whose id comes last",
 			`["EVENT",{"content":"` + strings.Repeat("x", 5000) + `","id":"` + ev.ID.String() + `"}]`,
 			func(t *testing.T, f wire.RelayFrame) {
 				t.Helper()
 				require.Equal(t, wire.LabelOK, f.Label)
 				require.Equal(t, ev.ID, f.EventID)
 				require.Equal(t, "invalid: frame is larger than 2000 bytes", f.Message)
-			}},
-		{"event whose id comes too late",
+			},
+		},
+		{
+			"event whose id comes too late",
 			`["EVENT",{"content":"` + strings.Repeat("x", 20_000) + `","id":"` + ev.ID.String() + `"}]`,
 			func(t *testing.T, f wire.RelayFrame) {
 				t.Helper()
 				require.Equal(t, wire.LabelNotice, f.Label)
-			}},
+			},
+		},
 		{"req", `["REQ","s",{"#t":["` + strings.Repeat("x", 5000) + `"]}]`, func(t *testing.T, f wire.RelayFrame) {
 			t.Helper()
 			require.Equal(t, wire.LabelClosed, f.Label)

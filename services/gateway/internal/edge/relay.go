@@ -109,5 +109,5 @@ func relayURL(r *http.Request) string {
 func writeText(w http.ResponseWriter, body string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_, _ = io.WriteString(w, body) // fails only if the client has disconnected
+	_, _ = io.WriteString(w, body) //nolint:gosec // plain text with nosniff
 }

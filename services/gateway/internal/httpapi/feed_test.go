@@ -57,7 +57,8 @@ func TestFeed_SharesLimitAndDeduplicates(t *testing.T) {
 	require.Len(t, requests, 3, "agent_activity is an alias of activity")
 	alice := nostrtest.PubKey("alice").String()
 	for i, kinds := range [][]uint32{
-		{1, 9, 1618, 1619, 1621, 1630, 1631, 1632, 1633, 40002, 45001, 45003}, {40007, 46010},
+		{1, 9, 1618, 1619, 1621, 1630, 1631, 1632, 1633, 40002, 45001, 45003},
+		{40007, 46010},
 		{9, 40002, 43001, 43003, 43004, 45001},
 	} {
 		require.Equal(t, kinds, requests[i].GetKinds())

@@ -109,7 +109,9 @@ func TestThread_ReturnsRepliesAndAuxEvents(t *testing.T) {
 	}
 	ids := []string{first.ID.String(), second.ID.String(), id}
 	require.ElementsMatch(t, []map[string][]string{
-		{"e": ids, "h": {"lobby"}}, {"e": {reaction.ID.String()}, "h": {"lobby"}}, {"e": ids},
+		{"e": ids, "h": {"lobby"}},
+		{"e": {reaction.ID.String()}, "h": {"lobby"}},
+		{"e": ids},
 		{"e": {reaction.ID.String()}},
 	}, tagConditions(gw.Search.Queries()))
 }
@@ -161,7 +163,8 @@ func TestThreadWindow_ReturnsNewestRepliesAndBounds(t *testing.T) {
 	key := nostrtest.PubKey("alice")
 	require.Len(t, requests, 3)
 	for i, want := range []*searchv1.QueryThreadRequest{
-		{Depth: 100, Limit: 50, Kinds: []uint32{9}}, {Depth: 2, Limit: 1},
+		{Depth: 100, Limit: 50, Kinds: []uint32{9}},
+		{Depth: 2, Limit: 1},
 		{Depth: 100, Limit: 50, AfterCreatedAt: 8, AfterId: newer.ID[:]},
 	} {
 		want.Root, want.Channel, want.NewestFirst = []byte(strings.Repeat("\xab", 32)), "lobby", true

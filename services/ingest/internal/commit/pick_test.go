@@ -31,19 +31,26 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 	}{
 		{
 			"independent events share a batch", defaultLimits,
-			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1, 2},
+			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)},
+			[]int{0, 1, 2},
 		},
 		{
-			"event limit", Limits{Events: 2, Bytes: 1 << 20, Topics: 9},
-			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1},
+			"event limit",
+			Limits{Events: 2, Bytes: 1 << 20, Topics: 9},
+			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)},
+			[]int{0, 1},
 		},
 		{
-			"byte limit", Limits{Events: 9, Bytes: 1000, Topics: 9},
-			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 1},
+			"byte limit",
+			Limits{Events: 9, Bytes: 1000, Topics: 9},
+			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)},
+			[]int{0, 1},
 		},
 		{
-			"first event always fits", Limits{Events: 9, Bytes: 1, Topics: 1},
-			[]*item{makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, note)}, []int{0},
+			"first event always fits",
+			Limits{Events: 9, Bytes: 1, Topics: 1},
+			[]*item{makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, note)},
+			[]int{0},
 		},
 		{"topic limit", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
 			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, in(9, "a")), makeItem(2, 2, 2, in(9, "b")),
@@ -55,11 +62,13 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 		}, []int{0, 1, 2, 4}},
 		{
 			"gift wrap waits for deletion", defaultLimits,
-			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, note)}, []int{0, 2},
+			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, note)},
+			[]int{0, 2},
 		},
 		{
 			"deletion waits for gift wraps", defaultLimits,
-			[]*item{makeItem(0, 1, 1, wrap), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, deletion)}, []int{0, 1},
+			[]*item{makeItem(0, 1, 1, wrap), makeItem(1, 2, 2, wrap), makeItem(2, 3, 3, deletion)},
+			[]int{0, 1},
 		},
 		{
 			"event waits for its target", defaultLimits, []*item{
@@ -72,7 +81,8 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 			makeItem(3, 4, 4, to(nostr.ID{9})),
 		}, []int{0, 1, 2}},
 		{
-			"duplicate ID", defaultLimits, []*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)},
+			"duplicate ID", defaultLimits,
+			[]*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)},
 			[]int{0, 2},
 		},
 		{"duplicate address defers the client's later events", defaultLimits, []*item{
@@ -80,23 +90,28 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 		}, []int{0, 3}},
 		{
 			"deletion defers the client's later events", defaultLimits,
-			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)}, []int{0, 2},
+			[]*item{makeItem(0, 1, 1, deletion), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)},
+			[]int{0, 2},
 		},
 		{
 			"a deletion waits for its author's events", defaultLimits,
-			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, deletion), makeItem(2, 2, 2, note)}, []int{0, 2},
+			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, deletion), makeItem(2, 2, 2, note)},
+			[]int{0, 2},
 		},
 		{
 			"deletion waits for its author's events from another client", defaultLimits,
-			[]*item{makeItem(0, 1, 7, note), makeItem(1, 2, 7, deletion), makeItem(2, 2, 2, note)}, []int{0},
+			[]*item{makeItem(0, 1, 7, note), makeItem(1, 2, 7, deletion), makeItem(2, 2, 2, note)},
+			[]int{0},
 		},
 		{
 			"author's events wait for deletion", defaultLimits,
-			[]*item{makeItem(0, 1, 7, deletion), makeItem(1, 2, 7, note), makeItem(2, 3, 3, note)}, []int{0, 2},
+			[]*item{makeItem(0, 1, 7, deletion), makeItem(1, 2, 7, note), makeItem(2, 3, 3, note)},
+			[]int{0, 2},
 		},
 		{
 			"vanish request excludes its community", defaultLimits,
-			[]*item{makeItem(0, 1, 1, vanish), makeItem(1, 2, 2, note), inOtherCommunity(makeItem(2, 3, 3, note))}, []int{0, 2},
+			[]*item{makeItem(0, 1, 1, vanish), makeItem(1, 2, 2, note), inOtherCommunity(makeItem(2, 3, 3, note))},
+			[]int{0, 2},
 		},
 		{
 			"vanish request waits for its community", defaultLimits, []*item{

@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	"go.uber.org/goleak"
@@ -57,7 +56,9 @@ func run(t *testing.T, service lifecycle.Service) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		assert.NoError(t, service.Run(ctx, func() {}))
+		if err := service.Run(ctx, func() {}); err != nil {
+			t.Error(err)
+		}
 	}()
 	t.Cleanup(func() {
 		cancel()

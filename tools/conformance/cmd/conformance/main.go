@@ -94,7 +94,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case "local":
 		err = cfg.Local.run(ctx, stdout)
 	case "list":
-		err = cfg.List.run(stdout) //nolint:contextcheck // listing does not run the cases
+		err = cfg.List.run(stdout)
 	default:
 		err = cfg.Run.run(ctx, stdout)
 	}
