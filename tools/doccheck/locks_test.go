@@ -2,10 +2,6 @@ package doccheck
 
 import (
 	"go/ast"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// isMutex reports whether an expression names one of the standard library's mutexes.
+// isMutex reports whether e is sync.Mutex, sync.RWMutex or a pointer to one.
 func isMutex(e ast.Expr) bool {
 	if star, ok := e.(*ast.StarExpr); ok {
 		e = star.X
@@ -26,64 +22,63 @@ func isMutex(e ast.Expr) bool {
 	return ok && x.Name == "sync"
 }
 
-// locks finds mutexes and what they are called: package.Type.field, package.variable.field, or
-// package.function.variable. An embedded mutex is called as what embeds it.
-type locks struct {
+// mutexFinder collects mutex names of the form package.Type.field, package.variable.field or
+// package.function.variable. An embedded mutex takes the name of its struct.
+type mutexFinder struct {
 	named []string
-	all   int // every mention of a mutex type
+	total int // references to a mutex type, named or not
 }
 
-func (l *locks) file(file source) {
+func (f *mutexFinder) visitFile(file *ast.File) {
 	name := file.Name.Name
 	for _, decl := range file.Decls {
 		switch d := decl.(type) {
 		case *ast.FuncDecl:
 			if d.Body != nil {
-				l.inside(d.Body, name+"."+d.Name.Name)
+				f.visitBody(d.Body, name+"."+d.Name.Name)
 			}
 		case *ast.GenDecl:
-			l.specs(d, name)
+			f.visitDecl(d, name)
 		}
 	}
-	ast.Inspect(file.File, func(n ast.Node) bool {
+	ast.Inspect(file, func(n ast.Node) bool {
 		if e, ok := n.(ast.Expr); ok && isMutex(e) {
-			l.all++
+			f.total++
 			return false
 		}
 		return true
 	})
 }
 
-// inside looks at the declarations in a function.
-func (l *locks) inside(body ast.Node, function string) {
+func (f *mutexFinder) visitBody(body ast.Node, function string) {
 	ast.Inspect(body, func(n ast.Node) bool {
 		if d, ok := n.(*ast.GenDecl); ok {
-			l.specs(d, function)
+			f.visitDecl(d, function)
 		}
 		return true
 	})
 }
 
-func (l *locks) specs(d *ast.GenDecl, scope string) {
+func (f *mutexFinder) visitDecl(d *ast.GenDecl, scope string) {
 	for _, spec := range d.Specs {
 		switch s := spec.(type) {
 		case *ast.TypeSpec:
-			l.typ(s.Type, scope+"."+s.Name.Name)
+			f.visitType(s.Type, scope+"."+s.Name.Name)
 		case *ast.ValueSpec:
 			for _, name := range s.Names {
-				l.typ(s.Type, scope+"."+name.Name)
+				f.visitType(s.Type, scope+"."+name.Name)
 			}
 		}
 	}
 }
 
-// typ looks at a type that is called name.
-func (l *locks) typ(e ast.Expr, name string) {
+// visitType records the mutexes in e, the type of the declaration called name.
+func (f *mutexFinder) visitType(e ast.Expr, name string) {
 	if e == nil {
 		return
 	}
 	if isMutex(e) {
-		l.named = append(l.named, name)
+		f.named = append(f.named, name)
 		return
 	}
 	s, ok := e.(*ast.StructType)
@@ -92,62 +87,42 @@ func (l *locks) typ(e ast.Expr, name string) {
 	}
 	for _, field := range s.Fields.List {
 		if len(field.Names) == 0 {
-			l.typ(field.Type, name)
+			f.visitType(field.Type, name)
 		}
 		for _, n := range field.Names {
-			l.typ(field.Type, name+"."+n.Name)
+			f.visitType(field.Type, name+"."+n.Name)
 		}
 	}
 }
 
-func TestEveryMutexHasItsLine(t *testing.T) {
+func TestLocks_ListEveryMutex(t *testing.T) {
 	t.Parallel()
-	var found locks
+	var found mutexFinder
 	for _, file := range sources(t, "pkg", "services") {
-		found.file(file)
+		found.visitFile(file)
 	}
-	require.Len(t, found.named, found.all, "a mutex that is not a field or a declared variable: give it a name")
+	require.Len(t, found.named, found.total, "every mutex must be a struct field or a declared variable")
 
-	_, text, ok := strings.Cut(page(t, "locks.md"), "\n## Mutexes\n")
-	require.True(t, ok)
-	text, order, ok := strings.Cut(text, "\n## Order\n")
-	require.True(t, ok)
-	var listed []string
-	for _, match := range regexp.MustCompile("(?m)^\\| `([^`]+)`").FindAllStringSubmatch(text, -1) {
-		listed = append(listed, match[1])
-	}
-	require.True(t, slices.IsSorted(listed), "lines are sorted by name")
+	text := page(t, "reference/locks.md")
+	listed := captures("^\\| `([^`]+)`", section(t, text, "Mutexes"))
 	slices.Sort(found.named)
-	require.Equal(t, found.named, listed, "mutexes in the code, and on the page")
+	require.Equal(t, found.named, listed, "locks.md must list every mutex, sorted by name")
 
-	// What has an order is one of them.
-	order, _, _ = strings.Cut(order, "\n## ")
-	for _, match := range regexp.MustCompile("`([a-z]+\\.[A-Za-z.]+)`").FindAllStringSubmatch(order, -1) {
-		require.True(t, slices.ContainsFunc(listed,
-			func(name string) bool { return strings.HasPrefix(name+".", match[1]+".") }), match[1])
+	for _, owner := range captures("`([a-z]+\\.[A-Za-z.]+)`", section(t, text, "Mutex order")) {
+		known := slices.ContainsFunc(listed, func(name string) bool { return strings.HasPrefix(name+".", owner+".") })
+		require.True(t, known, "locks.md: unknown mutex %s in the lock order", owner)
 	}
 }
 
-func TestEveryAdvisoryLockHasItsLine(t *testing.T) {
+func TestLocks_ListEveryAdvisoryLock(t *testing.T) {
 	t.Parallel()
-	text := page(t, "locks.md")
-	found := 0
-	for _, directory := range []string{"pkg", "services"} {
-		require.NoError(t, filepath.WalkDir(filepath.Join(root, directory),
-			func(path string, d fs.DirEntry, err error) error {
-				if err != nil || d.IsDir() || strings.HasSuffix(path, "_test.go") ||
-					(filepath.Ext(path) != ".go" && filepath.Ext(path) != ".sql") {
-					return err
-				}
-				content, err := os.ReadFile(path)
-				if err != nil || !strings.Contains(string(content), "pg_advisory") || strings.HasSuffix(path, ".golden.sql") {
-					return err
-				}
-				found++
-				relative, err := filepath.Rel(root, path)
-				require.Contains(t, text, "`"+filepath.ToSlash(relative)+"`")
-				return err
-			}))
+	var files []string
+	for _, name := range append(productionFiles(t, ".go", "pkg", "services"), productionFiles(t, ".sql", "pkg")...) {
+		if code := readFile(t, name); strings.Contains(code, "pg_advisory") || strings.Contains(code, "pg_try_advisory") {
+			files = append(files, name)
+		}
 	}
-	require.NotZero(t, found)
+	require.NotEmpty(t, files)
+	listed := captures("`(\\S+\\.(?:go|sql))`", page(t, "reference/locks.md"))
+	require.ElementsMatch(t, files, listed, "files that take advisory locks (A) and locks.md (B)")
 }

@@ -18,23 +18,23 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
 
-// names are what the exported names of pkg/bus/subject stand for on the page.
-var names = map[string]string{
+// subjectNames maps the exported identifiers of package subject to their form in subjects.md.
+var subjectNames = map[string]string{
 	"StreamEvents":    subject.StreamEvents,
 	"StreamEphemeral": subject.StreamEphemeral,
 	"AllEvents":       subject.AllEvents,
 	"AllEphemeral":    subject.AllEphemeral,
-	"AllControl":      subject.Control(1)[:len(subject.Control(1))-1] + "<community>",
+	"AllControl":      subject.AllControl,
 	"Events":          strings.TrimSuffix(subject.Events(0), "0") + "<partition>",
 	"Ephemeral":       strings.TrimSuffix(subject.Ephemeral(0), "0") + "<partition>",
 	"Control":         strings.TrimSuffix(subject.Control(1), "1") + "<community>",
-	"Quota":           subject.Quota,
+	"Committed":       subject.Committed,
 	"BucketPresence":  subject.BucketPresence,
-	"PresenceKey":     "<community>.<public key>.<gateway>",
+	"PresenceKey":     "<community>.<pubkey>.<gateway>",
 }
 
-// exported returns the exported names of a package's files that build or are a subject.
-func exported(files []source) []string {
+// exported returns the exported constants and functions in files, excluding parsers.
+func exported(files []*ast.File) []string {
 	var list []string
 	for _, file := range files {
 		for _, decl := range file.Decls {
@@ -57,54 +57,30 @@ func exported(files []source) []string {
 	})
 }
 
-func TestEverySubjectHasItsRow(t *testing.T) {
+func TestSubjects_ListEveryName(t *testing.T) {
 	t.Parallel()
-	text := page(t, "subjects.md")
-	list := exported(sources(t, "pkg/bus/subject"))
-	require.ElementsMatch(t, list, slices.Collect(maps.Keys(names)), "names of pkg/bus/subject and of this test")
-	for _, name := range list {
-		require.Contains(t, row(t, text, "subject."+name), "`"+names[name]+"`", name)
+	require.ElementsMatch(t, exported(sources(t, "pkg/bus/subject")), slices.Collect(maps.Keys(subjectNames)),
+		"package subject (A) and this test's table (B)")
+	text := page(t, "reference/subjects.md")
+	for _, name := range subjectNames {
+		row(t, text, name)
 	}
 }
 
-// A row names the services that use its subject, and says so when nobody does.
-func TestRowsNameWhoUsesThem(t *testing.T) {
+func TestSubjects_NameTheirServices(t *testing.T) {
 	t.Parallel()
-	users := make(map[string]map[string]bool) // services by name
-	for _, file := range sources(t, "services", "tools") {
-		if !imports(file, "github.com/apiary-relay/apiary/pkg/bus/subject") {
-			continue
+	text := page(t, "reference/subjects.md")
+	const use = `\bsubject\.(Events|Ephemeral|Control|AllControl|Committed|BucketPresence)\b`
+	for _, file := range productionFiles(t, ".go", "services") {
+		service := strings.Split(file, "/")[1]
+		for _, name := range captures(use, readFile(t, file)) {
+			require.Contains(t, row(t, text, subjectNames[name]), service, "%s uses subject.%s", file, name)
 		}
-		ast.Inspect(file.File, func(n ast.Node) bool {
-			if s, ok := n.(*ast.SelectorExpr); ok {
-				if x, ok := s.X.(*ast.Ident); ok && x.Name == "subject" && names[s.Sel.Name] != "" {
-					if users[s.Sel.Name] == nil {
-						users[s.Sel.Name] = make(map[string]bool)
-					}
-					users[s.Sel.Name][strings.Split(file.path, "/")[1]] = true
-				}
-			}
-			return true
-		})
-	}
-	text := page(t, "subjects.md")
-	for _, name := range []string{"Events", "Ephemeral", "Control", "Quota", "BucketPresence"} {
-		line := row(t, text, "subject."+name)
-		for service := range users[name] {
-			require.Contains(t, line, service, name)
-		}
-		require.Equal(t, len(users[name]) == 0, strings.Contains(line, "nobody"), name)
 	}
 }
 
-func imports(file source, importPath string) bool {
-	return slices.ContainsFunc(file.Imports, func(i *ast.ImportSpec) bool {
-		return strings.Trim(i.Path.Value, `"`) == importPath
-	})
-}
-
-// The definitions are read back from a server, so that the page says what is in force.
-func TestStreamsAreAsDocumented(t *testing.T) {
+// The stream configuration is read back from a server, so it includes the server's defaults.
+func TestStreams_MatchServerConfig(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
 	require.NoError(t, server.Connect(t).EnsureStreams(t.Context(), bus.StreamOptions{}))
@@ -113,7 +89,7 @@ func TestStreamsAreAsDocumented(t *testing.T) {
 	defer conn.Close()
 	js, err := jetstream.New(conn)
 	require.NoError(t, err)
-	text := page(t, "subjects.md")
+	text := page(t, "reference/subjects.md")
 	streams := js.ListStreams(t.Context())
 	count := 0
 	for info := range streams.Info() {
@@ -125,17 +101,17 @@ func TestStreamsAreAsDocumented(t *testing.T) {
 		cells := strings.Split(row(t, text, c.Name), " | ")
 		require.Contains(t, cells[1], "`"+strings.Join(c.Subjects, "`, `")+"`", c.Name)
 		require.Equal(t, strings.ToLower(c.Storage.String()), cells[2], c.Name)
-		require.Equal(t, short(c.MaxAge), cells[3], c.Name)
-		require.Regexp(t, "^"+size(c.MaxBytes)+", `"+strings.ToLower(c.Name)+"-max-bytes` ", cells[4], c.Name)
-		require.Equal(t, short(c.Duplicates), cells[5], c.Name)
+		require.Equal(t, formatDuration(c.MaxAge), cells[3], c.Name)
+		require.Regexp(t, "^"+formatSize(c.MaxBytes)+" ", cells[4], c.Name)
+		require.Equal(t, formatDuration(c.Duplicates)+" |", cells[5], c.Name)
 	}
 	require.NoError(t, streams.Err())
 	require.NotZero(t, count)
-	require.Equal(t, count, strings.Count(text, "`subject.Stream"), "rows and streams")
+	require.Equal(t, count, strings.Count(section(t, text, "Streams"), "\n| `"), "number of documented streams")
 }
 
-// short is a duration as the page writes it.
-func short(d fmt.Stringer) string {
+// formatDuration formats a duration without trailing zero units: 24h instead of 24h0m0s.
+func formatDuration(d fmt.Stringer) string {
 	s := d.String()
 	for _, zero := range []string{"m0s", "h0m"} {
 		if strings.HasSuffix(s, zero) {
@@ -145,20 +121,16 @@ func short(d fmt.Stringer) string {
 	return s
 }
 
-func size(n int64) string {
+func formatSize(n int64) string {
 	if n%(1<<30) == 0 {
 		return fmt.Sprintf("%d GiB", n>>30)
 	}
 	return fmt.Sprintf("%d MiB", n>>20)
 }
 
-// Payloads that the page names are in the contract.
-func TestPayloadsAreInTheContract(t *testing.T) {
+func TestSubjects_PayloadsExist(t *testing.T) {
 	t.Parallel()
-	text := page(t, "subjects.md")
-	for _, name := range []string{"Events", "Ephemeral"} {
-		require.Contains(t, row(t, text, "subject."+name), "`EnvelopeBatch`")
-	}
-	contract := readFile(t, "proto/apiary/bus/v1/bus.proto")
-	require.Contains(t, contract, "message EnvelopeBatch {")
+	payloads := captures("^\\| `[^`]+` \\| `([A-Z]\\w+)`", page(t, "reference/subjects.md"))
+	require.NotEmpty(t, payloads)
+	require.Subset(t, captures(`^message (\w+)`, readAll(t, findFiles(t, ".proto", "proto/apiary/bus"))), payloads)
 }

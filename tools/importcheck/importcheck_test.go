@@ -1,5 +1,4 @@
-// Package importcheck holds the walls between services that Go's internal directories do not: it
-// lists what each command links and fails on packages that have no business there.
+// Package importcheck enforces architectural boundaries on each binary's transitive dependencies.
 package importcheck
 
 import (
@@ -18,7 +17,7 @@ const module = "github.com/apiary-relay/apiary/"
 var forbidden = []struct {
 	command string
 	prefix  string
-	why     string
+	reason  string
 }{
 	{"services/gateway/cmd/gateway", "github.com/jackc/pgx", "the gateway has no database"},
 	{"services/gateway/cmd/gateway", "github.com/nats-io/nats-server", "only the all-in-one embeds NATS"},
@@ -31,27 +30,27 @@ var forbidden = []struct {
 	{"services/fanout/cmd/fanout", "github.com/coder/websocket", "only the gateway speaks WebSocket"},
 	{"services/apiary/cmd/apiary", "testing", "test code in a product binary"},
 	{"tools/conformance/cmd/conformance", "testing", "test code in a program"},
-	{"tools/conformance/cmd/conformance", "google.golang.org/grpc", "the suite looks at a relay from outside"},
-	{"tools/conformance/cmd/conformance", module + "tools/conformance/internal/naive", "the suite knows no relay"},
+	{"tools/conformance/cmd/conformance", "google.golang.org/grpc", "the suite uses only the public protocol"},
+	{"tools/conformance/cmd/conformance", module + "tools/conformance/internal/naive", "the fake relay is for tests only"},
 }
 
-func TestCommandsLinkOnlyWhatTheyMay(t *testing.T) {
+func TestBinaries_OmitForbiddenPackages(t *testing.T) {
 	deps := map[string][]string{}
 	for _, rule := range forbidden {
 		if _, known := deps[rule.command]; !known {
-			deps[rule.command] = list(t, rule.command)
+			deps[rule.command] = dependencies(t, rule.command)
 		}
 		for _, dep := range deps[rule.command] {
 			require.Falsef(t, dep == rule.prefix || strings.HasPrefix(dep, rule.prefix+"/"), "%s links %s: %s",
-				rule.command, dep, rule.why)
+				rule.command, dep, rule.reason)
 		}
 	}
 }
 
-func TestServicesDoNotLinkEachOther(t *testing.T) {
+func TestServices_DoNotLinkEachOther(t *testing.T) {
 	services := []string{"gateway", "ingest", "fanout", "search", "audit", "workflow", "media"}
 	for _, service := range services {
-		for _, dep := range list(t, "services/"+service+"/cmd/"+service) {
+		for _, dep := range dependencies(t, "services/"+service+"/cmd/"+service) {
 			for _, other := range services {
 				if other != service {
 					require.Falsef(t, dep == module+"services/"+other || strings.HasPrefix(dep, module+"services/"+other+"/"),
@@ -62,8 +61,8 @@ func TestServicesDoNotLinkEachOther(t *testing.T) {
 	}
 }
 
-// list returns the import paths that a command links.
-func list(t *testing.T, command string) []string {
+// dependencies returns the import paths that a command links.
+func dependencies(t *testing.T, command string) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

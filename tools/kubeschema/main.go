@@ -1,10 +1,9 @@
-// Command kubeschema writes the JSON schemas that kubeconform checks the chart's objects by, from
-// the OpenAPI document of a Kubernetes release, which is a file of the module k8s.io/kubernetes:
+// Command kubeschema converts the Kubernetes OpenAPI document to JSON schemas for kubeconform:
 //
 //	kubeschema -swagger api/openapi-spec/swagger.json -o tools/kubeschema/schemas Deployment Service …
 //
-// `make kube-schemas` gets the document and names the kinds. A schema refuses fields that the API
-// does not know. Descriptions are left out, and so is what no named kind needs.
+// The schemas reject unknown fields and contain only the definitions that the listed kinds need.
+// Run it with `make kube-schemas`.
 package main
 
 import (
@@ -19,23 +18,22 @@ import (
 	"strings"
 )
 
-// The exit codes, as of all our programs.
 const (
 	exitFailure = 1
 	exitUsage   = 2
 )
 
-// shared is the file with the definitions that the kinds' files refer to.
-const shared = "_definitions.json"
+// definitionsFile holds the definitions that the per-kind files reference.
+const definitionsFile = "_definitions.json"
 
 func main() { os.Exit(run(os.Args[1:], os.Stderr)) }
 
-// run is the program; it returns the exit code.
+// run returns the process exit code.
 func run(args []string, stderr io.Writer) int {
 	flags := flag.NewFlagSet("kubeschema", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	swagger := flags.String("swagger", "", "the OpenAPI document")
-	out := flags.String("o", "", "directory to write to")
+	swagger := flags.String("swagger", "", "path to the Kubernetes OpenAPI document")
+	out := flags.String("o", "", "output directory")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return 0
@@ -49,7 +47,7 @@ func run(args []string, stderr io.Writer) int {
 	return 0
 }
 
-// definition is a schema of the document.
+// definition is a decoded JSON schema.
 type definition = map[string]any
 
 func write(swagger, out string, kinds []string) error {
@@ -69,15 +67,16 @@ func write(swagger, out string, kinds []string) error {
 		if err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(out, name), append(text, '\n'), 0o644); err != nil { //nolint:gosec // likewise
+		//nolint:gosec // part of the repository
+		if err := os.WriteFile(filepath.Join(out, name), append(text, '\n'), 0o644); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// schemas returns a file for each version of each kind, which refers to the shared one, under
-// kubeconform's names.
+// schemas returns definitionsFile and one schema per kind and version, keyed by the file names that
+// kubeconform expects.
 func schemas(swagger []byte, kinds []string) (map[string]definition, error) {
 	var document struct {
 		Definitions map[string]definition `json:"definitions"`
@@ -102,20 +101,20 @@ func schemas(swagger []byte, kinds []string) (map[string]definition, error) {
 				file = append(file, group)
 			}
 			files[strings.ToLower(strings.Join(append(file, version), "-"))+".json"] = definition{
-				"$ref": shared + "#/definitions/" + name,
+				"$ref": definitionsFile + "#/definitions/" + name,
 			}
-			keep(kept, document.Definitions, name)
+			collect(kept, document.Definitions, name)
 		}
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("the document does not know %s", strings.Join(missing, ", "))
+		return nil, fmt.Errorf("kinds not found in the OpenAPI document: %s", strings.Join(missing, ", "))
 	}
-	files[shared] = definition{"definitions": kept}
+	files[definitionsFile] = definition{"definitions": kept}
 	return files, nil
 }
 
-// keep takes a definition and what it refers to over, made strict.
-func keep(kept map[string]any, all map[string]definition, name string) {
+// collect adds strict versions of the named definition and its transitive references to kept.
+func collect(kept map[string]any, all map[string]definition, name string) {
 	if kept[name] != nil {
 		return
 	}
@@ -135,16 +134,16 @@ func keep(kept map[string]any, all map[string]definition, name string) {
 		d["additionalProperties"] = false
 	}
 	for _, p := range properties {
-		tidy(p)
+		stripAnnotations(p)
 	}
-	tidy(d)
+	stripAnnotations(d)
 	for _, reference := range references(d) {
-		keep(kept, all, reference)
+		collect(kept, all, reference)
 	}
 }
 
-// tidy removes what does not decide anything.
-func tidy(v any) {
+// stripAnnotations removes the fields that do not affect validation.
+func stripAnnotations(v any) {
 	if d, ok := v.(map[string]any); ok {
 		delete(d, "description")
 		for key := range d {

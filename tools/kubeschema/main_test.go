@@ -11,14 +11,24 @@ import (
 )
 
 const document = `{"definitions": {
-	"api.Thing": {"description": "long", "x-kubernetes-group-version-kind": [{"group": "apps.k8s.io", "kind": "Thing", "version": "v1"}],
-		"required": ["spec"], "properties": {"spec": {"$ref": "#/definitions/api.Spec"}, "labels": {"additionalProperties": {"type": "string"}, "type": "object"}}},
-	"api.Spec": {"properties": {"size": {"description": "long", "$ref": "#/definitions/x.resource.Quantity"}, "self": {"$ref": "#/definitions/api.Spec"}}},
+	"api.Thing": {
+		"description": "long",
+		"x-kubernetes-group-version-kind": [{"group": "apps.k8s.io", "kind": "Thing", "version": "v1"}],
+		"required": ["spec"],
+		"properties": {
+			"spec": {"$ref": "#/definitions/api.Spec"},
+			"labels": {"additionalProperties": {"type": "string"}, "type": "object"}
+		}
+	},
+	"api.Spec": {"properties": {
+		"size": {"description": "long", "$ref": "#/definitions/x.resource.Quantity"},
+		"self": {"$ref": "#/definitions/api.Spec"}
+	}},
 	"x.resource.Quantity": {"type": "string"},
 	"api.Other": {"properties": {}}
 }}`
 
-func TestSchemas(t *testing.T) {
+func TestRun_WritesStrictSchemas(t *testing.T) {
 	dir := t.TempDir()
 	swagger, out := filepath.Join(dir, "swagger.json"), filepath.Join(dir, "out")
 	require.NoError(t, os.WriteFile(swagger, []byte(document), 0o600))
@@ -27,7 +37,7 @@ func TestSchemas(t *testing.T) {
 	kind, err := os.ReadFile(filepath.Join(out, "thing-apps-v1.json"))
 	require.NoError(t, err)
 	require.JSONEq(t, `{"$ref": "_definitions.json#/definitions/api.Thing"}`, string(kind))
-	text, err := os.ReadFile(filepath.Join(out, shared))
+	text, err := os.ReadFile(filepath.Join(out, definitionsFile))
 	require.NoError(t, err)
 	var got any
 	require.NoError(t, json.Unmarshal(text, &got))
@@ -52,6 +62,6 @@ func TestSchemas(t *testing.T) {
 	}}, got)
 
 	require.Equal(t, exitFailure, run([]string{"-swagger", swagger, "-o", out, "Thing", "Thin"}, &stderr))
-	require.Contains(t, stderr.String(), "does not know Thin")
+	require.Contains(t, stderr.String(), "not found in the OpenAPI document: Thin")
 	require.Equal(t, exitUsage, run([]string{"-x"}, &stderr))
 }

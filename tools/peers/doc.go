@@ -1,6 +1,5 @@
-// Package peers holds the relays that the fan-out benchmark compares Apiary with, each as small as
-// its library's own first example: a memory store of nothing, no policy, no logging per event.
-// Centrifugo is not here: it is a server, and is installed as it is.
+// Package peers contains minimal relays for comparison in the fan-out benchmark. They have no
+// storage, access policy or per-event logging. The Makefile installs Centrifugo separately.
 //
-// The module is not part of the workspace: what these relays need is nothing that Apiary ships.
+// The module is outside the workspace to keep its dependencies out of Apiary.
 package peers

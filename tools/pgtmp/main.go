@@ -1,11 +1,10 @@
-// Command pgtmp runs a command on a throw-away Postgres, made from the machine's own binaries:
+// Command pgtmp runs a command with a temporary Postgres server:
 //
 //	pgtmp [-v] [-- command arguments...]
 //
-// The command finds the server's URL in APIARY_TEST_POSTGRES; pgtmp stops the server when the
-// command has ended, or when it is told to end itself, and exits with the command's code. Without a
-// command it prints the URL and waits for a signal. The server is fast and forgets: never keep
-// anything in it.
+// It passes the server's URL in APIARY_TEST_POSTGRES and exits with the command's exit code.
+// Without a command, it prints the URL and waits for a signal. The server's data is deleted on
+// exit.
 package main
 
 import (
@@ -26,14 +25,14 @@ import (
 
 const (
 	envURL = "APIARY_TEST_POSTGRES"
-	// maxConns is enough for a few test packages at once, each with a few pools.
+	// maxConns allows several test packages to run concurrently.
 	maxConns = 300
-	// stopTimeout is how long a fast shutdown may take before an immediate one.
+	// stopTimeout limits Postgres's fast shutdown, after which it is stopped immediately.
 	stopTimeout = 10 * time.Second
-	// killAfter is how long the command may go on after it was told to end.
+	// killAfter is the command's grace period after a signal.
 	killAfter = 15 * time.Second
-	// signalled is what shells add to the number of the signal that ended a command.
-	signalled = 128
+	// signalExitBase plus the signal number is the conventional exit code after a signal.
+	signalExitBase = 128
 )
 
 func main() {
@@ -43,7 +42,7 @@ func main() {
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("pgtmp", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	verbose := flags.Bool("v", false, "show what Postgres says")
+	verbose := flags.Bool("v", false, "print the Postgres log")
 	flags.Usage = func() {
 		fmt.Fprintln(stderr, "usage: pgtmp [-v] [-- command arguments...]")
 		flags.PrintDefaults()
@@ -51,7 +50,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
-	// From here on a signal means: end the command, stop the server, go.
+	// Catch signals so that the server is always stopped and its data removed.
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
@@ -63,18 +62,18 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return code
 }
 
-// withServer runs the command on a server that is gone, with its data, when it returns.
+// withServer starts a server, runs the command, and then removes the server and its data.
 func withServer(
 	ctx context.Context, verbose bool, command []string, signals <-chan os.Signal, stdout, stderr io.Writer,
 ) (code int, err error) {
 	dir, err := os.MkdirTemp("", "pgtmp-")
 	if err != nil {
-		return 1, fmt.Errorf("make a place for postgres: %w", err)
+		return 1, fmt.Errorf("create data directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	// Root starts Postgres as somebody else, who has to enter; what is inside is closed again.
+	// When started by root, Postgres runs as another user and must be able to traverse dir.
 	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // see above
-		return 1, fmt.Errorf("open the place for postgres: %w", err)
+		return 1, fmt.Errorf("set data directory permissions: %w", err)
 	}
 	level := slog.LevelError
 	if verbose {
@@ -84,11 +83,11 @@ func withServer(
 	defer cancel(nil)
 	started := make(chan struct{})
 	watched := make(chan os.Signal, 1)
-	go func() { // a signal while it starts ends the start
+	go func() { // a signal cancels startup
 		defer close(watched)
 		select {
 		case s := <-signals:
-			cancel(fmt.Errorf("ended by %s", s))
+			cancel(fmt.Errorf("received signal: %s", s))
 			watched <- s
 		case <-started:
 		}
@@ -98,23 +97,23 @@ func withServer(
 		Log: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: level})),
 	})
 	close(started)
-	s, ended := <-watched
+	s, interrupted := <-watched
 	if err != nil {
-		return codeOf(s, 1), err
+		return signalExitCode(s, 1), err
 	}
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
 		err = errors.Join(err, cluster.Stop(ctx))
 	}()
-	if ended {
-		return codeOf(s, 1), nil
+	if interrupted {
+		return signalExitCode(s, 1), nil
 	}
 	if len(command) == 0 {
 		fmt.Fprintf(stdout, "%s=%s\n", envURL, cluster.URL())
 		select {
 		case s := <-signals:
-			return codeOf(s, 0), nil
+			return signalExitCode(s, 0), nil
 		case <-cluster.Done():
 			return 1, cluster.Err()
 		}
@@ -122,12 +121,12 @@ func withServer(
 	return runCommand(ctx, command, cluster.URL(), signals, stdout, stderr)
 }
 
-// runCommand runs the command to its end and returns its exit code. Signals are passed on; Ctrl-C
-// in a terminal reaches the command anyway, and hearing it twice does no harm to a test run.
+// runCommand runs the command, forwards signals to it and returns its exit code. The command
+// receives a terminal's Ctrl-C twice, which is harmless for tests.
 func runCommand(
 	ctx context.Context, command []string, url string, signals <-chan os.Signal, stdout, stderr io.Writer,
 ) (int, error) {
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // running what it is given is its purpose
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // the user chooses the command
 	cmd.Env = append(os.Environ(), envURL+"="+url)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, stdout, stderr
 	if err := cmd.Start(); err != nil {
@@ -139,10 +138,10 @@ func runCommand(
 	for {
 		select {
 		case s := <-signals:
-			_ = cmd.Process.Signal(s) // it may have ended just now
+			_ = cmd.Process.Signal(s) // it may already have exited
 			kill = time.After(killAfter)
 		case <-kill:
-			_ = cmd.Process.Kill() // it may have ended just now
+			_ = cmd.Process.Kill() // it may already have exited
 		case err := <-waited:
 			return exitCode(cmd.ProcessState, err)
 		}
@@ -155,15 +154,15 @@ func exitCode(state *os.ProcessState, err error) (int, error) {
 		return 1, fmt.Errorf("wait for the command: %w", err)
 	}
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return signalled + int(status.Signal()), nil
+		return signalExitBase + int(status.Signal()), nil
 	}
 	return state.ExitCode(), nil
 }
 
-// codeOf is the exit code for having been ended by s, or otherwise when there was no signal.
-func codeOf(s os.Signal, otherwise int) int {
+// signalExitCode returns the exit code for termination by s, or fallback if s is nil.
+func signalExitCode(s os.Signal, fallback int) int {
 	if number, ok := s.(syscall.Signal); ok {
-		return signalled + int(number)
+		return signalExitBase + int(number)
 	}
-	return otherwise
+	return fallback
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // asCommand makes the test binary behave as pgtmp, with the arguments that follow.
-var asCommand = flag.Bool("as-pgtmp", false, "be pgtmp")
+var asCommand = flag.Bool("as-pgtmp", false, "run as pgtmp instead of running tests")
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -26,12 +26,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// pgtmp starts pgtmp with its data in a place that the test can look at.
+// pgtmp starts pgtmp with a dedicated temporary directory.
 func pgtmp(t *testing.T, args ...string) (cmd *exec.Cmd, lines *bufio.Scanner, temp string) {
 	t.Helper()
 	self, err := os.Executable()
 	require.NoError(t, err)
-	temp, err = os.MkdirTemp("", "test-") //nolint:usetesting // Postgres's user has to enter it
+	temp, err = os.MkdirTemp("", "test-") //nolint:usetesting // the Postgres user needs access
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(temp) })
 	require.NoError(t, os.Chmod(temp, 0o777))
@@ -44,7 +44,7 @@ func pgtmp(t *testing.T, args ...string) (cmd *exec.Cmd, lines *bufio.Scanner, t
 	return cmd, bufio.NewScanner(out), temp
 }
 
-func requireNothingLeft(t *testing.T, url, temp string) {
+func requireCleanedUp(t *testing.T, url, temp string) {
 	t.Helper()
 	left, err := os.ReadDir(temp)
 	require.NoError(t, err)
@@ -53,7 +53,7 @@ func requireNothingLeft(t *testing.T, url, temp string) {
 	require.Error(t, err)
 }
 
-func TestExitCodes(t *testing.T) {
+func TestRun_PropagatesExitCode(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		args []string
@@ -62,7 +62,7 @@ func TestExitCodes(t *testing.T) {
 		"success":      {[]string{"--", "true"}, 0},
 		"failure":      {[]string{"--", "sh", "-c", "exit 7"}, 7},
 		"killed":       {[]string{"--", "sh", "-c", "kill -9 $$"}, 137},
-		"no such":      {[]string{"--", "/no/such/command"}, 127},
+		"not found":    {[]string{"--", "/no/such/command"}, 127},
 		"unknown flag": {[]string{"-nonsense"}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -71,21 +71,25 @@ func TestExitCodes(t *testing.T) {
 			require.False(t, lines.Scan())
 			_ = cmd.Wait()
 			require.Equal(t, c.code, cmd.ProcessState.ExitCode())
-			requireNothingLeft(t, "postgres:///x?host="+temp, temp)
+			requireCleanedUp(t, "postgres:///x?host="+temp, temp)
 		})
 	}
 }
 
-func TestSignalsStopEverything(t *testing.T) {
+func TestRun_CleansUpOnSignal(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		args   []string
 		signal syscall.Signal
 	}{
-		"terminate a command": {[]string{"--", "sh", "-c", "echo $APIARY_TEST_POSTGRES; exec sleep 600"}, syscall.SIGTERM},
-		"interrupt a command": {[]string{"--", "sh", "-c", "echo $APIARY_TEST_POSTGRES; exec sleep 600"}, syscall.SIGINT},
-		"hang up alone":       {nil, syscall.SIGHUP},
-		"interrupt alone":     {nil, syscall.SIGINT},
+		"terminate a command": {
+			[]string{"--", "sh", "-c", "echo $APIARY_TEST_POSTGRES; exec sleep 600"}, syscall.SIGTERM,
+		},
+		"interrupt a command": {
+			[]string{"--", "sh", "-c", "echo $APIARY_TEST_POSTGRES; exec sleep 600"}, syscall.SIGINT,
+		},
+		"hang up without a command":   {nil, syscall.SIGHUP},
+		"interrupt without a command": {nil, syscall.SIGINT},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -94,13 +98,13 @@ func TestSignalsStopEverything(t *testing.T) {
 			url := strings.TrimPrefix(lines.Text(), envURL+"=")
 			conn, err := pgx.Connect(t.Context(), url)
 			require.NoError(t, err)
-			defer conn.Close(t.Context()) // an open session does not hold the end up
-			began := time.Now()
+			defer conn.Close(t.Context()) // an open session must not delay shutdown
+			start := time.Now()
 			require.NoError(t, cmd.Process.Signal(c.signal))
 			_ = cmd.Wait()
-			require.Equal(t, signalled+int(c.signal), cmd.ProcessState.ExitCode())
-			require.Less(t, time.Since(began), stopTimeout)
-			requireNothingLeft(t, url, temp)
+			require.Equal(t, signalExitBase+int(c.signal), cmd.ProcessState.ExitCode())
+			require.Less(t, time.Since(start), stopTimeout)
+			requireCleanedUp(t, url, temp)
 		})
 	}
 }

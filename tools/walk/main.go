@@ -1,28 +1,21 @@
-// Command walk runs the commands of a page and compares what they print with what the page shows:
+// Command walk runs the shell commands in a Markdown page and checks their output:
 //
 //	walk --bin bin services/docs/getting-started/walkthrough.md
 //
-// Fenced blocks of the language console are what somebody types at a terminal: lines that begin
-// with "$ " are commands, those after them that begin with "> " go on with one, and all others are
-// what comes out, both streams together. The blocks run in the order of the page.
+// It runs the page's console code blocks in order, using bash. A line that starts with "$ " is a
+// command, "> " continues a command, and other lines are the expected stdout and stderr.
 //
-//   - A block that has a word after the language is at another terminal, of that name, and its last
-//     command may go on
-//     after the block: what it prints later is in blocks further down, which need no command.
-//   - <name> in what is shown stands for some characters, without blanks: the same ones wherever it
-//     stands; <name:8>
-//     for the first eight of them. <time> is a time of day, a different one each time, and with its
-//     date if
-//     that is yesterday's. A line "..." is any number of lines.
-//   - A command fails if, and only if, a line of what it prints begins with "apiary: ".
-//   - localhost:3000 is replaced by an address that is free. Each run has a directory of its own,
-//     which is the home
-//     and the working directory of the terminals, and for all that apiary serve keeps.
-//   - Blocks with curl are passed over on machines without it.
+//   - A word after "console" names a separate terminal. The block's last command may keep
+//     running, and later blocks with that name show its further output.
+//   - <name> matches non-space characters and must have the same value throughout the page.
+//     <name:8> matches the first eight characters of that value.
+//   - <time> matches any time of day, with an optional date. "..." matches any number of lines.
+//   - A command must fail if and only if it prints a line that starts with "apiary: ".
+//   - localhost:3000 is replaced with a free address.
+//   - Blocks that use curl are skipped if it is not installed.
 //
-// The commands are for bash, as they are for a person who tries the page: that is why this is no
-// test script with a language of its own. When the page is at its end, whatever still runs is
-// stopped as by Ctrl-C, and has to end well.
+// Each run uses a temporary home and working directory. At the end, running commands receive SIGINT
+// and must exit cleanly.
 package main
 
 import (
@@ -51,10 +44,9 @@ func main() {
 	}
 }
 
-// run walks through a page and says on stdout how it went.
 func run(ctx context.Context, args, environ []string, stdout io.Writer) (err error) {
 	flags := flag.NewFlagSet("walk", flag.ContinueOnError)
-	bin := flags.String("bin", "bin", "directory of the programs")
+	bin := flags.String("bin", "bin", "directory that contains the apiary binary")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -65,7 +57,7 @@ func run(ctx context.Context, args, environ []string, stdout io.Writer) (err err
 	if err != nil {
 		return err
 	}
-	programs, err := filepath.Abs(*bin)
+	binDir, err := filepath.Abs(*bin)
 	if err != nil {
 		return err
 	}
@@ -74,36 +66,37 @@ func run(ctx context.Context, args, environ []string, stdout io.Writer) (err err
 		return err
 	}
 	defer os.RemoveAll(dir)
-	// Postgres refuses root and runs as another user, who has to reach its directory.
-	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // what is private inside has modes of its own
+	// When started by root, Postgres runs as another user and must be able to traverse dir.
+	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // subdirectories have stricter modes
 		return err
 	}
 	address, err := freeAddress(ctx)
 	if err != nil {
 		return err
 	}
-	blocks, err := parse(strings.ReplaceAll(string(text), usualAddress, address))
+	blocks, err := parse(strings.ReplaceAll(string(text), pageAddress, address))
 	if err != nil {
 		return fmt.Errorf("%s:%w", flags.Arg(0), err)
 	}
 
-	began := time.Now()
+	start := time.Now()
 	w := &walk{
-		dir: dir, environ: environment(environ, programs, dir, address), names: names{}, terminals: map[string]*terminal{},
+		dir: dir, environ: environment(environ, binDir, dir, address), bindings: bindings{},
+		terminals: map[string]*terminal{},
 	}
-	count, err := w.blocks(ctx, blocks, stdout)
-	if err = errors.Join(err, w.end(ctx)); err != nil {
+	count, err := w.runBlocks(ctx, blocks, stdout)
+	if err = errors.Join(err, w.close(ctx)); err != nil {
 		return fmt.Errorf("%s:%w", flags.Arg(0), err)
 	}
-	fmt.Fprintf(stdout, "%s: %d commands print what it shows, in %s\n", flags.Arg(0), count,
-		time.Since(began).Round(100*time.Millisecond))
+	fmt.Fprintf(stdout, "%s: %d commands passed in %s\n", flags.Arg(0), count,
+		time.Since(start).Round(100*time.Millisecond))
 	return nil
 }
 
-// usualAddress is what the page has where each run has another one.
-const usualAddress = "localhost:3000"
+// pageAddress is the relay address that pages use.
+const pageAddress = "localhost:3000"
 
-// freeAddress finds a loopback port that nobody listens on.
+// freeAddress returns an unused loopback address.
 func freeAddress(ctx context.Context) (string, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -114,8 +107,8 @@ func freeAddress(ctx context.Context) (string, error) {
 	return "localhost:" + port, err
 }
 
-// environment is that of the terminals: nothing of the user's own settings.
-func environment(environ []string, programs, dir, address string) []string {
+// environment returns the terminals' environment, isolated from the user's Apiary settings.
+func environment(environ []string, binDir, dir, address string) []string {
 	var env []string
 	path := ""
 	for _, variable := range environ {
@@ -129,27 +122,27 @@ func environment(environ []string, programs, dir, address string) []string {
 			env = append(env, variable)
 		}
 	}
-	return append(env, "PATH="+programs+string(filepath.ListSeparator)+path, "HOME="+dir,
+	return append(env, "PATH="+binDir+string(filepath.ListSeparator)+path, "HOME="+dir,
 		"APIARY_DATA="+filepath.Join(dir, "data"),
 		"APIARY_GATEWAY_LISTEN="+strings.Replace(address, "localhost", "127.0.0.1", 1),
 		"APIARY_ADMIN_LISTEN=127.0.0.1:0")
 }
 
-// walk is one run through a page.
+// walk holds the state of one run.
 type walk struct {
 	dir       string
 	environ   []string
-	names     names
+	bindings  bindings
 	terminals map[string]*terminal
 	opened    []*terminal // in order
 }
 
-// blocks runs them all and returns how many commands that were.
-func (w *walk) blocks(ctx context.Context, blocks []block, stdout io.Writer) (count int, err error) {
+// runBlocks runs the blocks in order and returns the number of commands executed.
+func (w *walk) runBlocks(ctx context.Context, blocks []block, stdout io.Writer) (count int, err error) {
 	_, noCurl := exec.LookPath("curl")
 	for _, b := range blocks {
 		if b.uses("curl") && noCurl != nil {
-			fmt.Fprintf(stdout, "line %d: passed over, for there is no curl here\n", b.line)
+			fmt.Fprintf(stdout, "line %d: skipped because curl is not installed\n", b.line)
 			continue
 		}
 		t, err := w.terminal(b.terminal)
@@ -157,8 +150,8 @@ func (w *walk) blocks(ctx context.Context, blocks []block, stdout io.Writer) (co
 			return count, fmt.Errorf("%d: %w", b.line, err)
 		}
 		for i, step := range b.steps {
-			goesOn := b.terminal != "" && i == len(b.steps)-1
-			if err := t.step(ctx, step, w.names, goesOn); err != nil {
+			background := b.terminal != "" && i == len(b.steps)-1
+			if err := t.runStep(ctx, step, w.bindings, background); err != nil {
 				return count, fmt.Errorf("%d: %w", step.line, err)
 			}
 			if step.command != "" {
@@ -169,7 +162,7 @@ func (w *walk) blocks(ctx context.Context, blocks []block, stdout io.Writer) (co
 	return count, nil
 }
 
-// terminal returns the one of this name, opened when it is first used.
+// terminal returns the named terminal, opening it on first use.
 func (w *walk) terminal(name string) (*terminal, error) {
 	if t := w.terminals[name]; t != nil {
 		return t, nil
@@ -183,9 +176,8 @@ func (w *walk) terminal(name string) (*terminal, error) {
 	return t, nil
 }
 
-// end closes the terminals, the last one first: what the first one runs may be what the others talk
-// to.
-func (w *walk) end(ctx context.Context) (err error) {
+// close closes the terminals in reverse order, so that clients stop before the server.
+func (w *walk) close(ctx context.Context) (err error) {
 	for i := len(w.opened) - 1; i >= 0; i-- {
 		err = errors.Join(err, w.opened[i].close(context.WithoutCancel(ctx)))
 	}

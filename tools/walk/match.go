@@ -7,20 +7,19 @@ import (
 	"strings"
 )
 
-// anything is a line that stands for any number of lines.
-const anything = "..."
+// wildcard matches any number of lines.
+const wildcard = "..."
 
-// names are what the placeholders of the page have turned out to be.
-type names map[string]string
+// bindings maps placeholder names to their captured values.
+type bindings map[string]string
 
 var placeholder = regexp.MustCompile(`<([a-z][a-z0-9-]*)(?::(\d+))?>`)
 
-// line reports whether a printed line is the shown one, and remembers what its placeholders stand
-// for.
-func (n names) line(shown, printed string) bool {
+// matchLine reports whether got matches want. On a match, it binds any new placeholders.
+func (b bindings) matchLine(want, got string) bool {
 	var pattern strings.Builder
 	var found []string
-	rest := shown
+	rest := want
 	pattern.WriteString("^")
 	for {
 		at := placeholder.FindStringSubmatchIndex(rest)
@@ -33,7 +32,7 @@ func (n names) line(shown, printed string) bool {
 		}
 		pattern.WriteString(regexp.QuoteMeta(rest[:at[0]]))
 		rest = rest[at[1]:]
-		known, isKnown := n[name]
+		known, isKnown := b[name]
 		switch {
 		case name == "time":
 			pattern.WriteString(`(?:\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d`)
@@ -42,19 +41,19 @@ func (n names) line(shown, printed string) bool {
 		case isKnown:
 			pattern.WriteString(regexp.QuoteMeta(known))
 		case length >= 0:
-			return false // of what?
+			return false // a prefix requires a bound placeholder
 		default:
 			pattern.WriteString(`(\S+)`)
 			found = append(found, name)
 		}
 	}
 	pattern.WriteString(regexp.QuoteMeta(rest) + "$")
-	values := regexp.MustCompile(pattern.String()).FindStringSubmatch(printed)
+	values := regexp.MustCompile(pattern.String()).FindStringSubmatch(got)
 	if values == nil {
 		return false
 	}
-	// A name that stands twice in the line where it is new must be the same both times.
-	fresh := names{}
+	// A new placeholder that repeats within the line must have a single value.
+	fresh := bindings{}
 	for i, name := range found {
 		if earlier, twice := fresh[name]; twice && earlier != values[i+1] {
 			return false
@@ -62,38 +61,37 @@ func (n names) line(shown, printed string) bool {
 		fresh[name] = values[i+1]
 	}
 	for name, value := range fresh {
-		n[name] = value
+		b[name] = value
 	}
 	return true
 }
 
-// lines compares what was printed with what is shown.
-func (n names) lines(shown, printed []string) error {
+// matchLines returns an error unless got matches want.
+func (b bindings) matchLines(want, got []string) error {
 	at := 0
-	for i := 0; i < len(shown); i++ {
-		if shown[i] != anything {
-			if at >= len(printed) || !n.line(shown[i], printed[at]) {
-				return mismatch(shown, printed)
+	for i := 0; i < len(want); i++ {
+		if want[i] != wildcard {
+			if at >= len(got) || !b.matchLine(want[i], got[at]) {
+				return mismatch(want, got)
 			}
 			at++
 			continue
 		}
-		if i == len(shown)-1 {
+		if i == len(want)-1 {
 			return nil
 		}
-		for at < len(printed) && !n.line(shown[i+1], printed[at]) {
+		for at < len(got) && !b.matchLine(want[i+1], got[at]) {
 			at++
 		}
 	}
-	if at < len(printed) {
-		return mismatch(shown, printed)
+	if at < len(got) {
+		return mismatch(want, got)
 	}
 	return nil
 }
 
-// mismatch shows both.
-func mismatch(shown, printed []string) error {
-	return fmt.Errorf("the page shows\n%s\nand what is printed is\n%s", indented(shown), indented(printed))
+func mismatch(want, got []string) error {
+	return fmt.Errorf("want:\n%s\ngot:\n%s", indented(want), indented(got))
 }
 
 func indented(lines []string) string {

@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// block is a fenced block of the page.
+// block is a console code block.
 type block struct {
 	line     int
-	terminal string // its name; the first one has none
+	terminal string // empty for the default terminal
 	steps    []step
 }
 
-// step is one command and what it prints.
+// step is a command and its expected output.
 type step struct {
 	line    int
-	command string // empty if what runs already goes on printing
-	shown   []string
+	command string // empty if the output belongs to a command that is already running
+	want    []string
 }
 
 // uses reports whether a command of the block calls a program.
@@ -27,7 +27,7 @@ func (b *block) uses(program string) bool {
 
 const fence = "```"
 
-// parse returns the blocks of the language console.
+// parse returns the page's console blocks. Errors start with a line number.
 func parse(page string) (blocks []block, err error) {
 	var current *block
 	inside := false
@@ -43,7 +43,7 @@ func parse(page string) (blocks []block, err error) {
 			inside, current = false, nil
 		case isFence && len(words) > 0 && words[0] == "console":
 			if len(words) > 2 {
-				return nil, fmt.Errorf("%d: a terminal has one name", number)
+				return nil, fmt.Errorf("%d: terminal name must be one word", number)
 			}
 			inside, current = true, &block{line: number, terminal: strings.Join(words[1:], "")}
 		case isFence:
@@ -55,27 +55,27 @@ func parse(page string) (blocks []block, err error) {
 		}
 	}
 	if inside {
-		return nil, fmt.Errorf("%d: the last block does not end", strings.Count(page, "\n")+1)
+		return nil, fmt.Errorf("%d: unterminated code block", strings.Count(page, "\n")+1)
 	}
 	return blocks, nil
 }
 
-// add takes a line of the block.
+// add appends a command, continuation or output line to the block.
 func (b *block) add(line string, number int) error {
 	command, isCommand := strings.CutPrefix(line, "$ ")
-	more, goesOn := strings.CutPrefix(line, "> ")
+	more, isContinuation := strings.CutPrefix(line, "> ")
 	last := len(b.steps) - 1
 	switch {
 	case isCommand:
 		b.steps = append(b.steps, step{line: number, command: command})
 	case last < 0 && b.terminal == "":
-		return fmt.Errorf("%d: output of no command", number)
+		return fmt.Errorf("%d: output without a command", number)
 	case last < 0:
-		b.steps = append(b.steps, step{line: number, shown: []string{line}})
-	case goesOn && len(b.steps[last].shown) == 0 && b.steps[last].command != "":
+		b.steps = append(b.steps, step{line: number, want: []string{line}})
+	case isContinuation && len(b.steps[last].want) == 0 && b.steps[last].command != "":
 		b.steps[last].command += "\n" + more
 	default:
-		b.steps[last].shown = append(b.steps[last].shown, line)
+		b.steps[last].want = append(b.steps[last].want, line)
 	}
 	return nil
 }

@@ -15,36 +15,34 @@ import (
 )
 
 const (
-	// patience bounds a command, and the wait for each line of one that goes on: a first start makes a
-	// database.
-	patience = time.Minute
-	// endPatience bounds how long what was stopped may take to end.
-	endPatience = 30 * time.Second
-	// mark is before the exit code that is printed after a command.
-	mark = "\x1e"
-	// failure begins the line in which our programs say what went wrong.
-	failure = "apiary: "
+	// lineTimeout limits the wait for each line of output. It allows for database initialization.
+	lineTimeout = time.Minute
+	// exitTimeout limits the wait for a background command to exit.
+	exitTimeout = 30 * time.Second
+	// exitMarker precedes the exit code that the shell prints after each command.
+	exitMarker = "\x1e"
+	// errorPrefix starts the CLI's error messages.
+	errorPrefix = "apiary: "
 )
 
-var errShellEnded = errors.New("the shell has ended")
+var errShellExited = errors.New("shell exited")
 
-// loop is what a terminal's shell does: it takes commands from a descriptor that they do not see.
-const loop = `exec 2>&1
+// shellScript runs NUL-terminated commands from descriptor 3, which the commands do not inherit.
+const shellScript = `exec 2>&1
 while IFS= read -r -d '' -u 3 command; do
 	eval "$command" 3<&- </dev/null
 	printf '\x1e%d\n' "$?"
 done`
 
-// terminal is a shell, and what its commands have printed and nobody has looked at. One goroutine
-// reads; everything else is the caller's.
+// terminal is a shell process and its unread output. It is not safe for concurrent use.
 type terminal struct {
-	name     string
-	shell    *exec.Cmd
-	commands *os.File
-	lines    chan string // closed at the end of the shell
-	running  string      // the command whose end was not read yet
-	failed   bool        // it has said what went wrong
-	loose    bool        // what comes after the last block does not matter
+	name       string
+	shell      *exec.Cmd
+	commands   *os.File
+	lines      chan string // closed when the shell exits
+	running    string      // the command whose exit code has not been read
+	failed     bool        // the command printed an error message
+	allowExtra bool        // the last expected line was a wildcard
 }
 
 func openTerminal(name, dir string, environ []string) (*terminal, error) {
@@ -53,10 +51,10 @@ func openTerminal(name, dir string, environ []string) (*terminal, error) {
 		return nil, err
 	}
 	defer read.Close()
-	// Not CommandContext: it is stopped by close, so that what runs in it can clean up.
-	shell := exec.Command("bash", "--noprofile", "--norc", "-c", loop) //nolint:noctx // see above
+	// CommandContext would kill the shell. close interrupts it instead, so commands can clean up.
+	shell := exec.Command("bash", "--noprofile", "--norc", "-c", shellScript) //nolint:noctx // see above
 	shell.Dir, shell.Env, shell.ExtraFiles = dir, environ, []*os.File{read}
-	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us; we stop it
+	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keep the user's Ctrl-C from reaching the shell
 	output, err := shell.StdoutPipe()
 	if err != nil {
 		return nil, errors.Join(err, write.Close())
@@ -72,15 +70,15 @@ func openTerminal(name, dir string, environ []string) (*terminal, error) {
 		for scanner.Scan() {
 			t.lines <- scanner.Text()
 		}
-		_, _ = io.Copy(io.Discard, output) // a line that is too long ends the scanner, not the shell
+		_, _ = io.Copy(io.Discard, output) // keep the shell from blocking after an oversized line
 	}()
 	return t, nil
 }
 
-// step runs a command to its end, or until all that is shown was printed if it goes on.
-func (t *terminal) step(ctx context.Context, s step, names names, goesOn bool) error {
+// runStep runs s and checks its output. It waits for the command to exit unless background is set.
+func (t *terminal) runStep(ctx context.Context, s step, vars bindings, background bool) error {
 	if s.command != "" {
-		if err := t.ended(ctx); err != nil {
+		if err := t.waitExit(ctx); err != nil {
 			return err
 		}
 		if _, err := t.commands.WriteString(s.command + "\x00"); err != nil {
@@ -88,94 +86,94 @@ func (t *terminal) step(ctx context.Context, s step, names names, goesOn bool) e
 		}
 		t.running, t.failed = s.command, false
 	}
-	t.loose = len(s.shown) > 0 && s.shown[len(s.shown)-1] == anything
-	if goesOn {
-		return t.follow(ctx, s.shown, names)
+	t.allowExtra = len(s.want) > 0 && s.want[len(s.want)-1] == wildcard
+	if background {
+		return t.follow(ctx, s.want, vars)
 	}
-	var printed []string
+	var got []string
 	for {
-		line, code, err := t.next(ctx, patience)
+		line, code, err := t.next(ctx, lineTimeout)
 		if err != nil {
-			return errors.Join(err, mismatch(s.shown, printed))
+			return errors.Join(err, mismatch(s.want, got))
 		}
 		if line != "" || code < 0 {
-			printed = append(printed, line)
+			got = append(got, line)
 		}
 		if code >= 0 {
-			return errors.Join(names.lines(s.shown, printed), t.verdict(code))
+			return errors.Join(vars.matchLines(s.want, got), t.checkExit(code))
 		}
 	}
 }
 
-// ended waits for the end of a command that went on, of which all that it printed was shown.
-func (t *terminal) ended(ctx context.Context) error {
+// waitExit waits for any background command to exit without further output.
+func (t *terminal) waitExit(ctx context.Context) error {
 	if t.running == "" {
 		return nil
 	}
 	command := t.running
-	line, code, err := t.next(ctx, endPatience)
+	line, code, err := t.next(ctx, exitTimeout)
 	switch {
 	case err != nil:
 		return err
 	case code < 0 || line != "":
-		return fmt.Errorf("terminal %q: %q has printed what no block shows: %s", t.name, command, line)
+		return fmt.Errorf("terminal %q: %q printed unexpected output: %s", t.name, command, line)
 	}
-	return t.verdict(code)
+	return t.checkExit(code)
 }
 
-// verdict holds the exit code of a command against what it printed.
-func (t *terminal) verdict(code int) error {
+// checkExit checks that the exit code is nonzero exactly when an error message was printed.
+func (t *terminal) checkExit(code int) error {
 	switch {
 	case code != 0 && !t.failed:
-		return fmt.Errorf("it ends with code %d and says nothing of why", code)
+		return fmt.Errorf("exit code %d without an error message", code)
 	case code == 0 && t.failed:
-		return errors.New("it says that something went wrong and ends with code 0")
+		return errors.New("error message with exit code 0")
 	}
 	return nil
 }
 
-// follow waits for the lines of a command that goes on.
-func (t *terminal) follow(ctx context.Context, shown []string, names names) error {
-	var printed []string
-	for at := 0; at < len(shown); {
-		skips := shown[at] == anything
-		if skips && at == len(shown)-1 {
+// follow reads a background command's output until all wanted lines have matched.
+func (t *terminal) follow(ctx context.Context, want []string, vars bindings) error {
+	var got []string
+	for at := 0; at < len(want); {
+		skips := want[at] == wildcard
+		if skips && at == len(want)-1 {
 			return nil
 		}
-		line, code, err := t.next(ctx, patience)
+		line, code, err := t.next(ctx, lineTimeout)
 		if err != nil {
-			return errors.Join(err, mismatch(shown, printed))
+			return errors.Join(err, mismatch(want, got))
 		}
-		printed = append(printed, line)
-		want := at
+		got = append(got, line)
+		next := at
 		if skips {
-			want = at + 1
+			next = at + 1
 		}
 		switch {
-		case names.line(shown[want], line):
-			at = want + 1
+		case vars.matchLine(want[next], line):
+			at = next + 1
 		case !skips:
-			return mismatch(shown, printed)
+			return mismatch(want, got)
 		}
-		if code >= 0 && at < len(shown) {
-			return mismatch(shown, printed)
+		if code >= 0 && at < len(want) {
+			return mismatch(want, got)
 		}
 	}
 	return nil
 }
 
-// next returns the next line, and the exit code of the command if it has ended there, else -1. A
-// line before the mark is one that had no end.
-func (t *terminal) next(ctx context.Context, patience time.Duration) (line string, code int, err error) {
-	timer := time.NewTimer(patience)
+// next returns the next output line and -1. When the command exits, it returns any unterminated
+// final line and the exit code.
+func (t *terminal) next(ctx context.Context, timeout time.Duration) (line string, code int, err error) {
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case line, open := <-t.lines:
 		if !open {
-			return "", -1, errShellEnded
+			return "", -1, errShellExited
 		}
-		text, number, ended := strings.Cut(line, mark)
-		t.failed = t.failed || strings.HasPrefix(text, failure)
+		text, number, ended := strings.Cut(line, exitMarker)
+		t.failed = t.failed || strings.HasPrefix(text, errorPrefix)
 		if !ended {
 			return line, -1, nil
 		}
@@ -186,43 +184,43 @@ func (t *terminal) next(ctx context.Context, patience time.Duration) (line strin
 		t.running = ""
 		return text, code, nil
 	case <-timer.C:
-		return "", -1, fmt.Errorf("%q prints nothing more within %s", t.running, patience)
+		return "", -1, fmt.Errorf("no output from %q for %s", t.running, timeout)
 	case <-ctx.Done():
 		return "", -1, ctx.Err()
 	}
 }
 
-// close stops what runs, as Ctrl-C would, and the shell. What went on must end well, and must not
-// have printed what no block shows. ctx does not end: what was interrupted is stopped, too.
+// close interrupts the running command and stops the shell. It reports an unclean exit or
+// unexpected output. ctx must not be cancelable.
 func (t *terminal) close(ctx context.Context) error {
 	command := t.running
 	if command != "" {
-		_ = syscall.Kill(-t.shell.Process.Pid, syscall.SIGINT) // it may have ended just now
+		_ = syscall.Kill(-t.shell.Process.Pid, syscall.SIGINT) // it may already have exited
 	}
-	_ = t.commands.Close() // the shell ends after that
-	var printed []string
+	_ = t.commands.Close() // ends the shell's read loop
+	var got []string
 	var problem error
 	for open := true; open; {
-		line, code, err := t.next(ctx, endPatience)
+		line, code, err := t.next(ctx, exitTimeout)
 		switch {
-		case errors.Is(err, errShellEnded):
+		case errors.Is(err, errShellExited):
 			open = false
 		case err != nil:
 			problem = errors.Join(problem, err)
 			_ = syscall.Kill(-t.shell.Process.Pid, syscall.SIGKILL)
 		case line != "" || code < 0:
-			printed = append(printed, line)
+			got = append(got, line)
 		}
 		if code >= 0 {
-			problem = errors.Join(problem, t.verdict(code))
+			problem = errors.Join(problem, t.checkExit(code))
 		}
 	}
-	_ = t.shell.Wait() // how its commands ended is known
-	if len(printed) > 0 && !t.loose {
-		problem = errors.Join(problem, errors.New("it has printed what no block shows"))
+	_ = t.shell.Wait() // exit codes were checked above
+	if len(got) > 0 && !t.allowExtra {
+		problem = errors.Join(problem, errors.New("unexpected output"))
 	}
 	if problem != nil {
-		return fmt.Errorf(" terminal %q, %q: %w\n%s", t.name, command, problem, indented(printed))
+		return fmt.Errorf(" terminal %q, %q: %w\n%s", t.name, command, problem, indented(got))
 	}
 	return nil
 }

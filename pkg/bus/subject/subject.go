@@ -37,8 +37,6 @@ const (
 	AllControl = controlPrefix + "*"
 	// Committed carries empty notifications that wake commit log consumers.
 	Committed = "apiary.v1.committed"
-	// Quota carries rate limit counters between gateways.
-	Quota = "apiary.v1.quota"
 )
 
 // ErrSubject is wrapped by all parse errors.

@@ -1,4 +1,4 @@
-// Command khatru is a relay of the khatru library that stores nothing and passes everything on.
+// Command khatru runs a khatru relay that broadcasts events without storing them.
 //
 //	khatru HOST:PORT
 package main

@@ -1,4 +1,4 @@
-// Command rely is a relay of the rely library that stores nothing and passes everything on.
+// Command rely runs a rely relay that broadcasts events without storing them.
 //
 //	rely HOST:PORT
 package main

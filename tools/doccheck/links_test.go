@@ -1,0 +1,52 @@
+package doccheck
+
+import (
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestLinks_Resolve(t *testing.T) {
+	t.Parallel()
+	for _, name := range markdownFiles(t) {
+		for _, link := range captures(`\]\(([^):\s]+)\)`, readFile(t, name)) {
+			target := name
+			file, anchor, _ := strings.Cut(link, "#")
+			if file != "" {
+				target = path.Join(path.Dir(name), file)
+			}
+			if _, err := fs.Stat(repo, target); err != nil {
+				t.Errorf("%s: broken link %s", name, link)
+			} else if anchor != "" && !slices.Contains(anchors(readFile(t, target)), anchor) {
+				t.Errorf("%s: no heading matches the link %s", name, link)
+			}
+		}
+	}
+}
+
+// anchors returns the IDs that GitHub generates for a page's headings.
+func anchors(text string) []string {
+	punctuation := regexp.MustCompile(`[^\w -]`)
+	var ids []string
+	for _, heading := range captures(`^#+ (.+)$`, strings.ToLower(text)) {
+		ids = append(ids, strings.ReplaceAll(punctuation.ReplaceAllString(heading, ""), " ", "-"))
+	}
+	return ids
+}
+
+func TestIndex_ListsEveryPage(t *testing.T) {
+	t.Parallel()
+	for _, name := range findFiles(t, ".md", docsDir) {
+		dir := docsDir + "/"
+		if strings.HasPrefix(name, dir+"adr/") {
+			dir += "adr/"
+		}
+		index := dir + "README.md"
+		if name != index && !strings.Contains(readFile(t, index), "("+strings.TrimPrefix(name, dir)+")") {
+			t.Errorf("%s does not link to %s", index, name)
+		}
+	}
+}
