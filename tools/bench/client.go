@@ -23,6 +23,11 @@ func connect(ctx context.Context, url string) (*user, error) {
 	if err != nil {
 		return nil, err
 	}
+	return connectAs(ctx, url, secret)
+}
+
+// connectAs opens a connection that is authenticated with secret.
+func connectAs(ctx context.Context, url string, secret *nostr.SecretKey) (*user, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	conn, err := client.Dial(ctx, client.Config{URL: url, Key: secret})

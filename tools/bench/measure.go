@@ -111,20 +111,21 @@ func measureIngest(ctx context.Context, s *target.Server, opts options) (*ingest
 	group, gctx := errgroup.WithContext(ctx)
 	for p := range clients {
 		group.Go(func() error {
-			c, err := connect(gctx, s.URL())
+			secret, err := nostr.GenerateSecretKey()
 			if err != nil {
 				return err
 			}
-			clients[p] = c
 			for i := p; i < opts.events; i += opts.publishers {
 				event := sampleEvent(i)
-				if err := event.Sign(c.secret); err != nil {
+				if err := event.Sign(secret); err != nil {
 					return err
 				}
 				frames[p] = append(frames[p], wire.AppendClientEvent(nil, event.AppendJSON(nil)))
 				ids[p] = append(ids[p], event.ID)
 			}
-			return nil
+			// Connect last. On a slow machine, signing outlasts the gateway's ping timeout.
+			clients[p], err = connectAs(gctx, s.URL(), secret)
+			return err
 		})
 	}
 	if err := group.Wait(); err != nil {

@@ -1,0 +1,60 @@
+package clientcmd_test
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/mod/sumdb/note"
+
+	"github.com/apiary-relay/apiary/pkg/auditlog"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+)
+
+func TestListAudit_FollowResumesAfterFailedPage(t *testing.T) {
+	t.Parallel()
+	private, public, err := note.GenerateKey(rand.Reader, "log")
+	require.NoError(t, err)
+	signer, err := note.NewSigner(private)
+	require.NoError(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	pages := map[string]string{ // by from, to and cursor
+		"0 2 ": `{"entries":[{"seq":1},{"seq":0}]}`,
+		"2 4 ": `{"entries":[{"seq":2}],"next":3}`,
+		"3 6 ": `{"entries":[{"seq":3},{"seq":5}]}`,
+	}
+	var size atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if q := r.URL.Query(); r.URL.Path == "/audit/entries" {
+			fmt.Fprint(w, pages[q.Get("from")+" "+q.Get("to")+" "+q.Get("cursor")]) // an empty body is an error
+			return
+		}
+		if size.Add(2) > 6 {
+			stop()
+		}
+		signed, err := auditlog.Checkpoint{Log: "log", Size: size.Load()}.Sign(signer)
+		assert.NoError(t, err)
+		httpjson.Write(w, http.StatusOK, auditlog.SignedCheckpoint{Note: signed, Key: public})
+	}))
+	defer server.Close()
+
+	var stdout, stderr strings.Builder
+	require.NoError(t, clientcmd.ListAudit(ctx, client.Config{URL: server.URL, Key: nostrtest.Key("alice")},
+		clientcmd.AuditQuery{Filter: url.Values{}, Limit: 5, Follow: true},
+		clientcmd.Output{Stdout: &stdout, Stderr: &stderr, JSON: true}))
+	require.Equal(t, []string{`{"seq":0}`, `{"seq":1}`, `{"seq":2}`, `{"seq":3}`, `{"seq":5}`},
+		strings.Fields(stdout.String()))
+	require.Contains(t, stderr.String(), "retrying")
+}
