@@ -45,7 +45,9 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, deps Deps, l
 		workflow := httpproxy.New(deps.Workflow, log).ServeHTTP
 		r.Handle("POST /hooks/{id}", workflow)
 		r.Handle("GET /workflows/{id}/runs", api.RequireMember(0, workflow))
+		r.Handle("GET /workflows/{id}/runs/{run}", api.RequireMember(0, workflow))
 		r.Handle("GET /workflows/{id}/runs/{run}/approvals", api.RequireMember(0, workflow))
+		r.Handle("POST /workflows/{id}/runs/{run}/cancel", api.RequireMember(0, workflow))
 	}
 
 	if deps.Media != nil {

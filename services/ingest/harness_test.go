@@ -75,6 +75,7 @@ type replica struct {
 	directory ingestv1.DirectoryServiceClient
 	moderator ingestv1.ModerationServiceClient
 	invites   ingestv1.InviteServiceClient
+	relay     ingestv1.RelayServiceClient
 	pool      *pgxpool.Pool
 	// stop optionally drains the replica, then stops it and returns the result of Run.
 	stop func(drain bool) error
@@ -122,6 +123,7 @@ func (h *harness) start(name string, opts ...option) *replica {
 	r := &replica{
 		Service: service, publisher: ingestv1.NewIngestServiceClient(conn),
 		directory: ingestv1.NewDirectoryServiceClient(conn),
+		relay:     ingestv1.NewRelayServiceClient(conn),
 		moderator: ingestv1.NewModerationServiceClient(conn),
 		invites:   ingestv1.NewInviteServiceClient(conn), pool: pool,
 	}

@@ -154,6 +154,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.buildQueues(deps)
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
+		ingestv1.RegisterRelayServiceServer(r, &relayServer{service: s, key: key, commands: commands})
 		ingestv1.RegisterDirectoryServiceServer(r, &directory.Server{
 			Store: s.directory, Announce: s.announce, WakePurge: s.deleted.fire,
 		})

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
 
 // buildStores creates the feature stores and returns the registry of their commands.
@@ -38,5 +39,6 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.channels.Register(commands)
 	s.members.Register(commands)
 	moderation.Register(commands)
+	workflows.Register(commands)
 	return commands
 }

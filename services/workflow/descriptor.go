@@ -1,29 +1,55 @@
-// Package workflow is the service for workflow automation. It currently serves only health checks.
+// Package workflow is the service that runs workflows. It starts runs from committed events,
+// schedules and incoming webhooks, executes their steps as durable jobs, and serves their history.
+//
+// Ingest executes the commands that save, trigger and approve workflows. The language is in
+// pkg/workflow.
 package workflow
 
 import (
-	"context"
+	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
+	"github.com/apiary-relay/apiary/services/workflow/internal/httpapi"
 )
 
 // Role is the service's database role.
 const Role = "apiary_workflow"
 
-// Config holds the workflow.* settings.
-type Config struct{}
-
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
 func Describe(cfg *Config) boot.Descriptor {
 	return boot.Descriptor{
 		Name:     "workflow",
-		Summary:  "The Apiary service for workflow automation.",
+		Summary:  "Runs workflows: triggers, steps, approvals and webhooks.",
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
-		Peers:    []string{"ingest", "search"},
-		New: func(*boot.Env) (lifecycle.Service, error) {
-			return lifecycle.Task(func(context.Context) error { return nil }), nil
-		},
+		Peers:    []string{"ingest"},
+		New:      func(env *boot.Env) (lifecycle.Service, error) { return newService(*cfg, env) },
 	}
+}
+
+type service struct {
+	*lifecycle.Group
+	http.Handler
+}
+
+func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
+	db := database.Pool(env)
+	eng, err := engine.New(engine.Config(cfg), engine.Deps{
+		DB: db, Relay: ingestv1.NewRelayServiceClient(env.Peers["ingest"]), Log: env.Log, Meter: env.Meter,
+	})
+	if err != nil {
+		return nil, err
+	}
+	group := lifecycle.NewGroup(lifecycle.Config{Log: env.Log})
+	group.Add("jobs", eng)
+	group.Add("triggers", &commitlog.Consumer{
+		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Handle: eng.HandleEvents, Purge: eng.Purge,
+	})
+	return service{group, httpproxy.Receive(httpapi.New(eng, env.Log))}, nil
 }

@@ -118,6 +118,9 @@ var specialKinds = map[nostr.Kind]func(mx *accessMatrix) scopedEvent{
 		ev, _ := mx.command(nostr.KindHideConversation, nostrtest.Channel(mx.conversation))
 		return scopedEvent{Event: ev}
 	},
+	nostr.KindTriggerWorkflow: (*accessMatrix).triggerWorkflow,
+	nostr.KindGrantApproval:   func(mx *accessMatrix) scopedEvent { return mx.decide(nostr.KindGrantApproval) },
+	nostr.KindDenyApproval:    func(mx *accessMatrix) scopedEvent { return mx.decide(nostr.KindDenyApproval) },
 	nostr.KindHiddenConversations: func(mx *accessMatrix) scopedEvent {
 		found := mx.clients["author"].Query(hiddenListFilter(mx.T, "author"))
 		require.Len(mx, found, 1)

@@ -288,3 +288,6 @@ func (c *Cluster) log(name string) *slog.Logger {
 	handler := slog.NewTextHandler(c.logs, &slog.HandlerOptions{Level: slog.LevelWarn})
 	return slog.New(handler).With(slog.String("node", name))
 }
+
+// DatabaseURL returns the URL of the cluster's database, with the privileges of its owner.
+func (c *Cluster) DatabaseURL() string { return c.database }

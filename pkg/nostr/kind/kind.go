@@ -74,6 +74,11 @@ const (
 	Activity
 )
 
+// WorkflowTag marks an event that a workflow step published. Its values are the workflow ID, the
+// run ID, the step ID and the length of the chain of runs. Clients cannot set it on kinds that
+// trigger workflows.
+const WorkflowTag = "apiary:workflow"
+
 // Rules describes how the relay handles a kind.
 type Rules struct {
 	Class      Class

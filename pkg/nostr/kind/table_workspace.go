@@ -144,15 +144,15 @@ var workspaceKinds = []Info{
 	},
 	{
 		First: nostr.KindTriggerWorkflow, Name: "TriggerWorkflow", Description: "trigger a workflow",
-		Rules: Rules{Sender: Command},
+		Rules: Rules{Scope: Global, Sender: Command, Readers: Author},
 	},
 	{
 		First: nostr.KindGrantApproval, Name: "GrantApproval", Description: "grant an approval",
-		Rules: Rules{Sender: Command},
+		Rules: Rules{Scope: Global, Sender: Command, Readers: Author},
 	},
 	{
 		First: nostr.KindDenyApproval, Name: "DenyApproval", Description: "deny an approval",
-		Rules: Rules{Sender: Command},
+		Rules: Rules{Scope: Global, Sender: Command, Readers: Author},
 	},
 	{
 		First: nostr.KindAuditEntry, Name: "AuditEntry", Description: "reserved: audit log entry",

@@ -74,6 +74,7 @@ var samples = map[string]string{
 	"bigint": "1", "integer": "1", "smallint": "1", "double precision": "1", "numeric": "1", "xid8": "1",
 	"boolean": "true", "text": "a",
 	"bytea": `\x01`, "uuid": "00000000-0000-0000-0000-000000000000", "cidr": "10.0.0.0/8", "inet": "10.0.0.1",
+	"json":                     "{}",
 	"interval":                 "1 second",
 	"timestamp with time zone": "2026-01-01 00:00:00Z",
 }

@@ -25,9 +25,10 @@ type env struct {
 
 // Commands is the kong grammar of the program.
 type Commands struct {
-	Serve     serveCmd       `cmd:"" help:"Run all services in one process."`
-	Client    clientCommands `cmd:"" help:"Read and publish events as a Nostr client."`
-	Audit     auditCommands  `cmd:"" help:"Read, export and verify a community's audit log."`
+	Serve     serveCmd         `cmd:"" help:"Run all services in one process."`
+	Client    clientCommands   `cmd:"" help:"Read and publish events as a Nostr client."`
+	Audit     auditCommands    `cmd:"" help:"Read, export and verify a community's audit log."`
+	Workflow  workflowCommands `cmd:"" help:"Validate, deploy and operate workflows."`
 	Community struct {
 		List         communityListCmd    `cmd:"" help:"List communities."`
 		Create       communityCreateCmd  `cmd:"" help:"Create a community."`

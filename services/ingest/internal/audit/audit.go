@@ -23,6 +23,9 @@ const (
 
 	BlobBlocked Action = "blob.blocked"
 
+	ApprovalGranted Action = "approval.granted"
+	ApprovalDenied  Action = "approval.denied"
+
 	ChannelCreated       Action = "channel.created"
 	ChannelUpdated       Action = "channel.updated"
 	ChannelDeleted       Action = "channel.deleted"
@@ -71,6 +74,9 @@ const (
 	UserTimedOut      Action = "user.timed_out"
 	UserTimeoutLifted Action = "user.timeout_lifted"
 	UserVanished      Action = "user.vanished"
+
+	WorkflowSaved     Action = "workflow.saved"
+	WorkflowTriggered Action = "workflow.triggered"
 )
 
 // Object is the target of an action, with optional details. Its methods return modified copies.

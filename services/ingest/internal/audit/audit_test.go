@@ -20,6 +20,18 @@ import (
 // secret is used for all free text and codes in these tests. It must never appear in a record.
 const secret = "top-secret"
 
+const (
+	workflowID     = "00000000-0000-4000-8000-000000000001"
+	workflowSource = "{name: " + secret + ", trigger: {on: webhook}, steps: [{id: a, action: delay, duration: 1}]}"
+	approvalObject = ` workflow_run:\S+ #hall approval_ref=\w+`
+
+	// Stands in for the workflow service by creating the approvals nostr.ID{1} and nostr.ID{2}.
+	sqlRequestApprovals = `
+INSERT INTO workflow.approvals (ref, token, run_id, step_id, step_index, approver, expires_at)
+SELECT decode(rpad('0' || n, 64, '0'), 'hex'), id, id, 'a', n, 'any', 'infinity'
+FROM workflow.runs, generate_series(1, 2) n`
+)
+
 // recorder reads the audit log incrementally.
 type recorder struct {
 	*storetest.Fixture
@@ -108,6 +120,18 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		{nostr.KindLeaveRequest, "bob", tags{hall}, `channel_member.left pubkey:bob #hall`},
 		{nostr.KindPutUser, "owner", tags{hall, bob, tag("role", "bot")}, `channel_member.set pubkey:bob #hall role=bot`},
 		{nostr.KindRemoveUser, "owner", tags{hall, bob}, `channel_member.removed pubkey:bob #hall`},
+		{
+			nostr.KindWorkflow, "owner",
+			tags{hall, tag("d", workflowID), nostrtest.Content(workflowSource)},
+			`workflow.saved workflow:` + workflowID + ` #hall`,
+		},
+		{
+			nostr.KindTriggerWorkflow, "owner",
+			tags{tag("d", workflowID), nostrtest.Content("")},
+			`workflow.triggered workflow:` + workflowID + ` run_id=\S+`,
+		},
+		{nostr.KindGrantApproval, "owner", tags{tag("d", nostr.ID{1}.String())}, `approval.granted` + approvalObject},
+		{nostr.KindDenyApproval, "owner", tags{tag("d", nostr.ID{2}.String())}, `approval.denied` + approvalObject},
 		{nostr.KindDeleteGroup, "owner", tags{hall}, `channel.deleted channel:hall #hall`},
 
 		{nostr.KindOpenConversation, "bob", tags{storetest.P("owner")}, `conversation.opened channel:` + dm + ` #` + dm},
@@ -144,9 +168,13 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		{nostr.KindVanish, "bob", tags{tag("relay", "ALL_RELAYS")}, `user.vanished pubkey:bob`},
 	} {
 		covered[tt.kind] = true
-		c := f.Command(f.Community, tt.author, tt.kind, append(tt.tags, nostrtest.Content(secret))...)
+		c := f.Command(f.Community, tt.author, tt.kind, append(tags{nostrtest.Content(secret)}, tt.tags...)...)
 		v := f.Submit(c)
 		require.True(t, v.Accepted(), "kind %d: %s", tt.kind, v.Message)
+		if tt.kind == nostr.KindTriggerWorkflow {
+			_, err := f.Admin.Exec(t.Context(), sqlRequestApprovals)
+			require.NoError(t, err)
+		}
 		records := f.next()
 		require.Regexp(t, "^"+tt.want+"$", summarize(records), "kind %d", tt.kind)
 		for _, r := range records {

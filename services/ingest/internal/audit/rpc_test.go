@@ -26,6 +26,7 @@ import (
 // unaudited lists the ingest RPCs that write no audit record of their own, with the reason.
 var unaudited = map[string]string{
 	"Publish":          "covered by envelopes and TestAudit_CoversEveryCommand",
+	"PublishAsRelay":   "audited like Publish",
 	"GetHost":          "read-only",
 	"ListOwned":        "read-only",
 	"GetJoinPolicy":    "read-only",

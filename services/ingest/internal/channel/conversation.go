@@ -147,6 +147,9 @@ func authorizeConversation(ch *Channel) policy.Verdict {
 // participants returns the distinct participants of the requested conversation, including the
 // author.
 func (o *OpenConversation) participants(ctx context.Context, tx *txn.Tx) ([]nostr.PubKey, policy.Verdict, error) {
+	if slices.Contains(o.Others, tx.Actor) { // a workflow is messaging its own owner
+		return o.Others, policy.Verdict{}, nil
+	}
 	if o.Base == "" {
 		return append([]nostr.PubKey{tx.Actor}, o.Others...), policy.Verdict{}, nil
 	}

@@ -132,7 +132,7 @@ func (r *Registry) Parse(c *policy.Candidate) (*policy.Command, policy.Verdict) 
 
 // Precheck runs the pre-lock check of a parsed command.
 func (r *Registry) Precheck(ctx context.Context, conn *pgx.Conn, c *policy.Candidate) (policy.Verdict, error) {
-	reader := txn.Reader{Conn: conn, Community: c.Community, Actor: c.Event.PubKey}
+	reader := txn.Reader{Conn: conn, Community: c.Community, Actor: c.Actor()}
 	return r.handlers[c.Event.Kind].precheck(ctx, reader, c.Command.Payload)
 }
 

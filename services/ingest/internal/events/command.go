@@ -46,7 +46,7 @@ func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
 			continue
 		}
 		tx := t.newTx(conn)
-		tx.Community, tx.Actor, tx.Event, tx.Channel = e.Community, e.Event.PubKey, e.Event, e.Channel
+		tx.Community, tx.Actor, tx.Event, tx.Channel = e.Community, e.Actor(), e.Event, e.Channel
 		if err := t.executeEntry(ctx, tx, e); err != nil {
 			return fmt.Errorf("execute kind %d: %w", e.Event.Kind, err)
 		}

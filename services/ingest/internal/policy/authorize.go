@@ -131,6 +131,8 @@ func Authorize(c *Candidate, st *State) Verdict {
 		return NotMember
 	}
 	switch {
+	case c.RelaySigned && c.OnBehalfOf.IsZero():
+		return authorizeRelay(c, st)
 	case c.Vanish != nil:
 		return authorizeVanish(c, st)
 	case c.Command != nil:
@@ -180,6 +182,8 @@ func authorizeKind(c *Candidate, st *State, community Community) Verdict {
 		return UnknownKind
 	case st.DisallowedKinds[KindKey{c.Community, c.Event.Kind}]:
 		return Verdict{fault.Restricted, fmt.Sprintf("kind %d is not accepted here", c.Event.Kind)}
+	case c.RelaySigned:
+		return Verdict{}
 	}
 	return checkProofOfWork(c.Event, community.MinPow)
 }

@@ -20,6 +20,10 @@ type Submission struct {
 	Traceparent string
 	// Gateway identifies the gateway that holds the client's connection, if there is one.
 	Gateway string
+	// RelaySigned is set if the relay signed the event for another service; see RelayMaySign.
+	RelaySigned bool
+	// OnBehalfOf is the user whose permissions apply to a relay-signed event, if any.
+	OnBehalfOf nostr.PubKey
 }
 
 // Client is the unit of ordering and fair queueing. A non-member's join request counts as a
@@ -105,13 +109,13 @@ func CoordinateOf(ev *nostr.Event) (Coordinate, bool) {
 	return Coordinate{}, false
 }
 
-// Writers returns the keys whose permissions apply. That is normally the author. A gift wrap is
+// Writers returns the keys whose permissions apply. That is normally the actor. A gift wrap is
 // signed with a one-time key (NIP-59), so it uses the principal instead.
 func (c *Candidate) Writers() []nostr.PubKey {
 	if c.Event.Kind.IsGiftWrap() {
 		return c.Principal
 	}
-	return []nostr.PubKey{c.Event.PubKey}
+	return []nostr.PubKey{c.Actor()}
 }
 
 // Parties returns the keys to check for bans and timeouts: the writers and the author.

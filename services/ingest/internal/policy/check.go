@@ -28,6 +28,7 @@ var checks = []func(*Candidate, Limits, time.Time) Verdict{
 	func(c *Candidate, l Limits, now time.Time) Verdict { return checkTime(c.Event.CreatedAt, l.Skew, now) },
 	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkContent(c.Event.Content, l.Content) },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkAuthor() },
+	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkWorkflowTag() },
 	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkSupported(c.Event.Kind, l.Commands) },
 	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkExpiry(now) },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkChannel() },

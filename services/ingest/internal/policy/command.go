@@ -97,7 +97,7 @@ func authorizeCommand(c *Candidate, st *State, community Community) Verdict {
 		return Banned
 	case !c.Command.AllowTimedOut && st.timedOutUntil(c) > 0:
 		return TimedOut(st.timedOutUntil(c))
-	case community.Closed && !c.Command.AllowNonMembers && !st.Members[MemberKey{c.Community, c.Event.PubKey}]:
+	case community.Closed && !c.Command.AllowNonMembers && !st.Members[MemberKey{c.Community, c.Actor()}]:
 		return NotMember
 	}
 	if !c.IsStored() {

@@ -52,7 +52,7 @@ func (c *Candidate) IsChannelContent() bool {
 // checkPreviousTags enforces Channel.PreviousRequired, which prevents replaying a message written
 // for another channel with the same ID.
 func checkPreviousTags(c *Candidate, st *State) Verdict {
-	if !st.Channels[c.ChannelKey()].PreviousRequired || !c.IsChannelContent() {
+	if !st.Channels[c.ChannelKey()].PreviousRequired || !c.IsChannelContent() || c.RelaySigned {
 		return Verdict{}
 	}
 	refs, ok := c.References()

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
 
 // Partitions is the partition count of every Fixture.
@@ -78,6 +79,7 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 	channels.Register(r)
 	members.Register(r)
 	moderation.Register(r)
+	workflows.Register(r)
 }
 
 // Parser returns a parser for all commands. It needs no database.

@@ -1,0 +1,217 @@
+// Package workflow implements the workflow language: YAML definitions, conditions, templates and
+// schedules. It also declares the JSON types of the workflow HTTP API. It performs no I/O.
+//
+// A definition is the content of a kind 30620 event. The language extends Buzz's with retry,
+// on_error, time zones and role approvers.
+package workflow
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+)
+
+const (
+	// MaxSize is the maximum size in bytes of a definition, and of a trigger's JSON inputs.
+	MaxSize = 64 << 10
+	// MaxSteps is the maximum number of steps in a workflow.
+	MaxSteps = 50
+
+	maxHeaders  = 32
+	maxAttempts = 20
+	maxBackoff  = time.Hour
+	day         = 24 * time.Hour
+	maxDuration = 90 * day
+)
+
+// TriggerType names the cause of a run.
+type TriggerType string
+
+// Trigger types. The owner can start any workflow manually, whatever its trigger.
+const (
+	OnMessage  TriggerType = "message_posted"
+	OnReaction TriggerType = "reaction_added"
+	OnDiff     TriggerType = "diff_posted"
+	OnSchedule TriggerType = "schedule"
+	OnWebhook  TriggerType = "webhook"
+	OnManual   TriggerType = "manual"
+)
+
+// IsEvent reports whether the trigger is an event in the workflow's channel.
+func (t TriggerType) IsEvent() bool { return t == OnMessage || t == OnReaction || t == OnDiff }
+
+// Action names what a step does.
+type Action string
+
+// Actions.
+const (
+	SendMessage     Action = "send_message"
+	SendDM          Action = "send_dm"
+	SetChannelTopic Action = "set_channel_topic"
+	AddReaction     Action = "add_reaction"
+	CallWebhook     Action = "call_webhook"
+	RequestApproval Action = "request_approval"
+	Delay           Action = "delay"
+)
+
+// Definition is a validated workflow. It is immutable and safe for concurrent use.
+type Definition struct {
+	Name    string
+	Enabled bool
+	On      TriggerType
+	// Schedule is set only if On is OnSchedule.
+	Schedule *Schedule
+	// Steps has from 1 to MaxSteps elements.
+	Steps []*Step
+
+	filter *Condition
+	emoji  string
+}
+
+// Matches reports whether t passes the trigger's emoji and filter.
+func (d *Definition) Matches(t *Trigger) (bool, error) {
+	if d.emoji != "" && d.emoji != t.Emoji {
+		return false, nil
+	}
+	return d.filter.Eval(NewScope(t, nil))
+}
+
+// CallsWebhooks reports whether any step can send data out of the relay.
+func (d *Definition) CallsWebhooks() bool {
+	return slices.ContainsFunc(d.Steps, func(s *Step) bool { return s.Action == CallWebhook })
+}
+
+// AllowsOwner reports whether a user with the given channel role may own the workflow. The role of
+// a non-member is empty.
+func (d *Definition) AllowsOwner(role string) bool {
+	return IsAdmin(role) || role != "" && !d.CallsWebhooks()
+}
+
+// IsAdmin reports whether a channel role is owner or admin.
+func IsAdmin(role string) bool { return role == "owner" || role == "admin" }
+
+// Step is one step of a workflow. Render returns its arguments.
+type Step struct {
+	ID     string
+	Action Action
+	// If is nil for an unconditional step.
+	If *Condition
+	// Timeout limits the whole step, including retries and waits. 0 means no limit.
+	Timeout time.Duration
+	// Retry is zero if the step has no retry policy.
+	Retry Retry
+	// ContinueOnError lets the run proceed after the step fails.
+	ContinueOnError bool
+	// Wait is the duration of a delay or the lifetime of an approval request.
+	Wait          time.Duration
+	ReplyInThread bool
+
+	// text is the action's main argument: text, topic, emoji or message.
+	text, channel, to, from template
+	request                 *requestTemplate
+}
+
+// Retry is a step's retry policy.
+type Retry struct {
+	// Attempts includes the first attempt.
+	Attempts int
+	// Backoff is the delay after the first failure.
+	Backoff time.Duration
+}
+
+// Delay returns how long to wait after the given number of failures. The delay doubles each time,
+// up to an hour.
+func (r Retry) Delay(failures int) time.Duration {
+	return min(min(r.Backoff, maxBackoff)<<(failures-1), maxBackoff)
+}
+
+// Args holds a step's rendered arguments. Fields that the action does not use are zero.
+type Args struct {
+	// Text is the message, topic or emoji.
+	Text    string
+	To      nostr.PubKey
+	From    Approver
+	Request *Request
+}
+
+// Render expands the step's templates and validates the results.
+func (s *Step) Render(scope Scope) (Args, error) {
+	r := &renderer{scope: scope}
+	args := Args{Text: r.text(s.text)}
+	var err error
+	switch s.Action {
+	case SendMessage:
+		if channel := r.text(s.channel); channel != "" && channel != scope["trigger_channel_id"] {
+			err = errors.New("a workflow can post only to its own channel")
+		}
+	case SendDM:
+		if args.To, err = nip19.ParsePubKey(r.text(s.to)); err != nil {
+			err = errRecipient
+		}
+	case RequestApproval:
+		args.From, err = parseApprover(r.text(s.from))
+	case CallWebhook:
+		args.Request, err = s.request.render(r)
+	default:
+	}
+	if (s.ReplyInThread || s.Action == AddReaction) && scope["trigger_message_id"] == "" {
+		err = errors.New("the run was not triggered by a message")
+	}
+	if r.err != nil {
+		return Args{}, r.err
+	}
+	return args, err
+}
+
+var errRecipient = errors.New("the recipient must be a hex public key or an npub")
+
+// Approver specifies which users may decide an approval: "any", "role:owner", "role:admin",
+// "role:member" or a hex public key.
+type Approver string
+
+var approverRoles = map[Approver][]string{
+	"role:owner":  {"owner"},
+	"role:admin":  {"owner", "admin"},
+	"role:member": {"owner", "admin", "member"},
+	"any":         {"owner", "admin", "member", "guest", "bot"},
+}
+
+func parseApprover(text string) (Approver, error) {
+	text = strings.ToLower(strings.TrimSpace(text))
+	if approverRoles[Approver(text)] != nil {
+		return Approver(text), nil
+	}
+	key, err := nip19.ParsePubKey(text)
+	if err != nil {
+		return "", errors.New("the approver must be any, role:owner, role:admin, role:member or a public key")
+	}
+	return Approver(key.String()), nil
+}
+
+// Roles returns the channel roles that may decide, or nil if a is a key.
+func (a Approver) Roles() []string { return approverRoles[a] }
+
+// Allows reports whether a user with the given key and channel role may decide.
+func (a Approver) Allows(key nostr.PubKey, role string) bool {
+	return string(a) == key.String() || slices.Contains(a.Roles(), role)
+}
+
+// parseDuration accepts Go durations, whole days ("3d") and whole seconds ("90").
+func parseDuration(text string) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	if seconds, e := strconv.ParseUint(text, 10, 32); e == nil {
+		d, err = time.Duration(seconds)*time.Second, nil
+	} else if days, e := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); e == nil {
+		d, err = time.Duration(days)*day, nil
+	}
+	if err != nil || d < 0 || d > maxDuration {
+		return 0, fmt.Errorf("must be a duration such as 30s, 5m, 2h or 3d, up to %dd", maxDuration/day)
+	}
+	return d, nil
+}

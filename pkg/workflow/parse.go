@@ -1,0 +1,157 @@
+package workflow
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+)
+
+var stepID = regexp.MustCompile(`^\w{1,64}$`)
+
+// Parse validates and compiles a definition. It returns an [*Error] for the first problem. Unknown
+// fields are errors, so that a typo cannot silently disable a condition.
+func Parse(source string) (*Definition, error) {
+	if len(source) > MaxSize {
+		return nil, &Error{1, 1, fmt.Sprintf("the definition exceeds %d bytes", MaxSize)}
+	}
+	root, err := decodeYAML(source)
+	if err != nil {
+		return nil, err
+	}
+	p := &parser{}
+	m := p.mapping(root)
+	m.require("name", "trigger", "steps")
+	d := &Definition{Name: strings.TrimSpace(m.string("name")), Enabled: m.bool("enabled", true)}
+	m.check("name", d.Name != "" && len(d.Name) <= 256, "must be from 1 to 256 bytes long")
+	m.string("description")
+	m.rejectUnknown()
+	if node := m.get("trigger"); node != nil {
+		d.parseTrigger(p.mapping(node))
+	}
+	if node := m.get("steps"); node != nil {
+		m.check("steps", node.Kind == yaml.SequenceNode && len(node.Content) > 0 && len(node.Content) <= MaxSteps,
+			fmt.Sprintf("must be a list of 1 to %d steps", MaxSteps))
+		for i := 0; i < len(node.Content) && p.err == nil; i++ {
+			d.Steps = append(d.Steps, d.parseStep(p.mapping(node.Content[i])))
+		}
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	return d, nil
+}
+
+func (d *Definition) parseTrigger(m *mapping) {
+	m.require("on")
+	d.On = enum(m, "on", "", OnMessage, OnReaction, OnDiff, OnSchedule, OnWebhook, OnManual)
+	if d.On.IsEvent() {
+		d.filter = d.parseCondition(m, "filter")
+	}
+	if d.On == OnReaction {
+		d.emoji = m.string("emoji")
+	}
+	if d.On == OnSchedule {
+		d.Schedule = parseSchedule(m)
+	}
+	m.rejectUnknown()
+}
+
+// parseCondition compiles a condition that can refer to the steps parsed so far.
+func (d *Definition) parseCondition(m *mapping, name string) *Condition {
+	return field(m, name, nil, func(text string) (*Condition, error) {
+		if m.conditionBytes += len(text); len(text) > maxConditionSize || m.conditionBytes > maxTotalConditionSize {
+			return nil, fmt.Errorf("conditions are limited to %d bytes each and %d bytes in total",
+				maxConditionSize, maxTotalConditionSize)
+		}
+		return compileCondition(text, func(variable string) bool {
+			if _, ok := NewScope(&Trigger{}, nil)[variable]; ok {
+				return true
+			}
+			if strings.HasPrefix(variable, "trigger_") {
+				return name != "filter" // inputs are known only at run time, and events have none
+			}
+			return slices.ContainsFunc(d.Steps, func(s *Step) bool {
+				return variable == "steps_"+s.ID+"_status" || strings.HasPrefix(variable, "steps_"+s.ID+"_output_")
+			})
+		})
+	})
+}
+
+func (d *Definition) parseStep(m *mapping) *Step {
+	m.require("id", "action")
+	s := &Step{
+		ID: m.string("id"),
+		Action: enum(m, "action", "",
+			SendMessage, SendDM, SetChannelTopic, AddReaction, CallWebhook, RequestApproval, Delay),
+		If:              d.parseCondition(m, "if"),
+		Timeout:         time.Duration(m.positive("timeout_secs", 0, int(maxDuration.Seconds()))) * time.Second,
+		ContinueOnError: enum(m, "on_error", "fail", "fail", "continue") == "continue",
+	}
+	m.string("name")
+	m.check("id", stepID.MatchString(s.ID), "must be 1 to 64 letters, digits or underscores")
+	m.check("id", !slices.ContainsFunc(d.Steps, func(o *Step) bool { return o.ID == s.ID }), "duplicate step ID")
+	if s.Action != Delay && s.Action != RequestApproval && m.get("retry") != nil {
+		retry := m.mapping(m.get("retry"))
+		s.Retry = Retry{retry.positive("attempts", 3, maxAttempts), retry.duration("backoff", time.Second)}
+		retry.rejectUnknown()
+	}
+	s.parseArgs(m, d.On)
+	m.rejectUnknown()
+	return s
+}
+
+func (s *Step) parseArgs(m *mapping, on TriggerType) {
+	const needsMessage = "requires a message_posted, reaction_added or diff_posted trigger"
+	switch s.Action {
+	case SendMessage:
+		m.require("text")
+		s.text, s.channel = m.template("text"), m.template("channel")
+		s.ReplyInThread = m.bool("reply_in_thread", false)
+		m.check("reply_in_thread", !s.ReplyInThread || on.IsEvent(), needsMessage)
+	case SendDM:
+		m.require("to", "text")
+		s.text, s.to = m.template("text"), field(m, "to", nil, parseRecipientTemplate)
+	case SetChannelTopic:
+		m.require("topic")
+		s.text = m.template("topic")
+	case AddReaction:
+		m.require("emoji")
+		s.text = m.template("emoji")
+		m.check("action", on.IsEvent(), needsMessage)
+	case CallWebhook:
+		s.request = parseRequest(m)
+	case RequestApproval:
+		m.require("from", "message")
+		s.text, s.from = m.template("message"), field(m, "from", nil, parseApproverTemplate)
+		s.Wait = m.duration("timeout", day)
+		m.check("timeout", s.Wait > 0, "must be positive")
+	case Delay:
+		m.require("duration")
+		s.Wait = m.duration("duration", 0)
+		m.check("duration", s.Timeout == 0 || s.Wait < s.Timeout, "must be shorter than timeout_secs")
+	}
+}
+
+func parseRecipientTemplate(text string) (template, error) {
+	if _, err := nip19.ParsePubKey(text); err != nil && !placeholder.MatchString(text) {
+		return nil, errRecipient
+	}
+	return parseTemplate(text)
+}
+
+// parseApproverTemplate treats an empty literal as "any", as Buzz does. A template that renders as
+// empty fails its step instead.
+func parseApproverTemplate(text string) (template, error) {
+	text = cmp.Or(text, "any")
+	if _, err := parseApprover(text); err != nil && !placeholder.MatchString(text) {
+		return nil, err
+	}
+	return parseTemplate(text)
+}

@@ -1,0 +1,151 @@
+package workflow
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// Request is the rendered HTTP request of a call_webhook step.
+type Request struct {
+	Method string
+	URL    string
+	Header http.Header
+	Body   string
+}
+
+type requestTemplate struct {
+	method    string
+	url, body template
+	headers   map[string]template
+}
+
+var (
+	// reservedHeaders are set by the HTTP client or by the relay.
+	reservedHeaders = []string{
+		"Connection", "Content-Length", "Host", "Transfer-Encoding", "Upgrade",
+		"Webhook-Id", "Webhook-Signature", "Webhook-Timestamp",
+	}
+	completeOrigin = regexp.MustCompile(`^https?://[^/?#]+[/?]`)
+	jsonStart      = regexp.MustCompile(`^\s*(\{|\[\s*([\[{"\d]|$))`)
+)
+
+func parseRequest(m *mapping) *requestTemplate {
+	m.require("url")
+	t := &requestTemplate{
+		method:  enum(m, "method", "POST", "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"),
+		url:     field(m, "url", nil, parseURLTemplate),
+		body:    m.template("body"),
+		headers: map[string]template{},
+	}
+	if node := m.get("headers"); node != nil {
+		headers := m.mapping(node)
+		m.check("headers", len(headers.keys) <= maxHeaders, fmt.Sprintf("must have at most %d entries", maxHeaders))
+		for _, key := range headers.keys[:min(len(headers.keys), maxHeaders)] {
+			name := http.CanonicalHeaderKey(key.Value)
+			if !httpguts.ValidHeaderFieldName(name) || slices.Contains(reservedHeaders, name) {
+				m.failf(key, "header %.64q is invalid or reserved", key.Value)
+			}
+			t.headers[name] = headers.template(key.Value)
+		}
+	}
+	return t
+}
+
+// parseURLTemplate ensures that a value cannot change the host, unless the author delegates the
+// entire URL to one placeholder.
+func parseURLTemplate(text string) (template, error) {
+	t, err := parseTemplate(text)
+	switch {
+	case err != nil || t.isPlaceholder():
+		return t, err
+	case len(t) > 1 && !completeOrigin.MatchString(t.prefix()):
+		return nil, errors.New("placeholders are allowed only in the path and query")
+	}
+	return t, checkURL(t.prefix())
+}
+
+func checkURL(text string) error {
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+		return errors.New("the URL must be a valid http or https URL")
+	case slices.Contains(strings.Split(u.Path, "/"), ".."):
+		return errors.New(`the URL's path must not contain ".."`)
+	}
+	return nil
+}
+
+// render escapes each value for its position in the request.
+func (t *requestTemplate) render(r *renderer) (*Request, error) {
+	req := &Request{Method: t.method, Header: http.Header{}}
+	if t.url.isPlaceholder() {
+		req.URL = r.text(t.url)
+	} else {
+		req.URL = r.render(t.url, escapeValues(escapeURL))
+	}
+	for name, value := range t.headers {
+		req.Header.Set(name, strings.Map(controlToSpace, r.text(value)))
+	}
+	looksLikeJSON := jsonStart.MatchString(t.body.prefix())
+	if looksLikeJSON && req.Header.Get("Content-Type") == "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	switch contentType := strings.ToLower(req.Header.Get("Content-Type")); {
+	case t.body.isPlaceholder():
+		req.Body = r.text(t.body)
+	case looksLikeJSON || strings.Contains(contentType, "json"):
+		req.Body = r.render(t.body, newJSONEscaper())
+	case strings.Contains(contentType, "x-www-form-urlencoded"):
+		req.Body = r.render(t.body, escapeValues(escapeURL))
+	default:
+		req.Body = r.text(t.body)
+	}
+	return req, checkURL(req.URL)
+}
+
+// escapeURL escapes a value for use in a path segment or a query.
+func escapeURL(value string) string { return strings.ReplaceAll(url.QueryEscape(value), "+", "%20") }
+
+func controlToSpace(r rune) rune {
+	if unicode.IsControl(r) {
+		return ' '
+	}
+	return r
+}
+
+// newJSONEscaper returns an escaper for one JSON document. Inside a string literal, it escapes the
+// value. Elsewhere it emits exactly one scalar.
+func newJSONEscaper() escaper {
+	var inString, afterBackslash bool
+	return func(s segment, text string) string {
+		switch {
+		case s.variable == "":
+			for _, c := range []byte(text) {
+				if c == '"' && !afterBackslash {
+					inString = !inString
+				}
+				afterBackslash = c == '\\' && !afterBackslash
+			}
+			return text
+		case inString:
+			quoted := quoteJSON(text)
+			text = quoted[1 : len(quoted)-1]
+			if afterBackslash { // a dangling backslash would cancel the value's first escape
+				text, afterBackslash = `\`+text, false
+			}
+			return text
+		case s.isJSON, json.Valid([]byte(text)) && !strings.ContainsAny(text, `"{[`):
+			return text
+		}
+		return quoteJSON(text)
+	}
+}

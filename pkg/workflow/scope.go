@@ -1,0 +1,85 @@
+package workflow
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+)
+
+// Trigger describes the cause of a run. Keys and event IDs are in hex.
+type Trigger struct {
+	Type    TriggerType `json:"type"`
+	Channel string      `json:"channel_id"`
+	// Timestamp is the event's created_at, the scheduled instant or the request time, in Unix seconds.
+	Timestamp int64  `json:"timestamp"`
+	Text      string `json:"text,omitempty"`
+	Author    string `json:"author,omitempty"`
+	Emoji     string `json:"emoji,omitempty"`
+	// MessageID is the triggering message, or the target of the triggering reaction.
+	MessageID string `json:"message_id,omitempty"`
+	// RootID and ParentID are set if that message is a reply.
+	RootID   string `json:"root_message_id,omitempty"`
+	ParentID string `json:"parent_message_id,omitempty"`
+	// Inputs holds the fields of a webhook request or manual trigger.
+	Inputs map[string]string `json:"inputs,omitempty"`
+	// Depth is the number of workflow runs in the chain that led to this trigger.
+	Depth int `json:"depth,omitempty"`
+}
+
+// ParseInputs converts a JSON object to trigger inputs. Strings are unquoted, and other values stay
+// JSON text. An empty body has no inputs.
+func ParseInputs(body []byte) (map[string]string, error) {
+	if len(body) > MaxSize {
+		return nil, fmt.Errorf("inputs exceed %d bytes", MaxSize)
+	}
+	var fields map[string]json.RawMessage
+	if len(bytes.TrimSpace(body)) > 0 && json.Unmarshal(body, &fields) != nil {
+		return nil, errors.New("inputs must be a JSON object")
+	}
+	inputs := make(map[string]string, len(fields))
+	for name, raw := range fields {
+		text := string(raw)
+		_ = json.Unmarshal(raw, &text) // changes text only if raw is a string
+		inputs[name] = text
+	}
+	return inputs, nil
+}
+
+// Scope holds the variables of conditions and templates. The template {{steps.a.output.b}} reads
+// the variable steps_a_output_b.
+type Scope map[string]any
+
+// NewScope returns the variables after the given steps. Inputs can supply the trigger's text but
+// cannot override its other fields.
+func NewScope(t *Trigger, trace []StepResult) Scope {
+	scope := Scope{
+		"trigger_text":              cmp.Or(t.Text, t.Inputs["text"]),
+		"trigger_author":            t.Author,
+		"trigger_channel_id":        t.Channel,
+		"trigger_timestamp":         strconv.FormatInt(t.Timestamp, 10),
+		"trigger_emoji":             t.Emoji,
+		"trigger_message_id":        t.MessageID,
+		"trigger_root_message_id":   cmp.Or(t.RootID, t.MessageID),
+		"trigger_parent_message_id": t.ParentID,
+		"trigger_is_reply":          t.ParentID != "",
+	}
+	for name, value := range t.Inputs {
+		if _, reserved := scope["trigger_"+name]; !reserved {
+			scope["trigger_"+name] = value
+		}
+	}
+	for _, step := range trace {
+		prefix := "steps_" + step.StepID
+		scope[prefix+"_status"], scope[prefix+"_output_error"] = string(step.Status), step.Error
+		for name, value := range step.Output {
+			if n, ok := value.(float64); ok { // outputs are integers, which JSON decodes as floats
+				value = int64(n)
+			}
+			scope[prefix+"_output_"+name] = value
+		}
+	}
+	return scope
+}

@@ -1,0 +1,147 @@
+package workflow
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+)
+
+// maxRenderedSize limits the total size of one step's rendered arguments, in bytes.
+const maxRenderedSize = 64 << 10
+
+var (
+	placeholder    = regexp.MustCompile(`\{\{([^{}]*)\}\}`)
+	variablePath   = regexp.MustCompile(`^(trigger|steps\.\w+(?:\.output)?)\.(.+)$`)
+	truncateFilter = regexp.MustCompile(`^truncate\(\s*(\d{1,5})\s*\)$`)
+)
+
+// template is a sequence of literals and placeholders. It is parsed before any value is known, so
+// values are never interpreted as template syntax.
+type template []segment
+
+type segment struct {
+	source   string
+	variable string // empty for a literal
+	filter   func(string) string
+	isJSON   bool // the filter produces a JSON string
+}
+
+func parseTemplate(text string) (template, error) {
+	var t template
+	end := 0
+	for _, match := range placeholder.FindAllStringSubmatchIndex(text, -1) {
+		name, filter, _ := strings.Cut(text[match[2]:match[3]], "|")
+		path := variablePath.FindStringSubmatch(strings.TrimSpace(name))
+		if path == nil {
+			continue
+		}
+		s := segment{source: text[match[0]:match[1]], variable: strings.ReplaceAll(path[1], ".", "_") + "_" + path[2]}
+		if err := s.setFilter(strings.TrimSpace(filter)); err != nil {
+			return nil, err
+		}
+		t, end = append(t.appendLiteral(text[end:match[0]]), s), match[1]
+	}
+	return t.appendLiteral(text[end:]), nil
+}
+
+func (t template) appendLiteral(text string) template {
+	if text == "" {
+		return t
+	}
+	return append(t, segment{source: text})
+}
+
+// isPlaceholder reports whether t consists of exactly one placeholder.
+func (t template) isPlaceholder() bool { return len(t) == 1 && t[0].variable != "" }
+
+// prefix returns the text before the first placeholder.
+func (t template) prefix() string {
+	if len(t) == 0 || t[0].variable != "" {
+		return ""
+	}
+	return t[0].source
+}
+
+func (s *segment) setFilter(name string) error {
+	switch name {
+	case "":
+		s.filter = func(value string) string { return value }
+	case "json":
+		s.filter, s.isJSON = quoteJSON, true
+	case "npub", "truncate_pubkey":
+		s.filter = npub
+	default:
+		match := truncateFilter.FindStringSubmatch(name)
+		if match == nil {
+			return fmt.Errorf("unknown filter %.64q; use truncate(N), npub or json", name)
+		}
+		runes, _ := strconv.Atoi(match[1])
+		s.filter = func(value string) string { return fmt.Sprintf("%.*s", runes, value) }
+	}
+	return nil
+}
+
+func quoteJSON(value string) string {
+	quoted, _ := json.Marshal(value)
+	return string(quoted)
+}
+
+// npub encodes a hex key (NIP-19) and returns other values unchanged.
+func npub(value string) string {
+	if key, err := nostr.ParsePubKey(value); err == nil {
+		value, _ = nip19.Ref{Type: nip19.PubKey, PubKey: key}.Encode()
+	}
+	return value
+}
+
+// escaper returns the text to emit for a segment. It sees all segments, in order.
+type escaper func(s segment, text string) string
+
+// escapeValues applies escape to placeholders only.
+func escapeValues(escape func(string) string) escaper {
+	return func(s segment, text string) string {
+		if s.variable == "" {
+			return text
+		}
+		return escape(text)
+	}
+}
+
+func verbatim(_ segment, text string) string { return text }
+
+// renderer expands the templates of one step and records whether they exceed the size limit.
+type renderer struct {
+	scope Scope
+	size  int
+	err   error
+}
+
+func (r *renderer) text(t template) string { return r.render(t, verbatim) }
+
+// render leaves the placeholders of undefined variables in place, as Buzz does.
+func (r *renderer) render(t template, escape escaper) string {
+	var b strings.Builder
+	for _, s := range t {
+		text := s.source
+		switch value := r.scope[s.variable].(type) {
+		case nil:
+			s.isJSON = false
+		case string:
+			text = s.filter(value)
+		default:
+			text = s.filter(fmt.Sprint(value))
+		}
+		text = escape(s, text)
+		if r.size += len(text); r.size > maxRenderedSize {
+			r.err = fmt.Errorf("the step's arguments exceed %d bytes; use the truncate filter", maxRenderedSize)
+			return ""
+		}
+		b.WriteString(text)
+	}
+	return b.String()
+}

@@ -1,0 +1,183 @@
+package workflow
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Error is a problem in a definition.
+type Error struct {
+	// Line and Column start at 1. Column is 0 for malformed YAML.
+	Line, Column int
+	Message      string
+}
+
+func (e *Error) Error() string {
+	if e.Column == 0 {
+		return fmt.Sprintf("line %d: %s", e.Line, e.Message)
+	}
+	return fmt.Sprintf("line %d, column %d: %s", e.Line, e.Column, e.Message)
+}
+
+var yamlErrorPrefix = regexp.MustCompile(`^(?:yaml: )?(?:line (\d+): )?`)
+
+// decodeYAML returns the root node of the only document in source.
+func decodeYAML(source string) (*yaml.Node, error) {
+	var doc, extra yaml.Node
+	decoder := yaml.NewDecoder(strings.NewReader(source))
+	err := decoder.Decode(&doc)
+	if errors.Is(err, io.EOF) {
+		return nil, &Error{1, 1, "the definition is empty"}
+	}
+	if err == nil {
+		err = decoder.Decode(&extra)
+	}
+	switch {
+	case errors.Is(err, io.EOF):
+		return doc.Content[0], nil
+	case err == nil:
+		return nil, &Error{extra.Line, extra.Column, "a definition must be a single YAML document"}
+	}
+	match := yamlErrorPrefix.FindStringSubmatch(err.Error())
+	line, _ := strconv.Atoi(match[1])
+	return nil, &Error{Line: max(line, 1), Message: strings.TrimPrefix(err.Error(), match[0])}
+}
+
+// parser records the first error in a definition. After an error every field reads as absent, so
+// callers need not check each read.
+type parser struct {
+	err            error
+	scalarBytes    int // bounds the expansion of YAML aliases
+	conditionBytes int
+}
+
+func (p *parser) failf(at *yaml.Node, format string, args ...any) {
+	if p.err == nil {
+		p.err = &Error{at.Line, at.Column, fmt.Sprintf(format, args...)}
+	}
+}
+
+// mapping reads the fields of a YAML mapping. A null field is the same as an absent one.
+type mapping struct {
+	*parser
+	node   *yaml.Node
+	keys   []*yaml.Node
+	values map[string]*yaml.Node
+	known  []string // names that were looked up
+}
+
+func (p *parser) mapping(node *yaml.Node) *mapping {
+	m := &mapping{parser: p, node: node, values: map[string]*yaml.Node{}}
+	if node = resolveAlias(node); node.Kind != yaml.MappingNode {
+		p.failf(node, "expected a mapping")
+		return m
+	}
+	for pair := range slices.Chunk(node.Content, 2) {
+		if m.values[pair[0].Value] != nil {
+			p.failf(pair[0], "duplicate field %.64q", pair[0].Value)
+		}
+		m.keys, m.values[pair[0].Value] = append(m.keys, pair[0]), resolveAlias(pair[1])
+	}
+	return m
+}
+
+func resolveAlias(node *yaml.Node) *yaml.Node {
+	if node.Kind == yaml.AliasNode {
+		return node.Alias
+	}
+	return node
+}
+
+func (m *mapping) get(name string) *yaml.Node {
+	if !slices.Contains(m.known, name) {
+		m.known = append(m.known, name)
+	}
+	if node := m.values[name]; m.err == nil && node != nil && node.Tag != "!!null" {
+		return node
+	}
+	return nil
+}
+
+func (m *mapping) require(names ...string) {
+	for _, name := range names {
+		if m.get(name) == nil {
+			m.failf(m.node, "missing field %q", name)
+		}
+	}
+}
+
+// rejectUnknown fails on the first field that was never looked up.
+func (m *mapping) rejectUnknown() {
+	for _, key := range m.keys {
+		if !slices.Contains(m.known, key.Value) {
+			m.failf(key, "unknown field %.64q; valid fields here are %s", key.Value, strings.Join(m.known, ", "))
+			return
+		}
+	}
+}
+
+// check fails at the named field if the field is present and ok is false.
+func (m *mapping) check(name string, ok bool, message string) {
+	if node := m.get(name); node != nil && !ok {
+		m.failf(node, "%.64s: %s", name, message)
+	}
+}
+
+// field parses a scalar field. It returns fallback if the field is absent or invalid.
+func field[T any](m *mapping, name string, fallback T, parse func(string) (T, error)) T {
+	node := m.get(name)
+	if node == nil {
+		return fallback
+	}
+	m.scalarBytes += len(node.Value)
+	m.check(name, node.Kind == yaml.ScalarNode, "must be a single value; quote text that starts with { or [")
+	m.check(name, m.scalarBytes <= MaxSize, "the definition is too large after expanding aliases")
+	value, err := parse(node.Value)
+	if err != nil {
+		m.check(name, false, err.Error())
+		return fallback
+	}
+	return value
+}
+
+func enum[T ~string](m *mapping, name string, fallback T, allowed ...T) T {
+	return field(m, name, fallback, func(text string) (T, error) {
+		i := slices.IndexFunc(allowed, func(v T) bool { return strings.EqualFold(string(v), text) })
+		if i < 0 {
+			return "", fmt.Errorf("must be one of %v", allowed)
+		}
+		return allowed[i], nil
+	})
+}
+
+func (m *mapping) string(name string) string {
+	return field(m, name, "", func(text string) (string, error) { return text, nil })
+}
+
+func (m *mapping) bool(name string, fallback bool) bool {
+	return enum(m, name, strconv.FormatBool(fallback), "true", "false") == "true"
+}
+
+func (m *mapping) positive(name string, fallback, limit int) int {
+	return field(m, name, fallback, func(text string) (int, error) {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 1 || n > limit {
+			return 0, fmt.Errorf("must be an integer from 1 to %d", limit)
+		}
+		return n, nil
+	})
+}
+
+func (m *mapping) duration(name string, fallback time.Duration) time.Duration {
+	return field(m, name, fallback, parseDuration)
+}
+
+func (m *mapping) template(name string) template { return field(m, name, nil, parseTemplate) }

@@ -1,0 +1,46 @@
+package policy
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+)
+
+// RelayMaySign reports whether another service may publish ev under the relay's key. onBehalfOf is
+// the user whose permissions apply, or zero for the relay's own status events.
+func RelayMaySign(ev *nostr.Event, onBehalfOf nostr.PubKey) bool {
+	if onBehalfOf.IsZero() {
+		return ev.Kind >= nostr.KindWorkflowTriggered && ev.Kind <= nostr.KindApprovalDenied &&
+			kind.Of(ev.Kind).Sender == kind.Relay
+	}
+	if ev.Kind == nostr.KindEditMetadata {
+		return !slices.ContainsFunc(ev.Tags, func(t nostr.Tag) bool {
+			return t.Key() != "h" && t.Key() != "topic" && t.Key() != kind.WorkflowTag
+		})
+	}
+	return ev.Kind == nostr.KindChat || ev.Kind == nostr.KindReaction || ev.Kind == nostr.KindOpenConversation
+}
+
+// Actor returns the user on whose behalf the relay signed the event, or else its author.
+func (c *Candidate) Actor() nostr.PubKey { return cmp.Or(c.OnBehalfOf, c.Event.PubKey) }
+
+// checkWorkflowTag stops clients from posing as a workflow, which would let them evade triggers.
+func (c *Candidate) checkWorkflowTag() Verdict {
+	if kind.Of(c.Event.Kind).Triggers && !c.RelaySigned && c.Event.Tags.Count(kind.WorkflowTag) > 0 {
+		return Restricted("only the relay may set the " + kind.WorkflowTag + " tag")
+	}
+	return Verdict{}
+}
+
+// authorizeRelay authorizes one of the relay's own events, which needs no membership.
+func authorizeRelay(c *Candidate, st *State) Verdict {
+	switch channel, exists := st.Channels[c.ChannelKey()]; {
+	case !exists:
+		return NotChannelMember
+	case channel.Archived:
+		return ChannelArchived
+	}
+	return checkNotRemoved(c, st)
+}

@@ -1,0 +1,88 @@
+package workflows
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const maxNoteBytes = 4096
+
+const (
+	// Locks an approval that user $3 can see. Indexes: approvals_pkey, runs_pkey, definitions_pkey.
+	sqlLockApproval = `
+SELECT a.run_id, d.h, a.approver, role,
+    CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END
+FROM workflow.approvals a
+JOIN workflow.runs r ON r.id = a.run_id
+JOIN workflow.live_definitions d ON d.key = r.definition
+CROSS JOIN workflow.channel_role($1, d.channel_id, $3, false) AS role
+WHERE a.ref = $2 AND d.community_id = $1 AND role IS NOT NULL
+FOR UPDATE OF a`
+
+	sqlDecide = `UPDATE workflow.approvals SET status = $2, decided_by = $3, note = $4 WHERE ref = $1`
+)
+
+// decision is the payload of kinds 46030 and 46031.
+type decision struct {
+	ref     nostr.ID
+	outcome workflow.Status
+
+	run, channel string // set during execution for the audit record
+}
+
+func decideHandler(kind nostr.Kind, outcome workflow.Status, action audit.Action) command.Handler[*decision] {
+	return command.Handler[*decision]{
+		Kind:    kind,
+		Rules:   rules,
+		Parse:   func(c *policy.Candidate) (*decision, policy.Verdict) { return parseDecision(c.Event, outcome) },
+		Execute: decide,
+		Action:  action,
+		Object: func(_ *txn.Tx, d *decision) audit.Object {
+			return audit.Object{Type: "workflow_run", ID: d.run}.In(d.channel).With("approval_ref", d.ref.String())
+		},
+	}
+}
+
+func parseDecision(ev *nostr.Event, outcome workflow.Status) (*decision, policy.Verdict) {
+	ref, err := nostr.ParseID(ev.DTag())
+	if err != nil {
+		return nil, policy.Invalid("the d tag must be an approval reference (64 hex digits)")
+	}
+	if len(ev.Content) > maxNoteBytes || strings.ContainsRune(ev.Content, 0) {
+		return nil, policy.Invalid(fmt.Sprintf("the note must have at most %d bytes and no NUL characters", maxNoteBytes))
+	}
+	return &decision{ref: ref, outcome: outcome}, policy.Verdict{}
+}
+
+func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error) {
+	var (
+		approver workflow.Approver
+		role     string
+		status   workflow.Status
+	)
+	err := tx.Conn.QueryRow(ctx, sqlLockApproval, tx.Community, d.ref[:], tx.Actor[:]).
+		Scan(&d.run, &d.channel, &approver, &role, &status)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return policy.Invalid("approval not found"), nil
+	case err != nil:
+		return policy.Verdict{}, fmt.Errorf("read approval: %w", err)
+	case !approver.Allows(tx.Actor, role):
+		return policy.Restricted("not the designated approver for this request"), nil
+	case status != workflow.Pending:
+		return policy.Invalid("approval already " + string(status)), nil
+	}
+	return policy.Response(map[string]any{"status": d.outcome, "run_id": d.run}),
+		tx.Exec(ctx, "record decision", sqlDecide, d.ref[:], d.outcome, tx.Actor[:], tx.Event.Content)
+}

@@ -1,0 +1,96 @@
+package workflows
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Finds a workflow that user $3 can see. Indexes: definitions_id, versions_pkey.
+	sqlVisible = `
+SELECT d.key, d.h, v.source, CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END, workflow.backlog_full(d.key)
+FROM workflow.live_definitions d
+JOIN workflow.versions v ON v.definition = d.key AND v.version = d.version
+WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL`
+
+	sqlInsertRun = `
+INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author)
+SELECT $1, community_id, key, version, $3, owner FROM workflow.definitions WHERE key = $2
+ON CONFLICT DO NOTHING`
+)
+
+// trigger is the payload of kind 46020.
+type trigger struct {
+	workflow, run uuid.UUID
+	inputs        map[string]string
+}
+
+var triggerHandler = command.Handler[trigger]{
+	Kind:    nostr.KindTriggerWorkflow,
+	Rules:   rules,
+	Parse:   parseTrigger,
+	Execute: triggerWorkflow,
+	Replay:  func(_ context.Context, _ *txn.Tx, t trigger) (policy.Verdict, error) { return t.response(), nil },
+	Action:  audit.WorkflowTriggered,
+	Object: func(_ *txn.Tx, t trigger) audit.Object {
+		return audit.Object{Type: "workflow", ID: t.workflow.String()}.With("run_id", t.run.String())
+	},
+}
+
+func (t trigger) response() policy.Verdict {
+	return policy.Response(map[string]any{"run_id": t.run.String()})
+}
+
+func parseTrigger(c *policy.Candidate) (trigger, policy.Verdict) {
+	id, v := parseID(c.Event.DTag())
+	if !v.Accepted() {
+		return trigger{}, v
+	}
+	inputs, err := workflow.ParseInputs([]byte(c.Event.Content))
+	if err != nil {
+		return trigger{}, policy.Invalid(err.Error())
+	}
+	run := uuid.NewSHA1(id, fmt.Appendf(nil, "%d:%s", c.Community, c.Event.ID))
+	return trigger{workflow: id, run: run, inputs: inputs}, policy.Verdict{}
+}
+
+// triggerWorkflow accepts only the workflow's owner, because the run has the owner's permissions.
+func triggerWorkflow(ctx context.Context, tx *txn.Tx, t trigger) (policy.Verdict, error) {
+	var (
+		key                  uuid.UUID
+		h, source, ownerRole string
+		backlogFull          bool
+	)
+	err := tx.Conn.QueryRow(ctx, sqlVisible, tx.Community, t.workflow, tx.Actor[:]).
+		Scan(&key, &h, &source, &ownerRole, &backlogFull)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return policy.Invalid("workflow not found"), nil
+	} else if err != nil {
+		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
+	}
+	switch definition, err := workflow.Parse(source); {
+	case err != nil:
+		return policy.Verdict{}, fmt.Errorf("parse stored workflow: %w", err)
+	case !definition.AllowsOwner(ownerRole):
+		return policy.Restricted("not authorized to trigger this workflow"), nil
+	case !definition.Enabled:
+		return policy.Restricted("workflow is disabled"), nil
+	case backlogFull:
+		return policy.Verdict{Reason: fault.RateLimited, Message: "the workflow has too many unfinished runs"}, nil
+	}
+	return t.response(), tx.Exec(ctx, "insert run", sqlInsertRun, t.run, key, workflow.Trigger{
+		Type: workflow.OnManual, Channel: h, Timestamp: tx.Now, Author: tx.Actor.String(), Inputs: t.inputs,
+	})
+}

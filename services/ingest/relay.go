@@ -1,0 +1,93 @@
+package ingest
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+const maxRelayDrafts = 64
+
+// relayServer signs events with the relay's key and submits them to the same commit queue as client
+// events.
+type relayServer struct {
+	ingestv1.UnimplementedRelayServiceServer
+
+	service  *Service
+	key      *nostr.SecretKey // nil if none is configured
+	commands policy.CommandParser
+}
+
+// relayItem implements commit.Item.
+type relayItem struct {
+	id        []byte
+	candidate *policy.Candidate
+	verdict   chan policy.Verdict
+}
+
+func (it *relayItem) Candidate() *policy.Candidate { return it.candidate }
+func (it *relayItem) Complete(v policy.Verdict)    { it.verdict <- v }
+
+// PublishAsRelay implements ingestv1.RelayServiceServer.
+func (r *relayServer) PublishAsRelay(
+	ctx context.Context, req *ingestv1.PublishAsRelayRequest,
+) (*ingestv1.PublishAsRelayResponse, error) {
+	if req.GetCommunity() <= 0 || len(req.GetDrafts()) > maxRelayDrafts {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("need a community and at most %d drafts", maxRelayDrafts))
+	}
+	var items []*relayItem
+	for _, draft := range req.GetDrafts() {
+		it := &relayItem{verdict: make(chan policy.Verdict, 1)}
+		items = append(items, it)
+		if v := r.prepare(it, req.GetCommunity(), draft); !v.Accepted() {
+			it.verdict <- v
+		} else if err := r.service.commits.Submit(ctx, it); err != nil {
+			return nil, err
+		}
+	}
+	resp := &ingestv1.PublishAsRelayResponse{}
+	for _, it := range items {
+		select {
+		case v := <-it.verdict:
+			resp.Results = append(resp.Results, &ingestv1.RelayResult{Id: it.id, Reason: v.Reason, Message: v.Message})
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	return resp, nil
+}
+
+// prepare signs and validates a draft, and stores the result in it.
+func (r *relayServer) prepare(it *relayItem, community int64, draft *ingestv1.RelayDraft) (v policy.Verdict) {
+	if r.key == nil {
+		return policy.NoKey
+	}
+	sub := policy.Submission{Community: community, Principal: []nostr.PubKey{r.key.PubKey()}, RelaySigned: true}
+	if user := draft.GetOnBehalfOf(); len(user) == len(sub.OnBehalfOf) {
+		sub.OnBehalfOf = nostr.PubKey(user)
+	}
+	ev := &nostr.Event{Kind: nostr.Kind(draft.GetKind()), CreatedAt: draft.GetCreatedAt(), Content: draft.GetContent()}
+	for _, tag := range draft.GetTags() {
+		ev.Tags = append(ev.Tags, tag.GetValues())
+	}
+	if draft.GetKind() > math.MaxUint16 || !policy.RelayMaySign(ev, sub.OnBehalfOf) {
+		return policy.Restricted(fmt.Sprintf("the relay does not sign this kind %d event", draft.GetKind()))
+	}
+	if err := ev.Sign(r.key); err != nil {
+		return policy.Invalid(err.Error())
+	}
+	it.id, sub.Raw = ev.ID[:], ev.AppendJSON(nil)
+	limits := policy.Limits{Content: r.service.cfg.MaxContentSize, Commands: r.commands}
+	if it.candidate, v = policy.Check(sub, ev, limits, r.service.now()); !v.Accepted() {
+		return v
+	}
+	if len(sub.Raw) > r.service.maxEventBytes() {
+		return policy.Invalid("event is too large")
+	}
+	return r.service.checkMessageSize(it.candidate)
+}

@@ -1,0 +1,56 @@
+package ingest_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+func TestPublishAsRelay_AuthorizesAndDeduplicates(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("a", func(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex()) })
+	community := h.createCommunity(r, "relay.example", ingestv1.Access_ACCESS_OPEN)
+	command := func(kind nostr.Kind, opts ...nostrtest.Option) {
+		ev := event(t, "alice", append(opts, nostrtest.Kind(kind), nostrtest.Channel("ops"))...)
+		h.openStream(r).mustAccept(submitAs(community, ev, "alice"))
+	}
+	publish := func(want fault.Reason, kind nostr.Kind, user string, tag ...string) []byte {
+		t.Helper()
+		draft := &ingestv1.RelayDraft{Kind: uint32(kind), CreatedAt: 1000, Tags: []*ingestv1.OverlayTag{
+			{Values: []string{"h", "ops"}},
+		}}
+		if tag != nil {
+			draft.Tags = append(draft.Tags, &ingestv1.OverlayTag{Values: tag})
+		}
+		if key := nostrtest.PubKey(user); user != "" {
+			draft.OnBehalfOf = key[:]
+		}
+		resp, err := r.relay.PublishAsRelay(t.Context(),
+			&ingestv1.PublishAsRelayRequest{Community: community, Drafts: []*ingestv1.RelayDraft{draft}})
+		require.NoError(t, err)
+		require.Equal(t, want, resp.GetResults()[0].GetReason(), resp.String())
+		return resp.GetResults()[0].GetId()
+	}
+
+	publish(fault.Restricted, nostr.KindWorkflowTriggered, "")
+	command(nostr.KindCreateGroup, nostrtest.Tag("name", "Ops"), nostrtest.Tag("private"))
+	publish(fault.Accepted, nostr.KindWorkflowTriggered, "")
+	publish(fault.Restricted, nostr.KindGroupMetadata, "")
+	publish(fault.Restricted, nostr.KindChat, "")
+	publish(fault.Restricted, nostr.KindChat, "outsider")
+	publish(fault.Restricted, nostr.KindDeleteGroup, "alice")
+	publish(fault.Restricted, nostr.KindEditMetadata, "alice", "public")
+	publish(fault.Accepted, nostr.KindEditMetadata, "alice", "topic", "new")
+	publish(fault.Duplicate, nostr.KindEditMetadata, "alice", "topic", "new")
+
+	id := publish(fault.Accepted, nostr.KindChat, "alice")
+	require.Equal(t, id, publish(fault.Duplicate, nostr.KindChat, "alice"))
+	command(nostr.KindDeleteEvent, nostrtest.Tag("e", nostr.ID(id).String()))
+	publish(fault.Blocked, nostr.KindChat, "alice") // a retry must not restore a deleted message
+}

@@ -1,0 +1,134 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+)
+
+const sqlClearOutbox = `UPDATE workflow.runs SET outbox = NULL WHERE id = $1 AND revision = $2`
+
+// advance performs one transition of a run, or returns how long to wait until one is due.
+func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wait time.Duration, err error) {
+	r, err := e.load(ctx, job.Run)
+	switch {
+	case err != nil:
+		return 0, err
+	case r.revision != job.Revision:
+		return 0, errStale
+	case r.status.Ended():
+		return 0, e.flushStoredOutbox(ctx, r)
+	case r.deleted:
+		r.end(workflow.Canceled, errDeleted)
+	case attempt > maxCrashes:
+		r.end(workflow.Failed, errCrashed)
+	case r.status == workflow.Running:
+		err = e.runStep(ctx, r)
+	default:
+		wait, err = e.resume(ctx, r)
+	}
+	if err != nil || wait > 0 {
+		return wait, err
+	}
+	return 0, e.save(ctx, r)
+}
+
+// flushStoredOutbox is flushOutbox for a job that might not save the run afterward.
+func (e *Engine) flushStoredOutbox(ctx context.Context, r *run) error {
+	if len(r.outbox) == 0 {
+		return nil
+	}
+	if err := e.flushOutbox(ctx, r); err != nil {
+		return err
+	}
+	if _, err := e.db.Exec(ctx, sqlClearOutbox, r.id, r.revision); err != nil {
+		return fmt.Errorf("clear outbox: %w", err)
+	}
+	return nil
+}
+
+// resume ends a delay, backoff or approval, or returns the time that remains.
+func (e *Engine) resume(ctx context.Context, r *run) (time.Duration, error) {
+	if err := e.flushStoredOutbox(ctx, r); err != nil {
+		return 0, err
+	}
+	switch wait := time.Until(r.WakeAt); {
+	case r.status == workflow.WaitingApproval:
+		return e.resumeApproval(ctx, r, wait)
+	case wait > 0:
+		return wait, nil
+	case r.step().Action == workflow.Delay:
+		r.result().Output = fields{"slept_secs": int64(r.step().Wait.Seconds())}
+		r.completeStep()
+	default:
+		r.status, r.result().Status = workflow.Pending, workflow.Running
+	}
+	return 0, nil
+}
+
+// runStep makes one attempt at the current step.
+func (e *Engine) runStep(ctx context.Context, r *run) error {
+	if len(r.Trace) == 0 {
+		r.emit(nostr.KindWorkflowTriggered, *r.stepStartedAt,
+			fields{"name": r.definition.Name, "trigger": r.trigger.Type, "message_id": r.trigger.MessageID})
+	}
+	if !r.definition.AllowsOwner(r.ownerRole) {
+		r.end(workflow.Failed, errOwnerAccess)
+		return nil
+	}
+	if !r.stepStarted() && !r.startStep() {
+		return nil
+	}
+	if err := e.flushOutbox(ctx, r); err != nil {
+		return err
+	}
+	step := r.step()
+	args, err := step.Render(workflow.NewScope(&r.trigger, r.Trace[:r.Step]))
+	switch now := time.Now(); {
+	case err != nil:
+		r.failStep(&failure{Code: "invalid_argument", Message: err.Error()})
+	case step.Action == workflow.Delay:
+		r.suspend(workflow.Waiting, r.stepStartedAt.Add(step.Wait))
+	case r.capAtDeadline(now).Before(now):
+		r.failStep(errStepTimeout)
+	case step.Action == workflow.RequestApproval:
+		return e.requestApproval(ctx, r, args)
+	case step.Action == workflow.SendMessage && r.Mentions == nil && hasMentions(args.Text):
+		// Commit the mentions first. Otherwise a rename between attempts would change the event's ID.
+		return e.resolveMentions(ctx, r, args.Text)
+	default:
+		return e.attempt(ctx, r, args)
+	}
+	return nil
+}
+
+// effects holds the actions that finish within one job. Each returns the step's output.
+var effects = map[workflow.Action]func(*Engine, context.Context, *run, workflow.Args) (fields, error){
+	workflow.SendMessage:     (*Engine).sendMessage,
+	workflow.SendDM:          (*Engine).sendDM,
+	workflow.SetChannelTopic: (*Engine).setTopic,
+	workflow.AddReaction:     (*Engine).addReaction,
+	workflow.CallWebhook:     (*Engine).callWebhook,
+}
+
+func (e *Engine) attempt(ctx context.Context, r *run, args workflow.Args) error {
+	action, status, start := r.step().Action, workflow.Completed, time.Now()
+	output, err := effects[action](e, ctx, r, args)
+	r.result().Attempts++
+	r.result().Output = output
+	switch f, failed := errors.AsType[*failure](err); {
+	case failed:
+		status = workflow.Failed
+		r.failStep(f)
+	case err != nil:
+		return err
+	default:
+		r.completeStep()
+	}
+	e.metrics.stepDuration.Record(ctx, time.Since(start).Seconds(), label("action", action), label("status", status))
+	return nil
+}

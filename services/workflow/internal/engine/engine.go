@@ -1,0 +1,230 @@
+// Package engine starts and executes workflow runs.
+//
+// A run is a state machine in one Postgres row. Each transition increments the row's revision and
+// inserts the River job for the next transition, in one transaction. A job whose revision is out of
+// date does nothing, so jobs can safely be duplicated or retried.
+//
+// A step's effect happens before its transition commits, and is repeated after a crash. Everything
+// in the effect is derived from committed state, so a repeated event has the same ID and a repeated
+// webhook has the same idempotency key.
+//
+// Only runs with the status "running" count toward a community's concurrency limit. A new or
+// resumed run is "pending" until admit finds a free slot for it.
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/google/uuid"
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/riverqueue/river"
+	"github.com/riverqueue/river/riverdriver/riverpgxv5"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/safehttp"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+const (
+	jobTimeout = webhookTimeout + 5*time.Second
+	// rescueAfter is the age at which River assumes that a running job's replica has crashed.
+	rescueAfter = jobTimeout + 5*time.Second
+	// maxCrashes is the number of panics and crashes in one job after which its run fails.
+	maxCrashes = 25
+	// retryDelay separates attempts while Postgres or ingest is unavailable.
+	retryDelay     = 2 * time.Second
+	logInterval    = 10 * time.Second
+	cachedVersions = 1024
+)
+
+// Config holds the settings that the service's Config documents.
+type Config struct {
+	MaxConcurrentRuns int
+	RunRetention      time.Duration
+	WebhookAllow      []string
+}
+
+// Deps holds the engine's dependencies. All are required.
+type Deps struct {
+	DB    *pgxpool.Pool
+	Relay ingestv1.RelayServiceClient
+	Log   *slog.Logger
+	Meter metric.Meter
+}
+
+// Engine is one replica of the workflow engine. It is safe for concurrent use.
+type Engine struct {
+	cfg      Config
+	db       *pgxpool.Pool
+	relay    ingestv1.RelayServiceClient
+	log      *slog.Logger
+	metrics  *metrics
+	webhooks *http.Client
+	versions *lru.Cache[string, *workflow.Definition]
+	// jobs inserts all jobs. It also executes them, except behind a connection pooler, which does not
+	// support LISTEN. There, pollingJobs executes them.
+	jobs, pollingJobs *river.Client[pgx.Tx]
+}
+
+// New returns an Engine without connecting to its dependencies.
+func New(cfg Config, deps Deps) (*Engine, error) {
+	e := &Engine{cfg: cfg, db: deps.DB, relay: deps.Relay, log: telemetry.Sampled(deps.Log, logInterval)}
+	var err error
+	e.webhooks, err = safehttp.New(safehttp.Config{
+		Timeout: webhookTimeout, MaxResponseBytes: maxResponseBytes, Allow: cfg.WebhookAllow,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("--workflow.webhook-allow: %w", err)
+	}
+	if e.versions, err = lru.New[string, *workflow.Definition](cachedVersions); err != nil {
+		return nil, err
+	}
+	if e.metrics, err = newMetrics(deps.Meter, deps.DB); err != nil {
+		return nil, fmt.Errorf("create metrics: %w", err)
+	}
+	if e.jobs, err = e.newJobClient(false); err == nil {
+		e.pollingJobs, err = e.newJobClient(true)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create job queue: %w", err)
+	}
+	return e, nil
+}
+
+func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
+	workers := river.NewWorkers()
+	river.AddWorker(workers, &advanceWorker{engine: e})
+	return river.NewClient(riverpgxv5.New(e.db), &river.Config{
+		ID:       uuid.NewString(),
+		Schema:   "workflow",
+		Logger:   slog.New(warnOnly{e.log.Handler()}),
+		Workers:  workers,
+		PollOnly: pollOnly,
+		Queues: map[string]river.QueueConfig{
+			// One community can occupy at most half of a replica's workers.
+			river.QueueDefault: {
+				MaxWorkers:    2 * e.cfg.MaxConcurrentRuns,
+				FetchCooldown: 2 * time.Millisecond, FetchPollInterval: 250 * time.Millisecond,
+			},
+			maintenanceQueue: {MaxWorkers: 2},
+		},
+		PeriodicJobs: []*river.PeriodicJob{
+			periodic[tickArgs](e, workers, tickInterval, e.tick),
+			periodic[pruneArgs](e, workers, pruneInterval, e.prune),
+		},
+		FetchCooldown:               river.FetchCooldownMin, // also throttles notifications of new jobs
+		JobTimeout:                  jobTimeout,
+		RescueStuckJobsAfter:        rescueAfter,
+		MaxAttempts:                 2 * maxCrashes,
+		CompletedJobRetentionPeriod: time.Minute,
+		ReindexerSchedule:           river.NeverSchedule(), // the service's role does not own the indexes
+	})
+}
+
+// Run executes jobs until ctx is done. It is ready without waiting for Postgres.
+func (e *Engine) Run(ctx context.Context, ready func()) error {
+	ready()
+	defer e.webhooks.CloseIdleConnections()
+	for ctx.Err() == nil {
+		if client, err := e.startJobs(ctx); err == nil {
+			<-ctx.Done()
+			<-client.Stopped()
+		} else if ctx.Err() == nil {
+			e.log.WarnContext(ctx, "starting the job queue failed, retrying", slog.Any("error", err))
+			lifecycle.Sleep(ctx, retryDelay)
+		}
+	}
+	return nil
+}
+
+func (e *Engine) startJobs(ctx context.Context) (*river.Client[pgx.Tx], error) {
+	var pooled bool
+	err := e.db.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
+		// A pooler sends its own process ID in the startup handshake.
+		return conn.QueryRow(ctx, `SELECT pg_backend_pid() <> $1::bigint`, conn.Conn().PgConn().PID()).Scan(&pooled)
+	})
+	if err != nil {
+		return nil, err
+	}
+	client := e.jobs
+	if pooled {
+		client = e.pollingJobs
+	}
+	return client, client.Start(ctx)
+}
+
+// Drain stops fetching jobs and waits for the running ones.
+func (e *Engine) Drain(ctx context.Context) error {
+	return errors.Join(e.jobs.Stop(ctx), e.pollingJobs.Stop(ctx))
+}
+
+// warnOnly drops River's routine progress messages.
+type warnOnly struct{ slog.Handler }
+
+func (h warnOnly) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, level)
+}
+
+// advanceArgs is the job that performs a run's next transition.
+type advanceArgs struct {
+	Run      uuid.UUID `json:"run"`
+	Revision int       `json:"revision"`
+}
+
+func (advanceArgs) Kind() string { return "advance" }
+
+type advanceWorker struct {
+	river.WorkerDefaults[advanceArgs]
+	engine *Engine
+}
+
+func (*advanceWorker) NextRetry(*river.Job[advanceArgs]) time.Time { return time.Now().Add(retryDelay) }
+
+// Work snoozes the job after an infrastructure error. A snooze uses no attempt, so an outage of any
+// length only delays the run.
+func (w *advanceWorker) Work(ctx context.Context, job *river.Job[advanceArgs]) error {
+	wait, err := w.engine.advance(ctx, job.Args, job.Attempt)
+	switch {
+	case errors.Is(err, errStale):
+		return nil
+	case errors.Is(err, context.Canceled): // shutting down
+		return river.JobSnooze(0)
+	case err != nil:
+		w.engine.metrics.jobErrors.Add(ctx, 1)
+		w.engine.log.WarnContext(ctx, "advancing a run failed, retrying",
+			slog.String("run", job.Args.Run.String()), slog.Any("error", err))
+		return river.JobSnooze(retryDelay)
+	case wait > 0:
+		return river.JobSnooze(wait)
+	}
+	return nil
+}
+
+// definition returns a compiled version of the workflow with the given key.
+func (e *Engine) definition(ctx context.Context, key uuid.UUID, version []byte) (*workflow.Definition, error) {
+	if d, ok := e.versions.Get(string(version)); ok {
+		return d, nil
+	}
+	var source string
+	err := e.db.QueryRow(ctx, `SELECT source FROM workflow.versions WHERE definition = $1 AND version = $2`,
+		key, version).Scan(&source)
+	if err != nil {
+		return nil, fmt.Errorf("read workflow version %x: %w", version, err)
+	}
+	d, err := workflow.Parse(source)
+	if err != nil {
+		return nil, fmt.Errorf("parse workflow version %x: %w", version, err)
+	}
+	e.versions.Add(string(version), d)
+	return d, nil
+}

@@ -1,0 +1,215 @@
+package engine
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+)
+
+const (
+	onWebhook = "on: webhook"
+	postStep  = "{id: post, action: send_message, text: hi}"
+)
+
+func TestAdvance_RepeatsIdenticalEventAfterUnknownOutcome(t *testing.T) {
+	f := newFixture(t)
+	id := f.trigger(f.create(onWebhook, postStep))
+	f.exec(`UPDATE workflow.runs SET step_started_at = to_timestamp(1000)`)
+	stale := f.get(id)
+	f.verdict = fault.Overloaded
+	_, err := f.step(id)
+	require.Error(t, err)
+
+	f.Engine, f.verdict = f.newReplica(), fault.Duplicate
+	require.Equal(t, workflow.Completed, f.finish(id).status)
+	require.Equal(t, f.messages[0].String(), f.messages[1].String())
+	require.EqualValues(t, 1000, f.messages[1].GetCreatedAt())
+
+	_, err = f.advance(t.Context(), advanceArgs{id, stale.revision}, 1)
+	require.ErrorIs(t, err, errStale)
+	require.ErrorIs(t, f.save(t.Context(), stale), errStale)
+	require.Len(t, f.messages, 2)
+}
+
+func TestAdvance_AppliesErrorPolicy(t *testing.T) {
+	f := newFixture(t)
+	keys := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/hang":
+			<-r.Context().Done()
+			return
+		case "/large":
+			defer w.Write(make([]byte, maxResponseBytes+1))
+		case "/down":
+			w.WriteHeader(http.StatusServiceUnavailable)
+		case "/flaky":
+			if len(keys) == 0 {
+				w.WriteHeader(http.StatusTooManyRequests)
+			}
+		}
+		keys <- r.Header.Get("Idempotency-Key")
+	}))
+	defer server.Close()
+	const retry = "retry: {attempts: 3, backoff: 0}"
+	for _, tc := range []struct {
+		name, url, fields, code string
+		requests                int
+	}{
+		{"any status completes", server.URL + "/down", "", "", 1},
+		{"retry succeeds", server.URL + "/flaky", retry, "", 2},
+		{"retries exhausted", server.URL + "/down", retry, "webhook_failed", 3},
+		{"continue", server.URL + "/down", retry + ", on_error: continue", "", 3},
+		{"large response", server.URL + "/large", retry, "webhook_failed", 1},
+		{"timeout", server.URL + "/hang", "timeout_secs: 1", "step_timeout", 0},
+		{"internal address", "http://127.0.0.2", retry, "webhook_blocked", 0},
+		{"bad condition", server.URL, "if: trigger_x == ''", "condition_error", 0},
+	} {
+		steps := "{id: a, action: call_webhook, url: '" + tc.url + "', " + tc.fields + "}, " + postStep
+		r := f.finish(f.trigger(f.create(onWebhook, steps)))
+		if tc.code == "" {
+			require.Equal(t, workflow.Completed, r.status, tc.name)
+		} else {
+			require.Equal(t, workflow.Failed, r.status, tc.name)
+			require.Equal(t, tc.code, r.Failure.Code, tc.name)
+		}
+		require.Len(t, keys, tc.requests, tc.name)
+		for r.Step = 0; len(keys) > 0; {
+			require.Equal(t, r.stepKey().String(), <-keys, tc.name)
+		}
+	}
+}
+
+func TestAdmit_LimitsEachCommunity(t *testing.T) {
+	f := newFixture(t)
+	busy := f.create(onWebhook, "{id: a, action: delay, duration: 3d}")
+	first := f.trigger(busy)
+	for range testRunLimit + 1 {
+		f.trigger(busy)
+	}
+	f.trigger(f.create(onWebhook, postStep))
+	const statuses = `SELECT status FROM workflow.runs ORDER BY created_at`
+	require.Equal(t, []string{"running", "running", "pending", "pending", "running"}, column[string](f, statuses))
+	f.finish(first)
+	require.Equal(t, []string{"waiting", "running", "running", "pending", "running"}, column[string](f, statuses))
+
+	f.exec(`INSERT INTO workflow.runs (id, community_id, definition, version, trigger)
+SELECT gen_random_uuid(), community_id, definition, version, trigger
+FROM workflow.runs, generate_series(5, 10000) WHERE id = $1`, first)
+	_, err := f.StartHook(t.Context(), busy)
+	require.Equal(t, fault.RateLimited, fault.ReasonOf(err))
+}
+
+func TestFireSchedules_FiresEachInstantOnceAcrossDST(t *testing.T) {
+	newYork, err := time.LoadLocation("America/New_York")
+	require.NoError(t, err)
+	f := newFixture(t)
+	replicas := []*Engine{f.Engine, f.newReplica()}
+	// In 2027, the clock skips 02:30 on March 14 and repeats 01:30 on November 7.
+	for _, month := range []time.Month{time.March, time.November} {
+		f.exec(`DELETE FROM workflow.definitions`)
+		f.create("on: schedule, cron: '30 1,2 * * *', timezone: America/New_York", postStep)
+		start := time.Date(2027, month, 1, 1, 30, 0, 0, newYork)
+		f.exec(`UPDATE workflow.definitions SET next_fire_at = $1`, start)
+		var want []string
+		for now := start; now.Month() == month; now = now.Add(time.Hour) {
+			var g errgroup.Group
+			for _, e := range replicas {
+				g.Go(func() error { return e.fireSchedules(t.Context(), now) })
+			}
+			require.NoError(t, g.Wait())
+			if day := now.Format("01-02"); now.Hour() == 12 && day == "03-14" {
+				want = append(want, day+" 01:30", day+" 03:00")
+			} else if now.Hour() == 12 {
+				want = append(want, day+" 01:30", day+" 02:30")
+			}
+		}
+		require.Equal(t, want, column[string](f, `
+SELECT to_char(triggered_at AT TIME ZONE 'America/New_York', 'MM-DD HH24:MI') FROM workflow.runs ORDER BY 1`))
+		require.Empty(t, column[string](f, `SELECT reason FROM workflow.skips`))
+	}
+}
+
+func TestTick_MergesMissedInstants(t *testing.T) {
+	f := newFixture(t)
+	f.create("on: schedule, interval: 1h", postStep)
+	f.exec(`UPDATE workflow.definitions SET next_fire_at = to_timestamp(3600)`)
+	for range 2 {
+		require.NoError(t, f.tick(t.Context(), time.Unix(36000, 0)))
+	}
+	require.Equal(t, []string{"3600"}, column[string](f, `SELECT trigger->>'timestamp' FROM workflow.runs`))
+	require.Equal(t, []string{"missed_schedule"}, column[string](f, `SELECT reason FROM workflow.skips`))
+}
+
+// deliver passes a chat message, committed at the given time, to the engine.
+func (f *fixture) deliver(community int64, author string, at time.Time) {
+	f.Helper()
+	require.NoError(f, f.HandleEvents(f.Context(), []*commitlog.Message{{Time: at, Envelope: &commonv1.Envelope{
+		Header: &commonv1.Header{Community: community, Channel: "ops", Kind: 9},
+		Raw:    nostrtest.Raw(nostrtest.Event(f, author, nostrtest.CreatedAt(1000))),
+	}}}))
+}
+
+func (f *fixture) runIDs() []uuid.UUID { return column[uuid.UUID](f, `SELECT id FROM workflow.runs`) }
+
+func TestHandleEvents_StartsOneRunPerNewEvent(t *testing.T) {
+	f := newFixture(t)
+	community := f.create("on: message_posted", postStep).Community
+	f.create("on: message_posted", postStep) // the same channel ID in another community
+	f.deliver(community, "early", time.Now().Add(-time.Hour))
+	f.deliver(community, "alice", time.Now())
+	f.deliver(community, "alice", time.Now())
+	require.Len(t, f.runIDs(), 1)
+}
+
+func TestPurge_DeletesOnlyItsSubject(t *testing.T) {
+	f := newFixture(t)
+	community, other := f.create(onWebhook, postStep).Community, f.create(onWebhook, postStep).Community
+	f.deliver(community, "alice", time.Now())
+	f.deliver(community, "bob", time.Now())
+	f.deliver(other, "alice", time.Now())
+	alice := nostrtest.PubKey("alice")
+	for i, p := range []commitlog.Purge{
+		{Community: tenant.ID(community), PubKey: &alice, Until: 999},
+		{Community: tenant.ID(community), PubKey: &alice, Until: 1000},
+		{Community: tenant.ID(community), PubKey: &owner, Until: time.Now().Unix()},
+		{Community: tenant.ID(other)},
+	} {
+		done, err := f.Purge(t.Context(), p)
+		require.NoError(t, err)
+		require.True(t, done)
+		require.Len(t, f.runIDs(), 3-i)
+	}
+	require.Empty(t, column[string](f, `SELECT source FROM workflow.versions`))
+}
+
+func TestPrune_KeepsUnfinishedAndRecentRuns(t *testing.T) {
+	f := newFixture(t)
+	live, deleted := f.create(onWebhook, postStep), f.create(onWebhook, postStep)
+	finished, unfinished, orphan := f.finish(f.trigger(live)).id, f.trigger(live), f.trigger(deleted)
+	f.exec(`DELETE FROM ingest.event_ids WHERE community_id = $1`, deleted.Community)
+	require.Equal(t, errDeleted, f.finish(orphan).Failure)
+
+	require.NoError(t, f.prune(t.Context(), time.Now()))
+	require.ElementsMatch(t, []uuid.UUID{finished, unfinished}, f.runIDs())
+	require.NoError(t, f.prune(t.Context(), time.Now().Add(2*time.Hour)))
+	require.Equal(t, []uuid.UUID{unfinished}, f.runIDs())
+}
+
+func TestFindMentions_MatchesWholeUniqueNames(t *testing.T) {
+	names := map[string][]string{"ada": {"1"}, "ada l": {"2"}, "bo": {"3", "4"}}
+	require.Equal(t, []string{"2", "1"}, findMentions("@ada l, (@ada) @ada", names))
+	require.Equal(t, []string{}, findMentions("@adam x@ada @bo", names))
+}

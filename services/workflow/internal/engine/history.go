@@ -1,0 +1,173 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+)
+
+// maxPageBytes ends a page of runs early if their traces are large.
+const maxPageBytes = 2 << 20
+
+const (
+	sqlOpenHistory = `
+SELECT d.key, d.owner = $3, coalesce(workflow.channel_role($1, d.channel_id, $3, true), '')
+FROM workflow.live_definitions d
+WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL`
+
+	sqlSelectRuns = `
+SELECT id, encode(version, 'hex'), trigger, status, state, created_at,
+    floor(extract(epoch FROM started_at))::bigint, floor(extract(epoch FROM completed_at))::bigint,
+    octet_length(state::text)
+FROM workflow.runs WHERE definition = $1 AND `
+
+	sqlSkips = `
+SELECT reason, count, message, message_id, floor(extract(epoch FROM last_at))::bigint
+FROM workflow.skips WHERE definition = $1 ORDER BY last_at DESC`
+
+	// The columns are in the order of workflow.Approval.
+	sqlApprovals = `
+SELECT token, encode(ref, 'hex'), $2::uuid, run_id, step_id, step_index, approver, status,
+    coalesce(encode(decided_by, 'hex'), ''), note,
+    floor(extract(epoch FROM expires_at))::bigint, floor(extract(epoch FROM created_at))::bigint
+FROM workflow.approvals WHERE run_id = $1 ORDER BY step_index`
+)
+
+// ErrNotFound is the response for a workflow that is missing, hidden or in another community.
+var ErrNotFound = fault.New(fault.NotFound, "workflow not found")
+
+// History is one user's access to the runs of one workflow, for the duration of a request.
+type History struct {
+	engine    *Engine
+	key, id   uuid.UUID
+	user      nostr.PubKey
+	mayCancel bool
+}
+
+// OpenHistory returns ErrNotFound unless user can read the workflow's channel.
+func (e *Engine) OpenHistory(ctx context.Context, community int64, id uuid.UUID, user nostr.PubKey) (*History, error) {
+	h := &History{engine: e, id: id, user: user}
+	var isOwner bool
+	var role string
+	err := e.db.QueryRow(ctx, sqlOpenHistory, community, id, user[:]).Scan(&h.key, &isOwner, &role)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, ErrNotFound
+	} else if err != nil {
+		return nil, fmt.Errorf("read workflow: %w", err)
+	}
+	h.mayCancel = isOwner || workflow.IsAdmin(role)
+	return h, nil
+}
+
+type runRow struct {
+	workflow.Run
+	createdAt time.Time
+	size      int
+}
+
+func (h *History) scanRun(row pgx.Row) (r runRow, err error) {
+	var trigger workflow.Trigger
+	var s state
+	err = row.Scan(&r.ID, &r.Version, &trigger, &r.Status, &s, &r.createdAt, &r.StartedAt, &r.CompletedAt, &r.size)
+	r.WorkflowID, r.Trigger, r.CreatedAt = h.id, trigger.Type, r.createdAt.Unix()
+	r.CurrentStep, r.Trace = s.Step, append([]workflow.StepResult{}, s.Trace...)
+	if r.Status == workflow.Waiting {
+		r.Status = workflow.Running
+	}
+	if s.Failure != nil {
+		r.ErrorCode, r.ErrorMessage = s.Failure.Code, s.Failure.Message
+	}
+	return r, err
+}
+
+// Runs returns up to limit runs that precede the cursor. The zero cursor selects the newest runs.
+func (h *History) Runs(ctx context.Context, cursor workflow.Cursor, limit int) (workflow.RunList, error) {
+	skips, err := h.skips(ctx)
+	list := workflow.RunList{Runs: []workflow.Run{}, Skipped: skips}
+	if err != nil {
+		return list, fmt.Errorf("list skipped triggers: %w", err)
+	}
+	var before any = cursor.Before
+	if cursor.Before.IsZero() {
+		before = "infinity"
+	}
+	rows, _ := h.engine.db.Query(ctx,
+		sqlSelectRuns+`(created_at, id) < ($2, $3) ORDER BY created_at DESC, id DESC LIMIT $4`,
+		h.key, before, cursor.BeforeID, limit+1)
+	defer rows.Close()
+	for size := 0; rows.Next(); {
+		if len(list.Runs) == limit || size > maxPageBytes {
+			list.Next = &cursor
+			break
+		}
+		r, err := h.scanRun(rows)
+		if err != nil {
+			return list, fmt.Errorf("list runs: %w", err)
+		}
+		list.Runs, size = append(list.Runs, r.Run), size+r.size
+		cursor = workflow.Cursor{Before: r.createdAt.UTC(), BeforeID: r.ID}
+	}
+	return list, rows.Err()
+}
+
+func (h *History) skips(ctx context.Context) ([]workflow.Skip, error) {
+	rows, _ := h.engine.db.Query(ctx, sqlSkips, h.key)
+	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (s workflow.Skip, err error) {
+		var message []byte
+		err = row.Scan(&s.Reason, &s.Count, &message, &s.MessageID, &s.LastAt)
+		s.Message = string(message)
+		return s, err
+	})
+}
+
+// Run returns one run, or a fault.NotFound error.
+func (h *History) Run(ctx context.Context, id uuid.UUID) (workflow.Run, error) {
+	r, err := h.scanRun(h.engine.db.QueryRow(ctx, sqlSelectRuns+`id = $2`, h.key, id))
+	if errors.Is(err, pgx.ErrNoRows) {
+		err = fault.New(fault.NotFound, "run not found")
+	}
+	return r.Run, err
+}
+
+// Approvals returns a run's approvals in step order.
+func (h *History) Approvals(ctx context.Context, id uuid.UUID) (list workflow.ApprovalList, err error) {
+	if _, err := h.Run(ctx, id); err != nil {
+		return list, err
+	}
+	rows, _ := h.engine.db.Query(ctx, sqlApprovals, id, h.id)
+	list.Approvals, err = pgx.CollectRows(rows, pgx.RowToStructByPos[workflow.Approval])
+	return list, err
+}
+
+// Cancel cancels a run and returns it. A step that is in flight may still take effect. Canceling a
+// run twice succeeds, but canceling a completed or failed run is a fault.Exists error.
+func (h *History) Cancel(ctx context.Context, id uuid.UUID) (workflow.Run, error) {
+	if !h.mayCancel {
+		return workflow.Run{}, fault.New(fault.Restricted, "only the workflow's owner and channel admins may cancel runs")
+	}
+	for {
+		current, err := h.Run(ctx, id)
+		if err != nil || current.Status == workflow.Canceled {
+			return current, err
+		}
+		if current.Status.Ended() {
+			return current, fault.New(fault.Exists, "the run has already "+string(current.Status))
+		}
+		r, err := h.engine.load(ctx, id)
+		if err == nil && !r.status.Ended() {
+			r.end(workflow.Canceled, &failure{Code: "canceled", Message: "the run was canceled", actor: h.user[:]})
+			err = h.engine.save(ctx, r)
+		}
+		if err != nil && !errors.Is(err, errStale) {
+			return current, err
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/riverqueue/river"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+)
+
+const (
+	maintenanceQueue = "maintenance"
+	tickInterval     = 5 * time.Second
+	pruneInterval    = 10 * time.Minute
+	batchSize        = 1000
+)
+
+// Conditions for deleteWhere, which aliases the table as t.
+const (
+	whereRunOfDeleted = `definition IN (SELECT key FROM workflow.definitions t WHERE ` + whereDeleted + `)`
+	whereDeleted      = `NOT EXISTS (SELECT FROM workflow.live_definitions l WHERE l.key = t.key)`
+
+	whereUnusedVersion = `created_at < $1
+AND NOT EXISTS (SELECT FROM workflow.definitions d WHERE d.key = t.definition AND d.version = t.version)
+AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AND r.version = t.version)`
+
+	// Matches all of community $1 if $2 is NULL, or else what user $2 created before $3.
+	wherePurgedDefinition = `community_id = $1 AND ($2::bytea IS NULL OR owner = $2 AND created_at < $3)`
+
+	wherePurgedRun = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1) AND (
+    definition IN (SELECT key FROM workflow.definitions WHERE ` + wherePurgedDefinition + `)
+    OR author = $2 AND triggered_at < $3
+    OR EXISTS (SELECT FROM workflow.approvals a WHERE a.run_id = t.id AND a.decided_by = $2 AND a.created_at < $3))`
+)
+
+type (
+	tickArgs  struct{}
+	pruneArgs struct{}
+)
+
+func (tickArgs) Kind() string  { return "tick" }
+func (pruneArgs) Kind() string { return "prune" }
+
+// periodic registers fn as a job that one replica runs per interval. A failed job is not retried,
+// because the next one does the same work.
+func periodic[Args river.JobArgs](
+	e *Engine, workers *river.Workers, interval time.Duration, fn func(context.Context, time.Time) error,
+) *river.PeriodicJob {
+	river.AddWorker(workers, river.WorkFunc(func(ctx context.Context, job *river.Job[Args]) error {
+		if err := fn(ctx, time.Now()); err != nil && !errors.Is(err, context.Canceled) {
+			e.metrics.jobErrors.Add(ctx, 1)
+			e.log.WarnContext(ctx, "maintenance job failed", slog.String("job", job.Kind), slog.Any("error", err))
+		}
+		return nil
+	}))
+	return river.NewPeriodicJob(river.PeriodicInterval(interval), func() (river.JobArgs, *river.InsertOpts) {
+		var args Args
+		return args, &river.InsertOpts{Queue: maintenanceQueue, MaxAttempts: 1}
+	}, &river.PeriodicJobOpts{RunOnStart: true})
+}
+
+// tick fires due schedules. It also admits pending runs, in case a replica crashed just after
+// inserting one or a purge freed a slot.
+func (e *Engine) tick(ctx context.Context, now time.Time) error {
+	errs := []error{e.fireSchedules(ctx, now)}
+	rows, _ := e.db.Query(ctx, `SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`)
+	communities, err := pgx.CollectRows(rows, pgx.RowTo[int64])
+	for _, community := range communities {
+		errs = append(errs, e.admit(ctx, community))
+	}
+	return errors.Join(append(errs, err)...)
+}
+
+// prune deletes expired runs, unused versions and the rows of deleted workflows.
+func (e *Engine) prune(ctx context.Context, now time.Time) error {
+	cutoff := now.Add(-e.cfg.RunRetention)
+	return errors.Join(
+		e.deleteWhere(ctx, "runs", `completed_at < $1`, cutoff),
+		e.deleteWhere(ctx, "runs", whereRunOfDeleted),
+		e.deleteWhere(ctx, "definitions", whereDeleted),
+		e.deleteWhere(ctx, "versions", whereUnusedVersion, cutoff),
+	)
+}
+
+// Purge deletes a community's workflows. For a user, it deletes their workflows and the runs that
+// they triggered or decided. It implements commitlog.Consumer.Purge.
+func (e *Engine) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
+	var user []byte
+	if p.PubKey != nil {
+		user = p.PubKey[:]
+	}
+	args := []any{int64(p.Community), user, time.Unix(p.Until+1, 0)}
+	if err = e.deleteWhere(ctx, "runs", wherePurgedRun, args...); err == nil {
+		err = e.deleteWhere(ctx, "definitions", wherePurgedDefinition, args...)
+	}
+	return err == nil, err
+}
+
+// deleteWhere deletes rows in batches, so that progress survives a timeout. table and where must be
+// constants.
+func (e *Engine) deleteWhere(ctx context.Context, table, where string, args ...any) error {
+	query := fmt.Sprintf(`
+WITH batch AS (SELECT ctid FROM workflow.%[1]s t WHERE %[2]s LIMIT %[3]d),
+deleted AS (DELETE FROM workflow.%[1]s WHERE ctid = ANY (ARRAY(SELECT ctid FROM batch)))
+SELECT EXISTS (SELECT FROM batch)`, table, where, batchSize)
+	for found := true; found; {
+		if err := e.db.QueryRow(ctx, query, args...).Scan(&found); err != nil {
+			return fmt.Errorf("delete %s: %w", table, err)
+		}
+	}
+	return nil
+}

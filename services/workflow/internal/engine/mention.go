@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// maxNotified limits the p tags of a message or approval request.
+const maxNotified = 50
+
+const sqlProfiles = `
+SELECT encode(pubkey, 'hex'), profile FROM workflow.channel_members
+WHERE community_id = $1 AND channel_id = $2 ORDER BY added_at LIMIT 5000`
+
+var mentionStart = regexp.MustCompile(`(?:^|[^\pL\pN_])@`)
+
+func hasMentions(text string) bool { return mentionStart.MatchString(text) }
+
+// resolveMentions sets r.Mentions to the channel members that text names as @Name. Clients and
+// agents are notified only by p tags.
+func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error {
+	keysByName := map[string][]string{}
+	var key string
+	var profile []byte
+	rows, _ := e.db.Query(ctx, sqlProfiles, r.community, r.channelID)
+	_, err := pgx.ForEachRow(rows, []any{&key, &profile}, func() error {
+		if name := strings.ToLower(displayName(profile)); name != "" && len(name) <= 256 {
+			keysByName[name] = append(keysByName[name], key)
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("read member profiles: %w", err)
+	}
+	r.Mentions = findMentions(strings.ToLower(text), keysByName)
+	return nil
+}
+
+// displayName returns the name in a kind 0 event, or "" if it has none.
+func displayName(rawEvent []byte) string {
+	var event struct {
+		Content string `json:"content"`
+	}
+	var profile struct {
+		DisplayName string `json:"display_name"`
+		Name        string `json:"name"`
+	}
+	_ = json.Unmarshal(rawEvent, &event)
+	_ = json.Unmarshal([]byte(event.Content), &profile)
+	return strings.TrimSpace(cmp.Or(profile.DisplayName, profile.Name))
+}
+
+// findMentions matches the longest whole name after each @, and ignores a name that several members
+// share. The result is never nil.
+func findMentions(text string, keysByName map[string][]string) []string {
+	found := []string{}
+	for _, at := range mentionStart.FindAllStringIndex(text, maxNotified) {
+		longest := ""
+		for name := range keysByName {
+			rest, ok := strings.CutPrefix(text[at[1]:], name)
+			next, _ := utf8.DecodeRuneInString(rest)
+			if ok && len(name) > len(longest) && !unicode.In(next, unicode.L, unicode.N, unicode.Pc) {
+				longest = name
+			}
+		}
+		if keys := keysByName[longest]; len(keys) == 1 && !slices.Contains(found, keys[0]) {
+			found = append(found, keys[0])
+		}
+	}
+	return found
+}

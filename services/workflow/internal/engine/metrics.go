@@ -1,0 +1,58 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+)
+
+// Index: runs_unfinished.
+const sqlCountUnfinished = `
+SELECT s.status, count(r.id)
+FROM unnest('{pending,running,waiting,waiting_approval}'::text[]) AS s (status)
+LEFT JOIN workflow.runs r ON r.status = s.status AND r.completed_at IS NULL
+GROUP BY s.status`
+
+type metrics struct {
+	runs, skips, jobErrors metric.Int64Counter
+	stepDuration           metric.Float64Histogram
+}
+
+func newMetrics(meter metric.Meter, db *pgxpool.Pool) (*metrics, error) {
+	var m metrics
+	var errs [5]error
+	m.runs, errs[0] = meter.Int64Counter("apiary.workflow.runs", metric.WithUnit("{run}"),
+		metric.WithDescription("Runs that ended, by trigger and status."))
+	m.skips, errs[1] = meter.Int64Counter("apiary.workflow.skipped_triggers", metric.WithUnit("{trigger}"),
+		metric.WithDescription("Triggers that started no run, by reason."))
+	m.jobErrors, errs[2] = meter.Int64Counter("apiary.workflow.job_errors", metric.WithUnit("{error}"),
+		metric.WithDescription("Jobs postponed because a call to Postgres or ingest failed."))
+	m.stepDuration, errs[3] = meter.Float64Histogram("apiary.workflow.step.duration", metric.WithUnit("s"),
+		metric.WithDescription("Duration of step attempts, excluding waits, by action and status."),
+		metric.WithExplicitBucketBoundaries(.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10))
+	_, errs[4] = meter.Int64ObservableGauge("apiary.workflow.unfinished_runs", metric.WithUnit("{run}"),
+		metric.WithDescription("Unfinished runs in the cluster, by status. Every replica reports the same value."),
+		metric.WithInt64Callback(func(ctx context.Context, o metric.Int64Observer) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			var status string
+			var count int64
+			// While Postgres is unavailable, omit the gauge instead of failing the scrape.
+			rows, _ := db.Query(ctx, sqlCountUnfinished)
+			_, _ = pgx.ForEachRow(rows, []any{&status, &count}, func() error {
+				o.Observe(count, label("status", status))
+				return nil
+			})
+			return nil
+		}))
+	return &m, errors.Join(errs[:]...)
+}
+
+func label[T ~string](key string, value T) metric.MeasurementOption {
+	return metric.WithAttributes(attribute.String(key, string(value)))
+}

@@ -1,0 +1,160 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+// draft is an event for the relay to sign.
+type draft struct {
+	Kind      nostr.Kind `json:"kind"`
+	CreatedAt int64      `json:"created_at"`
+	Tags      nostr.Tags `json:"tags"`
+	Content   string     `json:"content"`
+}
+
+// emit adds a status event to the outbox. Its d tag is the workflow ID unless tags has one.
+func (r *run) emit(k nostr.Kind, at time.Time, content fields, tags ...nostr.Tag) {
+	content["workflow_id"], content["run_id"] = r.workflowID, r.id
+	body, _ := json.Marshal(content)
+	if nostr.Tags(tags).Count("d") == 0 {
+		tags = append(tags, nostr.Tag{"d", r.workflowID.String()})
+	}
+	tags = append(tags, nostr.Tag{"h", r.trigger.Channel}, nostr.Tag{"run", r.id.String()})
+	r.outbox = append(r.outbox, draft{k, at.Unix(), tags, string(body)})
+}
+
+// flushOutbox publishes the run's status events. It drops those that ingest rejects, for example in
+// an archived channel. A deleted workflow publishes nothing, because its channel's ID may have been
+// reused.
+func (e *Engine) flushOutbox(ctx context.Context, r *run) error {
+	if len(r.outbox) == 0 || r.deleted {
+		return nil
+	}
+	results, err := e.publish(ctx, r.community, nil, r.outbox...)
+	if err != nil {
+		return err
+	}
+	for _, result := range results {
+		if !fault.Succeeded(result.GetReason()) {
+			e.log.InfoContext(ctx, "status event rejected",
+				slog.String("run", r.id.String()), slog.String("reason", result.GetMessage()))
+		}
+	}
+	r.outbox = nil
+	return nil
+}
+
+// publish returns one result per draft, or an error if any outcome is not final.
+func (e *Engine) publish(
+	ctx context.Context, community int64, onBehalfOf []byte, drafts ...draft,
+) ([]*ingestv1.RelayResult, error) {
+	req := &ingestv1.PublishAsRelayRequest{Community: community}
+	for _, d := range drafts {
+		pb := &ingestv1.RelayDraft{Kind: uint32(d.Kind), CreatedAt: d.CreatedAt, Content: d.Content, OnBehalfOf: onBehalfOf}
+		for _, tag := range d.Tags {
+			pb.Tags = append(pb.Tags, &ingestv1.OverlayTag{Values: tag})
+		}
+		req.Drafts = append(req.Drafts, pb)
+	}
+	resp, err := e.relay.PublishAsRelay(ctx, req)
+	if err != nil {
+		return nil, fmt.Errorf("publish events: %w", cmp.Or(ctx.Err(), err))
+	}
+	for _, result := range resp.GetResults() {
+		if fault.Retryable(result.GetReason()) {
+			return nil, fmt.Errorf("publish events: %s", result.GetMessage())
+		}
+	}
+	return resp.GetResults(), nil
+}
+
+// publishAsOwner publishes an event of the current step with the permissions of the workflow's
+// owner. CreatedAt is raised to the step's start time.
+func (e *Engine) publishAsOwner(ctx context.Context, r *run, d draft) (*ingestv1.RelayResult, error) {
+	d.CreatedAt = max(d.CreatedAt, r.stepStartedAt.Unix())
+	d.Tags = append(d.Tags, nostr.Tag{
+		kind.WorkflowTag, r.workflowID.String(), r.id.String(), r.step().ID, strconv.Itoa(r.trigger.Depth + 1),
+	})
+	results, err := e.publish(ctx, r.community, r.owner, d)
+	if err != nil {
+		return nil, err
+	}
+	// Exists means that another run has already added the same reaction.
+	if reason := results[0].GetReason(); !fault.Succeeded(reason) && reason != fault.Exists {
+		return nil, &failure{
+			Code: "event_rejected", Message: fault.FrameText(reason, results[0].GetMessage()), retryable: true,
+		}
+	}
+	return results[0], nil
+}
+
+// post publishes a chat message. Buzz clients attribute it to the key in its first p tag.
+func (e *Engine) post(ctx context.Context, r *run, channel, text string, tags nostr.Tags) (fields, error) {
+	// Clients sort by created_at, so a run's messages need distinct seconds to appear in order.
+	at := max(r.stepStartedAt.Unix(), r.LastMessageAt+1)
+	tags = append(nostr.Tags{{"p", hex.EncodeToString(r.owner)}, {"h", channel}, {"buzz:workflow", "true"}}, tags...)
+	result, err := e.publishAsOwner(ctx, r, draft{nostr.KindChat, at, tags, text})
+	if err != nil {
+		return nil, err
+	}
+	r.LastMessageAt = at
+	return fields{"sent": true, "event_id": hex.EncodeToString(result.GetId())}, nil
+}
+
+func (e *Engine) sendMessage(ctx context.Context, r *run, args workflow.Args) (fields, error) {
+	var tags nostr.Tags
+	if r.step().ReplyInThread {
+		if r.trigger.RootID != "" {
+			tags = append(tags, nostr.Tag{"e", r.trigger.RootID, "", "root"})
+		}
+		tags = append(tags, nostr.Tag{"e", r.trigger.MessageID, "", "reply"})
+	}
+	for _, key := range r.Mentions {
+		tags = append(tags, nostr.Tag{"p", key})
+	}
+	return e.post(ctx, r, r.trigger.Channel, args.Text, tags)
+}
+
+// sendDM posts to the conversation between the workflow's owner and the recipient.
+func (e *Engine) sendDM(ctx context.Context, r *run, args workflow.Args) (fields, error) {
+	recipient := nostr.Tags{{"p", args.To.String()}}
+	result, err := e.publishAsOwner(ctx, r, draft{Kind: nostr.KindOpenConversation, Tags: recipient})
+	if err != nil {
+		return nil, err
+	}
+	var opened struct {
+		Channel string `json:"channel_id"`
+	}
+	if json.Unmarshal([]byte(strings.TrimPrefix(result.GetMessage(), "response:")), &opened) != nil {
+		return nil, &failure{Code: "event_rejected", Message: "the conversation no longer exists"}
+	}
+	return e.post(ctx, r, opened.Channel, args.Text, recipient)
+}
+
+func (e *Engine) setTopic(ctx context.Context, r *run, args workflow.Args) (fields, error) {
+	_, err := e.publishAsOwner(ctx, r, draft{
+		Kind: nostr.KindEditMetadata, Tags: nostr.Tags{{"h", r.trigger.Channel}, {"topic", args.Text}},
+	})
+	return fields{"updated": err == nil}, err
+}
+
+func (e *Engine) addReaction(ctx context.Context, r *run, args workflow.Args) (fields, error) {
+	_, err := e.publishAsOwner(ctx, r, draft{
+		Kind: nostr.KindReaction, Content: args.Text, Tags: nostr.Tags{{"h", r.trigger.Channel}, {"e", r.trigger.MessageID}},
+	})
+	return fields{"added": err == nil}, err
+}

@@ -1,0 +1,190 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+// run is a run as loaded by one job. Its methods change it in memory, and Engine.save commits the
+// result.
+type run struct {
+	state
+	id            uuid.UUID
+	revision      int
+	loadedStatus  workflow.Status
+	status        workflow.Status
+	trigger       workflow.Trigger
+	stepStartedAt *time.Time // nil until the current step is admitted
+	outbox        []draft
+
+	community  int64
+	channelID  int64
+	workflowID uuid.UUID
+	definition *workflow.Definition // the version that the run started with
+	owner      []byte
+	ownerRole  string // empty if the owner cannot write to the channel
+	signingKey []byte
+	deleted    bool // the workflow no longer exists
+
+	// These are inserted together with the transition.
+	approval *workflow.Approval
+	audit    []*busv1.AuditRecord
+}
+
+// state is the JSON document in workflow.runs.state.
+type state struct {
+	// Step is the index of the current step. Trace[Step] exists once that step has started.
+	Step  int                   `json:"step"`
+	Trace []workflow.StepResult `json:"trace,omitempty"`
+	// WakeAt is the end of the current delay, backoff or approval.
+	WakeAt time.Time `json:"wake_at,omitzero"`
+	// Mentions holds the keys that the current step's message mentions. It is nil until resolved.
+	Mentions []string `json:"mentions,omitzero"`
+	// LastMessageAt is the created_at of the run's previous message.
+	LastMessageAt int64    `json:"last_message_at,omitempty"`
+	Failure       *failure `json:"failure,omitempty"`
+}
+
+// failure is an error that the workflow's author can act on. It appears in the trace. All other
+// errors are infrastructure errors, which retry the job.
+type failure struct {
+	Code    string `json:"code"`
+	Message string `json:"message"`
+
+	retryable bool   // the step's retry policy applies
+	actor     []byte // the user who caused it, if any
+}
+
+func (f *failure) Error() string { return f.Message }
+
+var (
+	errCrashed     = &failure{Code: "internal_error", Message: "the step was interrupted too many times"}
+	errDeleted     = &failure{Code: "workflow_deleted", Message: "the workflow was deleted"}
+	errDenied      = &failure{Code: "approval_denied", Message: "the approval was denied"}
+	errExpired     = &failure{Code: "approval_expired", Message: "the approval expired"}
+	errStepTimeout = &failure{Code: "step_timeout", Message: "the step exceeded timeout_secs"}
+	errOwnerAccess = &failure{
+		Code: "owner_access_lost", Message: "the workflow's owner no longer has the required access to the channel",
+	}
+)
+
+// fields is a step's output or a status event's content.
+type fields = map[string]any
+
+func (r *run) step() *workflow.Step         { return r.definition.Steps[r.Step] }
+func (r *run) result() *workflow.StepResult { return &r.Trace[r.Step] }
+func (r *run) stepStarted() bool            { return r.Step < len(r.Trace) }
+
+// stepKey identifies the current step of this run, across all attempts.
+func (r *run) stepKey() uuid.UUID { return uuid.NewSHA1(r.id, []byte(r.step().ID)) }
+
+// capAtDeadline returns t, or the current step's deadline if that is earlier.
+func (r *run) capAtDeadline(t time.Time) time.Time {
+	if deadline := r.stepStartedAt.Add(r.step().Timeout); r.step().Timeout > 0 && deadline.Before(t) {
+		return deadline
+	}
+	return t
+}
+
+// startStep skips steps whose condition is false and starts the next one. It reports false if the
+// run completed or a condition failed instead.
+func (r *run) startStep() bool {
+	for ; r.Step < len(r.definition.Steps); r.Step++ {
+		enabled, err := r.step().If.Eval(workflow.NewScope(&r.trigger, r.Trace))
+		r.Trace = append(r.Trace, workflow.StepResult{StepID: r.step().ID, Status: workflow.Skipped})
+		if err != nil {
+			r.failStep(&failure{Code: "condition_error", Message: err.Error()})
+			return false
+		}
+		if enabled {
+			r.result().Status, r.result().StartedAt = workflow.Running, r.stepStartedAt.Unix()
+			r.emit(nostr.KindWorkflowStepStarted, *r.stepStartedAt, fields{"step_id": r.step().ID})
+			return true
+		}
+	}
+	r.end(workflow.Completed, nil)
+	return false
+}
+
+// suspend releases the run's slot until the given time or the step's deadline.
+func (r *run) suspend(status workflow.Status, until time.Time) {
+	r.status, r.result().Status, r.WakeAt = status, status, r.capAtDeadline(until)
+}
+
+func (r *run) completeStep() {
+	r.result().Status, r.result().Error, r.result().CompletedAt = workflow.Completed, "", time.Now().Unix()
+	r.emit(nostr.KindWorkflowStepCompleted, time.Now(), fields{"step_id": r.step().ID})
+	r.nextStep()
+}
+
+// failStep applies the step's retry and on_error settings.
+func (r *run) failStep(f *failure) {
+	step, result := r.step(), r.result()
+	result.Error = f.Message
+	if f.retryable && result.Attempts < step.Retry.Attempts {
+		r.suspend(workflow.Waiting, time.Now().Add(step.Retry.Delay(result.Attempts)))
+		return
+	}
+	result.Status, result.CompletedAt = workflow.Failed, time.Now().Unix()
+	r.emit(nostr.KindWorkflowStepFailed, time.Now(),
+		fields{"step_id": step.ID, "error_code": f.Code, "error_message": f.Message})
+	switch {
+	case step.ContinueOnError:
+		r.nextStep()
+	case f == errDenied:
+		r.end(workflow.Canceled, f)
+	default:
+		r.end(workflow.Failed, f)
+	}
+}
+
+func (r *run) nextStep() {
+	r.Step++
+	r.Mentions = nil
+	switch {
+	case r.Step == len(r.definition.Steps):
+		r.end(workflow.Completed, nil)
+	case r.status == workflow.Running:
+		r.stepStartedAt = new(time.Now())
+	default:
+		r.status, r.stepStartedAt = workflow.Pending, nil
+	}
+}
+
+var endings = map[workflow.Status]struct {
+	kind        nostr.Kind
+	auditAction string
+}{
+	workflow.Completed: {nostr.KindWorkflowCompleted, "workflow_run.completed"},
+	workflow.Failed:    {nostr.KindWorkflowFailed, "workflow_run.failed"},
+	workflow.Canceled:  {nostr.KindWorkflowCanceled, "workflow_run.canceled"},
+}
+
+// end gives the run a final status. f is nil if the run completed.
+func (r *run) end(status workflow.Status, f *failure) {
+	r.status, r.Failure = status, f
+	if r.stepStarted() && r.result().CompletedAt == 0 {
+		r.result().Status, r.result().CompletedAt = status, time.Now().Unix()
+	}
+	content, record := fields{"status": status}, r.addAudit(endings[status].auditAction)
+	if f != nil {
+		content["error_code"], content["error_message"] = f.Code, f.Message
+		record.Actor, record.Details["error_code"] = f.actor, f.Code
+	}
+	r.emit(endings[status].kind, time.Now(), content)
+}
+
+func (r *run) addAudit(action string) *busv1.AuditRecord {
+	record := &busv1.AuditRecord{
+		Community: r.community, Action: action, Channel: r.trigger.Channel,
+		ObjectType: "workflow_run", ObjectId: r.id.String(),
+		Details: map[string]string{"workflow_id": r.workflowID.String(), "trigger": string(r.trigger.Type)},
+	}
+	r.audit = append(r.audit, record)
+	return record
+}

@@ -1,0 +1,230 @@
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+)
+
+const (
+	sqlSelectWorkflows = `
+SELECT key, id, community_id, h, version, trigger_type, owner_role, next_fire_at, created_at
+FROM workflow.live_definitions WHERE `
+
+	sqlInsertRun = `
+INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, payload_hash, triggered_at)
+SELECT $1, $2, $3, $4, $5, decode(nullif($6, ''), 'hex'), $7, to_timestamp($8::bigint)
+WHERE NOT workflow.backlog_full($3)
+ON CONFLICT DO NOTHING`
+
+	sqlRecordSkip = `
+INSERT INTO workflow.skips AS s (definition, reason, count, message, message_id) VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT (definition, reason) DO UPDATE SET count = s.count + $3, message = $4, message_id = $5, last_at = now()`
+)
+
+// liveWorkflow is a row of sqlSelectWorkflows.
+type liveWorkflow struct {
+	Key, ID    uuid.UUID
+	Community  int64
+	Channel    string
+	Version    []byte
+	On         workflow.TriggerType
+	OwnerRole  string
+	NextFireAt *time.Time
+	CreatedAt  time.Time
+}
+
+func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuid.NewSHA1(w.Key, []byte(dedupKey)) }
+
+func (e *Engine) findWorkflows(ctx context.Context, where string, args ...any) ([]*liveWorkflow, error) {
+	rows, _ := e.db.Query(ctx, sqlSelectWorkflows+where, args...)
+	list, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[liveWorkflow])
+	if err != nil {
+		return nil, fmt.Errorf("find workflows: %w", err)
+	}
+	return list, nil
+}
+
+// Reasons for skipping a trigger.
+var (
+	errBacklogFull = &failure{Code: "backlog_full", Message: "the workflow has too many unfinished runs"}
+	errDisabled    = &failure{Code: "disabled", Message: "the workflow is disabled"}
+	errLoop        = &failure{Code: "loop", Message: "the event came from this workflow or from a chain of 3 runs"}
+	errMissed      = &failure{Code: "missed_schedule", Message: "instants missed in an outage were merged into one run"}
+	errNoMatch     = &failure{Code: "filter_false", Message: "the event did not match the trigger's filter or emoji"}
+)
+
+// starter starts runs for a batch of triggers. It defers admissions and skip records to flush, so
+// that they cost one write per batch.
+type starter struct {
+	*Engine
+	communities map[int64]bool // have new pending runs
+	skips       map[skipKey]workflow.Skip
+}
+
+type skipKey struct {
+	workflow uuid.UUID
+	reason   string
+}
+
+func (e *Engine) newStarter() *starter {
+	return &starter{Engine: e, communities: map[int64]bool{}, skips: map[skipKey]workflow.Skip{}}
+}
+
+func (s *starter) skip(w *liveWorkflow, t *workflow.Trigger, reason *failure) *failure {
+	key := skipKey{w.Key, reason.Code}
+	s.skips[key] = workflow.Skip{Count: s.skips[key].Count + 1, Message: reason.Message, MessageID: t.MessageID}
+	return reason
+}
+
+// start inserts a pending run with the given ID, unless it exists. If the trigger is skipped, start
+// records and returns the reason. payloadHash is nil except for webhooks.
+func (s *starter) start(
+	ctx context.Context, w *liveWorkflow, t *workflow.Trigger, id uuid.UUID, payloadHash []byte,
+) (skipped *failure, err error) {
+	d, err := s.definition(ctx, w.Key, w.Version)
+	if err != nil {
+		return nil, err
+	}
+	if reason := skipReason(w, d, t); reason != nil {
+		return s.skip(w, t, reason), nil
+	}
+	s.communities[w.Community] = true
+	tag, err := s.db.Exec(ctx, sqlInsertRun, id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp)
+	storedHash := payloadHash
+	if err == nil && tag.RowsAffected() == 0 {
+		err = s.db.QueryRow(ctx, `SELECT payload_hash FROM workflow.runs WHERE id = $1`, id).Scan(&storedHash)
+	}
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return s.skip(w, t, errBacklogFull), nil
+	case err != nil:
+		return nil, fmt.Errorf("insert run: %w", err)
+	case !bytes.Equal(storedHash, payloadHash):
+		return nil, fault.New(fault.Exists, "the idempotency key was already used with a different body")
+	}
+	return nil, nil
+}
+
+func skipReason(w *liveWorkflow, d *workflow.Definition, t *workflow.Trigger) *failure {
+	if !d.Enabled {
+		return errDisabled
+	}
+	if !d.AllowsOwner(w.OwnerRole) {
+		return errOwnerAccess
+	}
+	switch matches, err := d.Matches(t); {
+	case err != nil:
+		return &failure{Code: "filter_error", Message: err.Error()}
+	case !matches:
+		return errNoMatch
+	}
+	return nil
+}
+
+func (s *starter) flush(ctx context.Context) error {
+	for community := range s.communities {
+		if err := s.admit(ctx, community); err != nil {
+			return err
+		}
+	}
+	for key, skip := range s.skips {
+		_, err := s.db.Exec(ctx, sqlRecordSkip, key.workflow, key.reason, skip.Count, []byte(skip.Message), skip.MessageID)
+		if err != nil {
+			return fmt.Errorf("record skipped trigger: %w", err)
+		}
+		s.metrics.skips.Add(ctx, skip.Count, label("reason", key.reason))
+	}
+	return nil
+}
+
+// Hook is an incoming webhook request.
+type Hook struct {
+	Community int64
+	Workflow  uuid.UUID
+	Secret    string
+	// IdempotencyKey is optional. Requests with the same key share one run for as long as it is
+	// retained.
+	IdempotencyKey string
+	Body           []byte
+}
+
+// StartHook starts a run and returns its ID. It returns ErrNotFound for a wrong secret and for a
+// workflow that is missing or cannot run.
+func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
+	inputs, err := workflow.ParseInputs(hook.Body)
+	if err != nil {
+		return uuid.Nil, fault.New(fault.Invalid, err.Error())
+	}
+	// Matching the hash in SQL makes a wrong secret take the same path as a missing workflow.
+	secretHash, payloadHash := sha256.Sum256([]byte(hook.Secret)), sha256.Sum256(hook.Body)
+	found, err := e.findWorkflows(ctx, `community_id = $1 AND id = $2 AND secret_hash = $3`,
+		hook.Community, hook.Workflow, secretHash[:])
+	if err != nil {
+		return uuid.Nil, err
+	}
+	if len(found) == 0 {
+		return uuid.Nil, ErrNotFound
+	}
+	w, s := found[0], e.newStarter()
+	id := w.runID("hook:" + cmp.Or(hook.IdempotencyKey, uuid.NewString()))
+	t := &workflow.Trigger{Type: workflow.OnWebhook, Channel: w.Channel, Timestamp: time.Now().Unix(), Inputs: inputs}
+	skipped, err := s.start(ctx, w, t, id, payloadHash[:])
+	if err != nil {
+		return uuid.Nil, err
+	}
+	if err := s.flush(ctx); err != nil {
+		return uuid.Nil, err
+	}
+	switch skipped {
+	case nil:
+		return id, nil
+	case errBacklogFull:
+		return uuid.Nil, fault.New(fault.RateLimited, skipped.Message)
+	}
+	return uuid.Nil, ErrNotFound
+}
+
+// fireSchedules starts a run for each schedule that is due at now. A run's ID is derived from its
+// instant, so concurrent and repeated calls fire each instant once. If several instants are due,
+// only the first one fires.
+func (e *Engine) fireSchedules(ctx context.Context, now time.Time) error {
+	due, err := e.findWorkflows(ctx, `next_fire_at <= $1 ORDER BY next_fire_at LIMIT $2`, now, batchSize)
+	s := e.newStarter()
+	for _, w := range due {
+		err = cmp.Or(err, s.fire(ctx, w, now))
+	}
+	return errors.Join(err, s.flush(ctx))
+}
+
+func (s *starter) fire(ctx context.Context, w *liveWorkflow, now time.Time) error {
+	d, err := s.definition(ctx, w.Key, w.Version)
+	if err != nil {
+		return err
+	}
+	t := &workflow.Trigger{Type: workflow.OnSchedule, Channel: w.Channel, Timestamp: w.NextFireAt.Unix()}
+	if _, err := s.start(ctx, w, t, w.runID(fmt.Sprint("schedule:", t.Timestamp)), nil); err != nil {
+		return err
+	}
+	next := d.Schedule.Next(now)
+	tag, err := s.db.Exec(ctx,
+		`UPDATE workflow.definitions SET next_fire_at = $4 WHERE key = $1 AND version = $2 AND next_fire_at = $3`,
+		w.Key, w.Version, w.NextFireAt, next)
+	if err != nil {
+		return fmt.Errorf("advance schedule: %w", err)
+	}
+	if tag.RowsAffected() > 0 && d.Schedule.Next(*w.NextFireAt).Before(next) {
+		_ = s.skip(w, t, errMissed)
+	}
+	return nil
+}

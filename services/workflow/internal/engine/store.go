@@ -1,0 +1,155 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/riverqueue/river"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+)
+
+const (
+	sqlLoadRun = `
+SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.community_id, r.version,
+    d.key, d.id, d.channel_id, d.owner, d.signing_key,
+    (SELECT owner_role FROM workflow.live_definitions WHERE key = r.definition)
+FROM workflow.runs r JOIN workflow.definitions d ON d.key = r.definition
+WHERE r.id = $1`
+
+	// $7 is NULL unless the run has ended.
+	sqlSaveRun = `
+UPDATE workflow.runs SET revision = revision + 1, status = $3, state = $4, outbox = $5, step_started_at = $6,
+    trigger = coalesce($7, trigger), completed_at = CASE WHEN $7 IS NOT NULL THEN now() END
+WHERE id = $1 AND revision = $2`
+
+	// Serializes a community's admissions. Take it before locking any run. The two-key form cannot
+	// collide with ingest's locks.
+	sqlLockSlots = `SELECT pg_advisory_xact_lock(hashtext('workflow.slots'), hashint8($1))`
+
+	// Indexes: runs_running, runs_pending.
+	sqlAdmit = `
+UPDATE workflow.runs SET status = 'running', revision = revision + 1,
+    started_at = coalesce(started_at, now()), step_started_at = coalesce(step_started_at, now())
+WHERE id = ANY (ARRAY(
+    SELECT id FROM workflow.runs WHERE community_id = $1 AND status = 'pending' ORDER BY created_at
+    LIMIT greatest($2 - (SELECT count(*) FROM workflow.runs WHERE community_id = $1 AND status = 'running'), 0)))
+RETURNING id, revision`
+)
+
+// errStale means that another transaction has advanced or deleted the run.
+var errStale = errors.New("run changed concurrently")
+
+func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
+	r := &run{id: id}
+	var (
+		key       uuid.UUID
+		version   []byte
+		ownerRole *string
+	)
+	err := e.db.QueryRow(ctx, sqlLoadRun, id).Scan(
+		&r.revision, &r.status, &r.state, &r.trigger, &r.stepStartedAt, &r.outbox, &r.community, &version,
+		&key, &r.workflowID, &r.channelID, &r.owner, &r.signingKey, &ownerRole)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, errStale
+	} else if err != nil {
+		return nil, fmt.Errorf("read run: %w", err)
+	}
+	if r.deleted = ownerRole == nil; !r.deleted {
+		r.ownerRole = *ownerRole
+	}
+	r.loadedStatus = r.status
+	r.definition, err = e.definition(ctx, key, version)
+	return r, err
+}
+
+// save commits a transition and inserts the jobs that follow from it. It returns errStale if the
+// run has changed since it was loaded.
+func (e *Engine) save(ctx context.Context, r *run) error {
+	err := postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		var b pgx.Batch
+		var jobs []river.InsertManyParams
+		if r.status != workflow.Pending {
+			jobs = append(jobs, river.InsertManyParams{Args: advanceArgs{r.id, r.revision + 1}})
+		}
+		if r.status == r.loadedStatus { // still running, so it keeps its slot
+			queueSave(&b, r)
+		} else {
+			b.Queue(sqlLockSlots, r.community)
+			queueSave(&b, r)
+			queueApprovalChanges(&b, r)
+			e.queueAdmit(&b, r.community, &jobs)
+		}
+		if len(r.audit) > 0 {
+			if err := commitlog.AppendAudit(ctx, tx, r.audit...); err != nil {
+				return err
+			}
+		}
+		if err := tx.SendBatch(ctx, &b).Close(); err != nil {
+			return err
+		}
+		return e.insertJobs(ctx, tx, jobs)
+	})
+	if err != nil {
+		return fmt.Errorf("save run: %w", err)
+	}
+	if r.status.Ended() {
+		e.metrics.runs.Add(ctx, 1, label("trigger", r.trigger.Type), label("status", r.status))
+	}
+	return nil
+}
+
+func queueSave(b *pgx.Batch, r *run) {
+	var finalTrigger *workflow.Trigger
+	if r.status.Ended() { // do not retain message text or inputs
+		finalTrigger = &workflow.Trigger{Type: r.trigger.Type, Channel: r.trigger.Channel}
+	}
+	update := b.Queue(sqlSaveRun, r.id, r.revision, r.status, r.state, r.outbox, r.stepStartedAt, finalTrigger)
+	update.Exec(func(tag pgconn.CommandTag) error {
+		if tag.RowsAffected() == 0 {
+			return errStale
+		}
+		return nil
+	})
+}
+
+// admit starts a community's oldest pending runs, up to its concurrency limit.
+func (e *Engine) admit(ctx context.Context, community int64) error {
+	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		var b pgx.Batch
+		var jobs []river.InsertManyParams
+		b.Queue(sqlLockSlots, community)
+		e.queueAdmit(&b, community, &jobs)
+		if err := tx.SendBatch(ctx, &b).Close(); err != nil {
+			return fmt.Errorf("admit runs: %w", err)
+		}
+		return e.insertJobs(ctx, tx, jobs)
+	})
+}
+
+// queueAdmit queues sqlAdmit. Sending the batch appends one job per admitted run to jobs.
+func (e *Engine) queueAdmit(b *pgx.Batch, community int64, jobs *[]river.InsertManyParams) {
+	b.Queue(sqlAdmit, community, e.cfg.MaxConcurrentRuns).Query(func(rows pgx.Rows) error {
+		admitted, err := pgx.CollectRows(rows, pgx.RowToStructByPos[advanceArgs])
+		for _, args := range admitted {
+			*jobs = append(*jobs, river.InsertManyParams{Args: args})
+		}
+		return err
+	})
+}
+
+func (e *Engine) insertJobs(ctx context.Context, tx pgx.Tx, jobs []river.InsertManyParams) error {
+	if len(jobs) == 0 {
+		return nil
+	}
+	if _, err := e.jobs.InsertManyTx(ctx, tx, jobs); err != nil {
+		return fmt.Errorf("insert jobs: %w", err)
+	}
+	return nil
+}

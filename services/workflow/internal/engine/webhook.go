@@ -1,0 +1,106 @@
+package engine
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/safehttp"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+)
+
+const (
+	webhookTimeout   = 10 * time.Second
+	maxResponseBytes = 1 << 20
+	// maxOutputBytes is how much of a response body is stored in the trace.
+	maxOutputBytes = 64 << 10
+)
+
+// callWebhook completes with any HTTP status, as in Buzz, so that later steps can branch on it. If
+// the step has a retry policy, transient statuses fail the attempt instead.
+func (e *Engine) callWebhook(ctx context.Context, r *run, args workflow.Args) (fields, error) {
+	status, body, err := e.send(ctx, r, args.Request)
+	record := r.addAudit("workflow_run.webhook_called")
+	record.Actor, record.Details["step_id"], record.Details["status"] = r.owner, r.step().ID, strconv.Itoa(status)
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		return nil, webhookFailure(err)
+	}
+	output := fields{
+		"status": status, "body": string(body[:min(len(body), maxOutputBytes)]), "truncated": len(body) > maxOutputBytes,
+	}
+	transient := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
+	if transient && r.step().Retry.Attempts > 0 {
+		return output, webhookFailure(fmt.Errorf("the server responded with status %d", status))
+	}
+	return output, nil
+}
+
+func (e *Engine) send(ctx context.Context, r *run, request *workflow.Request) (status int, body []byte, err error) {
+	if timeout := r.step().Timeout; timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadlineCause(ctx, r.stepStartedAt.Add(timeout), errStepTimeout)
+		defer cancel()
+	}
+	req, err := http.NewRequestWithContext(ctx, request.Method, request.URL, strings.NewReader(request.Body))
+	if err != nil {
+		return 0, nil, err
+	}
+	id, timestamp := r.stepKey().String(), strconv.FormatInt(time.Now().Unix(), 10)
+	req.Header.Set("User-Agent", "apiary-workflow")
+	req.Header.Set("Idempotency-Key", id)
+	req.Header.Set("Webhook-Id", id)
+	req.Header.Set("Webhook-Timestamp", timestamp)
+	req.Header.Set("Webhook-Signature", sign(r.signingKey, id, timestamp, request.Body))
+	maps.Copy(req.Header, request.Header)
+	resp, err := e.webhooks.Do(req)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer resp.Body.Close()
+	body, err = io.ReadAll(resp.Body)
+	return resp.StatusCode, body, err
+}
+
+// sign computes a signature as defined by the Standard Webhooks specification.
+func sign(key []byte, id, timestamp, body string) string {
+	mac := hmac.New(sha256.New, key)
+	fmt.Fprintf(mac, "%s.%s.%s", id, timestamp, body)
+	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+}
+
+// webhookFailure converts err to a message for the channel's readers. It omits the URL, which may
+// contain private inputs, and socket addresses, which would reveal the internal network.
+func webhookFailure(err error) *failure {
+	if errors.Is(err, errStepTimeout) {
+		return errStepTimeout
+	}
+	if errors.Is(err, safehttp.ErrBlocked) {
+		return &failure{
+			Code:    "webhook_blocked",
+			Message: safehttp.ErrBlocked.Error() + "; an operator can permit it with --workflow.webhook-allow",
+		}
+	}
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return &failure{Code: "webhook_failed", Message: fmt.Sprintf("the response exceeds %d bytes", tooLarge.Limit)}
+	}
+	if opErr, ok := errors.AsType[*net.OpError](err); ok {
+		err = opErr.Err
+	} else if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		err = urlErr.Err
+	}
+	return &failure{Code: "webhook_failed", Message: fmt.Sprintf("%.256s", err.Error()), retryable: true}
+}

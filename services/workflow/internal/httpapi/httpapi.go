@@ -1,0 +1,166 @@
+// Package httpapi serves incoming webhooks and run history. The gateway resolves the community and,
+// except for webhooks, authenticates the caller.
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
+)
+
+const (
+	requestTimeout = 10 * time.Second
+	// maxConcurrent keeps requests, which may be anonymous, from taking every database connection.
+	maxConcurrent = 4
+	maxPageSize   = 100
+)
+
+type api struct {
+	engine *engine.Engine
+	log    *slog.Logger
+	slots  chan struct{}
+}
+
+// New returns the handler. Each request's context must carry an httpauth.Caller.
+func New(e *engine.Engine, log *slog.Logger) http.Handler {
+	a := &api{engine: e, log: telemetry.Sampled(log, requestTimeout), slots: make(chan struct{}, maxConcurrent)}
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /hooks/{id}", a.hook)
+	mux.HandleFunc("GET /workflows/{id}/runs", a.runs)
+	mux.HandleFunc("GET /workflows/{id}/runs/{run}", runHandler(a, (*engine.History).Run))
+	mux.HandleFunc("GET /workflows/{id}/runs/{run}/approvals", runHandler(a, (*engine.History).Approvals))
+	mux.HandleFunc("POST /workflows/{id}/runs/{run}/cancel", runHandler(a, (*engine.History).Cancel))
+	return mux
+}
+
+// respond calls fn within the concurrency limit and timeout, and writes its result.
+func (a *api) respond(w http.ResponseWriter, r *http.Request, status int, fn func(context.Context) (any, error)) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	result, err := a.withSlot(ctx, fn)
+	if err == nil {
+		httpjson.Write(w, status, result)
+		return
+	}
+	if _, public := errors.AsType[*fault.Error](err); !public {
+		a.log.WarnContext(ctx, "request failed", slog.String("route", r.Pattern), slog.Any("error", err))
+		err = fault.New(fault.Overloaded, "workflows are unavailable, try again")
+	}
+	httpjson.Fail(w, err)
+}
+
+func (a *api) withSlot(ctx context.Context, fn func(context.Context) (any, error)) (any, error) {
+	select {
+	case a.slots <- struct{}{}:
+		defer func() { <-a.slots }()
+		return fn(ctx)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (a *api) hook(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, workflow.MaxSize))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		httpjson.Error(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the body exceeds %d bytes", workflow.MaxSize))
+		return
+	} else if err != nil {
+		httpjson.Error(w, http.StatusBadRequest, "cannot read the body")
+		return
+	}
+	a.respond(w, r, http.StatusAccepted, func(ctx context.Context) (any, error) {
+		id, err := pathID(r, "id")
+		if err != nil {
+			return nil, err
+		}
+		run, err := a.engine.StartHook(ctx, engine.Hook{
+			Community:      int64(httpauth.CallerFrom(ctx).Community),
+			Workflow:       id,
+			Secret:         cmp.Or(r.Header.Get("X-Webhook-Secret"), r.URL.Query().Get("secret")),
+			IdempotencyKey: r.Header.Get("Idempotency-Key"),
+			Body:           body,
+		})
+		return map[string]any{"run_id": run, "workflow_id": id, "status": workflow.Pending}, err
+	})
+}
+
+func (a *api) runs(w http.ResponseWriter, r *http.Request) {
+	a.respond(w, r, http.StatusOK, func(ctx context.Context) (any, error) {
+		cursor, limit, err := parsePage(r.URL.Query())
+		if err != nil {
+			return nil, err
+		}
+		history, err := a.openHistory(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		return history.Runs(ctx, cursor, limit)
+	})
+}
+
+// runHandler serves a History method that takes a run ID.
+func runHandler[T any](a *api, method func(*engine.History, context.Context, uuid.UUID) (T, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		a.respond(w, r, http.StatusOK, func(ctx context.Context) (any, error) {
+			run, err := pathID(r, "run")
+			if err != nil {
+				return nil, err
+			}
+			history, err := a.openHistory(ctx, r)
+			if err != nil {
+				return nil, err
+			}
+			return method(history, ctx, run)
+		})
+	}
+}
+
+func (a *api) openHistory(ctx context.Context, r *http.Request) (*engine.History, error) {
+	id, err := pathID(r, "id")
+	if err != nil {
+		return nil, err
+	}
+	caller := httpauth.CallerFrom(ctx)
+	return a.engine.OpenHistory(ctx, int64(caller.Community), id, caller.PubKey)
+}
+
+func pathID(r *http.Request, name string) (uuid.UUID, error) {
+	id, err := uuid.Parse(r.PathValue(name))
+	if err != nil {
+		return id, fault.New(fault.Invalid, "workflow and run IDs must be UUIDs")
+	}
+	return id, nil
+}
+
+func parsePage(query url.Values) (cursor workflow.Cursor, limit int, err error) {
+	limit, err = strconv.Atoi(cmp.Or(query.Get("limit"), "20"))
+	if err != nil || limit < 1 || limit > maxPageSize {
+		return cursor, 0, fault.New(fault.Invalid, fmt.Sprintf("limit must be from 1 to %d", maxPageSize))
+	}
+	if !query.Has("before") && !query.Has("before_id") {
+		return cursor, limit, nil
+	}
+	if cursor.Before, err = time.Parse(time.RFC3339, query.Get("before")); err == nil {
+		cursor.BeforeID, err = uuid.Parse(query.Get("before_id"))
+	}
+	if err != nil {
+		return cursor, 0, fault.New(fault.Invalid, "before (RFC 3339) and before_id (UUID) must be given together")
+	}
+	return cursor, limit, nil
+}
