@@ -25,8 +25,8 @@ image:
 cluster:
   # -- Number of event stream partitions. Cannot be changed after installation.
   partitions: 64
-  # -- Default and maximum number of stored events returned per filter.
-  maxLimit: 500
+  # -- Maximum number of stored events returned per filter.
+  maxLimit: 1000
   # -- Maximum size of an event's content, in bytes or with a unit.
   maxContentSize: 256KiB
   # -- Maximum difference between an event's created_at and server time.

@@ -20,6 +20,9 @@ type Caller struct {
 	Scheme string `json:"scheme"`
 	// Host is the normalized host of the request.
 	Host string `json:"host"`
+	// PathPrefix is the path under which a proxy exposes the relay, such as "/relay", or "". The
+	// gateway has removed it from the request's URL.
+	PathPrefix string `json:"path_prefix,omitempty"`
 	// Hosts lists every host that a token may name, including Host.
 	Hosts []string `json:"hosts"`
 	// IP is the client's address, or the zero value if it is unknown.
@@ -35,6 +38,9 @@ func (c Caller) Network() netip.Prefix {
 	network, _ := c.IP.Prefix(min(c.IP.BitLen(), 64)) // the length is always valid
 	return network
 }
+
+// BaseURL returns the relay's public HTTP URL, without a trailing slash.
+func (c Caller) BaseURL() string { return c.Scheme + "://" + c.Host + c.PathPrefix }
 
 type callerKey struct{}
 

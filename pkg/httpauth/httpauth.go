@@ -15,6 +15,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/netip"
@@ -178,7 +179,14 @@ func (req *Request) verifyToken(r *http.Request) error {
 	if header == "" {
 		return fault.New(fault.AuthRequired, "missing Authorization header (NIP-98)")
 	}
-	token, err := auth.CheckHTTPToken(header, r.Method, r.RequestURI, req.Hosts, time.Now())
+	token, err := auth.CheckHTTPToken(header, r.Method, req.PathPrefix+r.URL.RequestURI(), req.Hosts, time.Now())
+	if errors.Is(err, auth.ErrURL) && req.PathPrefix != "" && r.URL.RequestURI() == "/" {
+		// The relay's own URL is valid with or without a trailing slash.
+		token, err = auth.CheckHTTPToken(header, r.Method, req.PathPrefix, req.Hosts, time.Now())
+	}
+	if errors.Is(err, auth.ErrURL) {
+		err = fmt.Errorf("%w (expected %s%s)", err, req.BaseURL(), r.URL.RequestURI())
+	}
 	if err != nil {
 		return unauthorized(err)
 	}
@@ -213,7 +221,9 @@ func unauthorized(err error) error {
 	return fault.Wrap(fault.AuthRequired, err.Error(), err)
 }
 
-func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, network netip.Prefix, limit int) ([]byte, error) {
+func (a *Authenticator) readBody(
+	w http.ResponseWriter, r *http.Request, network netip.Prefix, limit int,
+) ([]byte, error) {
 	if r.ContentLength == 0 {
 		return nil, nil
 	}
@@ -227,7 +237,7 @@ func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, network
 	_ = rc.SetReadDeadline(time.Now().Add(readTimeout))
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(limit)))
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return nil, fault.Wrap(fault.Invalid, "the body is too large", err)
+		return nil, fault.Wrap(fault.Invalid, fmt.Sprintf("the body is too large (maximum %d bytes)", limit), err)
 	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, "the body could not be read", err)
@@ -261,7 +271,7 @@ func (a *Authenticator) consume(ctx context.Context, req *Request) error {
 	case fault.Accepted, fault.Canceled:
 		return err
 	case fault.Restricted:
-		return fault.New(fault.AuthRequired, "this authentication event was used before")
+		return fault.New(fault.AuthRequired, "replay detected: this authentication event was used before")
 	default:
 		return fault.Wrap(fault.Overloaded, "", err) // fail closed: the token may be a replay
 	}

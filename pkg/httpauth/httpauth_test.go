@@ -60,7 +60,7 @@ func TestDo_ChecksTokenBeforeReadingBody(t *testing.T) {
 	a, body := New(new(tokenCounter), 1, time.Minute), strings.NewReader(payload)
 	malformed, wrongURL := signedPost(t, "::1", body), signedPost(t, "::1", body)
 	malformed.Header.Set("Authorization", "Nostr x")
-	wrongURL.RequestURI = "/y"
+	wrongURL.URL.Path = "/y"
 	expired := signedPost(t, "::1", body, nostrtest.CreatedAt(1))
 	for _, r := range []*http.Request{malformed, wrongURL, expired} {
 		require.Equal(t, fault.AuthRequired, authenticate(a, r, Policy{}))

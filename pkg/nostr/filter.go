@@ -16,6 +16,9 @@ type Filter struct {
 	Tags []TagCondition
 	// Since and Until bound created_at, both inclusive, in Unix seconds.
 	Since, Until *int64
+	// BeforeID is a paging cursor (a Buzz extension). Of the stored events created exactly at Until,
+	// it selects those that sort after this ID. Match ignores it.
+	BeforeID *ID
 	// Limit is the maximum number of stored events to return. It is never negative and does not apply
 	// to live events.
 	Limit *int
@@ -113,6 +116,10 @@ func (f *Filter) AppendJSON(dst []byte) []byte {
 	if f.Until != nil {
 		key("until")
 		dst = strconv.AppendInt(dst, *f.Until, 10)
+	}
+	if f.BeforeID != nil {
+		key("before_id")
+		dst = appendHex(dst, f.BeforeID[:])
 	}
 	if f.Limit != nil {
 		key("limit")

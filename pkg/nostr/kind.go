@@ -112,11 +112,11 @@ const (
 	KindCanvas                   Kind = 40100 // shared channel document
 	KindChannelSummary           Kind = 40901 // channel summary, signed by the relay
 	KindPresenceSnapshot         Kind = 40902 // presence snapshot, signed by the relay
-	KindConversationCreated      Kind = 41001 // reserved: conversation created
+	KindConversationCreated      Kind = 41001 // conversation created, signed by the relay
 	KindOpenConversation         Kind = 41010 // open a conversation (direct messages)
 	KindAddToConversation        Kind = 41011 // open a conversation with more members
 	KindHideConversation         Kind = 41012 // hide a conversation
-	KindFeedback                 Kind = 42000 // feedback for the relay operator
+	KindFeedback                 Kind = 42000 // product feedback
 	KindJobRequest               Kind = 43001 // agent job request
 	KindJobAccepted              Kind = 43002 // agent job accepted
 	KindJobProgress              Kind = 43003 // agent job progress

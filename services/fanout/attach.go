@@ -22,11 +22,11 @@ import (
 // Request limits. These are a backstop: gateways enforce the limits advertised to clients.
 const (
 	maxCommands     = 1024
-	maxFilters      = 32
+	maxFilters      = nostrpb.MaxFilters
 	maxKeys         = 16
 	maxChannelBytes = 64
 	// maxValues limits the total number of IDs, authors, kinds and tag values in a subscription.
-	maxValues = 16_384
+	maxValues = nostrpb.MaxValues
 )
 
 // Attach implements fanoutv1.FanoutServiceServer.

@@ -46,8 +46,7 @@ func TestDelivery_StartsAfterAttached(t *testing.T) {
 	g.requireQuiet()
 }
 
-// A reaction without an h tag matches #h filters for its target's channel. A channel state event
-// matches only if it has the tag.
+// A reaction without an h tag matches #h filters for its target's channel. So does channel state.
 func TestDelivery_MatchesInheritedChannel(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -64,6 +63,7 @@ func TestDelivery_MatchesInheritedChannel(t *testing.T) {
 	c.publish(tagged, plain, state)
 	g.requireDelivery(tagged, 1)
 	g.requireDelivery(plain, 1)
+	g.requireDelivery(state, 1)
 	g.requireQuiet()
 }
 

@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/config"
@@ -30,6 +31,7 @@ type Config struct {
 	Listen              string        `help:"Address to listen on for WebSocket and HTTP clients. Short form: --listen." default:"127.0.0.1:3000" hostport:"" shorthand:"listen"`
 	TrustForwardedHost  bool          `help:"Select the community by the last X-Forwarded-Host value. Enable only behind a proxy that sets this header."`
 	TrustedProxies      []string      `help:"IP addresses or CIDR ranges of proxies whose X-Forwarded-For header is trusted." placeholder:"CIDR"`
+	PathPrefix          string        `help:"Path under which a proxy exposes the relay, such as /relay. The proxy may strip it or pass it through." placeholder:"PATH"`
 	Contact             string        `help:"Hex public key advertised as the NIP-11 contact of communities that have no owner." placeholder:"PUBKEY"`
 	RelayPubkey         string        `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY"`
 	OperatorHosts       []string      `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
@@ -43,10 +45,10 @@ type Config struct {
 
 	MaxConnections int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
 	// The upper bound keeps an event well within rpc.MaxMessageBytes.
-	MaxMessageSize    int   `help:"Maximum size of an incoming WebSocket message." default:"512KiB" type:"size" max:"4MiB" group:"Client limits"`
+	MaxMessageSize    int   `help:"Maximum size of an incoming WebSocket message. An event must also fit in --ingest.batch-size." default:"512KiB" type:"size" max:"4MiB" group:"Client limits"`
 	MaxSubscriptions  int   `help:"Maximum number of open subscriptions per connection. 0 disables the limit." default:"1024" min:"0" group:"Client limits"`
-	MaxFilters        int   `help:"Maximum number of filters in a REQ or COUNT." default:"10" group:"Client limits"`
-	MaxChannels       int   `help:"Maximum number of #h values in a REQ or COUNT." default:"128" group:"Client limits"`
+	MaxFilters        int   `help:"Maximum number of filters in a REQ or COUNT, at most 128. HTTP queries can always have 128." default:"10" max:"128" group:"Client limits"`
+	MaxChannels       int   `help:"Maximum number of #h values in a REQ, COUNT or HTTP query." default:"128" max:"5000" group:"Client limits"`
 	MaxFilterValues   int64 `help:"Maximum number of filter values in all subscriptions of a connection. A filter counts its values plus 16, once per channel. 0 disables the limit." default:"100000" min:"0" advanced:"" group:"Client limits"`
 	MaxSubscriptionID int   `help:"Maximum length of a subscription ID, in bytes." default:"256" advanced:"" group:"Client limits"`
 	MaxPendingEvents  int   `help:"Maximum number of events per connection that are waiting for an OK." default:"128" advanced:"" group:"Client limits"`
@@ -98,6 +100,9 @@ type Config struct {
 	IPReadBurst int `default:"2MiB" type:"size" group:"internal"`
 }
 
+// validPrefix matches clean paths that need no escaping, and the empty string.
+var validPrefix = regexp.MustCompile(`^(/[\w~-][\w.~-]*)*$`)
+
 // DefaultConfig returns the default settings.
 func DefaultConfig() Config { return config.MustDefault(Config{}) }
 
@@ -123,6 +128,8 @@ func (c *Config) Validate() error {
 		_, err := nip19.ParsePubKey(key)
 		check(err == nil, "operator-keys must be public keys, got %q", key)
 	}
+	check(validPrefix.MatchString(c.PathPrefix),
+		"path-prefix must be a path such as /relay, without a trailing slash, got %q", c.PathPrefix)
 	_, err := edge.ParseNetworks(c.TrustedProxies)
 	check(err == nil, "trusted-proxies must be IP addresses or CIDR ranges: %w", err)
 	return errors.Join(errs...)
@@ -195,7 +202,7 @@ func (c *Config) session() session.Config {
 
 func (c *Config) query() query.Config {
 	return query.Config{
-		MaxChannels: c.MaxChannels, MaxLimit: c.MaxLimit, MaxQueries: int(c.MaxQueries),
+		MaxChannels: c.MaxChannels, MaxLimit: c.MaxLimit, DefaultLimit: c.DefaultLimit(), MaxQueries: int(c.MaxQueries),
 		RPCTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
 	}
 }

@@ -19,7 +19,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			return New(*cfg, Deps{
 				Ingest: env.Peers["ingest"], Fanout: env.Peers["fanout"], Search: env.Peers["search"],
 				Audit: env.Peers["audit"], Workflow: env.Peers["workflow"], Media: env.Peers["media"],
-				Control: env.Bus, Version: buildinfo.Read().Version,
+				Control: env.Bus, Pairing: env.Bus, Version: buildinfo.Read().Version,
 				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
 			})
 		},

@@ -32,6 +32,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/operatorapi"
+	"github.com/apiary-relay/apiary/services/gateway/internal/pairing"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
@@ -52,6 +53,8 @@ type Deps struct {
 	// Control delivers revocations. If it is nil, sessions that lose access stay open until the next
 	// periodic check (Config.RevalidateInterval).
 	Control revalidate.Bus
+	// Pairing carries device pairing messages between gateways. If it is nil, /pair returns 404.
+	Pairing pairing.Bus
 	// Version is shown in NIP-11.
 	Version string
 	// Log, Meter and Tracer may be nil.
@@ -89,6 +92,7 @@ type Service struct {
 	live     *live.Live
 	sessions *session.Server
 	relay    *edge.Relay
+	pairing  *pairing.Server
 	handler  http.Handler
 
 	directory   *edge.Directory
@@ -151,7 +155,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	limiter := ratelimit.New(cfg.rateLimits())
 	moderation := ingestv1.NewModerationServiceClient(deps.Ingest)
-	api := httpapi.New(httpapi.Config{Wire: cfg.wire(), Timeout: apiTimeout, MaxLimit: cfg.MaxLimit}, httpapi.Deps{
+	api := httpapi.New(httpapi.Config{
+		Wire: cfg.wire(), Timeout: apiTimeout, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.DefaultLimit(),
+	}, httpapi.Deps{
 		Log: log, Metrics: m, Auth: s.newAuthenticator(moderation), AccessLog: s.accessLog,
 		Authz: authorizer, Limiter: limiter, Queries: queries, Publisher: publisher, Invites: invites,
 		Moderation: moderation, ModerationLists: searchv1.NewModerationServiceClient(deps.Search), Search: s.search,
@@ -161,19 +167,22 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Upgrader: conn.Upgrader{Config: cfg.conn(), Log: log, Metrics: m},
 		Info: edge.Info{
 			Software: software, Version: deps.Version, PubKey: cfg.Contact, Self: cfg.RelayPubkey,
-			Wire: cfg.wire(), MaxSubs: cfg.MaxSubscriptions, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.MaxLimit,
+			Wire: cfg.wire(), MaxSubs: cfg.MaxSubscriptions, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.DefaultLimit(),
+			MaxChannels: cfg.MaxChannels, MaxSubValues: cfg.MaxFilterValues,
 			CreatedAtWindow: cfg.MaxClockSkew,
 		},
 	}
 	operatorKeys, operatorHosts := cfg.operators()
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
+		PathPrefix: cfg.PathPrefix,
 		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
 			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
 			Auth: s.newAuthenticator(moderation), Audit: deps.Audit,
 		}),
 	}
-	addRoutes(router, s.relay, api, deps, log)
+	s.pairing = pairing.New(deps.Pairing, s.relay.Upgrader, limiter)
+	addRoutes(router, s.relay, api, s.pairing, deps, log)
 	s.handler = fault.Handler(log, router)
 	return s, nil
 }
@@ -249,6 +258,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 			err = nil
 		}
 	}
+	s.pairing.Close()
 	s.closeRemaining()
 	s.relay.Wait()
 	stopBackground()

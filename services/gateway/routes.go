@@ -6,13 +6,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
+	"github.com/apiary-relay/apiary/services/gateway/internal/pairing"
 )
 
 // addRoutes registers every route that is served on a community's hosts.
 //
 // The gateway authenticates a proxied route if it is wrapped in RequireMember. Otherwise the body
 // is streamed and the owning service must authenticate the request.
-func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, deps Deps, log *slog.Logger) {
+func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairing.Server, deps Deps, log *slog.Logger) {
 	r.Handle("GET /{$}", relay.ServeRoot)
 	r.Handle("GET /info", relay.ServeInfo)
 	r.Handle("GET /.well-known/nostr.json", relay.ServeNames)
@@ -33,6 +34,10 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, deps Deps, l
 	r.Handle("GET /api/join-policy", api.JoinPolicy)
 	r.Handle("GET /terms", api.Terms)
 	r.Handle("GET /privacy", api.Privacy)
+
+	if deps.Pairing != nil {
+		r.Handle("GET /pair", pair.ServeHTTP)
+	}
 
 	if deps.Audit != nil {
 		audit := httpproxy.New(deps.Audit, log).ServeHTTP

@@ -20,11 +20,9 @@ type Config struct {
 	RelayKey         config.Secret `help:"Hex secret key for relay-signed events. Features that need them are disabled without it. The all-in-one generates one by default." placeholder:"HEX"`
 	VerifyWorkers    int           `help:"Number of signature verification workers. Events over 16 KiB get a separate pool, one third as large. 0 uses 75% of the CPUs." default:"0" min:"0" advanced:""`
 	BatchEvents      int           `help:"Maximum number of events per transaction." default:"1024" advanced:""`
-	BatchSize        int           `help:"Maximum size of the events in one transaction. Capped by the NATS max_payload." default:"896KiB" type:"size" advanced:""`
+	BatchSize        int           `help:"Maximum size of the events in one transaction. Capped by the NATS max_payload." default:"896KiB" min:"512KiB" type:"size" advanced:""`
 	CommitTimeout    time.Duration `help:"Maximum time to commit a batch, including retries." default:"10s" advanced:"" group:"Timeouts"`
 	TotalPendingSize int64         `help:"Maximum combined size of the events that are being verified or committed." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
-
-	MaxEventSize int `help:"Maximum size of an event's JSON." default:"512KiB" type:"size" group:"Client limits"`
 
 	AgentFramesPerSecond int `help:"Maximum observer frames (NIP-AO) per second per agent. 0 disables the limit." default:"100" min:"0" group:"Rate limits"`
 
@@ -76,8 +74,6 @@ func (c *Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	check(c.BatchSize >= c.MaxEventSize,
-		"batch-size must be at least max-event-size (%d), got %d", c.MaxEventSize, c.BatchSize)
 	check(c.TotalPendingSize >= int64(c.BatchSize),
 		"total-pending-size must be at least batch-size (%d), got %d", c.BatchSize, c.TotalPendingSize)
 	check(isJoinText(c.JoinTerms), "join-terms must be UTF-8 text of at most %d bytes", membership.MaxJoinText)

@@ -141,7 +141,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	commands := s.buildStores(deps.DB, key)
 	limits := wire.DefaultLimits()
-	limits.Frame = cfg.MaxEventSize
+	limits.Frame = cfg.BatchSize
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
 		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now,
@@ -238,7 +238,7 @@ func (s *Service) maxMessageBytes() int {
 // maxEventBytes returns the maximum size of an event's JSON. It leaves space for the thread summary
 // that is published with a reply.
 func (s *Service) maxEventBytes() int {
-	return min(s.cfg.MaxEventSize, s.maxMessageBytes()-policy.SummaryBytes-2*policy.EnvelopeOverhead)
+	return min(s.cfg.BatchSize, s.maxMessageBytes()) - policy.SummaryBytes - 2*policy.EnvelopeOverhead
 }
 
 // checkMessageSize rejects an event that might not fit in one NATS message together with its

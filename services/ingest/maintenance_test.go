@@ -84,10 +84,10 @@ INSERT INTO commitlog.deliveries SELECT 'search', id FROM commitlog.batches`)
 func TestConfig_RejectsInvalidSettings(t *testing.T) {
 	cfg := ingest.DefaultConfig()
 	require.NoError(t, cfg.Validate())
-	bad := ingest.Config{BatchSize: 5, MaxEventSize: 10, ExpiryInterval: -1}
+	bad := ingest.Config{BatchSize: 5, ExpiryInterval: -1}
 	err := bad.Validate()
 	require.ErrorContains(t, err, "partitions must be positive")
-	require.ErrorContains(t, err, "batch-size must be at least max-event-size (10), got 5")
+	require.ErrorContains(t, err, "batch-size must be at least 512KiB")
 	require.ErrorContains(t, err, "expiry-interval must be at least 0")
 	_, err = ingest.New(bad, ingest.Deps{})
 	require.ErrorContains(t, err, "configure ingest: ")

@@ -11,7 +11,7 @@ import (
 func TestConfig_Validate(t *testing.T) {
 	cfg := DefaultConfig()
 	require.NoError(t, cfg.Validate())
-	require.Equal(t, 500, cfg.MaxLimit)
+	require.Equal(t, 1000, cfg.MaxLimit)
 
 	var bad Config
 	bad.MaxLimit = 10_001

@@ -192,14 +192,16 @@ func (m *model) hasVanished(k nostr.PubKey, e *nostr.Event) bool {
 	return ok && until >= e.CreatedAt
 }
 
-// matches is like nostr.Filter.Match but also requires #h to include the event's channel.
+// matches is like nostr.Filter.Match but compares #h with the event's channel.
 func matches(f *nostr.Filter, e *nostr.Event) bool {
 	if hs, ok := f.Tag('h'); ok {
 		if h, ok := fixture.ChannelOf(e); !ok || !slices.Contains(hs, h) {
 			return false
 		}
 	}
-	return f.Match(e)
+	rest := *f
+	rest.Tags = slices.DeleteFunc(slices.Clone(f.Tags), func(c nostr.TagCondition) bool { return c.Name == 'h' })
+	return rest.Match(e)
 }
 
 // expected returns the IDs that f should return, newest first.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -11,13 +12,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
 // maxNameBytes limits the local part of a NIP-05 identifier.
 const maxNameBytes = 64
 
 // ResolveName implements searchv1.SearchServiceServer. If several members use the same name, the
-// one who joined first wins, so a new member cannot take over a name.
+// one who joined first wins, so a new member cannot take over a name. Non-members of an open
+// community have no such order, so their names resolve only if they are unique. An identifier can
+// omit the port.
 func (s *Service) ResolveName(
 	ctx context.Context, req *searchv1.ResolveNameRequest,
 ) (resp *searchv1.ResolveNameResponse, err error) {
@@ -29,20 +33,36 @@ func (s *Service) ResolveName(
 	if req.GetCommunity() <= 0 || !isName(req.GetName()) {
 		return nil, fault.New(fault.Invalid, "a community and a lowercase NIP-05 name are required")
 	}
-	raws, err := s.store.Profiles(ctx, tenant.ID(req.GetCommunity()), req.GetName()+"@"+req.GetHost(), s.now().Unix())
+	domain := withoutPort(req.GetHost())
+	profiles, err := s.store.Profiles(ctx, tenant.ID(req.GetCommunity()), req.GetName()+"@"+domain,
+		req.GetName()+"@"+req.GetHost(), s.now().Unix())
 	if err != nil {
 		return nil, err
 	}
-	for _, raw := range raws {
-		profile, err := wire.DecodeEvent(raw, wire.Limits{})
+	var nonMembers [][]byte
+	for _, p := range profiles {
+		profile, err := wire.DecodeEvent(p.Raw, wire.Limits{})
 		if err != nil {
 			return nil, fmt.Errorf("decode stored profile: %w", err)
 		}
-		if hasIdentifier(profile, req.GetName(), req.GetHost()) {
+		switch {
+		case !hasIdentifier(profile, req.GetName(), req.GetHost()):
+		case p.Member:
 			return &searchv1.ResolveNameResponse{Pubkey: profile.PubKey[:]}, nil
+		default:
+			nonMembers = append(nonMembers, profile.PubKey[:])
 		}
 	}
-	return nil, fault.New(fault.NotFound, "")
+	if len(nonMembers) != 1 || len(profiles) == store.MaxProfiles { // a full list may omit a competing claim
+		return nil, fault.New(fault.NotFound, "")
+	}
+	return &searchv1.ResolveNameResponse{Pubkey: nonMembers[0]}, nil
+}
+
+// withoutPort removes the port from a normalized host.
+func withoutPort(host string) string {
+	names := tenant.Candidates(host)
+	return names[len(names)-1]
 }
 
 // isName reports whether text is a valid lowercase NIP-05 local part.
@@ -52,7 +72,7 @@ func isName(text string) bool {
 	})
 }
 
-// hasIdentifier reports whether the profile's nip05 field is name@host.
+// hasIdentifier reports whether the profile's nip05 field is name@host, with or without the port.
 func hasIdentifier(profile *nostr.Event, name, host string) bool {
 	var content struct {
 		NIP05 string `json:"nip05"`
@@ -65,5 +85,5 @@ func hasIdentifier(profile *nostr.Event, name, host string) bool {
 		return false
 	}
 	domain, err := tenant.NormalizeHost(domain)
-	return err == nil && domain == host
+	return err == nil && slices.Contains(tenant.Candidates(host), domain)
 }

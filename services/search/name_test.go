@@ -75,6 +75,7 @@ func TestResolveName(t *testing.T) {
 		{"erin", "acme.example", ""},   // profile is not JSON
 		{"_", "acme.example:3000", "frank"},
 		{"_", "acme.example", ""},
+		{"alice", "acme.example:3000", "alice"},
 		{"alice", "other.example", ""},
 		{"nonmember", "acme.example", ""},
 		{"mallory", "acme.example", ""}, // member of another community

@@ -76,7 +76,7 @@ func (s *Service) ListReports(
 			break
 		}
 		entry := &searchv1.ReportEntry{
-			Event: r.Event, Action: r.Action, DecidedBy: r.DecidedBy, DecideTime: timestamp(r.DecidedAt),
+			Event: r.Event, Channel: r.Channel, Action: r.Action, DecidedBy: r.DecidedBy, DecideTime: timestamp(r.DecidedAt),
 		}
 		for value, name := range statuses {
 			if name == r.Status {

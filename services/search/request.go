@@ -16,11 +16,11 @@ import (
 
 // Request limits. These are a backstop: gateways enforce the limits advertised to clients.
 const (
-	maxFilters       = 10
+	maxFilters       = nostrpb.MaxFilters
 	maxPrincipalKeys = 16
-	maxValues        = 10_000 // total IDs, authors, kinds and tag values
+	maxValues        = nostrpb.MaxValues
 	maxAccessKeys    = 4096
-	maxPagedEvents   = 5000 // offset plus limit, per filter
+	maxPagedEvents   = nostrpb.MaxPaged
 )
 
 var errNoCommunity = errors.New("community is required")
@@ -102,7 +102,8 @@ func parsePaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page,
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: cursor ID has %d bytes, want 32", i, len(after)))
 		case len(after) != 0 && (f.Until == nil || f.Search != ""):
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: a cursor ID requires until and no search", i))
-		case m.GetOffset() > maxPagedEvents || (f.Limit != nil && int(m.GetOffset())+*f.Limit > maxPagedEvents):
+		case m.GetOffset() > maxPagedEvents,
+			m.GetOffset() > 0 && f.Limit != nil && int(m.GetOffset())+*f.Limit > maxPagedEvents:
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: offset plus limit exceeds %d", i, maxPagedEvents))
 		}
 		if channels, _ := f.Tag('h'); m.GetTopLevel() && (len(channels) != 1 || f.Search != "") {

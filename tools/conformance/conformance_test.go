@@ -39,6 +39,7 @@ func requireConformance(t *testing.T, urls ...string) {
 	t.Helper()
 	cfg := conformance.DefaultConfig()
 	cfg.Timeout = 20 * time.Second // allow for a busy machine
+	cfg.AssumeNIPs = []int{43}     // only closed communities advertise it
 	var out bytes.Buffer
 	report, err := conformance.Run(t.Context(), urls, cfg, &out)
 	require.NoError(t, err, out.String())

@@ -36,7 +36,7 @@ var acceptance = []testCase{
 	{"membership_notification_emitted_on_remove", testNotifiedOnRemove},
 	{"membership_notification_multi_p_rejected", testNotificationsNeedOnlyOwnP},
 	{"membership_notification_mixed_filter_rejected", testMixedFilters},
-	{"private_channel_member_cannot_invite", testPrivateMemberCannotInvite},
+	{"private_channel_any_member_can_invite", testPrivateMemberCanInvite},
 	{"private_channel_admin_can_invite", testPrivateAdminCanInvite},
 	{"private_channel_non_member_cannot_invite", testPrivateOutsiderCannotInvite},
 	{"private_channel_member_cannot_grant_admin", testPrivateMemberCannotGrantAdmin},

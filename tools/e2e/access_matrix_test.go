@@ -346,7 +346,7 @@ func (mx *accessMatrix) query(reader, filter string) (found []string) {
 	status, response := e2e.Post(mx.T, mx.c.Gateway(1), mx.host, user(mx.T, reader), "/query", "["+filter+"]")
 	if reader == "nonmember" {
 		require.Equal(mx, http.StatusForbidden, status)
-		require.JSONEq(mx, `{"error":"not a relay member"}`, response)
+		require.JSONEq(mx, `{"error":"relay_membership_required","message":"not a relay member"}`, response)
 		return nil
 	}
 	require.Equal(mx, http.StatusOK, status, response)

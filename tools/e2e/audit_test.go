@@ -75,7 +75,8 @@ func testAuditLog(t *testing.T, c *e2e.Cluster) {
 		pubkeyHex(t, "bob")+`","expected_owner_pubkey":"`+pubkeyHex(t, "alice")+`"}`)
 
 	by := func(action, name string) string { return action + `","actor":"` + pubkeyHex(t, name) + ".*" }
-	transfer := `community.transferred","actor":"` + nostrtest.PubKey(e2e.OperatorKey).String() + ".*" + pubkeyHex(t, "bob")
+	transfer := `community.transferred","actor":"` + nostrtest.PubKey(e2e.OperatorKey).String() + ".*" +
+		pubkeyHex(t, "bob")
 	export := awaitAudit(t, c, host, user(t, "bob"), transfer,
 		by("event.created", "alice")+message.ID.String(),
 		by("event.deleted", "alice")+message.ID.String(),

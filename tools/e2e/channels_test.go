@@ -152,17 +152,18 @@ func testStandardClient(t *testing.T, c *e2e.Cluster) {
 	require.NotNil(t, h.state(bob, nostr.KindGroupMembers))
 	require.NotNil(t, h.state(bob, nostr.KindGroupRoles))
 
-	// Channel state has a d tag but no h tag, so only filters without #h match it.
+	// Channel state is delivered to filters with and without #h.
 	everywhere := bob.Subscribe(nostr.Filter{
 		Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Tags: []nostr.TagCondition{{Name: 'd', Values: []string{h.id}}},
 	})
 	inside := inChannel(h.id)
 	inside.Kinds = []nostr.Kind{nostr.KindGroupMetadata, nostr.KindChat}
-	require.Empty(t, bob.Query(inside))
+	require.Equal(t, []*nostr.Event{meta}, bob.Query(inside))
 	here := bob.Subscribe(inside)
 	h.mustPublish(h.owner, nostr.KindEditMetadata, nostrtest.Tag("topic", "bees"))
 	topic, _ := everywhere.Next().Tags.First("topic")
 	require.Equal(t, "bees", topic)
+	require.Equal(t, nostr.KindGroupMetadata, here.Next().Kind)
 	message := h.mustPublish(bob, nostr.KindChat, nostrtest.Content("hello"))
 	require.Equal(t, message, here.Next())
 	like := bob.MustPublish(nostrtest.Kind(nostr.KindReaction), eTag(message), nostrtest.Content("+"))
@@ -214,12 +215,12 @@ func privateChannelWithMember(t *testing.T, c *e2e.Cluster) (h *channelFixture, 
 	return h, bob
 }
 
-func testPrivateMemberCannotInvite(t *testing.T, c *e2e.Cluster) {
+func testPrivateMemberCanInvite(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	h, bob := privateChannelWithMember(t, c)
-	h.requireRejected("owners/admins", bob, nostr.KindPutUser, pTag(user(t, "carol")))
+	h.mustPublish(bob, nostr.KindPutUser, pTag(user(t, "carol")))
 	h.mustPublish(bob, nostr.KindPutUser, pTag(user(t, "bob")))
-	require.Equal(t, 2, h.state(bob, nostr.KindGroupMembers).Tags.Count("p"))
+	require.Equal(t, 3, h.state(bob, nostr.KindGroupMembers).Tags.Count("p"))
 }
 
 func testPrivateMemberCannotGrantAdmin(t *testing.T, c *e2e.Cluster) {

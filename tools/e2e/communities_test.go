@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -134,6 +135,8 @@ func testRelayInfoIsUniform(t *testing.T, c *e2e.Cluster) {
 		require.True(t, ok)
 		delete(limits, "min_pow_difficulty")
 		delete(limits, "restricted_writes")
+		// Like restricted_writes, NIP-43 shows that the community is closed.
+		doc["supported_nips"] = slices.DeleteFunc(doc["supported_nips"].([]any), func(n any) bool { return n == 43.0 })
 		return profile
 	}
 	inA, inB := information(a, "/"), information(b, "/")

@@ -141,7 +141,9 @@ func testJoinOverHTTP(t *testing.T, c *e2e.Cluster) {
 	host := c.CreateCommunity(t, "joining-over-http.example", user(t, "alice"))
 	name := user(t, "bob")
 	note := nostrtest.Event(t, name, nostrtest.CreatedAt(time.Now().Unix()))
-	rejected := postResult{Status: http.StatusForbidden, Error: "restricted: not a relay member"}
+	rejected := postResult{
+		Status: http.StatusForbidden, Error: "relay_membership_required", Message: "restricted: not a relay member",
+	}
 	require.Equal(t, rejected, postEvent(t, c.Gateway(1), host, name, note))
 	code := createInvite(t, c.Gateway(0), host, user(t, "alice"), `{}`)
 	join := nostrtest.Event(t, name, nostrtest.CreatedAt(time.Now().Unix()),

@@ -18,10 +18,10 @@ func checkIsolatedModeration(t *testing.T, x *isolationFixture) {
 	report := x.bob[0].MustPublish(nostrtest.Kind(nostr.KindReport), pTag(x.name("alice")),
 		nostrtest.Tag("e", x.shared.ID.String(), "spam"))
 	reports := func(side int) int {
-		var response struct{ Reports []any }
+		var response []any
 		require.Equal(t, http.StatusOK,
 			getJSON(t, x.c.Gateway(1), x.hosts[side], x.name("alice"), "/moderation/reports?status=open", &response))
-		return len(response.Reports)
+		return len(response)
 	}
 	require.Equal(t, []int{1, 0}, []int{reports(0), reports(1)})
 	filter := nostr.Filter{Kinds: []nostr.Kind{nostr.KindReport}}
@@ -40,10 +40,10 @@ func checkIsolatedModeration(t *testing.T, x *isolationFixture) {
 	x.alice[0].MustPublish(resolve(report.ID)...)
 	require.Zero(t, reports(0))
 	audit := func(side int) int {
-		var response struct{ Actions []any }
+		var response []any
 		require.Equal(t, http.StatusOK,
 			getJSON(t, x.c.Gateway(0), x.hosts[side], x.name("alice"), "/moderation/audit", &response))
-		return len(response.Actions)
+		return len(response)
 	}
 	require.NotZero(t, audit(0))
 	require.Zero(t, audit(1))

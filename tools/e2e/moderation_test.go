@@ -190,17 +190,12 @@ func testReports(t *testing.T, c *e2e.Cluster) {
 		require.Equal(t, "limit must be 1 to 500", rejected.Error)
 	}
 	list := func(query string) (statuses map[string]string) {
-		var response struct {
-			Reports []struct {
-				Event          struct{ ID string }
-				Status, Action string
-			}
-		}
+		var response []struct{ ID, Status, Action string }
 		require.Equal(t, http.StatusOK,
 			getJSON(t, c.Gateway(1), host, user(t, "alice"), "/moderation/reports"+query, &response))
 		statuses = map[string]string{}
-		for _, r := range response.Reports {
-			statuses[r.Event.ID] = r.Status + " " + r.Action
+		for _, r := range response {
+			statuses[r.ID] = r.Status + " " + r.Action
 		}
 		return statuses
 	}
@@ -226,27 +221,27 @@ func testReports(t *testing.T, c *e2e.Cluster) {
 		nostrtest.Tag("status", "dismissed"), nostrtest.Tag("action", "dismiss"))
 	require.Empty(t, list("?status=open"))
 
-	var restricted struct{ Restricted []map[string]any }
+	var restricted []map[string]any
 	require.Equal(t, http.StatusOK,
 		getJSON(t, c.Gateway(0), host, user(t, "alice"), "/moderation/restricted", &restricted))
-	require.Len(t, restricted.Restricted, 1)
-	require.Equal(t, nostrtest.PubKey(user(t, "bob")).String(), restricted.Restricted[0]["pubkey"])
-	require.Equal(t, "ban", restricted.Restricted[0]["restriction"])
-	require.Equal(t, "spam", restricted.Restricted[0]["reason"])
-	var audit struct{ Actions []map[string]any }
+	require.Len(t, restricted, 1)
+	require.Equal(t, nostrtest.PubKey(user(t, "bob")).String(), restricted[0]["pubkey"])
+	require.Equal(t, true, restricted[0]["banned"])
+	require.Equal(t, "spam", restricted[0]["ban_reason"])
+	var audit []map[string]any
 	require.Equal(t, http.StatusOK, getJSON(t, c.Gateway(0), host, user(t, "alice"), "/moderation/audit?limit=10", &audit))
-	require.Len(t, audit.Actions, 3)
-	require.Equal(t, "dismiss", audit.Actions[0]["action"])
-	require.Equal(t, "ban", audit.Actions[2]["action"])
-	require.Equal(t, first.ID.String(), audit.Actions[2]["report_id"])
-	require.Equal(t, nostrtest.PubKey(user(t, "alice")).String(), audit.Actions[2]["actor"])
+	require.Len(t, audit, 3)
+	require.Equal(t, "dismiss", audit[0]["action"])
+	require.Equal(t, "ban", audit[2]["action"])
+	require.Equal(t, first.ID.String(), audit[2]["report_id"])
+	require.Equal(t, nostrtest.PubKey(user(t, "alice")).String(), audit[2]["actor_pubkey"])
 
 	// Membership commands are also in the moderation log.
 	mustCommand(t, alice, nostr.KindRelayRemoveMember, pTag(user(t, "carol")))
 	require.Equal(t, http.StatusOK, getJSON(t, c.Gateway(1), host, user(t, "alice"), "/moderation/audit?limit=1", &audit))
-	require.Equal(t, "kick", audit.Actions[0]["action"])
-	require.Equal(t, nostrtest.PubKey(user(t, "carol")).String(), audit.Actions[0]["pubkey"])
-	require.NotEmpty(t, audit.Actions[0]["command_id"])
+	require.Equal(t, "kick", audit[0]["action"])
+	require.Equal(t, nostrtest.PubKey(user(t, "carol")).String(), audit[0]["target_pubkey"])
+	require.NotEmpty(t, audit[0]["command_id"])
 }
 
 // The revocation message is lost, so gateways must revalidate their connections when NATS returns.

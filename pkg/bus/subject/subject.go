@@ -25,6 +25,7 @@ const (
 	eventsPrefix    = "apiary.v1.ev."
 	ephemeralPrefix = "apiary.v1.eph."
 	controlPrefix   = "apiary.v1.control."
+	pairingPrefix   = "apiary.v1.pair."
 )
 
 // Wildcards and subjects without a parameter.
@@ -56,6 +57,12 @@ func Ephemeral(partition uint32) string {
 // subscribers must also revalidate periodically.
 func Control(community int64) string {
 	return controlPrefix + strconv.FormatInt(community, 10)
+}
+
+// Pairing returns the subject for the device pairing events (NIP-AB) addressed to a key. It is not
+// part of a stream.
+func Pairing(community int64, recipient [32]byte) string {
+	return pairingPrefix + strconv.FormatInt(community, 10) + "." + hex.EncodeToString(recipient[:])
 }
 
 // PresenceKey returns the BucketPresence key for a user connected to a gateway. The gateway ID must

@@ -51,10 +51,10 @@ func matchesRelay(relay string, hosts []string) bool {
 }
 
 // RelayHost returns the host of a relay URL, normalized by tenant.NormalizeHost. It returns false
-// unless relay is a ws or wss URL with no query and no path other than "/".
+// unless relay is a ws or wss URL with no query. The path is ignored because a proxy may add one.
 func RelayHost(relay string) (string, bool) {
 	u, ok := parseURL(relay, "ws", "wss")
-	if !ok || (u.Path != "" && u.Path != "/") || u.RawQuery != "" || u.ForceQuery {
+	if !ok || u.RawQuery != "" || u.ForceQuery {
 		return "", false
 	}
 	host, err := tenant.NormalizeHost(u.Host)

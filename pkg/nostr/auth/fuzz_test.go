@@ -41,7 +41,7 @@ func FuzzAuthEvent(f *testing.F) {
 		host, ok := auth.RelayHost(tags["relay"])
 		require.True(t, ok)
 		require.Contains(t, hosts, host)
-		require.Contains(t, []string{"", "/"}, mustURL(t, tags["relay"]).Path)
+		require.Empty(t, mustURL(t, tags["relay"]).RawQuery)
 
 		require.ErrorIs(t, auth.CheckAuthEvent(ev, challenge+"0", hosts, now, window), auth.ErrChallenge)
 		require.ErrorIs(t, auth.CheckAuthEvent(ev, challenge, []string{"other.example.com"}, now, window), auth.ErrRelay)

@@ -33,8 +33,8 @@ const (
 // tag that match the request. The method is case-insensitive.
 //
 // target is the raw path and query (http.Request.RequestURI). It must match exactly, except that an
-// empty path equals "/". hosts lists the allowed hosts, as for CheckAuthEvent. Both http and https
-// are accepted because a proxy may terminate TLS.
+// empty path equals "/". hosts lists the allowed hosts,
+// as for CheckAuthEvent. Both http and https are accepted because a proxy may terminate TLS.
 //
 // bodyHash is the SHA-256 of the body, or nil if there is no body. The payload tag is optional but
 // must match bodyHash if present. Use SignsBody to require it.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -118,12 +119,13 @@ func (c *HTTPClient) Call(ctx context.Context, method, path string, body []byte,
 
 func responseError(resp Response) error {
 	var body struct {
-		Error string `json:"error"`
+		Error   string `json:"error"`
+		Message string `json:"message"` // set if Error is only a code
 	}
 	if json.Unmarshal(resp.Body, &body) != nil || body.Error == "" {
 		return &StatusError{resp}
 	}
-	rejected := &RejectedError{Message: body.Error, StatusCode: resp.StatusCode}
+	rejected := &RejectedError{Message: cmp.Or(body.Message, body.Error), StatusCode: resp.StatusCode}
 	if resp.StatusCode == http.StatusUnauthorized {
 		return fmt.Errorf("%w: %w", ErrAuth, rejected)
 	}

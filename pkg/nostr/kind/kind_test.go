@@ -84,7 +84,7 @@ func TestList(t *testing.T) {
 	require.Equal(t, []nostr.Kind{4, 1059, 21059, 24200, 30174, 44100, 44101}, list(func(r kind.Rules) bool {
 		return r.Readers == kind.Parties
 	}))
-	require.Equal(t, []nostr.Kind{1984}, list(func(r kind.Rules) bool { return r.Readers == kind.Moderators }))
+	require.Equal(t, []nostr.Kind{1984, 42000}, list(func(r kind.Rules) bool { return r.Readers == kind.Moderators }))
 	require.Equal(t, []nostr.Kind{1059, 24200, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool {
 		return r.Constraint == kind.OwnP
 	}))

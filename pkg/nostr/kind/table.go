@@ -53,36 +53,39 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP},
 	},
 	{First: nostr.KindFileMetadata, Name: "FileMetadata", Description: "file metadata", Source: "NIP-94"},
-	{First: nostr.KindGitPatch, Name: "GitPatch", Description: "patch", Source: "NIP-34"},
+	{
+		First: nostr.KindGitPatch, Name: "GitPatch", Description: "patch", Source: "NIP-34",
+		Rules: Rules{Scope: Global},
+	},
 	{
 		First: nostr.KindGitPullRequest, Name: "GitPullRequest", Description: "pull request", Source: "NIP-34",
-		Rules: Rules{Feeds: Mentions},
+		Rules: Rules{Scope: Global, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindGitPullRequestUpdate, Name: "GitPullRequestUpdate",
 		Description: "pull request update", Source: "NIP-34",
-		Rules: Rules{Feeds: Mentions},
+		Rules: Rules{Scope: Global, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindGitIssue, Name: "GitIssue", Description: "issue", Source: "NIP-34",
-		Rules: Rules{Feeds: Mentions},
+		Rules: Rules{Scope: Global, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindGitStatusOpen, Name: "GitStatusOpen", Description: "status: open", Source: "NIP-34",
-		Rules: Rules{Feeds: Mentions},
+		Rules: Rules{Scope: Global, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindGitStatusMerged, Name: "GitStatusMerged",
 		Description: "status: merged or resolved", Source: "NIP-34",
-		Rules: Rules{Feeds: Mentions},
+		Rules: Rules{Scope: Global, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindGitStatusClosed, Name: "GitStatusClosed", Description: "status: closed", Source: "NIP-34",
-		Rules: Rules{Feeds: Mentions},
+		Rules: Rules{Scope: Global, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindGitStatusDraft, Name: "GitStatusDraft", Description: "status: draft", Source: "NIP-34",
-		Rules: Rules{Feeds: Mentions},
+		Rules: Rules{Scope: Global, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindReport, Name: "Report", Description: "report", Source: "NIP-56",
@@ -185,12 +188,12 @@ var standardKinds = []Info{
 	{
 		First: nostr.KindIdentityArchiveRequest, Name: "IdentityArchiveRequest",
 		Description: "request to archive an identity", Source: "NIP-IA",
-		Rules: Rules{Scope: Global, Sender: Command},
+		Rules: Rules{Scope: Global, Sender: Command, Shape: Shape{OneP: true}},
 	},
 	{
 		First: nostr.KindIdentityUnarchiveRequest, Name: "IdentityUnarchiveRequest",
 		Description: "request to unarchive an identity", Source: "NIP-IA",
-		Rules: Rules{Scope: Global, Sender: Command},
+		Rules: Rules{Scope: Global, Sender: Command, Shape: Shape{OneP: true}},
 	},
 	{
 		First: nostr.KindBan, Name: "Ban", Description: "ban a key from the community",
@@ -362,13 +365,22 @@ var standardKinds = []Info{
 		First: nostr.KindPushLease, Name: "PushLease", Description: "push notification lease", Source: "NIP-PL",
 		Rules: Rules{Scope: Global, Sender: Command, Readers: Author, Constraint: OwnAuthor},
 	},
-	{First: nostr.KindGitRepository, Name: "GitRepository", Description: "repository announcement", Source: "NIP-34"},
-	{First: nostr.KindGitState, Name: "GitState", Description: "repository state", Source: "NIP-34"},
+	{
+		First: nostr.KindGitRepository, Name: "GitRepository", Description: "repository announcement", Source: "NIP-34",
+		Rules: Rules{Scope: Global},
+	},
+	{
+		First: nostr.KindGitState, Name: "GitState", Description: "repository state", Source: "NIP-34",
+		Rules: Rules{Scope: Global},
+	},
 	{
 		First: nostr.KindWorkflow, Name: "Workflow", Description: "workflow definition",
 		Rules: Rules{Scope: Channel, Sender: Command},
 	},
-	{First: nostr.KindProject, Name: "Project", Description: "multi-repository project", Source: "NIP-MP"},
+	{
+		First: nostr.KindProject, Name: "Project", Description: "multi-repository project", Source: "NIP-MP",
+		Rules: Rules{Scope: Global, Shape: Shape{D: NonEmptyDTag}},
+	},
 	{
 		First: nostr.KindHiddenConversations, Name: "HiddenConversations",
 		Description: "conversations that a user has hidden",

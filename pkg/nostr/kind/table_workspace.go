@@ -47,8 +47,8 @@ var workspaceKinds = []Info{
 	},
 	{
 		First: nostr.KindConversationCreated, Name: "ConversationCreated",
-		Description: "reserved: conversation created",
-		Rules:       Rules{Sender: Reserved},
+		Description: "conversation created",
+		Rules:       Rules{Scope: Channel, Sender: Relay},
 	},
 	{
 		First: nostr.KindOpenConversation, Name: "OpenConversation",
@@ -65,8 +65,8 @@ var workspaceKinds = []Info{
 		Rules: Rules{Scope: Global, Sender: Command, Readers: Author},
 	},
 	{
-		First: nostr.KindFeedback, Name: "Feedback", Description: "feedback for the relay operator",
-		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
+		First: nostr.KindFeedback, Name: "Feedback", Description: "product feedback",
+		Rules: Rules{Scope: Global, Readers: Moderators},
 	},
 	{First: nostr.KindJobRequest, Name: "JobRequest", Description: "agent job request", Rules: Rules{Feeds: Activity}},
 	{First: nostr.KindJobAccepted, Name: "JobAccepted", Description: "agent job accepted"},

@@ -15,8 +15,17 @@ import (
 // ErrBadFilter is wrapped by every error that FilterFromProto returns.
 var ErrBadFilter = errors.New("malformed filter message")
 
-// MaxSearch is the maximum length of a NIP-50 query in a message, in bytes.
-const MaxSearch = 256
+// Request limits that the gateway, search and fanout share.
+const (
+	// MaxSearch is the maximum length of a NIP-50 query, in bytes.
+	MaxSearch = 256
+	// MaxFilters is the maximum number of filters in a request.
+	MaxFilters = 128
+	// MaxValues is the maximum total number of IDs, authors, kinds and tag values in a request.
+	MaxValues = 10_000
+	// MaxPaged is the maximum of offset plus limit for a filter that has an offset.
+	MaxPaged = 5000
+)
 
 // FilterToProto converts f to a message that shares no memory with it. The limit is clamped to the
 // uint32 range. The message cannot represent MatchesNothing, so callers must drop such filters.

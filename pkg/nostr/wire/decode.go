@@ -249,13 +249,20 @@ const (
 	seenUntil
 	seenLimit
 	seenSearch
+	seenBeforeID
 )
 
 func (d *filterDecoder) decode() bool {
 	if d.peek() != '{' {
 		return d.fail("a filter must be a JSON object")
 	}
-	return d.object(d.member)
+	switch {
+	case !d.object(d.member):
+		return false
+	case d.f.BeforeID != nil && (d.f.Until == nil || d.f.Search != ""):
+		return d.fail("before_id requires until and cannot be combined with search")
+	}
+	return true
 }
 
 func (d *filterDecoder) member(key text) bool {
@@ -270,6 +277,9 @@ func (d *filterDecoder) member(key text) bool {
 		return d.markSeen(key, seenSince) && d.time("since", &d.f.Since)
 	case "until":
 		return d.markSeen(key, seenUntil) && d.time("until", &d.f.Until)
+	case "before_id":
+		d.f.BeforeID = new(nostr.ID)
+		return d.markSeen(key, seenBeforeID) && d.hex(d.f.BeforeID[:], "before_id")
 	case "limit":
 		return d.markSeen(key, seenLimit) && d.limit()
 	case "search":

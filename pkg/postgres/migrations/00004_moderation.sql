@@ -27,6 +27,13 @@ CREATE TABLE ingest.timeouts (
 );
 CREATE INDEX timeouts_expiry ON ingest.timeouts (expires_at);
 
+-- Retired keys (NIP-IA). Clients hide them from pickers. Their access does not change.
+CREATE TABLE ingest.archived_identities (
+    community_id bigint NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
+    pubkey       bytea  NOT NULL CHECK (octet_length(pubkey) = 32),
+    PRIMARY KEY (community_id, pubkey)
+);
+
 -- Unlike a tombstone, a ban applies regardless of the event's author.
 CREATE TABLE ingest.banned_events (
     community_id bigint      NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
@@ -142,7 +149,8 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.banned_pubkeys, ingest.timeouts,
 GRANT SELECT ON ingest.banned_pubkeys, ingest.timeouts, ingest.banned_events,
     ingest.decided_reports, ingest.report_decisions, ingest.allowed_kinds, ingest.blocked_networks,
     ingest.moderation_actions, ingest.effective_members, ingest.effective_bans TO apiary_search;
-GRANT SELECT, INSERT, DELETE ON ingest.moderation_actions TO apiary_ingest;
+GRANT SELECT, INSERT, DELETE ON ingest.moderation_actions, ingest.archived_identities
+    TO apiary_ingest;
 GRANT SELECT ON ingest.effective_members, ingest.effective_bans, ingest.effective_timeouts
     TO apiary_ingest;
 
@@ -150,4 +158,5 @@ GRANT SELECT ON ingest.effective_members, ingest.effective_bans, ingest.effectiv
 DROP VIEW ingest.effective_members, ingest.effective_bans, ingest.effective_timeouts;
 DROP TABLE ingest.banned_pubkeys, ingest.timeouts, ingest.banned_events, ingest.decided_reports,
     ingest.report_decisions, ingest.allowed_kinds, ingest.blocked_networks,
-    ingest.moderation_actions, ingest.http_tokens, ingest.operator_tokens;
+    ingest.moderation_actions, ingest.http_tokens, ingest.operator_tokens,
+    ingest.archived_identities;

@@ -330,6 +330,12 @@ CREATE TABLE ingest.allowed_kinds (
     CONSTRAINT allowed_kinds_kind_check CHECK (((kind >= 0) AND (kind <= 65535)))
 );
 
+CREATE TABLE ingest.archived_identities (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    CONSTRAINT archived_identities_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
 CREATE TABLE ingest.banned_events (
     community_id bigint NOT NULL,
     id bytea NOT NULL,
@@ -900,6 +906,9 @@ ALTER TABLE ONLY ingest.agents
 ALTER TABLE ONLY ingest.allowed_kinds
     ADD CONSTRAINT allowed_kinds_pkey PRIMARY KEY (community_id, kind);
 
+ALTER TABLE ONLY ingest.archived_identities
+    ADD CONSTRAINT archived_identities_pkey PRIMARY KEY (community_id, pubkey);
+
 ALTER TABLE ONLY ingest.banned_events
     ADD CONSTRAINT banned_events_pkey PRIMARY KEY (community_id, id);
 
@@ -1154,6 +1163,9 @@ ALTER TABLE ONLY ingest.agents
 ALTER TABLE ONLY ingest.allowed_kinds
     ADD CONSTRAINT allowed_kinds_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.archived_identities
+    ADD CONSTRAINT archived_identities_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.banned_events
     ADD CONSTRAINT banned_events_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -1356,6 +1368,8 @@ GRANT SELECT ON TABLE ingest.agents TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.allowed_kinds TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.archived_identities TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_events TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.banned_events TO apiary_search;

@@ -144,22 +144,22 @@ func (c *Channel) Put(actor, target, role string) Step {
 	if oldRole == newRole {
 		signed = nil
 	}
-	allowed := c.Visible(actor) && !c.Archived && c.canSetRole(actor, target, oldRole, newRole)
+	allowed := c.Visible(actor) && !c.Archived && c.canSetRole(actor, oldRole, newRole)
 	return c.step(actor, nostr.KindPutUser, tags, allowed, signed, func(after *Channel) { after.Roles[target] = newRole })
 }
 
-// canSetRole reports whether actor may change target's role. It assumes that actor can see the
+// canSetRole reports whether actor may change a user's role. It assumes that actor can see the
 // channel.
-func (c *Channel) canSetRole(actor, target, oldRole, newRole string) bool {
+func (c *Channel) canSetRole(actor, oldRole, newRole string) bool {
 	switch {
-	case oldRole == newRole: // accepting a no-op reveals the target's role
-		return !c.Private || c.manages(actor) || actor == target
+	case oldRole == newRole:
+		return true
 	case c.Roles[actor] == owner:
 		return oldRole != owner || c.Owners() > 1
 	case c.Roles[actor] == admin:
 		return oldRole != owner && newRole != owner
 	}
-	return oldRole == "" && !c.Private && newRole != owner && newRole != admin
+	return oldRole == "" && newRole != owner && newRole != admin
 }
 
 // Remove removes target from the channel (kind 9001).

@@ -4,14 +4,12 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // withChannelTag returns e, or a copy with an added h tag, so that it matches #h filters for its
-// channel. Reactions and deletions inherit their target's channel and may lack the tag. Channel
-// state events are left unchanged, consistent with stored queries.
+// channel. Reactions, deletions and channel state events may lack the tag.
 func withChannelTag(e *nostr.Event, channel string) *nostr.Event {
-	if h, _ := e.Channel(); channel == "" || h == channel || kind.Of(e.Kind).Scope == kind.State {
+	if h, _ := e.Channel(); channel == "" || h == channel {
 		return e
 	}
 	tagged := *e

@@ -45,7 +45,7 @@ func TestGateway_RejectsMalformedMessages(t *testing.T) {
 		{"empty channel", `["REQ","s",{"#h":[""]}]`, wire.LabelClosed, "s", "invalid: "},
 		{
 			"channels", `["REQ","s",{"#h":["` + strings.Repeat(`a","`, 128) + `a"]}]`, wire.LabelClosed, "s",
-			"invalid: too many explicit channels",
+			"invalid: too many explicit channels (maximum 128)",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -124,7 +124,7 @@ func TestGateway_RepliesToOversizedMessageBeforeClosing(t *testing.T) {
 		{"noise", strings.Repeat("x", 50_000), func(t *testing.T, f wire.RelayFrame) {
 			t.Helper()
 			require.Equal(t, wire.LabelNotice, f.Label)
-			require.Equal(t, "invalid: frame too large", f.Message)
+			require.Equal(t, "invalid: frame too large (maximum 2000 bytes)", f.Message)
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

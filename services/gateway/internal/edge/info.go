@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
@@ -30,6 +31,10 @@ type Info struct {
 	Wire wire.Limits
 	// MaxSubs is how many subscriptions a connection may have open.
 	MaxSubs int
+	// MaxSubValues is how many filter values those subscriptions may have in total.
+	MaxSubValues int64
+	// MaxChannels is how many #h values a request may have.
+	MaxChannels int
 	// MaxLimit and DefaultLimit apply to a filter's limit field.
 	MaxLimit, DefaultLimit int
 	// CreatedAtWindow is how far an event's created_at may be from now.
@@ -66,6 +71,13 @@ type limitation struct {
 	RestrictedWrites    bool  `json:"restricted_writes"`
 	CreatedAtLowerLimit int64 `json:"created_at_lower_limit,omitempty"`
 	CreatedAtUpperLimit int64 `json:"created_at_upper_limit,omitempty"`
+	// Limits for which NIP-11 has no field.
+	MaxChannels           int   `json:"max_channels,omitempty"`
+	MaxHTTPFilters        int   `json:"max_http_filters"`
+	MaxListValues         int   `json:"max_list_values,omitempty"`
+	MaxRequestValues      int   `json:"max_request_values"`
+	MaxSubscriptionValues int64 `json:"max_subscription_values,omitempty"`
+	MaxSearchLength       int   `json:"max_search_length,omitempty"`
 	// Reminder support (NIP-ER). MaxNotBeforeDelta is in seconds.
 	DueDeliveryMode   string `json:"due_delivery_mode"`
 	MaxNotBeforeDelta int64  `json:"max_not_before_delta"`
@@ -80,36 +92,42 @@ func (i *Info) render(c *Community) ([]byte, error) {
 		Icon:          c.Icon,
 		PubKey:        cmp.Or(c.Owner, i.PubKey),
 		Self:          i.Self,
-		SupportedNIPs: i.nips(),
+		SupportedNIPs: i.nips(c),
 		Extensions:    supportedExtensions,
 		Software:      i.Software,
 		Version:       i.Version,
 		Limitation: limitation{
-			MaxMessageLength:    i.Wire.Frame,
-			MaxSubscriptions:    i.MaxSubs,
-			MaxFilters:          i.Wire.Filters,
-			MaxLimit:            i.MaxLimit,
-			DefaultLimit:        i.DefaultLimit,
-			MaxSubIDLength:      i.Wire.SubID,
-			MaxEventTags:        i.Wire.Tags,
-			MaxContentLength:    i.Wire.Content,
-			MinPowDifficulty:    c.MinPow,
-			AuthRequired:        true,
-			RestrictedWrites:    c.Closed || c.MinPow > 0,
-			CreatedAtLowerLimit: window,
-			CreatedAtUpperLimit: window,
-			DueDeliveryMode:     "push",
-			MaxNotBeforeDelta:   int64(nostr.MaxReminderDelay / time.Second),
+			MaxMessageLength:      i.Wire.Frame,
+			MaxSubscriptions:      i.MaxSubs,
+			MaxFilters:            i.Wire.Filters,
+			MaxLimit:              i.MaxLimit,
+			DefaultLimit:          i.DefaultLimit,
+			MaxSubIDLength:        i.Wire.SubID,
+			MaxEventTags:          i.Wire.Tags,
+			MaxContentLength:      i.Wire.Content,
+			MinPowDifficulty:      c.MinPow,
+			AuthRequired:          true,
+			RestrictedWrites:      c.Closed || c.MinPow > 0,
+			CreatedAtLowerLimit:   window,
+			CreatedAtUpperLimit:   window,
+			MaxChannels:           i.MaxChannels,
+			MaxHTTPFilters:        nostrpb.MaxFilters,
+			MaxListValues:         i.Wire.ListValues,
+			MaxRequestValues:      nostrpb.MaxValues,
+			MaxSubscriptionValues: i.MaxSubValues,
+			MaxSearchLength:       i.Wire.Search,
+			DueDeliveryMode:       "push",
+			MaxNotBeforeDelta:     int64(nostr.MaxReminderDelay / time.Second),
 		},
 	})
 }
 
-// nips returns the advertised NIPs. NIP-29 and NIP-43 need a relay key to sign member lists.
-func (i *Info) nips() []int {
-	if i.Self != "" {
-		return supportedNIPs
-	}
-	return slices.DeleteFunc(slices.Clone(supportedNIPs), func(n int) bool { return n == 29 || n == 43 })
+// nips returns the advertised NIPs. NIP-29 and NIP-43 need a relay key to sign member lists. Buzz's
+// apps take NIP-43 to mean that only members have access, so open communities omit it.
+func (i *Info) nips(c *Community) []int {
+	return slices.DeleteFunc(slices.Clone(supportedNIPs), func(n int) bool {
+		return i.Self == "" && (n == 29 || n == 43) || n == 43 && !c.Closed
+	})
 }
 
 // ServeInfo serves the NIP-11 document regardless of the Accept header.

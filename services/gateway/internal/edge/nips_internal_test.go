@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
 func TestSupportedNIPs_MatchDocumentation(t *testing.T) {
@@ -24,8 +26,8 @@ func TestSupportedNIPs_MatchDocumentation(t *testing.T) {
 }
 
 func TestSupportedNIPs_OmitSignedStateWithoutRelayKey(t *testing.T) {
-	require.Equal(t, supportedNIPs, (&Info{Self: "key"}).nips())
-	without := (&Info{}).nips()
+	require.Equal(t, supportedNIPs, (&Info{Self: "key"}).nips(&Community{Community: authz.Community{Closed: true}}))
+	without := (&Info{}).nips(&Community{Community: authz.Community{Closed: true}})
 	require.Len(t, without, len(supportedNIPs)-2)
 	require.NotContains(t, without, 29)
 	require.NotContains(t, without, 43)

@@ -102,8 +102,7 @@ func isUpgrade(r *http.Request) bool {
 
 // relayURL returns the WebSocket URL for the request's host.
 func relayURL(r *http.Request) string {
-	caller := httpauth.CallerFrom(r.Context())
-	return strings.Replace(caller.Scheme, "http", "ws", 1) + "://" + caller.Host
+	return strings.Replace(httpauth.CallerFrom(r.Context()).BaseURL(), "http", "ws", 1)
 }
 
 func writeText(w http.ResponseWriter, body string) {

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -35,6 +36,8 @@ type Router struct {
 	TrustForwardedHost bool
 	// TrustedProxies lists the networks whose X-Forwarded-For header is trusted.
 	TrustedProxies []netip.Prefix
+	// PathPrefix is the relay's public path, or "". Requests may arrive with or without it.
+	PathPrefix string
 	// Operator receives all requests to the operator hosts.
 	Operator *operatorapi.API
 
@@ -100,13 +103,14 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
+	r = rt.stripPrefix(r)
 	host, err := rt.host(r)
 	if err != nil || path.Clean("/"+r.URL.Path) != r.URL.Path { // the mux would redirect an unclean path
 		notFound(w, r)
 		return
 	}
 	ctx := r.Context()
-	caller := httpauth.Caller{Scheme: "http", Host: host, IP: clientAddr(r, rt.TrustedProxies)}
+	caller := httpauth.Caller{Scheme: "http", Host: host, PathPrefix: rt.PathPrefix, IP: clientAddr(r, rt.TrustedProxies)}
 	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
 		caller.Scheme = "https"
 	}
@@ -137,6 +141,17 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	caller.Community, caller.Hosts, caller.Closed = tenant.ID(c.ID), c.Hosts, c.Closed
 	ctx = context.WithValue(httpauth.WithCaller(ctx, caller), lookupKey{}, lookup{c, mark})
 	rt.mux.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// stripPrefix returns r without the path prefix.
+func (rt *Router) stripPrefix(r *http.Request) *http.Request {
+	if rt.PathPrefix == "" || !strings.HasPrefix(r.URL.Path+"/", rt.PathPrefix+"/") {
+		return r
+	}
+	r = r.Clone(r.Context())
+	r.URL.Path = cmp.Or(strings.TrimPrefix(r.URL.Path, rt.PathPrefix), "/")
+	r.URL.RawPath = strings.TrimPrefix(r.URL.RawPath, rt.PathPrefix)
+	return r
 }
 
 // host returns the request's normalized host.

@@ -245,10 +245,14 @@ func (l *ModerationLists) ListReports(
 	_ context.Context, req *searchv1.ListReportsRequest,
 ) (*searchv1.ListReportsResponse, error) {
 	l.ReportRequests <- req
+	report := func(tags ...nostr.Tag) []byte { return (&nostr.Event{Tags: tags, Content: "why"}).AppendJSON(nil) }
 	return &searchv1.ListReportsResponse{Reports: []*searchv1.ReportEntry{
-		{Event: []byte(`{"id":"1"}`), Status: searchv1.ReportStatus_REPORT_STATUS_OPEN},
 		{
-			Event: []byte(`{"id":"2"}`), Status: searchv1.ReportStatus_REPORT_STATUS_ESCALATED, Action: "escalate",
+			Event: report(nostr.Tag{"p", "aa"}, nostr.Tag{"e", "bb", "spam"}), Channel: "hall",
+			Status: searchv1.ReportStatus_REPORT_STATUS_OPEN,
+		},
+		{
+			Event: report(nostr.Tag{"p", "aa"}), Status: searchv1.ReportStatus_REPORT_STATUS_ESCALATED, Action: "escalate",
 			DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0)),
 		},
 	}}, requireModerator(req.GetActor())

@@ -9,11 +9,13 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -37,8 +39,8 @@ type Config struct {
 	Wire wire.Limits
 	// Timeout limits loading the join policy.
 	Timeout time.Duration
-	// MaxLimit is the maximum and default of a filter's limit field.
-	MaxLimit int
+	// MaxLimit and DefaultLimit apply to a filter's limit field.
+	MaxLimit, DefaultLimit int
 }
 
 // Deps holds the API's dependencies. All are required.
@@ -66,6 +68,7 @@ type API struct {
 
 // New returns an API.
 func New(cfg Config, deps Deps) *API {
+	cfg.Wire.Filters = nostrpb.MaxFilters // Buzz's apps send one filter per channel
 	return &API{Deps: deps, cfg: cfg, policies: policyCache{loading: make(chan struct{}, 1)}}
 }
 
@@ -92,14 +95,14 @@ func (r request) queryCaller() query.Caller {
 	return query.Caller{Community: r.community.ID, Network: r.client.Network(), Principal: r.principal()}
 }
 
-// origin returns the scheme and host of the signed URL, which is how the client reaches the relay.
+// origin returns the base of the signed URL, which is how the client reaches the relay.
 func (r request) origin() *url.URL {
 	signed, _ := r.Token.Tags.First("u")
 	u, err := url.Parse(signed)
 	if err != nil {
-		return &url.URL{Scheme: r.Scheme, Host: r.Host}
+		return &url.URL{Scheme: r.Scheme, Host: r.Host, Path: r.PathPrefix}
 	}
-	return &url.URL{Scheme: u.Scheme, Host: u.Host}
+	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: r.PathPrefix}
 }
 
 // RequireMember returns a handler that calls next only for requests with an unused NIP-98 token
@@ -172,6 +175,11 @@ func (a *API) fail(w http.ResponseWriter, r *http.Request, err error) {
 			slog.String("route", r.Pattern), slog.Any(telemetry.KeyError, err))
 	}
 	a.Metrics.HTTPRequest(r.Context(), err)
+	if e := fault.From(err); e.Reason == fault.Restricted && strings.HasSuffix(e.Message, authz.ErrNotMember.Message) {
+		// Buzz's apps show their access-denied page for this code.
+		httpjson.Write(w, http.StatusForbidden, map[string]string{"error": "relay_membership_required", "message": e.Message})
+		return
+	}
 	httpjson.Fail(w, err)
 }
 

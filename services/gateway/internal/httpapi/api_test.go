@@ -82,7 +82,7 @@ func TestAuth_RejectsReplayedToken(t *testing.T) {
 	require.Equal(t, http.StatusOK, status)
 	status, _, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", header, `[{}]`)
 	require.Equal(t, http.StatusUnauthorized, status)
-	require.JSONEq(t, `{"error":"this authentication event was used before"}`, response)
+	require.JSONEq(t, `{"error":"replay detected: this authentication event was used before"}`, response)
 	gw.Moderation.WithLock(func() {
 		require.Len(t, gw.Moderation.Tokens, 1)
 		for _, token := range gw.Moderation.Tokens {
@@ -128,7 +128,7 @@ func TestQuery_ReturnsStoredEvents(t *testing.T) {
 	requests := gw.Search.Queries()[0]
 	alice := nostrtest.PubKey("alice")
 	require.Equal(t, [][]byte{alice[:]}, requests.GetPrincipal().GetPubkeys())
-	require.EqualValues(t, 500, requests.GetFilters()[0].GetLimit(), "the limit must be clamped")
+	require.EqualValues(t, 1000, requests.GetFilters()[0].GetLimit(), "the limit must be clamped")
 	require.Equal(t, "wax", requests.GetFilters()[1].GetSearch())
 
 	status, response = gw.Post("alice", "/query", `[{"ids":[]}]`)
@@ -192,7 +192,7 @@ func TestAPI_LimitsBodySizeAndConcurrency(t *testing.T) {
 	}))
 	status, response := gw.Post("alice", "/count", `[{"search":"`+strings.Repeat("x", 100)+`"}]`)
 	require.Equal(t, http.StatusRequestEntityTooLarge, status)
-	require.JSONEq(t, `{"error":"the body is too large"}`, response)
+	require.JSONEq(t, `{"error":"the body is too large (maximum 100 bytes)"}`, response)
 
 	entered, leave := make(chan struct{}), make(chan struct{})
 	gw.Search.WithLock(func() {

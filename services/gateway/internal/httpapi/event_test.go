@@ -139,7 +139,7 @@ func TestSubmit_NonMemberMayOnlyRequestToJoin(t *testing.T) {
 	} {
 		status, v = post(ev)
 		require.Equal(t, http.StatusForbidden, status)
-		require.Equal(t, "restricted: not a relay member", v.Error)
+		require.Equal(t, "relay_membership_required", v.Error)
 	}
 	require.Empty(t, gw.Ingests[0].Received())
 	for range 10 {

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
@@ -21,9 +22,6 @@ const maxThreadWindows = 4
 // maxExtended is the maximum number of filters with extensions per request. Each costs several
 // RPCs.
 const maxExtended = 5
-
-// maxPaged is search's maximum for offset plus limit.
-const maxPaged = 5000
 
 // extension holds the filter fields that the HTTP API accepts in addition to those of NIP-01.
 type extension struct {
@@ -143,8 +141,8 @@ func (f *fields) add(name string, value json.RawMessage) error {
 	return nil
 }
 
-// paging validates page, before_id and search_mode. maxLimit is also the default limit.
-func (e *extension) paging(f *nostr.Filter, maxLimit int) (*searchv1.Paging, error) {
+// paging validates page, before_id and search_mode.
+func (e *extension) paging(f *nostr.Filter, cfg *Config) (*searchv1.Paging, error) {
 	p := &searchv1.Paging{Prefix: e.SearchMode != ""}
 	if p.GetPrefix() && (e.SearchMode != "prefix" || f.Search == "") {
 		return nil, fault.New(fault.Invalid, "search_mode must be prefix and requires search")
@@ -162,16 +160,16 @@ func (e *extension) paging(f *nostr.Filter, maxLimit int) (*searchv1.Paging, err
 		}
 	}
 	if e.Page != nil {
-		limit := maxLimit
+		limit := cfg.DefaultLimit
 		if f.Limit != nil {
-			limit = min(limit, *f.Limit)
+			limit = min(cfg.MaxLimit, *f.Limit)
 		}
 		switch {
 		case *e.Page < 1:
 			return nil, fault.New(fault.Invalid, "page must be at least 1")
-		case *e.Page > maxPaged || *e.Page*limit > maxPaged:
+		case *e.Page > nostrpb.MaxPaged || *e.Page*limit > nostrpb.MaxPaged:
 			return nil, fault.New(fault.Invalid,
-				fmt.Sprintf("page times limit is more than %d; use until and before_id instead", maxPaged))
+				fmt.Sprintf("page times limit is more than %d; use until and before_id instead", nostrpb.MaxPaged))
 		}
 		p.Offset = uint32((*e.Page - 1) * limit)
 	}
@@ -206,7 +204,11 @@ var feeds = map[string]kind.Feeds{
 }
 
 // feed validates a feed_types filter.
-func (e *extension) feed(f *nostr.Filter) (feed query.Feed, err error) {
+func (e *extension) feed(f *nostr.Filter, caller nostr.PubKey) (feed query.Feed, err error) {
+	// The buzz CLI names the caller in #p for every feed type. That must not narrow the activity feed.
+	f.Tags = slices.DeleteFunc(slices.Clone(f.Tags), func(c nostr.TagCondition) bool {
+		return c.Name == 'p' && slices.Equal(c.Values, []string{caller.String()})
+	})
 	feed.Filter = *f
 	for _, name := range e.FeedTypes {
 		t, ok := feeds[name]

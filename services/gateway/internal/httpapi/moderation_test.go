@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,18 +16,25 @@ func TestModerationLists_ServeModeratorsOnly(t *testing.T) {
 	const reports = "/moderation/reports"
 	status, response := gw.Get("alice", reports+"?status=open&limit=7", reports+"?status=open&limit=7")
 	require.Equal(t, http.StatusOK, status, response)
-	require.JSONEq(t, `{"reports":[
-		{"event":{"id":"1"},"status":"open"},
-		{"event":{"id":"2"},"status":"escalated","action":"escalate","decided_by":"01","decided_at":7}]}`, response)
+	zero := strings.Repeat("0", 64)
+	common := `"id":"` + zero + `","report_event_id":"` + zero + `","reporter_pubkey":"` + zero + `",
+		"note":"why","action_id":null,"created_at":"1970-01-01T00:00:00Z"`
+	require.JSONEq(t, `[
+		{`+common+`,"target_kind":"event","target":"bb","channel_id":"hall","report_type":"spam",
+			"status":"open","resolved_by":null,"resolved_at":null},
+		{`+common+`,"target_kind":"pubkey","target":"aa","channel_id":null,"report_type":"other",
+			"status":"escalated","action":"escalate","resolved_by":"01","resolved_at":"1970-01-01T00:00:07Z"}]`, response)
 	requests := gatewaytest.Receive(t, gw.ModerationLists.ReportRequests)
 	require.EqualValues(t, 7, requests.GetLimit())
 	require.Equal(t, searchv1.ReportStatus_REPORT_STATUS_OPEN, requests.GetStatus())
 	_, response = gw.Get("alice", "/moderation/audit", "/moderation/audit")
-	require.JSONEq(t, `{"actions":[]}`, response)
+	require.JSONEq(t, `[]`, response)
 	_, response = gw.Get("alice", "/moderation/restricted", "/moderation/restricted")
-	require.JSONEq(t, `{"restricted":[
-		{"pubkey":"02","restriction":"ban","decided_by":"01","decided_at":7},
-		{"pubkey":"03","restriction":"timeout","reason":"loud","decided_by":"01","decided_at":7,"expires_at":9}]}`, response)
+	require.JSONEq(t, `[
+		{"pubkey":"02","banned":true,"ban_expires_at":null,"ban_reason":null,"muted_until":null,"mute_reason":null,
+			"actor_pubkey":"01","updated_at":"1970-01-01T00:00:07Z"},
+		{"pubkey":"03","banned":false,"ban_expires_at":null,"ban_reason":null,"muted_until":"1970-01-01T00:00:09Z",
+			"mute_reason":"loud","actor_pubkey":"01","updated_at":"1970-01-01T00:00:07Z"}]`, response)
 
 	status, response = gw.Get("bob", "/moderation/audit", "/moderation/audit")
 	require.Equal(t, http.StatusForbidden, status)

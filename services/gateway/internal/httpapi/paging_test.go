@@ -31,7 +31,7 @@ func TestQuery_PassesPagingToSearch(t *testing.T) {
 	require.Len(t, requests, 5)
 	require.Empty(t, requests[0].GetPaging())
 	for i, want := range []*searchv1.Paging{
-		{AfterId: []byte(strings.Repeat("\xab", 32))}, {Offset: 40}, {Offset: 500}, {Offset: 500},
+		{AfterId: []byte(strings.Repeat("\xab", 32))}, {Offset: 40}, {Offset: 500}, {Offset: 1000},
 	} {
 		require.Len(t, requests[i+1].GetFilters(), 1)
 		require.Len(t, requests[i+1].GetPaging(), 1)

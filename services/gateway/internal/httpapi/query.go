@@ -142,7 +142,7 @@ func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquer
 			return a.Queries.Window(ctx, c, w, each)
 		}, err
 	case e.FeedTypes != nil:
-		feed, err := e.feed(f)
+		feed, err := e.feed(f, req.PubKey)
 		return func(ctx context.Context, each func([]byte) error) error {
 			return a.Queries.Feed(ctx, c, feed, each)
 		}, err
@@ -152,7 +152,7 @@ func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquer
 			return a.Queries.Thread(ctx, c, t, each)
 		}, err
 	default:
-		paging, err := e.paging(f, a.cfg.MaxLimit)
+		paging, err := e.paging(f, &a.cfg)
 		return func(ctx context.Context, each func([]byte) error) error {
 			_, err := a.Queries.StoredPage(ctx, c, *f, paging, each)
 			return err

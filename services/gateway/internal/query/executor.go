@@ -27,8 +27,8 @@ import (
 type Config struct {
 	// MaxChannels is the maximum number of #h values across the filters of a request.
 	MaxChannels int
-	// MaxLimit is the default and maximum number of stored events per filter.
-	MaxLimit int
+	// MaxLimit and DefaultLimit apply to a filter's limit field.
+	MaxLimit, DefaultLimit int
 	// MaxQueries is the number of query slots.
 	MaxQueries int
 	// RPCTimeout limits each unary RPC and each wait for the next message of a stream.
@@ -176,6 +176,9 @@ func (e *Executor) Count(ctx context.Context, c Caller, filters []nostr.Filter) 
 
 // RunCount is like Count for an existing plan.
 func (e *Executor) RunCount(ctx context.Context, c Caller, plan *Plan) (n uint64, hll []byte, err error) {
+	if plan.paging != nil {
+		return 0, nil, fault.New(fault.Unsupported, "before_id cannot be used in a count")
+	}
 	err = e.emitPresence(ctx, c, plan, func([]byte) error {
 		n++
 		return nil

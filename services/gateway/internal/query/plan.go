@@ -33,12 +33,8 @@ type Plan struct {
 	dropped         bool               // a filter was omitted because it cannot match
 }
 
-const (
-	// maxValues is the search service's limit on filter values per request.
-	maxValues = 10_000
-	// topicCost approximates the memory overhead of one topic, in filter values.
-	topicCost = 16
-)
+// topicCost approximates the memory overhead of one topic, in filter values.
+const topicCost = 16
 
 // Empty reports whether no stored or future event can match.
 func (p *Plan) Empty() bool { return len(p.filters) == 0 && len(p.Topics) == 0 }
@@ -76,12 +72,13 @@ func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (
 		return nil, fault.New(fault.Invalid, "mixed search and non-search filters not supported")
 	}
 	channels, total := 0, 0
+	paged := slices.ContainsFunc(filters, func(f nostr.Filter) bool { return f.BeforeID != nil })
 	for i := range filters {
 		f := &filters[i]
 		values, scoped := f.Tag('h')
 		channels += len(values)
 		if channels > e.cfg.MaxChannels {
-			return nil, fault.New(fault.Invalid, "too many explicit channels")
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("too many explicit channels (maximum %d)", e.cfg.MaxChannels))
 		}
 		if slices.ContainsFunc(values, func(h string) bool { return !nostr.ValidChannelID(h) }) {
 			return nil, fault.New(fault.Invalid, "a value of #h is not a channel id")
@@ -91,12 +88,12 @@ func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (
 			continue
 		}
 		pb := nostrpb.FilterToProto(f)
-		limit := uint32(e.cfg.MaxLimit) // also the default, as advertised in NIP-11
+		limit := uint32(e.cfg.DefaultLimit)
 		if pb.Limit != nil {
-			limit = min(limit, pb.GetLimit())
+			limit = min(uint32(e.cfg.MaxLimit), pb.GetLimit())
 		}
-		if total += countValues(pb); total > maxValues {
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("filters hold more than %d values", maxValues))
+		if total += countValues(pb); total > nostrpb.MaxValues {
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("filters hold more than %d values", nostrpb.MaxValues))
 		}
 		pb.Limit = &limit
 		if isInviteFilter(f) {
@@ -110,6 +107,9 @@ func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (
 			continue
 		}
 		p.filters = append(p.filters, pb)
+		if paged {
+			p.paging = append(p.paging, cursorOf(f))
+		}
 		p.stored = p.stored || limit > 0
 		switch {
 		case f.Search != "":
@@ -148,6 +148,14 @@ func checkAudience(principal *commonv1.Principal, filters []nostr.Filter) error 
 func isInviteFilter(f *nostr.Filter) bool {
 	return slices.Contains(f.Kinds, nostr.KindRelayInvite) && len(f.IDs) == 0 && len(f.Tags) == 0 && f.Search == "" &&
 		(f.Limit == nil || *f.Limit > 0)
+}
+
+// cursorOf returns the paging options for f.BeforeID, which may be nil.
+func cursorOf(f *nostr.Filter) *searchv1.Paging {
+	if f.BeforeID == nil {
+		return &searchv1.Paging{}
+	}
+	return &searchv1.Paging{AfterId: f.BeforeID[:]}
 }
 
 func isSearch(f nostr.Filter) bool { return f.Search != "" }

@@ -129,7 +129,7 @@ func TestPlan_ClampsLimits(t *testing.T) {
 	c.Send(`["REQ","s",{"limit":100000},{"kinds":[7]},{"limit":3}]`)
 	c.ExpectEOSE("s")
 	f := gw.Search.Queries()[0].GetFilters()
-	require.Equal(t, []uint32{500, 500, 3}, []uint32{f[0].GetLimit(), f[1].GetLimit(), f[2].GetLimit()})
+	require.Equal(t, []uint32{1000, 500, 3}, []uint32{f[0].GetLimit(), f[1].GetLimit(), f[2].GetLimit()})
 }
 
 func TestPlan_GroupsFiltersByTopic(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -112,6 +113,9 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	if err == nil {
 		err = auth.CheckAuthEvent(ev, s.auth.challenge, *s.hosts.Load(), start, s.srv.cfg.AuthWindow)
 	}
+	if errors.Is(err, auth.ErrRelay) {
+		err = fmt.Errorf("%w (expected wss://%s or ws://%[2]s)", err, s.community.Host)
+	}
 	if err != nil {
 		s.auth.failures.Add(1)
 		s.client.RecordViolation(start)
@@ -129,7 +133,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		return
 	case len(keys)+len(s.nonMembers()) >= s.srv.cfg.MaxKeys && !slices.Contains(s.nonMembers(), ev.PubKey),
 		s.auth.nonMemberChecks >= maxNonMemberChecks:
-		reply(fault.Restricted, "too many keys on this connection")
+		reply(fault.Restricted, fmt.Sprintf("too many keys on this connection (maximum %d)", s.srv.cfg.MaxKeys))
 		return
 	}
 	attestation, mark := validAttestation(ev), s.srv.Revocations.Mark()

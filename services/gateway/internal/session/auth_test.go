@@ -209,5 +209,5 @@ func TestAuth_MultipleKeys(t *testing.T) {
 	c.Auth("one too many")
 	f := c.Expect(wire.LabelOK)
 	require.False(t, f.OK)
-	require.Equal(t, "restricted: too many keys on this connection", f.Message)
+	require.Equal(t, "restricted: too many keys on this connection (maximum 16)", f.Message)
 }

@@ -64,7 +64,7 @@ func TestReq_HugeFilterKeepsFanoutStreamOpen(t *testing.T) {
 }
 
 func TestReq_LimitsValuesPerConnection(t *testing.T) {
-	const rejection = "error: too many filter values across all subscriptions"
+	const rejection = "error: too many filter values across all subscriptions (maximum 100)"
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxFilterValues = 100 }))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","a",{"limit":0,"#h":["x","y"],"#t":[` + quotedList(20, "%d") + `]}]`) // 2 × (16 + 1 + 20)

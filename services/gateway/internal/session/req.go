@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -60,14 +61,15 @@ func (s *Session) register(sub *subscription) error {
 	}
 	old := s.subs[sub.id]
 	if old == nil && s.srv.cfg.MaxSubs > 0 && len(s.subs) >= s.srv.cfg.MaxSubs {
-		return fault.New(fault.Overloaded, "too many subscriptions")
+		return fault.New(fault.Overloaded, fmt.Sprintf("too many subscriptions (maximum %d)", s.srv.cfg.MaxSubs))
 	}
 	if old != nil {
 		delete(s.subs, sub.id)
 		old.end()
 	}
 	if maxCost := s.srv.cfg.MaxSubValues; maxCost > 0 && s.subsCost.Load()+sub.cost > maxCost {
-		return fault.New(fault.Overloaded, "too many filter values across all subscriptions")
+		return fault.New(fault.Overloaded,
+			fmt.Sprintf("too many filter values across all subscriptions (maximum %d)", maxCost))
 	}
 	s.subsCost.Add(sub.cost)
 	s.subs[sub.id] = sub
@@ -196,7 +198,8 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 	s.mu.Unlock()
 	if full {
 		s.recordRateLimit()
-		s.sendClosed(f.SubID, fault.FrameText(fault.RateLimited, "too many concurrent COUNT requests"))
+		s.sendClosed(f.SubID, fault.FrameText(fault.RateLimited,
+			fmt.Sprintf("too many concurrent COUNT requests (maximum %d)", s.srv.cfg.MaxCounts)))
 		return
 	}
 	id := f.SubID

@@ -294,7 +294,7 @@ func (s *Session) rejectOversized(err error) {
 	var de *wire.DecodeError
 	if !errors.As(err, &de) || (!de.HaveID && de.SubID == "") {
 		s.client.RecordViolation(time.Now())
-		s.sendNotice(fault.FrameText(fault.Invalid, "frame too large"))
+		s.sendNotice(fault.FrameText(fault.Invalid, fmt.Sprintf("frame too large (maximum %d bytes)", s.srv.cfg.Wire.Frame)))
 		return
 	}
 	s.rejectMalformed(err, time.Now())

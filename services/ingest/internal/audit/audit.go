@@ -52,6 +52,9 @@ const (
 	HostRemoved  Action = "host.removed"
 	HostReleased Action = "host.released"
 
+	IdentityArchived   Action = "identity.archived"
+	IdentityUnarchived Action = "identity.unarchived"
+
 	InviteCreated Action = "invite.created"
 	InviteClaimed Action = "invite.claimed" // the actor became a member
 

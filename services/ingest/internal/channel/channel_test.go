@@ -160,13 +160,12 @@ func TestAuthorize_HiddenLooksLikeMissing(t *testing.T) {
 	alice := nostrtest.PubKey("alice")
 	name := "name"
 	for operation, authorize := range map[string]func(*channel.Channel) policy.Verdict{
-		"edit":     (&channel.Edit{Name: &name}).Authorize,
-		"delete":   (&channel.Delete{}).Authorize,
-		"put":      func(g *channel.Channel) policy.Verdict { return (&channel.PutUser{}).Authorize(g, false) },
-		"add self": func(g *channel.Channel) policy.Verdict { return (&channel.PutUser{}).Authorize(g, true) },
-		"remove":   func(g *channel.Channel) policy.Verdict { return (&channel.RemoveUser{}).Authorize(g, false) },
-		"leave":    (&channel.Leave{}).Authorize,
-		"join":     func(g *channel.Channel) policy.Verdict { return (&channel.Join{Code: "x"}).Authorize(g, false) },
+		"edit":   (&channel.Edit{Name: &name}).Authorize,
+		"delete": (&channel.Delete{}).Authorize,
+		"put":    func(g *channel.Channel) policy.Verdict { return (&channel.PutUser{}).Authorize(g) },
+		"remove": func(g *channel.Channel) policy.Verdict { return (&channel.RemoveUser{}).Authorize(g, false) },
+		"leave":  (&channel.Leave{}).Authorize,
+		"join":   func(g *channel.Channel) policy.Verdict { return (&channel.Join{Code: "x"}).Authorize(g, false) },
 		"delete an event": func(g *channel.Channel) policy.Verdict {
 			return (&channel.DeleteEvent{}).Authorize(g, alice, &channel.TargetEvent{Author: alice, Kind: 9})
 		},

@@ -238,9 +238,13 @@ func createConversation(ctx context.Context, tx *txn.Tx, h string, keys []nostr.
 	}
 	updateState(tx, ch)
 	emitNotice(tx, ch, notice{Type: "dm_created", Actor: tx.Actor.String(), Participants: hexKeys})
+	// The buzz CLI lists conversations by this event.
+	created := txn.Draft{Kind: nostr.KindConversationCreated, Channel: h, Tags: nostr.Tags{{"h", h}, {"d", h}}}
 	for _, key := range keys {
 		notify(tx, ch, nostr.KindMemberAdded, key)
+		created.Tags = append(created.Tags, nostr.Tag{"p", key.String()})
 	}
+	tx.Emit(created)
 	return emitSnapshot(ctx, tx, ch, allParts)
 }
 

@@ -44,7 +44,7 @@ var (
 	// Hidden is the OK response to kind 41012.
 	Hidden = policy.Response(map[string]any{})
 	// TooManyHidden rejects hiding more than MaxHidden conversations.
-	TooManyHidden = policy.Restricted("hidden conversation limit reached")
+	TooManyHidden = policy.Restricted(fmt.Sprintf("hidden conversation limit reached (maximum %d)", MaxHidden))
 )
 
 // HideConversation is the payload of kind 41012. It hides conversation H from the author's list

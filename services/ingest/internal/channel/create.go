@@ -92,7 +92,7 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	}
 	ch.Exists, ch.Spec = true, c.Spec
 	updateState(tx, ch)
-	emitNotice(tx, ch, notice{Type: "member_joined", Actor: tx.Actor.String(), Target: tx.Actor.String()})
+	emitNotice(tx, ch, notice{Type: "channel_created", Actor: tx.Actor.String()})
 	notify(tx, ch, nostr.KindMemberAdded, tx.Actor)
 	return c.response(ch.H), emitSnapshot(ctx, tx, ch, allParts)
 }

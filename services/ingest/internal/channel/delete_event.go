@@ -38,11 +38,14 @@ const sqlTombstone = `
 INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`
 
 // DeleteEvent is the payload of kind 9005, which deletes one event from a channel.
-type DeleteEvent struct{ Target nostr.ID }
+type DeleteEvent struct {
+	Target nostr.ID
+	reason removalReason
+}
 
 var deleteEventHandler = command.Handler[*DeleteEvent]{
 	Kind:    nostr.KindDeleteEvent,
-	Rules:   policy.CommandRules{EmitBytes: policy.SummaryBytes + policy.EnvelopeOverhead},
+	Rules:   policy.CommandRules{EmitBytes: policy.SummaryBytes + policy.EnvelopeOverhead + removalNoticeBytes},
 	Parse:   parseDeleteEvent,
 	Execute: deleteEvent,
 	Action:  audit.EventDeleted,
@@ -58,7 +61,8 @@ func parseDeleteEvent(c *policy.Candidate) (*DeleteEvent, policy.Verdict) {
 	if err != nil {
 		return nil, policy.Invalid("missing or invalid e tag")
 	}
-	return &DeleteEvent{id}, policy.Verdict{}
+	reason, v := parseRemovalReason(c.Event.Tags)
+	return &DeleteEvent{id, reason}, v
 }
 
 // TargetEvent describes the event to delete.
@@ -75,9 +79,13 @@ var notDeletable = policy.Invalid("target event not found or not yours to delete
 // Authorize checks that actor may delete target, which is nil if the channel has no such event.
 // Authors may delete their own events. An agent's owner and the channel's managers may delete only
 // kinds that all members can read. Commands and relay-signed events cannot be deleted.
-func (*DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetEvent) policy.Verdict {
+func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetEvent) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
+	}
+	if d.reason != (removalReason{}) && !ch.ActorRole.Manages() {
+		// Clients present the reason as a statement by the moderators.
+		return policy.Invalid("only owners/admins may give a moderation reason")
 	}
 	if target == nil {
 		return notDeletable
@@ -121,6 +129,11 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 		return v, nil
 	}
 	tx.Erase(ev)
+	if kind.Of(ev.Kind).Readers == kind.Public {
+		emitNotice(tx, ch, notice{
+			Type: "message_deleted", Actor: actor.String(), TargetEvent: ev.ID.String(), removalReason: d.reason,
+		})
+	}
 	if target.Author == actor || target.Owned {
 		return policy.Verdict{}, tx.Exec(ctx, "insert tombstone", sqlTombstone,
 			tx.Community, ev.ID[:], ev.PubKey[:], tx.Event.ID[:])

@@ -104,7 +104,7 @@ func (*CreateInvite) Authorize(ch *Channel, open int) policy.Verdict {
 	case ch.Type == Direct:
 		return fixedMembership
 	case open >= maxInvites:
-		return policy.Restricted("channel invite limit reached")
+		return policy.Restricted(fmt.Sprintf("channel invite limit reached (maximum %d)", maxInvites))
 	}
 	return policy.Verdict{}
 }

@@ -45,6 +45,8 @@ var (
 	JoinDenied = policy.Restricted("channel not found or invite code required")
 	// AlreadyMember rejects a join request from a member.
 	AlreadyMember = policy.Verdict{Reason: fault.Exists, Message: "you are already a member of this channel"}
+
+	channelFull = policy.Restricted(fmt.Sprintf("channel member limit reached (maximum %d)", MaxMembers))
 )
 
 // PutUser is the payload of kind 9000, which adds a member or changes a member's role.
@@ -98,40 +100,29 @@ func parseUser(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
 	return command.ParseTarget(c)
 }
 
-// Authorize checks the actor's permissions; self is true if the actor is the target. Anyone may add
-// members to an open channel, but only managers can grant a manager role.
-func (p *PutUser) Authorize(ch *Channel, self bool) policy.Verdict {
+// Authorize checks the actor's permissions. Anyone who can see the channel may add members, but
+// only managers can grant a manager role.
+func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
 	}
 	switch {
 	case ch.Type == Direct && ch.TargetRole == "":
 		return fixedMembership
-	case ch.TargetRole == "" && ch.Private && !ch.ActorRole.Manages():
-		return policy.Invalid("only owners/admins may add private-channel members")
 	case ch.TargetRole == "" && p.Role.Manages() && !ch.ActorRole.Manages():
 		return policy.Invalid("only owners/admins may make others owners/admins")
 	case ch.TargetRole == "" && ch.Members >= MaxMembers:
-		return policy.Restricted("channel member limit reached")
+		return channelFull
 	case ch.TargetRole == "":
 		return p.authorizeOwnerChange(ch)
 	case p.Role == "" || p.Role == ch.TargetRole:
-		return p.authorizeReAdd(ch, self)
+		return policy.Verdict{}
 	case !ch.ActorRole.Manages():
 		return policy.Invalid("only owners/admins may change an active member's role")
 	case ch.TargetRole == RoleOwner && ch.Owners == 1:
 		return policy.Invalid("cannot demote the last owner — transfer ownership first")
 	}
 	return p.authorizeOwnerChange(ch)
-}
-
-// authorizeReAdd covers adding an existing member. That changes nothing, but success reveals the
-// membership.
-func (*PutUser) authorizeReAdd(ch *Channel, self bool) policy.Verdict {
-	if ch.Private && !self && !ch.ActorRole.Manages() {
-		return policy.Invalid("only owners/admins may add private-channel members")
-	}
-	return policy.Verdict{}
 }
 
 // authorizeOwnerChange allows only owners to grant or revoke ownership.
@@ -143,13 +134,11 @@ func (p *PutUser) authorizeOwnerChange(ch *Channel) policy.Verdict {
 }
 
 func putUser(ctx context.Context, tx *txn.Tx, p *PutUser) (policy.Verdict, error) {
-	actor := tx.Actor
 	ch, err := Load(ctx, tx, tx.Channel, p.Target)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	self := p.Target == actor
-	if v := p.Authorize(ch, self); !v.Accepted() {
+	if v := p.Authorize(ch); !v.Accepted() {
 		return v, nil
 	}
 	if ch.TargetRole != "" {
@@ -227,7 +216,7 @@ func (*Join) Authorize(ch *Channel, validCode bool) policy.Verdict {
 	case ch.Type == Direct:
 		return fixedMembership
 	case ch.Members >= MaxMembers:
-		return policy.Restricted("channel member limit reached")
+		return channelFull
 	}
 	return policy.Verdict{}
 }

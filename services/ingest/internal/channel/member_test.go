@@ -64,14 +64,14 @@ func TestPutUser_PrivateChannel(t *testing.T) {
 	h := newChannelFixture(t, nostrtest.Tag("private"))
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("admin"), nostrtest.Tag("role", "admin"))
 	h.mustSend("admin", nostr.KindPutUser, storetest.P("bob"))
-	h.mustReject("only owners/admins may add private-channel members", "bob", nostr.KindPutUser, storetest.P("carol"))
-	h.mustReject("only owners/admins may add private-channel members", "bob", nostr.KindPutUser, storetest.P("carol"),
+	h.mustReject("only owners/admins may make others owners/admins", "bob", nostr.KindPutUser, storetest.P("carol"),
 		nostrtest.Tag("role", "admin"))
-	h.mustReject("only owners/admins may add private-channel members", "bob", nostr.KindPutUser, storetest.P("admin"))
+	h.mustSend("bob", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "guest"))
+	h.mustSend("bob", nostr.KindPutUser, storetest.P("admin"))
 	h.mustSend("bob", nostr.KindPutUser, storetest.P("bob"))
 	h.mustReject("not a channel member", "eve", nostr.KindPutUser, storetest.P("eve"))
 	h.mustReject("not a channel member", "eve", nostr.KindPutUser, storetest.P("bob"))
-	require.Equal(t, rolesByKey("alice", "owner", "admin", "admin", "bob", "member"), h.members())
+	require.Equal(t, rolesByKey("alice", "owner", "admin", "admin", "bob", "member", "carol", "guest"), h.members())
 }
 
 func TestPutUser_RequiresCommunityMembership(t *testing.T) {

@@ -1,10 +1,12 @@
 package channel
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -18,6 +20,31 @@ type notice struct {
 	Visibility   string   `json:"visibility,omitempty"`
 	Participants []string `json:"participants,omitempty"`
 	TTLSeconds   *int32   `json:"ttl_seconds,omitempty"`
+	TargetEvent  string   `json:"target_event_id,omitempty"`
+	removalReason
+}
+
+// removalReason is a moderator's public explanation for deleting a message.
+type removalReason struct {
+	ActionID string `json:"action_id,omitempty"`
+	Code     string `json:"reason_code,omitempty"`
+	Text     string `json:"public_reason,omitempty"`
+}
+
+const (
+	maxReasonBytes = 1024
+	// removalNoticeBytes allows for three fields in which every byte is escaped twice.
+	removalNoticeBytes = 3*7*maxReasonBytes + 1024 + policy.EnvelopeOverhead
+)
+
+func parseRemovalReason(tags nostr.Tags) (r removalReason, v policy.Verdict) {
+	field := func(name string) string {
+		v = cmp.Or(v, policy.CheckOptionalTag(tags, name, maxReasonBytes))
+		value, _ := tags.First(name)
+		return value
+	}
+	r = removalReason{field("action_id"), field("reason_code"), field("public_reason")}
+	return r, v
 }
 
 // emitNotice posts a system message in the channel.

@@ -151,7 +151,7 @@ func TestReply_RejectsInvalidAncestry(t *testing.T) {
 		f.MustAccept(next)
 		parent = next
 	}
-	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "thread depth limit exceeded"},
+	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "thread depth limit exceeded (maximum 100)"},
 		f.Submit(f.Chat("bob", "general", "x", reply(parent))))
 	require.Equal(t, [2]int{1, policy.MaxDepth}, replyCounts(f, first))
 }

@@ -96,7 +96,7 @@ func TestParse_ModerationCommands(t *testing.T) {
 		{
 			"resolve with timeout but no expiration", 9044,
 			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "timeout")},
-			nil, "missing expiration tag",
+			&moderation.ResolveReport{Report: report, Status: moderation.ReportResolved, Action: moderation.ReportTimeout}, "",
 		},
 		{"resolve without report", 9044, []nostrtest.Option{p}, nil, "missing or invalid report tag"},
 		{

@@ -33,6 +33,12 @@ SELECT e.pubkey, e.raw FROM ingest.event_ids i
 JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
 WHERE i.community_id = $1 AND i.id = $2`
 
+	// Returns the end of the user's active timeout, or else 24 hours from now. The buzz CLI cannot put
+	// an expiration on a resolution, and imposes the timeout separately. Index: timeouts_pkey.
+	sqlDefaultTimeout = `
+SELECT extract(epoch FROM coalesce(max(expires_at), now() + interval '24 hours'))::bigint
+FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2 AND expires_at > now()`
+
 	// Replaces an earlier decision. Index: report_decisions_pkey.
 	sqlDecideReport = `
 INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by) VALUES ($1, $2, $3, $4, $5)
@@ -85,7 +91,7 @@ type ResolveReport struct {
 	Status ReportStatus
 	Action ReportAction
 	Reason string
-	// Until is the expiration of a ban or timeout in Unix seconds, or 0 for none.
+	// Until is the expiration of a ban or timeout in Unix seconds, or 0 if the command has none.
 	Until int64
 }
 
@@ -125,7 +131,7 @@ func parseResolveReport(c *policy.Candidate) (*ResolveReport, policy.Verdict) {
 		return nil, policy.Invalid("action must be delete, kick, ban, timeout, dismiss or escalate")
 	case r.Status == ReportDismissed && r.Action != ReportDismiss:
 		return nil, policy.Invalid("status dismissed requires action dismiss")
-	case r.Action == ReportTimeout:
+	case r.Action == ReportTimeout && c.ExpiresAt != 0:
 		r.Until, v = parseTimeoutEnd(c)
 	case r.Action == ReportBan:
 		r.Until, v = command.ParseExpiration(c)
@@ -149,6 +155,12 @@ func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Ve
 		return policy.Verdict{}, err
 	case !found:
 		return ReportNotFound, nil
+	}
+	if r.Action == ReportTimeout && r.Until == 0 && target.pubkey != nil {
+		r = new(*r) // the payload is reused if the transaction is retried
+		if err := tx.Conn.QueryRow(ctx, sqlDefaultTimeout, tx.Community, target.pubkey[:]).Scan(&r.Until); err != nil {
+			return policy.Verdict{}, fmt.Errorf("read timeout: %w", err)
+		}
 	}
 	verdict, err := applyReportAction(ctx, tx, r, target)
 	if err != nil || !verdict.Accepted() {

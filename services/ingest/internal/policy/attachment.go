@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 	"unicode"
@@ -108,9 +109,10 @@ func parseBlobLink(text string) (link BlobLink, ok bool) {
 			return link, false
 		}
 	}
-	name, absolute := strings.CutPrefix(strings.TrimPrefix(u.Path, "/media"), "/")
+	// A proxy may expose /media under a path prefix.
+	dir, name := path.Split(u.Path)
 	link.Hash, link.ext, err = blossom.ParseName(name)
-	return link, absolute && err == nil
+	return link, err == nil && path.Clean("/"+u.Path) == u.Path && (dir == "/" || strings.HasSuffix(dir, "/media/"))
 }
 
 func notLocal(field string) error {

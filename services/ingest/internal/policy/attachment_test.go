@@ -26,6 +26,7 @@ func TestAuthorizeAttachments(t *testing.T) {
 		{"", "", ""},
 		{"https://ours.test", "", ""},
 		{"/media/VIDEO.mp4", ":8443/VIDEO", ""},
+		{"/media/VIDEO.mp4", "/relay/media/VIDEO.mp4", ""},
 		{"alt text", "image /media/POSTER.png,ox unknown,filename a b.mp4", ""},
 		{valid, "url /POSTER.png,m image/png,x POSTER,size 5,thumb /POSTER.thumb.jpg", ""},
 		{"ours.test", "theirs.test", "url must refer"},

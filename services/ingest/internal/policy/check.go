@@ -156,6 +156,10 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 		return c.parseFrame(now)
 	case nostr.KindTurnMetric:
 		return c.parseMetric()
+	case nostr.KindProject:
+		return checkProject(c.Event.Tags)
+	case nostr.KindFeedback:
+		return checkFeedback(c.Event)
 	case nostr.KindJobRequest:
 		return checkJob(c.Event)
 	case nostr.KindReminder:

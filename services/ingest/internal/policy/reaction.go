@@ -11,7 +11,7 @@ import (
 // Reaction is a NIP-25 reaction. At most one is stored per target, author and emoji.
 type Reaction struct {
 	Target nostr.ID
-	// Emoji is the content, or "+" if that is empty. It has at most 64 characters.
+	// Emoji is the content, or "+" if that is empty. It has at most 66 characters.
 	Emoji string
 }
 
@@ -41,7 +41,7 @@ func ReactionOf(ev *nostr.Event) (Reaction, bool) {
 // parseReaction sets c.Reaction. A reaction without an h tag may have no target, or one on another
 // relay; see ResolveTargets.
 func (c *Candidate) parseReaction() Verdict {
-	if n := utf8.RuneCountInString(c.Event.Content); n > maxReaction {
+	if n := reactionLength(c.Event); n > maxReaction {
 		return Invalid(fmt.Sprintf("reaction exceeds %d characters (got %d)", maxReaction, n))
 	}
 	r, named := ReactionOf(c.Event)
@@ -52,6 +52,15 @@ func (c *Candidate) parseReaction() Verdict {
 		return Invalid("reaction must reference a target event via e tag")
 	}
 	return Verdict{}
+}
+
+// reactionLength counts a reaction's characters, excluding the colons around a custom emoji
+// (NIP-30).
+func reactionLength(ev *nostr.Event) int {
+	if code, ok := ev.Tags.First("emoji"); ok && ev.Content == ":"+code+":" {
+		return utf8.RuneCountInString(code)
+	}
+	return utf8.RuneCountInString(ev.Content)
 }
 
 func (c *Candidate) authorizeReaction(st *State) Verdict {

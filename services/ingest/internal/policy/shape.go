@@ -96,3 +96,14 @@ func validSharedTag(tags nostr.Tags) bool {
 			return slices.Equal(t, nostr.Tag{"shared", "true"})
 		})
 }
+
+// CheckOptionalTag rejects a tag that is repeated or whose value exceeds maxBytes.
+func CheckOptionalTag(tags nostr.Tags, name string, maxBytes int) Verdict {
+	switch value, _ := tags.First(name); {
+	case tags.Count(name) > 1:
+		return Invalid("duplicate " + name + " tag")
+	case len(value) > maxBytes:
+		return Invalid(fmt.Sprintf("%s tag too long (%d bytes, max %d)", name, len(value), maxBytes))
+	}
+	return Verdict{}
+}

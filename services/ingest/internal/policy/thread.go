@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -40,7 +41,7 @@ var (
 	// noParent rejects a reply whose parent is not stored in the same channel.
 	noParent      = Invalid("reply parent not found")
 	wrongRoot     = Invalid("root tag does not match thread ancestry")
-	threadTooDeep = Invalid("thread depth limit exceeded")
+	threadTooDeep = Invalid(fmt.Sprintf("thread depth limit exceeded (maximum %d)", MaxDepth))
 )
 
 // IsMessage reports whether k is a channel message kind that can be part of a thread.

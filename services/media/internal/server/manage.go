@@ -90,7 +90,7 @@ func (s *server) delete(w http.ResponseWriter, r *http.Request) error {
 // tokens only there.
 func describe(ctx context.Context, b catalog.Blob) blossom.Descriptor {
 	caller := httpauth.CallerFrom(ctx)
-	base := fmt.Sprintf("%s://%s/media/%s.", caller.Scheme, caller.Host, b.Hash)
+	base := fmt.Sprintf("%s/media/%s.", caller.BaseURL(), b.Hash)
 	d := blossom.Descriptor{
 		URL: base + b.Ext, SHA256: b.Hash, Size: b.Size, Type: b.Type, Uploaded: b.UploadedAt.Unix(),
 		Blurhash: b.Blurhash, Duration: b.Duration,

@@ -50,6 +50,9 @@ func CleanQuery(query string) (string, bool) {
 	var kept []string
 	quoted := false
 	for _, token := range strings.Fields(withoutNUL(query)) {
+		if !quoted && token[0] != '-' && strings.Contains(token, "://") && !strings.Contains(token, `"`) {
+			token = `"` + token + `"` // Postgres would split an unquoted URL at the colon
+		}
 		if quoted || !isExtension(token) {
 			kept = append(kept, token)
 		}

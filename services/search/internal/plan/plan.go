@@ -99,24 +99,23 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	tags := tagsOf(f)
 	driver := chooseDriver(f, channels, tags)
 	s := Shape{
-		Driver: driver, Channel: channelCheck(channels, f.Kinds), Audience: needsAudienceCheck(f.Kinds),
+		Driver: driver, Channel: channels != nil, Audience: needsAudienceCheck(f.Kinds),
 		Paged: page != nil, out: out,
 	}
 	a := arguments{
-		"community":   int64(r.Community),
-		"keys":        keysOf(r.Keys),
-		"now":         r.Now,
-		"since":       bound(f.Since, math.MinInt64),
-		"until":       bound(f.Until, math.MaxInt64),
-		"ids":         idsOf(f.IDs),
-		"authors":     authorsOf(f.Authors),
-		"kinds":       kindsOf(f.Kinds),
-		"channels":    channels,
-		"channelkeys": tagKeys(channels),
-		"limit":       int64(limit),
-		"bytes":       maxBytes,
-		"words":       query,
-		"ranked":      int64(max(maxRanked, limit)),
+		"community": int64(r.Community),
+		"keys":      keysOf(r.Keys),
+		"now":       r.Now,
+		"since":     bound(f.Since, math.MinInt64),
+		"until":     bound(f.Until, math.MaxInt64),
+		"ids":       idsOf(f.IDs),
+		"authors":   authorsOf(f.Authors),
+		"kinds":     kindsOf(f.Kinds),
+		"channels":  channels,
+		"limit":     int64(limit),
+		"bytes":     maxBytes,
+		"words":     query,
+		"ranked":    int64(max(maxRanked, limit)),
 	}
 	if page != nil {
 		s.TopLevel, s.Prefix = page.TopLevel, page.Prefix && driver == DriverText
@@ -183,7 +182,7 @@ const (
 func (a arguments) driverValues(d Driver) int {
 	switch d {
 	case DriverChannel:
-		return len(a["channelkeys"].([][]byte))
+		return len(a["channels"].([]string))
 	case DriverAuthors:
 		return len(a["authors"].([][]byte))
 	case DriverKinds:
@@ -309,19 +308,6 @@ func channelsOf(f *nostr.Filter) ([]string, bool) {
 	}
 	slices.Sort(channels)
 	return slices.Compact(channels), len(channels) > 0
-}
-
-// channelCheck selects how #h is checked.
-func channelCheck(channels []string, kinds []nostr.Kind) ChannelCheck {
-	isState := func(k nostr.Kind) bool { return kind.Of(k).Scope == kind.State }
-	switch {
-	case channels == nil:
-		return AnyChannel
-	case len(kinds) > 0 && !slices.ContainsFunc(kinds, isState):
-		return InChannel
-	default:
-		return InChannelWithState
-	}
 }
 
 func bound(v *int64, fallback int64) int64 {

@@ -70,19 +70,6 @@ const (
 	ManyTags
 )
 
-// ChannelCheck is the way a statement checks #h.
-type ChannelCheck uint8
-
-// ChannelCheck values.
-const (
-	// AnyChannel means that the filter has no #h.
-	AnyChannel ChannelCheck = iota
-	// InChannel means that the filter has #h and its kinds exclude channel state.
-	InChannel
-	// InChannelWithState means that the filter has #h and can match channel state.
-	InChannelWithState
-)
-
 type output uint8
 
 const (
@@ -102,8 +89,8 @@ type Shape struct {
 	Stepped bool
 	// Tags covers the tag conditions other than the driver's.
 	Tags TagChecks
-	// Channel covers the #h condition.
-	Channel ChannelCheck
+	// Channel is true if the filter has #h.
+	Channel bool
 	// Audience is true if candidates need an audience check.
 	Audience bool
 	// Paged is true if the query has a Page.
@@ -126,7 +113,9 @@ func (s Shape) String() string {
 		name += ".stepped"
 	}
 	name += [...]string{"", "+tag", "+tags"}[s.Tags]
-	name += [...]string{"", "+channel", "+channel+state"}[s.Channel]
+	if s.Channel {
+		name += "+channel"
+	}
 	if s.Audience {
 		name += "+audience"
 	}
@@ -160,11 +149,11 @@ var statements = sync.OnceValue(func() map[Shape]statement {
 // shapes yields every reachable shape. It enumerates field combinations as a mixed-radix number.
 func shapes(yield func(Shape) bool) {
 	for d := range numDrivers {
-		for i := range 2 * 3 * 3 * 2 * 2 * 4 * 2 * 2 * 2 {
+		for i := range 2 * 3 * 2 * 2 * 2 * 4 * 2 * 2 * 2 {
 			s := Shape{
-				Driver: d, MultiValue: i%2 == 1, Tags: TagChecks(i / 2 % 3), Channel: ChannelCheck(i / 6 % 3),
-				Audience: i/18%2 == 1, Stepped: i/36%2 == 1, out: output(i / 72 % 4), Paged: i/288%2 == 1, TopLevel: i/576%2 == 1,
-				Prefix: i/1152 == 1,
+				Driver: d, MultiValue: i%2 == 1, Tags: TagChecks(i / 2 % 3), Channel: i/6%2 == 1,
+				Audience: i/12%2 == 1, Stepped: i/24%2 == 1, out: output(i / 48 % 4), Paged: i/192%2 == 1, TopLevel: i/384%2 == 1,
+				Prefix: i/768 == 1,
 			}
 			if !possible(s) {
 				continue
@@ -184,7 +173,7 @@ func possible(s Shape) bool {
 	if s.Prefix && (!s.Paged || s.Driver != DriverText) {
 		return false
 	}
-	if s.TopLevel && (!s.Paged || s.Stepped || s.Channel == AnyChannel || s.Driver == DriverText) {
+	if s.TopLevel && (!s.Paged || s.Stepped || !s.Channel || s.Driver == DriverText) {
 		return false
 	}
 	if s.Paged && s.out != outRows {
@@ -195,11 +184,11 @@ func possible(s Shape) bool {
 	}
 	switch s.Driver {
 	case DriverChannel:
-		return !s.MultiValue && s.Channel != AnyChannel
+		return !s.MultiValue && s.Channel
 	case DriverAuthors:
-		return !s.MultiValue && s.Channel == AnyChannel
+		return !s.MultiValue && !s.Channel
 	case DriverKinds, DriverTime:
-		return !s.MultiValue && s.Channel == AnyChannel && s.Tags == NoTags
+		return !s.MultiValue && !s.Channel && s.Tags == NoTags
 	case DriverTag:
 		return true
 	default:

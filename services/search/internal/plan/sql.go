@@ -37,17 +37,6 @@ const (
 	keyInRange   = `k.created_at BETWEEN @since AND @until`
 	eventInRange = `e.created_at BETWEEN @since AND @until`
 
-	// stateInChannel makes channel state (kinds 39000 to 39003) match #h only if it has an h tag.
-	// These events belong to a channel through their d tag.
-	//
-	// Index: event_tags_value, for those four kinds only.
-	stateInChannel = `(e.kind NOT BETWEEN 39000 AND 39003 OR EXISTS (
-            SELECT FROM unnest(@channelkeys::bytea[]) AS v (value)
-            WHERE EXISTS (
-                SELECT FROM ingest.event_tags h
-                WHERE h.community_id = @community AND h.name = 'h' AND h.value = v.value
-                    AND h.created_at = e.created_at AND h.id = e.id OFFSET 0) OFFSET 0))`
-
 	// oneTag and manyTags check an event's tag conditions. They probe once per value with unnest. With
 	// value = ANY (list), the planner may use a filter instead of an index condition when a partition
 	// looks empty, and then scan every tag with that name for each candidate.
@@ -82,9 +71,11 @@ const (
 
 	// tsQuery parses the search query.
 	tsQuery = `websearch_to_tsquery('simple', @words::text)`
-	// prefixQuery is tsQuery with :* appended to the final quoted word. A query that ends in a negated
-	// phrase ends with a parenthesis and is left unchanged.
-	prefixQuery = `regexp_replace(nullif(websearch_to_tsquery('simple', @words::text)::text, ''), '''$', ''':*')::tsquery`
+	// prefixQuery is tsQuery with :* appended to each lexeme of the final phrase. Postgres parses a
+	// hyphenated word or a URL as a phrase. A query that ends in a negated phrase ends with a
+	// parenthesis and is left unchanged.
+	prefixQuery = `regexp_replace(nullif(websearch_to_tsquery('simple', @words::text)::text, ''),
+    '''(?=( <-> ''[^'']+'')*$)', ''':*', 'g')::tsquery`
 
 	// documentMatches is true if document d matches the search. Every document contains a lexeme for
 	// its community that user text cannot produce, so the GIN index skips other communities. The + 0
@@ -338,13 +329,10 @@ func checks(s Shape) string {
 	var c []string
 	switch {
 	case s.Driver == DriverChannel: // the driver checks the channel
-	case s.Channel == AnyChannel:
+	case !s.Channel:
 		c = append(c, access.ReadableEvent)
 	default:
 		c = append(c, access.ReadableInChannels)
-	}
-	if s.Channel == InChannelWithState {
-		c = append(c, stateInChannel)
 	}
 	switch s.Tags {
 	case NoTags:

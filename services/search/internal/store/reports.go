@@ -16,6 +16,8 @@ import (
 type Report struct {
 	// Event is the signed report, as JSON.
 	Event []byte
+	// Channel is the reported event's channel, if the moderator can read it.
+	Channel string
 	// Status is open, resolved, dismissed or escalated.
 	Status string
 	// Action, DecidedBy and DecidedAt describe the report's resolution, if it has one.
@@ -45,9 +47,11 @@ type Restriction struct {
 
 const (
 	// decisions selects the outcome of reports $2, given their first targets $3 and creation times $4.
-	// A NIP-86 decision on a target resolves all reports about it up to that time.
+	// A NIP-86 decision on a target resolves all reports about it up to that time. It also selects
+	// each target's channel if user $5 can read it.
 	//
-	// Index: report_decisions_pkey, decided_reports_pkey, banned_events_pkey.
+	// Index: report_decisions_pkey, decided_reports_pkey, banned_events_pkey, event_ids_pkey,
+	// events_time, channels_pkey, channel_members_pkey.
 	decisions = `
 SELECT coalesce(r.status, CASE
         WHEN EXISTS (SELECT FROM ingest.decided_reports d
@@ -55,7 +59,13 @@ SELECT coalesce(r.status, CASE
                     AND extract(epoch FROM d.decided_at) >= q.reported_at OFFSET 0)
             OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.target OFFSET 0)
         THEN 'resolved' ELSE 'open' END),
-    coalesce(r.action, ''), r.decided_by, r.decided_at
+    coalesce(r.action, ''), r.decided_by, r.decided_at,
+    coalesce((SELECT c.h FROM ingest.event_ids i
+        JOIN ingest.events e ON e.community_id = $1 AND e.created_at = i.created_at AND e.id = i.id
+        JOIN ingest.channels c ON c.community_id = $1 AND c.id = e.channel_id
+        WHERE i.community_id = $1 AND i.id = q.target
+            AND (c.visibility = 'open' OR EXISTS (SELECT FROM ingest.channel_members m
+                WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $5 OFFSET 0))), '')
 FROM unnest($2::bytea[], $3::bytea[], $4::bigint[]) WITH ORDINALITY AS q (id, target, reported_at, n)
 LEFT JOIN ingest.report_decisions r ON r.community_id = $1 AND r.report_id = q.id
 ORDER BY q.n`
@@ -169,13 +179,13 @@ func (s *Store) Reports(
 		if err != nil {
 			return err
 		}
-		rows, err := tx.Query(ctx, decisions, int64(community), ids, targets, reported)
+		rows, err := tx.Query(ctx, decisions, int64(community), ids, targets, reported, actor[:])
 		if err != nil {
 			return fmt.Errorf("find decisions: %w", err)
 		}
 		n := 0
 		var r Report
-		if _, err := pgx.ForEachRow(rows, []any{&r.Status, &r.Action, &r.DecidedBy, &r.DecidedAt}, func() error {
+		if _, err := pgx.ForEachRow(rows, []any{&r.Status, &r.Action, &r.DecidedBy, &r.DecidedAt, &r.Channel}, func() error {
 			r.Event = all[n].Event
 			n++
 			if (status == "" || r.Status == status) && len(list) < limit {

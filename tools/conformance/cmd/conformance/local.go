@@ -34,6 +34,7 @@ type localCommand struct {
 
 // run tests both topologies, even if the first one fails.
 func (c *localCommand) run(ctx context.Context, stdout io.Writer) error {
+	c.AssumeNIPs = append(c.AssumeNIPs, 43) // only closed communities advertise it
 	return errors.Join(
 		c.testTopology(ctx, stdout, "all-in-one", filepath.Join(c.Bin, "apiary"), func(_, dir string) []string {
 			return []string{"serve", "--listen", "127.0.0.1:0", "--admin.listen", "127.0.0.1:0", "--data", dir}

@@ -214,7 +214,9 @@ type ReportEntry struct {
 	// decided_by is the 32-byte key of the resolution's author, if there is one.
 	DecidedBy []byte `protobuf:"bytes,4,opt,name=decided_by,json=decidedBy,proto3" json:"decided_by,omitempty"`
 	// decide_time is the time of the resolution, if there is one.
-	DecideTime    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=decide_time,json=decideTime,proto3" json:"decide_time,omitempty"`
+	DecideTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=decide_time,json=decideTime,proto3" json:"decide_time,omitempty"`
+	// channel is the channel of the reported event, if the actor can read that channel.
+	Channel       string `protobuf:"bytes,6,opt,name=channel,proto3" json:"channel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -282,6 +284,13 @@ func (x *ReportEntry) GetDecideTime() *timestamppb.Timestamp {
 		return x.DecideTime
 	}
 	return nil
+}
+
+func (x *ReportEntry) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
 }
 
 // ListActionsRequest selects recent moderator actions.
@@ -733,7 +742,7 @@ const file_apiary_search_v1_moderation_proto_rawDesc = "" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x126\n" +
 	"\x06status\x18\x04 \x01(\x0e2\x1e.apiary.search.v1.ReportStatusR\x06status\"N\n" +
 	"\x13ListReportsResponse\x127\n" +
-	"\areports\x18\x01 \x03(\v2\x1d.apiary.search.v1.ReportEntryR\areports\"\xcf\x01\n" +
+	"\areports\x18\x01 \x03(\v2\x1d.apiary.search.v1.ReportEntryR\areports\"\xe9\x01\n" +
 	"\vReportEntry\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\fR\x05event\x126\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x1e.apiary.search.v1.ReportStatusR\x06status\x12\x16\n" +
@@ -741,7 +750,8 @@ const file_apiary_search_v1_moderation_proto_rawDesc = "" +
 	"\n" +
 	"decided_by\x18\x04 \x01(\fR\tdecidedBy\x12;\n" +
 	"\vdecide_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"decideTime\"^\n" +
+	"decideTime\x12\x18\n" +
+	"\achannel\x18\x06 \x01(\tR\achannel\"^\n" +
 	"\x12ListActionsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\fR\x05actor\x12\x14\n" +

@@ -1,0 +1,130 @@
+// Package pairing serves /pair, a minimal relay for device pairing (NIP-AB).
+//
+// Devices pair with one-time keys, which have no access to a closed community. The endpoint
+// therefore requires no authentication. It forwards only kind 24134, stores nothing, and is
+// isolated from the community's events. Messages travel over core NATS, so the two devices may use
+// different gateways.
+package pairing
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+)
+
+// A pairing takes two connections and a few small messages.
+const (
+	maxConns        = 256
+	maxConnsPerIP   = 16
+	maxMessageBytes = 8 << 10
+	maxMessages     = 32 // per connection, in each direction
+	lifetime        = 3 * time.Minute
+)
+
+// Bus carries events between gateways. *bus.Bus implements it.
+type Bus interface {
+	Notify(ctx context.Context, subject string, payload []byte) error
+	Listen(ctx context.Context, subject string, handle func(context.Context, bus.Msg), resync func(context.Context)) error
+}
+
+// Server accepts pairing connections. It is safe for concurrent use.
+type Server struct {
+	bus      Bus
+	upgrader conn.Upgrader
+	limiter  *ratelimit.Limiter
+	stop     chan struct{}
+	open     sync.WaitGroup
+
+	mu         sync.Mutex
+	closed     bool
+	conns      int
+	connsPerIP map[netip.Prefix]int
+}
+
+// New returns a Server to mount on an edge.Router.
+func New(b Bus, upgrader conn.Upgrader, limiter *ratelimit.Limiter) *Server {
+	upgrader.Config.FrameLimit = maxMessageBytes
+	return &Server{
+		bus: b, upgrader: upgrader, limiter: limiter, stop: make(chan struct{}), connsPerIP: map[netip.Prefix]int{},
+	}
+}
+
+// ServeHTTP upgrades the request to a WebSocket and returns when that has closed.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	caller := httpauth.CallerFrom(r.Context())
+	client := s.limiter.Client(caller.IP, time.Now())
+	if r.ContentLength != 0 {
+		httpjson.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
+		return
+	}
+	if err := s.acquire(client.Network()); err != nil {
+		httpjson.Fail(w, err)
+		return
+	}
+	defer s.release(client.Network())
+	socket, err := s.upgrader.Upgrade(r.Context(), w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
+	if err != nil {
+		return // Upgrade has responded
+	}
+	expiry := time.AfterFunc(lifetime, func() {
+		socket.Close(websocket.StatusPolicyViolation, "pairing timed out", metrics.OutcomeAuth)
+	})
+	defer expiry.Stop()
+	d, closed := &device{bus: s.bus, conn: socket, community: int64(caller.Community)}, make(chan struct{})
+	socket.Start(d, func() { close(closed) })
+	select {
+	case <-closed:
+	case <-s.stop:
+		socket.Kill()
+		<-closed
+	}
+	d.unsubscribe()
+}
+
+// Close disconnects all devices and waits for their handlers. It must be called only once.
+func (s *Server) Close() {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	close(s.stop)
+	s.open.Wait()
+}
+
+func (s *Server) acquire(network netip.Prefix) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.closed || s.conns >= maxConns:
+		return fault.New(fault.Overloaded, "")
+	case s.connsPerIP[network] >= maxConnsPerIP:
+		return fault.New(fault.RateLimited,
+			fmt.Sprintf("too many pairing connections from this IP address (maximum %d)", maxConnsPerIP))
+	}
+	s.conns++
+	s.connsPerIP[network]++
+	s.open.Add(1)
+	return nil
+}
+
+func (s *Server) release(network netip.Prefix) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns--
+	if s.connsPerIP[network]--; s.connsPerIP[network] == 0 {
+		delete(s.connsPerIP, network)
+	}
+	s.open.Done()
+}
