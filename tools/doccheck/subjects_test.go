@@ -29,6 +29,7 @@ var subjectNames = map[string]string{
 	"Ephemeral":       strings.TrimSuffix(subject.Ephemeral(0), "0") + "<partition>",
 	"Control":         strings.TrimSuffix(subject.Control(1), "1") + "<community>",
 	"Committed":       subject.Committed,
+	"Pairing":         "apiary.v1.pair.<community>.<pubkey>",
 	"BucketPresence":  subject.BucketPresence,
 	"PresenceKey":     "<community>.<pubkey>.<gateway>",
 }

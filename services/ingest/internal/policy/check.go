@@ -89,6 +89,8 @@ func (c *Candidate) checkExpiry(now time.Time) Verdict {
 		return Invalid("expiration is not a Unix timestamp")
 	case !ok:
 		return Verdict{}
+	case expiresBeforeDue(c.Event, at):
+		return Invalid("expiration before not_before")
 	case at <= now.Unix():
 		return Invalid("event has expired")
 	}

@@ -16,9 +16,13 @@ func (c *Candidate) parseReminder(now time.Time) Verdict {
 		return Verdict{}
 	case at > now.Add(nostr.MaxReminderDelay).Unix():
 		return Invalid("not_before too far in future")
-	case c.ExpiresAt != 0 && c.ExpiresAt <= at:
-		return Invalid("expiration before not_before")
 	}
 	c.DueAt = at
 	return Verdict{}
+}
+
+// expiresBeforeDue reports whether ev is a reminder that could never fire.
+func expiresBeforeDue(ev *nostr.Event, expiresAt int64) bool {
+	due, ok, err := ev.NotBefore()
+	return ev.Kind == nostr.KindReminder && err == nil && ok && expiresAt <= due
 }

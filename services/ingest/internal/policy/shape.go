@@ -49,7 +49,7 @@ func checkDTag(ev *nostr.Event, rule kind.DTagRule) Verdict {
 	case ev.DTag() == "":
 		return Invalid("empty d tag")
 	case rule == kind.SlugDTag && !isSlug(ev.DTag()):
-		return Invalid("d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}")
+		return Invalid("d tag must be a slug of up to 64 characters matching [a-z0-9][a-z0-9_-]*")
 	case rule == kind.HashDTag && nostr.ParseHex(make([]byte, 32), ev.DTag()) != nil:
 		return Invalid("d tag must be 64 lower-case hexadecimal digits")
 	}

@@ -26,22 +26,22 @@ func TestCheck_EnforcesKindShape(t *testing.T) {
 		{
 			nostr.KindPersona,
 			[]nostrtest.Option{d(strings.Repeat("a", 65))},
-			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
+			"d tag must be a slug of up to 64 characters matching [a-z0-9][a-z0-9_-]*",
 		},
 		{
 			nostr.KindPersona,
 			[]nostrtest.Option{d("-cook")},
-			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
+			"d tag must be a slug of up to 64 characters matching [a-z0-9][a-z0-9_-]*",
 		},
 		{
 			nostr.KindPersona,
 			[]nostrtest.Option{d("Cook")},
-			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
+			"d tag must be a slug of up to 64 characters matching [a-z0-9][a-z0-9_-]*",
 		},
 		{
 			nostr.KindPersona,
 			[]nostrtest.Option{d("a/b")},
-			"d tag must be a slug matching [a-z0-9][a-z0-9_-]{0,63}",
+			"d tag must be a slug of up to 64 characters matching [a-z0-9][a-z0-9_-]*",
 		},
 		{nostr.KindPersona, nil, "missing d tag"},
 		{nostr.KindPersona, []nostrtest.Option{d("a"), d("a")}, "duplicate d tag"},

@@ -61,7 +61,8 @@ SELECT coalesce(r.status, CASE
         THEN 'resolved' ELSE 'open' END),
     coalesce(r.action, ''), r.decided_by, r.decided_at,
     coalesce((SELECT c.h FROM ingest.event_ids i
-        JOIN ingest.events e ON e.community_id = $1 AND e.created_at = i.created_at AND e.id = i.id
+        CROSS JOIN LATERAL (SELECT e.channel_id FROM ingest.events e
+            WHERE e.community_id = $1 AND e.created_at = i.created_at AND e.id = i.id OFFSET 0) AS e
         JOIN ingest.channels c ON c.community_id = $1 AND c.id = e.channel_id
         WHERE i.community_id = $1 AND i.id = q.target
             AND (c.visibility = 'open' OR EXISTS (SELECT FROM ingest.channel_members m
