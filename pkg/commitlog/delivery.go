@@ -125,7 +125,8 @@ func (c *Consumer) extendLeases(ctx context.Context, leased []*delivery, ttl tim
 
 // recordResults acknowledges, reschedules or dead-letters each message.
 func (c *Consumer) recordResults(ctx context.Context, leased []*delivery, retryAll bool) error {
-	if ctx.Err() != nil {
+	stopping := ctx.Err() != nil
+	if stopping {
 		// Hand the batches over now, so that other replicas need not wait for the lease to expire.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
@@ -152,7 +153,7 @@ func (c *Consumer) recordResults(ctx context.Context, leased []*delivery, retryA
 			b.Queue(sqlAck, c.Name, d.BatchID, d.Attempt)
 		}
 	}
-	if retryErr != nil {
+	if retryErr != nil && !stopping {
 		c.Log.LogAttrs(ctx, slog.LevelWarn, "message processing failed, retrying",
 			slog.String("consumer", c.Name), slog.Any("error", retryErr))
 	}
