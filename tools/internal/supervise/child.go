@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,6 +22,7 @@ type child struct {
 	stopOnce   sync.Once
 	stop       chan struct{} // closed by Stop
 	ended      chan struct{} // closed when the process has exited and will not restart
+	killed     atomic.Bool   // set by Kill, because an injected fault is not a crash loop
 
 	// Guarded by supervisor.mu.
 	status  Status
@@ -89,7 +91,7 @@ func (c *child) monitor(exited <-chan struct{}) {
 			c.finish(Dead)
 			return
 		}
-		if time.Since(started) > stableUptime {
+		if c.killed.Swap(false) || time.Since(started) > stableUptime {
 			delay.Reset()
 		}
 		if exited = c.restart(delay); exited == nil {

@@ -211,6 +211,7 @@ func (s *Supervisor) Kill(name string) error {
 	if process == nil {
 		return nil // not started yet
 	}
+	c.killed.Store(true)
 	if err := process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("kill %s: %w", name, err)
 	}
