@@ -36,9 +36,15 @@ type BucketOptions struct {
 	Replicas int
 }
 
-// EnsureBucket creates or updates an in-memory bucket without history. It is idempotent, and
-// several processes may call it concurrently.
+// EnsureBucket creates or updates an in-memory bucket without history, but never reduces its
+// replicas or size. It is idempotent, and several processes may call it concurrently.
 func (b *Bus) EnsureBucket(ctx context.Context, opts BucketOptions) error {
+	switch stream, err := b.js.Stream(ctx, bucketStreamPrefix+opts.Name); {
+	case err == nil:
+		opts.Replicas, opts.MaxBytes = b.keepCapacity(ctx, &stream.CachedInfo().Config, opts.Replicas, opts.MaxBytes)
+	case !errors.Is(err, jetstream.ErrStreamNotFound):
+		return fmt.Errorf("ensure bucket %s: %w", opts.Name, translate(err))
+	}
 	_, err := b.js.CreateOrUpdateKeyValue(ctx, jetstream.KeyValueConfig{
 		Bucket: opts.Name, Description: opts.Description, TTL: opts.TTL, MaxBytes: opts.MaxBytes, Replicas: opts.Replicas,
 		History: 1, Storage: jetstream.MemoryStorage,
@@ -127,13 +133,11 @@ func (b *Bus) watchOnce(ctx context.Context, bucket string, f Watcher) error {
 	if err != nil {
 		return err
 	}
-	consumer, err := b.js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{
-		Name: "watch-" + nats.NewInbox()[len(nats.InboxPrefix):], FilterSubject: bucketSubject(bucket, ">"),
-		DeliverPolicy: jetstream.DeliverLastPerSubjectPolicy, AckPolicy: jetstream.AckNonePolicy,
-		MaxDeliver: 1, MemoryStorage: true, Replicas: 1, InactiveThreshold: inactiveThreshold,
+	consumer, err := b.createConsumer(ctx, stream, jetstream.ConsumerConfig{
+		FilterSubject: bucketSubject(bucket, ">"), DeliverPolicy: jetstream.DeliverLastPerSubjectPolicy,
 	})
 	if err != nil {
-		return translate(err)
+		return err
 	}
 	name := consumer.CachedInfo().Name
 	defer b.deleteConsumer(ctx, stream, name)

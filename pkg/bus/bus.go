@@ -105,6 +105,8 @@ type Bus struct {
 	clientClosed chan struct{} // closed after the NATS client's last callback
 	// generation is incremented on every successful connect.
 	generation atomic.Uint64
+	// oversized holds the names of the streams that keepCapacity has warned about.
+	oversized sync.Map
 
 	mu      sync.Mutex
 	changed chan struct{}          // closed and replaced on every connect or disconnect

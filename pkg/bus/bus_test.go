@@ -286,10 +286,12 @@ func TestEnsureStreams_CreatesAndUpdates(t *testing.T) {
 		require.NoError(t, <-failed)
 	}
 	publish(t, b, subject.Events(1), 0, 1)
+	const larger = 8<<30 + 1
+	require.NoError(t, b.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: larger}))
 	require.NoError(t, b.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: 1 << 20}))
 	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
-	require.Equal(t, int64(1<<20), stream.CachedInfo().Config.MaxBytes)
+	require.Equal(t, int64(larger), stream.CachedInfo().Config.MaxBytes, "a stream grows but never shrinks")
 	require.Equal(t, uint64(1), stream.CachedInfo().State.Msgs)
 	require.Equal(t, 24*time.Hour, stream.CachedInfo().Config.MaxAge)
 	require.ErrorIs(t, b.EnsureStreams(t.Context(), bus.StreamOptions{Partitions: 32}), bus.ErrPartitions)

@@ -27,6 +27,11 @@ const (
 	gapCheckInterval = time.Second
 	// inactiveThreshold is how long the server keeps an abandoned consumer.
 	inactiveThreshold = 2 * time.Minute
+	// createTimeoutStep is the timeout of the first attempt to create a consumer, and the increase for
+	// each further attempt.
+	createTimeoutStep = 250 * time.Millisecond
+	// createAttempts limits those attempts. The last one has the default API timeout.
+	createAttempts = 6
 
 	initialBackoff = 20 * time.Millisecond
 	maxBackoff     = 2 * time.Second
@@ -203,13 +208,11 @@ func (o *ordered) session(ctx context.Context) error {
 	if o.until != 0 && o.next > o.until { // a gap covered the rest of the replay
 		return ErrStop
 	}
-	consumer, err := o.bus.js.CreateConsumer(ctx, o.stream, jetstream.ConsumerConfig{
-		Name: "ordered-" + nats.NewInbox()[len(nats.InboxPrefix):], FilterSubject: o.subject,
-		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: o.next, AckPolicy: jetstream.AckNonePolicy,
-		MaxDeliver: 1, MemoryStorage: true, Replicas: 1, InactiveThreshold: inactiveThreshold,
+	consumer, err := o.bus.createConsumer(ctx, o.stream, jetstream.ConsumerConfig{
+		FilterSubject: o.subject, DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: o.next,
 	})
 	if err != nil {
-		return translate(err)
+		return err
 	}
 	defer o.bus.deleteConsumer(ctx, o.stream, consumer.CachedInfo().Name)
 	// The stream may have discarded messages before the consumer was created.
@@ -222,6 +225,34 @@ func (o *ordered) session(ctx context.Context) error {
 	}
 	s := &session{ordered: o, consumer: consumer.CachedInfo().Name, candidate: o.next - 1, candidateAt: time.Now()}
 	return s.consume(ctx)
+}
+
+// createConsumer creates an unreplicated consumer with the subject and start position of cfg. A
+// cluster assigns it to a random node, and for minutes that can be one that has stopped responding.
+// The first attempts therefore time out quickly. Abandoned consumers expire on the server.
+func (b *Bus) createConsumer(
+	ctx context.Context, stream string, cfg jetstream.ConsumerConfig,
+) (jetstream.Consumer, error) {
+	cfg.AckPolicy, cfg.MaxDeliver = jetstream.AckNonePolicy, 1
+	cfg.MemoryStorage, cfg.Replicas, cfg.InactiveThreshold = true, 1, inactiveThreshold
+	for attempt := 1; ; attempt++ {
+		timeout := time.Duration(attempt) * createTimeoutStep
+		last := attempt == createAttempts || b.conn.ConnectedClusterName() == ""
+		if last {
+			timeout = apiTimeout
+		}
+		cfg.Name = "ordered-" + nats.NewInbox()[len(nats.InboxPrefix):]
+		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
+		consumer, err := b.js.CreateConsumer(attemptCtx, stream, cfg)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+			return consumer, translate(err)
+		}
+		if last {
+			b.log.LogAttrs(ctx, slog.LevelWarn, "consumer creation timed out, retrying", slog.String("stream", stream))
+			return nil, translate(err)
+		}
+	}
 }
 
 // caughtUpState returns the stream's state. If the stream appears to be behind the consumer, it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"sync"
 	"time"
@@ -71,9 +72,10 @@ func (o *StreamOptions) configs() []jetstream.StreamConfig {
 	}}
 }
 
-// EnsureStreams creates or updates the streams. It is idempotent, and several processes may call it
-// concurrently. It returns ErrDisconnected without a connection, ErrUnacknowledged if the cluster
-// has no leader, and ErrPartitions if the partition count differs.
+// EnsureStreams creates or updates the streams, but never reduces their replicas or size. It is
+// idempotent, and several processes may call it concurrently. It returns ErrDisconnected without a
+// connection, ErrUnacknowledged if the cluster has no leader, and ErrPartitions if the partition
+// count differs.
 func (b *Bus) EnsureStreams(ctx context.Context, opts StreamOptions) error {
 	opts.setDefaults()
 	configs := opts.configs()
@@ -109,6 +111,7 @@ func (b *Bus) ensureStream(ctx context.Context, want jetstream.StreamConfig) err
 	if p, ok := have.Metadata[metaPartitions]; ok && p != want.Metadata[metaPartitions] {
 		return fmt.Errorf("%w: the stream has %s, but %s are configured", ErrPartitions, p, want.Metadata[metaPartitions])
 	}
+	want.Replicas, want.MaxBytes = b.keepCapacity(ctx, &have, want.Replicas, want.MaxBytes)
 	if sameConfig(have, want) {
 		return nil
 	}
@@ -116,6 +119,21 @@ func (b *Bus) ensureStream(ctx context.Context, want jetstream.StreamConfig) err
 		return translate(err)
 	}
 	return nil
+}
+
+// keepCapacity raises replicas and maxBytes to the existing stream's values, so that one
+// misconfigured process cannot discard data. It warns once per stream.
+func (b *Bus) keepCapacity(
+	ctx context.Context, have *jetstream.StreamConfig, replicas int, maxBytes int64,
+) (int, int64) {
+	if have.Replicas > replicas || have.MaxBytes > maxBytes {
+		if _, warned := b.oversized.LoadOrStore(have.Name, true); !warned {
+			b.log.LogAttrs(ctx, slog.LevelWarn,
+				"stream exceeds the configured replicas or size; use nats stream edit to reduce it",
+				slog.String("stream", have.Name), slog.Int("replicas", have.Replicas), slog.Int64("max_bytes", have.MaxBytes))
+		}
+	}
+	return max(have.Replicas, replicas), max(have.MaxBytes, maxBytes)
 }
 
 // sameConfig compares only the fields that this package sets.
@@ -128,6 +146,8 @@ func sameConfig(a, b jetstream.StreamConfig) bool {
 
 // StreamState fetches a stream's state. It returns ErrNoStream if the stream does not exist.
 func (b *Bus) StreamState(ctx context.Context, stream string) (State, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
 	s, err := b.js.Stream(ctx, stream)
 	if err != nil {
 		return State{}, fmt.Errorf("read state of stream %s: %w", stream, translate(err))

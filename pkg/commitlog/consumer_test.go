@@ -279,3 +279,13 @@ func TestPurge_FollowsEarlierBatchesAndRepeatsUntilDone(t *testing.T) {
 	require.True(t, step(true, nil))
 	require.Zero(t, f.count("purges"))
 }
+
+func TestConsumer_RedeliversAfterHistoryChange(t *testing.T) {
+	f := newFixture(t)
+	f.commit("lost")
+	// Rewriting the table changes postgres.HistoryID, as a restore does.
+	f.receive(func([]*Message) { f.exec(`VACUUM FULL public.apiary_migrations`) })
+	f.expireDelays()
+	require.Equal(t, []string{"lost"}, actions(f.receive(nil)))
+	require.Zero(t, f.count("deliveries"))
+}

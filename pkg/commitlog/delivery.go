@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
 const (
@@ -25,7 +26,8 @@ const (
 )
 
 // Every statement uses the primary keys of its tables. Statements that compare attempts have no
-// effect once another replica has taken over the lease.
+// effect once another replica has taken over the lease. Results are also discarded if the database
+// history has changed, because the handler's writes may be lost and the batch ID may be reused.
 const (
 	// Matching by ctid keeps a plan that was cached for an empty table from scanning the backlog.
 	sqlLease = `
@@ -38,7 +40,8 @@ WITH leased AS (
 )
 SELECT l.batch_id, l.attempts, l.items, b.created_at, CASE WHEN c.wants_audit THEN b.audit END,
     ARRAY(SELECT (partition, envelopes) FROM commitlog.messages m
-        WHERE m.batch_id = l.batch_id AND c.wants_envelopes ORDER BY partition)
+        WHERE m.batch_id = l.batch_id AND c.wants_envelopes ORDER BY partition),
+    ` + postgres.HistoryID + `
 FROM leased l
 CROSS JOIN LATERAL (SELECT * FROM commitlog.batches WHERE id = l.batch_id OFFSET 0) AS b
 JOIN commitlog.consumers c ON c.name = $1
@@ -48,14 +51,16 @@ ORDER BY l.batch_id`
 UPDATE commitlog.deliveries SET available_at = now() + $4::interval
 WHERE consumer = $1 AND batch_id = $2 AND attempts = $3`
 
-	sqlAck = `DELETE FROM commitlog.deliveries WHERE consumer = $1 AND batch_id = $2 AND attempts = $3`
+	sqlAck = `
+DELETE FROM commitlog.deliveries
+WHERE consumer = $1 AND batch_id = $2 AND attempts = $3 AND $4 = ` + postgres.HistoryID
 
 	// The delay doubles up to 32 seconds. Its jitter separates a batch that keeps failing from the
 	// batches that were leased with it.
 	sqlRetry = `
 UPDATE commitlog.deliveries
 SET items = $4, available_at = now() + interval '250 ms' * 2 ^ least(attempts, 7) * (1 + random()) / 2
-WHERE consumer = $1 AND batch_id = $2 AND attempts = $3`
+WHERE consumer = $1 AND batch_id = $2 AND attempts = $3 AND $5 = ` + postgres.HistoryID
 
 	sqlDeadLetter = `
 INSERT INTO commitlog.dead_letters (consumer, batch_id, item, error)
@@ -148,9 +153,9 @@ func (c *Consumer) recordResults(ctx context.Context, leased []*delivery, retryA
 			}
 		}
 		if len(retry) > 0 {
-			b.Queue(sqlRetry, c.Name, d.BatchID, d.Attempt, retry)
+			b.Queue(sqlRetry, c.Name, d.BatchID, d.Attempt, retry, d.History)
 		} else {
-			b.Queue(sqlAck, c.Name, d.BatchID, d.Attempt)
+			b.Queue(sqlAck, c.Name, d.BatchID, d.Attempt, d.History)
 		}
 	}
 	if retryErr != nil && !stopping {

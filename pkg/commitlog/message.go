@@ -47,6 +47,7 @@ type delivery struct {
 		Partition uint32
 		Envelopes []byte
 	}
+	History int64 // postgres.HistoryID at the time of the lease
 
 	messages []*Message
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -30,11 +31,12 @@ WHERE consumer = $1 AND id = (
     WHERE consumer = $1 AND available_at <= now()
         AND NOT EXISTS (SELECT FROM commitlog.deliveries d WHERE d.consumer = $1 AND d.batch_id <= p.last_batch_id)
     ORDER BY available_at LIMIT 1 FOR UPDATE SKIP LOCKED)
-RETURNING id, community_id, pubkey, until`
+RETURNING id, community_id, pubkey, until, ` + postgres.HistoryID
 
 	sqlReleasePurge = `UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`
 
-	sqlAckPurge = `DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2`
+	// A failover during the purge may have undone it.
+	sqlAckPurge = `DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = ` + postgres.HistoryID
 )
 
 // Purge tells every service to delete the data of a community, or of a user who asked to vanish
@@ -60,11 +62,11 @@ func (p Purge) Queue(b *pgx.Batch) {
 // purge runs one step of one pending purge.
 func (c *Consumer) purge(ctx context.Context) (more bool, err error) {
 	var (
-		id     int64
-		p      Purge
-		pubkey []byte
+		id, history int64
+		p           Purge
+		pubkey      []byte
 	)
-	err = c.queryRow(ctx, sqlLeasePurge, []any{c.Name, purgeTimeout}, &id, &p.Community, &pubkey, &p.Until)
+	err = c.queryRow(ctx, sqlLeasePurge, []any{c.Name, purgeTimeout}, &id, &p.Community, &pubkey, &p.Until, &history)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return false, nil
 	}
@@ -82,7 +84,7 @@ func (c *Consumer) purge(ctx context.Context) (more bool, err error) {
 	}
 	b := &pgx.Batch{}
 	if done {
-		b.Queue(sqlAckPurge, c.Name, id)
+		b.Queue(sqlAckPurge, c.Name, id, history)
 	} else {
 		b.Queue(sqlReleasePurge, c.Name, id)
 	}

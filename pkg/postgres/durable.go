@@ -3,29 +3,53 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"time"
+	"net"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// pinCommits raises synchronous_commit from "off" to "on". Any other value already flushes commits
-// to the local disk and is left to the operator. Setting the value for the session also protects it
-// from a later configuration reload.
-const pinCommits = `
-	SELECT set_config('synchronous_commit', CASE current_setting('synchronous_commit')
-		WHEN 'off' THEN 'on' ELSE current_setting('synchronous_commit') END, false)`
+// HistoryID is a SQL expression of type bigint that changes whenever committed transactions may
+// have been lost. Versions and sequence numbers are comparable only under the same value.
+//
+// A failover or a physical restore changes the server's start time, and a logical restore changes
+// the table's file. A plain restart also changes the value, which only costs a cache refresh.
+const HistoryID = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('` + schemaTable + `'),
+	    (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint)`
 
-// requireDurableCommits returns an AfterConnect hook that runs pinCommits. A transaction can opt
-// out with SET LOCAL.
-func requireDurableCommits(timeout time.Duration) func(context.Context, *pgx.Conn) error {
-	return func(ctx context.Context, conn *pgx.Conn) error {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		if _, err := conn.PgConn().Exec(ctx, pinCommits).ReadAll(); err != nil {
-			return fmt.Errorf("set synchronous_commit: %w", err)
-		}
-		return nil
+// ReplicationBarrier is a statement that makes its transaction's commit wait for the synchronous
+// standbys, even if the transaction changes nothing. It does nothing if none are configured.
+//
+// A commit whose wait was interrupted is visible on the primary but can be lost in a failover. A
+// retry that finds its work already done must therefore pass the barrier before it reports success.
+// Postgres waits only for transactions that wrote WAL, so the barrier writes an empty message.
+const ReplicationBarrier = `SELECT pg_catalog.pg_logical_emit_message(true, 'apiary', '')
+	WHERE pg_catalog.current_setting('synchronous_standby_names') <> ''`
+
+// AwaitReplication runs ReplicationBarrier in its own transaction, after a read that found a write
+// already done. Where possible, read within InTx instead, which also detects a failover between the
+// read and the barrier.
+func AwaitReplication(ctx context.Context, pool *pgxpool.Pool) error {
+	if _, err := pool.Exec(ctx, ReplicationBarrier); err != nil {
+		return fmt.Errorf("wait for synchronous replication: %w", err)
 	}
+	return nil
+}
+
+// failUnreplicatedCommit is a notice handler. If a commit's wait for the standby is canceled, for
+// example by pg_cancel_backend, Postgres sends a warning and then reports success. A handler cannot
+// return an error, so this one discards the rest of the response and fails the next read.
+func failUnreplicatedCommit(conn *pgconn.PgConn, notice *pgconn.Notice) {
+	if notice.Routine == "SyncRepWaitForLSN" {
+		*conn.Frontend() = *pgproto3.NewFrontend(unreplicatedReader{}, conn.Conn())
+	}
+}
+
+type unreplicatedReader struct{}
+
+func (unreplicatedReader) Read([]byte) (int, error) {
+	return 0, fmt.Errorf("wait for synchronous replication was canceled: %w", net.ErrClosed)
 }
 
 // UnsafeSettings returns which of fsync and full_page_writes are off. With either off, a power

@@ -5,8 +5,10 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
@@ -20,6 +22,9 @@ var (
 	// ErrSchemaIncompatible means that the database was created before the current migration history.
 	ErrSchemaIncompatible = errors.New("the database was created by a pre-release version of Apiary and cannot be " +
 		"upgraded; its data was not changed; use a new database or data directory, or run the version that created it")
+	// ErrPooled means that an operation that needs its own session was attempted through a pooler.
+	ErrPooled = errors.New("migrations hold a session lock and cannot run through a connection pooler; " +
+		"connect directly to Postgres")
 )
 
 const (
@@ -36,7 +41,12 @@ const (
 // Migrate changes nothing and returns ErrSchemaIncompatible.
 func Migrate(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider) error {
-		if _, err := p.Up(ctx); err != nil {
+		_, err := p.Up(ctx)
+		if code(err) == codePrivilege {
+			return fmt.Errorf("migrate up: %w; connect as the database's owner, and if it lacks CREATEROLE, have an "+
+				"administrator run the output of `apiary migrate roles OWNER` first", err)
+		}
+		if err != nil {
 			return fmt.Errorf("migrate up: %w", err)
 		}
 		return nil
@@ -87,7 +97,13 @@ func withProvider(ctx context.Context, url string, use func(*goose.Provider) err
 	}
 	cfg.RuntimeParams["application_name"] = "apiary-migrate"
 	cfg.RuntimeParams["lock_timeout"] = migrationLockTimeout
+	if cfg.ValidateConnect == nil {
+		cfg.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
+	}
 	conn, err := pgx.ConnectConfig(ctx, cfg)
+	if err != nil && strings.Contains(err.Error(), "unsupported startup parameter") { // from PgBouncer
+		return ErrPooled
+	}
 	if err != nil {
 		return fmt.Errorf("connect to postgres: %w", err)
 	}

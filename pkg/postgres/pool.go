@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/exaring/otelpgx"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
@@ -46,7 +46,8 @@ func CheckURL(url config.Secret) error {
 
 // PoolOptions holds the pool settings that are chosen by code rather than by the operator.
 type PoolOptions struct {
-	// ReadOnly makes transactions read-only regardless of the role's privileges.
+	// ReadOnly makes transactions read-only regardless of the role's privileges. It has no effect
+	// behind a pooler.
 	ReadOnly bool
 	// TracerProvider, if set, records a span for each statement.
 	TracerProvider trace.TracerProvider
@@ -54,9 +55,12 @@ type PoolOptions struct {
 	MeterProvider metric.MeterProvider
 }
 
-// NewPool returns a pool without waiting for the server. Statements fail until it is reachable.
-// Writable pools override synchronous_commit = off so that commits are durable. The caller must
-// close the pool.
+// NewPool returns a pool without waiting for the server. Statements fail until a primary is
+// reachable; standbys are skipped. Writable pools override synchronous_commit = off so that commits
+// are durable. The caller must close the pool.
+//
+// The server may be behind a transaction pooler, so callers must not rely on session state such as
+// SET, LISTEN or session-level advisory locks.
 func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure postgres: %w", err)
@@ -71,18 +75,12 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	pc.ConnConfig.ConnectTimeout = cfg.ConnectTimeout
 	params := pc.ConnConfig.RuntimeParams
 	params["application_name"] = cfg.AppName
-	params["statement_timeout"] = milliseconds(cfg.StatementTimeout)
-	params["lock_timeout"] = milliseconds(cfg.LockTimeout)
-	params["idle_in_transaction_session_timeout"] = milliseconds(cfg.IdleTxTimeout)
 	params["timezone"] = "UTC"
-	if cfg.Role != "" {
-		params["role"] = cfg.Role
+	pc.ConnConfig.OnNotice = failUnreplicatedCommit
+	if pc.ConnConfig.ValidateConnect == nil {
+		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
 	}
-	if opts.ReadOnly {
-		params["default_transaction_read_only"] = "on"
-	} else {
-		pc.AfterConnect = requireDurableCommits(cfg.ConnectTimeout)
-	}
+	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error { return cfg.configure(ctx, conn, opts.ReadOnly) }
 	// Skip the tracer for a no-op provider, because it builds attributes for every statement.
 	if _, off := opts.TracerProvider.(noop.TracerProvider); opts.TracerProvider != nil && !off {
 		pc.ConnConfig.Tracer = otelpgx.NewTracer(otelpgx.WithTracerProvider(opts.TracerProvider),
@@ -99,8 +97,4 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 		}
 	}
 	return pool, nil
-}
-
-func milliseconds(d time.Duration) string {
-	return strconv.FormatInt(d.Milliseconds(), 10)
 }

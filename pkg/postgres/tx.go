@@ -27,7 +27,12 @@ const (
 //
 // If the connection breaks during the commit, the outcome is unknown. Callers must then be
 // idempotent or check whether the commit took effect.
+//
+// The commit includes ReplicationBarrier, unless opts is read-only or has a CommitQuery.
 func InTx(ctx context.Context, db Beginner, opts pgx.TxOptions, fn func(tx pgx.Tx) error) error {
+	if opts.AccessMode != pgx.ReadOnly && opts.CommitQuery == "" {
+		opts.CommitQuery = ReplicationBarrier + "; COMMIT"
+	}
 	delays := backoff.ExponentialBackOff{
 		InitialInterval: initialTxBackoff, MaxInterval: time.Second, Multiplier: 3, RandomizationFactor: 0.5,
 	}

@@ -22,6 +22,7 @@ type fakeSearch struct {
 	mods     map[nostr.PubKey]bool
 	err      error
 	calls    int
+	history  int64
 	channels []string
 	gate     chan struct{} // if non-nil, checks block until it is closed
 	blocked  int           // number of checks that reached the gate
@@ -149,7 +150,7 @@ func (s *fakeSearch) CheckAccess(
 	if s.err != nil {
 		return nil, s.err
 	}
-	out := &searchv1.CheckAccessResponse{CommunityAclVersion: s.versions[""]}
+	out := &searchv1.CheckAccessResponse{CommunityAclVersion: s.versions[""], HistoryId: s.history}
 	if in.GetChannel() != "" {
 		out.ChannelAclVersion = s.versions[in.GetChannel()]
 	}

@@ -57,7 +57,7 @@ func (s *Service) CheckAccess(
 	resp = &searchv1.CheckAccessResponse{
 		Allowed: topic.Allowed(req.GetChannel(), keys), Moderator: topic.CanModerate(keys),
 		ValidUntil:          topic.ValidUntil(keys),
-		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Exists,
+		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Exists, HistoryId: topic.History,
 	}
 	for _, key := range topic.Banned {
 		resp.Banned = append(resp.Banned, key[:])

@@ -39,6 +39,8 @@ type Config struct {
 	Database string
 	// MaxConns sets max_connections. The default is 100.
 	MaxConns int
+	// PrimaryURL, if set, initializes a new cluster as a streaming standby of that server.
+	PrimaryURL string
 	// Throwaway trades durability for speed. An OS crash can then lose data.
 	Throwaway bool
 	// Restart restarts Postgres at the same URL after a crash, but not after a clean shutdown. If a
@@ -165,8 +167,8 @@ func readMajor(pgdata string) (int, error) {
 	return major, nil
 }
 
-// initData runs initdb in a staging directory and renames it on success, so that a crash cannot
-// leave a partially initialized cluster.
+// initData runs initdb or pg_basebackup in a staging directory and renames it on success, so that a
+// crash cannot leave a partially initialized cluster.
 func initData(ctx context.Context, cfg Config, bin Binaries, acct account, dir *datadir.Dir) error {
 	staging := dir.Path("data.new")
 	var output string
@@ -190,7 +192,12 @@ func initData(ctx context.Context, cfg Config, bin Binaries, acct account, dir *
 		} else {
 			args = append(args, "--data-checksums")
 		}
-		cmd := exec.CommandContext(ctx, bin.Command("initdb"), args...) //nolint:gosec // trusted arguments
+		program := "initdb"
+		if cfg.PrimaryURL != "" {
+			program = "pg_basebackup"
+			args = []string{"-D", staging, "-d", cfg.PrimaryURL, "--write-recovery-conf", "--checkpoint=fast"}
+		}
+		cmd := exec.CommandContext(ctx, bin.Command(program), args...) //nolint:gosec // trusted arguments
 		cmd.Dir = staging
 		cmd.Env = bin.environment()
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: acct.credential(), Setpgid: true}

@@ -46,6 +46,7 @@ type Commands struct {
 	Migrate struct {
 		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`
 		Status migrateStatusCmd `cmd:"" help:"List applied and pending migrations."`
+		Roles  migrateRolesCmd  `cmd:"" help:"Print SQL that creates the service roles, for an owner without CREATEROLE or for PgBouncer."`
 	} `cmd:"" help:"Manage the database schema."`
 	Config struct {
 		Print     configPrintCmd     `cmd:"" help:"Print the effective settings as a configuration file."`

@@ -37,3 +37,13 @@ type migrateStatusCmd struct {
 func (c *migrateStatusCmd) run(ctx context.Context, env env) error {
 	return operator.MigrateStatus(ctx, c.URL.Reveal(), env.Out)
 }
+
+type migrateRolesCmd struct {
+	Owner string `arg:"" help:"Postgres user that owns the database and runs migrations."`
+}
+
+func (c *migrateRolesCmd) run(_ context.Context, env env) error {
+	cfg := config.MustDefault(postgres.Config{})
+	_, err := fmt.Fprint(env.Out, cfg.RoleScript(c.Owner))
+	return err
+}

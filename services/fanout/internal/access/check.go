@@ -39,9 +39,9 @@ type Result struct {
 	Moderator []bool
 	// ValidUntil holds each verdict's expiry time, which is after Min.Time, or 0 for no expiry.
 	ValidUntil []int64
-	// Versions holds the versions that search read. The state is never older than requested, but At
-	// can be lower than Min because a deleted channel has no version. A channel recreated with the
-	// same ID starts above all of its earlier versions.
+	// Versions holds the versions that search read. The state is never older than requested, but
+	// Versions does not cover Min if the channel was deleted or the database history has changed. A
+	// channel recreated with the same ID starts above all of its earlier versions.
 	Versions Versions
 	// Min is copied from the request.
 	Min Versions
@@ -77,7 +77,9 @@ func Check(ctx context.Context, c Checker, req Request) (Result, error) {
 		slices.ContainsFunc(until, expired) {
 		return Result{}, fmt.Errorf("check access for %d keys: %w", len(req.Keys), ErrInvalidResponse)
 	}
-	at := Versions{Community: out.GetCommunityAclVersion(), Channel: out.GetChannelAclVersion()}
+	at := Versions{
+		Community: out.GetCommunityAclVersion(), Channel: out.GetChannelAclVersion(), History: out.GetHistoryId(),
+	}
 	return Result{
 		Keys: req.Keys, Allowed: out.GetAllowed(), Moderator: moderator, ValidUntil: until, Versions: at, Min: req.Min,
 	}, nil

@@ -8,14 +8,18 @@ import (
 type Versions struct {
 	Community uint64
 	Channel   uint64
+	// History is the database history that the versions belong to, or 0 if unknown. A failover or a
+	// restore starts a new history, which can reuse version numbers.
+	History int64
 	// Time is when the versions were read, in Unix microseconds on the database clock, or 0 if
 	// unknown.
 	Time int64
 }
 
-// Covers reports whether both versions in v are at least those in w. It ignores Time.
+// Covers reports whether both versions in v are at least those in w, within the same history. It
+// ignores Time.
 func (v Versions) Covers(w Versions) bool {
-	return v.Community >= w.Community && v.Channel >= w.Channel
+	return v.Community >= w.Community && v.Channel >= w.Channel && (v.History == w.History || w.History == 0)
 }
 
 // Grant is the cached verdict for one key on one topic.

@@ -33,8 +33,8 @@ type recipientGroup struct {
 	subs     []*subscription
 	// grants is parallel to subs. If it is nil, each subscription's own grants apply.
 	grants [][]*access.Grant
-	// overrides holds verdicts that apply only to this envelope. They are needed for a deleted
-	// channel, whose cached verdicts never become fresh (see access.Result).
+	// overrides holds verdicts that apply only to this envelope. They are needed for a deleted channel
+	// or an earlier database history, where cached verdicts never become fresh (see access.Result).
 	overrides map[nostr.PubKey]keyVerdict
 	// audience is the set of keys that the event's kind permits as readers.
 	audience kind.Audience

@@ -106,9 +106,12 @@ func (p *Partition) observeVersions(t *topic, v access.Versions) {
 	if t == nil || t.key.channel == "" || t.newest.Covers(v) {
 		return
 	}
+	if t.newest.History != v.History {
+		t.newest = v
+	}
 	t.newest = access.Versions{
 		Community: max(t.newest.Community, v.Community), Channel: max(t.newest.Channel, v.Channel),
-		Time: max(t.newest.Time, v.Time),
+		Time: max(t.newest.Time, v.Time), History: v.History,
 	}
 	p.access.stale[t] = struct{}{}
 }

@@ -145,6 +145,7 @@ func (p *Partition) match(
 	key := topicKey{h.GetCommunity(), h.GetChannel()}
 	versions := access.Versions{
 		Community: h.GetCommunityAclVersion(), Channel: h.GetChannelAclVersion(), Time: h.GetAuthorizedAt(),
+		History: h.GetHistoryId(),
 	}
 	if w.replay == nil {
 		p.observeVersions(p.topics[key], versions)

@@ -127,7 +127,7 @@ func queueCommunities(b *pgx.Batch, st *policy.State, ids []int64) {
 		var id, acl int64
 		var c policy.Community
 		_, err := pgx.ForEachRow(rows, []any{
-			&id, &c.Closed, &c.MinPow, &c.RegistryOnly, &acl, &c.Archived, &c.Deleting,
+			&id, &c.Closed, &c.MinPow, &c.RegistryOnly, &acl, &c.Archived, &c.Deleting, &st.History,
 		}, func() error {
 			c.ACLVersion = uint64(acl)
 			st.Communities[id] = c

@@ -96,6 +96,7 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 
 func (e *Ephemeral) header(c *policy.Candidate, state *policy.State) *commonv1.Header {
 	h := events.NewHeader(c, e.Partitions)
+	h.HistoryId = state.History
 	h.CommunityAclVersion = state.Communities[c.Community].ACLVersion
 	h.ChannelAclVersion = state.Channels[c.ChannelKey()].ACLVersion
 	h.AuthorizedAt = state.ReadAt

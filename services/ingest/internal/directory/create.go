@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -16,7 +17,11 @@ import (
 )
 
 const (
-	sqlInsertCommunity = `INSERT INTO ingest.communities (name, description, access) VALUES ($1, $2, $3) RETURNING id`
+	// The ID is the time in microseconds. A sequence would be rewound by a restore or a failover, and
+	// a new community would inherit the subscriptions, cached grants and blobs of a lost one.
+	sqlInsertCommunity = `
+	INSERT INTO ingest.communities (id, name, description, access) OVERRIDING SYSTEM VALUE
+	VALUES ((extract(epoch FROM clock_timestamp()) * 1000000)::bigint, $1, $2, $3) RETURNING id`
 
 	// The first host is the primary one. A conflict means that a concurrent call took a host.
 	// Index: community_hosts_pkey.
@@ -183,5 +188,5 @@ func (s *Store) reconcile(ctx context.Context, id int64, c Spec) (CreateResult, 
 			result.Owner = c.Owner
 		}
 	}
-	return result, nil
+	return result, postgres.AwaitReplication(ctx, s.db.Pool)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -92,7 +93,7 @@ func (s *Store) DeleteCommunity(
 		case ok && d.matches(ref, id) && d.Owner != owner:
 			return Deletion{}, txn.ErrNoCommunity
 		case ok && d.matches(ref, id) && d.RequestID == requestID:
-			return d, nil
+			return d, postgres.AwaitReplication(ctx, s.db.Pool)
 		case ok:
 			return Deletion{}, ErrDeletionConflict
 		case id == 0:

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -109,8 +112,8 @@ func (s *Store) newTransaction(batch []*policy.Candidate) *transaction {
 	return t
 }
 
-// run executes the phases of Commit. If no entry is accepted, it leaves the transaction open for
-// the caller to roll back.
+// run executes the phases of Commit. If all entries are rejected, it leaves the transaction open
+// for the caller to roll back.
 func (t *transaction) run(ctx context.Context, conn *pgx.Conn) error {
 	if err := t.precheck(ctx, conn); err != nil {
 		return err
@@ -122,15 +125,28 @@ func (t *transaction) run(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	if len(t.accepted()) == 0 {
-		return nil
+		return t.confirmDuplicates(ctx, conn)
 	}
 	if err := t.reserve(ctx, conn); err != nil {
 		return err
 	}
 	if len(t.accepted()) == 0 {
-		return nil
+		return t.confirmDuplicates(ctx, conn)
 	}
 	return t.write(ctx, conn)
+}
+
+// confirmDuplicates ends a transaction that stores nothing. Duplicates are acknowledged, so it
+// waits until their originals are replicated. The rollback comes first to release the locks. Both
+// steps are one request, which a pooler cannot split across servers.
+func (t *transaction) confirmDuplicates(ctx context.Context, conn *pgx.Conn) error {
+	if !slices.ContainsFunc(t.entries, func(e *entry) bool { return e.verdict.Reason == fault.Duplicate }) {
+		return nil
+	}
+	if _, err := conn.Exec(ctx, `ROLLBACK; `+postgres.ReplicationBarrier); err != nil {
+		return fmt.Errorf("wait for synchronous replication: %w", err)
+	}
+	return nil
 }
 
 // accepted returns the entries that have not been rejected so far.

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/placement"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -75,6 +76,9 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 	row, err := t.queueLog(b, accepted)
 	if err != nil {
 		return err
+	}
+	if row == nil { // the transaction may be a retry that found nothing to change
+		b.Queue(postgres.ReplicationBarrier)
 	}
 	b.Queue(txn.Commit)
 	if err := conn.SendBatch(ctx, b).Close(); err != nil {
@@ -170,6 +174,7 @@ func queueEvents(b *pgx.Batch, entries []*entry) {
 // global topic, so they go to that partition too.
 func (t *transaction) addEnvelope(e *entry) {
 	header := NewHeader(e.Candidate, t.cfg.Partitions)
+	header.HistoryId = t.state.History
 	header.CommunityAclVersion = t.state.Communities[e.Community].ACLVersion
 	header.ChannelAclVersion = e.channel.ACLVersion
 	header.CommitXid, header.DatabaseId, header.BegunAt = t.xid, t.database, t.begunAt

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -150,6 +152,9 @@ func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
 			role, err = s.claim(ctx, tx, c.Code, c.Receipt)
 			return err
 		})
+	}
+	if errors.Is(err, ErrAlreadyMember) { // clients treat this as success
+		err = cmp.Or(postgres.AwaitReplication(ctx, s.db.Pool), err)
 	}
 	if err != nil {
 		return role, fmt.Errorf("claim invite: %w", err)

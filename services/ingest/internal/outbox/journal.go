@@ -17,7 +17,9 @@ const epochLock int64 = 0x6a6f75726e616c
 
 // Every statement uses the primary keys of its tables.
 const (
-	sqlDeleteOutboxRows = `DELETE FROM ingest.outbox WHERE batch_id = ANY($1::bigint[])`
+	// The time keeps a receipt from before a failover from deleting a new row with the same ID.
+	sqlDeleteOutboxRows = `
+	DELETE FROM ingest.outbox WHERE batch_id = ANY($1::bigint[]) AND created_at = ANY($2::timestamptz[])`
 
 	sqlJournalEpoch = `SELECT epoch FROM ingest.journal_state WHERE id = 1`
 
@@ -86,12 +88,14 @@ func markPublished(ctx context.Context, tx pgx.Tx, p Published) error {
 	}
 	var (
 		ids        []int64
+		times      []time.Time
 		sequences  []uint64
 		partitions []uint32
 		epoch      uint64
 	)
 	for _, r := range p.Receipts {
 		sequences = append(sequences, r.Sequences...)
+		times = append(times, r.Row.CreatedAt)
 		for _, m := range r.Row.Messages {
 			ids, partitions = append(ids, r.Row.ID), append(partitions, m.Partition)
 		}
@@ -100,7 +104,7 @@ func markPublished(ctx context.Context, tx pgx.Tx, p Published) error {
 	// If a crash loses this commit, the rows are republished with the same message IDs.
 	b.Queue(`SET LOCAL synchronous_commit = off`)
 	// Lock order: outbox rows, then epochLock. A sweeper may hold the rows for seconds.
-	b.Queue(sqlDeleteOutboxRows, ids)
+	b.Queue(sqlDeleteOutboxRows, ids, times)
 	b.Queue(`SELECT pg_advisory_xact_lock_shared($1)`, epochLock)
 	b.Queue(sqlJournalEpoch).QueryRow(func(row pgx.Row) error { return row.Scan(&epoch) })
 	b.Queue(sqlInsertJournal, p.Epoch, sequences, ids, partitions)

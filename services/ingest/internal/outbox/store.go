@@ -36,9 +36,9 @@ type Store struct {
 func NewStore(pool *pgxpool.Pool) *Store { return &Store{pool: pool} }
 
 // inTx uses READ COMMITTED so that a statement that follows a lock sees the previous holder's
-// changes.
+// changes. It skips the replication barrier because no client waits for these transactions.
 func (s *Store) inTx(ctx context.Context, fn func(pgx.Tx) error) error {
-	return postgres.InTx(ctx, s.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, fn)
+	return postgres.InTx(ctx, s.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted, CommitQuery: "COMMIT"}, fn)
 }
 
 // Sweep locks up to limit rows that are older than age and have an ID greater than after. It passes

@@ -13,6 +13,8 @@ import (
 // State is the database state needed to authorize one batch. It holds only the keys that the
 // batch's candidates refer to.
 type State struct {
+	// History is the postgres.HistoryID under which the ACL versions were read.
+	History int64
 	// ReadAt is the database time just after the state was read, in Unix microseconds. It is set only
 	// for ephemeral events.
 	ReadAt int64

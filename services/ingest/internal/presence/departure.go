@@ -129,7 +129,7 @@ func (s *Service) publish(ctx context.Context, page []departure) error {
 			continue // there are no subscribers
 		}
 		h := events.NewHeader(c, s.cfg.Partitions)
-		h.CommunityAclVersion, h.AuthorizedAt = community.ACLVersion, state.ReadAt
+		h.CommunityAclVersion, h.HistoryId, h.AuthorizedAt = community.ACLVersion, state.History, state.ReadAt
 		h.Subject = departed[i].pubkey[:]
 		payload, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{{Header: h, Raw: c.Raw}}})
 		if err != nil {

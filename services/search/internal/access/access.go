@@ -40,6 +40,8 @@ type Topic struct {
 	Open bool
 	// CommunityVersion is the community's ACL version.
 	CommunityVersion uint64
+	// History is the postgres.HistoryID under which the versions were read.
+	History int64
 	// Members lists the members of a closed community and the agents that inherit their access.
 	Members []nostr.PubKey
 	// Banned lists the keys that are banned directly or through their owner.

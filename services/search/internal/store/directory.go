@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
@@ -67,7 +68,7 @@ JOIN ingest.communities c ON c.id = h.community_id`
 func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community, bool, error) {
 	var c Community
 	found := false
-	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		c = Community{}
 		err := conn.QueryRow(ctx, communityByHost, hosts, maxBlockedNetworks).
 			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Version, &c.Hosts, &c.MinPoW,
@@ -120,7 +121,8 @@ SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bi
                 WHERE o.community_id = c.id AND o.pubkey = a.owner OFFSET 0) AS b
             WHERE a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])
         ) AS e (pubkey, at)
-        WHERE e.at > now() GROUP BY e.pubkey)
+        WHERE e.at > now() GROUP BY e.pubkey),
+    ` + postgres.HistoryID + `
 FROM (SELECT) AS one
 LEFT JOIN ingest.communities c ON c.id = $1
 LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = $2`
@@ -135,14 +137,14 @@ func (s *Store) TopicAccess(
 		list[i] = keys[i][:]
 	}
 	var t access.Topic
-	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		t = access.Topic{}
 		var ch access.Channel
 		var hasChannel bool
 		var members, banned, moderators, agents, channelMembers, expiries [][]byte
 		err := conn.QueryRow(ctx, topicAccess, int64(community), h, list).Scan(&t.Standby, &t.Time, &t.Exists, &t.Open,
 			&t.CommunityVersion, &members, &banned, &moderators, &agents, &hasChannel, &ch.Open, &ch.Version,
-			&channelMembers, &expiries)
+			&channelMembers, &expiries, &t.History)
 		if err != nil {
 			return fmt.Errorf("read topic access: %w", err)
 		}

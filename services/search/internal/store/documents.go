@@ -51,7 +51,7 @@ const (
 func (s *Store) Index(ctx context.Context, docs []Document) error {
 	for len(docs) > 0 {
 		n := fitDocuments(docs)
-		err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+		err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 			return writeDocuments(ctx, conn, docs[:n])
 		})
 		if err != nil {
@@ -113,7 +113,7 @@ func (s *Store) PurgeDocuments(ctx context.Context, p commitlog.Purge, limit int
 	if p.PubKey != nil {
 		sql, args = purgeAuthor, append(args, p.PubKey[:], p.Until)
 	}
-	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgx.BeginTxFunc(ctx, conn, readWrite, func(tx pgx.Tx) error {
 			tag, err := tx.Exec(ctx, sql, args...)
 			deleted = tag.RowsAffected()
@@ -147,26 +147,32 @@ func (s *Store) TryReconcile(ctx context.Context, fn func(context.Context, *Reco
 	}
 	defer conn.Release()
 	r := &Reconciler{conn: conn.Conn(), timeout: s.queryTimeout}
+	if err := r.do(ctx, func(ctx context.Context) error { return prepare(ctx, r.conn) }); err != nil {
+		return false, err
+	}
+	// A session lock would leak through a transaction pooler. The lock is instead held by an idle
+	// transaction on a separate connection. It has no snapshot, so it does not block vacuum.
+	holder, err := pgx.ConnectConfig(ctx, r.conn.Config())
+	if err != nil {
+		return false, fmt.Errorf("connect for the reconciler lock: %w", err)
+	}
+	defer r.do(ctx, func(ctx context.Context) error { //nolint:errcheck // a disconnect also releases the lock
+		recoverConn(ctx, holder)
+		return holder.Close(ctx)
+	})
 	var locked bool
 	err = r.do(ctx, func(ctx context.Context) error {
-		if _, err := sessionOf(ctx, r.conn); err != nil {
+		_, err := holder.Exec(ctx, `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = 0`)
+		if err != nil {
 			return err
 		}
-		return r.conn.QueryRow(ctx, `SELECT pg_try_advisory_lock($1)`, int64(reconcileLock)).Scan(&locked)
+		return holder.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock($1)`, pgx.QueryExecModeSimpleProtocol,
+			int64(reconcileLock)).Scan(&locked)
 	})
 	if err != nil || !locked {
 		return false, err
 	}
-	err = fn(ctx, r)
-	if unlockErr := r.do(ctx, func(ctx context.Context) error {
-		recoverConn(ctx, r.conn)
-		_, err := r.conn.Exec(ctx, `SELECT pg_advisory_unlock($1)`, int64(reconcileLock))
-		return err
-	}); unlockErr != nil {
-		// Closing the connection releases the lock.
-		_ = r.do(ctx, r.conn.Close)
-	}
-	return true, err
+	return true, fn(ctx, r)
 }
 
 // do runs fn with the query timeout. It ignores cancellation, which would close the connection.

@@ -62,7 +62,7 @@ func (s *Store) Journal(ctx context.Context, partition uint32, after, upto Posit
 	var page []Message
 	var epoch uint64
 	var horizon Position
-	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly},
 			func(tx pgx.Tx) error {
 				if err := tx.QueryRow(ctx, journalState).Scan(&epoch, &horizon.Epoch, &horizon.Sequence); err != nil {

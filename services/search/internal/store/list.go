@@ -53,7 +53,7 @@ FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`
 
 // Communities returns up to limit communities with IDs greater than after, oldest first.
 func (s *Store) Communities(ctx context.Context, after tenant.ID, limit int) (list []CommunitySummary, err error) {
-	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		rows, err := conn.Query(ctx, communities, int64(after), limit, maxHosts, MaxMemberCount)
 		if err != nil {
 			return fmt.Errorf("list communities: %w", err)
@@ -87,7 +87,7 @@ ORDER BY pubkey LIMIT $3`
 // Members returns up to limit members with keys greater than after, ordered by key. Pass an empty,
 // non-nil after for the first page.
 func (s *Store) Members(ctx context.Context, community tenant.ID, after []byte, limit int) (list []Member, err error) {
-	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		list = nil
 		rows, err := conn.Query(ctx, members, int64(community), after, limit)
 		if err != nil {

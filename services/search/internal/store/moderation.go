@@ -152,7 +152,7 @@ func (s *Store) ReportedEvents(
 func (s *Store) asModerator(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(context.Context, pgx.Tx) error,
 ) error {
-	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly},
 			func(tx pgx.Tx) error {
 				var ok bool

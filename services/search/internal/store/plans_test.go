@@ -227,7 +227,7 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, paren
 	for i, a := range p.Args {
 		args[i] = literal(t, a)
 	}
-	require.NoError(t, s.read(t.Context(), func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	require.NoError(t, s.read(t.Context(), func(ctx context.Context, conn *pgx.Conn) error {
 		exec := func(sql string) error {
 			_, err := conn.Exec(ctx, sql)
 			return err
@@ -237,13 +237,13 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, paren
 				"enable_mergejoin = on; SET enable_memoize = on"); err != nil {
 				return err
 			}
-			delete(conn.PgConn().CustomData(), sessionKey)
+			delete(conn.PgConn().CustomData(), preparedKey)
 		}
 		if isFullText(&p) { // as inSnapshot does
 			if err := exec("SET enable_bitmapscan = on"); err != nil {
 				return err
 			}
-			delete(conn.PgConn().CustomData(), sessionKey)
+			delete(conn.PgConn().CustomData(), preparedKey)
 		}
 		if err := exec("PREPARE explained AS " + p.SQL); err != nil {
 			return err

@@ -61,7 +61,7 @@ type Profile struct {
 // larger than 64 KiB or expired by now (Unix seconds).
 func (s *Store) Profiles(ctx context.Context, community tenant.ID, text, alt string, now int64) ([]Profile, error) {
 	var profiles []Profile
-	err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 			for _, set := range []string{enableBitmapScan, profilesTimeout} {
 				if _, err := tx.Exec(ctx, set); err != nil {

@@ -41,7 +41,8 @@ type Observer func(p *plan.Plan, elapsed time.Duration, rows int)
 const (
 	begin        = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
 	readSnapshot = `SELECT pg_catalog.pg_current_snapshot()::text, pg_catalog.pg_is_in_recovery(),
-    (extract(epoch FROM pg_catalog.clock_timestamp()) * 1000000)::bigint`
+    (extract(epoch FROM pg_catalog.clock_timestamp()) * 1000000)::bigint,
+    (pg_catalog.pg_control_system()).system_identifier`
 	commit = `COMMIT`
 	// Bitmap scans are enabled only for full-text search, because GIN indexes require them.
 	enableBitmapScan  = `SET LOCAL enable_bitmapscan = on`
@@ -51,15 +52,10 @@ const (
 var errStandby = errors.New("database is a standby; queries require the primary")
 
 // Query runs plans from plan.Rows in one snapshot and returns the snapshot and each plan's events.
-// It fails with Overloaded on a standby, where replication lag could leave a gap between history
-// and live delivery.
 func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) (Snapshot, [][]Event, error) {
 	var snap Snapshot
 	var results [][]Event
-	err := s.inSnapshot(ctx, plans, func(taken Snapshot, standby bool) error {
-		if standby {
-			return fault.Wrap(fault.Overloaded, "", errStandby)
-		}
+	err := s.inSnapshot(ctx, plans, func(taken Snapshot) error {
 		snap, results = taken, make([][]Event, 0, len(plans))
 		return nil
 	}, func(p *plan.Plan, rows pgx.Rows) (int, error) {
@@ -93,7 +89,7 @@ func (s *Store) Count(
 ) (int, error) {
 	count := 0
 	var seen map[nostr.ID]struct{}
-	err := s.inSnapshot(ctx, plans, func(Snapshot, bool) error {
+	err := s.inSnapshot(ctx, plans, func(Snapshot) error {
 		count, seen = 0, make(map[nostr.ID]struct{})
 		return nil
 	}, func(p *plan.Plan, rows pgx.Rows) (int, error) {
@@ -129,7 +125,7 @@ func (s *Store) Count(
 func (s *Store) CountWithSketch(
 	ctx context.Context, p plan.Plan, offset int, observe Observer,
 ) (n int, registers hll.Registers, err error) {
-	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot, bool) error {
+	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot) error {
 		n, registers = 0, hll.Registers{}
 		return nil
 	}, func(_ *plan.Plan, rows pgx.Rows) (int, error) {
@@ -150,12 +146,15 @@ func (s *Store) CountWithSketch(
 
 // inSnapshot runs plans in one transaction and one round trip. It calls onSnapshot and then onRows
 // for each plan. A retry repeats all of the calls, so onSnapshot must reset any accumulated state.
+//
+// It fails with Overloaded on a standby, where replication lag could expose revoked data or leave a
+// gap between history and live delivery.
 func (s *Store) inSnapshot(
 	ctx context.Context, plans []plan.Plan,
-	onSnapshot func(taken Snapshot, standby bool) error,
+	onSnapshot func(taken Snapshot) error,
 	onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
 ) error {
-	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn, session session) error {
+	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		var batch pgx.Batch
 		batch.Queue(begin)
 		batch.Queue(readSnapshot)
@@ -170,7 +169,7 @@ func (s *Store) inSnapshot(
 		}
 		batch.Queue(commit)
 		results := conn.SendBatch(ctx, &batch)
-		err := readResults(results, session, plans, onSnapshot, onRows, observe)
+		err := readResults(results, plans, onSnapshot, onRows, observe)
 		if closeErr := results.Close(); err == nil && closeErr != nil {
 			err = fmt.Errorf("end snapshot: %w", closeErr)
 		}
@@ -181,24 +180,27 @@ func (s *Store) inSnapshot(
 func isFullText(p *plan.Plan) bool { return p.Shape.Driver == plan.DriverText }
 
 func readResults(
-	results pgx.BatchResults, session session, plans []plan.Plan,
-	onSnapshot func(Snapshot, bool) error, onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
+	results pgx.BatchResults, plans []plan.Plan,
+	onSnapshot func(Snapshot) error, onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
 ) error {
 	if _, err := results.Exec(); err != nil {
 		return fmt.Errorf("begin snapshot: %w", err)
 	}
 	var text string
 	var standby bool
-	var takenAt int64
-	if err := results.QueryRow().Scan(&text, &standby, &takenAt); err != nil {
+	var takenAt, databaseID int64
+	if err := results.QueryRow().Scan(&text, &standby, &takenAt, &databaseID); err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
-	taken, err := parseSnapshot(session.databaseID, text)
+	if standby {
+		return fault.Wrap(fault.Overloaded, "", errStandby)
+	}
+	taken, err := parseSnapshot(uint64(databaseID), text)
 	if err != nil {
 		return err
 	}
 	taken.TakenAt = takenAt
-	if err := onSnapshot(taken, standby); err != nil {
+	if err := onSnapshot(taken); err != nil {
 		return err
 	}
 	last := time.Now()

@@ -41,7 +41,6 @@ var staticStatements = map[string]string{
 	"reports":          reports,
 	"actions":          actions,
 	"restrictions":     restrictions,
-	"prepareSession":   prepareSession,
 	"journalState":     journalState,
 	"journalPage":      journalPage,
 	"threads":          threads,
@@ -119,7 +118,7 @@ func TestStatements_UseIndexes(t *testing.T) {
 	}
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	var b strings.Builder
-	require.NoError(t, s.read(t.Context(), func(ctx context.Context, conn *pgx.Conn, _ session) error {
+	require.NoError(t, s.read(t.Context(), func(ctx context.Context, conn *pgx.Conn) error {
 		b.Reset()
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			bitmaps := "off"

@@ -45,54 +45,25 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration) *Store 
 	}
 }
 
-// session holds values cached per connection.
-type session struct {
-	databaseID uint64
-}
+// preparedKey marks a prepared connection in its custom data.
+const preparedKey = "apiary.search.prepared"
 
-// sessionKey is the session's key in the connection's custom data.
-const sessionKey = "apiary.search.session"
-
-// prepareSession configures the planner for the statements in package plan. It forces generic plans
-// with nested loops over indexes, because statistics for a new partition are unreliable. It also
-// disables parallel workers and JIT compilation.
-const prepareSession = `SELECT system_identifier,
-    set_config('plan_cache_mode', 'force_generic_plan', false),
-    set_config('enable_seqscan', 'off', false),
-    set_config('enable_bitmapscan', 'off', false),
-    set_config('enable_hashjoin', 'off', false),
-    set_config('enable_mergejoin', 'off', false),
-    set_config('enable_memoize', 'off', false),
-    set_config('enable_incremental_sort', 'off', false),
-    set_config('max_parallel_workers_per_gather', '0', false),
-    set_config('jit', 'off', false)
-FROM pg_catalog.pg_control_system()`
-
-// sessionOf returns the connection's session, preparing it if the connection is new.
-func sessionOf(ctx context.Context, conn *pgx.Conn) (session, error) {
+// prepare configures the planner for the statements in package plan, once per connection.
+func prepare(ctx context.Context, conn *pgx.Conn) error {
 	data := conn.PgConn().CustomData()
-	if s, ok := data[sessionKey].(session); ok {
-		return s, nil
+	if data[preparedKey] != nil {
+		return nil
 	}
-	rows, err := conn.Query(ctx, prepareSession, pgx.QueryExecModeExec)
-	if err != nil {
-		return session{}, fmt.Errorf("prepare session: %w", err)
+	if err := postgres.IndexPlans().Apply(ctx, conn); err != nil {
+		return err
 	}
-	id, err := pgx.CollectExactlyOneRow(rows, func(row pgx.CollectableRow) (int64, error) {
-		var id int64
-		return id, row.Scan(&id, nil, nil, nil, nil, nil, nil, nil, nil, nil)
-	})
-	if err != nil {
-		return session{}, fmt.Errorf("prepare session: %w", err)
-	}
-	s := session{databaseID: uint64(id)}
-	data[sessionKey] = s
-	return s, nil
+	data[preparedKey] = true
+	return nil
 }
 
 // read runs fn on a pooled connection, retrying after a broken connection or a deadlock. fn must be
 // idempotent. Errors are classified by toFault.
-func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx.Conn, session session) error) error {
+func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx.Conn) error) error {
 	var err error
 	for attempt := 1; ; attempt++ {
 		var acquired bool
@@ -115,7 +86,7 @@ func (s *Store) read(ctx context.Context, fn func(ctx context.Context, conn *pgx
 var errAcquireTimeout = errors.New("timed out waiting for a database connection")
 
 // readBulk is like read but does not use the reserved connections.
-func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn, session) error) error {
+func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn) error) error {
 	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
 	if err := s.bulk.Acquire(acquireCtx, 1); err != nil {
@@ -127,7 +98,7 @@ func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn
 
 // readOnce makes one attempt and reports whether it acquired a connection.
 func (s *Store) readOnce(
-	ctx context.Context, fn func(context.Context, *pgx.Conn, session) error,
+	ctx context.Context, fn func(context.Context, *pgx.Conn) error,
 ) (acquired bool, err error) {
 	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
@@ -147,11 +118,10 @@ func (s *Store) readOnce(
 	}
 	queryCtx, stop := context.WithDeadline(context.WithoutCancel(ctx), end)
 	defer stop()
-	session, err := sessionOf(queryCtx, conn.Conn())
-	if err != nil {
+	if err := prepare(queryCtx, conn.Conn()); err != nil {
 		return true, err
 	}
-	if err := fn(queryCtx, conn.Conn(), session); err != nil {
+	if err := fn(queryCtx, conn.Conn()); err != nil {
 		recoverConn(queryCtx, conn.Conn())
 		return true, err
 	}

@@ -120,7 +120,10 @@ type Header struct {
 	// authorized_at is when ingest last checked permissions under its locks, shortly before the
 	// commit, in Unix microseconds on the database clock; 0 if unknown. Time-limited grants and bans
 	// apply to the event as of this time. See CheckAccessResponse.valid_until.
-	AuthorizedAt  int64 `protobuf:"varint,16,opt,name=authorized_at,json=authorizedAt,proto3" json:"authorized_at,omitempty"`
+	AuthorizedAt int64 `protobuf:"varint,16,opt,name=authorized_at,json=authorizedAt,proto3" json:"authorized_at,omitempty"`
+	// The database history that the ACL versions belong to. It changes when Postgres restarts, fails
+	// over or is restored. Versions from different histories are not comparable.
+	HistoryId     int64 `protobuf:"fixed64,17,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,6 +266,13 @@ func (x *Header) GetDueAt() int64 {
 func (x *Header) GetAuthorizedAt() int64 {
 	if x != nil {
 		return x.AuthorizedAt
+	}
+	return 0
+}
+
+func (x *Header) GetHistoryId() int64 {
+	if x != nil {
+		return x.HistoryId
 	}
 	return 0
 }
@@ -579,7 +589,7 @@ var File_apiary_common_v1_event_proto protoreflect.FileDescriptor
 
 const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\n" +
-	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\xf0\x03\n" +
+	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\x8f\x04\n" +
 	"\x06Header\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x1d\n" +
@@ -600,7 +610,9 @@ const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\bbegun_at\x18\r \x01(\x03R\abegunAt\x12\x18\n" +
 	"\asubject\x18\x0e \x01(\fR\asubject\x12\x15\n" +
 	"\x06due_at\x18\x0f \x01(\x03R\x05dueAt\x12#\n" +
-	"\rauthorized_at\x18\x10 \x01(\x03R\fauthorizedAt\"N\n" +
+	"\rauthorized_at\x18\x10 \x01(\x03R\fauthorizedAt\x12\x1d\n" +
+	"\n" +
+	"history_id\x18\x11 \x01(\x10R\thistoryId\"N\n" +
 	"\bEnvelope\x120\n" +
 	"\x06header\x18\x01 \x01(\v2\x18.apiary.common.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03raw\x18\x02 \x01(\fR\x03raw\"%\n" +

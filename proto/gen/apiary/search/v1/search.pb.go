@@ -1238,7 +1238,9 @@ type CheckAccessResponse struct {
 	// valid_until is when each key's result expires even without an ACL change, for example because
 	// an attestation (NIP-OA) or a ban ends. It is exclusive, in Unix microseconds on the database
 	// clock; 0 means no expiry.
-	ValidUntil    []int64 `protobuf:"varint,8,rep,packed,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
+	ValidUntil []int64 `protobuf:"varint,8,rep,packed,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
+	// The database history that the ACL versions belong to. See Header.history_id.
+	HistoryId     int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1327,6 +1329,13 @@ func (x *CheckAccessResponse) GetValidUntil() []int64 {
 		return x.ValidUntil
 	}
 	return nil
+}
+
+func (x *CheckAccessResponse) GetHistoryId() int64 {
+	if x != nil {
+		return x.HistoryId
+	}
+	return 0
 }
 
 // Agent links an agent to its owner.
@@ -1634,7 +1643,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\apubkeys\x18\x03 \x03(\fR\apubkeys\x129\n" +
 	"\x19min_community_acl_version\x18\x04 \x01(\x04R\x16minCommunityAclVersion\x125\n" +
 	"\x17min_channel_acl_version\x18\x05 \x01(\x04R\x14minChannelAclVersion\x12\x19\n" +
-	"\bmin_time\x18\x06 \x01(\x03R\aminTime\"\xcb\x02\n" +
+	"\bmin_time\x18\x06 \x01(\x03R\aminTime\"\xea\x02\n" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x03(\bR\aallowed\x122\n" +
 	"\x15community_acl_version\x18\x02 \x01(\x04R\x13communityAclVersion\x12.\n" +
@@ -1644,7 +1653,9 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x06agents\x18\x06 \x03(\v2\x17.apiary.search.v1.AgentR\x06agents\x12.\n" +
 	"\x13community_not_found\x18\a \x01(\bR\x11communityNotFound\x12\x1f\n" +
 	"\vvalid_until\x18\b \x03(\x03R\n" +
-	"validUntil\"5\n" +
+	"validUntil\x12\x1d\n" +
+	"\n" +
+	"history_id\x18\t \x01(\x10R\thistoryId\"5\n" +
 	"\x05Agent\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\fR\x05owner\"\x81\x01\n" +
