@@ -47,9 +47,9 @@ up: postgres ## Build and run the all-in-one server (PORT, DATA, ARGS)
 	@$(MAKE) -s bin/apiary
 	@exec bin/apiary serve --listen 127.0.0.1:$(PORT) $(data_flag) $(ARGS)
 
-cluster: postgres build nats-server ## Run each service as a local process (GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
+cluster: postgres build nats-server ## Run each service as a local process (HA=1, GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
 	@exec bin/cluster --bin bin --nats-server .bin/nats-server --port $(PORT) --gateways $(GATEWAYS) --ingests $(INGESTS) \
-		--fanouts $(FANOUTS) --searches $(SEARCHES) $(data_flag) $(ARGS)
+		--fanouts $(FANOUTS) --searches $(SEARCHES) $(if $(filter 1,$(HA)),--ha) $(data_flag) $(ARGS)
 
 build: go ## Build all binaries into bin/
 	@mkdir -p bin
@@ -132,6 +132,10 @@ peers: go ## Build the comparison servers for bench-fanout into .bin/peers
 
 chaos: postgres build nats-server ## Inject faults under load and verify delivery (SECONDS per scenario, ONLY, ARGS)
 	@bin/chaos --bin bin --nats-server .bin/nats-server --seconds $(SECONDS) --only '$(ONLY)' $(ARGS)
+
+.PHONY: chaos-ha
+chaos-ha: postgres build nats-server ## Verify NATS and Postgres failovers and a restore (needs pgbouncer; ONLY, ARGS)
+	@bin/chaos --ha --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --audits 1 --spares 0 --only '$(ONLY)' $(ARGS)
 
 bench-go: postgres ## Run the Go benchmarks (BENCHTIME; ARGS=-short uses small data sets)
 	@go run ./tools/pgtmp -- go test -run '^$$' -bench . -benchtime=$(BENCHTIME) $(ARGS) \

@@ -2,11 +2,13 @@
 // receive.
 //
 //	chaos [--seconds 60] [--only NAME] [scenario.yaml ...]
+//	chaos --ha [--only NAME]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
 //
 // It starts a local cluster and runs the given scenarios in order, or the built-in ones by default.
 // It prints a table, examples of any violations, and a final line with "RESULT" and the totals as
 // JSON. Package scenario documents the file format and package checker defines the violations.
+// With --ha, it runs the failover scenarios of package ha on replicated NATS and Postgres.
 //
 // "chaos watch" runs the same clients and checks against an existing relay and injects no faults.
 // Use it during a rolling update or while scaling.
@@ -30,6 +32,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/apiary-relay/apiary/tools/chaos/internal/ha"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 	"github.com/apiary-relay/apiary/tools/chaos/scenarios"
 )
@@ -87,6 +90,7 @@ type options struct {
 	seconds, subscribers                                 int
 	only                                                 string
 	scenarios                                            []*scenario.Scenario
+	failovers                                    []ha.Scenario // set instead of scenarios by --ha
 	catchUpTimeout                                       time.Duration
 	marks                                                []string // set in tests; see load.Mark
 	logger                                               *slog.Logger
@@ -109,7 +113,13 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.IntVar(&opts.seconds, "seconds", 60, "duration of each scenario, in seconds")
 	flags.IntVar(&opts.subscribers, "subscribers", 0, "number of subscribers (default: set by each scenario)")
 	flags.StringVar(&opts.only, "only", "", "comma-separated names of the scenarios to run")
+	replicated := flags.Bool("ha", false, "run the failover scenarios, which have a fixed load and duration")
 	if err := flags.Parse(args); err != nil {
+		return opts, err
+	}
+	if *replicated {
+		var err error
+		opts.failovers, err = ha.Choose(opts.only)
 		return opts, err
 	}
 	if opts.seconds < 1 || opts.seconds > int(time.Hour/time.Second) {

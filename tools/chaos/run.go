@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/ha"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/inject"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/load"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
@@ -51,7 +52,7 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	links := inject.NewLinks(ctx, opts.scenarios)
 	defer links.Close()
 	opts.logger.InfoContext(ctx, "starting the cluster")
-	cluster, err := local.Start(ctx, local.Config{
+	cfg := local.Config{
 		Bin: opts.bin, NATSServer: opts.natsServer, Data: data, DatabaseURL: opts.databaseURL,
 		Replicas: map[string]int{
 			"gateway": opts.gateways, "ingest": opts.ingests, "fanout": opts.fanouts, "search": opts.searches,
@@ -59,11 +60,19 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 		},
 		SpareFanouts: opts.spares, Restart: true, Via: links.Via, Log: opts.logger,
 		PostgresLog: slog.New(slog.DiscardHandler), // too noisy during restarts
-	})
+	}
+	if opts.failovers != nil {
+		cfg.HA, cfg.Restart = true, false
+		cfg.Environment = append(cfg.Environment, "APIARY_INGEST_COMMIT_TIMEOUT="+ha.CommitTimeout.String())
+	}
+	cluster, err := local.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close(ctx)) }()
+	if cfg.HA {
+		return runFailovers(ctx, opts, cluster, out)
+	}
 	t := &table{out: out}
 	var failed []error
 	for _, s := range opts.scenarios {
@@ -83,6 +92,19 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 		failed = append(failed, errViolations)
 	}
 	return errors.Join(failed...)
+}
+
+func runFailovers(ctx context.Context, opts options, cluster *local.Cluster, out io.Writer) error {
+	suite := ha.Suite{
+		Cluster: cluster,
+		Clients: load.Config{Gateways: gateways(cluster), Host: communityHost, Logger: opts.logger},
+		CatchUp: func(ctx context.Context, log *checker.Log) { waitForCatchUp(ctx, log, opts.catchUpTimeout) },
+	}
+	passed, err := suite.Run(ctx, opts.failovers, out)
+	if err == nil && !passed {
+		return errViolations
+	}
+	return err
 }
 
 // runScenario runs one scenario and restores the cluster afterward.

@@ -17,7 +17,7 @@ func runCluster(ctx context.Context, opts options, stdout io.Writer, log *slog.L
 		Replicas: map[string]int{
 			"gateway": opts.gateways, "ingest": opts.ingests, "fanout": opts.fanouts, "search": opts.searches,
 		},
-		Port: opts.port, DatabaseURL: opts.databaseURL, Restart: !opts.noRestart, Log: log,
+		Port: opts.port, DatabaseURL: opts.databaseURL, Restart: !opts.noRestart, HA: opts.ha, Log: log,
 	})
 	switch {
 	case err != nil && ctx.Err() != nil:

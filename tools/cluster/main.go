@@ -79,7 +79,7 @@ type options struct {
 	bin, natsServer, data                string
 	gateways, ingests, fanouts, searches int
 	port                                 int
-	noRestart                            bool
+	noRestart, ha                        bool
 	databaseURL                          string
 }
 
@@ -98,6 +98,7 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.IntVar(&opts.searches, "searches", 2, "number of search replicas")
 	flags.IntVar(&opts.port, "port", 3000, "loopback port for clients")
 	flags.BoolVar(&opts.noRestart, "no-restart", false, "do not restart processes that exit")
+	flags.BoolVar(&opts.ha, "ha", false, "run three NATS nodes, a Postgres primary and standby, and PgBouncer")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			flags.SetOutput(help)

@@ -37,7 +37,7 @@ func (c *Cluster) Kill(name string) error {
 // WipeNATS simulates losing the NATS host by deleting its data and killing it. The process is
 // paused first so that it cannot react to the deletion.
 func (c *Cluster) WipeNATS() error {
-	name := c.Plan.NATS.Spec.Name
+	const name = "nats"
 	if err := c.Pause(name); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/postgres/local"
+	"github.com/apiary-relay/apiary/tools/internal/pgpair"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
@@ -43,6 +45,8 @@ type Config struct {
 	Port int
 	// DatabaseURL is the Postgres to use; when it is empty, a private one runs in Data.
 	DatabaseURL string
+	// HA runs three NATS nodes, a Postgres primary and standby, and PgBouncer.
+	HA bool
 	// Environment is added to the environment of every process.
 	Environment []string
 	// Restart enables automatic restarts of processes that exit.
@@ -57,6 +61,8 @@ type Config struct {
 type Cluster struct {
 	// Plan lists the processes. It is read-only.
 	Plan *topology.Plan
+	// Pair is the replicated database, or nil without Config.HA.
+	Pair *pgpair.Pair
 
 	cfg        Config
 	dir        *datadir.Dir
@@ -83,30 +89,34 @@ func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 }
 
 // prepare resets the logs, starts Postgres if necessary and builds the plan.
-func (c *Cluster) prepare(ctx context.Context) error {
+func (c *Cluster) prepare(ctx context.Context) (err error) {
 	if err := c.resetLogs(); err != nil {
 		return err
 	}
 	database := c.cfg.DatabaseURL
-	if database == "" {
-		log := c.cfg.PostgresLog
-		if log == nil {
-			log = c.cfg.Log
-		}
-		server, err := local.Start(ctx,
-			local.Config{DataDir: c.dir.Path("postgres"), MaxConns: postgresConns, Restart: true, Log: log})
-		if err != nil {
+	server := local.Config{
+		DataDir: c.dir.Path("postgres"), MaxConns: postgresConns, Restart: true, Log: cmp.Or(c.cfg.PostgresLog, c.cfg.Log),
+	}
+	if c.cfg.HA {
+		if database, err = c.startPair(ctx, server); err != nil {
 			return err
 		}
-		c.postgres, database = server, server.URL()
+	} else if database == "" {
+		if c.postgres, err = local.Start(ctx, server); err != nil {
+			return err
+		}
+		database = c.postgres.URL()
 	}
 	plan, err := topology.New(ctx, topology.Config{
 		Bin: c.cfg.Bin, NATSServer: c.cfg.NATSServer, Data: c.dir.Path(),
 		Replicas: c.cfg.Replicas, SpareFanouts: c.cfg.SpareFanouts,
-		Port: c.cfg.Port, DatabaseURL: database, PrivateDatabase: c.postgres != nil,
+		Port: c.cfg.Port, DatabaseURL: database, PrivateDatabase: c.cfg.DatabaseURL == "", NATSCluster: c.cfg.HA,
 		Environment: append(os.Environ(), c.cfg.Environment...), Via: c.cfg.Via,
 	})
 	c.Plan = plan
+	if err == nil && c.cfg.HA {
+		err = c.planPooler()
+	}
 	return err
 }
 
@@ -129,7 +139,7 @@ func (c *Cluster) resetLogs() error {
 }
 
 func (c *Cluster) start(ctx context.Context) error {
-	if err := c.startAll(ctx, []topology.Process{c.Plan.NATS}); err != nil {
+	if err := c.startAll(ctx, c.Plan.Infrastructure); err != nil {
 		return err
 	}
 	if _, err := c.supervisor.Run(ctx, c.Plan.Migrate); err != nil {
@@ -137,6 +147,11 @@ func (c *Cluster) start(ctx context.Context) error {
 	}
 	if err := c.startAll(ctx, c.Plan.Inner); err != nil {
 		return err
+	}
+	if c.cfg.HA {
+		if _, err := c.AwaitStreams(ctx); err != nil {
+			return err
+		}
 	}
 	if _, err := c.supervisor.Run(ctx, c.Plan.Community); err != nil {
 		return err
@@ -157,7 +172,7 @@ func (c *Cluster) startAll(ctx context.Context, processes []topology.Process) er
 }
 
 // Lost returns a channel that is closed if the local Postgres exits and cannot be restarted. It is
-// nil with an external database.
+// nil with an external or replicated database.
 func (c *Cluster) Lost() <-chan struct{} {
 	if c.postgres == nil {
 		return nil
@@ -177,14 +192,16 @@ func (c *Cluster) Close(ctx context.Context) error {
 	if c.supervisor != nil {
 		c.StopGateways(ctx)
 		c.stopAll(ctx, serviceStopTimeout, slices.Concat(c.Plan.Inner, c.Plan.Spares))
-		c.stopAll(ctx, natsStopTimeout, []topology.Process{c.Plan.NATS})
+		c.stopAll(ctx, natsStopTimeout, c.Plan.Infrastructure)
 		c.supervisor.Close() //nolint:contextcheck // all processes have stopped
 	}
 	var err error
+	stopCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), postgresStopTimeout)
+	defer cancel()
 	if c.postgres != nil {
-		stopCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), postgresStopTimeout)
-		defer cancel()
 		err = c.postgres.Stop(stopCtx)
+	} else if c.Pair != nil {
+		err = c.Pair.Stop(stopCtx)
 	}
 	return errors.Join(err, c.dir.Close())
 }

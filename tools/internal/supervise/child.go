@@ -42,6 +42,7 @@ func (c *child) fork() (<-chan struct{}, error) {
 	cmd.Env = c.spec.Env
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.SysProcAttr = attributes()
+	cmd.SysProcAttr.Credential = c.spec.User
 	if err := c.supervisor.fork(cmd.Start); err != nil {
 		return nil, err
 	}

@@ -43,6 +43,8 @@ type Spec struct {
 	Args []string
 	// Env is the complete environment.
 	Env []string
+	// User, if set, is the account that a process started by Start runs as.
+	User *syscall.Credential
 	// Log is the file to which stdout and stderr are appended.
 	Log string
 	// ReadyURL is polled until it returns 200. If it is empty, the child is ready once started.

@@ -7,12 +7,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
-// nats plans a nats-server process and writes its configuration file.
+// NATSNodes is the size of a NATS cluster, and the replica count of its streams.
+const NATSNodes = 3
+
+// nats plans the nats-server processes.
 func (p *planner) nats(ctx context.Context, plan *Plan) error {
 	path, err := exec.LookPath(p.cfg.NATSServer)
 	if err != nil {
@@ -21,6 +25,30 @@ func (p *planner) nats(ctx context.Context, plan *Plan) error {
 	if path, err = filepath.Abs(path); err != nil {
 		return err
 	}
+	plan.NATSData = filepath.Join(p.cfg.Data, "nats")
+	if !p.cfg.NATSCluster {
+		return p.natsNode(ctx, plan, path, "nats", "")
+	}
+	p.env = append(p.env, "APIARY_INGEST_STREAM_REPLICAS="+strconv.Itoa(NATSNodes))
+	routes := make([]string, NATSNodes)
+	for i := range routes {
+		if routes[i], err = p.ports.address(ctx); err != nil {
+			return err
+		}
+	}
+	for i, route := range routes {
+		name := "nats-" + strconv.Itoa(i+1)
+		cluster := fmt.Sprintf("server_name: %s\ncluster { name: apiary, listen: %q, routes: [\"nats://%s\"] }\n",
+			name, route, strings.Join(routes, `", "nats://`))
+		if err := p.natsNode(ctx, plan, path, name, cluster); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// natsNode plans one server and writes its configuration file, which starts with extra.
+func (p *planner) natsNode(ctx context.Context, plan *Plan, path, name, extra string) error {
 	address, err := p.ports.address(ctx)
 	if err != nil {
 		return err
@@ -29,26 +57,25 @@ func (p *planner) nats(ctx context.Context, plan *Plan) error {
 	if err != nil {
 		return err
 	}
-	plan.NATSData = filepath.Join(p.cfg.Data, "nats")
 	// A message holds a whole batch, which can exceed the default max_payload of 1 MiB. The store
 	// limits are explicit because their defaults depend on free disk and memory, and can be smaller
 	// than the streams reserve.
-	config := "listen: " + strconv.Quote(address) + "\n" +
+	config := extra + "listen: " + strconv.Quote(address) + "\n" +
 		"http: " + strconv.Quote(monitor) + "\n" +
 		"max_payload: 8MB\n" +
-		"jetstream { store_dir: " + strconv.Quote(plan.NATSData) +
+		"jetstream { store_dir: " + strconv.Quote(filepath.Join(p.cfg.Data, name)) +
 		", max_file_store: 10GB, max_memory_store: 512MB, sync_interval: always }\n"
-	file := filepath.Join(p.cfg.Data, "nats.conf")
+	file := filepath.Join(p.cfg.Data, name+".conf")
 	if err := datadir.Replace(file, []byte(config)); err != nil {
 		return err
 	}
-	plan.NATSURL = "nats://" + address
-	plan.NATS = Process{
+	plan.NATSURL = strings.TrimPrefix(plan.NATSURL+",nats://"+address, ",")
+	plan.Infrastructure = append(plan.Infrastructure, Process{
 		Service: "nats", Address: address, Admin: monitor,
 		Spec: supervise.Spec{
-			Name: "nats", Path: path, Args: []string{"-c", file}, Env: os.Environ(), Log: p.log("nats"),
+			Name: name, Path: path, Args: []string{"-c", file}, Env: os.Environ(), Log: p.log(name),
 			ReadyURL: "http://" + monitor + "/healthz?js-enabled-only=true",
 		},
-	}
+	})
 	return nil
 }

@@ -29,6 +29,8 @@ type Config struct {
 	// SpareFanouts is the number of additional fanout replicas, up to 64, that gateways know about but
 	// that are not started.
 	SpareFanouts int
+	// NATSCluster runs NATSNodes servers instead of one.
+	NATSCluster bool
 	// Port is where clients connect.
 	Port int
 	// DatabaseURL is the Postgres URL. PrivateDatabase is true if the cluster runs that server.
@@ -59,7 +61,8 @@ type Plan struct {
 	NATSData string
 	// Migrate runs once before the services, Community once before the gateways.
 	Migrate, Community supervise.Spec
-	NATS               Process
+	// Infrastructure holds the NATS servers and any connection pooler. They start first.
+	Infrastructure []Process
 	// Inner holds the replicas of all services except the gateway. They can start in any order.
 	Inner    []Process
 	Gateways []Process
@@ -72,7 +75,7 @@ type Plan struct {
 
 // All returns all long-running processes.
 func (p *Plan) All() []Process {
-	all := []Process{p.NATS}
+	all := append([]Process(nil), p.Infrastructure...)
 	all = append(all, p.Inner...)
 	all = append(all, p.Gateways...)
 	return append(all, p.Spares...)
@@ -154,7 +157,7 @@ func (p *planner) relayKey() error {
 
 // services plans the replicas of every service and the setup commands.
 func (p *planner) services(ctx context.Context, plan *Plan) error {
-	p.replicas["nats"] = []Process{plan.NATS}
+	p.replicas["nats"] = plan.Infrastructure
 	for _, d := range apiary.Services(&apiary.Config{}) {
 		active, spare := cmp.Or(p.cfg.Replicas[d.Name], 1), 0
 		if d.Name == "fanout" {

@@ -91,7 +91,7 @@ func TestNew_RoutesThroughVia(t *testing.T) {
 	require.Contains(t, findProcess(t, p, "fanout-2").Spec.Args, "--nats.url=nats://fanout-2-to-nats")
 	require.Contains(t, findProcess(t, p, "fanout-2").Spec.Args, "--search.targets=fanout-2-to-search-1")
 	require.Equal(t, findProcess(t, p, "ingest-1").Address, routes["gateway-1 ingest-1"])
-	require.Equal(t, p.NATS.Address, routes["ingest-1 nats"])
+	require.Equal(t, p.Infrastructure[0].Address, routes["ingest-1 nats"])
 }
 
 func TestNew_KeepsPasswordOutOfArgsAndState(t *testing.T) {

@@ -1,0 +1,57 @@
+package bus_test
+
+import (
+	"log/slog"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
+)
+
+// startCluster starts three NATS nodes and connects to the first.
+func startCluster(t *testing.T) *bus.Bus {
+	t.Helper()
+	var nodes []*server.Server
+	seed := "127.0.0.1:1" // JetStream requires a route, even on the first node
+	for i := range 3 {
+		node, err := server.NewServer(&server.Options{
+			ServerName: strconv.Itoa(i), Host: "127.0.0.1", Port: -1, NoSigs: true, JetStream: true, StoreDir: t.TempDir(),
+			Cluster: server.ClusterOpts{Name: "test", Host: "127.0.0.1", Port: -1},
+			Routes:  server.RoutesFromStr("nats://" + seed),
+		})
+		require.NoError(t, err)
+		node.Start()
+		t.Cleanup(node.Shutdown)
+		require.True(t, node.ReadyForConnections(time.Minute))
+		nodes = append(nodes, node)
+		seed = nodes[0].ClusterAddr().String()
+	}
+	b, err := bus.Connect(t.Context(), bustest.Config(), bus.Options{InProcess: nodes[0], Log: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	t.Cleanup(b.Close)
+	return b
+}
+
+func TestEnsure_NeverReducesReplicas(t *testing.T) {
+	t.Parallel()
+	b := startCluster(t)
+	const size = 1 << 20
+	for _, replicas := range []int{3, 1} {
+		require.Eventually(t, func() bool {
+			streams := bus.StreamOptions{Replicas: replicas, EventsMaxBytes: size, EphemeralMaxBytes: size}
+			return b.EnsureStreams(t.Context(), streams) == nil &&
+				b.EnsureBucket(t.Context(), bus.BucketOptions{Name: bucket, MaxBytes: size, Replicas: replicas}) == nil
+		}, time.Minute, 100*time.Millisecond)
+	}
+	for _, name := range []string{subject.StreamEvents, subject.StreamEphemeral, "KV_" + bucket} {
+		stream, err := b.JetStream().Stream(t.Context(), name)
+		require.NoError(t, err)
+		require.Equal(t, 3, stream.CachedInfo().Config.Replicas, name)
+	}
+}
