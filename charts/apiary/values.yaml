@@ -37,6 +37,8 @@ postgres:
   existingSecret: ""
   # -- Secret key of the URL, which has the form postgres://user:password@host:5432/database.
   urlKey: url
+  # -- Read each service's URL from the Secret key named after it, such as ingest. Required with PgBouncer.
+  perServiceLogins: false
   migration:
     # -- Secret with the schema owner's URL, for migrations. Defaults to postgres.existingSecret.
     existingSecret: ""

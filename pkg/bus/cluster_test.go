@@ -32,7 +32,8 @@ func startCluster(t *testing.T) *bus.Bus {
 		nodes = append(nodes, node)
 		seed = nodes[0].ClusterAddr().String()
 	}
-	b, err := bus.Connect(t.Context(), bustest.Config(), bus.Options{InProcess: nodes[0], Log: slog.New(slog.DiscardHandler)})
+	b, err := bus.Connect(t.Context(), bustest.Config(),
+		bus.Options{InProcess: nodes[0], Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	t.Cleanup(b.Close)
 	return b

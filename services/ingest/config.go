@@ -44,7 +44,7 @@ type Config struct {
 	ExpiryInterval      time.Duration `help:"Interval between purges of expired events (NIP-40). 0 disables purging." default:"30s" min:"0" advanced:"" group:"Retention"`
 	PresenceTTL         time.Duration `help:"Time a user stays online after the last report from their gateway." default:"3m" min:"1s" advanced:"" group:"Retention"`
 
-	StreamReplicas      int   `help:"Number of replicas of each JetStream stream. Use 3 with a NATS cluster. Existing streams are never reduced." default:"1" max:"5" group:"NATS"`
+	StreamReplicas      int   `help:"Number of replicas of each JetStream stream. Use 3 with a NATS cluster." default:"1" max:"5" group:"NATS"`
 	EventStreamSize     int64 `help:"Maximum disk usage of the event stream. The oldest messages are discarded first." default:"8GiB" type:"size" group:"NATS"`
 	EphemeralStreamSize int64 `help:"Maximum memory usage of the ephemeral event stream. The oldest messages are discarded first." default:"256MiB" type:"size" advanced:"" group:"NATS"`
 	PresenceBucketSize  int64 `help:"Maximum memory usage of the presence bucket. Updates are dropped when it is full." default:"64MiB" type:"size" advanced:"" group:"NATS"`

@@ -12,12 +12,16 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
 func TestCheckAccess(t *testing.T) {
+	var history int64
+	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `SELECT `+postgres.HistoryID).Scan(&history))
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
 	alice, bob, carol := nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
@@ -75,7 +79,7 @@ func TestCheckAccess(t *testing.T) {
 			require.Empty(t, cmp.Diff(&searchv1.CheckAccessResponse{
 				Allowed: tt.allowed, Banned: banned, Moderator: moderator, ValidUntil: make([]int64, 3),
 				CommunityAclVersion: tt.versions[0], ChannelAclVersion: tt.versions[1],
-				CommunityNotFound: tt.name == "no such community",
+				CommunityNotFound: tt.name == "no such community", HistoryId: history,
 			}, resp, protocmp.Transform()))
 		})
 	}

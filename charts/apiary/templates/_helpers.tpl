@@ -137,7 +137,7 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- $v := .root.Values -}}
 {{- if .component.postgres }}
 - name: APIARY_POSTGRES_URL
-  valueFrom: {secretKeyRef: {name: {{ include "apiary.postgresSecret" .root | quote }}, key: {{ include "apiary.postgresKey" .root | quote }}}}
+  valueFrom: {secretKeyRef: {name: {{ include "apiary.postgresSecret" .root | quote }}, key: {{ and $v.postgres.perServiceLogins (not $v.evaluation.enabled) | ternary .name (include "apiary.postgresKey" .root) | quote }}}}
 {{- end }}
 {{- if .component.nats }}
 - name: APIARY_NATS_URL

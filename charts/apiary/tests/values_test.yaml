@@ -15,6 +15,13 @@ tests:
       - equal: {path: "spec.template.spec.containers[0].env[1].valueFrom.secretKeyRef.name", value: "0x10"}
       - equal: {path: "spec.template.spec.imagePullSecrets[0].name", value: "7"}
       - equal: {path: spec.template.spec.priorityClassName, value: "true"}
+  - it: gives each service its own Postgres URL
+    set: {evaluation.enabled: false, postgres: {existingSecret: db, perServiceLogins: true}, nats.existingSecret: nats}
+    documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.labels['app.kubernetes.io/component'] == 'search')].kind", value: Deployment}
+    asserts:
+      - contains:
+          path: spec.template.spec.containers[0].env
+          content: {name: APIARY_POSTGRES_URL, valueFrom: {secretKeyRef: {name: db, key: search}}}
   - it: merges metadata without overriding selectors or the config checksum
     set:
       commonLabels: {team: chat, app.kubernetes.io/component: mine}

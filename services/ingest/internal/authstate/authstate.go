@@ -123,11 +123,12 @@ func (q *query) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 }
 
 func queueCommunities(b *pgx.Batch, st *policy.State, ids []int64) {
+	b.Queue(`SELECT ` + postgres.HistoryID).QueryRow(func(row pgx.Row) error { return row.Scan(&st.History) })
 	b.Queue(sqlCommunities, ids).Query(func(rows pgx.Rows) error {
 		var id, acl int64
 		var c policy.Community
 		_, err := pgx.ForEachRow(rows, []any{
-			&id, &c.Closed, &c.MinPow, &c.RegistryOnly, &acl, &c.Archived, &c.Deleting, &st.History,
+			&id, &c.Closed, &c.MinPow, &c.RegistryOnly, &acl, &c.Archived, &c.Deleting,
 		}, func() error {
 			c.ACLVersion = uint64(acl)
 			st.Communities[id] = c

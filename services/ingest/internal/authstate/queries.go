@@ -1,14 +1,12 @@
 package authstate
 
-import "github.com/apiary-relay/apiary/pkg/postgres"
-
 // Most of these queries take their keys as parallel arrays and return the 1-based ordinals of the
 // keys that match.
 const (
 	// Index: communities_pkey.
 	sqlCommunities = `
 SELECT id, access = 'closed', min_pow, unknown_kinds = 'registry-only', acl_version, archived_at IS NOT NULL,
-    deleting_at IS NOT NULL, ` + postgres.HistoryID + `
+    deleting_at IS NOT NULL
 FROM ingest.communities WHERE id = ANY($1::bigint[])`
 
 	// Index: channels_h_key.

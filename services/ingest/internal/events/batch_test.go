@@ -87,6 +87,7 @@ func TestCommit_StoresRowsAndFillsHeaders(t *testing.T) {
 	require.Equal(t, global, h.GetPartition())
 	require.Equal(t, uint64(1), h.GetCommunityAclVersion())
 	require.Zero(t, h.GetChannelAclVersion())
+	require.EqualValues(t, f.Count(`SELECT `+postgres.HistoryID), h.GetHistoryId())
 	require.Equal(t, xid, h.GetCommitXid())
 	require.Equal(t, system, h.GetDatabaseId())
 	require.Equal(t, row.CreatedAt.UnixMicro(), h.GetBegunAt())

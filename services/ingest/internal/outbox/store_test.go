@@ -135,6 +135,9 @@ func TestSweep_LocksOverdueRows(t *testing.T) {
 	require.EqualValues(t, 3, backlog)
 	require.Greater(t, oldest, 50*time.Second)
 
+	require.NoError(t, f.MarkPublished(t.Context(), receipts(7, rows[1])))
+	require.Equal(t, 3, f.queryInt(countOutbox), "a receipt must not delete another row that reuses its ID")
+	f.exec(`UPDATE ingest.outbox SET created_at = created_at + interval '1 minute'`)
 	require.NoError(t, f.MarkPublished(t.Context(), receipts(7, rows[1], rows[3], rows[0])))
 	require.Equal(t, 1, f.queryInt(countOutbox))
 }
