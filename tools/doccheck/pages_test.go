@@ -87,10 +87,10 @@ func TestMonitoring_CitedMetricsExist(t *testing.T) {
 	code := readAll(t, productionFiles(t, ".go", "pkg", "services"))
 	metrics := captures("^\\| `(apiary_\\w+)`", page(t, "how-to/operate.md"))
 	require.NotEmpty(t, metrics)
-	// Helper functions can add the prefix, and the Prometheus exporter adds the suffix.
-	parts := regexp.MustCompile(`^(apiary_[a-z]+_(?:log_)?)(\w+?)(_total|_seconds|_bytes)?$`)
+	// Helper functions can add the prefixes, and the Prometheus exporter adds the suffix.
+	parts := regexp.MustCompile(`^(apiary_[a-z]+_)(log_)?(\w+?)(_total|_seconds|_bytes)?$`)
 	for _, metric := range metrics {
-		if !regexp.MustCompile(parts.ReplaceAllString(metric, `"($1)?$2($3)?"`)).MatchString(code) {
+		if !regexp.MustCompile(parts.ReplaceAllString(metric, `"($1)?($2)?$3($4)?"`)).MatchString(code) {
 			t.Errorf("operate.md: unknown metric %s", metric)
 		}
 	}
