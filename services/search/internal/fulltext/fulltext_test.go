@@ -36,7 +36,7 @@ func TestCleanQuery(t *testing.T) {
 		"best nostr apps":                  "best nostr apps",
 		" orange   language:en  -apple\n":  "orange -apple",
 		`"not a:pair" b:pair or c`:         `"not a:pair" or c`,
-		"https://hive.example 10:30 bees:": "https://hive.example bees:",
+		"https://hive.example 10:30 bees:": `"https://hive.example" bees:`,
 		":x x: a/b:c":                      ":x x: a/b:c",
 		"nsfw:false include:spam":          "",
 		"":                                 "",
