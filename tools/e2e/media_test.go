@@ -127,6 +127,10 @@ func TestMedia(t *testing.T) {
 		bob.mustUpload("spam")
 		require.NoError(t, alice.admin(http.MethodPut, "blocked/"+spam.SHA256.String(), ""))
 		require.Contains(t, bob.download(spam), "not found")
+
+		require.NoError(t, bob.DeleteBlob(t.Context(), bob.mustUpload("draft").SHA256))
+		awaitAudit(t, c, mediaHost, "alice", "blob.uploaded.*"+spam.SHA256.String(),
+			"blob.blocked.*"+unrelated.SHA256.String(), "blob.unblocked", "blob.deleted")
 	})
 
 	t.Run("vanish", func(t *testing.T) {

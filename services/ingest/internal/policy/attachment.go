@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/url"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -151,7 +152,7 @@ func (a *Attachment) check(community int64, st *State) error {
 			}
 		case link.ext != "" && link.ext != blob.Ext:
 			return fmt.Errorf("%s must have the extension .%s", name, blob.Ext)
-		case name == "image" && !blob.HasThumbnail:
+		case name == "image" && !slices.Contains([]string{"jpg", "png", "gif", "webp"}, blob.Ext):
 			return errors.New("image must be a JPEG, PNG, GIF or WebP file")
 		}
 	}

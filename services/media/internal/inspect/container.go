@@ -119,8 +119,10 @@ func (c *container) readEXIF(n int) []byte {
 
 // JPEG markers (ITU-T T.81, table B.1).
 const (
+	jpegSOF0  = 0xc0
 	jpegRST0  = 0xd0
 	jpegRST7  = 0xd7
+	jpegSOI   = 0xd8
 	jpegEOI   = 0xd9
 	jpegSOS   = 0xda
 	jpegAPP0  = 0xe0 // this and all higher markers are application data or comments
@@ -141,6 +143,9 @@ func (c *container) parseJPEG() {
 		if marker == jpegEOI {
 			c.keep(0)
 			return
+		}
+		if marker < jpegSOF0 || marker == jpegSOI {
+			c.fail(errors.New("unexpected JPEG marker"))
 		}
 		n := max(int(binary.BigEndian.Uint16(c.read(2)))-2, 0)
 		signature, affectsColor := jpegColorSegments[marker]

@@ -47,17 +47,20 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 			c.frames, min(maxFrames, maxAnimationPixels/pixels)))
 	}
 	info.Width, info.Height = c.orientation.size(header.Width, header.Height)
-	if info.Type == "image/webp" && c.frames > 0 {
-		return nil, nil // the decoder does not support animation
-	}
 
 	if err := in.decoding.Acquire(ctx, pixels); err != nil {
 		return nil, err
 	}
 	defer in.decoding.Release(pixels)
-	decoded, _, err := image.Decode(rewind(file))
+	var encoded io.Reader = rewind(file)
+	if info.Type == "image/jpeg" {
+		// Like libjpeg, complete a slightly short final scan with zeros. c.start is the end marker.
+		encoded = io.MultiReader(io.LimitReader(encoded, c.start), io.LimitReader(zeros{}, 1<<10),
+			io.NewSectionReader(file, c.start, 2))
+	}
+	decoded, _, err := image.Decode(encoded)
 	if err != nil {
-		return nil, invalid(err)
+		return nil, nil //nolint:nilerr // browsers display more than Go decodes, such as animated WebP
 	}
 	// The fast first pass bounds the cost of the second, which removes the aliasing.
 	small := shrink(shrink(decoded, 4*thumbnailSize, draw.ApproxBiLinear), thumbnailSize, draw.BiLinear)

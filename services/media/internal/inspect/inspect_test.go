@@ -93,6 +93,13 @@ func TestInspect_ShrinksThumbnail(t *testing.T) {
 	}
 }
 
+func TestInspect_ToleratesShortJPEGScan(t *testing.T) {
+	photo := testFiles(t, "*.jpg")["orientation1.jpg"]
+	_, thumbnail, err := inspect(t, slices.Delete(photo, len(photo)-5, len(photo)-2))
+	require.NoError(t, err)
+	require.NotEmpty(t, thumbnail)
+}
+
 func TestInspect_ReadsMP4(t *testing.T) {
 	video := testFiles(t, "*.mp4")["video.mp4"]
 	info, _, err := inspect(t, video)
