@@ -43,7 +43,8 @@ type Config struct {
 	SpreadSubscriptions int           `help:"Number of subscriptions to one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"5000" min:"0" advanced:""`
 	SpreadDeliveries    int           `help:"Deliveries per second on one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"50000" min:"0" advanced:""`
 
-	MaxConnections int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
+	MaxConnections          int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
+	MaxUnauthenticatedPerIP int `help:"Maximum number of WebSocket connections per client IP address that have not authenticated. 0 disables the limit." default:"256" min:"0" group:"Client limits"`
 	// The upper bound keeps an event well within rpc.MaxMessageBytes.
 	MaxMessageSize    int   `help:"Maximum size of an incoming WebSocket message. An event must also fit in --ingest.batch-size." default:"512KiB" type:"size" max:"4MiB" group:"Client limits"`
 	MaxSubscriptions  int   `help:"Maximum number of open subscriptions per connection. 0 disables the limit." default:"1024" min:"0" group:"Client limits"`
@@ -66,8 +67,8 @@ type Config struct {
 	OwnerEventsPerMinute   int `help:"Maximum non-ephemeral events per minute from all agents of one owner, on each gateway. 0 disables the limit." default:"1200" min:"0" group:"Rate limits"`
 	AgentRequestsPerMinute int `help:"Maximum signed HTTP requests per minute per agent, excluding events, on each gateway. 0 disables the limit." default:"600" min:"0" group:"Rate limits"`
 
-	AuthTimeout   time.Duration `help:"Time a client has to respond to the NIP-42 challenge. 0 disables the timeout." default:"5s" min:"0" group:"Timeouts"`
-	AuthWindow    time.Duration `help:"Maximum difference between an AUTH event's created_at and the current time." default:"1m" advanced:"" group:"Timeouts"`
+	AuthTimeout   time.Duration `help:"Time a client has to respond to the NIP-42 challenge, except in public communities. 0 disables the timeout." default:"2m" min:"0" group:"Timeouts"`
+	AuthWindow    time.Duration `help:"Maximum difference between an AUTH event's created_at and the current time." default:"10m" advanced:"" group:"Timeouts"`
 	PingInterval  time.Duration `help:"Interval between WebSocket pings. 0 disables pings." default:"30s" min:"0" group:"Timeouts"`
 	MissedPongs   int           `help:"Number of consecutive missed pongs after which a connection is closed." default:"3" advanced:"" group:"Timeouts"`
 	WriteTimeout  time.Duration `help:"Maximum time a write to a client may make no progress. A write of up to 1 MiB may take 12 times as long in total." default:"20s" advanced:"" group:"Timeouts"`
@@ -235,6 +236,7 @@ func (c *Config) rateLimits() ratelimit.Config {
 		ExcessBytes: ratelimit.Rate{PerSecond: c.IPReadRate, Burst: c.IPReadBurst},
 
 		AgentEvents: c.AgentEventsPerMinute, OwnerEvents: c.OwnerEventsPerMinute, AgentRequests: c.AgentRequestsPerMinute,
+		Unauthenticated: c.MaxUnauthenticatedPerIP,
 	}
 }
 

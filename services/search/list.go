@@ -49,8 +49,9 @@ func (s *Service) ListCommunities(
 	}
 	for _, c := range list {
 		entry := &searchv1.CommunityEntry{
-			Hosts: c.Hosts, Name: c.Name, Closed: c.Closed, Members: c.Members, CreateTime: timestamppb.New(c.Created),
-			Deleting: c.Deleting, Uuid: c.UUID,
+			Hosts: c.Hosts, Name: c.Name, Closed: c.Closed, Public: c.Public, Members: c.Members,
+			CreateTime: timestamppb.New(c.Created),
+			Deleting:   c.Deleting, Uuid: c.UUID,
 		}
 		if c.Archived != nil {
 			entry.ArchiveTime = timestamppb.New(*c.Archived)

@@ -90,7 +90,7 @@ type options struct {
 	seconds, subscribers                                 int
 	only                                                 string
 	scenarios                                            []*scenario.Scenario
-	failovers                                    []ha.Scenario // set instead of scenarios by --ha
+	failovers                                            []ha.Scenario // set instead of scenarios by --ha
 	catchUpTimeout                                       time.Duration
 	marks                                                []string // set in tests; see load.Mark
 	logger                                               *slog.Logger

@@ -52,9 +52,11 @@ var (
 	}
 	community = typed("object", object{"additionalProperties": false, "required": []string{"host"}, "properties": object{
 		"host": host, "owner": owner, "name": object{"type": "string"}, "description": object{"type": "string"},
-		"access": object{"enum": []string{"open", "closed"}}, "aliases": listOf(host),
+		"access": object{"enum": []string{"open", "closed", "public"}}, "aliases": listOf(host),
 	}, "if": object{
-		"not": object{"required": []string{"access"}, "properties": object{"access": object{"const": "open"}}},
+		"not": object{
+			"required": []string{"access"}, "properties": object{"access": object{"enum": []string{"open", "public"}}},
+		},
 	}, "then": object{"required": []string{"owner"}}})
 )
 

@@ -175,6 +175,15 @@ func (c *Cluster) createCommunity(tb testing.TB, request *ingestv1.CreateCommuni
 	})
 }
 
+// SetAccess changes the access policy of the community at host.
+func (c *Cluster) SetAccess(tb testing.TB, host string, access ingestv1.Access) {
+	tb.Helper()
+	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
+		_, err := directory.UpdateCommunity(ctx, &ingestv1.UpdateCommunityRequest{Host: host, Access: access})
+		return err
+	})
+}
+
 // RemoveMember removes the named nostrtest key from the community at host.
 func (c *Cluster) RemoveMember(tb testing.TB, host, name string) {
 	tb.Helper()

@@ -120,12 +120,16 @@ func testHiddenTargets(t *testing.T, c *e2e.Cluster) {
 				"%s, target from another author", command.name)
 		}
 	}
-	// A NIP-09 deletion is always accepted but removes only the author's own events.
+	// A NIP-09 deletion is rejected only if its author can read the target.
 	for name, id := range absent {
+		if name == "in another channel" {
+			requireRejection(t, bob, "must be event author", nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", id))
+			continue
+		}
 		require.Equal(t, e2e.Verdict{OK: true},
 			bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", id))), name)
 	}
-	require.Equal(t, e2e.Verdict{OK: true}, bob.Publish(bob.Sign(nostrtest.Kind(nostr.KindDeletion), eTag(present))))
+	requireRejection(t, bob, "must be event author", nostrtest.Kind(nostr.KindDeletion), eTag(present))
 	require.Len(t, bob.Query(nostr.Filter{IDs: []nostr.ID{present.ID}}), 1)
 	// A reaction with no h tag and an inaccessible target is accepted and not deduplicated.
 	for name, id := range absent {

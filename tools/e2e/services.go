@@ -40,7 +40,6 @@ const (
 // exceed.
 func testConfig() apiary.Config {
 	cfg := apiary.DefaultConfig()
-	cfg.Gateway.AuthTimeout = waitTimeout
 	cfg.Ingest.RelayKey = config.NewSecret(nostrtest.Key(RelayKey).Hex())
 	cfg.Gateway.RelayPubkey = nostrtest.PubKey(RelayKey).String()
 	cfg.Gateway.OperatorHosts = []string{OperatorHost}

@@ -271,7 +271,7 @@ func testWorkflowVersions(f *workflowFixture) {
 
 	f.accepted(f.save(f.owner, updated+"\nenabled: false"))
 	address := nostrtest.Tag("a", "30620:"+trigger.PubKey.String()+":"+f.workflow)
-	f.member.MustPublish(nostrtest.Kind(nostr.KindDeletion), address)
+	requireRejection(f.T, f.member, "must be event author", nostrtest.Kind(nostr.KindDeletion), address)
 	f.rejected("workflow is disabled", f.send(f.owner, nostr.KindTriggerWorkflow, f.workflow))
 	f.owner.MustPublish(nostrtest.Kind(nostr.KindDeletion), address)
 	f.rejected("workflow not found", f.send(f.owner, nostr.KindTriggerWorkflow, f.workflow))

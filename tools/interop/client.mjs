@@ -19,26 +19,33 @@ export class User {
     return finalizeEvent({ kind, content, tags, created_at }, this.secret)
   }
 
-  async connect(url) {
+  async connect(url, signer = async (template) => finalizeEvent(template, this.secret)) {
     const relay = new Relay(url)
     // nostr-tools verifies signatures on the main thread, which can delay reading an OK.
     relay.publishTimeout = 60000
     this.open.push(relay)
-    const challenged = new Promise((resolve) => {
-      relay.onauth = async (template) => {
-        resolve()
-        return finalizeEvent(template, this.secret)
-      }
-    })
     await relay.connect()
-    await within(challenged, 'AUTH challenge')
-    await within(relay.auth(async (template) => finalizeEvent(template, this.secret)), 'OK to AUTH')
+    await authenticate(relay, signer)
     return relay
   }
 
   close() {
     for (const relay of this.open) relay.close()
   }
+}
+
+// authenticate waits for the NIP-42 challenge and responds to it.
+export async function authenticate(relay, signer) {
+  if (!relay.challenge) {
+    const challenged = new Promise((resolve) => {
+      relay.onauth = (template) => {
+        resolve()
+        return signer(template)
+      }
+    })
+    await within(challenged, 'AUTH challenge')
+  }
+  await within(relay.auth(signer), 'OK to AUTH')
 }
 
 // within rejects if promise does not settle in ms milliseconds. what names the awaited result.

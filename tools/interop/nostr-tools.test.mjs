@@ -103,7 +103,7 @@ describe('nostr-tools', () => {
     const mine = alice.sign(1, 'to be deleted')
     await writer.publish(mine)
     const bobWriter = await bob.connect(writeURL)
-    await bobWriter.publish(bob.sign(5, '', [['e', mine.id]]))
+    await assert.rejects(bobWriter.publish(bob.sign(5, '', [['e', mine.id]])), /invalid:/)
     assert.equal((await query(reader, [{ ids: [mine.id] }])).length, 1)
     const deletion = alice.sign(5, 'mistake', [['e', mine.id], ['k', '1']])
     await writer.publish(deletion)

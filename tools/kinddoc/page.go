@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
@@ -16,13 +17,13 @@ func page() []byte {
 	var b strings.Builder
 	b.WriteString(intro)
 	b.WriteString("\n| Kind | Name | Description | Source | Storage | Channel | Sender | Readers | Filter | " +
-		"Shape | Flags |\n")
-	b.WriteString("| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")
+		"Shape | Age | Flags |\n")
+	b.WriteString("| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, row := range kind.All() {
 		for _, cell := range []string{
 			kindRange(row), row.Name, row.Description, row.Source, classes[row.Class], scopes[row.Scope],
 			senders[row.Sender], readers[row.Readers], constraints[row.Constraint], describeShape(row.Shape),
-			flagLetters(row.Rules),
+			describeAge(row.MaxAge), flagLetters(row.Rules),
 		} {
 			b.WriteString("| ")
 			if cell != "" {
@@ -39,6 +40,16 @@ func kindRange(row kind.Info) string {
 		return fmt.Sprint(row.First)
 	}
 	return fmt.Sprintf("%d–%d", row.First, row.Last)
+}
+
+func describeAge(maxAge time.Duration) string {
+	switch maxAge {
+	case 0:
+		return ""
+	case kind.AnyAge:
+		return "any"
+	}
+	return fmt.Sprintf("%g h", maxAge.Hours())
 }
 
 func describeShape(f kind.Shape) string {

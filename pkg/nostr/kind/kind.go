@@ -3,6 +3,7 @@ package kind
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
@@ -79,6 +80,14 @@ const (
 // trigger workflows.
 const WorkflowTag = "apiary:workflow"
 
+// Values of Rules.MaxAge.
+const (
+	// AnyAge is for events that stay valid, such as replaceable state and deletion requests.
+	AnyAge time.Duration = -1
+	// giftWrapAge is how far senders backdate gift wraps (NIP-17).
+	giftWrapAge = 48 * time.Hour
+)
+
 // Rules describes how the relay handles a kind.
 type Rules struct {
 	Class      Class
@@ -87,6 +96,8 @@ type Rules struct {
 	Readers    Readers
 	Constraint Constraint
 	Shape      Shape
+	// MaxAge is how old a new event may be, in addition to the tolerated clock skew, or AnyAge.
+	MaxAge time.Duration
 	// Searchable kinds are added to the full-text index (NIP-50).
 	Searchable bool
 	// Audited kinds are recorded in the community's audit log.
@@ -163,10 +174,17 @@ func withDefaults(table []Info) []Info {
 		if r.Class != Unstored {
 			r.Class = classOf(r.First)
 		}
-		r.Audited = isAudited(r.Rules)
+		r.Audited, r.MaxAge = isAudited(r.Rules), maxAge(r.Rules)
 		r.Known = true
 	}
 	return all
+}
+
+func maxAge(r Rules) time.Duration {
+	if r.Sender != Command && (r.Class == Replaceable || r.Class == Addressable) {
+		return AnyAge
+	}
+	return r.MaxAge
 }
 
 func isAudited(r Rules) bool {
@@ -193,7 +211,7 @@ func buildIndex(rows []Info) (rules []Rules, index *[1 << 16]uint8) {
 	index = new([1 << 16]uint8)
 	for c := Regular; c <= Addressable; c++ {
 		r := Rules{Class: c}
-		r.Audited = isAudited(r)
+		r.Audited, r.MaxAge = isAudited(r), maxAge(r)
 		rules = append(rules, r)
 	}
 	for k := range index {

@@ -67,6 +67,9 @@ func TestOf(t *testing.T) {
 				k.IsReplaceable(): kind.Replaceable, k.IsEphemeral(): kind.Ephemeral, k.IsAddressable(): kind.Addressable,
 			}[true]
 			want.Audited = want.Class != kind.Ephemeral
+			if k.IsReplaceable() || k.IsAddressable() {
+				want.MaxAge = kind.AnyAge
+			}
 		}
 		require.Equal(t, want, got, "kind %d", n)
 	}

@@ -56,8 +56,11 @@ func AudienceOf(e *nostr.Event) Audience {
 // IsPublic reports whether the audience is unrestricted.
 func (a Audience) IsPublic() bool { return a.public }
 
-// Has reports whether key is in the audience.
+// Has reports whether key is in the audience. The zero key is an anonymous reader.
 func (a Audience) Has(key nostr.PubKey, isModerator bool) bool {
+	if key.IsZero() {
+		return a.public
+	}
 	if a.public || (a.moderators && isModerator) {
 		return true
 	}

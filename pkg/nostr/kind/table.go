@@ -27,7 +27,7 @@ var standardKinds = []Info{
 	},
 	{
 		First: nostr.KindDeletion, Name: "Deletion", Description: "deletion request", Source: "NIP-09",
-		Rules: Rules{Scope: Target},
+		Rules: Rules{Scope: Target, MaxAge: AnyAge},
 	},
 	{First: nostr.KindRepost, Name: "Repost", Description: "repost of a text note", Source: "NIP-18"},
 	{
@@ -45,12 +45,12 @@ var standardKinds = []Info{
 	},
 	{
 		First: nostr.KindVanish, Name: "Vanish", Description: "request to vanish", Source: "NIP-62",
-		Rules: Rules{Scope: Global},
+		Rules: Rules{Scope: Global, MaxAge: AnyAge},
 	},
 	{
 		First: nostr.KindGiftWrap, Name: "GiftWrap",
 		Description: "gift wrap, signed with a one-time key", Source: "NIP-59",
-		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP},
+		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP, MaxAge: giftWrapAge},
 	},
 	{First: nostr.KindFileMetadata, Name: "FileMetadata", Description: "file metadata", Source: "NIP-94"},
 	{
@@ -252,7 +252,7 @@ var standardKinds = []Info{
 	{First: nostr.KindTyping, Name: "Typing", Description: "typing indicator", Rules: Rules{Sender: WebSocketOnly}},
 	{
 		First: nostr.KindLiveGiftWrap, Name: "LiveGiftWrap", Description: "ephemeral gift wrap", Source: "NIP-59",
-		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties},
+		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, MaxAge: giftWrapAge},
 	},
 	{
 		First: nostr.KindAuth, Name: "Auth", Description: "client authentication", Source: "NIP-42",

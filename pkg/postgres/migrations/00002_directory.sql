@@ -10,7 +10,7 @@ CREATE TABLE ingest.communities (
     name           text        NOT NULL DEFAULT '',
     description    text        NOT NULL DEFAULT '',
     icon           text        NOT NULL DEFAULT '',
-    access         text        NOT NULL DEFAULT 'closed' CHECK (access IN ('open', 'closed')),
+    access         text        NOT NULL DEFAULT 'closed' CHECK (access IN ('open', 'closed', 'public')),
     acl_version    bigint      NOT NULL DEFAULT 1,
     created_at     timestamptz NOT NULL DEFAULT now(),
     -- Minimum proof of work in bits (NIP-13).
@@ -121,6 +121,9 @@ CREATE TABLE ingest.channels (
     ttl_deadline timestamptz CHECK ((ttl_deadline IS NULL) = (ttl_seconds IS NULL)),
     -- Whether events must carry a NIP-29 "previous" tag.
     previous_required boolean NOT NULL DEFAULT false,
+    -- NIP-29 flags: only members write, and joining needs an invite. Private channels imply both.
+    restricted   boolean     NOT NULL DEFAULT false,
+    closed       boolean     NOT NULL DEFAULT false,
     -- Whether the relay-signed state (kinds 39000 to 39003) is out of date.
     snapshot_due boolean     NOT NULL DEFAULT true,
     -- Identifies a DM: the SHA-256 of its participants' sorted keys.

@@ -104,7 +104,7 @@ type communityCreateCmd struct {
 	Aliases        []string `arg:"" optional:"" help:"Additional hostnames."`
 	Name           string   `help:"Name shown to clients." env:"-"`
 	Description    string   `help:"Description shown to clients." env:"-"`
-	Access         string   `help:"Access policy: open (any authenticated key) or closed (members only)." enum:"open,closed" default:"closed" env:"-"`
+	Access         string   `help:"Access policy: open (any authenticated key), closed (members only) or public (no authentication for public data)." enum:"open,closed,public" default:"closed" env:"-"`
 	IfMissing      bool     `help:"Succeed without changes if the hostname belongs to an existing or deleted community." env:"-"`
 	Owner          string   `help:"Public key of the owner. Required for a closed community." env:"-" placeholder:"PUBKEY"`
 }
@@ -124,7 +124,7 @@ func (c *communityCreateCmd) run(ctx context.Context, env env) error {
 type communitySetCmd struct {
 	directoryFlags `embed:""`
 	Host           string  `arg:"" help:"Hostname of the community."`
-	Access         string  `help:"Access policy: open (any authenticated key) or closed (members only)." enum:",open,closed" default:"" env:"-"`
+	Access         string  `help:"Access policy: open (any authenticated key), closed (members only) or public (no authentication for public data)." enum:",open,closed,public" default:"" env:"-"`
 	Name           *string `help:"Name shown to clients." env:"-"`
 	Description    *string `help:"Description shown to clients." env:"-"`
 	UnknownKinds   string  `help:"Policy for unknown event kinds: allow, or registry-only to reject them." enum:",allow,registry-only" default:"" env:"-"`

@@ -99,6 +99,8 @@ func (r *Reader) Communities(ctx context.Context) error {
 				}
 				if c.GetClosed() {
 					entries[i].Access = "closed"
+				} else if c.GetPublic() {
+					entries[i].Access = "public"
 				}
 			}
 			return entries, page.GetNextPageToken(), nil

@@ -48,7 +48,7 @@ type Create struct {
 	Host, Name, Description string
 	// Aliases are additional hostnames.
 	Aliases []string
-	// Access is open or closed.
+	// Access is open, closed or public.
 	Access string
 	// Owner is a public key, in hex or as npub; it may be empty for an open community.
 	Owner string
@@ -91,7 +91,7 @@ func (d *Directory) CreateCommunity(ctx context.Context, c Create) error {
 // Update holds the arguments of UpdateCommunity. Zero fields are remaining unchanged.
 type Update struct {
 	Host string
-	// Access is open or closed.
+	// Access is open, closed or public.
 	Access            string
 	Name, Description *string
 	// UnknownKinds is allow or registry-only.
@@ -242,8 +242,10 @@ func parseAccess(text string) (ingestv1.Access, error) {
 		return ingestv1.Access_ACCESS_OPEN, nil
 	case "closed":
 		return ingestv1.Access_ACCESS_CLOSED, nil
+	case "public":
+		return ingestv1.Access_ACCESS_PUBLIC, nil
 	}
-	return 0, fmt.Errorf("--access must be open or closed, got %q", text)
+	return 0, fmt.Errorf("--access must be open, closed or public, got %q", text)
 }
 
 func parsePubKey(text string) ([]byte, error) {

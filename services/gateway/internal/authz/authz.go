@@ -37,6 +37,8 @@ type Community struct {
 	Hosts []string
 	// Closed restricts access to members and their agents.
 	Closed bool
+	// Public serves WebSocket clients that have not authenticated.
+	Public bool
 }
 
 // MayRequestJoin reports whether a key that Authorize rejected with err may still send a NIP-43

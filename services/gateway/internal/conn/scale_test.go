@@ -101,7 +101,7 @@ func TestSlowClient_OnePercentStalledDoesNotAffectTheRest(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.SendQueueFrames = 100
 		// Disable the timeouts that a busy machine could trigger.
-		c.AuthTimeout, c.RevalidateInterval, c.PingInterval = 0, 0, 0
+		c.AuthTimeout, c.RevalidateInterval, c.PingInterval, c.MaxUnauthenticatedPerIP = 0, 0, 0, 0
 		c.SlowStrikes, c.WriteTimeout = 600, gatewaytest.Timeout
 	}))
 	members := make([]*member, clients)

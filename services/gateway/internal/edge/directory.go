@@ -160,7 +160,7 @@ func (d *Directory) load(ctx context.Context, host string, known *Community) (*C
 	}
 	return &Community{
 		Community: authz.Community{
-			ID: r.GetCommunity(), UUID: r.GetUuid(), Host: host, Hosts: hosts, Closed: r.GetClosed(),
+			ID: r.GetCommunity(), UUID: r.GetUuid(), Host: host, Hosts: hosts, Closed: r.GetClosed(), Public: r.GetPublic(),
 		},
 		Name: r.GetName(), Description: r.GetDescription(), Icon: r.GetIcon(), Owner: hex.EncodeToString(r.GetOwner()),
 		MinPow: int(r.GetMinPow()), Blocked: blocked,

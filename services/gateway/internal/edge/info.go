@@ -86,6 +86,10 @@ type limitation struct {
 // render returns the NIP-11 document of a community.
 func (i *Info) render(c *Community) ([]byte, error) {
 	window := int64(i.CreatedAtWindow / time.Second)
+	maxAge := window
+	if c.Public {
+		maxAge = 0
+	}
 	return json.Marshal(document{
 		Name:          c.Name,
 		Description:   c.Description,
@@ -106,9 +110,9 @@ func (i *Info) render(c *Community) ([]byte, error) {
 			MaxEventTags:          i.Wire.Tags,
 			MaxContentLength:      i.Wire.Content,
 			MinPowDifficulty:      c.MinPow,
-			AuthRequired:          true,
+			AuthRequired:          !c.Public,
 			RestrictedWrites:      c.Closed || c.MinPow > 0,
-			CreatedAtLowerLimit:   window,
+			CreatedAtLowerLimit:   maxAge,
 			CreatedAtUpperLimit:   window,
 			MaxChannels:           i.MaxChannels,
 			MaxHTTPFilters:        nostrpb.MaxFilters,

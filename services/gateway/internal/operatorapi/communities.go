@@ -104,10 +104,12 @@ func parseAccess(text string, owned bool) (ingestv1.Access, error) {
 		return 0, fault.New(fault.Invalid, "a closed community requires initial_owner_pubkey")
 	case text == "closed", text == "" && owned:
 		return ingestv1.Access_ACCESS_CLOSED, nil
+	case text == "public":
+		return ingestv1.Access_ACCESS_PUBLIC, nil
 	case text == "open", text == "":
 		return ingestv1.Access_ACCESS_OPEN, nil
 	}
-	return 0, fault.New(fault.Invalid, "access must be open or closed")
+	return 0, fault.New(fault.Invalid, "access must be open, closed or public")
 }
 
 // withLimit adds the owner's quota to a limit_reached error.

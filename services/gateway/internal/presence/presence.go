@@ -62,9 +62,7 @@ type user struct {
 	list *list.List
 	elem *list.Element
 	// dirty is set if the user connected or disconnected while a report was in flight.
-	dirty bool
-	// known is set if ingest may have a record of the user.
-	known      bool
+	dirty      bool
 	reportedAt time.Time
 }
 
@@ -213,7 +211,9 @@ func (r *Roster) nextBatch(now time.Time) (batch []entry, next time.Duration) {
 	for e := r.changed.Front(); e != nil && len(batch) < r.cfg.BatchSize; e = r.changed.Front() {
 		u := userOf(e)
 		r.moveLocked(u, nil)
-		if disconnected := u.conns == 0; !disconnected || (u.known && !r.draining) {
+		// Report a disconnect even if the connect was never reported, because publishing a status also
+		// creates a record.
+		if disconnected := u.conns == 0; !disconnected || !r.draining {
 			batch = append(batch, entry{u, disconnected})
 		} else {
 			delete(r.users, u.userKey)
@@ -239,7 +239,7 @@ func (r *Roster) requeue(batch []entry, ok bool, now time.Time, ttl time.Duratio
 	}
 	for _, e := range batch {
 		u, dirty := e.user, e.dirty
-		u.dirty, u.reportedAt, u.known = false, now, true
+		u.dirty, u.reportedAt = false, now
 		switch {
 		case !ok || dirty:
 			r.moveLocked(u, &r.changed)

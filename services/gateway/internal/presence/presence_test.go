@@ -115,10 +115,11 @@ func TestRoster_ReportsFirstJoinAndLastLeave(t *testing.T) {
 		require.False(t, i.has(1))
 		require.Empty(t, r.users)
 		require.Equal(t, []int{1, 1}, i.reports)
+		i.present[key(1)] = true // a status that was published before the first report
 		r.Join(1, key(1))
 		r.Leave(1, key(1))
 		advance(time.Second)
-		require.Equal(t, []int{1, 1}, i.reports, "an unreported connection needs no disconnect report")
+		require.False(t, i.has(1))
 		require.Empty(t, r.users)
 	})
 }

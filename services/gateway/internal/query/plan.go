@@ -136,12 +136,21 @@ func checkAudience(principal *commonv1.Principal, filters []nostr.Filter) error 
 	for _, k := range principal.GetPubkeys() {
 		keys = append(keys, nostr.PubKey(k))
 	}
+	anonymous := slices.Contains(keys, nostr.PubKey{})
 	for i := range filters {
+		if anonymous && slices.ContainsFunc(filters[i].Kinds, isPrivateKind) {
+			return fault.New(fault.AuthRequired, "private kinds require authentication")
+		}
 		if message := kind.FilterRejection(&filters[i], keys); message != "" {
 			return fault.New(fault.Restricted, message)
 		}
 	}
 	return nil
+}
+
+func isPrivateKind(k nostr.Kind) bool {
+	readers := kind.Of(k).Readers
+	return readers != kind.Public && readers != kind.Shared
 }
 
 // isInviteFilter reports whether f names the NIP-43 invite kind and could match a new invite.

@@ -16,6 +16,7 @@ package ratelimit
 import (
 	"fmt"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,8 @@ type Config struct {
 	// Per-minute quotas: an agent's stored events, an agent's other HTTP requests, and the stored
 	// events of all agents of one owner. Zero disables a quota.
 	AgentEvents, AgentRequests, OwnerEvents int
+	// Unauthenticated limits the unauthenticated connections per IP address. Zero disables the limit.
+	Unauthenticated int
 }
 
 // committedRate is the byte rate that a connection may use without drawing on Config.ExcessBytes.
@@ -82,6 +85,9 @@ type Limiter struct {
 	inviteAttempts     *limit.Keyed[nostr.PubKey]
 
 	agentEvents, agentRequests, ownerEvents *limit.Keyed[Caller]
+
+	mu              sync.Mutex
+	unauthenticated map[netip.Prefix]int // open connections; has no zero entries
 }
 
 // Agent identifies a NIP-OA agent and its owner within a community.
@@ -110,6 +116,8 @@ func New(cfg Config) *Limiter {
 		agentEvents:    perMinute[Caller](cfg.AgentEvents, maxTrackedKeys),
 		agentRequests:  perMinute[Caller](cfg.AgentRequests, maxTrackedKeys),
 		ownerEvents:    perMinute[Caller](cfg.OwnerEvents, maxTrackedKeys),
+
+		unauthenticated: make(map[netip.Prefix]int),
 	}
 }
 
@@ -144,6 +152,7 @@ type Client struct {
 	events, requests, bytes *limit.Bucket
 	committed               *limit.Bucket
 	penalty                 atomic.Int64 // time.Duration to add to the next read
+	unauthenticated         bool         // counted in limiter.unauthenticated; guarded by limiter.mu
 }
 
 // Client returns the state for a new connection from addr. All connections with an unknown (zero)
@@ -164,6 +173,36 @@ func (l *Limiter) Client(addr netip.Addr, now time.Time) *Client {
 	// Start with one second of tokens, so that reconnecting does not earn a full burst.
 	c.committed.Spend(committedRate.Burst-committedRate.PerSecond, now)
 	return c
+}
+
+// AcquireUnauthenticated counts a new connection against its IP address's limit on unauthenticated
+// connections. It returns a client-facing error if the limit is reached.
+func (c *Client) AcquireUnauthenticated() error {
+	l := c.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n := l.cfg.Unauthenticated; n > 0 && l.unauthenticated[c.network] >= n {
+		message := fmt.Sprintf("too many unauthenticated connections from this IP address (max %d)", n)
+		return fault.New(fault.RateLimited, message).After(time.Second)
+	}
+	l.unauthenticated[c.network]++
+	c.unauthenticated = true
+	return nil
+}
+
+// ReleaseUnauthenticated undoes AcquireUnauthenticated when the connection authenticates or closes.
+// It is idempotent.
+func (c *Client) ReleaseUnauthenticated() {
+	l := c.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !c.unauthenticated {
+		return
+	}
+	c.unauthenticated = false
+	if l.unauthenticated[c.network]--; l.unauthenticated[c.network] == 0 {
+		delete(l.unauthenticated, c.network)
+	}
 }
 
 // Addr returns the client's IP address, or the zero Addr if it is unknown.

@@ -162,6 +162,8 @@ func (r *Revalidator) checkHosts(
 			sess.Revoke(fault.Frame(errCommunityUnavailable))
 		case result.community.Blocks(sess.Addr()):
 			sess.Revoke(fault.Frame(errNetworkBlocked))
+		case sess.Community().Public && !result.community.Public && sess.Principal() == nil:
+			sess.Revoke(fault.FrameText(fault.AuthRequired, "this community is no longer public"))
 		default:
 			sess.SetHosts(result.community.Hosts)
 			remaining = append(remaining, sess)

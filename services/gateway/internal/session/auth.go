@@ -57,7 +57,7 @@ func newChallenge() string {
 }
 
 func (s *Session) startAuthTimer() {
-	if s.srv.cfg.AuthTimeout <= 0 {
+	if s.srv.cfg.AuthTimeout <= 0 || s.community.Public {
 		return
 	}
 	s.mu.Lock()
@@ -216,6 +216,7 @@ func (s *Session) addKey(key, owner nostr.PubKey) {
 	s.auth.nonMembers = slices.DeleteFunc(s.auth.nonMembers, func(k nostr.PubKey) bool { return k == key })
 	keys := s.Principal().GetPubkeys()
 	s.stopAuthTimerLocked()
+	s.client.ReleaseUnauthenticated()
 	if !slices.ContainsFunc(keys, func(k []byte) bool { return string(k) == string(key[:]) }) {
 		// Clip forces a copy, because other goroutines read the old principal.
 		s.auth.principal.Store(&commonv1.Principal{Pubkeys: append(slices.Clip(keys), bytes.Clone(key[:]))})
@@ -223,6 +224,19 @@ func (s *Session) addKey(key, owner nostr.PubKey) {
 			s.srv.Roster.Join(s.community.ID, key)
 		}
 	}
+}
+
+// anonymousPrincipal is the principal of unauthenticated clients. The zero key is not a valid
+// public key, so no client can authenticate with it.
+var anonymousPrincipal = &commonv1.Principal{Pubkeys: [][]byte{make([]byte, len(nostr.PubKey{}))}}
+
+// requestPrincipal returns the principal that a new request runs as, or nil if the client must
+// authenticate first.
+func (s *Session) requestPrincipal() *commonv1.Principal {
+	if p := s.Principal(); p != nil || !s.community.Public {
+		return p
+	}
+	return anonymousPrincipal
 }
 
 // unauthorizedError returns the error for a request on a connection without a principal.

@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -210,4 +211,47 @@ func TestAuth_MultipleKeys(t *testing.T) {
 	f := c.Expect(wire.LabelOK)
 	require.False(t, f.OK)
 	require.Equal(t, "restricted: too many keys on this connection (maximum 16)", f.Message)
+}
+
+func TestAuth_LimitsUnauthenticatedConnectionsPerIP(t *testing.T) {
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxUnauthenticatedPerIP = 1 }))
+	gw.Login(gatewaytest.OpenHost, "alice", "bob")
+	waiting := gw.Dial(gatewaytest.OpenHost)
+	rejection := gw.DialRejected(gatewaytest.OpenHost)
+	require.Equal(t, http.StatusTooManyRequests, rejection.StatusCode)
+	require.Contains(t, string(rejection.Body), "(max 1)")
+	require.NoError(t, waiting.WS.CloseNow())
+	require.Eventually(t, func() bool {
+		_, err := gw.TryDial(gatewaytest.OpenHost)
+		return err == nil
+	}, time.Minute, 10*time.Millisecond)
+}
+
+func TestSession_RepeatsDisconnectAfterLateVerdict(t *testing.T) {
+	gw := gatewaytest.New(t)
+	awaitDisconnect := func() {
+		for {
+			select {
+			case s := <-gw.Presence.Sessions:
+				if s.GetDisconnected() {
+					return
+				}
+			case <-time.After(time.Minute):
+				t.Fatal("no disconnect was reported")
+			}
+		}
+	}
+	received, release := make(chan struct{}), make(chan struct{})
+	gw.Ingests[0].OnSubmit(func(*ingestv1.Submission) *ingestv1.Verdict {
+		close(received)
+		<-release
+		return &ingestv1.Verdict{}
+	})
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Publish(nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindPresence)))
+	<-received
+	require.NoError(t, c.WS.CloseNow())
+	awaitDisconnect()
+	close(release)
+	awaitDisconnect()
 }

@@ -42,11 +42,26 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 		if onAccept != nil && fault.Succeeded(v.Reason) {
 			onAccept()
 		}
+		s.repeatDisconnect()
 		s.updateTrust(v.Reason)
 		s.respond(id, v.Reason, v.Message, start)
 	})
 	if err != nil {
 		finish() // the connection has closed
+	}
+}
+
+// repeatDisconnect reports a closed session's keys as disconnected again. A status that was still
+// in flight may have recreated their presence records after the first report.
+func (s *Session) repeatDisconnect() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closing {
+		return
+	}
+	for _, key := range s.Principal().GetPubkeys() {
+		s.srv.Roster.Join(s.community.ID, nostr.PubKey(key))
+		s.srv.Roster.Leave(s.community.ID, nostr.PubKey(key))
 	}
 }
 
@@ -63,7 +78,7 @@ func (s *Session) authorizeEvent(f *wire.Frame, now time.Time) (p *commonv1.Prin
 	if ev != nil && ev.Kind == nostr.KindRelayJoinRequest && slices.Contains(nonMembers, ev.PubKey) {
 		return s.authorizeJoin(ev.PubKey, now)
 	}
-	if p = s.Principal(); p == nil {
+	if p = s.requestPrincipal(); p == nil {
 		return nil, nil, s.unauthorizedError()
 	}
 	if ev != nil {

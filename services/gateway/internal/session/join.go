@@ -24,8 +24,9 @@ import (
 // part of the principal and may only send a NIP-43 join request.
 
 const (
-	// joinTimeout is how long a connection with only non-members may stay open.
-	joinTimeout = time.Minute
+	// joinTimeout is how long a connection with only non-members may stay open. A person may have to
+	// enter a code and approve a signature.
+	joinTimeout = 5 * time.Minute
 	// maxNonMemberChecks limits the access checks that non-members can trigger per connection.
 	maxNonMemberChecks = 32
 )

@@ -14,7 +14,7 @@ import (
 
 // handleReq opens a subscription, replacing any with the same ID.
 func (s *Session) handleReq(f *wire.Frame, start time.Time) {
-	p := s.Principal()
+	p := s.requestPrincipal()
 	if p == nil {
 		s.sendClosed(f.SubID, fault.Frame(s.unauthorizedError()))
 		return
@@ -120,7 +120,7 @@ func (s *Session) serveReq(sub *subscription, p *commonv1.Principal) string {
 	if !sub.startHistory() {
 		return ""
 	}
-	if len(plan.Invites) > 0 {
+	if len(plan.Invites) > 0 && p != anonymousPrincipal {
 		s.sendInvite(ctx, sub, plan.Invites, p)
 	}
 	if plan.HasHistory() {
@@ -176,7 +176,7 @@ func (s *Session) attach(ctx context.Context, sub *subscription, p *commonv1.Pri
 
 // handleCount serves a NIP-45 COUNT.
 func (s *Session) handleCount(f *wire.Frame, start time.Time) {
-	p := s.Principal()
+	p := s.requestPrincipal()
 	if p == nil {
 		s.sendClosed(f.SubID, fault.Frame(s.unauthorizedError()))
 		return

@@ -43,7 +43,7 @@ type query struct {
 	all            []*policy.Candidate
 	deletable      []*policy.Candidate // all except deletions and vanish requests
 	addressed      []*policy.Candidate
-	commands       []*policy.Candidate
+	retriable      []*policy.Candidate // commands and stale events
 }
 
 func newQuery(candidates []*policy.Candidate) *query {
@@ -80,8 +80,8 @@ func newQuery(candidates []*policy.Candidate) *query {
 		if _, ok := c.Addressed(); ok {
 			q.addressed = append(q.addressed, c)
 		}
-		if c.Command != nil {
-			q.commands = append(q.commands, c)
+		if c.Command != nil || c.Stale {
+			q.retriable = append(q.retriable, c)
 		}
 	}
 	return q
@@ -128,7 +128,7 @@ func queueCommunities(b *pgx.Batch, st *policy.State, ids []int64) {
 		var id, acl int64
 		var c policy.Community
 		_, err := pgx.ForEachRow(rows, []any{
-			&id, &c.Closed, &c.MinPow, &c.RegistryOnly, &acl, &c.Archived, &c.Deleting,
+			&id, &c.Closed, &c.MinPow, &c.RegistryOnly, &acl, &c.Archived, &c.Deleting, &c.Public,
 		}, func() error {
 			c.ACLVersion = uint64(acl)
 			st.Communities[id] = c
@@ -166,12 +166,11 @@ func (q *query) queueChannels(b *pgx.Batch, st *policy.State) {
 		communities[i], hs[i] = c.Community, c.H
 	}
 	b.Queue(sqlChannels, communities, hs).Query(func(rows pgx.Rows) error {
-		var n, id, acl int64
-		var private, archived, previous bool
-		_, err := pgx.ForEachRow(rows, []any{&n, &id, &private, &archived, &previous, &acl}, func() error {
-			st.Channels[q.channels.list[n-1]] = policy.Channel{
-				ID: id, Private: private, Archived: archived, PreviousRequired: previous, ACLVersion: uint64(acl),
-			}
+		var n int64
+		var c policy.Channel
+		columns := []any{&n, &c.ID, &c.Private, &c.Restricted, &c.Archived, &c.PreviousRequired, &c.ACLVersion}
+		_, err := pgx.ForEachRow(rows, columns, func() error {
+			st.Channels[q.channels.list[n-1]] = c
 			return nil
 		})
 		return err
@@ -271,16 +270,16 @@ func (q *query) queueTombstones(b *pgx.Batch, st *policy.State) {
 	}
 }
 
-// queueCommands finds commands that must not be executed: duplicates, and stale versions of
-// addressable commands.
+// queueCommands finds retries of commands and stale events, and superseded versions of addressable
+// commands.
 func (q *query) queueCommands(b *pgx.Batch, st *policy.State) {
-	if n := len(q.commands); n > 0 {
+	if n := len(q.retriable); n > 0 {
 		communities, ids := make([]int64, n), make([][]byte, n)
-		for i, c := range q.commands {
+		for i, c := range q.retriable {
 			communities[i], ids[i] = c.Community, c.Event.ID[:]
 		}
 		b.Queue(sqlProcessed, communities, ids).
-			Query(forEachOrdinal(func(n int) { st.Stored[q.commands[n].Key()] = true }))
+			Query(forEachOrdinal(func(n int) { st.Stored[q.retriable[n].Key()] = true }))
 	}
 	var addressed []*policy.Candidate
 	var ids [][]byte

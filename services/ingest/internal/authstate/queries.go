@@ -6,12 +6,12 @@ const (
 	// Index: communities_pkey.
 	sqlCommunities = `
 SELECT id, access = 'closed', min_pow, unknown_kinds = 'registry-only', acl_version, archived_at IS NOT NULL,
-    deleting_at IS NOT NULL
+    deleting_at IS NOT NULL, access = 'public'
 FROM ingest.communities WHERE id = ANY($1::bigint[])`
 
 	// Index: channels_h_key.
 	sqlChannels = `
-SELECT q.n, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.previous_required, c.acl_version
+SELECT q.n, c.id, c.visibility = 'private', c.restricted, c.archived_at IS NOT NULL, c.previous_required, c.acl_version
 FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS q (community_id, h, n)
 JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h`
 
@@ -23,11 +23,11 @@ WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.community_id AND c
     AND EXISTS (SELECT FROM ingest.effective_members m
         WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
 
-	// Checks private channels only. Indexes: channels_h_key, channel_members_pkey.
+	// Checks private and restricted channels only. Indexes: channels_h_key, channel_members_pkey.
 	sqlChannelMembers = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::text[], $3::bytea[]) WITH ORDINALITY AS q (community_id, h, pubkey, n)
-JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h AND c.visibility = 'private'
+JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h AND (c.visibility = 'private' OR c.restricted)
 JOIN ingest.channel_members m ON m.community_id = c.community_id AND m.channel_id = c.id AND m.pubkey = q.pubkey`
 
 	// A community with an empty allow-list accepts every kind. Index: allowed_kinds_pkey.

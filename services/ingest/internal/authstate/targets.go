@@ -23,6 +23,7 @@ import (
 const sqlReadTargets = `
 SELECT q.n, EXISTS (SELECT FROM ingest.event_ids s WHERE s.community_id = q.community_id AND s.id = q.own OFFSET 0),
     CASE WHEN e.channel_id IS NULL OR c.id IS NOT NULL THEN e.kind END, e.pubkey,
+    coalesce(e.expires_at, 0), c.restricted,
     c.h, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.previous_required, c.acl_version,
     EXISTS (SELECT FROM ingest.channel_members m
         WHERE m.community_id = q.community_id AND m.channel_id = c.id AND m.pubkey = q.writer OFFSET 0),
@@ -45,7 +46,7 @@ LEFT JOIN LATERAL (
     SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0
 ) AS i ON true
 LEFT JOIN LATERAL (
-    SELECT e.kind, e.pubkey, e.channel_id, e.created_at FROM ingest.events e
+    SELECT e.kind, e.pubkey, e.channel_id, e.created_at, e.expires_at FROM ingest.events e
     WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id
         AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
         AND NOT EXISTS (SELECT FROM ingest.vanished v
@@ -106,6 +107,8 @@ type targetRow struct {
 	stored            bool
 	kind              *int32
 	pubkey            []byte
+	expiresAt         int64
+	restricted        *bool
 	h                 *string
 	id, acl           *int64
 	private, archived *bool
@@ -119,7 +122,8 @@ type targetRow struct {
 
 func (r *targetRow) scan(rows pgx.Rows) error {
 	return rows.Scan(
-		&r.n, &r.stored, &r.kind, &r.pubkey, &r.h, &r.id, &r.private, &r.archived, &r.previous, &r.acl, &r.member,
+		&r.n, &r.stored, &r.kind, &r.pubkey, &r.expiresAt,
+		&r.restricted, &r.h, &r.id, &r.private, &r.archived, &r.previous, &r.acl, &r.member,
 		&r.root, &r.depth, &r.rootNamed, &r.relation.OwnsAuthor, &r.relation.Named, &r.relation.OwnsNamed)
 }
 
@@ -130,7 +134,9 @@ func (r *targetRow) apply(c *policy.Candidate, id nostr.ID, st *policy.State) {
 	if r.kind == nil {
 		return
 	}
-	target := policy.Target{Kind: nostr.Kind(*r.kind), PubKey: nostr.PubKey(r.pubkey), Depth: r.depth}
+	target := policy.Target{
+		Kind: nostr.Kind(*r.kind), PubKey: nostr.PubKey(r.pubkey), Depth: r.depth, ExpiresAt: r.expiresAt,
+	}
 	if r.root != nil {
 		target.Root = nostr.ID(r.root)
 	}
@@ -150,6 +156,7 @@ func (r *targetRow) apply(c *policy.Candidate, id nostr.ID, st *policy.State) {
 	key := policy.ChannelKey{Community: c.Community, H: *r.h}
 	st.Channels[key] = policy.Channel{
 		ID: *r.id, Private: *r.private, Archived: *r.archived, PreviousRequired: *r.previous, ACLVersion: uint64(*r.acl),
+		Restricted: *r.restricted,
 	}
 	if r.member {
 		st.ChannelMembers[policy.ChannelMemberKey{ChannelKey: key, PubKey: c.Event.PubKey}] = true

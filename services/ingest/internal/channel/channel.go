@@ -18,7 +18,7 @@ const (
 	sqlChannel = `
 SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private',
     coalesce(ttl_seconds, 0),
-    previous_required, archived_at IS NOT NULL, ttl_deadline
+    previous_required, archived_at IS NOT NULL, ttl_deadline, restricted, closed
 FROM ingest.channels WHERE community_id = $1 AND h = $2`
 
 	// Returns the roles of actor $3 and target $4, the owner and member counts, whether one of the
@@ -69,8 +69,10 @@ type Spec struct {
 	// These fields are shown to members and may be empty.
 	Name, About, Picture, Banner, Topic, Purpose string
 	Type                                         Type
-	// Private hides the channel from non-members.
+	// Private hides the channel from non-members. It has the effect of Restricted and Closed too.
 	Private bool
+	// Restricted allows only members to write, and Closed requires an invite to join (NIP-29).
+	Restricted, Closed bool
 	// TTL is the idle time in seconds after which the channel is archived, or 0 for never.
 	TTL int32
 	// PreviousRequired requires messages to reference earlier events (NIP-29 previous tag).
@@ -112,7 +114,7 @@ func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Chan
 	ch := &Channel{H: h}
 	err := tx.Conn.QueryRow(ctx, sqlChannel, tx.Community, h).Scan(
 		&ch.ID, &ch.aclVersion, &ch.Name, &ch.About, &ch.Picture, &ch.Banner, &ch.Topic, &ch.Purpose,
-		&ch.Type, &ch.Private, &ch.TTL, &ch.PreviousRequired, &ch.Archived, &ch.deadline)
+		&ch.Type, &ch.Private, &ch.TTL, &ch.PreviousRequired, &ch.Archived, &ch.deadline, &ch.Restricted, &ch.Closed)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return ch, nil
@@ -132,7 +134,7 @@ func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Chan
 // updateState copies ch into the batch state, from which envelope headers are built.
 func updateState(tx *txn.Tx, ch *Channel) {
 	tx.State.Channels[policy.ChannelKey{Community: tx.Community, H: ch.H}] = policy.Channel{
-		ID: ch.ID, Private: ch.Private, Archived: ch.Archived, ACLVersion: ch.aclVersion,
+		ID: ch.ID, Private: ch.Private, Restricted: ch.Restricted, Archived: ch.Archived, ACLVersion: ch.aclVersion,
 	}
 }
 

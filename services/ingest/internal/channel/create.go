@@ -18,9 +18,9 @@ import (
 const sqlCreateChannel = `
 WITH created AS (
     INSERT INTO ingest.channels (community_id, h, name, about, picture, banner, topic, purpose, type, visibility,
-        ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by)
+        ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed)
     VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, CASE WHEN $10 THEN 'private' ELSE 'open' END,
-        nullif($11, 0), now() + make_interval(secs => nullif($11, 0)), $12, $13, $14)
+        nullif($11, 0), now() + make_interval(secs => nullif($11, 0)), $12, $13, $14, $15, $16)
     RETURNING id, acl_version, ttl_deadline
 ), owner AS (
     INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
@@ -67,6 +67,12 @@ func parseCreate(c *policy.Candidate) (*Create, policy.Verdict) {
 			return nil, policy.Invalid("channel_type must be stream, forum or workflow")
 		}
 	}
+	if fields.Archived != nil && *fields.Archived {
+		return nil, policy.Invalid("a new channel cannot be archived")
+	}
+	if v := fields.checkAccessFlags(false); !v.Accepted() {
+		return nil, v
+	}
 	fields.apply(&spec)
 	_, hasID := c.Event.Channel()
 	return &Create{Spec: spec, GeneratedID: !hasID}, policy.Verdict{}
@@ -85,7 +91,7 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	}
 	err = tx.Conn.QueryRow(ctx, sqlCreateChannel,
 		tx.Community, ch.H, c.Name, c.About, c.Picture, c.Banner, c.Topic, c.Purpose,
-		c.Type, c.Private, c.TTL, c.PreviousRequired, tx.Key == nil, tx.Actor[:],
+		c.Type, c.Private, c.TTL, c.PreviousRequired, tx.Key == nil, tx.Actor[:], c.Restricted, c.Closed,
 	).Scan(&ch.ID, &ch.aclVersion, &ch.deadline)
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("create channel: %w", err)

@@ -76,8 +76,8 @@ func TestDeletion_KeepsChannelCommands(t *testing.T) {
 	h.Execute(add)
 	message := h.Chat("alice", "hall", "hello")
 	h.MustAccept(message)
-	require.Equal(t, policy.Verdict{},
-		h.Submit(h.Candidate("alice", storetest.Deletion(storetest.E(add), storetest.E(message))...)))
+	require.Equal(t, policy.NotDeletable, h.Submit(h.Candidate("alice", storetest.Deletion(storetest.E(add))...)))
+	h.MustAccept(h.Candidate("alice", storetest.Deletion(storetest.E(message))...))
 	require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, add.Event.ID[:]))
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, message.Event.ID[:]))
 	v := h.Submit(add)

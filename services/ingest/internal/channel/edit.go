@@ -20,7 +20,7 @@ const sqlUpdateChannel = `
 UPDATE ingest.channels SET name = $3, about = $4, picture = $5, banner = $6, topic = $7, purpose = $8,
     visibility = CASE WHEN $9 THEN 'private' ELSE 'open' END,
     ttl_seconds = nullif($10, 0), ttl_deadline = now() + make_interval(secs => nullif($10, 0)), previous_required = $11,
-    archived_at = CASE WHEN $12 THEN coalesce(archived_at, now()) END
+    archived_at = CASE WHEN $12 THEN coalesce(archived_at, now()) END, restricted = $13, closed = $14
 WHERE community_id = $1 AND id = $2
 RETURNING ttl_deadline`
 
@@ -47,6 +47,7 @@ const (
 type Edit struct {
 	Name, About, Picture, Banner, Topic, Purpose *string
 	Private, Archived, PreviousRequired          *bool
+	Restricted, Closed, Hidden                   *bool
 	TTL                                          *int32
 }
 
@@ -61,8 +62,10 @@ var editHandler = command.Handler[*Edit]{
 		if e.Private != nil {
 			object = object.With("visibility", visibilityName(*e.Private))
 		}
-		if e.Archived != nil {
-			object = object.With("archived", strconv.FormatBool(*e.Archived))
+		for name, flag := range map[string]*bool{"archived": e.Archived, "restricted": e.Restricted, "closed": e.Closed} {
+			if flag != nil {
+				object = object.With(name, strconv.FormatBool(*flag))
+			}
 		}
 		return object
 	},
@@ -72,6 +75,9 @@ func parseEdit(c *policy.Candidate) (*Edit, policy.Verdict) {
 	edit, v := parseFields(c.Event.Tags)
 	if !v.Accepted() {
 		return nil, v
+	}
+	if c.Event.Tags.Count("channel_type") > 0 {
+		return nil, policy.Invalid("channel_type cannot be changed")
 	}
 	if !edit.needsManager() && edit.Topic == nil && edit.Purpose == nil {
 		return nil, policy.Invalid("an edit must have at least one of name, about, picture, banner, archived, topic, " +
@@ -98,6 +104,11 @@ func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 	if tags.Count("parent")+tags.Count("child") > 0 {
 		return nil, policy.Verdict{Reason: fault.Unsupported, Message: "subgroups are not supported"}
 	}
+	for _, name := range []string{"livekit", "supported_kinds"} {
+		if tags.Count(name) > 0 {
+			return nil, policy.Verdict{Reason: fault.Unsupported, Message: "the " + name + " option is not supported"}
+		}
+	}
 	edit := &Edit{}
 	for _, f := range textTags {
 		v, ok := tags.First(f.tag)
@@ -118,7 +129,7 @@ func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 		f.set(edit, &v)
 	}
 	for _, parse := range []func(*Edit, nostr.Tags) policy.Verdict{
-		(*Edit).parseVisibility, (*Edit).parseTTL, (*Edit).parseFlags,
+		(*Edit).parseVisibility, (*Edit).parseAccessFlags, (*Edit).parseTTL, (*Edit).parseFlags,
 	} {
 		if v := parse(edit, tags); !v.Accepted() {
 			return nil, v
@@ -142,6 +153,37 @@ func (e *Edit) parseVisibility(tags nostr.Tags) policy.Verdict {
 	}
 	if private || public {
 		e.Private = &private
+	}
+	return policy.Verdict{}
+}
+
+// parseAccessFlags parses the NIP-29 flags and their opposites. An absent flag is left unchanged,
+// because Buzz clients send only the fields that they edit.
+func (e *Edit) parseAccessFlags(tags nostr.Tags) policy.Verdict {
+	for _, f := range []struct {
+		on, off string
+		dst     **bool
+	}{{"restricted", "unrestricted", &e.Restricted}, {"closed", "open", &e.Closed}, {"hidden", "visible", &e.Hidden}} {
+		on, off := tags.Count(f.on) > 0, tags.Count(f.off) > 0
+		if on && off {
+			return policy.Invalid("a channel cannot be both " + f.on + " and " + f.off)
+		}
+		if on || off {
+			*f.dst = &on
+		}
+	}
+	return policy.Verdict{}
+}
+
+// checkAccessFlags rejects combinations that the relay cannot enforce. private is the channel's
+// setting before the edit.
+func (e *Edit) checkAccessFlags(private bool) policy.Verdict {
+	set(&private, e.Private)
+	switch {
+	case private && (isFalse(e.Restricted) || isFalse(e.Closed) || isFalse(e.Hidden)):
+		return policy.Verdict{Reason: fault.Unsupported, Message: "a private channel is always restricted, closed and hidden"}
+	case !private && e.Hidden != nil && *e.Hidden:
+		return policy.Verdict{Reason: fault.Unsupported, Message: "only a private channel can be hidden"}
 	}
 	return policy.Verdict{}
 }
@@ -184,10 +226,11 @@ func (e *Edit) parseFlags(tags nostr.Tags) policy.Verdict {
 // needsManager reports whether the edit changes anything other than the topic and purpose.
 func (e *Edit) needsManager() bool {
 	return e.Name != nil || e.About != nil || e.Picture != nil || e.Banner != nil || e.Private != nil ||
-		e.Archived != nil || e.PreviousRequired != nil || e.TTL != nil
+		e.Archived != nil || e.PreviousRequired != nil || e.TTL != nil ||
+		e.Restricted != nil || e.Closed != nil || e.Hidden != nil
 }
 
-func (e *Edit) unarchives() bool { return e.Archived != nil && !*e.Archived }
+func isFalse(flag *bool) bool { return flag != nil && !*flag }
 
 func (e *Edit) apply(s *Spec) {
 	set(&s.Name, e.Name)
@@ -197,6 +240,8 @@ func (e *Edit) apply(s *Spec) {
 	set(&s.Topic, e.Topic)
 	set(&s.Purpose, e.Purpose)
 	set(&s.Private, e.Private)
+	set(&s.Restricted, e.Restricted)
+	set(&s.Closed, e.Closed)
 	set(&s.TTL, e.TTL)
 	set(&s.PreviousRequired, e.PreviousRequired)
 }
@@ -209,7 +254,7 @@ func set[T any](dst *T, v *T) {
 
 // Authorize checks that the actor may make the edit. Any member may set the topic and purpose.
 func (e *Edit) Authorize(ch *Channel) policy.Verdict {
-	if v := ch.checkWritable(e.unarchives()); !v.Accepted() {
+	if v := ch.checkWritable(isFalse(e.Archived)); !v.Accepted() {
 		return v
 	}
 	switch {
@@ -217,10 +262,10 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 		return policy.Invalid("not a member")
 	case e.needsManager() && !ch.canManage():
 		return notAuthorized
-	case ch.Type == Direct && e.Private != nil && !*e.Private:
+	case ch.Type == Direct && isFalse(e.Private):
 		return policy.Invalid("a DM cannot be made public")
 	}
-	return policy.Verdict{}
+	return e.checkAccessFlags(ch.Private)
 }
 
 func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, error) {
@@ -238,7 +283,7 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 	}
 	err = tx.Conn.QueryRow(ctx, sqlUpdateChannel,
 		tx.Community, ch.ID, ch.Name, ch.About, ch.Picture, ch.Banner, ch.Topic, ch.Purpose,
-		ch.Private, ch.TTL, ch.PreviousRequired, ch.Archived,
+		ch.Private, ch.TTL, ch.PreviousRequired, ch.Archived, ch.Restricted, ch.Closed,
 	).Scan(&ch.deadline)
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("update channel: %w", err)

@@ -87,8 +87,11 @@ func parseCreateInvite(c *policy.Candidate) (*CreateInvite, policy.Verdict) {
 		return nil, v
 	}
 	invite := &CreateInvite{Code: code, ExpiresAt: c.Event.CreatedAt + int64(MaxInviteTTL/time.Second)}
+	if until > invite.ExpiresAt {
+		return nil, policy.Invalid("an invite lasts at most 30 days")
+	}
 	if until != 0 {
-		invite.ExpiresAt = min(invite.ExpiresAt, until)
+		invite.ExpiresAt = until
 	}
 	return invite, policy.Verdict{}
 }

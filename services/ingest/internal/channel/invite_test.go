@@ -28,7 +28,7 @@ func TestInvite_AdmitsToPrivateChannel(t *testing.T) {
 	h.mustReject("actor not authorized", "bob", nostr.KindCreateInvite, code("open wheat"))
 	require.Equal(t, rolesByKey("alice", "owner", "bob", "member"), h.members())
 
-	h.mustSend("alice", nostr.KindCreateGroup, nostrtest.Channel("other"), nostrtest.Tag("private"))
+	h.CreateChannel("other", nostrtest.Tag("private"))
 	v = h.Submit(h.Command(h.Community, "carol", nostr.KindJoinRequest, nostrtest.Channel("other"), code("open sesame")))
 	require.Equal(t, channel.JoinDenied, v, "code for another channel")
 	_, err := h.Admin.Exec(t.Context(), `UPDATE ingest.channel_invites SET expires_at = now() - interval '1 minute'`)
@@ -65,10 +65,9 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 	}
 }
 
-func TestInvite_CapsLifetime(t *testing.T) {
+func TestInvite_DefaultLifetime(t *testing.T) {
 	h := newChannelFixture(t)
-	h.mustSend("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"),
-		nostrtest.Tag("expiration", "250000000000"))
+	h.mustSend("alice", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"))
 	rows, err := h.Admin.Query(t.Context(), `SELECT expires_at FROM ingest.channel_invites`)
 	require.NoError(t, err)
 	expires, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[time.Time])

@@ -27,7 +27,7 @@ ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.rol
 	// Indexes: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
 	// addresses_pkey, events_time.
 	sqlInvitee = `
-SELECT (c.access = 'open' OR EXISTS (SELECT FROM ingest.effective_members m
+SELECT (c.access <> 'closed' OR EXISTS (SELECT FROM ingest.effective_members m
     WHERE m.community_id = c.id AND m.pubkey = $2))
         AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = $2),
     (SELECT a.owner FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $2),
@@ -69,7 +69,7 @@ var putUserHandler = command.Handler[*PutUser]{
 }
 
 func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
-	target, v := parseUser(c)
+	target, v := command.ParseTarget(c)
 	if !v.Accepted() {
 		return nil, v
 	}
@@ -77,6 +77,9 @@ func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
 	role, ok := c.Event.Tags.First("role")
 	// Buzz uses a role tag. NIP-29 puts the role after the key in the p tag.
 	for t := range c.Event.Tags.All("p") {
+		if len(t) > 3 || ok && len(t) > 2 && t[2] != "" && t[2] != role {
+			return nil, policy.Invalid("a member can have only one role")
+		}
 		if !ok && len(t) > 2 {
 			role, ok = t[2], true
 		}
@@ -91,22 +94,15 @@ func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
 	return nil, policy.Invalid("invalid role: " + strconv.QuoteToASCII(role[:min(len(role), 64)]))
 }
 
-// parseUser returns the command's only target. It rejects multiple p tags, because OK would imply
-// that all of them were applied.
-func parseUser(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
-	if c.Event.Tags.Count("p") > 1 {
-		return nostr.PubKey{}, policy.Invalid("only one p tag is allowed")
-	}
-	return command.ParseTarget(c)
-}
-
-// Authorize checks the actor's permissions. Anyone who can see the channel may add members, but
-// only managers can grant a manager role.
+// Authorize checks the actor's permissions. Unless the channel is closed, anyone who can see it may
+// add members, but only managers can grant a manager role.
 func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
 	}
 	switch {
+	case ch.Closed && ch.ActorRole == "":
+		return policy.NotChannelMember
 	case ch.Type == Direct && ch.TargetRole == "":
 		return fixedMembership
 	case ch.TargetRole == "" && p.Role.Manages() && !ch.ActorRole.Manages():
@@ -204,10 +200,11 @@ func parseJoin(c *policy.Candidate) (*Join, policy.Verdict) {
 	return &Join{code}, policy.Verdict{}
 }
 
-// Authorize checks that the actor may join. A private channel requires a valid invite code.
+// Authorize checks that the actor may join. A private or closed channel requires a valid invite
+// code.
 func (*Join) Authorize(ch *Channel, validCode bool) policy.Verdict {
 	switch {
-	case !ch.Exists, ch.hidden() && !validCode:
+	case !ch.Exists, (ch.Private || ch.Closed) && ch.ActorRole == "" && !validCode:
 		return JoinDenied
 	case ch.ActorRole != "":
 		return AlreadyMember

@@ -28,7 +28,7 @@ var removeUserHandler = command.Handler[*RemoveUser]{
 }
 
 func parseRemoveUser(c *policy.Candidate) (*RemoveUser, policy.Verdict) {
-	target, v := parseUser(c)
+	target, v := command.ParseTarget(c)
 	return &RemoveUser{target}, v
 }
 

@@ -146,9 +146,15 @@ func emitMetadata(tx *txn.Tx, ch *Channel, participants []member) {
 	optional("picture", ch.Picture)
 	optional("banner", ch.Banner)
 	if ch.Private {
-		d.Tags = append(d.Tags, nostr.Tag{"private"}, nostr.Tag{"restricted"}, nostr.Tag{"closed"})
+		d.Tags = append(d.Tags, nostr.Tag{"private"})
 	} else {
 		d.Tags = append(d.Tags, nostr.Tag{"public"})
+	}
+	if ch.Private || ch.Restricted {
+		d.Tags = append(d.Tags, nostr.Tag{"restricted"})
+	}
+	if ch.Private || ch.Closed {
+		d.Tags = append(d.Tags, nostr.Tag{"closed"})
 	}
 	if ch.Type == Direct {
 		d.Tags = append(d.Tags, nostr.Tag{"hidden"})

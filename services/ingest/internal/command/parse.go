@@ -8,8 +8,12 @@ import (
 // maxTimestamp is 9999-12-31T23:59:59Z in Unix seconds.
 const maxTimestamp = 253402300799
 
-// ParseTarget returns the public key in the first p tag.
+// ParseTarget returns the public key in the only p tag. It rejects multiple p tags, because OK
+// would imply that all of them were applied.
 func ParseTarget(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
+	if c.Event.Tags.Count("p") > 1 {
+		return nostr.PubKey{}, policy.Invalid("only one p tag is allowed")
+	}
 	p, _ := c.Event.Tags.First("p")
 	key, err := nostr.ParsePubKey(p)
 	if err != nil {

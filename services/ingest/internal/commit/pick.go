@@ -39,7 +39,7 @@ type picker struct {
 	authors           map[policy.Client]bool     // authors with an event in the batch
 	deleters          map[policy.Client]bool     // authors whose deletion is in the batch
 	deletions         map[int64]bool             // communities with a deletion in the batch
-	wraps             map[int64]bool             // communities with a gift wrap in the batch
+	dependents        map[int64]bool             // communities with an event that dependsOnDeletions
 	topics            map[policy.ChannelKey]bool
 	inheritedFrom     map[policy.EventKey]bool // targets whose unknown channel counts as a topic
 	inheritors        map[int64]bool           // communities with an event that inherits its channel
@@ -55,7 +55,7 @@ type picker struct {
 //
 //   - two events with the same ID or address
 //   - an event and an earlier event that it targets
-//   - a deletion and another event by its author, or a gift wrap in its community
+//   - a deletion and another event by its author, or one in its community that dependsOnDeletions
 //   - an event that locks a channel or community exclusively, and another event there
 //   - an event that inherits its target's channel, and a channel command in its community
 //
@@ -69,7 +69,7 @@ func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 	p := &picker{
 		limits: limits, ids: map[policy.EventKey]bool{}, addresses: map[address]bool{},
 		lockedChannels: map[policy.ChannelKey]bool{}, authors: map[policy.Client]bool{}, deleters: map[policy.Client]bool{},
-		deletions: map[int64]bool{}, wraps: map[int64]bool{},
+		deletions: map[int64]bool{}, dependents: map[int64]bool{},
 		topics: map[policy.ChannelKey]bool{}, inheritedFrom: map[policy.EventKey]bool{}, inheritors: map[int64]bool{},
 		channelCommands: map[int64]bool{}, lockedCommunities: map[int64]bool{}, blocked: map[policy.Client]bool{},
 	}
@@ -185,14 +185,19 @@ func (p *picker) conflicts(c *policy.Candidate) bool {
 	if key, ok := c.ExclusiveLock(); ok && (p.lockedChannels[key] || p.topics[key]) {
 		return true
 	}
-	if (c.Deletion != nil && p.wraps[c.Community]) || (isWrap(c) && p.deletions[c.Community]) {
+	if (c.Deletion != nil && p.dependents[c.Community]) || (p.deletions[c.Community] && dependsOnDeletions(c)) {
 		return true
 	}
 	at, ok := addressOf(c)
 	return ok && p.addresses[at]
 }
 
-func isWrap(c *policy.Candidate) bool { return c.Event.Kind == nostr.KindGiftWrap }
+// dependsOnDeletions reports whether another user's deletion can affect c. A recipient can delete a
+// gift wrap, an owner can delete an agent's address, and an edit or pin goes with its target.
+func dependsOnDeletions(c *policy.Candidate) bool {
+	_, addressed := c.Addressed()
+	return addressed || c.Event.Kind == nostr.KindGiftWrap || slices.Contains(policy.DependentKinds, c.Event.Kind)
+}
 
 // changesChannel reports whether the candidate is a command in a channel.
 func changesChannel(c *policy.Candidate) bool { return c.Command != nil && c.Channel != "" }
@@ -200,7 +205,7 @@ func changesChannel(c *policy.Candidate) bool { return c.Command != nil && c.Cha
 func (p *picker) add(c *policy.Candidate) {
 	p.bytes += c.Size()
 	p.erasures += erasures(c)
-	p.wraps[c.Community] = p.wraps[c.Community] || isWrap(c)
+	p.dependents[c.Community] = p.dependents[c.Community] || dependsOnDeletions(c)
 	p.ids[c.Key()] = true
 	p.authors[author(c)] = true
 	for _, t := range topics(c) {

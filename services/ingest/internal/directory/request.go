@@ -46,8 +46,10 @@ func parseSpec(req *ingestv1.CreateCommunityRequest) (c Spec, err error) {
 		c.Access = AccessOpen
 	case ingestv1.Access_ACCESS_CLOSED:
 		c.Access = AccessClosed
+	case ingestv1.Access_ACCESS_PUBLIC:
+		c.Access = AccessPublic
 	default:
-		return c, fault.New(fault.Invalid, "access must be open or closed")
+		return c, fault.New(fault.Invalid, "access must be open, closed or public")
 	}
 	if len(req.GetOwner()) > 0 || c.Access == AccessClosed {
 		owner, err := nostrpb.Fixed[nostr.PubKey](req.GetOwner(), "owner")

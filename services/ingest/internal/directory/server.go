@@ -60,8 +60,10 @@ func (s *Server) UpdateCommunity(
 		change.Access = new(AccessOpen)
 	case ingestv1.Access_ACCESS_CLOSED:
 		change.Access = new(AccessClosed)
+	case ingestv1.Access_ACCESS_PUBLIC:
+		change.Access = new(AccessPublic)
 	default:
-		return nil, fault.New(fault.Invalid, "access must be open or closed")
+		return nil, fault.New(fault.Invalid, "access must be open, closed or public")
 	}
 	switch req.GetUnknownKinds() {
 	case ingestv1.UnknownKinds_UNKNOWN_KINDS_UNSPECIFIED:

@@ -32,10 +32,12 @@ RETURNING c.access <> old.access OR c.agents <> old.agents`
 // ErrNoMembers means that closing the community would lock everyone out.
 var ErrNoMembers = errors.New("the community has no members")
 
-// Values of the access setting. Only members can use a closed community.
+// Values of the access setting. Only members can use a closed community, and any authenticated key
+// can use an open one. A public community also serves anonymous clients.
 const (
 	AccessOpen   = "open"
 	AccessClosed = "closed"
+	AccessPublic = "public"
 )
 
 // Values of the unknown_kinds setting, which applies to kinds that package kind does not list.
@@ -54,7 +56,7 @@ const (
 // Update holds changes to a community's settings. Nil fields are left unchanged.
 type Update struct {
 	Name, Description *string
-	// Access is AccessOpen or AccessClosed.
+	// Access is AccessOpen, AccessClosed or AccessPublic.
 	Access *string
 	// UnknownKinds is UnknownKindsAllow or UnknownKindsRegistryOnly.
 	UnknownKinds *string

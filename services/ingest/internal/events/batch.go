@@ -52,6 +52,7 @@ type entry struct {
 	reserved       bool          // this transaction inserted the event's ID or address row
 	erase          []storedEvent // the events that it replaces or deletes
 	cleanupPending bool          // a vanish request covers more than erase
+	withheld       bool          // a deletion that is applied but neither stored nor published
 	dueAt          int64         // for a republished reminder, its due time in Unix seconds
 }
 

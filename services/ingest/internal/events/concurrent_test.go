@@ -139,11 +139,13 @@ func TestDeletion_WinsRaceWithTarget(t *testing.T) {
 		require.NoError(t, group.Wait())
 		if !verdict.Accepted() {
 			require.Equal(t, policy.Deleted, verdict)
+		} else {
+			require.Equal(t, policy.Duplicate, f.Submit(request), "a request that erased its target is stored")
 		}
 		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, target.Event.ID[:]), "round %d", i)
 		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1`, target.Event.ID[:]), "round %d", i)
 	}
-	require.Equal(t, 40, f.Count(`SELECT count(*) FROM ingest.events`))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind <> 5`))
 }
 
 func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
@@ -171,7 +173,7 @@ func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", directory.AccessOpen), "alice"))
 	release()
 	require.NoError(t, <-done)
-	f.RequireStored(request, f.CandidateIn(2, "alice"))
+	f.RequireStored(f.CandidateIn(2, "alice"))
 }
 
 // Two replicas commit while a member is repeatedly removed and re-added. Every event with ACL

@@ -4,15 +4,16 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
 const (
-	// Returns the targets that the author may delete: the author's own events, and gift wraps
-	// addressed to the author (NIP-59). Deletions, vanish requests and NIP-29 commands are permanent.
-	// raw is NULL once the running total exceeds $4 bytes.
-	// Indexes: event_ids_pkey, events_time, event_tags_value.
+	// Returns the targets that the author may delete: events by the author or the author's agents, and
+	// gift wraps addressed to the author (NIP-59). Deletions, vanish requests and NIP-29 commands are
+	// permanent. raw is NULL once the running total exceeds $4 bytes. Indexes: event_ids_pkey,
+	// events_time, event_tags_value, agents_pkey.
 	sqlDeletionTargets = `
 SELECT q.n, e.community_id,
     CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $4 THEN e.raw END
@@ -23,7 +24,36 @@ JOIN ingest.events e
 WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey OR (e.kind = 1059 AND EXISTS (
     SELECT FROM ingest.event_tags p
     WHERE p.community_id = e.community_id AND p.name = 'p' AND p.value = convert_to(encode(q.pubkey, 'hex'), 'UTF8')
-        AND p.created_at = e.created_at AND p.id = e.id)))`
+        AND p.created_at = e.created_at AND p.id = e.id))
+    OR EXISTS (SELECT FROM ingest.agents a
+        WHERE a.community_id = e.community_id AND a.pubkey = e.pubkey AND a.owner = q.pubkey OFFSET 0))`
+
+	// Returns the events among $3 whose channel user $2 can read, and whether $2 wrote them. If $4 is
+	// true, the user has not authenticated and only public access counts.
+	// Indexes: event_ids_pkey, events_time, vanished_pkey, channels_pkey, channel_members_pkey.
+	sqlVisibleTargets = `
+SELECT q.id, e.kind, e.pubkey = $2 AND NOT $4
+FROM unnest($3::bytea[]) AS q (id)
+CROSS JOIN LATERAL (SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0) AS i
+CROSS JOIN LATERAL (
+    SELECT e.kind, e.pubkey, e.channel_id, e.expires_at FROM ingest.events e
+    WHERE e.community_id = $1 AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
+) AS e
+WHERE (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
+    AND NOT EXISTS (SELECT FROM ingest.vanished v
+        WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= i.created_at OFFSET 0)
+    AND (e.channel_id IS NULL OR EXISTS (SELECT FROM ingest.channels c
+        WHERE c.community_id = $1 AND c.id = e.channel_id AND (c.visibility = 'open' OR NOT $4 AND EXISTS (
+            SELECT FROM ingest.channel_members m
+            WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $2 OFFSET 0)) OFFSET 0))`
+
+	// Returns a row if one of the keys $3 is neither user $2 nor one of that user's agents.
+	// Index: agents_pkey.
+	sqlForeignAuthor = `
+SELECT 1 FROM unnest($3::bytea[]) AS q (pubkey)
+WHERE q.pubkey <> $2 AND NOT EXISTS (SELECT FROM ingest.agents a
+    WHERE a.community_id = $1 AND a.pubkey = q.pubkey AND a.owner = $2 OFFSET 0)
+LIMIT 1`
 
 	// Returns the targeted addresses' versions created up to $6. raw is NULL once the running total
 	// exceeds $5 bytes.
@@ -39,7 +69,7 @@ JOIN ingest.events e
     ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
 WHERE a.created_at <= $6`
 
-	// Returns the channel of the first target that is stored, belongs to the author and has a channel.
+	// Returns the channel of the first target that is stored and has a channel.
 	// Targets given by ID come first. OFFSET 0 forces index lookups.
 	// Indexes: event_ids_pkey, addresses_pkey, events_time, channels_pkey.
 	sqlDeletionChannel = `
@@ -52,15 +82,15 @@ FROM (
     ) AS i
     UNION ALL
     SELECT true, q.n, a.id, a.created_at
-    FROM unnest($4::integer[], $5::bytea[]) WITH ORDINALITY AS q (kind, d, n)
+    FROM unnest($4::integer[], $2::bytea[], $5::bytea[]) WITH ORDINALITY AS q (kind, pubkey, d, n)
     CROSS JOIN LATERAL (
         SELECT a.id, a.created_at FROM ingest.addresses a
-        WHERE a.community_id = $1 AND a.kind = q.kind AND a.pubkey = $2 AND a.d = q.d OFFSET 0
+        WHERE a.community_id = $1 AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d OFFSET 0
     ) AS a
 ) AS t
 CROSS JOIN LATERAL (
     SELECT e.channel_id FROM ingest.events e
-    WHERE e.community_id = $1 AND e.created_at = t.created_at AND e.id = t.id AND e.pubkey = $2 OFFSET 0
+    WHERE e.community_id = $1 AND e.created_at = t.created_at AND e.id = t.id OFFSET 0
 ) AS e
 CROSS JOIN LATERAL (
     SELECT c.* FROM ingest.channels c WHERE c.community_id = $1 AND c.id = e.channel_id OFFSET 0
@@ -86,6 +116,10 @@ WHERE address_tombstones.until < excluded.until`
 // queueDeletionTargets reads the events that each deletion (NIP-09) will erase. It rejects a
 // deletion whose targets exceed limit bytes, counted separately by ID and by address. The exclusive
 // community lock keeps the result valid.
+//
+// Some clients hide whatever a delivered deletion names, so one is stored and published only if its
+// author may delete every target. A forbidden target that the author can read rejects the request.
+// A hidden target must look like a missing one, so both only cause the request to be withheld.
 func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 	for _, e := range deletions {
 		queueDeletionChannel(b, e)
@@ -93,15 +127,43 @@ func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 			func(_ int, st storedEvent) { e.erase = append(e.erase, st) },
 			func() { e.verdict = policy.DeletionTooLarge },
 		)
+		e.withheld = e.Deletion.Malformed
 		if len(e.Deletion.IDs) > 0 {
 			communities, ids, pubkeys := deletionColumns(e)
 			b.Queue(sqlDeletionTargets, communities, ids, pubkeys, limit).Query(collect)
+			b.Queue(sqlVisibleTargets, e.Community, e.Event.PubKey[:], ids, e.Forwarded).Query(e.authorizeIDs)
 		}
 		if len(e.Deletion.Addresses) > 0 {
 			a := deletionAddresses(e)
 			b.Queue(sqlDeletionTargetVersions, a.communities, a.kinds, a.pubkeys, a.ds, limit, e.Event.CreatedAt).Query(collect)
+			b.Queue(sqlForeignAuthor, e.Community, e.Event.PubKey[:], a.pubkeys).Query(func(rows pgx.Rows) error {
+				if rows.Next() {
+					e.verdict = policy.NotDeletable
+				}
+				return rows.Err()
+			})
 		}
 	}
+}
+
+// authorizeIDs compares the rows of sqlVisibleTargets with e.erase, which must hold the result of
+// sqlDeletionTargets.
+func (e *entry) authorizeIDs(rows pgx.Rows) error {
+	e.withheld = e.withheld || len(e.erase) < len(e.Deletion.IDs)
+	deletable := make(map[nostr.ID]bool, len(e.erase))
+	for _, st := range e.erase {
+		deletable[st.id] = true
+	}
+	var id []byte
+	var k nostr.Kind
+	var own bool
+	_, err := pgx.ForEachRow(rows, []any{&id, &k, &own}, func() error {
+		if e.verdict.Accepted() && !deletable[nostr.ID(id)] && (own || kind.Of(k).Readers == kind.Public) {
+			e.verdict = policy.NotDeletable
+		}
+		return nil
+	})
+	return err
 }
 
 func deletionColumns(e *entry) (communities []int64, ids, pubkeys [][]byte) {
@@ -116,7 +178,7 @@ func deletionColumns(e *entry) (communities []int64, ids, pubkeys [][]byte) {
 func deletionAddresses(e *entry) *addressColumns {
 	a := newAddressColumns(len(e.Deletion.Addresses))
 	for _, at := range e.Deletion.Addresses {
-		a.add(addressAt(e.Community, e.Event.PubKey, at))
+		a.add(addressAt(e.Community, at.Author, at.Coordinate))
 	}
 	return a
 }
@@ -130,7 +192,7 @@ func queueDeletionChannel(b *pgx.Batch, e *entry) {
 	}
 	a := deletionAddresses(e)
 	_, ids, _ := deletionColumns(e)
-	b.Queue(sqlDeletionChannel, e.Community, e.Event.PubKey[:], ids, a.kinds, a.ds).Query(func(rows pgx.Rows) error {
+	b.Queue(sqlDeletionChannel, e.Community, a.pubkeys, ids, a.kinds, a.ds).Query(func(rows pgx.Rows) error {
 		var h string
 		var channel policy.Channel
 		var acl int64
@@ -148,6 +210,12 @@ func queueDeletionChannel(b *pgx.Batch, e *entry) {
 func queueTombstones(b *pgx.Batch, e *entry) {
 	if len(e.Deletion.IDs) > 0 {
 		communities, ids, pubkeys := deletionColumns(e)
+		for _, st := range e.erase {
+			if st.pubkey != e.Event.PubKey { // an agent must not resubmit what its owner deleted
+				communities, ids = append(communities, e.Community), append(ids, bytesOf(st.id))
+				pubkeys = append(pubkeys, bytesOf(st.pubkey))
+			}
+		}
 		b.Queue(sqlInsertTombstones, communities, ids, pubkeys, e.Event.ID[:])
 	}
 	if len(e.Deletion.Addresses) > 0 {

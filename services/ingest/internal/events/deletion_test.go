@@ -20,7 +20,12 @@ func TestDeletion_ByID(t *testing.T) {
 	other := f.Candidate("bob", nostrtest.Content("bob's"), nostrtest.Tag("t", "x"))
 	early := f.Candidate("alice", nostrtest.Content("comes after its deletion"))
 	f.MustAccept(mine, kept, other)
-	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine), storetest.E(other), storetest.E(early))...)
+	require.Equal(t, policy.NotDeletable,
+		f.Submit(f.Candidate("alice", storetest.Deletion(storetest.E(kept), storetest.E(other))...)))
+	v, row := f.Execute(f.Candidate("alice", storetest.Deletion(storetest.E(early))...))
+	require.Zero(t, v)
+	require.Nil(t, row, "a request with a missing target is not published")
+	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine))...)
 	f.MustAccept(request)
 	f.RequireStored(kept, other, request)
 
@@ -42,7 +47,7 @@ func TestDeletion_IgnoresOtherUsersTombstone(t *testing.T) {
 	ev := f.Candidate("alice", nostrtest.Content("hello"))
 	request := f.Candidate("mallory", storetest.Deletion(storetest.E(ev))...)
 	f.MustAccept(request, ev)
-	f.RequireStored(request, ev)
+	f.RequireStored(ev)
 }
 
 func TestDeletion_CannotBeDeleted(t *testing.T) {
@@ -50,8 +55,9 @@ func TestDeletion_CannotBeDeleted(t *testing.T) {
 	note := f.Candidate("alice", nostrtest.Content("hello"))
 	first := f.Candidate("alice", storetest.Deletion(storetest.E(note))...)
 	second := f.Candidate("alice", storetest.Deletion(storetest.E(first))...)
-	f.MustAccept(note, first, second)
-	f.RequireStored(first, second)
+	f.MustAccept(note, first)
+	require.Equal(t, policy.NotDeletable, f.Submit(second))
+	f.RequireStored(first)
 	// A tombstone does not block a deletion that arrives later, either.
 	third := f.Candidate("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("third"))...)
 	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(third))...), third)
@@ -68,8 +74,9 @@ func TestDeletion_ByAddress(t *testing.T) {
 	relays := f.Candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(1))
 	longD := article("alice", padded("d")[:1000], 1)
 	f.MustAccept(mine, later, otherD, bobs, relays, longD)
+	require.Equal(t, policy.NotDeletable, f.Submit(f.Candidate("alice", storetest.Deletion(aTag("bob", "30023", "x"))...)))
 	request := f.Candidate("alice",
-		storetest.Deletion(aTag("alice", "30023", "x"), aTag("alice", "30023", "later"), aTag("bob", "30023", "x"),
+		storetest.Deletion(aTag("alice", "30023", "x"), aTag("alice", "30023", "later"),
 			aTag("alice", "10002", ""), aTag("alice", "30023", padded("d")[:1000]))...)
 	f.MustAccept(request)
 	f.RequireStored(later, otherD, bobs, request)
@@ -127,9 +134,10 @@ func TestDeletion_ByGiftWrapRecipient(t *testing.T) {
 	f.MustAccept(mine, kept, note)
 	outsider := f.Candidate("bob", storetest.Deletion(storetest.E(mine), storetest.E(kept), storetest.E(early))...)
 	f.MustAccept(outsider)
-	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine), storetest.E(early), storetest.E(note))...)
-	f.MustAccept(request)
-	f.RequireStored(kept, note, outsider, request)
+	require.Equal(t, policy.NotDeletable, f.Submit(f.Candidate("alice", storetest.Deletion(storetest.E(note))...)))
+	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine))...)
+	f.MustAccept(request, f.Candidate("alice", storetest.Deletion(storetest.E(early))...))
+	f.RequireStored(kept, note, request)
 	for _, erased := range []*policy.Candidate{mine, early} {
 		require.Equal(t, policy.Deleted, f.Submit(erased))
 	}
@@ -162,16 +170,16 @@ func TestDeletion_RejectsOversizedTargets(t *testing.T) {
 	part := f.Candidate("alice", storetest.Deletion(storetest.E(one), storetest.E(two))...)
 	f.MustAccept(part)
 	f.MustAccept(request)
-	f.RequireStored(article, neighbor, part, request)
+	f.RequireStored(article, neighbor, part)
 
 	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 5_000 })
 	byAddress := f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...)
 	require.Equal(t, policy.DeletionTooLarge, f.Submit(byAddress))
-	f.RequireStored(article, neighbor, part, request)
+	f.RequireStored(article, neighbor, part)
 	before := f.Candidate("alice",
 		storetest.Deletion(aTag("alice", "30023", "x"), nostrtest.CreatedAt(nostrtest.Epoch-1))...)
 	f.MustAccept(before)
-	f.RequireStored(article, neighbor, part, request, before)
+	f.RequireStored(article, neighbor, part, before)
 }
 
 func TestDeletion_InheritsTargetChannel(t *testing.T) {
@@ -195,18 +203,13 @@ func TestDeletion_InheritsTargetChannel(t *testing.T) {
 		h       string
 		version uint64
 	}{
-		{"another user's message", f.Candidate("alice", storetest.Deletion(storetest.E(bobs))...), "", 0},
-		{
-			"missing target", f.Candidate("alice", storetest.Deletion(nostrtest.Tag("e", strings.Repeat("ab", 32)))...), "",
-			0,
-		},
 		{
 			"reaction with an inherited channel", f.Candidate("alice", storetest.Deletion(storetest.E(untagged))...),
 			"general", 1,
 		},
 		{
 			"global note and channel message",
-			f.Candidate("alice", storetest.Deletion(storetest.E(bobs), storetest.E(note), storetest.E(message))...), "general",
+			f.Candidate("alice", storetest.Deletion(storetest.E(note), storetest.E(message))...), "general",
 			1,
 		},
 		{"by address", f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...), "general", 1},

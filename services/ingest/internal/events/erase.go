@@ -38,6 +38,19 @@ USING unnest($1::bigint[], $2::text[], $3::bytea[], $4::bigint[], $5::bytea[])
 WHERE t.community_id = q.community_id AND t.name = q.name AND t.value = q.value
     AND t.created_at = q.created_at AND t.id = q.id`
 
+	// Expires the events of kinds $3 that refer to the given events. That hides them immediately, and
+	// SweepExpired erases them in pages, however many there are.
+	// Indexes: event_tags_value, events_time.
+	sqlExpireDependents = `
+UPDATE ingest.events e SET expires_at = 1
+FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, value)
+CROSS JOIN LATERAL (
+    SELECT t.created_at, t.id FROM ingest.event_tags t
+    WHERE t.community_id = q.community_id AND t.name = 'e' AND t.value = q.value AND t.kind = ANY ($3::integer[])
+    OFFSET 0
+) AS d
+WHERE e.community_id = q.community_id AND e.created_at = d.created_at AND e.id = d.id`
+
 	// Keeps addresses that now point to another version. Index: addresses_pkey.
 	sqlEraseAddresses = `
 DELETE FROM ingest.addresses a
@@ -52,6 +65,7 @@ type storedEvent struct {
 	community int64
 	createdAt int64
 	id        nostr.ID
+	pubkey    nostr.PubKey
 	channel   string   // the h tag, if it assigns the event to a channel
 	address   *address // nil unless the event is replaceable or addressable
 	tags      []tagRow
@@ -63,6 +77,7 @@ type storedEvent struct {
 func newStoredEvent(community int64, ev *nostr.Event) storedEvent {
 	st := storedEvent{
 		community: community, createdAt: ev.CreatedAt, id: ev.ID, tags: tagRows(ev), message: policy.IsMessage(ev.Kind),
+		pubkey: ev.PubKey,
 	}
 	if h, ok := ev.Channel(); ok && kind.Of(ev.Kind).Scope != kind.Global {
 		st.channel = strings.Clone(h)
@@ -125,11 +140,16 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	communities, created, ids := make([]int64, len(list)), make([]int64, len(list)), make([][]byte, len(list))
 	tags := newTagColumns(4 * len(list))
 	a := newAddressColumns(0)
+	var referable [][]byte // e tag keys of the events in channels
+	var referableIn []int64
 	var addressed [][]byte
 	for i, st := range list {
 		communities[i], created[i], ids[i] = st.community, st.createdAt, bytesOf(st.id)
 		for _, r := range st.tags {
 			tags.add(st.community, r, st.createdAt, ids[i], 0) // sqlEraseTags does not use the kind
+		}
+		if st.channel != "" && withAddresses {
+			referable, referableIn = append(referable, postgres.TagKey(st.id.String())), append(referableIn, st.community)
 		}
 		if st.address != nil {
 			a.add(*st.address)
@@ -138,6 +158,9 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	}
 	if withAddresses && len(addressed) > 0 {
 		b.Queue(sqlEraseAddresses, a.communities, a.kinds, a.pubkeys, a.ds, addressed)
+	}
+	if len(referable) > 0 {
+		b.Queue(sqlExpireDependents, referableIn, referable, policy.DependentKinds)
 	}
 	queueEraseReactions(b, list)
 	queueEraseReplies(b, list)

@@ -93,7 +93,7 @@ func (t *transaction) reserve(ctx context.Context, conn *pgx.Conn) error {
 		return fmt.Errorf("reserve IDs: %w", err)
 	}
 	for _, e := range plain {
-		if !e.reserved && (e.verdict.Accepted() || e.verdict == policy.DeletionTooLarge) {
+		if !e.reserved {
 			e.verdict = policy.Duplicate
 		}
 	}

@@ -165,7 +165,7 @@ func TestReply_DeletionDecrementsCounts(t *testing.T) {
 	f.MustAccept(direct, other)
 	nested := f.Chat("carol", "general", "nested", reply(direct))
 	f.MustAccept(nested)
-	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(direct), storetest.E(other))...))
+	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(direct))...))
 	require.Equal(t, [2]int{1, 2}, replyCounts(f, first), "carol's direct and nested replies remain")
 	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(first))...))
 	require.Equal(t, [2]int{1, 2}, replyCounts(f, first))

@@ -31,8 +31,8 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 		note, profile, wrap, f.Candidate("alice", storetest.Deletion(storetest.E(note), nostrtest.Content("x"))...),
 	}
 	f.MustAccept(note, profile, wrap)
-	f.MustAccept(f.Candidate("alice",
-		storetest.Deletion(nostrtest.Tag("e", storetest.HexID(f.Candidate("alice", nostrtest.Content("other")))))...))
+	deleted := f.Candidate("alice", nostrtest.Content("other"))
+	f.MustAccept(deleted, f.Candidate("alice", storetest.Deletion(storetest.E(deleted))...))
 	elsewhere := f.CandidateIn(second, "alice", nostrtest.Tag("t", "x"))
 	kept := []*policy.Candidate{
 		f.Candidate("alice", nostrtest.Content("later"), nostrtest.CreatedAt(at+1)),
@@ -62,7 +62,7 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 	undo := f.Candidate("alice", nostrtest.Kind(5), nostrtest.CreatedAt(at+2), storetest.E(request))
 	older := f.Candidate("alice", vanish(at-5)...)
 	f.MustAccept(undo, older)
-	f.RequireStored(append(kept, undo, older)...)
+	f.RequireStored(append(kept, older)...)
 	require.Equal(t, policy.Vanished, f.Submit(note))
 }
 

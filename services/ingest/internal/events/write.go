@@ -48,20 +48,20 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 	b := &pgx.Batch{}
 	var accepted []*entry
 	for _, e := range t.accepted() {
-		if e.IsStored() {
-			accepted = append(accepted, e)
-		} else {
-			queueRecordCommand(b, e)
-		}
-	}
-	queueReleaseIDs(b, t.entries)
-	t.queueWinners(b, accepted)
-	for _, e := range accepted {
 		if e.Deletion != nil {
 			queueErase(b, e.erase, true)
 			queueTombstones(b, e)
 			t.auditDeletion(e)
 		}
+		if !e.IsStored() {
+			queueRecordCommand(b, e)
+		} else if !e.withheld {
+			accepted = append(accepted, e)
+		}
+	}
+	queueReleaseIDs(b, t.entries)
+	t.queueWinners(b, accepted)
+	for _, e := range accepted {
 		if e.Vanish != nil {
 			queueErase(b, e.erase, true)
 			b.Queue(sqlInsertVanished, e.Community, e.Event.PubKey[:], e.Event.CreatedAt, e.Event.ID[:])
@@ -137,13 +137,13 @@ func (t *transaction) queueWinners(b *pgx.Batch, accepted []*entry) {
 	}
 }
 
-// queueReleaseIDs deletes the IDs of events that were rejected after reserving them: oversized
+// queueReleaseIDs deletes the reserved IDs of events that will not be stored: rejected or withheld
 // deletions and repeated reactions.
 func queueReleaseIDs(b *pgx.Batch, entries []*entry) {
 	var communities []int64
 	var ids [][]byte
 	for _, e := range entries {
-		if e.reserved && !e.verdict.Accepted() {
+		if e.reserved && (e.withheld || !e.verdict.Accepted()) {
 			communities, ids = append(communities, e.Community), append(ids, e.Event.ID[:])
 		}
 	}

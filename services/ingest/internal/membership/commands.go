@@ -48,7 +48,7 @@ func parseRole(c *policy.Candidate, fallback policy.Role) (policy.Role, policy.V
 	return "", policy.Invalid("role must be admin or member")
 }
 
-// AddMember is the payload of kind 9030. An existing member's role is left unchanged.
+// AddMember is the payload of kind 9030. It cannot change an existing member's role.
 type AddMember struct {
 	Target nostr.PubKey
 	Role   policy.Role
@@ -97,6 +97,8 @@ func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, e
 	switch target, err := tx.Role(ctx, a.Target); {
 	case err != nil:
 		return policy.Verdict{}, err
+	case target != "" && target != a.Role && tx.Event.Tags.Count("role") > 0:
+		return policy.Invalid("already a member with another role; use kind 9032 to change it"), nil
 	case target != "":
 		entry.Subject = string(target)
 		return policy.Verdict{}, modlog.Append(ctx, tx, entry)

@@ -101,7 +101,7 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		},
 		{"admin adds a member", "admin", 9030, []nostrtest.Option{storetest.P("one")}, ok},
 		{"owner adds an admin", "owner", 9030, []nostrtest.Option{storetest.P("two"), role("admin")}, ok},
-		{"adding again keeps the role", "owner", 9030, []nostrtest.Option{storetest.P("two"), role("member")}, ok},
+		{"adding again keeps the role", "owner", 9030, []nostrtest.Option{storetest.P("two")}, ok},
 		{"member removes", "member", 9031, []nostrtest.Option{storetest.P("one")}, notModerator},
 		{
 			"admin removes an admin", "admin", 9031,

@@ -48,7 +48,7 @@ var (
 	unbanHandler = command.Handler[*Sanction]{
 		Kind:     nostr.KindUnban,
 		Rules:    policy.CommandRules{AllowTimedOut: true},
-		Parse:    parseSanction,
+		Parse:    parseUnban,
 		Precheck: requireModerator,
 		Execute:  executeUnban,
 		Action:   audit.UserUnbanned,
@@ -87,6 +87,15 @@ func parseSanction(c *policy.Candidate) (*Sanction, policy.Verdict) {
 	}
 	reason, v := parseReason(c)
 	return &Sanction{Target: target, Reason: reason}, v
+}
+
+// parseUnban rejects NIP-75 zap goals, which use the same kind. One with a p tag would otherwise
+// lift a ban.
+func parseUnban(c *policy.Candidate) (*Sanction, policy.Verdict) {
+	if c.Event.Tags.Count("amount") > 0 {
+		return nil, policy.Invalid("kind 9041 lifts a ban on this relay; NIP-75 zap goals are not supported")
+	}
+	return parseSanction(c)
 }
 
 func parseBan(c *policy.Candidate) (*Sanction, policy.Verdict) {

@@ -65,7 +65,7 @@ func TestParse_ModerationCommands(t *testing.T) {
 		{"expired ban", 9040, []nostrtest.Option{p, tag("expiration", "1")}, nil, "event has expired"},
 		{
 			"stale ban", 9040,
-			[]nostrtest.Option{p, nostrtest.CreatedAt(nostrtest.Epoch - 121)},
+			[]nostrtest.Option{p, nostrtest.CreatedAt(nostrtest.Epoch - 901)},
 			nil,
 			"event timestamp too far from server time",
 		},

@@ -34,7 +34,7 @@ type State struct {
 	Members map[MemberKey]bool
 	// Owners maps agents to their attested owners (NIP-OA).
 	Owners map[MemberKey]nostr.PubKey
-	// ChannelMembers holds the writers who are members of a private channel.
+	// ChannelMembers holds the writers who are members of a private or restricted channel.
 	ChannelMembers map[ChannelMemberKey]bool
 	// Deleted holds the candidates that a tombstone covers.
 	Deleted map[EventKey]bool
@@ -42,8 +42,8 @@ type State struct {
 	BannedEvents map[EventKey]bool
 	// Vanished holds the candidates that a vanish request covers.
 	Vanished map[EventKey]bool
-	// Stored holds the commands that were already executed, and the candidates with targets that are
-	// already stored.
+	// Stored holds the commands that were already executed, and the stale candidates and candidates
+	// with targets that are already stored.
 	Stored map[EventKey]bool
 	// Superseded holds the addressable commands that lose to a stored version.
 	Superseded map[EventKey]bool
@@ -65,6 +65,8 @@ type State struct {
 type Community struct {
 	// Closed restricts writing to members.
 	Closed bool
+	// Public accepts events regardless of their sender and age; see Candidate.CheckStrict.
+	Public bool
 	// MinPow is the minimum proof-of-work difficulty in bits (NIP-13).
 	MinPow int
 	// RegistryOnly rejects kinds that package kind does not list.
@@ -82,6 +84,8 @@ type Channel struct {
 	ID int64
 	// Private restricts access to members.
 	Private bool
+	// Restricted allows only members to write (NIP-29).
+	Restricted bool
 	// Archived makes the channel read-only.
 	Archived bool
 	// PreviousRequired requires messages to reference earlier events (NIP-29).
@@ -131,6 +135,9 @@ func Authorize(c *Candidate, st *State) Verdict {
 	community, ok := st.Communities[c.Community]
 	if !ok || community.Archived {
 		return NotMember
+	}
+	if v := authorizeStrict(c, st, community); !v.Accepted() {
+		return v
 	}
 	switch {
 	case c.RelaySigned && c.OnBehalfOf.IsZero():
@@ -249,8 +256,11 @@ func authorizeChannel(c *Candidate, st *State) Verdict {
 	if !channelVisible(c, st) {
 		return NotChannelMember
 	}
-	if st.Channels[c.ChannelKey()].Archived {
+	switch ch := st.Channels[c.ChannelKey()]; {
+	case ch.Archived:
 		return ChannelArchived
+	case ch.Restricted && c.Deletion == nil && !isChannelMember(c, st): // former members can delete their events
+		return NotChannelMember
 	}
 	return checkPreviousTags(c, st)
 }
@@ -258,7 +268,11 @@ func authorizeChannel(c *Candidate, st *State) Verdict {
 // channelVisible reports whether c's channel exists and is visible to its writers.
 func channelVisible(c *Candidate, st *State) bool {
 	ch, exists := st.Channels[c.ChannelKey()]
-	return exists && (!ch.Private || slices.ContainsFunc(c.Writers(), func(p nostr.PubKey) bool {
+	return exists && (!ch.Private || !c.Forwarded && isChannelMember(c, st))
+}
+
+func isChannelMember(c *Candidate, st *State) bool {
+	return slices.ContainsFunc(c.Writers(), func(p nostr.PubKey) bool {
 		return st.ChannelMembers[ChannelMemberKey{c.ChannelKey(), p}]
-	}))
+	})
 }

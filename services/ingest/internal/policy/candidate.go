@@ -14,7 +14,8 @@ type Submission struct {
 	Community int64
 	// Raw is the event's JSON as received. The candidate retains it.
 	Raw []byte
-	// Principal holds the connection's authenticated keys, from 1 to MaxPrincipal.
+	// Principal holds the connection's authenticated keys, from 1 to MaxPrincipal. An anonymous client
+	// has only the zero key.
 	Principal []nostr.PubKey
 	// Traceparent is the W3C trace context, or "" if the event is not sampled.
 	Traceparent string
@@ -46,6 +47,10 @@ type Candidate struct {
 	Event *nostr.Event
 	// Channel is a well-formed channel ID, or "" for the global topic.
 	Channel string
+	// Forwarded is true if the sender has not authenticated as the event's writer.
+	Forwarded bool
+	// Stale is true if the event is older than its kind allows.
+	Stale bool
 	// ExpiresAt is the NIP-40 expiration in Unix seconds, or 0 for none.
 	ExpiresAt int64
 	// DueAt is a reminder's due time in Unix seconds (NIP-ER), or 0 for none.
@@ -77,13 +82,21 @@ type Vanish struct {
 	Hosts []string
 }
 
-// Deletion is a NIP-09 request. It applies only to the author's events and to gift wraps addressed
-// to the author.
+// Deletion is a NIP-09 request. It applies only to events by the author or the author's agents, and
+// to gift wraps addressed to the author.
 type Deletion struct {
 	// IDs holds the distinct targets of e tags.
 	IDs []nostr.ID
-	// Addresses holds the distinct targets of a tags. Other users' addresses are omitted.
-	Addresses []Coordinate
+	// Addresses holds the distinct targets of a tags.
+	Addresses []Address
+	// Malformed is true if an e or a tag was skipped. A lenient client might still act on it.
+	Malformed bool
+}
+
+// Address identifies a replaceable or addressable event (NIP-01).
+type Address struct {
+	Author nostr.PubKey
+	Coordinate
 }
 
 // Coordinate is a NIP-01 address without its author.

@@ -1,14 +1,12 @@
 package policy
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
@@ -17,7 +15,7 @@ import (
 type Limits struct {
 	// Content is the maximum content size in bytes, or 0 for no limit.
 	Content int
-	// Skew is the maximum difference between created_at and the current time, or 0 for no limit.
+	// Skew is the tolerated error of a client's clock, or 0 to accept any created_at.
 	Skew time.Duration
 	// Commands parses the supported commands. If it is nil, all commands are unsupported.
 	Commands CommandParser
@@ -25,7 +23,7 @@ type Limits struct {
 
 // checks run in order, and the client sees the first rejection.
 var checks = []func(*Candidate, Limits, time.Time) Verdict{
-	func(c *Candidate, l Limits, now time.Time) Verdict { return checkTime(c.Event.CreatedAt, l.Skew, now) },
+	func(c *Candidate, l Limits, now time.Time) Verdict { return c.checkAge(l.Skew, now) },
 	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkContent(c.Event.Content, l.Content) },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkAuthor() },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkWorkflowTag() },
@@ -51,13 +49,24 @@ func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate
 	return c, Verdict{}
 }
 
-func checkTime(createdAt int64, skew time.Duration, now time.Time) Verdict {
+// checkAge rejects events from the future or before 1970. It only marks old events, because
+// Authorize accepts them as retries and in public communities.
+func (c *Candidate) checkAge(skew time.Duration, now time.Time) Verdict {
 	if skew <= 0 {
 		return Verdict{}
 	}
-	at, s := now.Unix(), int64(skew/time.Second)
-	if createdAt < at-s || createdAt > at+s {
-		return Invalid("event timestamp too far from server time")
+	if c.Event.CreatedAt < 0 || c.Event.CreatedAt > now.Add(skew).Unix() {
+		return BadTimestamp
+	}
+	maxAge := kind.Of(c.Event.Kind).MaxAge
+	c.Stale = maxAge != kind.AnyAge && c.Event.CreatedAt < now.Add(-maxAge-skew).Unix()
+	return Verdict{}
+}
+
+// checkTime requires createdAt to be within window of now.
+func checkTime(createdAt int64, window time.Duration, now time.Time) Verdict {
+	if createdAt < now.Add(-window).Unix() || createdAt > now.Add(window).Unix() {
+		return BadTimestamp
 	}
 	return Verdict{}
 }
@@ -72,13 +81,16 @@ func checkContent(content string, limit int) Verdict {
 func (c *Candidate) checkAuthor() Verdict {
 	switch {
 	case len(c.Principal) == 0:
-		return Verdict{fault.AuthRequired, "not authenticated"}
-	case isProtected(c.Event.Tags) && !slices.Contains(c.Principal, c.Event.PubKey):
-		return Protected
-	case c.Event.Kind.IsGiftWrap(), slices.Contains(c.Principal, c.Event.PubKey):
+		return notAuthenticated
+	case slices.Contains(c.Principal, c.Event.PubKey):
 		return Verdict{}
+	case isProtected(c.Event.Tags):
+		return Protected
+	case kind.Of(c.Event.Kind).Sender == kind.Command, c.Event.Kind == nostr.KindPresence:
+		return c.wrongSender()
 	}
-	return Invalid("event pubkey does not match authenticated identity")
+	c.Forwarded = c.isAnonymous() || !c.Event.Kind.IsGiftWrap()
+	return Verdict{}
 }
 
 func (c *Candidate) checkExpiry(now time.Time) Verdict {
@@ -138,10 +150,6 @@ func checkAddress(ev *nostr.Event) Verdict {
 
 func (c *Candidate) checkKindRules(now time.Time) Verdict {
 	switch c.Event.Kind {
-	case nostr.KindMetadata:
-		if !json.Valid([]byte(c.Event.Content)) {
-			return Invalid("kind:0 content must be valid JSON")
-		}
 	case nostr.KindDeletion:
 		return c.parseDeletion()
 	case nostr.KindReaction:
@@ -184,27 +192,26 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 // a request with no valid target so that it does not appear to succeed.
 func (c *Candidate) parseDeletion() Verdict {
 	d := &Deletion{}
-	named := false
 	ids := map[nostr.ID]bool{}
 	for t := range c.Event.Tags.All("e") {
-		if id, err := nostr.ParseID(t.Value()); err == nil && !ids[id] {
-			ids[id], named = true, true
+		if id, err := nostr.ParseID(t.Value()); err != nil {
+			d.Malformed = true
+		} else if !ids[id] {
+			ids[id] = true
 			d.IDs = append(d.IDs, id)
 		}
 	}
-	addresses := map[Coordinate]bool{}
+	addresses := map[Address]bool{}
 	for t := range c.Event.Tags.All("a") {
 		at, author, ok := parseAddress(t.Value())
-		if !ok {
-			continue
-		}
-		named = true
-		if author == c.Event.PubKey && !addresses[at] {
-			addresses[at] = true
-			d.Addresses = append(d.Addresses, at)
+		if a := (Address{author, at}); !ok {
+			d.Malformed = true
+		} else if !addresses[a] {
+			addresses[a] = true
+			d.Addresses = append(d.Addresses, a)
 		}
 	}
-	if !named {
+	if len(d.IDs)+len(d.Addresses) == 0 {
 		return Invalid("deletion events must reference at least one target via e or a tag")
 	}
 	c.Deletion = d

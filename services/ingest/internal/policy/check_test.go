@@ -85,7 +85,8 @@ func TestCheck_Verdicts(t *testing.T) {
 		{name: "gift wrap with a one-time key", by: submission("bob"), opts: []nostrtest.Option{kind(1059)}},
 		{name: "ephemeral gift wrap", by: submission("bob"), opts: []nostrtest.Option{kind(21059)}},
 		{
-			name: "time is checked before size", opts: []nostrtest.Option{at(0), nostrtest.Content(strings.Repeat("x", 262145))},
+			name:   "time is checked before size",
+			opts:   []nostrtest.Option{at(-1), nostrtest.Content(strings.Repeat("x", 262145))},
 			reason: fault.Invalid, msg: "event timestamp too far from server time",
 		},
 		{
@@ -397,8 +398,11 @@ func TestCheck_Verdicts(t *testing.T) {
 				c.by = submission("alice")
 			}
 			got, v := policy.Check(c.by, nostrtest.Event(t, "alice", c.opts...), limits, now)
+			require.Equal(t, v.Accepted(), got != nil)
+			if got != nil {
+				v = got.CheckStrict(false)
+			}
 			require.Equal(t, policy.Verdict{Reason: c.reason, Message: c.msg}, v)
-			require.Equal(t, c.reason == fault.Accepted, got != nil)
 		})
 	}
 }
@@ -428,8 +432,12 @@ func TestCheck_ParsesDeletionTargets(t *testing.T) {
 	}
 	require.Equal(t, &policy.Deletion{
 		IDs: []nostr.ID{a, b},
-		Addresses: []policy.Coordinate{
-			{Kind: 30023, D: "a:b"}, {Kind: 0}, {Kind: 10002},
+		Addresses: []policy.Address{
+			{Author: c.Event.PubKey, Coordinate: policy.Coordinate{Kind: 30023, D: "a:b"}},
+			{Author: c.Event.PubKey, Coordinate: policy.Coordinate{Kind: 0}},
+			{Author: c.Event.PubKey, Coordinate: policy.Coordinate{Kind: 10002}},
+			{Author: nostrtest.PubKey("bob"), Coordinate: policy.Coordinate{Kind: 30023, D: "x"}},
 		},
+		Malformed: true,
 	}, c.Deletion)
 }

@@ -46,7 +46,7 @@ type CommandParser interface {
 const (
 	// commandWindow is the maximum clock skew of an unstored command. It bounds how long the command's
 	// ID is needed to detect replays.
-	commandWindow = 120 * time.Second
+	commandWindow = 15 * time.Minute
 	// CommandRetention is how long after created_at an unstored command's ID is kept. The margin
 	// covers clock differences between replicas.
 	CommandRetention = commandWindow + time.Minute
@@ -71,6 +71,12 @@ func checkSupported(k nostr.Kind, commands CommandParser) Verdict {
 	return Verdict{fault.Unsupported, fmt.Sprintf("kind %d is not supported", k)}
 }
 
+// singleTags are the tags of which commands read only one. A second one would be ignored.
+var singleTags = []string{
+	"h", "role", "name", "about", "picture", "banner", "topic", "purpose", "visibility", "channel_type", "ttl",
+	"archived", "previous_required", "code", "claim", "expiration", "icon", "report", "status", "action",
+}
+
 // parseCommand sets c.Command if the event is a command.
 func (c *Candidate) parseCommand(commands CommandParser, now time.Time) (v Verdict) {
 	switch {
@@ -80,6 +86,11 @@ func (c *Candidate) parseCommand(commands CommandParser, now time.Time) (v Verdi
 		v = checkTime(c.Event.CreatedAt, commandWindow, now)
 	case c.ExpiresAt != 0:
 		v = Invalid("this command must not have an expiration tag")
+	}
+	for _, name := range singleTags {
+		if c.Event.Tags.Count(name) > 1 {
+			return Invalid("only one " + name + " tag is allowed")
+		}
 	}
 	if v.Accepted() {
 		c.Command, v = commands.Parse(c)

@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"slices"
+
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -54,11 +56,18 @@ var references = map[nostr.Kind]referenceRule{
 	nostr.KindMessageReminder: {missing: noTarget},
 }
 
+// DependentKinds are the kinds that are removed together with the event that they refer to.
+var DependentKinds = []nostr.Kind{nostr.KindMessageEdit, nostr.KindMessagePin}
+
 // parseReference sets c.Reference from the first e tag with a valid ID.
 func (c *Candidate) parseReference() Verdict {
 	rule, ok := references[c.Event.Kind]
 	if !ok {
 		return Verdict{}
+	}
+	// Only one target is authorized, and clients disagree about which e tag counts.
+	if slices.Contains(DependentKinds, c.Event.Kind) && c.Event.Tags.Count("e") > 1 {
+		return Invalid("only one e tag is allowed")
 	}
 	for t := range c.Event.Tags.All("e") {
 		if id, err := nostr.ParseID(t.Value()); err == nil {

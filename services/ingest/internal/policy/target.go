@@ -1,6 +1,9 @@
 package policy
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
@@ -11,6 +14,8 @@ type Target struct {
 	PubKey nostr.PubKey
 	// Channel is the h value of the target's channel, if any.
 	Channel string
+	// ExpiresAt is the NIP-40 expiration in Unix seconds, or 0 for none.
+	ExpiresAt int64
 	// Root and Depth give a reply's position in its thread. Depth is 0 for other events.
 	Root  nostr.ID
 	Depth int
@@ -44,14 +49,19 @@ func (c *Candidate) Targets() []nostr.ID {
 // InheritsChannel reports whether the candidate is stored in its target's channel.
 func (c *Candidate) InheritsChannel() bool { return c.Reaction != nil && c.Channel == "" }
 
-// ResolveTargets returns a copy of c with its thread position or inherited channel filled in. A
-// reaction without an h tag whose target is missing or hidden becomes a plain global event, so the
-// two cases are indistinguishable.
+// ResolveTargets returns a copy of c with its thread position, inherited channel or expiration
+// filled in. A reaction without an h tag whose target is missing or hidden becomes a plain global
+// event, so the two cases are indistinguishable.
 func ResolveTargets(c *Candidate, st *State) *Candidate {
 	resolved := *c
 	if c.Reply != nil {
 		reply, _ := c.threadPosition(st)
 		resolved.Reply = &reply
+	}
+	if c.Reference != nil && slices.Contains(DependentKinds, c.Event.Kind) {
+		if t, _ := st.target(c.Community, *c.Reference); t.ExpiresAt != 0 {
+			resolved.ExpiresAt = min(cmp.Or(c.ExpiresAt, t.ExpiresAt), t.ExpiresAt)
+		}
 	}
 	if !c.InheritsChannel() {
 		return &resolved

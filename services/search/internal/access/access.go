@@ -4,6 +4,8 @@
 //
 //   - An open community is readable by anyone. A closed one is readable by its members and, if it
 //     allows agents, by their agents. An archived one is not readable.
+//   - The zero key is an anonymous reader. It has access only to a public community, and is never
+//     a member or a recipient.
 //   - A banned key has no access, and neither do its agents.
 //   - An open channel is readable by anyone with access to the community. A private one also
 //     requires channel membership. A single key must satisfy both conditions.
@@ -38,6 +40,8 @@ type Topic struct {
 	Exists bool
 	// Open is true if the community does not require membership.
 	Open bool
+	// Public is true if the community admits anonymous readers.
+	Public bool
 	// CommunityVersion is the community's ACL version.
 	CommunityVersion uint64
 	// History is the postgres.HistoryID under which the versions were read.
@@ -91,6 +95,10 @@ func (t *Topic) Allowed(h string, keys []nostr.PubKey) []bool {
 		readable = set(t.Channel.Open, t.Channel.Members)
 	}
 	for i, k := range keys {
+		if k.IsZero() {
+			allowed[i] = t.Public && (h == "" || t.Channel.Open)
+			continue
+		}
 		allowed[i] = !banned(k) && admitted(k) && readable(k)
 	}
 	return allowed

@@ -8,6 +8,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
+// anonymousKey is the zero key as a SQL expression.
+const anonymousKey = `decode(repeat('00', 32), 'hex')`
+
 // SQL fragments for event queries. Callers replace the @name parameters with $n placeholders. The
 // fragments never contain client input.
 const (
@@ -15,7 +18,8 @@ const (
 	// the community is missing or archived. Parameters: @community, @keys. Columns:
 	//
 	//   - keys: the reader's keys that have access to the community.
-	//   - admitted: keys is not empty, or the reader is anonymous and the community is open.
+	//   - admitted: keys is not empty, the reader is anonymous in a public community, or @keys is
+	//     empty in an open one.
 	//   - is_moderator: one of keys is an owner or admin.
 	//   - has_vanished: the community has at least one vanish request.
 	//
@@ -23,7 +27,8 @@ const (
 	// vanished_pkey.
 	ReaderCTE = `WITH reader AS MATERIALIZED (
     SELECT k.keys,
-        cardinality(k.keys) > 0 OR (c.access = 'open' AND cardinality(@keys::bytea[]) = 0) AS admitted,
+        cardinality(k.keys) > 0 OR (c.access = 'open' AND cardinality(@keys::bytea[]) = 0)
+            OR (c.access = 'public' AND ` + anonymousKey + ` = ANY (@keys::bytea[])) AS admitted,
         EXISTS (SELECT FROM unnest(k.keys) AS q (key)
             WHERE EXISTS (SELECT FROM ingest.community_members m
                 WHERE m.community_id = c.id AND m.pubkey = q.key
@@ -32,9 +37,9 @@ const (
     FROM ingest.communities c
     CROSS JOIN LATERAL (
         SELECT ARRAY(SELECT q.key FROM unnest(@keys::bytea[]) AS q (key)
-            WHERE NOT EXISTS (SELECT FROM ingest.effective_bans b
+            WHERE q.key <> ` + anonymousKey + ` AND NOT EXISTS (SELECT FROM ingest.effective_bans b
                 WHERE b.community_id = c.id AND b.pubkey = q.key OFFSET 0)
-                AND (c.access = 'open' OR EXISTS (
+                AND (c.access <> 'closed' OR EXISTS (
                     SELECT FROM ingest.effective_members m
                     WHERE m.community_id = c.id AND m.pubkey = q.key OFFSET 0))) OFFSET 0
     ) AS k (keys)

@@ -22,6 +22,8 @@ type Community struct {
 	Name, Description, Icon string
 	// Closed is true when only members may read and write.
 	Closed bool
+	// Public is true when public data needs no authentication.
+	Public bool
 	// Version is the ACL version.
 	Version uint64
 	// Hosts lists the primary host, then the aliases in alphabetical order.
@@ -48,7 +50,7 @@ const maxBlockedNetworks = 1024
 // Index: community_hosts_pkey, communities_pkey, community_hosts_community, blocked_networks_pkey,
 // community_members_pkey.
 const communityByHost = `
-SELECT c.id, c.name, c.description, c.icon, c.access = 'closed', c.acl_version,
+SELECT c.id, c.name, c.description, c.icon, c.access = 'closed', c.access = 'public', c.acl_version,
     ARRAY(SELECT a.host FROM ingest.community_hosts a WHERE a.community_id = c.id ORDER BY a.is_primary DESC, a.host),
     c.min_pow,
     ARRAY(SELECT b.network::text FROM ingest.blocked_networks b WHERE b.community_id = c.id
@@ -71,7 +73,7 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		c = Community{}
 		err := conn.QueryRow(ctx, communityByHost, hosts, maxBlockedNetworks).
-			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Version, &c.Hosts, &c.MinPoW,
+			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Public, &c.Version, &c.Hosts, &c.MinPoW,
 				&c.BlockedNetworks, &c.Owner,
 				&c.UUID, &c.Archived, &c.Standby)
 		if errors.Is(err, pgx.ErrNoRows) {
@@ -94,9 +96,10 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 // banned_pubkeys_pkey, agents_pkey.
 const topicAccess = `
 SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bigint,
-    c.id IS NOT NULL AND c.archived_at IS NULL, coalesce(c.access = 'open', false), coalesce(c.acl_version, 0),
+    c.id IS NOT NULL AND c.archived_at IS NULL, coalesce(c.access <> 'closed', false),
+    coalesce(c.access = 'public', false), coalesce(c.acl_version, 0),
     ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key)
-        WHERE c.access <> 'open' AND EXISTS (SELECT FROM ingest.effective_members m
+        WHERE c.access = 'closed' AND EXISTS (SELECT FROM ingest.effective_members m
             WHERE m.community_id = c.id AND m.pubkey = q.key OFFSET 0)),
     ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key)
         WHERE EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = q.key OFFSET 0)),
@@ -143,7 +146,7 @@ func (s *Store) TopicAccess(
 		var hasChannel bool
 		var members, banned, moderators, agents, channelMembers, expiries [][]byte
 		err := conn.QueryRow(ctx, topicAccess, int64(community), h, list).Scan(&t.Standby, &t.Time, &t.Exists, &t.Open,
-			&t.CommunityVersion, &members, &banned, &moderators, &agents, &hasChannel, &ch.Open, &ch.Version,
+			&t.Public, &t.CommunityVersion, &members, &banned, &moderators, &agents, &hasChannel, &ch.Open, &ch.Version,
 			&channelMembers, &expiries, &t.History)
 		if err != nil {
 			return fmt.Errorf("read topic access: %w", err)

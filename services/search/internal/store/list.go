@@ -26,6 +26,8 @@ type CommunitySummary struct {
 	Name string
 	// Closed is true when only members may read and write.
 	Closed bool
+	// Public is true when public data needs no authentication.
+	Public bool
 	// Created is the creation time.
 	Created time.Time
 	// Hosts lists the primary host, then the aliases in alphabetical order; at most 100.
@@ -44,7 +46,7 @@ type CommunitySummary struct {
 //
 // Index: communities_pkey, community_hosts_community, community_members_pkey.
 const communities = `
-SELECT c.id, c.name, c.access = 'closed', c.created_at,
+SELECT c.id, c.name, c.access = 'closed', c.access = 'public', c.created_at,
     ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id
         ORDER BY h.is_primary DESC, h.host LIMIT $3),
     (SELECT count(*) FROM (SELECT FROM ingest.community_members m WHERE m.community_id = c.id LIMIT $4) AS counted),

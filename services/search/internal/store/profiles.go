@@ -43,7 +43,7 @@ SELECT e.raw, e.added_at IS NOT NULL FROM (
 ) AS e
 WHERE octet_length(e.raw) <= $5
     AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL
-        AND (c.access = 'open' OR e.added_at IS NOT NULL) OFFSET 0)
+        AND (c.access <> 'closed' OR e.added_at IS NOT NULL) OFFSET 0)
     AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = e.pubkey OFFSET 0)
     AND NOT EXISTS (SELECT FROM ingest.vanished v
         WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)

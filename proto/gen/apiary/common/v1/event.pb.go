@@ -336,8 +336,8 @@ func (x *Envelope) GetRaw() []byte {
 // Principal is the authenticated identity of a connection or request.
 type Principal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// pubkeys are the keys authenticated by NIP-42 or NIP-98: at most 16, 32 bytes each. The list is
-	// empty for an anonymous reader.
+	// pubkeys are the keys authenticated by NIP-42 or NIP-98: at most 16, 32 bytes each. An
+	// anonymous client of a public community has only the all-zero key.
 	Pubkeys       [][]byte `protobuf:"bytes,1,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

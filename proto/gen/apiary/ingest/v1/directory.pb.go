@@ -32,6 +32,8 @@ const (
 	Access_ACCESS_OPEN Access = 1
 	// ACCESS_CLOSED: members only.
 	Access_ACCESS_CLOSED Access = 2
+	// ACCESS_PUBLIC: like ACCESS_OPEN, but public data needs no authentication.
+	Access_ACCESS_PUBLIC Access = 3
 )
 
 // Enum value maps for Access.
@@ -40,11 +42,13 @@ var (
 		0: "ACCESS_UNSPECIFIED",
 		1: "ACCESS_OPEN",
 		2: "ACCESS_CLOSED",
+		3: "ACCESS_PUBLIC",
 	}
 	Access_value = map[string]int32{
 		"ACCESS_UNSPECIFIED": 0,
 		"ACCESS_OPEN":        1,
 		"ACCESS_CLOSED":      2,
+		"ACCESS_PUBLIC":      3,
 	}
 )
 
@@ -298,7 +302,7 @@ type CreateCommunityRequest struct {
 	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	// name is shown to clients (NIP-11).
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// access is ACCESS_OPEN or ACCESS_CLOSED.
+	// access is required.
 	Access Access `protobuf:"varint,3,opt,name=access,proto3,enum=apiary.ingest.v1.Access" json:"access,omitempty"`
 	// owner becomes the first member with role owner, 32 bytes; optional for an open community.
 	Owner []byte `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -2144,11 +2148,12 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"aclVersion\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x1f\n" +
 	"\vadmitted_by\x18\x03 \x01(\fR\n" +
-	"admittedBy*D\n" +
+	"admittedBy*W\n" +
 	"\x06Access\x12\x16\n" +
 	"\x12ACCESS_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vACCESS_OPEN\x10\x01\x12\x11\n" +
-	"\rACCESS_CLOSED\x10\x02*g\n" +
+	"\rACCESS_CLOSED\x10\x02\x12\x11\n" +
+	"\rACCESS_PUBLIC\x10\x03*g\n" +
 	"\fUnknownKinds\x12\x1d\n" +
 	"\x19UNKNOWN_KINDS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13UNKNOWN_KINDS_ALLOW\x10\x01\x12\x1f\n" +

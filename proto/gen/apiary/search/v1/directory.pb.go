@@ -150,7 +150,9 @@ type CommunityEntry struct {
 	// deleting is true while the community is being deleted.
 	Deleting bool `protobuf:"varint,7,opt,name=deleting,proto3" json:"deleting,omitempty"`
 	// uuid is the community's public identifier.
-	Uuid          string `protobuf:"bytes,8,opt,name=uuid,proto3" json:"uuid,omitempty"`
+	Uuid string `protobuf:"bytes,8,opt,name=uuid,proto3" json:"uuid,omitempty"`
+	// public is true when public data needs no authentication.
+	Public        bool `protobuf:"varint,9,opt,name=public,proto3" json:"public,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -239,6 +241,13 @@ func (x *CommunityEntry) GetUuid() string {
 		return x.Uuid
 	}
 	return ""
+}
+
+func (x *CommunityEntry) GetPublic() bool {
+	if x != nil {
+		return x.Public
+	}
+	return false
 }
 
 // ListMembersRequest selects a page of members.
@@ -435,7 +444,7 @@ const file_apiary_search_v1_directory_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"\x85\x01\n" +
 	"\x17ListCommunitiesResponse\x12B\n" +
 	"\vcommunities\x18\x01 \x03(\v2 .apiary.search.v1.CommunityEntryR\vcommunities\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x98\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb0\x02\n" +
 	"\x0eCommunityEntry\x12\x14\n" +
 	"\x05hosts\x18\x01 \x03(\tR\x05hosts\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -445,7 +454,8 @@ const file_apiary_search_v1_directory_proto_rawDesc = "" +
 	"createTime\x12=\n" +
 	"\farchive_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\varchiveTime\x12\x1a\n" +
 	"\bdeleting\x18\a \x01(\bR\bdeleting\x12\x12\n" +
-	"\x04uuid\x18\b \x01(\tR\x04uuid\"d\n" +
+	"\x04uuid\x18\b \x01(\tR\x04uuid\x12\x16\n" +
+	"\x06public\x18\t \x01(\bR\x06public\"d\n" +
 	"\x12ListMembersRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +

@@ -901,7 +901,9 @@ type ResolveCommunityResponse struct {
 	Owner []byte `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"`
 	// uuid is the public identifier. Unlike the surrogate key, it reveals nothing about other
 	// communities.
-	Uuid          string `protobuf:"bytes,11,opt,name=uuid,proto3" json:"uuid,omitempty"`
+	Uuid string `protobuf:"bytes,11,opt,name=uuid,proto3" json:"uuid,omitempty"`
+	// public is true when public data needs no authentication.
+	Public        bool `protobuf:"varint,12,opt,name=public,proto3" json:"public,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1011,6 +1013,13 @@ func (x *ResolveCommunityResponse) GetUuid() string {
 		return x.Uuid
 	}
 	return ""
+}
+
+func (x *ResolveCommunityResponse) GetPublic() bool {
+	if x != nil {
+		return x.Public
+	}
+	return false
 }
 
 // ResolveNameRequest holds a NIP-05 identifier.
@@ -1616,7 +1625,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x17ResolveCommunityRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1c\n" +
 	"\tcommunity\x18\x02 \x01(\x03R\tcommunity\x12&\n" +
-	"\x0fmin_acl_version\x18\x03 \x01(\x04R\rminAclVersion\"\xbf\x02\n" +
+	"\x0fmin_acl_version\x18\x03 \x01(\x04R\rminAclVersion\"\xd7\x02\n" +
 	"\x18ResolveCommunityResponse\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -1630,7 +1639,8 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x10blocked_networks\x18\t \x03(\tR\x0fblockedNetworks\x12\x14\n" +
 	"\x05owner\x18\n" +
 	" \x01(\fR\x05owner\x12\x12\n" +
-	"\x04uuid\x18\v \x01(\tR\x04uuid\"Z\n" +
+	"\x04uuid\x18\v \x01(\tR\x04uuid\x12\x16\n" +
+	"\x06public\x18\f \x01(\bR\x06public\"Z\n" +
 	"\x12ResolveNameRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
