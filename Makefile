@@ -74,8 +74,9 @@ test: postgres ## Run every test: Go with -race -shuffle=on, then the interop su
 	@$(MAKE) test-go
 	@$(MAKE) interop
 
+# make lint runs go vet.
 test-go: postgres nats-server versitygw gotestsum ## Run the Go tests against a temporary Postgres
-	@go run ./tools/pgtmp -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- $(RACE) -shuffle=on $(ARGS) work
+	@go run ./tools/pgtmp -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- $(RACE) -vet=off -shuffle=on $(ARGS) work
 
 test-short: postgres nats-server ## Run the Go tests without the race detector
 	@go run ./tools/pgtmp -- go test -short $(ARGS) work
@@ -194,10 +195,10 @@ fmt: $(TOOLS_STAMP) ## Format Go and protobuf
 	@golangci-lint fmt $(foreach m,$(filter-out proto,$(MODULES)),./$(m)/...)
 	@cd proto && buf format -w
 
-proto-check: $(TOOLS_STAMP) ## Lint the protos and check for breaking changes
+proto-check: $(TOOLS_STAMP) ## Lint the protos and check for breaking changes since the last release
 	@cd proto && buf format --diff --exit-code && buf lint
-	@if git rev-parse -q --verify origin/main >/dev/null && git cat-file -e origin/main:proto/buf.yaml 2>/dev/null; then \
-		cd proto && buf breaking --against '../.git#ref=origin/main,subdir=proto'; fi
+	@if tag=$$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null); then \
+		cd proto && buf breaking --against "../.git#tag=$$tag,subdir=proto"; fi
 
 lint: $(TOOLS_STAMP) proto-check ## Lint all modules (includes go vet)
 	@golangci-lint run $(foreach m,$(MODULES),./$(m)/...)
