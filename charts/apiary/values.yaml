@@ -57,6 +57,10 @@ nats:
   # -- Replicas of each JetStream stream. Use 3 for a NATS cluster and 1 for a single server.
   streamReplicas: 3
 
+auth:
+  # -- Secret with the files from apiary auth keygen. Required unless evaluation.enabled is set.
+  existingSecret: ""
+
 relayKey:
   # -- Secret with the relay's signing key pair. Without it, relay-signed events are unavailable.
   existingSecret: ""

@@ -3,6 +3,19 @@
 #
 #   docker compose -f deploy/compose/compose.yaml up --build
 #   apiary client ping
+x-common: &common
+  APIARY_NATS_URL: nats://nats:4222
+  # The keys in this file are public. Create your own with "apiary auth keygen".
+  APIARY_AUTH_TRUSTED_KEYS: >-
+    audit:cdabaea3ed6a6ad947ca1ce3c4a5685dc29008429b805f059c65ae1faa4548be,
+    fanout:1f071218dc7041505f0ac015fd072a3dcb2c0de26d0d0901ed0a069b53828c02,
+    gateway:490ccefc882f082f85116dde3c7ac4733d422e29b0b53f3825c2ad5b100d0013,
+    ingest:d3eb8191ccb2f7015e61775e0bd9a43580e94a7fbc5dcc2f3d98a766e5498d5c,
+    media:0e59f1dc7461cc3c43b162fe7fb2920eb1628662990ed43d1c28f587bcad96f5,
+    operator:9782aca9c78047ad649f5c1ceff57bc09b4969a1f3fbb6fb6712c3f57031af2f,
+    search:b76239a0b4d4611a43a19594d8354c7841c20265d202e13255fcb477f873ada3,
+    workflow:f0921604641efe1092f18df4e91f6785566ac9b55c8319f0c08ae045ea538f44
+
 x-service: &service
   restart: unless-stopped
   read_only: true
@@ -10,7 +23,7 @@ x-service: &service
   security_opt: ["no-new-privileges:true"]
   environment: &environment
     APIARY_POSTGRES_URL: postgres://apiary:trial@postgres:5432/apiary?sslmode=disable
-    APIARY_NATS_URL: nats://nats:4222
+    <<: *common
   healthcheck: &healthy
     test: [CMD, /service, --healthcheck]
     interval: 5s
@@ -56,13 +69,14 @@ services:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: fanout}}
     image: apiary/fanout:dev
+    environment: {<<: *common, APIARY_AUTH_KEY: insecure-evaluation-only-key-fanout}
     command: ["--grpc.listen", "0.0.0.0:7402", "--search.targets", "dns:///search:7403"]
-    environment: {APIARY_NATS_URL: "nats://nats:4222"}
 
   audit:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: audit}}
     image: apiary/audit:dev
+    environment: {<<: *environment, APIARY_AUTH_KEY: insecure-evaluation-only-key-audit}
     command: ["--grpc.listen", "0.0.0.0:7404", "--search.targets", "dns:///search:7403"]
     depends_on: {migrate: {condition: service_completed_successfully}}
 
@@ -70,6 +84,7 @@ services:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: media}}
     image: apiary/media:dev
+    environment: {<<: *environment, APIARY_AUTH_KEY: insecure-evaluation-only-key-media}
     command: ["--grpc.listen", "0.0.0.0:7406", "--ingest.targets", "dns:///ingest:7401", "--data", "/data"]
     volumes: ["media:/data"]
     depends_on: {migrate: {condition: service_completed_successfully}}
@@ -78,13 +93,14 @@ services:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: gateway}}
     image: apiary/gateway:dev
+    environment: {<<: *common, APIARY_AUTH_KEY: insecure-evaluation-only-key-gateway}
     command: ["--gateway.listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403", "--audit.targets", "dns:///audit:7404", "--media.targets", "dns:///media:7406"]
-    environment: {APIARY_NATS_URL: "nats://nats:4222"}
     ports: ["127.0.0.1:3000:3000"]
 
   community:
     image: apiary/apiary:dev
     command: [community, create, --if-missing, --access, open, --ingest, "ingest:7401", localhost]
+    environment: {APIARY_AUTH_KEY: insecure-evaluation-only-key-operator}
     depends_on: {ingest: {condition: service_healthy}}
 
 volumes: {postgres: {}, nats: {}, media: {}}

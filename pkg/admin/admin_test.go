@@ -125,6 +125,7 @@ func TestHealth_NoWarningWhileDraining(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- h.Run(ctx, func() {}) }()
 		synctest.Wait()
+		h.SetReady()
 		h.SetDraining()
 		closed.Store(true)
 		wait(t.Context(), 9*time.Second)
@@ -180,7 +181,7 @@ func TestServer_Routes(t *testing.T) {
 	require.Equal(t, http.StatusOK, code)
 	require.Equal(t, "m 1\n", body)
 	for path, want := range map[string]int{
-		"/debug/pprof/": 200, "/debug/pprof/heap": 200, "/debug/pprof/cmdline": 200, "/": 404,
+		"/debug/pprof/": 200, "/debug/pprof/heap": 200, "/debug/pprof/cmdline": 404, "/": 404,
 	} {
 		code, _ := get(t, s, path)
 		require.Equal(t, want, code, path)
@@ -213,4 +214,41 @@ func TestServer_EmptyAddressDisablesListener(t *testing.T) {
 	s := admin.NewServer(admin.Config{}, admin.Deps{Log: discard, Health: newHealth(t, discard)})
 	require.NoError(t, s.Run(ctx, cancel))
 	require.Nil(t, s.Addr())
+}
+
+func TestHealth_LogsOneErrorPerOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		h := newHealth(t, slog.New(slog.NewTextHandler(&logged, nil)))
+		var down atomic.Bool
+		h.AddCheck("nats", func(context.Context) error {
+			if down.Load() {
+				return errors.New("no quorum")
+			}
+			return nil
+		})
+		h.AddCheck("nats", func(context.Context) error { return nil }) // must not hide the first check
+		down.Store(true)
+		go h.Run(t.Context(), func() {})
+		synctest.Wait()
+		require.NotContains(t, logged.String(), "WARN", "dependencies may still be starting")
+		h.SetReady()
+		log := h.Logger()
+		for _, phase := range []struct {
+			down                      bool
+			seconds, warnings, errors int
+		}{{true, 120, 1, 1}, {false, 3, 3, 0}, {true, 10, 0, 0}, {true, 60, 0, 1}} {
+			down.Store(phase.down)
+			wait(t.Context(), 6*time.Second)
+			for range phase.seconds {
+				log.WarnContext(t.Context(), "retrying")
+				wait(t.Context(), time.Second)
+			}
+			synctest.Wait()
+			require.Equal(t, phase.warnings, strings.Count(logged.String(), "retrying"), phase)
+			require.Equal(t, phase.errors, strings.Count(logged.String(), "ERROR"), phase)
+			logged.Reset()
+			synctest.Wait()
+		}
+	})
 }

@@ -7,15 +7,23 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
 
 const (
 	checkInterval = 5 * time.Second
 	checkTimeout  = 3 * time.Second
+	// outageThreshold is how long a dependency must be down to be logged as an error. It is longer
+	// than a failover or an election.
+	outageThreshold = 30 * time.Second
+	// outageLogInterval is the minimum time between repeats of a warning during an outage.
+	outageLogInterval = 5 * time.Minute
 )
 
 // Check returns an error if a dependency is currently unusable. It must honor ctx.
@@ -45,18 +53,21 @@ type Dependency struct {
 type Health struct {
 	log      *slog.Logger
 	draining chan struct{}
+	degraded atomic.Bool // a check failed in the latest round
 
 	mu         sync.Mutex
 	ready      bool                  // guarded by mu
 	isDraining bool                  // guarded by mu; set when draining is closed
-	checks     map[string]Check      // guarded by mu
+	checks     map[string][]Check    // guarded by mu
 	states     map[string]Dependency // guarded by mu
+	logged     map[string]slog.Level // highest level logged for the current state; guarded by mu
 }
 
 // NewHealth returns a Health in the starting state and registers the apiary_dependency_up gauge.
 // Both arguments are required.
 func NewHealth(log *slog.Logger, meter metric.Meter) (*Health, error) {
-	h := &Health{log: log, draining: make(chan struct{}), checks: map[string]Check{}, states: map[string]Dependency{}}
+	h := &Health{log: log, draining: make(chan struct{}), checks: map[string][]Check{}, states: map[string]Dependency{}}
+	h.logged = map[string]slog.Level{}
 	_, err := meter.Int64ObservableGauge("apiary_dependency_up",
 		metric.WithDescription("Whether the latest health check of the dependency succeeded (1) or failed (0)."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
@@ -73,6 +84,14 @@ func NewHealth(log *slog.Logger, meter metric.Meter) (*Health, error) {
 		return nil, err
 	}
 	return h, nil
+}
+
+// Logger returns the logger for the rest of the process. While a dependency is down, it writes each
+// distinct warning at most every five minutes, so that failed retries do not bury the cause.
+func (h *Health) Logger() *slog.Logger {
+	return telemetry.SampledIf(h.log, outageLogInterval, func(level slog.Level) bool {
+		return level == slog.LevelWarn && h.degraded.Load()
+	})
 }
 
 // SetReady records that all components have started.
@@ -117,12 +136,12 @@ func (h *Health) State() string {
 	}
 }
 
-// AddCheck registers a check that Run calls every five seconds, replacing any check with the same
-// name. name becomes a metric label, so it should be a constant such as "postgres".
+// AddCheck registers a check that Run calls every five seconds. A dependency is up if all checks
+// with its name pass. name becomes a metric label, so it should be a constant such as "postgres".
 func (h *Health) AddCheck(name string, check Check) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.checks[name] = check
+	h.checks[name] = append(h.checks[name], check)
 	h.states[name] = Dependency{Name: name}
 }
 
@@ -151,24 +170,33 @@ func (h *Health) Run(ctx context.Context, ready func()) error {
 // checkAll runs all checks concurrently and waits for them.
 func (h *Health) checkAll(ctx context.Context) {
 	h.mu.Lock()
-	checks := maps.Clone(h.checks)
+	checks, started := maps.Clone(h.checks), h.ready
 	h.mu.Unlock()
 	var wg sync.WaitGroup
-	for name, check := range checks {
+	var failed atomic.Bool
+	for name, list := range checks {
 		wg.Go(func() {
 			checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
 			defer cancel()
-			err := check(checkCtx)
+			var err error
+			for _, check := range list {
+				if err = check(checkCtx); err != nil {
+					failed.Store(true)
+					break
+				}
+			}
 			if ctx.Err() == nil { // ignore failures caused by shutdown
-				h.record(ctx, name, err)
+				h.record(ctx, name, started, err)
 			}
 		})
 	}
 	wg.Wait()
+	h.degraded.Store(failed.Load())
 }
 
-// record stores the result of a check and logs any state change.
-func (h *Health) record(ctx context.Context, name string, err error) {
+// record stores the result of a check and logs any change of state or severity. started reports
+// whether the process was ready when the check began.
+func (h *Health) record(ctx context.Context, name string, started bool, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	prev := h.states[name]
@@ -181,15 +209,21 @@ func (h *Health) record(ctx context.Context, name string, err error) {
 		next.Since = time.Now()
 	}
 	h.states[name] = next
-	level := slog.LevelWarn
-	if h.isDraining {
-		level = slog.LevelInfo // expected during shutdown
+	level := slog.LevelInfo // failures are expected during startup and shutdown
+	if err != nil && started && !h.isDraining {
+		level = slog.LevelWarn
+		if time.Since(next.Since) >= outageThreshold {
+			level = slog.LevelError
+		}
 	}
-	switch {
-	case !changed:
-	case err != nil:
-		h.log.LogAttrs(ctx, level, "dependency is down", slog.String("dependency", name), slog.Any("error", err))
-	default:
-		h.log.LogAttrs(ctx, slog.LevelInfo, "dependency is up", slog.String("dependency", name))
+	if !changed && level <= h.logged[name] {
+		return
+	}
+	h.logged[name] = level
+	if err != nil {
+		h.log.LogAttrs(ctx, level, "dependency is down",
+			slog.String("dependency", name), slog.Time("since", next.Since), slog.Any("error", err))
+	} else {
+		h.log.LogAttrs(ctx, level, "dependency is up", slog.String("dependency", name))
 	}
 }

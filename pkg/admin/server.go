@@ -126,7 +126,7 @@ func (s *Server) Handler() http.Handler {
 		mux.Handle("GET /metrics", s.deps.Metrics)
 	}
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
+	// pprof.Cmdline is omitted because flags can contain secrets.
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)

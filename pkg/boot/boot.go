@@ -180,7 +180,7 @@ func newProcess(
 	server := admin.NewServer(cfg.Admin, admin.Deps{
 		Log: tel.Log, Health: health, Metrics: tel.Handler(), Status: func() any { return changedSettings(loaded) },
 	})
-	return &Process{Name: name, Log: tel.Log, Health: health, Telemetry: tel, AdminAddr: server.Addr}, server, nil
+	return &Process{Name: name, Log: health.Logger(), Health: health, Telemetry: tel, AdminAddr: server.Addr}, server, nil
 }
 
 // processGroup starts the admin server first and stops it last, so that probes always get a

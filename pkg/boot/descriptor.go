@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/admin"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
@@ -26,6 +27,11 @@ type Descriptor struct {
 	Database Database
 	// Peers names the services that this service calls.
 	Peers []string
+	// Callers lists the gRPC methods that each other service, or the operator, may call. All other
+	// calls are denied, except for HTTP requests from the gateway.
+	Callers rpc.Callers
+	// NATS lists the subjects and streams that the service uses.
+	NATS bus.Permissions
 	// UsesDataDir requests Env.DataDir.
 	UsesDataDir bool
 	// Public marks a service that opens its own listener for clients and has no gRPC server.
@@ -53,6 +59,8 @@ type Env struct {
 	DB Pool
 	// Peers holds the replicas of each service in Descriptor.Peers.
 	Peers map[string]*rpc.Peers
+	// Checks is initially empty. New may add dependency checks to it, by name.
+	Checks map[string]admin.Check
 	// DataDir is the service's subdirectory of the data directory. It may not exist yet.
 	DataDir string
 	// Draining is closed when the instance starts to drain. The service must then end its long-lived
@@ -74,8 +82,9 @@ type Connector interface {
 	Open(ctx context.Context, db Database, deps rpc.Deps) (Pool, error)
 }
 
-// Pool is the subset of *pgxpool.Pool that this package uses.
+// Pool is a Postgres connection pool.
 type Pool interface {
+	// Ping reports whether the database is usable.
 	Ping(ctx context.Context) error
 	Close()
 }

@@ -2,7 +2,9 @@ package boot
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"path/filepath"
 
@@ -13,12 +15,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 )
 
 // Host specifies where an instance listens and where it finds its dependencies.
 type Host struct {
 	// RPC must have a logger and both telemetry providers.
 	RPC rpc.Deps
+	// Auth must have a key if the service has peers, and trusted keys unless it is public.
+	Auth serviceauth.Config
 	// Health, if set, receives the Postgres and NATS checks and controls the gRPC health status.
 	Health *admin.Health
 	Shared config.Shared
@@ -54,6 +59,10 @@ type Instance struct {
 // NewInstance builds the service that d describes. It succeeds even if Postgres, NATS or the peers
 // are unreachable. The caller must call Close.
 func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
+	var err error
+	if h.RPC.Credentials, err = newCredentials(d, h.Auth); err != nil {
+		return nil, err
+	}
 	draining := make(chan struct{})
 	inst := &Instance{
 		env: Env{
@@ -63,13 +72,14 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 			Shared:   h.Shared,
 			Peers:    map[string]*rpc.Peers{},
 			Draining: draining,
+			Checks:   map[string]admin.Check{},
 		},
 		group: lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }}),
 	}
 	if d.UsesDataDir {
 		inst.env.DataDir = filepath.Join(h.DataDir, d.Name)
 	}
-	err := inst.connect(ctx, d, h)
+	err = inst.connect(ctx, d, h)
 	if err == nil {
 		inst.Service, err = d.New(&inst.env)
 	}
@@ -79,12 +89,24 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 	}
 	inst.add(d.Name, inst.Service)
 	if !d.Public {
-		inst.add("grpc", inst.newServer(h)) //nolint:contextcheck // the server gets its context in Run
+		inst.add("grpc", inst.newServer(d, h)) //nolint:contextcheck // the server gets its context in Run
 	}
 	if h.Health != nil {
 		inst.addChecks(h.Health)
 	}
 	return inst, nil
+}
+
+func newCredentials(d Descriptor, cfg serviceauth.Config) (*serviceauth.Credentials, error) {
+	switch {
+	case len(d.Peers) > 0 && !cfg.Key.IsSet():
+		return nil, errors.New("auth.key is required; " + serviceauth.KeygenHint)
+	case !d.Public && len(cfg.TrustedKeys) == 0:
+		return nil, errors.New("auth.trusted-keys is required; " + serviceauth.KeygenHint)
+	case !d.Public && cfg.TLSCA != "" && cfg.TLSCert == "":
+		return nil, errors.New("auth.tls-cert is required to serve TLS, which auth.tls-ca enables")
+	}
+	return serviceauth.New(cfg)
 }
 
 func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error) {
@@ -96,11 +118,13 @@ func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error
 	// All connections of a process use one meter, so that they do not export duplicate series.
 	i.env.Bus, err = bus.Connect(ctx, h.NATS, bus.Options{
 		Name: d.Name, InProcess: h.EmbeddedNATS, Log: h.RPC.Log, Meter: h.RPC.MeterProvider.Meter("bus"),
+		AuthKey: h.Auth.Key,
 	})
 	if err != nil {
 		return err
 	}
 	for _, name := range d.Peers {
+		h.RPC.Service = name
 		peers, err := rpc.NewPeers(*h.Peers[name], h.RPC)
 		if err != nil {
 			return fmt.Errorf("configure %s replicas: %w", name, err)
@@ -119,8 +143,11 @@ func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error
 	return nil
 }
 
-func (i *Instance) newServer(h Host) *rpc.Server {
-	opts := rpc.ServerOptions{Deps: h.RPC, MemoryName: h.MemoryName}
+func (i *Instance) newServer(d Descriptor, h Host) *rpc.Server {
+	h.RPC.Service = d.Name
+	opts := rpc.ServerOptions{Deps: h.RPC, MemoryName: h.MemoryName, Callers: rpc.Callers{}}
+	maps.Copy(opts.Callers, d.Callers)
+	opts.Callers["gateway"] = append([]string{rpc.HTTP}, d.Callers["gateway"]...)
 	// In-memory callers have no other replica to move to, so the server stays healthy until it drains.
 	if h.Health != nil && h.MemoryName == "" {
 		opts.Draining = h.Health.Draining()
@@ -139,12 +166,10 @@ func (i *Instance) addChecks(health *admin.Health) {
 	if i.env.DB != nil {
 		health.AddCheck("postgres", i.env.DB.Ping)
 	}
-	health.AddCheck("nats", func(context.Context) error {
-		if !i.env.Bus.Connected() {
-			return bus.ErrDisconnected
-		}
-		return nil
-	})
+	health.AddCheck("nats", i.env.Bus.Check)
+	for name, check := range i.env.Checks {
+		health.AddCheck(name, check)
+	}
 }
 
 func (i *Instance) add(name string, component lifecycle.Service) {

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -29,6 +30,7 @@ func unreachableHost() boot.Host {
 			Memory: rpc.NewMemory(), Log: slog.New(slog.DiscardHandler),
 			MeterProvider: metricnoop.NewMeterProvider(), TracerProvider: tracenoop.NewTracerProvider(),
 		},
+		Auth:       serviceauth.NewKeyring("gateway").Config("gateway"),
 		MemoryName: "files",
 		Postgres:   connector("postgres://127.0.0.1:1/apiary"),
 		NATS:       config.MustDefault(bus.Config{URL: config.NewSecret("nats://127.0.0.1:1")}),
@@ -123,6 +125,15 @@ func TestInstance_AssumesDatabaseRole(t *testing.T) {
 	require.ErrorContains(t, start(boot.Database{Role: "apiary_unknown"}).DB.Ping(t.Context()), "apiary_unknown")
 }
 
+func TestNewInstance_RequiresCredentials(t *testing.T) {
+	host := unreachableHost()
+	host.Auth = serviceauth.Config{}
+	_, err := boot.NewInstance(t.Context(), boot.Descriptor{}, host)
+	require.ErrorContains(t, err, "auth.trusted-keys is required")
+	_, err = boot.NewInstance(t.Context(), boot.Descriptor{Public: true, Peers: []string{"search"}}, host)
+	require.ErrorContains(t, err, "auth.key is required")
+}
+
 // The leak check in TestMain verifies that a failed NewInstance closes its connections.
 func TestNewInstance_Errors(t *testing.T) {
 	d := boot.Descriptor{
@@ -138,5 +149,31 @@ func TestNewInstance_Errors(t *testing.T) {
 		host.Postgres = connector(url)
 		_, err := boot.NewInstance(t.Context(), d, host)
 		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestPool_PingReportsFullDisk(t *testing.T) {
+	host := unreachableHost()
+	host.Postgres = connector(pgtest.URL(t))
+	env := startInstance(t, boot.Descriptor{Name: "files", Database: boot.Database{Role: "apiary_media"}}, host)
+	pingAfter := func(condition string) error {
+		_, err := database.Pool(env).Exec(t.Context(), "DO $$ BEGIN RAISE "+condition+"; END $$")
+		require.Error(t, err)
+		return env.DB.Ping(t.Context())
+	}
+	require.NoError(t, pingAfter("unique_violation"))
+	require.ErrorContains(t, pingAfter("disk_full"), "disk_full")
+}
+
+func TestConnector_KeepsPasswordOutOfErrors(t *testing.T) {
+	for _, url := range []string{
+		"postgres://me:hunter2/x@db/apiary", "postgres://me:%zhunter2@db", "postgres://db?password=hunter2&sslmode=x",
+		"password = hunter2 port=x", "me:hunter2@db",
+	} {
+		c := connector("")
+		c.URL = config.NewSecret(url)
+		err := c.Validate()
+		require.Error(t, err, url)
+		require.NotContains(t, err.Error(), "hunter2")
 	}
 }

@@ -62,6 +62,7 @@ func Main(d Descriptor, db Connector) {
 		sections = append(sections, config.Section{Config: &data})
 	}
 	const network = "Internal network"
+	sections = append(sections, config.Section{Config: &host.Auth, Prefix: "auth.", Group: network})
 	if !d.Public {
 		host.GRPC.Listen = config.Loopback(grpcPorts[d.Name])
 		sections = append(sections, config.Section{Config: &host.GRPC, Prefix: "grpc.", Group: network})
@@ -92,12 +93,7 @@ func standalone(ctx context.Context, d Descriptor, host Host) (lifecycle.Service
 		return nil, err
 	}
 	for name, peers := range inst.env.Peers {
-		host.Health.AddCheck(name, func(context.Context) error {
-			if len(peers.Live()) == 0 {
-				return fmt.Errorf("no healthy replica; check --%s.targets", name)
-			}
-			return nil
-		})
+		host.Health.AddCheck(name, peers.Check)
 	}
 	group := lifecycle.NewGroup(lifecycle.Config{})
 	group.Add("connections", lifecycle.OnStop(func() error {

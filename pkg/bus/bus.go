@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,9 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/recent"
 )
 
 // Config configures a NATS connection.
@@ -26,6 +29,9 @@ type Config struct {
 	URL          config.Secret `help:"Comma-separated NATS server URLs, such as nats://user:password@host:4222 or tls://host:4222." default:"nats://127.0.0.1:4222"`
 	Credentials  string        `help:"Path to a NATS credentials file (JWT and NKey seed)." type:"path" placeholder:"PATH"`
 	CA           string        `help:"Path to the CA certificates that verify the NATS server." type:"path" placeholder:"PATH"`
+	Cert         string        `help:"Path to a client certificate for NATS. Reloaded for each connection." type:"path" placeholder:"PATH"`
+	Key          string        `help:"Path to the private key of --nats.cert." type:"path" placeholder:"PATH"`
+	UseAuthKey   bool          `help:"Log in to NATS with an NKey derived from --auth.key. The server must include the nats-users.conf file from 'apiary auth keygen'."`
 	PingInterval time.Duration `help:"Interval between NATS pings. The client reconnects after three missed responses." default:"2s" advanced:""`
 
 	// MaxInFlight is the maximum number of unacknowledged publishes.
@@ -36,7 +42,14 @@ type Config struct {
 
 // Validate reports all invalid settings.
 func (c *Config) Validate() error {
-	return errors.Join(checkURLs(c.URL.Reveal()), config.CheckRanges(c))
+	errs := []error{checkURLs(c.URL.Reveal()), config.CheckRanges(c)}
+	if (c.Cert == "") != (c.Key == "") {
+		errs = append(errs, errors.New("cert and key must be set together"))
+	}
+	if c.UseAuthKey && c.Credentials != "" {
+		errs = append(errs, errors.New("use-auth-key and credentials are mutually exclusive"))
+	}
+	return errors.Join(errs...)
 }
 
 // checkURLs validates a comma-separated list of NATS URLs. The list is empty for in-process
@@ -51,11 +64,9 @@ func checkURLs(list string) error {
 			text = "nats://" + text
 		}
 		server, err := url.Parse(text)
-		if bad := (*url.Error)(nil); errors.As(err, &bad) {
-			err = bad.Err
-		}
 		switch {
-		case err != nil:
+		case err != nil: // the parser quotes parts of the URL
+			err = errors.New("invalid syntax; check the port, and percent-encode special characters in the password")
 		case !slices.Contains([]string{"nats", "tls", "ws", "wss"}, server.Scheme):
 			err = fmt.Errorf("scheme %q is not nats, tls, ws or wss", server.Scheme)
 		case server.Hostname() == "":
@@ -70,8 +81,11 @@ func checkURLs(list string) error {
 
 // Options holds the dependencies of a Bus.
 type Options struct {
-	// Name is shown in the server's list of connections.
+	// Name is shown in the server's list of connections and selects the inbox for replies. It must be
+	// valid in a subject.
 	Name string
+	// AuthKey is the service's key. It is required with Config.UseAuthKey.
+	AuthKey config.Secret
 	// InProcess, if set, is used instead of Config.URL. See package embedded.
 	InProcess nats.InProcessConnProvider
 	// Log is required.
@@ -108,6 +122,9 @@ type Bus struct {
 	// oversized holds the names of the streams that keepCapacity has warned about.
 	oversized sync.Map
 
+	connectFailure recent.Error // cleared by a successful connect
+	publishFailure recent.Error // of the EVENTS stream; cleared by an acknowledgment
+
 	mu      sync.Mutex
 	changed chan struct{}          // closed and replaced on every connect or disconnect
 	states  map[string]*stateCache // by stream
@@ -121,6 +138,9 @@ func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 	}
 	if opts.InProcess == nil && !cfg.URL.IsSet() {
 		return nil, errors.New("connect to NATS: no URL; set --nats.url")
+	}
+	if cfg.UseAuthKey && !opts.AuthKey.IsSet() {
+		return nil, errors.New("connect to NATS: nats.use-auth-key requires auth.key")
 	}
 	if opts.Meter == nil {
 		opts.Meter = noop.Meter{}
@@ -150,6 +170,8 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 	ctx = context.WithoutCancel(ctx) // the handlers below run for as long as the connection lives
 	list := []nats.Option{
 		nats.Name(opts.Name),
+		nats.CustomInboxPrefix(subject.Inbox(cmp.Or(opts.Name, "unnamed"))),
+		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { b.connectFailure.Set(err) }),
 		nats.Timeout(dialTimeout),
 		nats.FlusherTimeout(writeTimeout),
 		nats.MaxReconnects(-1),
@@ -183,6 +205,13 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 	if cfg.Credentials != "" {
 		list = append(list, nats.UserCredentials(cfg.Credentials))
 	}
+	if cfg.UseAuthKey {
+		pair, public := nkey(opts.AuthKey)
+		list = append(list, nats.Nkey(public, pair.Sign))
+	}
+	if cfg.Cert != "" {
+		list = append(list, nats.ClientCert(cfg.Cert, cfg.Key))
+	}
 	if cfg.CA != "" {
 		list = append(list, nats.RootCAs(cfg.CA))
 	}
@@ -195,6 +224,7 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 // onConnect runs on the NATS client's goroutine, possibly before Connect returns.
 func (b *Bus) onConnect(ctx context.Context, conn *nats.Conn) {
 	b.generation.Add(1)
+	b.connectFailure.Set(nil)
 	b.metrics.connects.Add(ctx, 1)
 	b.log.LogAttrs(ctx, slog.LevelInfo, "connected to NATS", slog.String("server", conn.ConnectedServerName()))
 	b.signalChange()

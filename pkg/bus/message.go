@@ -15,8 +15,9 @@ var (
 	ErrTooLarge = errors.New("message exceeds the NATS max_payload")
 	// ErrRevision means that a key does not have the expected revision.
 	ErrRevision = errors.New("key was modified concurrently")
-	// ErrNoStream means that the stream does not exist or no stream matches the subject.
-	ErrNoStream = errors.New("no such stream")
+	// ErrNoStream means that the stream does not exist, has lost its quorum, or no stream matches the
+	// subject.
+	ErrNoStream = errors.New("stream is missing or has no leader")
 	// ErrStop is returned by a handler to end consumption without an error.
 	ErrStop = errors.New("stop consuming")
 )

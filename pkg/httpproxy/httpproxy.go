@@ -2,7 +2,8 @@
 //
 // The gateway mounts [New] and the service wraps its handler in [Receive]. Bodies stream in both
 // directions, and the request's [httpauth.Caller] travels in a header that the proxy always
-// overwrites. The service trusts that header, so clients must not be able to reach it directly.
+// overwrites. The service can trust that header because package rpc accepts HTTP requests only from
+// the gateway.
 package httpproxy
 
 import (

@@ -21,6 +21,8 @@ const (
 	codeQueryCanceled       = "57014"
 	codePrivilege           = "42501"
 	codeReadOnly            = "25006"
+	codeDiskFull            = "53100"
+	codeIOError             = "58030"
 )
 
 func code(err error) string {

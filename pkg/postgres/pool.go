@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/exaring/otelpgx"
@@ -39,6 +40,13 @@ func (c *Config) Validate() error { return errors.Join(CheckURL(c.URL), config.C
 // password.
 func CheckURL(url config.Secret) error {
 	if _, err := pgx.ParseConfig(url.Reveal()); err != nil {
+		// pgx quotes the URL, and cannot find the password in a malformed one.
+		if parse, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
+			parse.ConnString = url.String()
+		}
+		if strings.Contains(err.Error(), "failed to parse as") {
+			err = errors.New("invalid syntax; check the port, and percent-encode special characters in the password")
+		}
 		return fmt.Errorf("url must be a Postgres URL such as postgres://user@host:5432/database: %w", err)
 	}
 	return nil
@@ -49,6 +57,9 @@ type PoolOptions struct {
 	// ReadOnly makes transactions read-only regardless of the role's privileges. It has no effect
 	// behind a pooler.
 	ReadOnly bool
+	// OnStorageError, if set, is called when a statement fails because the disk is full, faulty or
+	// read-only. It must not block.
+	OnStorageError func(error)
 	// TracerProvider, if set, records a span for each statement.
 	TracerProvider trace.TracerProvider
 	// MeterProvider, if set, exports connection and wait metrics.
@@ -81,6 +92,13 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
 	}
 	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error { return cfg.configure(ctx, conn, opts.ReadOnly) }
+	keepOpen := pc.ConnConfig.OnPgError
+	pc.ConnConfig.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
+		if opts.OnStorageError != nil && (err.Code == codeDiskFull || err.Code == codeIOError || err.Code == codeReadOnly) {
+			opts.OnStorageError(err)
+		}
+		return keepOpen(conn, err)
+	}
 	// Skip the tracer for a no-op provider, because it builds attributes for every statement.
 	if _, off := opts.TracerProvider.(noop.TracerProvider); opts.TracerProvider != nil && !off {
 		pc.ConnConfig.Tracer = otelpgx.NewTracer(otelpgx.WithTracerProvider(opts.TracerProvider),

@@ -32,7 +32,7 @@ var ErrTarget = errors.New("malformed target")
 // addresses), unix:///path or mem:///name. It connects lazily and reconnects automatically. The
 // caller must close it. Use Peers to address individual replicas.
 func Dial(target string, deps Deps) (*grpc.ClientConn, error) {
-	return dial(target, deps.withDefaults(), (&link{memory: deps.Memory}).dial)
+	return dial(target, deps.withDefaults(), (&link{deps: deps}).dial)
 }
 
 func dial(target string, deps Deps, dialer func(context.Context, string) (net.Conn, error)) (*grpc.ClientConn, error) {
@@ -40,7 +40,7 @@ func dial(target string, deps Deps, dialer func(context.Context, string) (net.Co
 		return nil, err
 	}
 	opts := []grpc.DialOption{
-		// The network is assumed to be secured by a NetworkPolicy or service mesh.
+		// The dialer adds TLS, because HTTP shares the listener.
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(dialer),
 		grpc.WithNoProxy(),
@@ -65,6 +65,9 @@ func dial(target string, deps Deps, dialer func(context.Context, string) (net.Co
 			otelgrpc.WithFilter(notHealth),
 		)),
 		grpc.WithChainUnaryInterceptor(withDeadline),
+	}
+	if deps.Credentials != nil {
+		opts = append(opts, grpc.WithPerRPCCredentials(tokenSource{deps}))
 	}
 	resolved := target
 	if strings.HasPrefix(target, schemeDNS) {
@@ -117,7 +120,7 @@ func withDeadline(
 // link is a dialer that tracks its latest connection so that it can be closed. grpc-go has no API
 // for dropping a transport that is established but unresponsive.
 type link struct {
-	memory *Memory
+	deps Deps
 
 	mu   sync.Mutex
 	conn net.Conn // guarded by mu
@@ -131,15 +134,18 @@ func (l *link) dial(ctx context.Context, addr string) (net.Conn, error) {
 	l.mu.Lock()
 	l.conn = conn
 	l.mu.Unlock()
-	return conn, nil
+	if strings.HasPrefix(addr, schemeMem) {
+		return conn, nil
+	}
+	return l.deps.Credentials.Handshake(ctx, conn, l.deps.Service)
 }
 
 func (l *link) open(ctx context.Context, addr string) (net.Conn, error) {
 	if name, ok := strings.CutPrefix(addr, schemeMem); ok {
-		if l.memory == nil {
+		if l.deps.Memory == nil {
 			return nil, fmt.Errorf("dial %s: no in-process transport given", addr)
 		}
-		return l.memory.Dial(ctx, name)
+		return l.deps.Memory.Dial(ctx, name)
 	}
 	var d net.Dialer
 	if path, ok := strings.CutPrefix(addr, schemeUnix); ok {

@@ -16,6 +16,8 @@ import (
 	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
+
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 )
 
 // MaxMessageBytes is the maximum size of a gRPC message in either direction.
@@ -53,6 +55,11 @@ const (
 
 // Deps holds the dependencies of servers and clients. All fields are optional.
 type Deps struct {
+	// Credentials authenticates calls. If it is nil, clients send no token and servers accept all
+	// calls. Package boot always sets it.
+	Credentials *serviceauth.Credentials
+	// Service names the service at the server end. Tokens and certificates are bound to it.
+	Service string
 	// Memory is the in-process transport for "mem:///name" targets and servers with a MemoryName.
 	Memory *Memory
 	// Log receives peer state changes and failed calls.

@@ -31,7 +31,7 @@ const (
 // bodies have no deadline. Call it before Run.
 func (s *Server) HandleHTTP(h http.Handler) {
 	s.http = &http.Server{
-		Handler:           fault.Handler(s.opts.Log, h),
+		Handler:           fault.Handler(s.opts.Log, s.authorizeHTTP(h)),
 		ReadHeaderTimeout: httpIdleTimeout,
 		IdleTimeout:       httpIdleTimeout,
 		ErrorLog:          slog.NewLogLogger(s.opts.Log.Handler(), slog.LevelDebug),
@@ -148,7 +148,7 @@ func (c *prefixedConn) ReadFrom(r io.Reader) (int64, error) { return io.Copy(c.C
 
 // newHTTPTransport returns a transport for URLs whose host is a hex-encoded peer name. The encoding
 // is needed because mem and unix targets are not valid hosts.
-func newHTTPTransport(memory *Memory) *http.Transport {
+func newHTTPTransport(deps Deps) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			host, _, _ := net.SplitHostPort(addr)
@@ -157,11 +157,11 @@ func newHTTPTransport(memory *Memory) *http.Transport {
 				return nil, err
 			}
 			if name, ok := strings.CutPrefix(string(name), schemeMem); ok {
-				return memory.dialHTTP(name)
+				return deps.Memory.dialHTTP(name)
 			}
 			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 			defer cancel()
-			return new(link).open(ctx, string(name))
+			return (&link{deps: deps}).dial(ctx, string(name))
 		},
 		DisableCompression:    true,
 		MaxIdleConnsPerHost:   maxIdleHTTPConns,
@@ -205,6 +205,9 @@ func (p *Peers) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		attempt := req.Clone(ctx)
 		attempt.URL.Scheme, attempt.URL.Host = "http", hex.EncodeToString([]byte(peer.Name))
+		if p.deps.Credentials != nil {
+			attempt.Header.Set(tokenHeader, p.deps.Credentials.Token(p.deps.Service))
+		}
 		if hasBody {
 			attempt.Body = failoverBody{req.Body, &connected}
 		}

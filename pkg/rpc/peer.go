@@ -39,7 +39,7 @@ type peer struct {
 }
 
 func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
-	l := &link{memory: owner.deps.Memory}
+	l := &link{deps: owner.deps}
 	conn, err := dial(name, owner.deps, l.dial)
 	if err != nil {
 		return nil, err

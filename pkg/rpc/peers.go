@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 )
 
 // PeersConfig configures discovery and health checking for a service's replicas. Zero durations
@@ -110,7 +112,7 @@ func NewPeers(cfg PeersConfig, deps Deps) (*Peers, error) {
 	p := &Peers{
 		cfg: cfg, deps: deps.withDefaults(), lookup: lookupDNS, discoveryTimeout: discoveryTimeout, peers: map[string]*peer{},
 	}
-	p.http = newHTTPTransport(deps.Memory)
+	p.http = newHTTPTransport(deps)
 	p.live.Store(&[]Peer{})
 	for _, t := range cfg.Targets {
 		parsed, err := parseTarget(t)
@@ -173,6 +175,27 @@ func (p *Peers) Subscribe() <-chan struct{} {
 		p.subscribers = append(p.subscribers, ch)
 	}
 	return ch
+}
+
+// Check returns nil if a replica is live. Otherwise it calls one replica to find the cause.
+func (p *Peers) Check(ctx context.Context) error {
+	if len(p.Live()) > 0 {
+		return nil
+	}
+	p.mu.Lock()
+	peers := slices.Collect(maps.Values(p.peers))
+	p.mu.Unlock()
+	if len(peers) == 0 {
+		return fmt.Errorf("no replica found; check --%s.targets", p.deps.Service)
+	}
+	resp, err := peers[0].health.Check(ctx, &healthpb.HealthCheckRequest{})
+	if err == nil && resp.GetStatus() != healthpb.HealthCheckResponse_SERVING {
+		err = errors.New("starting or draining")
+	}
+	if err != nil {
+		return fmt.Errorf("no healthy replica in --%s.targets: %s: %w", p.deps.Service, peers[0].name, err)
+	}
+	return nil
 }
 
 // Await blocks until at least n peers are live or ctx is done. It polls, and is intended only for

@@ -31,6 +31,8 @@ type ServerConfig struct {
 // ServerOptions holds the server settings that are chosen by code.
 type ServerOptions struct {
 	Deps
+	// Callers is enforced if Deps.Credentials is set.
+	Callers Callers
 	// MemoryName, if set, makes the server also listen on mem:///MemoryName in Deps.Memory.
 	MemoryName string
 	// Draining is optional. Closing it sets the health status to NOT_SERVING without rejecting calls.
@@ -40,11 +42,12 @@ type ServerOptions struct {
 // Server is a gRPC server that is a lifecycle.Service and a lifecycle.Drainer. Register services
 // before Run.
 type Server struct {
-	cfg    ServerConfig
-	opts   ServerOptions
-	grpc   *grpc.Server
-	health *health.Server
-	http   *http.Server // nil unless HandleHTTP was called
+	cfg       ServerConfig
+	opts      ServerOptions
+	grpc      *grpc.Server
+	health    *health.Server
+	http      *http.Server // nil unless HandleHTTP was called
+	deniedLog *slog.Logger
 
 	mu   sync.Mutex
 	addr net.Addr // guarded by mu; nil until the network listener is open
@@ -55,6 +58,7 @@ func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 	opts.Deps = opts.withDefaults()
 	log := telemetry.Sampled(opts.Log, time.Second)
 	s := &Server{cfg: cfg, opts: opts, health: health.NewServer()}
+	s.deniedLog = telemetry.Sampled(opts.Log, 10*time.Second)
 	s.grpc = grpc.NewServer(
 		grpc.StatsHandler(otelgrpc.NewServerHandler(
 			otelgrpc.WithMeterProvider(opts.MeterProvider),
@@ -62,6 +66,7 @@ func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 			otelgrpc.WithPropagators(telemetry.Propagator()),
 			otelgrpc.WithFilter(notHealth),
 		)),
+		grpc.InTapHandle(s.authorizeGRPC),
 		grpc.ChainUnaryInterceptor(fault.UnaryServerInterceptor(log)),
 		grpc.ChainStreamInterceptor(fault.StreamServerInterceptor(log)),
 		grpc.MaxRecvMsgSize(MaxMessageBytes),
@@ -184,7 +189,7 @@ func (s *Server) listen(ctx context.Context) (opened []net.Listener, err error) 
 		if err != nil {
 			return opened, fmt.Errorf("listen on %s: %w", s.cfg.Listen, err)
 		}
-		opened = append(opened, l)
+		opened = append(opened, s.opts.Credentials.Listener(l))
 		s.mu.Lock()
 		s.addr = l.Addr()
 		s.mu.Unlock()

@@ -11,8 +11,13 @@ import (
 // interval. The "suppressed" attribute counts the records dropped since the last one. It tracks up
 // to 1,000 combinations and does not sample any beyond that.
 func Sampled(log *slog.Logger, interval time.Duration) *slog.Logger {
+	return SampledIf(log, interval, func(slog.Level) bool { return true })
+}
+
+// SampledIf is like Sampled but samples only the records for which active returns true.
+func SampledIf(log *slog.Logger, interval time.Duration, active func(slog.Level) bool) *slog.Logger {
 	return slog.New(&sampledHandler{
-		next: log.Handler(), sampler: &sampler{interval: interval, lines: map[lineKey]*line{}},
+		next: log.Handler(), sampler: &sampler{interval: interval, active: active, lines: map[lineKey]*line{}},
 	})
 }
 
@@ -31,12 +36,16 @@ type line struct {
 // sampler holds the state shared by a sampled logger and the loggers derived from it.
 type sampler struct {
 	interval time.Duration
+	active   func(slog.Level) bool
 	mu       sync.Mutex
 	lines    map[lineKey]*line // guarded by mu, as are its values
 }
 
 // allow reports whether to write a record, and how many were suppressed before it.
 func (s *sampler) allow(key lineKey, now time.Time) (suppressed int64, ok bool) {
+	if !s.active(key.level) {
+		return 0, true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.lines[key]

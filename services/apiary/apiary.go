@@ -10,8 +10,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/services/gateway"
 )
 
@@ -19,6 +21,7 @@ import (
 // closes client connections while the other services can still finish their requests.
 type Service struct {
 	rpc       rpc.Deps
+	keys      serviceauth.Keyring
 	group     *lifecycle.Group
 	instances []*boot.Instance
 	gateway   *gateway.Service
@@ -34,8 +37,10 @@ func New(ctx context.Context, cfg Config, base boot.Host, listen map[string]stri
 	cfg.Gateway.RelayPubkey = cfg.relayPubkey()
 	base.Shared, base.RPC.Memory = cfg.Shared, rpc.NewMemory()
 	s := &Service{rpc: base.RPC, group: lifecycle.NewGroup(lifecycle.Config{})}
+	s.keys = serviceauth.NewKeyring(Callers()...)
 	for _, d := range Services(&cfg) {
 		host := base
+		host.Auth = s.keys.Config(d.Name)
 		host.RPC.Log = base.RPC.Log.With(slog.String("component", d.Name))
 		host.MemoryName, host.GRPC.Listen = d.Name, listen[d.Name]
 		host.Peers, host.MinPeers = map[string]*rpc.PeersConfig{}, map[string]int{}
@@ -73,7 +78,15 @@ func (s *Service) Close() {
 // Addr returns the gateway's address, or nil if it is not listening yet.
 func (s *Service) Addr() net.Addr { return s.gateway.Addr() }
 
-// Dial returns an in-memory connection to the named service. The caller must close it.
-func (s *Service) Dial(service string) (*grpc.ClientConn, error) {
-	return rpc.Dial("mem:///"+service, s.rpc)
+// OperatorKey returns the key that authenticates operator calls. It is different on each start.
+func (s *Service) OperatorKey() config.Secret { return s.keys[serviceauth.Operator] }
+
+// Dial returns an in-memory operator connection to the named service. The caller must close it.
+func (s *Service) Dial(service string) (_ *grpc.ClientConn, err error) {
+	deps := s.rpc
+	deps.Service = service
+	if deps.Credentials, err = serviceauth.New(s.keys.Config(serviceauth.Operator)); err != nil {
+		return nil, err
+	}
+	return rpc.Dial("mem:///"+service, deps)
 }

@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/services/audit"
 	"github.com/apiary-relay/apiary/services/fanout"
 	"github.com/apiary-relay/apiary/services/gateway"
@@ -44,6 +46,24 @@ func Services(cfg *Config) []boot.Descriptor {
 		media.Describe(&cfg.Media),
 		gateway.Describe(&cfg.Gateway),
 	}
+}
+
+// Callers returns the names that need a key for internal calls: the operator and all services.
+func Callers() []string {
+	names := []string{serviceauth.Operator}
+	for _, d := range Services(&Config{}) {
+		names = append(names, d.Name)
+	}
+	return names
+}
+
+// NATSUsers returns the NATS users and permissions for the services' keys. See bus.UsersConfig.
+func NATSUsers(keys serviceauth.Keyring) string {
+	permissions := map[string]bus.Permissions{}
+	for _, d := range Services(&Config{}) {
+		permissions[d.Name] = d.NATS
+	}
+	return bus.UsersConfig(keys, permissions)
 }
 
 // Validate checks that the advertised relay key matches the signing key. Each service validates its

@@ -2,7 +2,11 @@ package fanout
 
 import (
 	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
 
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
@@ -12,6 +16,8 @@ func Describe(cfg *Config) boot.Descriptor {
 		Summary: "Matches committed events against live subscriptions.",
 		Config:  cfg,
 		Peers:   []string{"search"},
+		Callers: rpc.Callers{"gateway": {fanoutv1.FanoutService_Attach_FullMethodName}},
+		NATS:    bus.Permissions{Consume: []string{subject.StreamEvents, subject.StreamEphemeral}},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
 			return New(*cfg, Deps{

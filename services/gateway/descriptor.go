@@ -1,9 +1,16 @@
 package gateway
 
 import (
+	"context"
+	"encoding/hex"
+	"fmt"
+
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
@@ -14,8 +21,15 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:  cfg,
 		Peers:   []string{"ingest", "fanout", "search", "audit", "workflow", "media"},
 		Public:  true,
+		NATS: bus.Permissions{
+			Publish:   []string{subject.AllPairing},
+			Subscribe: []string{subject.AllPairing, subject.AllControl},
+		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
+			env.Checks["relay-key"] = func(ctx context.Context) error {
+				return checkRelayKey(ctx, ingestv1.NewOverlayServiceClient(env.Peers["ingest"]), cfg.RelayPubkey)
+			}
 			return New(*cfg, Deps{
 				Ingest: env.Peers["ingest"], Fanout: env.Peers["fanout"], Search: env.Peers["search"],
 				Audit: env.Peers["audit"], Workflow: env.Peers["workflow"], Media: env.Peers["media"],
@@ -24,4 +38,14 @@ func Describe(cfg *Config) boot.Descriptor {
 			})
 		},
 	}
+}
+
+// checkRelayKey fails if ingest does not sign with the advertised key. Other checks report an
+// unreachable ingest.
+func checkRelayKey(ctx context.Context, ingest ingestv1.OverlayServiceClient, advertised string) error {
+	resp, err := ingest.GetRelayKey(ctx, &ingestv1.GetRelayKeyRequest{})
+	if actual := hex.EncodeToString(resp.GetPubkey()); err == nil && actual != advertised {
+		return fmt.Errorf("gateway.relay-pubkey does not match ingest.relay-key, whose public key is %q", actual)
+	}
+	return nil
 }

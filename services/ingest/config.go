@@ -17,12 +17,13 @@ import (
 type Config struct {
 	config.Shared `group:"internal"`
 
-	RelayKey         config.Secret `help:"Hex secret key for relay-signed events. Features that need them are disabled without it. The all-in-one generates one by default." placeholder:"HEX"`
-	VerifyWorkers    int           `help:"Number of signature verification workers. Events over 16 KiB get a separate pool, one third as large. 0 uses 75% of the CPUs." default:"0" min:"0" advanced:""`
-	BatchEvents      int           `help:"Maximum number of events per transaction." default:"1024" advanced:""`
-	BatchSize        int           `help:"Maximum size of the events in one transaction. Capped by the NATS max_payload." default:"896KiB" min:"512KiB" type:"size" advanced:""`
-	CommitTimeout    time.Duration `help:"Maximum time to commit a batch, including retries." default:"10s" advanced:"" group:"Timeouts"`
-	TotalPendingSize int64         `help:"Maximum combined size of the events that are being verified or committed." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
+	RelayKey            config.Secret `help:"Hex secret key for relay-signed events. Features that need them are disabled without it. The all-in-one generates one by default." placeholder:"HEX"`
+	PreviousRelayPubkey string        `help:"Hex public key of the relay key that --ingest.relay-key replaces. Setting it starts a rotation, which re-signs the relay's state events." placeholder:"PUBKEY" advanced:""`
+	VerifyWorkers       int           `help:"Number of signature verification workers. Events over 16 KiB get a separate pool, one third as large. 0 uses 75% of the CPUs." default:"0" min:"0" advanced:""`
+	BatchEvents         int           `help:"Maximum number of events per transaction." default:"1024" advanced:""`
+	BatchSize           int           `help:"Maximum size of the events in one transaction. Capped by the NATS max_payload." default:"896KiB" min:"512KiB" type:"size" advanced:""`
+	CommitTimeout       time.Duration `help:"Maximum time to commit a batch, including retries." default:"10s" advanced:"" group:"Timeouts"`
+	TotalPendingSize    int64         `help:"Maximum combined size of the events that are being verified or committed." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
 
 	AgentFramesPerSecond int `help:"Maximum observer frames (NIP-AO) per second per agent. 0 disables the limit." default:"100" min:"0" group:"Rate limits"`
 
@@ -74,6 +75,8 @@ func (c *Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
+	_, err := nostr.ParsePubKey(c.PreviousRelayPubkey)
+	check(err == nil || c.PreviousRelayPubkey == "", "previous-relay-pubkey must be 64 hex digits")
 	check(c.TotalPendingSize >= int64(c.BatchSize),
 		"total-pending-size must be at least batch-size (%d), got %d", c.BatchSize, c.TotalPendingSize)
 	check(isJoinText(c.JoinTerms), "join-terms must be UTF-8 text of at most %d bytes", membership.MaxJoinText)

@@ -3,7 +3,12 @@ package ingest
 import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
@@ -13,12 +18,46 @@ func Describe(cfg *Config) boot.Descriptor {
 		Summary:  "Verifies, stores and publishes events.",
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
+		Callers: rpc.Callers{
+			"gateway": {
+				ingestv1.IngestService_ServiceDesc.ServiceName,
+				ingestv1.AgentService_ServiceDesc.ServiceName,
+				ingestv1.InviteService_ServiceDesc.ServiceName,
+				ingestv1.ModerationService_ServiceDesc.ServiceName,
+				ingestv1.OverlayService_ServiceDesc.ServiceName,
+				ingestv1.PresenceService_ServiceDesc.ServiceName,
+				// The operator HTTP API.
+				ingestv1.DirectoryService_CreateCommunity_FullMethodName,
+				ingestv1.DirectoryService_GetHost_FullMethodName,
+				ingestv1.DirectoryService_ListOwned_FullMethodName,
+				ingestv1.DirectoryService_ArchiveCommunity_FullMethodName,
+				ingestv1.DirectoryService_UnarchiveCommunity_FullMethodName,
+				ingestv1.DirectoryService_TransferCommunity_FullMethodName,
+				ingestv1.DirectoryService_DeleteCommunity_FullMethodName,
+				ingestv1.DirectoryService_PutHost_FullMethodName,
+				ingestv1.DirectoryService_RemoveHost_FullMethodName,
+				ingestv1.DirectoryService_ReleaseHost_FullMethodName,
+			},
+			"workflow":           {ingestv1.RelayService_PublishAsRelay_FullMethodName},
+			"media":              {ingestv1.AgentService_Attest_FullMethodName},
+			serviceauth.Operator: {ingestv1.DirectoryService_ServiceDesc.ServiceName},
+		},
+		NATS: bus.Permissions{
+			Publish: []string{subject.AllEvents, subject.AllEphemeral, subject.AllControl, subject.Committed},
+			Manage:  []string{subject.StreamEvents, subject.StreamEphemeral},
+			Buckets: []string{subject.BucketPresence},
+		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
-			return New(*cfg, Deps{
+			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Bus: env.Bus, Draining: env.Draining,
 				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
 			})
+			if err != nil {
+				return nil, err
+			}
+			env.Checks["relay-key"] = s.relayKeys.Check
+			return s, nil
 		},
 	}
 }

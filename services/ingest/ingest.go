@@ -32,6 +32,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
+	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
@@ -85,6 +86,7 @@ type Service struct {
 	members     *membership.Store
 	moderation  *moderation.Store
 	directory   *directory.Store
+	relayKeys   *relaykey.Store
 	verifier    *verify.Pool
 	commits     *commit.Queue
 	ephemerals  *commit.Queue

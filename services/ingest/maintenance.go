@@ -40,6 +40,7 @@ func (s *Service) jobs() []job {
 		// Nothing is delivered live until the streams exist, so retry quickly.
 		{name: "streams", interval: 30 * time.Second, retry: time.Second, wake: s.bus.Changed, step: s.ensureStreams},
 		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
+		{name: "relay-key", interval: 10 * time.Second, step: whileFull(channelPage, s.syncRelayKey)},
 		{name: "partitions", interval: 24 * time.Hour, step: s.ensurePartitions},
 		{
 			name: "expired-events", interval: s.cfg.ExpiryInterval,
@@ -150,6 +151,20 @@ func (s *Service) ensurePartitions(ctx context.Context) (more bool, err error) {
 		s.log.LogAttrs(ctx, slog.LevelInfo, "created event partitions", slog.Int("tables", created))
 	}
 	return false, err
+}
+
+func (s *Service) syncRelayKey(ctx context.Context, limit int) (int, error) {
+	if err := s.relayKeys.Register(ctx); err != nil {
+		return 0, err
+	}
+	found, finished, err := s.relayKeys.Resign(ctx, limit)
+	if found > 0 {
+		s.sampledLog.LogAttrs(ctx, slog.LevelInfo, "re-signed relay state", slog.Int("events", found))
+	}
+	if finished {
+		s.log.LogAttrs(ctx, slog.LevelInfo, "relay key rotation finished")
+	}
+	return found, err
 }
 
 func (s *Service) expireEvents(ctx context.Context, now time.Time, limit int) (int, error) {

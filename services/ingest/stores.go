@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
@@ -33,6 +34,8 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 		Conversations: channel.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity},
 	})
 	s.members = membership.New(s.store, s.cfg.joinPolicy(key))
+	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
+	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.moderation = moderation.New(s.store)
 	s.directory = directory.New(s.store, s.cfg.CommunitiesPerOwner)
 

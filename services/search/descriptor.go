@@ -4,6 +4,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
@@ -13,6 +16,16 @@ func Describe(cfg *Config) boot.Descriptor {
 		Summary:  "Serves queries, full-text search and access checks.",
 		Config:   cfg,
 		Database: boot.Database{Role: Role, ReadOnly: true},
+		Callers: rpc.Callers{
+			"gateway": {
+				searchv1.SearchService_ServiceDesc.ServiceName, searchv1.ModerationService_ServiceDesc.ServiceName,
+			},
+			"fanout": {
+				searchv1.SearchService_CheckAccess_FullMethodName, searchv1.JournalService_ReadJournal_FullMethodName,
+			},
+			"audit":              {searchv1.SearchService_CheckAccess_FullMethodName},
+			serviceauth.Operator: {searchv1.DirectoryService_ServiceDesc.ServiceName},
+		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
 			return New(*cfg, Deps{

@@ -71,7 +71,7 @@ var overrides = map[string]object{
 	"cluster.partitions": count, "cluster.maxLimit": count, "cluster.maxClockSkew": duration,
 	"cluster.maxContentSize":  {"type": []string{"integer", "string"}, "minimum": 0, "pattern": "^[0-9]+([KM]i?B)?$"},
 	"postgres.existingSecret": secret, "postgres.migration.existingSecret": secret, "nats.existingSecret": secret,
-	"relayKey.existingSecret": secret,
+	"relayKey.existingSecret": secret, "auth.existingSecret": secret,
 	"auditKey.existingSecret": secret,
 	"nats.streamReplicas":     {"enum": []int{1, 3, 5}},
 	"communities":             listOf(community),

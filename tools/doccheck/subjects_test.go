@@ -28,6 +28,8 @@ var subjectNames = map[string]string{
 	"Events":          strings.TrimSuffix(subject.Events(0), "0") + "<partition>",
 	"Ephemeral":       strings.TrimSuffix(subject.Ephemeral(0), "0") + "<partition>",
 	"Control":         strings.TrimSuffix(subject.Control(1), "1") + "<community>",
+	"AllPairing":      subject.AllPairing,
+	"Inbox":           subject.Inbox("<service>"),
 	"Committed":       subject.Committed,
 	"Pairing":         "apiary.v1.pair.<community>.<pubkey>",
 	"BucketPresence":  subject.BucketPresence,

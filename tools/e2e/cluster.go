@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -30,6 +31,7 @@ type Cluster struct {
 	nats     *bustest.Server
 	database string
 	memory   *rpc.Memory
+	keys     serviceauth.Keyring
 	logs     io.Writer
 	tracers  trace.TracerProvider
 	spans    *tracetest.InMemoryExporter
@@ -97,10 +99,20 @@ func New(tb testing.TB, opts ...Option) *Cluster {
 		}
 	}
 	c.dialDirectory = func() (*grpc.ClientConn, error) {
-		return rpc.Dial("mem:///ingest-1", rpc.Deps{Memory: c.memory})
+		return c.Dial(serviceauth.Operator, "ingest")
 	}
 	c.start(tb)
 	return c
+}
+
+// Dial connects to the first replica of a service with the key of caller, or without a key if
+// caller is empty. It does not support the all-in-one. The connection must be closed.
+func (c *Cluster) Dial(caller, service string) (*grpc.ClientConn, error) {
+	credentials, err := serviceauth.New(c.keys.Config(caller))
+	if err != nil {
+		return nil, err
+	}
+	return rpc.Dial("mem:///"+service+"-1", rpc.Deps{Memory: c.memory, Credentials: credentials, Service: service})
 }
 
 // AllInOne starts the all-in-one as a single node named apiary. It ignores replica counts.
@@ -119,14 +131,24 @@ func newCluster(tb testing.TB, opts []Option) (*Cluster, options) {
 	for _, opt := range opts {
 		opt(&o)
 	}
+	keys := serviceauth.NewKeyring(apiary.Callers()...)
+	nats := bustest.New(tb, bustest.Configured(natsAuthorization(keys)))
 	c := &Cluster{
-		nats: bustest.New(tb), database: pgtest.URL(tb), memory: rpc.NewMemory(), dataDir: tb.TempDir(),
+		nats: nats, database: pgtest.URL(tb), memory: rpc.NewMemory(), dataDir: tb.TempDir(),
 		logs: tb.Output(), tracers: tracenoop.NewTracerProvider(), config: o.config,
+		keys: keys,
 	}
 	if o.traced {
 		c.trace(tb)
 	}
 	return c, o
+}
+
+// natsAuthorization enforces the services' permissions. Anonymous connections, from tests and the
+// all-in-one, are unrestricted.
+func natsAuthorization(keys serviceauth.Keyring) string {
+	users := strings.Replace(apiary.NATSUsers(keys), "[", "[{user: test, password: test}", 1)
+	return "no_auth_user: test\nauthorization {\ntimeout: 60\n" + users + "}"
 }
 
 func nodeNames(service string, n int) []string {

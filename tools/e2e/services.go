@@ -79,7 +79,8 @@ func (c *Cluster) replica(index int, name string, peers map[string][]string) bui
 		cfg := c.configFor(address)
 		d := apiary.Services(&cfg)[index]
 		host := c.host(name)
-		host.MemoryName = name
+		host.MemoryName, host.Auth = name, c.keys.Config(d.Name)
+		host.NATS.UseAuthKey = true
 		host.Peers, host.MinPeers = map[string]*rpc.PeersConfig{}, map[string]int{}
 		for _, service := range d.Peers {
 			var targets []string

@@ -6,6 +6,7 @@ postgres:
   existingSecret: apiary-postgres
   migration: {existingSecret: apiary-owner}
 nats: {existingSecret: apiary-nats, credentialsKey: user.creds, caKey: ca.crt}
+auth: {existingSecret: apiary-auth}
 relayKey: {existingSecret: apiary-relay-key}
 auditKey: {existingSecret: apiary-audit-key}
 communities:

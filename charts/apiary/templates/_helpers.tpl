@@ -159,6 +159,9 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
   valueFrom: {secretKeyRef: {name: {{ $v.media.s3.existingSecret | quote }}, key: {{ . }}}}
 {{- end }}
 {{- end }}
+{{ include "apiary.authKey" . }}
+- name: APIARY_AUTH_TRUSTED_KEYS
+  valueFrom: {secretKeyRef: {name: {{ include "apiary.authSecret" .root | quote }}, key: trusted-keys}}
 {{- with $v.relayKey.existingSecret }}
 {{- if eq $.name "gateway" }}
 - name: APIARY_GATEWAY_RELAY_PUBKEY
@@ -169,6 +172,13 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- end }}
 {{- end }}
 {{- end -}}
+
+{{- /* The variable with one caller's key. A pod never receives the others. Arguments: root, name. */ -}}
+{{- define "apiary.authKey" -}}
+- name: APIARY_AUTH_KEY
+  valueFrom: {secretKeyRef: {name: {{ include "apiary.authSecret" .root | quote }}, key: {{ .name }}.key}}
+{{- end -}}
+{{- define "apiary.authSecret" -}}{{ .Values.auth.existingSecret | default (include "apiary.evaluationSecret" .) }}{{- end -}}
 
 {{- define "apiary.evaluationSecret" -}}{{ include "apiary.fullname" . }}-evaluation{{- end -}}
 {{- define "apiary.postgresSecret" -}}
@@ -222,6 +232,12 @@ imagePullSecrets:
 {{- /* Renders the extra container fields in .Values.jobs. */ -}}
 {{- define "apiary.jobContainer" -}}
 {{- include "apiary.omitEmpty" (dict "env" .extraEnv "volumeMounts" .extraVolumeMounts) -}}
+{{- end -}}
+
+{{- /* Renders apiary.jobContainer with the operator's key. */ -}}
+{{- define "apiary.operatorContainer" -}}
+{{- $env := concat (include "apiary.authKey" (dict "root" . "name" "operator") | fromYamlArray) (default list .Values.jobs.extraEnv) -}}
+{{- include "apiary.jobContainer" (dict "extraEnv" $env "extraVolumeMounts" .Values.jobs.extraVolumeMounts) -}}
 {{- end -}}
 
 {{- /* Selects a component's pods. Arguments: root, name. */ -}}

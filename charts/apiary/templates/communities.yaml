@@ -69,9 +69,7 @@ args:
   {{- end }}
 securityContext:
   {{- include "apiary.containerSecurity" . | nindent 2 }}
-{{- with include "apiary.jobContainer" .root.Values.jobs }}
-{{ . }}
-{{- end }}
+{{ include "apiary.operatorContainer" .root }}
 resources:
   requests: {cpu: 10m, memory: 32Mi}
   limits: {memory: 128Mi}

@@ -14,6 +14,21 @@ stringData:
   # Quoted twice because NATS parses environment variables as configuration syntax.
   nats-password: {{ $e.nats.password | quote | quote }}
   nats-url: nats://apiary:{{ include "apiary.userinfo" $e.nats.password }}@{{ $full }}-nats:4222
+  {{- if not .Values.auth.existingSecret }}
+  # These keys are public. Set auth.existingSecret to use your own.
+  {{- range append (include "apiary.components" . | fromYaml | keys | sortAlpha) "operator" }}
+  {{ . }}.key: insecure-evaluation-only-key-{{ . }}
+  {{- end }}
+  trusted-keys: >-
+    audit:cdabaea3ed6a6ad947ca1ce3c4a5685dc29008429b805f059c65ae1faa4548be,
+    fanout:1f071218dc7041505f0ac015fd072a3dcb2c0de26d0d0901ed0a069b53828c02,
+    gateway:490ccefc882f082f85116dde3c7ac4733d422e29b0b53f3825c2ad5b100d0013,
+    ingest:d3eb8191ccb2f7015e61775e0bd9a43580e94a7fbc5dcc2f3d98a766e5498d5c,
+    media:0e59f1dc7461cc3c43b162fe7fb2920eb1628662990ed43d1c28f587bcad96f5,
+    operator:9782aca9c78047ad649f5c1ceff57bc09b4969a1f3fbb6fb6712c3f57031af2f,
+    search:b76239a0b4d4611a43a19594d8354c7841c20265d202e13255fcb477f873ada3,
+    workflow:f0921604641efe1092f18df4e91f6785566ac9b55c8319f0c08ae045ea538f44
+  {{- end }}
 ---
 apiVersion: v1
 kind: Service

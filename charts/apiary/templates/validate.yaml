@@ -38,6 +38,9 @@
 {{- if and (not $v.media.s3.bucket) (or (gt (int $v.media.replicas) 1) (dig "autoscaling" "enabled" false $v.media) $v.media.s3.existingSecret) -}}
 {{- $errors = append $errors "media.s3.bucket is required for multiple media replicas, autoscaling or media.s3.existingSecret" -}}
 {{- end -}}
+{{- if not (or $v.evaluation.enabled $v.auth.existingSecret) -}}
+{{- $errors = append $errors "auth.existingSecret is required: create a Secret from the output of apiary auth keygen, or set evaluation.enabled" -}}
+{{- end -}}
 {{- if and $v.ingress.enabled (not $v.ingress.hosts) -}}
 {{- $errors = append $errors "ingress.hosts is required: list your community hostnames" -}}
 {{- end -}}

@@ -40,6 +40,12 @@ spec:
             matchLabels:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: search
         -
           podSelector:
@@ -96,6 +102,12 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: ingest
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
         -
           podSelector:
             matchLabels:
@@ -284,6 +296,14 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: audit
+    - ports: [{port: 7406}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
     - ports: [{port: 4222}]
       to:
         -
@@ -323,9 +343,75 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: gateway
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
         - podSelector: {matchLabels: {apiary/operator: "true"}}
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 5432}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: postgres
+    - ports: [{port: 4222}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: nats
+---
+# Source: apiary/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: media
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports: [{port: 7406}]
+      from:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: gateway
+  egress:
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 7401}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: ingest
+    - ports:
+      - port: 80
+      - port: 443
     - ports: [{port: 5432}]
       to:
         -
@@ -641,6 +727,22 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ServiceAccount
 metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+automountServiceAccountToken: false
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
   name: apiary-search
   namespace: "apiary"
   labels:
@@ -674,6 +776,23 @@ stringData:
   # Quoted twice because NATS parses environment variables as configuration syntax.
   nats-password: "\"evaluation\""
   nats-url: nats://apiary:evaluation@apiary-nats:4222
+  # These keys are public. Set auth.existingSecret to use your own.
+  audit.key: insecure-evaluation-only-key-audit
+  fanout.key: insecure-evaluation-only-key-fanout
+  gateway.key: insecure-evaluation-only-key-gateway
+  ingest.key: insecure-evaluation-only-key-ingest
+  media.key: insecure-evaluation-only-key-media
+  search.key: insecure-evaluation-only-key-search
+  operator.key: insecure-evaluation-only-key-operator
+  trusted-keys: >-
+    audit:cdabaea3ed6a6ad947ca1ce3c4a5685dc29008429b805f059c65ae1faa4548be,
+    fanout:1f071218dc7041505f0ac015fd072a3dcb2c0de26d0d0901ed0a069b53828c02,
+    gateway:490ccefc882f082f85116dde3c7ac4733d422e29b0b53f3825c2ad5b100d0013,
+    ingest:d3eb8191ccb2f7015e61775e0bd9a43580e94a7fbc5dcc2f3d98a766e5498d5c,
+    media:0e59f1dc7461cc3c43b162fe7fb2920eb1628662990ed43d1c28f587bcad96f5,
+    operator:9782aca9c78047ad649f5c1ceff57bc09b4969a1f3fbb6fb6712c3f57031af2f,
+    search:b76239a0b4d4611a43a19594d8354c7841c20265d202e13255fcb477f873ada3,
+    workflow:f0921604641efe1092f18df4e91f6785566ac9b55c8319f0c08ae045ea538f44
 ---
 # Source: apiary/templates/evaluation.yaml
 apiVersion: v1
@@ -783,6 +902,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "500"
+  APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -817,6 +937,31 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+data:
+  APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_DATA: "/data"
+  APIARY_DRAIN_TIMEOUT: "20s"
+  APIARY_GRPC_LISTEN: "0.0.0.0:7406"
+  APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
+  APIARY_PARTITIONS: "64"
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
   name: apiary-search
   namespace: "apiary"
   labels:
@@ -835,6 +980,27 @@ data:
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "500"
   APIARY_PARTITIONS: "64"
+---
+# Source: apiary/templates/media-volume.yaml
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: "20Gi"}
 ---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
@@ -1017,6 +1183,32 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
+  name: apiary-media-peers
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: media
+  ports:
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
+apiVersion: v1
+kind: Service
+metadata:
   name: apiary-search-peers
   namespace: "apiary"
   labels:
@@ -1119,6 +1311,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: audit.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -1226,6 +1422,10 @@ spec:
           env:
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: fanout.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -1287,7 +1487,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 01fe47aa1f30c700d418aea166640f9848fc5daaa2f0b51b91f47db6926352ef
+        checksum/config: db4b6b34144b1995ac47960eb1399bb373029a6a5d9229a0922ddd156ca33ceb
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1333,6 +1533,10 @@ spec:
           env:
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: gateway.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -1442,6 +1646,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: ingest.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1469,6 +1677,125 @@ spec:
             requests:
               cpu: 25m
               memory: 256Mi
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  replicas: 1
+  revisionHistoryLimit: 5
+  strategy:
+    type: Recreate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: media
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: media
+        app.kubernetes.io/instance: apiary
+        app.kubernetes.io/name: apiary
+        app.kubernetes.io/part-of: apiary
+      annotations:
+        checksum/config: 3cdb05fac3741ad99ff3f76a352648d0a9a0395a5bee2fc6ff7d48fe9ee7842b
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      serviceAccountName: apiary-media
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
+      terminationGracePeriodSeconds: 40
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
+          matchLabelKeys: [pod-template-hash]
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
+          matchLabelKeys: [pod-template-hash]
+      containers:
+        - name: media
+          image: apiary/media:dev
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          envFrom:
+            - configMapRef: {name: apiary-media}
+          env:
+            - name: APIARY_POSTGRES_URL
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
+            - name: APIARY_NATS_URL
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: media.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+          ports:
+            - {name: grpc, containerPort: 7406}
+            - {name: admin, containerPort: 9090}
+          startupProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 150
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+            failureThreshold: 6
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 2
+            periodSeconds: 3
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 100m
+              memory: 256Mi
+          volumeMounts:
+            - mountPath: /data
+              name: data
+      volumes:
+        - name: data
+          persistentVolumeClaim:
+            claimName: apiary-media
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1551,6 +1878,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: search.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -1829,6 +2160,12 @@ spec:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
         capabilities: {drop: [ALL]}
+      env:
+      - name: APIARY_AUTH_KEY
+        valueFrom:
+          secretKeyRef:
+            key: operator.key
+            name: apiary-evaluation
       resources: &resources
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
@@ -1904,6 +2241,12 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          env:
+          - name: APIARY_AUTH_KEY
+            valueFrom:
+              secretKeyRef:
+                key: operator.key
+                name: apiary-evaluation
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 128Mi}

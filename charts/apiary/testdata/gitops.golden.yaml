@@ -67,6 +67,22 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ServiceAccount
 metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+automountServiceAccountToken: false
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
   name: apiary-search
   namespace: "apiary"
   labels:
@@ -151,6 +167,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "500"
+  APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -182,6 +199,31 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+data:
+  APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_DATA: "/data"
+  APIARY_DRAIN_TIMEOUT: "20s"
+  APIARY_GRPC_LISTEN: "0.0.0.0:7406"
+  APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
+  APIARY_PARTITIONS: "64"
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
   name: apiary-search
   namespace: "apiary"
   labels:
@@ -200,6 +242,27 @@ data:
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "500"
   APIARY_PARTITIONS: "64"
+---
+# Source: apiary/templates/media-volume.yaml
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: "20Gi"}
 ---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
@@ -333,6 +396,32 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
+  name: apiary-media-peers
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: media
+  ports:
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
+apiVersion: v1
+kind: Service
+metadata:
   name: apiary-search-peers
   namespace: "apiary"
   labels:
@@ -435,6 +524,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -542,6 +635,10 @@ spec:
           env:
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: fanout.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -603,7 +700,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 01fe47aa1f30c700d418aea166640f9848fc5daaa2f0b51b91f47db6926352ef
+        checksum/config: db4b6b34144b1995ac47960eb1399bb373029a6a5d9229a0922ddd156ca33ceb
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -649,6 +746,10 @@ spec:
           env:
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: gateway.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -758,6 +859,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: ingest.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -785,6 +890,125 @@ spec:
             requests:
               cpu: 250m
               memory: 256Mi
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  replicas: 1
+  revisionHistoryLimit: 5
+  strategy:
+    type: Recreate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: media
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: media
+        app.kubernetes.io/instance: apiary
+        app.kubernetes.io/name: apiary
+        app.kubernetes.io/part-of: apiary
+      annotations:
+        checksum/config: 3cdb05fac3741ad99ff3f76a352648d0a9a0395a5bee2fc6ff7d48fe9ee7842b
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      serviceAccountName: apiary-media
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
+      terminationGracePeriodSeconds: 40
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
+          matchLabelKeys: [pod-template-hash]
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
+          matchLabelKeys: [pod-template-hash]
+      containers:
+        - name: media
+          image: apiary/media:dev
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          envFrom:
+            - configMapRef: {name: apiary-media}
+          env:
+            - name: APIARY_POSTGRES_URL
+              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
+            - name: APIARY_NATS_URL
+              valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+          ports:
+            - {name: grpc, containerPort: 7406}
+            - {name: admin, containerPort: 9090}
+          startupProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 150
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+            failureThreshold: 6
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 2
+            periodSeconds: 3
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 100m
+              memory: 256Mi
+          volumeMounts:
+            - mountPath: /data
+              name: data
+      volumes:
+        - name: data
+          persistentVolumeClaim:
+            claimName: apiary-media
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -867,6 +1091,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -899,7 +1127,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-5f06b3e4
+  name: apiary-communities-88585e2c
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -948,6 +1176,12 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          env:
+          - name: APIARY_AUTH_KEY
+            valueFrom:
+              secretKeyRef:
+                key: operator.key
+                name: apiary-auth
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 128Mi}
@@ -1097,6 +1331,12 @@ spec:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
         capabilities: {drop: [ALL]}
+      env:
+      - name: APIARY_AUTH_KEY
+        valueFrom:
+          secretKeyRef:
+            key: operator.key
+            name: apiary-auth
       resources: &resources
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}

@@ -183,6 +183,14 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: audit
+    - ports: [{port: 7406}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
     - ports: [{port: 4222}]
       to:
         - ipBlock:
@@ -223,6 +231,12 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: gateway
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
         - podSelector: {matchLabels: {apiary/operator: "true"}}
     - ports: [{port: 9090}]
       from:
@@ -231,6 +245,68 @@ spec:
               kubernetes.io/metadata.name: monitoring
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 5432}]
+      to:
+        - ipBlock:
+            cidr: 10.1.0.0/24
+    - ports: [{port: 4222}]
+      to:
+        - ipBlock:
+            cidr: 10.2.0.0/24
+    - ports:
+      - port: 4317
+---
+# Source: apiary/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: media
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports: [{port: 7406}]
+      from:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: gateway
+    - ports: [{port: 9090}]
+      from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+  egress:
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 7401}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: ingest
+    - ports:
+      - port: 80
+      - port: 443
     - ports: [{port: 5432}]
       to:
         - ipBlock:
@@ -471,6 +547,33 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  maxUnavailable: 1
+  # Unhealthy pods must not block a node drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: media
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
   name: apiary-search
   namespace: "apiary"
   labels:
@@ -559,6 +662,25 @@ metadata:
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+automountServiceAccountToken: false
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
     app.kubernetes.io/instance: apiary
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: apiary
@@ -675,6 +797,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "500"
+  APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -704,6 +827,38 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "500"
+  APIARY_PARTITIONS: "64"
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+data:
+  APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_DATA: "/data"
+  APIARY_DRAIN_TIMEOUT: "20s"
+  APIARY_GRPC_LISTEN: "0.0.0.0:7406"
+  APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
+  APIARY_LOG_LEVEL: "warn"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "500"
+  APIARY_MEDIA_S3_BUCKET: "apiary-media"
+  APIARY_MEDIA_S3_ENDPOINT: "https://s3.amazonaws.com"
+  APIARY_MEDIA_S3_REGION: "eu-west-1"
   APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -882,6 +1037,35 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
+  name: apiary-media-peers
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: media
+  ports:
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
+apiVersion: v1
+kind: Service
+metadata:
   name: apiary-search-peers
   namespace: "apiary"
   labels:
@@ -996,6 +1180,10 @@ spec:
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
             - name: APIARY_AUDIT_SIGNING_KEY
               valueFrom: {secretKeyRef: {name: "apiary-audit-key", key: "audit-key"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -1120,6 +1308,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: fanout.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
           ports:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
@@ -1193,7 +1385,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: cc2ac96ca2aa6fddc81dc9a6be0e25542273d9218ba278e405ed8daee379ed8e
+        checksum/config: 5bea13d7a3e6f9d31913b31cacf97c7f0eb9cf3b12594516032fbae327e07c96
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1243,6 +1435,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: gateway.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_GATEWAY_RELAY_PUBKEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-pubkey"}}
           ports:
@@ -1370,6 +1566,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: ingest.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-key"}}
           ports:
@@ -1408,6 +1608,143 @@ spec:
             items:
               - {key: "user.creds", path: "user.creds"}
               - {key: "ca.crt", path: "ca.crt"}
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  revisionHistoryLimit: 5
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: media
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: media
+        app.kubernetes.io/instance: apiary
+        app.kubernetes.io/name: apiary
+        app.kubernetes.io/part-of: apiary
+        team: chat
+      annotations:
+        checksum/config: d919119c149f667a6437e4e20db115a9c3b3ac47ab4bd05a7253d553eef94279
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      imagePullSecrets:
+        - name: "pull"
+      serviceAccountName: apiary-media
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
+      terminationGracePeriodSeconds: 40
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
+          matchLabelKeys: [pod-template-hash]
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
+          matchLabelKeys: [pod-template-hash]
+      containers:
+        - name: media
+          image: registry.example/apiary/media:1.2.3
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          envFrom:
+            - configMapRef: {name: apiary-media}
+          env:
+            - name: APIARY_POSTGRES_URL
+              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
+            - name: APIARY_NATS_URL
+              valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
+            - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
+            - name: APIARY_MEDIA_S3_ACCESS_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-s3", key: access-key}}
+            - name: APIARY_MEDIA_S3_SECRET_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-s3", key: secret-key}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+          ports:
+            - {name: grpc, containerPort: 7406}
+            - {name: admin, containerPort: 9090}
+          startupProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 150
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+            failureThreshold: 6
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 2
+            periodSeconds: 3
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 100m
+              memory: 256Mi
+          volumeMounts:
+            - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
+            - mountPath: /data
+              name: data
+      volumes:
+        - name: nats
+          secret:
+            secretName: "apiary-nats"
+            items:
+              - {key: "user.creds", path: "user.creds"}
+              - {key: "ca.crt", path: "ca.crt"}
+        - emptyDir: {}
+          name: data
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1499,6 +1836,10 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: GODEBUG
               value: madvdontneed=1
           ports:
@@ -1630,6 +1971,38 @@ metadata:
     owner: platform
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: apiary-ingest}
+  minReplicas: 3
+  maxReplicas: 10
+  metrics:
+    - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}}
+    - {type: Resource, resource: {name: memory, target: {type: Utilization, averageUtilization: 80}}}
+  behavior:
+    scaleDown:
+      policies:
+      - periodSeconds: 60
+        type: Pods
+        value: 1
+      stabilizationWindowSeconds: 300
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: apiary-media}
   minReplicas: 3
   maxReplicas: 10
   metrics:
@@ -1792,6 +2165,11 @@ spec:
         readOnlyRootFilesystem: true
         capabilities: {drop: [ALL]}
       env:
+      - name: APIARY_AUTH_KEY
+        valueFrom:
+          secretKeyRef:
+            key: operator.key
+            name: apiary-auth
       - name: PGSSLROOTCERT
         value: /etc/postgres/ca.crt
       volumeMounts:
@@ -1899,6 +2277,11 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           env:
+          - name: APIARY_AUTH_KEY
+            valueFrom:
+              secretKeyRef:
+                key: operator.key
+                name: apiary-auth
           - name: PGSSLROOTCERT
             value: /etc/postgres/ca.crt
           volumeMounts:
@@ -1925,6 +2308,11 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           env:
+          - name: APIARY_AUTH_KEY
+            valueFrom:
+              secretKeyRef:
+                key: operator.key
+                name: apiary-auth
           - name: PGSSLROOTCERT
             value: /etc/postgres/ca.crt
           volumeMounts:

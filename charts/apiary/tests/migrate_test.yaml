@@ -5,6 +5,7 @@ templates: [templates/migrate.yaml]
 set:
   postgres.existingSecret: some
   nats.existingSecret: some
+  auth.existingSecret: auth
 tests:
   - it: runs before install with an external Postgres
     documentSelector: {path: kind, value: Job}

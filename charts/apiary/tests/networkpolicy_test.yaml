@@ -4,6 +4,7 @@ capabilities: {majorVersion: "1", minorVersion: "37"}
 set:
   postgres.existingSecret: some
   nats.existingSecret: some
+  auth.existingSecret: auth
   networkPolicy:
     clientsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress}}}]
     postgresTo: [{ipBlock: {cidr: 10.1.0.0/24}}]

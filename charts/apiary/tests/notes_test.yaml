@@ -16,6 +16,7 @@ tests:
       evaluation.enabled: false
       postgres.existingSecret: postgres
       nats.existingSecret: nats
+      auth.existingSecret: auth
       relayKey.existingSecret: key
       auditKey.existingSecret: key
       communities: [{host: a.example, access: open}, {host: b.example, access: open}]

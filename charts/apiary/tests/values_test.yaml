@@ -6,7 +6,7 @@ templates: [templates/workloads.yaml]
 set: {fullnameOverride: relay}
 tests:
   - it: preserves strings that look like numbers
-    set: {evaluation.enabled: false, postgres.existingSecret: "1e3", nats.existingSecret: "0x10", image.pullSecrets: ["7"], defaults.priorityClassName: "true"}
+    set: {evaluation.enabled: false, postgres.existingSecret: "1e3", nats.existingSecret: "0x10", auth.existingSecret: auth, image.pullSecrets: ["7"], defaults.priorityClassName: "true"}
     documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.labels['app.kubernetes.io/component'] == 'ingest')].kind", value: Deployment}
     asserts:
       - equal: {path: metadata.namespace, value: "456"}

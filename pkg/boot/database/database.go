@@ -5,11 +5,13 @@ package database
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/recent"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 )
 
@@ -27,8 +29,11 @@ func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (
 	}
 	cfg := postgres.Config(*c)
 	cfg.Role, cfg.AppName = db.Role, db.Role
-	pool, err := postgres.NewPool(ctx, cfg, postgres.PoolOptions{
-		ReadOnly: db.ReadOnly, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
+	pool := &checkedPool{readOnly: db.ReadOnly}
+	var err error
+	pool.Pool, err = postgres.NewPool(ctx, cfg, postgres.PoolOptions{
+		OnStorageError: pool.storageError.Set,
+		ReadOnly:       db.ReadOnly, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
 	})
 	if err != nil {
 		return nil, err
@@ -38,6 +43,31 @@ func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (
 
 // Pool returns the service's pool, or nil if its descriptor has no Database.
 func Pool(env *boot.Env) *pgxpool.Pool {
-	pool, _ := env.DB.(*pgxpool.Pool)
-	return pool
+	if pool, ok := env.DB.(*checkedPool); ok {
+		return pool.Pool
+	}
+	return nil
+}
+
+// checkedPool extends Ping to cover writes.
+type checkedPool struct {
+	*pgxpool.Pool
+	readOnly     bool
+	storageError recent.Error
+}
+
+// Ping fails if the server is unreachable, commits are blocked on a synchronous standby, or a
+// statement recently had a storage error. A probe could not detect a full disk, because small
+// writes reuse allocated space.
+func (p *checkedPool) Ping(ctx context.Context) error {
+	if err := p.Pool.Ping(ctx); err != nil {
+		return err
+	}
+	if err := p.storageError.Get(); err != nil {
+		return fmt.Errorf("write to Postgres: %w", err)
+	}
+	if p.readOnly {
+		return nil
+	}
+	return postgres.AwaitReplication(ctx, p.Pool)
 }

@@ -43,6 +43,8 @@ type Config struct {
 	// NoSync disables the fsync before each acknowledgment. A power failure can then lose acknowledged
 	// messages, so use it only in tests.
 	NoSync bool
+	// Extra holds additional settings in the server's configuration syntax.
+	Extra string
 	// Log receives the server's warnings and errors, and its notices at Debug.
 	Log *slog.Logger
 }
@@ -74,6 +76,11 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		JetStreamMaxMemory: cfg.MaxMemory, JetStreamMaxStore: cfg.MaxStore,
 		MaxPayload: cfg.MaxPayload, MaxPending: maxPending, NoSigs: true,
 		SyncAlways: !cfg.NoSync,
+	}
+	if cfg.Extra != "" {
+		if err := opts.ProcessConfigString(cfg.Extra); err != nil {
+			return nil, fmt.Errorf("configure embedded nats: %w", err)
+		}
 	}
 	if cfg.Listen != "" {
 		host, port, err := splitListen(cfg.Listen)

@@ -36,12 +36,18 @@ const (
 	AllEphemeral = ephemeralPrefix + "*"
 	// AllControl matches Control of every community.
 	AllControl = controlPrefix + "*"
+	// AllPairing matches Pairing of every community and recipient.
+	AllPairing = pairingPrefix + ">"
 	// Committed carries empty notifications that wake commit log consumers.
 	Committed = "apiary.v1.committed"
 )
 
 // ErrSubject is wrapped by all parse errors.
 var ErrSubject = errors.New("malformed subject")
+
+// Inbox returns the prefix of a service's reply subjects. Separate inboxes let NATS keep one
+// service from reading the messages that JetStream delivers to another.
+func Inbox(service string) string { return "_INBOX." + service }
 
 // Events returns the subject for a partition's committed events.
 func Events(partition uint32) string {

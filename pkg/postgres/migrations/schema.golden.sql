@@ -13,6 +13,17 @@ CREATE SCHEMA search;
 
 CREATE SCHEMA workflow;
 
+CREATE TYPE workflow.river_job_state AS ENUM (
+    'available',
+    'cancelled',
+    'completed',
+    'discarded',
+    'pending',
+    'retryable',
+    'running',
+    'scheduled'
+);
+
 CREATE FUNCTION audit.prune(community bigint) RETURNS boolean
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -163,6 +174,65 @@ BEGIN
     END IF;
     RETURN NULL;
 END
+$$;
+
+CREATE TABLE workflow.runs (
+    id uuid NOT NULL,
+    community_id bigint NOT NULL,
+    definition uuid NOT NULL,
+    version bytea NOT NULL,
+    trigger json NOT NULL,
+    author bytea,
+    payload_hash bytea,
+    status text DEFAULT 'pending'::text NOT NULL,
+    revision integer DEFAULT 0 NOT NULL,
+    state json DEFAULT '{}'::json NOT NULL,
+    outbox json,
+    triggered_at timestamp with time zone DEFAULT now() NOT NULL,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    started_at timestamp with time zone,
+    step_started_at timestamp with time zone,
+    completed_at timestamp with time zone
+);
+
+CREATE FUNCTION workflow.backlog_full(definition_key uuid) RETURNS boolean
+    LANGUAGE sql STABLE
+    RETURN (EXISTS (SELECT FROM workflow.runs WHERE ((runs.definition = backlog_full.definition_key) AND (runs.completed_at IS NULL)) OFFSET 9999));
+
+CREATE FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) RETURNS text
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN (
+        SELECT coalesce(m.role, CASE WHEN ch.visibility = 'open' THEN '' END)
+        FROM ingest.channels ch
+        JOIN ingest.communities c ON c.id = ch.community_id AND c.archived_at IS NULL
+        LEFT JOIN ingest.channel_members m
+            ON m.community_id = community AND m.channel_id = channel AND m.pubkey = user_key
+        WHERE ch.community_id = community AND ch.id = channel
+            AND (c.access <> 'closed'
+                OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = community AND pubkey = user_key))
+            AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = community AND pubkey = user_key)
+            AND NOT (writing AND (ch.archived_at IS NOT NULL
+                OR EXISTS (SELECT FROM ingest.effective_timeouts WHERE community_id = community AND pubkey = user_key))));
+END
+$$;
+
+CREATE FUNCTION workflow.river_job_state_in_bitmask(bitmask bit, state workflow.river_job_state) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$
+    SELECT CASE state
+        WHEN 'available' THEN get_bit(bitmask, 7)
+        WHEN 'cancelled' THEN get_bit(bitmask, 6)
+        WHEN 'completed' THEN get_bit(bitmask, 5)
+        WHEN 'discarded' THEN get_bit(bitmask, 4)
+        WHEN 'pending'   THEN get_bit(bitmask, 3)
+        WHEN 'retryable' THEN get_bit(bitmask, 2)
+        WHEN 'running'   THEN get_bit(bitmask, 1)
+        WHEN 'scheduled' THEN get_bit(bitmask, 0)
+        ELSE 0
+    END = 1;
 $$;
 
 CREATE TABLE audit.checkpoints (
@@ -694,6 +764,14 @@ CREATE TABLE ingest.reactions (
     id bytea NOT NULL
 );
 
+CREATE TABLE ingest.relay_keys (
+    pubkey bytea NOT NULL,
+    state text NOT NULL,
+    active_until timestamp with time zone,
+    CONSTRAINT relay_keys_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT relay_keys_state_check CHECK ((state = ANY (ARRAY['current'::text, 'retired'::text, 'stray'::text])))
+);
+
 CREATE TABLE ingest.reminders (
     community_id bigint NOT NULL,
     due_at bigint NOT NULL,
@@ -862,9 +940,174 @@ CREATE TABLE search.documents (
     words tsvector NOT NULL
 );
 
+CREATE TABLE workflow.approvals (
+    ref bytea NOT NULL,
+    token uuid NOT NULL,
+    run_id uuid NOT NULL,
+    step_id text NOT NULL,
+    step_index integer NOT NULL,
+    approver text NOT NULL,
+    status text DEFAULT 'pending'::text NOT NULL,
+    decided_by bytea,
+    note text DEFAULT ''::text NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE VIEW workflow.channel_members AS
+ SELECT m.community_id,
+    m.channel_id,
+    m.pubkey,
+    m.role,
+    m.added_at,
+    ( SELECT e.raw
+           FROM (ingest.addresses a
+             JOIN ingest.events e ON (((e.community_id = a.community_id) AND (e.created_at = a.created_at) AND (e.id = a.id))))
+          WHERE ((a.community_id = m.community_id) AND (a.kind = 0) AND (a.pubkey = m.pubkey))) AS profile
+   FROM ingest.channel_members m;
+
+CREATE TABLE workflow.definitions (
+    key uuid NOT NULL,
+    community_id bigint NOT NULL,
+    id uuid NOT NULL,
+    channel_id bigint NOT NULL,
+    owner bytea NOT NULL,
+    version bytea NOT NULL,
+    trigger_type text NOT NULL,
+    secret_hash bytea,
+    signing_key bytea,
+    next_fire_at timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE VIEW workflow.live_definitions AS
+ SELECT d.key,
+    d.community_id,
+    d.id,
+    d.channel_id,
+    d.owner,
+    d.version,
+    d.trigger_type,
+    d.secret_hash,
+    d.signing_key,
+    d.next_fire_at,
+    d.created_at,
+    ch.h,
+    COALESCE(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), ''::text) AS owner_role
+   FROM (workflow.definitions d
+     JOIN ingest.channels ch ON (((ch.community_id = d.community_id) AND (ch.id = d.channel_id))))
+  WHERE (EXISTS ( SELECT
+           FROM ingest.event_ids e
+          WHERE ((e.community_id = d.community_id) AND (e.id = d.version))
+         OFFSET 0));
+
+CREATE VIEW workflow.replies AS
+ SELECT replies.community_id,
+    replies.id,
+    replies.root_id,
+    replies.parent_id
+   FROM ingest.replies;
+
+CREATE TABLE workflow.river_job (
+    id bigint NOT NULL,
+    state workflow.river_job_state DEFAULT 'available'::workflow.river_job_state NOT NULL,
+    attempt smallint DEFAULT 0 NOT NULL,
+    max_attempts smallint DEFAULT 25 NOT NULL,
+    attempted_at timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    finalized_at timestamp with time zone,
+    scheduled_at timestamp with time zone DEFAULT now() NOT NULL,
+    priority smallint DEFAULT 1 NOT NULL,
+    args jsonb NOT NULL,
+    attempted_by text[],
+    errors jsonb[],
+    kind text NOT NULL,
+    metadata jsonb DEFAULT '{}'::jsonb NOT NULL,
+    queue text DEFAULT 'default'::text NOT NULL,
+    tags character varying(255)[] DEFAULT '{}'::character varying[] NOT NULL,
+    unique_key bytea,
+    unique_states bit(8),
+    CONSTRAINT finalized_or_finalized_at_null CHECK ((((finalized_at IS NULL) AND (state <> ALL (ARRAY['cancelled'::workflow.river_job_state, 'completed'::workflow.river_job_state, 'discarded'::workflow.river_job_state]))) OR ((finalized_at IS NOT NULL) AND (state = ANY (ARRAY['cancelled'::workflow.river_job_state, 'completed'::workflow.river_job_state, 'discarded'::workflow.river_job_state]))))),
+    CONSTRAINT kind_length CHECK (((char_length(kind) > 0) AND (char_length(kind) < 128))),
+    CONSTRAINT max_attempts_is_positive CHECK ((max_attempts > 0)),
+    CONSTRAINT priority_in_range CHECK (((priority >= 1) AND (priority <= 4))),
+    CONSTRAINT queue_length CHECK (((char_length(queue) > 0) AND (char_length(queue) < 128)))
+);
+
+CREATE SEQUENCE workflow.river_job_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1;
+
+ALTER SEQUENCE workflow.river_job_id_seq OWNED BY workflow.river_job.id;
+
+CREATE UNLOGGED TABLE workflow.river_leader (
+    elected_at timestamp with time zone NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    leader_id text NOT NULL,
+    name text DEFAULT 'default'::text NOT NULL,
+    CONSTRAINT leader_id_length CHECK (((char_length(leader_id) > 0) AND (char_length(leader_id) < 128))),
+    CONSTRAINT name_length CHECK ((name = 'default'::text))
+);
+
+CREATE TABLE workflow.river_migration (
+    line text NOT NULL,
+    version bigint NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT line_length CHECK (((char_length(line) > 0) AND (char_length(line) < 128))),
+    CONSTRAINT version_gte_1 CHECK ((version >= 1))
+);
+
+CREATE TABLE workflow.river_notification (
+    id bigint NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    payload text NOT NULL,
+    topic text NOT NULL,
+    CONSTRAINT topic_length CHECK (((length(topic) > 0) AND (length(topic) < 128)))
+);
+
+CREATE SEQUENCE workflow.river_notification_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1;
+
+ALTER SEQUENCE workflow.river_notification_id_seq OWNED BY workflow.river_notification.id;
+
+CREATE TABLE workflow.river_queue (
+    name text NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    metadata jsonb DEFAULT '{}'::jsonb NOT NULL,
+    paused_at timestamp with time zone,
+    updated_at timestamp with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL
+);
+
+CREATE TABLE workflow.skips (
+    definition uuid NOT NULL,
+    reason text NOT NULL,
+    count bigint DEFAULT 1 NOT NULL,
+    message bytea NOT NULL,
+    message_id text NOT NULL,
+    last_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE TABLE workflow.versions (
+    definition uuid NOT NULL,
+    version bytea NOT NULL,
+    source text NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
 ALTER TABLE ONLY ingest.event_tags ATTACH PARTITION ingest.event_tags_default DEFAULT;
 
 ALTER TABLE ONLY ingest.events ATTACH PARTITION ingest.events_default DEFAULT;
+
+ALTER TABLE ONLY workflow.river_job ALTER COLUMN id SET DEFAULT nextval('workflow.river_job_id_seq'::regclass);
+
+ALTER TABLE ONLY workflow.river_notification ALTER COLUMN id SET DEFAULT nextval('workflow.river_notification_id_seq'::regclass);
 
 ALTER TABLE ONLY audit.checkpoints
     ADD CONSTRAINT checkpoints_pkey PRIMARY KEY (community_id, first_hash);
@@ -986,6 +1229,9 @@ ALTER TABLE ONLY ingest.outbox
 ALTER TABLE ONLY ingest.reactions
     ADD CONSTRAINT reactions_pkey PRIMARY KEY (community_id, target_id, pubkey, emoji);
 
+ALTER TABLE ONLY ingest.relay_keys
+    ADD CONSTRAINT relay_keys_pkey PRIMARY KEY (pubkey);
+
 ALTER TABLE ONLY ingest.reminders
     ADD CONSTRAINT reminders_pkey PRIMARY KEY (community_id, due_at, id);
 
@@ -1030,6 +1276,39 @@ ALTER TABLE ONLY public.apiary_migrations
 
 ALTER TABLE ONLY search.documents
     ADD CONSTRAINT documents_pkey PRIMARY KEY (community_id, id);
+
+ALTER TABLE ONLY workflow.approvals
+    ADD CONSTRAINT approvals_pkey PRIMARY KEY (ref);
+
+ALTER TABLE ONLY workflow.approvals
+    ADD CONSTRAINT approvals_run_id_step_index_key UNIQUE (run_id, step_index);
+
+ALTER TABLE ONLY workflow.definitions
+    ADD CONSTRAINT definitions_pkey PRIMARY KEY (key);
+
+ALTER TABLE ONLY workflow.river_job
+    ADD CONSTRAINT river_job_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY workflow.river_leader
+    ADD CONSTRAINT river_leader_pkey PRIMARY KEY (name);
+
+ALTER TABLE ONLY workflow.river_migration
+    ADD CONSTRAINT river_migration_pkey1 PRIMARY KEY (line, version);
+
+ALTER TABLE ONLY workflow.river_notification
+    ADD CONSTRAINT river_notification_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY workflow.river_queue
+    ADD CONSTRAINT river_queue_pkey PRIMARY KEY (name);
+
+ALTER TABLE ONLY workflow.runs
+    ADD CONSTRAINT runs_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY workflow.skips
+    ADD CONSTRAINT skips_pkey PRIMARY KEY (definition, reason);
+
+ALTER TABLE ONLY workflow.versions
+    ADD CONSTRAINT versions_pkey PRIMARY KEY (definition, version);
 
 CREATE INDEX checkpoints_time ON audit.checkpoints USING btree (community_id, created_at);
 
@@ -1111,6 +1390,8 @@ CREATE INDEX journal_batch ON ingest.journal USING btree (batch_id);
 
 CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
 
+CREATE UNIQUE INDEX relay_keys_current ON ingest.relay_keys USING btree (state) WHERE (state = 'current'::text);
+
 CREATE INDEX reminders_due ON ingest.reminders USING btree (due_at);
 
 CREATE INDEX replies_depth ON ingest.replies USING btree (community_id, root_id, depth, created_at);
@@ -1132,6 +1413,38 @@ CREATE INDEX documents_author ON search.documents USING btree (pubkey, community
 CREATE INDEX documents_time ON search.documents USING btree (community_id, created_at DESC, id);
 
 CREATE INDEX documents_words ON search.documents USING gin (words);
+
+CREATE INDEX definitions_channel ON workflow.definitions USING btree (community_id, channel_id);
+
+CREATE INDEX definitions_due ON workflow.definitions USING btree (next_fire_at) WHERE (next_fire_at IS NOT NULL);
+
+CREATE INDEX definitions_id ON workflow.definitions USING btree (id, community_id);
+
+CREATE INDEX river_job_args_index ON workflow.river_job USING gin (args);
+
+CREATE INDEX river_job_kind ON workflow.river_job USING btree (kind);
+
+CREATE INDEX river_job_metadata_index ON workflow.river_job USING gin (metadata);
+
+CREATE INDEX river_job_prioritized_fetching_index ON workflow.river_job USING btree (state, queue, priority, scheduled_at, id);
+
+CREATE INDEX river_job_state_and_finalized_at_index ON workflow.river_job USING btree (state, finalized_at) WHERE (finalized_at IS NOT NULL);
+
+CREATE UNIQUE INDEX river_job_unique_idx ON workflow.river_job USING btree (unique_key) WHERE ((unique_key IS NOT NULL) AND (unique_states IS NOT NULL) AND workflow.river_job_state_in_bitmask(unique_states, state));
+
+CREATE INDEX river_notification_created_at_idx ON workflow.river_notification USING btree (created_at);
+
+CREATE INDEX river_notification_topic_id_idx ON workflow.river_notification USING btree (topic, id);
+
+CREATE INDEX runs_completed ON workflow.runs USING btree (completed_at) WHERE (completed_at IS NOT NULL);
+
+CREATE INDEX runs_history ON workflow.runs USING btree (definition, created_at, id);
+
+CREATE INDEX runs_pending ON workflow.runs USING btree (community_id, created_at) WHERE (status = 'pending'::text);
+
+CREATE INDEX runs_running ON workflow.runs USING btree (community_id) WHERE (status = 'running'::text);
+
+CREATE INDEX runs_unfinished ON workflow.runs USING btree (definition) WHERE (completed_at IS NULL);
 
 ALTER INDEX ingest.event_tags_value ATTACH PARTITION ingest.event_tags_default_community_id_name_value_created_at_id_idx;
 
@@ -1228,6 +1541,18 @@ ALTER TABLE ONLY media.blocked
 ALTER TABLE ONLY media.uploads
     ADD CONSTRAINT uploads_community_id_sha256_fkey FOREIGN KEY (community_id, sha256) REFERENCES media.blobs(community_id, sha256);
 
+ALTER TABLE ONLY workflow.approvals
+    ADD CONSTRAINT approvals_run_id_fkey FOREIGN KEY (run_id) REFERENCES workflow.runs(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY workflow.runs
+    ADD CONSTRAINT runs_definition_version_fkey FOREIGN KEY (definition, version) REFERENCES workflow.versions(definition, version) ON DELETE CASCADE;
+
+ALTER TABLE ONLY workflow.skips
+    ADD CONSTRAINT skips_definition_fkey FOREIGN KEY (definition) REFERENCES workflow.definitions(key) ON DELETE CASCADE;
+
+ALTER TABLE ONLY workflow.versions
+    ADD CONSTRAINT versions_definition_fkey FOREIGN KEY (definition) REFERENCES workflow.definitions(key) ON DELETE CASCADE;
+
 CREATE POLICY all_rows ON commitlog.consumers TO apiary_ingest USING (true);
 
 CREATE POLICY all_rows ON commitlog.dead_letters TO apiary_ingest USING (true);
@@ -1270,6 +1595,7 @@ GRANT USAGE ON SCHEMA media TO apiary_ingest;
 GRANT USAGE ON SCHEMA search TO apiary_search;
 
 GRANT USAGE ON SCHEMA workflow TO apiary_workflow;
+GRANT USAGE ON SCHEMA workflow TO apiary_ingest;
 
 REVOKE ALL ON FUNCTION audit.prune(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION audit.prune(community bigint) TO apiary_audit;
@@ -1297,6 +1623,13 @@ REVOKE ALL ON FUNCTION media.lock_community(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION media.lock_community(community bigint) TO apiary_media;
 
 REVOKE ALL ON FUNCTION media.upload_changed() FROM PUBLIC;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.runs TO apiary_workflow;
+GRANT SELECT,INSERT ON TABLE workflow.runs TO apiary_ingest;
+
+REVOKE ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) TO apiary_workflow;
+GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) TO apiary_ingest;
 
 GRANT SELECT ON TABLE audit.checkpoints TO apiary_audit;
 
@@ -1451,6 +1784,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.outbox TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reactions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.reactions TO apiary_search;
 
+GRANT SELECT,INSERT,UPDATE ON TABLE ingest.relay_keys TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reminders TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.replies TO apiary_ingest;
@@ -1494,3 +1829,41 @@ GRANT SELECT ON TABLE public.apiary_migrations TO apiary_workflow;
 GRANT SELECT ON TABLE public.apiary_migrations TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.documents TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.approvals TO apiary_workflow;
+GRANT SELECT ON TABLE workflow.approvals TO apiary_ingest;
+
+GRANT UPDATE(status) ON TABLE workflow.approvals TO apiary_ingest;
+
+GRANT UPDATE(decided_by) ON TABLE workflow.approvals TO apiary_ingest;
+
+GRANT UPDATE(note) ON TABLE workflow.approvals TO apiary_ingest;
+
+GRANT SELECT ON TABLE workflow.channel_members TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
+GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
+
+GRANT SELECT ON TABLE workflow.live_definitions TO apiary_workflow;
+GRANT SELECT ON TABLE workflow.live_definitions TO apiary_ingest;
+
+GRANT SELECT ON TABLE workflow.replies TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_job TO apiary_workflow;
+
+GRANT USAGE ON SEQUENCE workflow.river_job_id_seq TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_leader TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_migration TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_notification TO apiary_workflow;
+
+GRANT USAGE ON SEQUENCE workflow.river_notification_id_seq TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_queue TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.skips TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.versions TO apiary_workflow;
+GRANT SELECT,INSERT ON TABLE workflow.versions TO apiary_ingest;

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -32,6 +33,7 @@ type Server struct {
 	// listen preserves the port across restarts. It is empty without the Listening option.
 	listen     string
 	maxPayload int32 // zero selects the server default
+	extra      string
 
 	mu      sync.Mutex
 	current *embedded.Server // nil while stopped
@@ -45,6 +47,9 @@ func Listening() Option { return func(s *Server) { s.listen = "127.0.0.1:0" } }
 
 // MaxPayload sets the maximum message size, in bytes.
 func MaxPayload(bytes int32) Option { return func(s *Server) { s.maxPayload = bytes } }
+
+// Configured adds settings in the server's configuration syntax.
+func Configured(text string) Option { return func(s *Server) { s.extra = text } }
 
 // New starts a server that has no streams yet.
 func New(tb testing.TB, opts ...Option) *Server {
@@ -68,7 +73,7 @@ func (s *Server) Connect(tb testing.TB) *bus.Bus {
 // example to go through a proxy.
 func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 	tb.Helper()
-	opts := bus.Options{Name: tb.Name(), Log: slog.New(slog.DiscardHandler)}
+	opts := bus.Options{Name: "test", Log: slog.New(slog.DiscardHandler)}
 	if !cfg.URL.IsSet() {
 		opts.InProcess = s
 	}
@@ -139,6 +144,7 @@ func (s *Server) start(tb testing.TB, dir string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	server, err := embedded.Start(tb.Context(), embedded.Config{
+		Extra:    s.extra,
 		StoreDir: dir, Listen: s.listen, MaxPayload: s.maxPayload, NoSync: true, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -146,7 +152,7 @@ func (s *Server) start(tb testing.TB, dir string) {
 	}
 	s.current = server
 	if s.listen != "" {
-		s.listen = server.URL()[len("nats://"):]
+		_, s.listen, _ = strings.Cut(server.URL(), "://")
 	}
 }
 

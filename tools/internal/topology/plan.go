@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
@@ -58,7 +60,9 @@ type Plan struct {
 	Backends      []string
 	NATSURL       string
 	// NATSData is the JetStream storage directory.
-	NATSData string
+	// OperatorKey is the path of the key for operator commands.
+	OperatorKey string
+	NATSData    string
 	// Migrate runs once before the services, Community once before the gateways.
 	Migrate, Community supervise.Spec
 	// Infrastructure holds the NATS servers and any connection pooler. They start first.
@@ -85,6 +89,7 @@ type planner struct {
 	cfg         Config
 	ports       ports
 	env         []string
+	keys        serviceauth.Keyring
 	relayPubkey string
 	replicas    map[string][]Process // planned so far, by service
 }
@@ -120,6 +125,11 @@ func New(ctx context.Context, cfg Config) (*Plan, error) {
 	if cfg.PrivateDatabase {
 		plan.privateDatabaseURL = cfg.DatabaseURL
 	}
+	var err error
+	if p.keys, err = serviceauth.LoadKeyring(p.keyDir(), apiary.Callers()...); err != nil {
+		return nil, err
+	}
+	plan.OperatorKey = serviceauth.KeyFile(p.keyDir(), serviceauth.Operator)
 	if err := p.relayKey(); err != nil {
 		return nil, err
 	}
@@ -130,6 +140,15 @@ func New(ctx context.Context, cfg Config) (*Plan, error) {
 		return nil, err
 	}
 	return plan, nil
+}
+
+func (p *planner) keyDir() string { return filepath.Join(p.cfg.Data, "keys") }
+
+// envFor returns the environment of a process that authenticates as caller.
+func (p *planner) envFor(caller string) []string {
+	return append(slices.Clone(p.env),
+		"APIARY_AUTH_KEY_FILE="+serviceauth.KeyFile(p.keyDir(), caller),
+		"APIARY_AUTH_TRUSTED_KEYS="+strings.Join(p.keys.TrustedKeys(), ","))
 }
 
 // relayKey loads or generates the relay key and passes its path to ingest and to audit, which
@@ -186,7 +205,7 @@ func (p *planner) services(ctx context.Context, plan *Plan) error {
 	}
 	plan.Migrate = supervise.Spec{Name: "migrate", Path: cli, Args: []string{"migrate", "up"}, Env: p.env}
 	plan.Community = supervise.Spec{
-		Name: "community", Path: cli, Env: p.env,
+		Name: "community", Path: cli, Env: p.envFor(serviceauth.Operator),
 		Args: []string{
 			"community", "create", "localhost", "--name", "localhost", "--access", "open", "--if-missing",
 			"--ingest", p.replicas["ingest"][0].Address,
@@ -232,7 +251,7 @@ func (p *planner) replica(ctx context.Context, d boot.Descriptor, name string) (
 	return Process{
 		Service: d.Name, Address: address, Admin: admin,
 		Spec: supervise.Spec{
-			Name: name, Path: path, Args: args, Env: p.env, Log: p.log(name), ReadyURL: "http://" + admin + "/readyz",
+			Name: name, Path: path, Args: args, Env: p.envFor(d.Name), Log: p.log(name), ReadyURL: "http://" + admin + "/readyz",
 		},
 	}, nil
 }

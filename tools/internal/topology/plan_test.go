@@ -127,7 +127,7 @@ func TestState_JSONAndTable(t *testing.T) {
 }
 
 func TestState_Hints(t *testing.T) {
-	state := topology.State{URL: "ws://localhost:3000", Processes: []topology.ProcessState{
+	state := topology.State{URL: "ws://localhost:3000", OperatorKey: "operator.key", Processes: []topology.ProcessState{
 		{Service: "nats", Address: "127.0.0.1:1"},
 		{Service: "ingest", Address: "127.0.0.1:2"},
 		{Service: "search", Address: "127.0.0.1:3"},
@@ -138,6 +138,7 @@ func TestState_Hints(t *testing.T) {
 	require.Equal(t, `Try it in two other terminals:
     bin/apiary client listen --relay ws://localhost:3000
     bin/apiary client publish --relay ws://localhost:3000 "hello, hive"
+    export APIARY_AUTH_KEY_FILE=operator.key
     bin/apiary community list --search 127.0.0.1:3
     bin/apiary community member-add localhost PUBKEY --ingest 127.0.0.1:2
 `, out.String())

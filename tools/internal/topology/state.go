@@ -22,6 +22,8 @@ type State struct {
 	DatabaseURL string `json:"database_url,omitempty"`
 	// NATSURL is where the services find NATS.
 	NATSURL string `json:"nats_url"`
+	// OperatorKey is the path of the key for operator commands.
+	OperatorKey string `json:"operator_key"`
 	// Processes is in start order.
 	Processes []ProcessState `json:"processes"`
 }
@@ -44,6 +46,7 @@ type ProcessState struct {
 // State combines the plan with the supervisor's process statuses.
 func (p *Plan) State(statuses []supervise.Status) State {
 	state := State{URL: p.URL, Supervisor: p.supervisor, NATSURL: p.NATSURL, DatabaseURL: p.privateDatabaseURL}
+	state.OperatorKey = p.OperatorKey
 	for _, process := range p.All() {
 		i := slices.IndexFunc(statuses, func(s supervise.Status) bool { return s.Name == process.Spec.Name })
 		if i < 0 {
@@ -81,7 +84,8 @@ func (s State) Table(w io.Writer) error {
 func (s State) Hints(w io.Writer, apiary string) error {
 	_, err := fmt.Fprintf(w, "Try it in two other terminals:\n"+
 		"    %[1]s client listen --relay %[2]s\n"+
-		"    %[1]s client publish --relay %[2]s \"hello, hive\"\n", apiary, s.URL)
+		"    %[1]s client publish --relay %[2]s \"hello, hive\"\n"+
+		"    export APIARY_AUTH_KEY_FILE=%[3]s\n", apiary, s.URL, s.OperatorKey)
 	if err != nil {
 		return err
 	}

@@ -24,9 +24,7 @@ spec:
       args: [community, create, {{ .Values.test.host | quote }}, --access, open, --if-missing, --ingest, {{ $full }}-ingest-peers:{{ $ingest.port }}]
       securityContext:
         {{- include "apiary.containerSecurity" . | nindent 8 }}
-      {{- with include "apiary.jobContainer" .Values.jobs }}
-      {{- . | nindent 6 }}
-      {{- end }}
+      {{- include "apiary.operatorContainer" . | nindent 6 }}
       resources: &resources
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}

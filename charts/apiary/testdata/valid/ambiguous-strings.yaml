@@ -5,6 +5,7 @@ commonLabels: {"1": "true"}
 commonAnnotations: {"2": "null"}
 postgres: {existingSecret: "1e3", urlKey: "0x10", migration: {existingSecret: "2e3", urlKey: "010"}}
 nats: {existingSecret: "0.1", urlKey: "on", credentialsKey: "1.5", caKey: "null"}
+auth: {existingSecret: apiary-auth}
 relayKey: {existingSecret: "12", publicKey: "no", secretKey: "yes"}
 communities: [{host: "127.0.0.1", access: open, name: "null"}]
 defaults: {priorityClassName: "true", nodeSelector: {"3": "1e3"}, config: {log.level: "off"}}

@@ -4,6 +4,7 @@ commonAnnotations:
 image: {registry: , tag: , tags: , pullSecrets: }
 postgres: {existingSecret: postgres, migration: {existingSecret: }}
 nats: {existingSecret: nats, credentialsKey: , caKey: }
+auth: {existingSecret: apiary-auth}
 communities:
 defaults:
   config:

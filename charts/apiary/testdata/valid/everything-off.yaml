@@ -1,6 +1,7 @@
 # All optional features disabled and resource limits removed.
 postgres: {existingSecret: postgres}
 nats: {existingSecret: nats}
+auth: {existingSecret: apiary-auth}
 migrations: {enabled: false}
 networkPolicy: {enabled: false}
 defaults:

@@ -3,6 +3,7 @@ commonLabels: {team: chat, release: other}
 commonAnnotations: {owner: platform, note: from all}
 postgres: {existingSecret: postgres, urlKey: POSTGRES_URL, migration: {existingSecret: owner, urlKey: OWNER_URL}}
 nats: {existingSecret: nats, urlKey: NATS_URL, caKey: ca.crt}
+auth: {existingSecret: apiary-auth}
 relayKey: {existingSecret: relay-key}
 communities: [{host: a.example, access: open, description: 'of "all", for: all # of us'}]
 defaults:

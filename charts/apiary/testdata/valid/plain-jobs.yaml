@@ -1,6 +1,7 @@
 # Plain Jobs with network policies, a sync wave and every pod setting.
 postgres: {existingSecret: postgres}
 nats: {existingSecret: nats}
+auth: {existingSecret: apiary-auth}
 communities: [{host: a.example, access: open}, {host: b.example, access: open}]
 migrations: {useHelmHooks: false, annotations: {argocd.argoproj.io/sync-wave: "-1"}, activeDeadlineSeconds: 1000000}
 jobs:

@@ -48,6 +48,9 @@ type Commands struct {
 		Status migrateStatusCmd `cmd:"" help:"List applied and pending migrations."`
 		Roles  migrateRolesCmd  `cmd:"" help:"Print SQL that creates the service roles, for an owner without CREATEROLE or for PgBouncer."`
 	} `cmd:"" help:"Manage the database schema."`
+	Auth struct {
+		Keygen authKeygenCmd `cmd:"" help:"Create missing keys for the services and the operator, and list their public keys."`
+	} `cmd:"" help:"Manage the keys that authenticate calls within a cluster."`
 	Config struct {
 		Print     configPrintCmd     `cmd:"" help:"Print the effective settings as a configuration file."`
 		Check     configCheckCmd     `cmd:"" help:"Validate the settings without starting the server."`

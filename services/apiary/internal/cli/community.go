@@ -4,19 +4,35 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
-// withTarget calls do with the gRPC target of a service: remote if it is set, and otherwise the
-// control socket of the all-in-one that runs in the data directory.
-func withTarget(local boot.DataConfig, service, remote string, do func(target string) error) error {
-	if remote != "" {
-		return do(remote)
+// operatorFlags are shared by the commands that make operator calls.
+type operatorFlags struct {
+	boot.DataConfig `embed:""`
+	Auth            serviceauth.ClientConfig `embed:"" prefix:"auth." group:"Cluster credentials"`
+}
+
+// withTarget calls do with the gRPC target of a service and the credentials for it. The target is
+// remote if that is set, and otherwise the control socket of the all-in-one in the data directory.
+func (f *operatorFlags) withTarget(service, remote string, do func(string, *serviceauth.Credentials) error) error {
+	call := func(target string, auth serviceauth.ClientConfig) error {
+		credentials, err := serviceauth.New(serviceauth.Config{ClientConfig: auth})
+		if err != nil {
+			return usageError{err.Error()}
+		}
+		return do(target, credentials)
 	}
-	data, err := local.Dir()
+	if remote != "" {
+		return call(remote, f.Auth)
+	}
+	data, err := f.Dir()
 	if err != nil {
 		return err
 	}
@@ -24,7 +40,8 @@ func withTarget(local boot.DataConfig, service, remote string, do func(target st
 	if err != nil {
 		return err
 	}
-	err = do("unix://" + socket)
+	key, _ := os.ReadFile(serve.ControlKey(socket)) // if this fails, so does the dial, with a better error
+	err = call("unix://"+socket, serviceauth.ClientConfig{Key: config.NewSecret(string(key))})
 	var unreachable *operator.UnreachableError
 	if errors.As(err, &unreachable) {
 		err = fmt.Errorf("%s: no server is running in %s (%s); use --data for another directory or --%s for a cluster",
@@ -35,9 +52,9 @@ func withTarget(local boot.DataConfig, service, remote string, do func(target st
 
 // directoryFlags are shared by the commands that call ingest.
 type directoryFlags struct {
-	boot.DataConfig `embed:""`
-	Ingest          string `help:"Address of an ingest replica, to manage a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
-	Search          string `hidden:"" env:"-"` // accepted only to suggest --ingest
+	operatorFlags `embed:""`
+	Ingest        string `help:"Address of an ingest replica, to manage a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	Search        string `hidden:"" env:"-"` // accepted only to suggest --ingest
 }
 
 // with calls do with a connection to ingest.
@@ -45,8 +62,8 @@ func (f *directoryFlags) with(env env, do func(*operator.Directory) error) error
 	if f.Search != "" {
 		return usageError{"this command calls ingest; use --ingest instead of --search"}
 	}
-	return withTarget(f.DataConfig, serve.Ingest, f.Ingest, func(target string) error {
-		directory, err := operator.Dial(target, env.Out)
+	return f.withTarget(serve.Ingest, f.Ingest, func(target string, credentials *serviceauth.Credentials) error {
+		directory, err := operator.Dial(target, credentials, env.Out)
 		if err != nil { // a control socket is always a valid target
 			return usageError{fmt.Sprintf("--ingest: %v", err)}
 		}
@@ -56,11 +73,11 @@ func (f *directoryFlags) with(env env, do func(*operator.Directory) error) error
 
 // listFlags are shared by the commands that call search.
 type listFlags struct {
-	boot.DataConfig `embed:""`
-	Search          string `help:"Address of a search replica, to query a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
-	Limit           int    `help:"Maximum number of rows to print." default:"1000" env:"-"`
-	JSON            bool   `help:"Print one JSON object per line." name:"json" env:"-"`
-	Ingest          string `hidden:"" env:"-"` // accepted only to suggest --search
+	operatorFlags `embed:""`
+	Search        string `help:"Address of a search replica, to query a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	Limit         int    `help:"Maximum number of rows to print." default:"1000" env:"-"`
+	JSON          bool   `help:"Print one JSON object per line." name:"json" env:"-"`
+	Ingest        string `hidden:"" env:"-"` // accepted only to suggest --search
 }
 
 // with calls do with a connection to search.
@@ -71,8 +88,8 @@ func (f *listFlags) with(env env, do func(*operator.Reader) error) error {
 	case f.Ingest != "":
 		return usageError{"this command calls search; use --search instead of --ingest"}
 	}
-	return withTarget(f.DataConfig, serve.Search, f.Search, func(target string) error {
-		reader, err := operator.DialReader(target,
+	return f.withTarget(serve.Search, f.Search, func(target string, credentials *serviceauth.Credentials) error {
+		reader, err := operator.DialReader(target, credentials,
 			operator.ListOptions{Out: env.Out, Notes: env.Err, Limit: f.Limit, JSON: f.JSON})
 		if err != nil {
 			return usageError{fmt.Sprintf("--search: %v", err)}

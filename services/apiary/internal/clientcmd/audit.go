@@ -40,8 +40,8 @@ type AuditQuery struct {
 	Follow bool
 }
 
-// ListAudit prints the latest matching entries, oldest first. With q.Follow, it then prints each new
-// entry once, retrying through outages, until ctx is done.
+// ListAudit prints the latest matching entries, oldest first. With q.Follow, it then prints each
+// new entry once, retrying through outages, until ctx is done.
 func ListAudit(ctx context.Context, cfg client.Config, q AuditQuery, out Output) error {
 	return WithAudit(cfg, func(log auditlog.Client) error {
 		p := &auditPrinter{AuditQuery: q, log: log, out: out}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 )
@@ -39,8 +40,8 @@ type ListOptions struct {
 }
 
 // DialReader returns a Reader for target (HOST:PORT or unix:///PATH). It connects lazily.
-func DialReader(target string, list ListOptions) (*Reader, error) {
-	conn, err := rpc.Dial(target, rpc.Deps{})
+func DialReader(target string, credentials *serviceauth.Credentials, list ListOptions) (*Reader, error) {
+	conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: "search"})
 	if err != nil {
 		return nil, err
 	}

@@ -61,9 +61,12 @@ func (fakeSearch) ListMembers(
 
 func reader(t *testing.T, limit int, asJSON bool) (r *operator.Reader, out, notes *strings.Builder) {
 	t.Helper()
-	target := listen(t, func(r grpc.ServiceRegistrar) { searchv1.RegisterDirectoryServiceServer(r, fakeSearch{}) })
+	target := listen(t, "search", func(r grpc.ServiceRegistrar) {
+		searchv1.RegisterDirectoryServiceServer(r, fakeSearch{})
+	})
 	out, notes = &strings.Builder{}, &strings.Builder{}
-	r, err := operator.DialReader(target, operator.ListOptions{Out: out, Notes: notes, Limit: limit, JSON: asJSON})
+	r, err := operator.DialReader(target, credentials(t),
+		operator.ListOptions{Out: out, Notes: notes, Limit: limit, JSON: asJSON})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	return r, out, notes
@@ -104,7 +107,7 @@ func TestReader_Members(t *testing.T) {
 	require.JSONEq(t, `{"pubkey":"`+nostrtest.PubKey("alice").String()+`","role":"owner","since":"2026-01-02T03:04:05Z"}`,
 		out.String())
 
-	missing, err := operator.DialReader("unix://"+filepath.Join(t.TempDir(), "missing"),
+	missing, err := operator.DialReader("unix://"+filepath.Join(t.TempDir(), "missing"), credentials(t),
 		operator.ListOptions{Out: out, Notes: out, Limit: 1})
 	require.NoError(t, err)
 	defer missing.Close()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -32,8 +33,8 @@ type Directory struct {
 
 // Dial returns a Directory for target (HOST:PORT or unix:///PATH) that prints to out. It connects
 // lazily.
-func Dial(target string, out io.Writer) (*Directory, error) {
-	conn, err := rpc.Dial(target, rpc.Deps{})
+func Dial(target string, credentials *serviceauth.Credentials, out io.Writer) (*Directory, error) {
+	conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: "ingest"})
 	if err != nil {
 		return nil, err
 	}
@@ -206,18 +207,18 @@ func (e *UnreachableError) Error() string {
 
 // explain converts an RPC error to a message for the operator.
 func explain(op, service string, err error) error {
-	var wrong *wrongServiceError
-	if errors.As(err, &wrong) {
-		return fmt.Errorf("%s: %w, not %s; check --%s (%s)", op, wrong, service, service, portHint)
-	}
 	s := status.Convert(err)
+	if strings.HasPrefix(s.Message(), "the address belongs to") {
+		return fmt.Errorf("%s: %s; check --%s (%s)", op, s.Message(), service, portHint)
+	}
 	if s.Code() == codes.Unavailable {
 		reason := s.Message()
 		if _, dial, found := strings.Cut(reason, "Error while dialing: "); found {
 			reason = strings.TrimSuffix(dial, `"`)
 		}
-		if strings.Contains(reason, "server preface") {
-			return fmt.Errorf("%s: the address is not a gRPC server; check --%s (%s)", op, service, portHint)
+		if strings.Contains(reason, "server preface") && !strings.Contains(reason, "tls:") {
+			return fmt.Errorf("%s: the address is not a gRPC server; check --%s (%s), or set --auth.tls-ca if it uses TLS",
+				op, service, portHint)
 		}
 		return &UnreachableError{Op: op, Service: service, Reason: reason}
 	}

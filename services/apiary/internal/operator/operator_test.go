@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -79,11 +80,23 @@ func (d *fakeIngest) RemoveMember(
 	return &ingestv1.RemoveMemberResponse{Removed: was, AdmittedBy: d.admittedBy}, nil
 }
 
+var keys = serviceauth.NewKeyring(serviceauth.Operator)
+
+func credentials(t *testing.T) *serviceauth.Credentials {
+	t.Helper()
+	c, err := serviceauth.New(keys.Config(serviceauth.Operator))
+	require.NoError(t, err)
+	return c
+}
+
 // listen runs a server on a unix socket and returns its address.
-func listen(t *testing.T, register func(grpc.ServiceRegistrar)) (target string) {
+func listen(t *testing.T, service string, register func(grpc.ServiceRegistrar)) (target string) {
 	t.Helper()
 	target = "unix://" + filepath.Join(t.TempDir(), "s")
-	server := rpc.NewServer(rpc.ServerConfig{Listen: target}, rpc.ServerOptions{})
+	server := rpc.NewServer(rpc.ServerConfig{Listen: target}, rpc.ServerOptions{
+		Deps:    rpc.Deps{Credentials: credentials(t), Service: service},
+		Callers: rpc.Callers{serviceauth.Operator: {"apiary." + service + ".v1.DirectoryService"}},
+	})
 	server.Register(register)
 	ctx, cancel := context.WithCancel(t.Context())
 	ready, done := make(chan struct{}), make(chan error, 1)
@@ -99,9 +112,9 @@ func listen(t *testing.T, register func(grpc.ServiceRegistrar)) (target string) 
 // serve starts d and returns a client and the buffer that it prints to.
 func serve(t *testing.T, d *fakeIngest) (*operator.Directory, *strings.Builder) {
 	t.Helper()
-	target := listen(t, func(r grpc.ServiceRegistrar) { ingestv1.RegisterDirectoryServiceServer(r, d) })
+	target := listen(t, "ingest", func(r grpc.ServiceRegistrar) { ingestv1.RegisterDirectoryServiceServer(r, d) })
 	var out strings.Builder
-	client, err := operator.Dial(target, &out)
+	client, err := operator.Dial(target, credentials(t), &out)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, client.Close()) })
 	return client, &out
@@ -174,7 +187,7 @@ func TestDirectory_Errors(t *testing.T) {
 		"open or closed")
 	require.ErrorContains(t, client.PutMember(t.Context(), "localhost", "npub1", "member"), "public key")
 
-	missing, err := operator.Dial("unix://"+filepath.Join(t.TempDir(), "missing"), &strings.Builder{})
+	missing, err := operator.Dial("unix://"+filepath.Join(t.TempDir(), "missing"), credentials(t), &strings.Builder{})
 	require.NoError(t, err)
 	defer missing.Close()
 	err = missing.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
@@ -185,32 +198,36 @@ func TestDirectory_Errors(t *testing.T) {
 }
 
 func TestDial_IdentifiesWrongService(t *testing.T) {
-	search := listen(t, func(r grpc.ServiceRegistrar) { searchv1.RegisterDirectoryServiceServer(r, fakeSearch{}) })
-	client, err := operator.Dial(search, &strings.Builder{})
+	search := listen(t, "search", func(r grpc.ServiceRegistrar) {
+		searchv1.RegisterDirectoryServiceServer(r, fakeSearch{})
+	})
+	client, err := operator.Dial(search, credentials(t), &strings.Builder{})
 	require.NoError(t, err)
 	defer client.Close()
 	err = client.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
 	require.EqualError(t, err, "add member to localhost: the address belongs to search, not ingest; "+
 		"check --ingest (the default ports are 7401 for ingest and 7403 for search)")
 
-	ingest := listen(t, func(r grpc.ServiceRegistrar) { ingestv1.RegisterDirectoryServiceServer(r, &fakeIngest{}) })
-	reader, err := operator.DialReader(ingest,
+	ingest := listen(t, "ingest", func(r grpc.ServiceRegistrar) {
+		ingestv1.RegisterDirectoryServiceServer(r, &fakeIngest{})
+	})
+	reader, err := operator.DialReader(ingest, credentials(t),
 		operator.ListOptions{Out: &strings.Builder{}, Notes: &strings.Builder{}, Limit: 1})
 	require.NoError(t, err)
 	defer reader.Close()
 	require.ErrorContains(t, reader.Communities(t.Context()),
 		"list communities: the address belongs to ingest, not search; check --search")
 
-	empty := listen(t, func(grpc.ServiceRegistrar) {})
-	other, err := operator.Dial(empty, &strings.Builder{})
+	empty := listen(t, "media", func(grpc.ServiceRegistrar) {})
+	other, err := operator.Dial(empty, credentials(t), &strings.Builder{})
 	require.NoError(t, err)
 	defer other.Close()
 	require.ErrorContains(t, other.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()),
-		"belongs to another service, not ingest")
+		"belongs to media, not ingest")
 
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
-	clients, err := operator.Dial(strings.TrimPrefix(web.URL, "http://"), &strings.Builder{})
+	clients, err := operator.Dial(strings.TrimPrefix(web.URL, "http://"), credentials(t), &strings.Builder{})
 	require.NoError(t, err)
 	defer clients.Close()
 	require.ErrorContains(t, clients.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()),

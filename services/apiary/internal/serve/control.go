@@ -36,6 +36,10 @@ func ControlSocket(data, service string) (string, error) {
 	return filepath.Join("/tmp", "apiary-control-"+hex.EncodeToString(sum[:8]), service+".sock"), nil
 }
 
+// ControlKey returns the path of the key that authenticates calls on a control socket. The file
+// exists while the server runs.
+func ControlKey(socket string) string { return filepath.Join(filepath.Dir(socket), "auth.key") }
+
 // createControlDir creates the socket's directory with mode 0700, which protects the socket from
 // the moment it exists. An existing directory must have that mode and belong to this user, because
 // any user can create it under /tmp.

@@ -213,6 +213,11 @@ func (p *process) runServices(
 		return err
 	}
 	defer services.Close()
+	keyFile := ControlKey(p.sockets[Ingest])
+	if err := datadir.Replace(keyFile, []byte(services.OperatorKey().Reveal())); err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(keyFile) }() // a leftover key grants nothing
 	p.services.Store(services)
 	return p.supervise(ctx, ready, services, lost)
 }

@@ -267,6 +267,9 @@ func (p *Partition) dispatch(ctx context.Context, w *work) {
 	clear(p.touched)
 	p.touched = p.touched[:0]
 	p.advanceCursor(w, d.at)
+	if at := d.envelope.GetHeader().GetAuthorizedAt(); at > 0 && recipients > 0 && w.replay == nil {
+		p.deps.Metrics.latency.Record(ctx, max(time.Since(time.UnixMicro(at)).Seconds(), 0))
+	}
 	d.endSpan(recipients)
 }
 

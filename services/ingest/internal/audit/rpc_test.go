@@ -32,6 +32,7 @@ var unaudited = map[string]string{
 	"GetJoinPolicy":    "read-only",
 	"GetPresence":      "read-only",
 	"AcceptJoinPolicy": "stateless",
+	"GetRelayKey":      "read-only",
 	"SignOverlays":     "stateless",
 	"ReportSessions":   "presence is ephemeral",
 	"ConsumeToken":     "replay protection; the authenticated request is audited instead",

@@ -8,21 +8,25 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns the creation time and channel of the stored version at each address.
-// Indexes: addresses_pkey, events_time.
+// Returns the stored versions of each coordinate under any relay key. raw is NULL for the signer's
+// own version. Indexes: addresses_pkey, events_time.
 const sqlSignedVersions = `
-SELECT q.n, a.created_at, coalesce(e.channel_id, 0)
+SELECT q.n, a.created_at, coalesce(e.channel_id, 0), CASE WHEN k.pubkey <> q.pubkey THEN e.raw END
 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
-JOIN ingest.addresses a
-    ON a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
+CROSS JOIN LATERAL (SELECT q.pubkey UNION SELECT pubkey FROM ingest.relay_keys) AS k
+CROSS JOIN LATERAL (
+    SELECT a.created_at, a.id FROM ingest.addresses a
+    WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = k.pubkey AND a.d = q.d OFFSET 0
+) AS a
 LEFT JOIN LATERAL (
-    SELECT e.channel_id FROM ingest.events e
-    WHERE e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id OFFSET 0
+    SELECT e.channel_id, e.raw FROM ingest.events e
+    WHERE e.community_id = q.community_id AND e.created_at = a.created_at AND e.id = a.id OFFSET 0
 ) AS e ON true`
 
 // Index: event_ids_pkey.
@@ -44,7 +48,12 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 		e := &entry{Candidate: &policy.Candidate{Channel: d.Channel}}
 		e.Community, e.Traceparent, e.Principal = tx.Community, traceparent, []nostr.PubKey{tx.Key.PubKey()}
 		e.channel = t.state.Channels[e.ChannelKey()]
-		if d.Once && previous[i].createdAt > 0 && previous[i].channel == e.channel.ID {
+		if len(previous[i].foreign) > 0 {
+			// Clients would see both versions, because the author is part of an address.
+			if err := erase(ctx, tx.Conn, previous[i].foreign); err != nil {
+				return fmt.Errorf("erase state signed by another relay key: %w", err)
+			}
+		} else if d.Once && previous[i].createdAt > 0 && previous[i].channel == e.channel.ID {
 			continue
 		}
 		e.mustCommit = true
@@ -69,7 +78,10 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 }
 
 // signedVersion is the stored version of a relay-signed event, or zero if there is none.
-type signedVersion struct{ createdAt, channel int64 }
+type signedVersion struct {
+	createdAt, channel int64
+	foreign            []storedEvent // versions signed by other relay keys
+}
 
 // previousVersions returns the stored version that each draft would replace.
 func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) {
@@ -84,10 +96,19 @@ func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) 
 	if err != nil {
 		return nil, fmt.Errorf("read versions of relay-signed events: %w", err)
 	}
-	var n int64
-	var v signedVersion
-	if _, err := pgx.ForEachRow(rows, []any{&n, &v.createdAt, &v.channel}, func() error {
-		list[n-1] = v
+	var n, createdAt, channel int64
+	var raw []byte
+	if _, err := pgx.ForEachRow(rows, []any{&n, &createdAt, &channel, &raw}, func() error {
+		v := &list[n-1]
+		v.createdAt, v.channel = max(v.createdAt, createdAt), channel
+		if raw == nil {
+			return nil
+		}
+		ev, err := wire.DecodeEvent(raw, wire.Limits{})
+		if err != nil {
+			return err
+		}
+		v.foreign = append(v.foreign, newStoredEvent(tx.Community, ev))
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("read versions of relay-signed events: %w", err)

@@ -32,8 +32,17 @@ type Service struct {
 	now func() time.Time
 }
 
-// New returns a Service. If key is nil, every request fails.
+// New returns a Service. If key is nil, SignOverlays fails.
 func New(key *nostr.SecretKey, now func() time.Time) *Service { return &Service{key: key, now: now} }
+
+// GetRelayKey implements ingestv1.OverlayServiceServer.
+func (s *Service) GetRelayKey(context.Context, *ingestv1.GetRelayKeyRequest) (*ingestv1.GetRelayKeyResponse, error) {
+	if s.key == nil {
+		return &ingestv1.GetRelayKeyResponse{}, nil
+	}
+	pubkey := s.key.PubKey()
+	return &ingestv1.GetRelayKeyResponse{Pubkey: pubkey[:]}, nil
+}
 
 // SignOverlays implements ingestv1.OverlayServiceServer.
 func (s *Service) SignOverlays(

@@ -60,6 +60,9 @@ func collect(t *testing.T, file *ast.File, found map[string]string) {
 var allowedSeqScans = map[string]string{
 	// The sweep checks every vanished user. There are few of them.
 	"events.sqlUnfinishedVanished": "Seq Scan vanished",
+	// There are few relay keys, and communities are scanned only during a rotation.
+	"relaykey.sqlFinish": "Seq Scan relay_keys",
+	"relaykey.sqlStale":  "Seq Scan relay_keys, Seq Scan communities, Seq Scan relay_keys",
 	// There is one consumer per service.
 	"outbox.sqlAppend": "Seq Scan consumers",
 }

@@ -21,6 +21,89 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// GetRelayKeyRequest is the request for GetRelayKey.
+type GetRelayKeyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRelayKeyRequest) Reset() {
+	*x = GetRelayKeyRequest{}
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRelayKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRelayKeyRequest) ProtoMessage() {}
+
+func (x *GetRelayKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRelayKeyRequest.ProtoReflect.Descriptor instead.
+func (*GetRelayKeyRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{0}
+}
+
+// GetRelayKeyResponse is the response for GetRelayKey.
+type GetRelayKeyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// pubkey has 32 bytes, or is empty if the relay has no key.
+	Pubkey        []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRelayKeyResponse) Reset() {
+	*x = GetRelayKeyResponse{}
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRelayKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRelayKeyResponse) ProtoMessage() {}
+
+func (x *GetRelayKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRelayKeyResponse.ProtoReflect.Descriptor instead.
+func (*GetRelayKeyResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GetRelayKeyResponse) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
 // SignOverlaysRequest is the request for SignOverlays.
 type SignOverlaysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -32,7 +115,7 @@ type SignOverlaysRequest struct {
 
 func (x *SignOverlaysRequest) Reset() {
 	*x = SignOverlaysRequest{}
-	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[0]
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -44,7 +127,7 @@ func (x *SignOverlaysRequest) String() string {
 func (*SignOverlaysRequest) ProtoMessage() {}
 
 func (x *SignOverlaysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[0]
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -57,7 +140,7 @@ func (x *SignOverlaysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOverlaysRequest.ProtoReflect.Descriptor instead.
 func (*SignOverlaysRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{0}
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *SignOverlaysRequest) GetOverlays() []*Overlay {
@@ -85,7 +168,7 @@ type Overlay struct {
 
 func (x *Overlay) Reset() {
 	*x = Overlay{}
-	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[1]
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -97,7 +180,7 @@ func (x *Overlay) String() string {
 func (*Overlay) ProtoMessage() {}
 
 func (x *Overlay) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[1]
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -110,7 +193,7 @@ func (x *Overlay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overlay.ProtoReflect.Descriptor instead.
 func (*Overlay) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{1}
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Overlay) GetKind() uint32 {
@@ -152,7 +235,7 @@ type OverlayTag struct {
 
 func (x *OverlayTag) Reset() {
 	*x = OverlayTag{}
-	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -164,7 +247,7 @@ func (x *OverlayTag) String() string {
 func (*OverlayTag) ProtoMessage() {}
 
 func (x *OverlayTag) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -177,7 +260,7 @@ func (x *OverlayTag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverlayTag.ProtoReflect.Descriptor instead.
 func (*OverlayTag) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{2}
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *OverlayTag) GetValues() []string {
@@ -198,7 +281,7 @@ type SignOverlaysResponse struct {
 
 func (x *SignOverlaysResponse) Reset() {
 	*x = SignOverlaysResponse{}
-	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -210,7 +293,7 @@ func (x *SignOverlaysResponse) String() string {
 func (*SignOverlaysResponse) ProtoMessage() {}
 
 func (x *SignOverlaysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -223,7 +306,7 @@ func (x *SignOverlaysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOverlaysResponse.ProtoReflect.Descriptor instead.
 func (*SignOverlaysResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{3}
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SignOverlaysResponse) GetEvents() [][]byte {
@@ -237,7 +320,10 @@ var File_apiary_ingest_v1_overlay_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_overlay_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapiary/ingest/v1/overlay.proto\x12\x10apiary.ingest.v1\"L\n" +
+	"\x1eapiary/ingest/v1/overlay.proto\x12\x10apiary.ingest.v1\"\x14\n" +
+	"\x12GetRelayKeyRequest\"-\n" +
+	"\x13GetRelayKeyResponse\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"L\n" +
 	"\x13SignOverlaysRequest\x125\n" +
 	"\boverlays\x18\x01 \x03(\v2\x19.apiary.ingest.v1.OverlayR\boverlays\"\x8f\x01\n" +
 	"\aOverlay\x12\x12\n" +
@@ -249,9 +335,10 @@ const file_apiary_ingest_v1_overlay_proto_rawDesc = "" +
 	"OverlayTag\x12\x16\n" +
 	"\x06values\x18\x01 \x03(\tR\x06values\".\n" +
 	"\x14SignOverlaysResponse\x12\x16\n" +
-	"\x06events\x18\x01 \x03(\fR\x06events2o\n" +
+	"\x06events\x18\x01 \x03(\fR\x06events2\xcb\x01\n" +
 	"\x0eOverlayService\x12]\n" +
-	"\fSignOverlays\x12%.apiary.ingest.v1.SignOverlaysRequest\x1a&.apiary.ingest.v1.SignOverlaysResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
+	"\fSignOverlays\x12%.apiary.ingest.v1.SignOverlaysRequest\x1a&.apiary.ingest.v1.SignOverlaysResponse\x12Z\n" +
+	"\vGetRelayKey\x12$.apiary.ingest.v1.GetRelayKeyRequest\x1a%.apiary.ingest.v1.GetRelayKeyResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
 	file_apiary_ingest_v1_overlay_proto_rawDescOnce sync.Once
@@ -265,20 +352,24 @@ func file_apiary_ingest_v1_overlay_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_overlay_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_overlay_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_apiary_ingest_v1_overlay_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_apiary_ingest_v1_overlay_proto_goTypes = []any{
-	(*SignOverlaysRequest)(nil),  // 0: apiary.ingest.v1.SignOverlaysRequest
-	(*Overlay)(nil),              // 1: apiary.ingest.v1.Overlay
-	(*OverlayTag)(nil),           // 2: apiary.ingest.v1.OverlayTag
-	(*SignOverlaysResponse)(nil), // 3: apiary.ingest.v1.SignOverlaysResponse
+	(*GetRelayKeyRequest)(nil),   // 0: apiary.ingest.v1.GetRelayKeyRequest
+	(*GetRelayKeyResponse)(nil),  // 1: apiary.ingest.v1.GetRelayKeyResponse
+	(*SignOverlaysRequest)(nil),  // 2: apiary.ingest.v1.SignOverlaysRequest
+	(*Overlay)(nil),              // 3: apiary.ingest.v1.Overlay
+	(*OverlayTag)(nil),           // 4: apiary.ingest.v1.OverlayTag
+	(*SignOverlaysResponse)(nil), // 5: apiary.ingest.v1.SignOverlaysResponse
 }
 var file_apiary_ingest_v1_overlay_proto_depIdxs = []int32{
-	1, // 0: apiary.ingest.v1.SignOverlaysRequest.overlays:type_name -> apiary.ingest.v1.Overlay
-	2, // 1: apiary.ingest.v1.Overlay.tags:type_name -> apiary.ingest.v1.OverlayTag
-	0, // 2: apiary.ingest.v1.OverlayService.SignOverlays:input_type -> apiary.ingest.v1.SignOverlaysRequest
-	3, // 3: apiary.ingest.v1.OverlayService.SignOverlays:output_type -> apiary.ingest.v1.SignOverlaysResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
+	3, // 0: apiary.ingest.v1.SignOverlaysRequest.overlays:type_name -> apiary.ingest.v1.Overlay
+	4, // 1: apiary.ingest.v1.Overlay.tags:type_name -> apiary.ingest.v1.OverlayTag
+	2, // 2: apiary.ingest.v1.OverlayService.SignOverlays:input_type -> apiary.ingest.v1.SignOverlaysRequest
+	0, // 3: apiary.ingest.v1.OverlayService.GetRelayKey:input_type -> apiary.ingest.v1.GetRelayKeyRequest
+	5, // 4: apiary.ingest.v1.OverlayService.SignOverlays:output_type -> apiary.ingest.v1.SignOverlaysResponse
+	1, // 5: apiary.ingest.v1.OverlayService.GetRelayKey:output_type -> apiary.ingest.v1.GetRelayKeyResponse
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -295,7 +386,7 @@ func file_apiary_ingest_v1_overlay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_overlay_proto_rawDesc), len(file_apiary_ingest_v1_overlay_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -20,6 +20,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	OverlayService_SignOverlays_FullMethodName = "/apiary.ingest.v1.OverlayService/SignOverlays"
+	OverlayService_GetRelayKey_FullMethodName  = "/apiary.ingest.v1.OverlayService/GetRelayKey"
 )
 
 // OverlayServiceClient is the client API for OverlayService service.
@@ -31,6 +32,8 @@ const (
 type OverlayServiceClient interface {
 	// SignOverlays timestamps and signs overlays. It returns RESTRICTED if the relay has no key.
 	SignOverlays(ctx context.Context, in *SignOverlaysRequest, opts ...grpc.CallOption) (*SignOverlaysResponse, error)
+	// GetRelayKey returns the public key that this replica signs with.
+	GetRelayKey(ctx context.Context, in *GetRelayKeyRequest, opts ...grpc.CallOption) (*GetRelayKeyResponse, error)
 }
 
 type overlayServiceClient struct {
@@ -51,6 +54,16 @@ func (c *overlayServiceClient) SignOverlays(ctx context.Context, in *SignOverlay
 	return out, nil
 }
 
+func (c *overlayServiceClient) GetRelayKey(ctx context.Context, in *GetRelayKeyRequest, opts ...grpc.CallOption) (*GetRelayKeyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetRelayKeyResponse)
+	err := c.cc.Invoke(ctx, OverlayService_GetRelayKey_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OverlayServiceServer is the server API for OverlayService service.
 // All implementations must embed UnimplementedOverlayServiceServer
 // for forward compatibility.
@@ -60,6 +73,8 @@ func (c *overlayServiceClient) SignOverlays(ctx context.Context, in *SignOverlay
 type OverlayServiceServer interface {
 	// SignOverlays timestamps and signs overlays. It returns RESTRICTED if the relay has no key.
 	SignOverlays(context.Context, *SignOverlaysRequest) (*SignOverlaysResponse, error)
+	// GetRelayKey returns the public key that this replica signs with.
+	GetRelayKey(context.Context, *GetRelayKeyRequest) (*GetRelayKeyResponse, error)
 	mustEmbedUnimplementedOverlayServiceServer()
 }
 
@@ -72,6 +87,9 @@ type UnimplementedOverlayServiceServer struct{}
 
 func (UnimplementedOverlayServiceServer) SignOverlays(context.Context, *SignOverlaysRequest) (*SignOverlaysResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SignOverlays not implemented")
+}
+func (UnimplementedOverlayServiceServer) GetRelayKey(context.Context, *GetRelayKeyRequest) (*GetRelayKeyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetRelayKey not implemented")
 }
 func (UnimplementedOverlayServiceServer) mustEmbedUnimplementedOverlayServiceServer() {}
 func (UnimplementedOverlayServiceServer) testEmbeddedByValue()                        {}
@@ -112,6 +130,24 @@ func _OverlayService_SignOverlays_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OverlayService_GetRelayKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRelayKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OverlayServiceServer).GetRelayKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OverlayService_GetRelayKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OverlayServiceServer).GetRelayKey(ctx, req.(*GetRelayKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // OverlayService_ServiceDesc is the grpc.ServiceDesc for OverlayService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -122,6 +158,10 @@ var OverlayService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SignOverlays",
 			Handler:    _OverlayService_SignOverlays_Handler,
+		},
+		{
+			MethodName: "GetRelayKey",
+			Handler:    _OverlayService_GetRelayKey_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

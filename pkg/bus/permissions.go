@@ -1,0 +1,72 @@
+package bus
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/nkeys"
+
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+)
+
+// Permissions lists what a service may do on NATS. Every service may also receive its own replies,
+// call Bus.Check and listen on subject.Committed, which has no payload.
+type Permissions struct {
+	// Publish and Subscribe hold subjects, with optional wildcards.
+	Publish, Subscribe []string
+	// Consume and Manage hold the names of streams that the service reads, and creates or updates.
+	Consume, Manage []string
+	// Buckets holds the names of buckets that the service creates, reads and writes.
+	Buckets []string
+}
+
+// publishSubjects returns Publish plus the subjects of the JetStream API calls that p implies.
+func (p Permissions) publishSubjects() []string {
+	const api = "$JS.API."
+	list := append([]string{api + "STREAM.INFO." + subject.StreamEvents}, p.Publish...)
+	var buckets []string
+	for _, bucket := range p.Buckets {
+		list = append(list, api+"INFO", bucketSubject(bucket, ">"))
+		buckets = append(buckets, "KV_"+bucket)
+	}
+	for _, stream := range slices.Concat(p.Manage, buckets) {
+		list = append(list, api+"STREAM.INFO."+stream, api+"STREAM.CREATE."+stream, api+"STREAM.UPDATE."+stream)
+	}
+	for _, stream := range slices.Concat(p.Consume, buckets) {
+		list = append(list, api+"STREAM.INFO."+stream, api+"CONSUMER.*."+stream+".>", api+"CONSUMER.MSG.NEXT."+stream+".*")
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// UsersConfig returns the "users" entry of a NATS server's authorization or account block. It has
+// one user for each key that belongs to one of services, and contains no secrets.
+func UsersConfig(keys serviceauth.Keyring, services map[string]Permissions) string {
+	quote := func(list []string) string {
+		return "[\n        \"" + strings.Join(list, "\"\n        \"") + "\"\n      ]"
+	}
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(keys)) {
+		service := serviceauth.CallerOf(name)
+		p, ok := services[service]
+		if !ok {
+			continue
+		}
+		_, public := nkey(keys[name])
+		subscribe := append([]string{subject.Inbox(service) + ".>", subject.Committed}, p.Subscribe...)
+		fmt.Fprintf(&b, "  # %s\n  {\n    nkey: %s\n    permissions: {\n      publish: %s\n      subscribe: %s\n    }\n  }\n",
+			name, public, quote(p.publishSubjects()), quote(subscribe))
+	}
+	return "users: [\n" + b.String() + "]\n"
+}
+
+// nkey derives a service's NATS identity from its key.
+func nkey(key config.Secret) (pair nkeys.KeyPair, public string) {
+	pair, _ = nkeys.FromRawSeed(nkeys.PrefixByteUser, serviceauth.Seed(key, "nats")) // the seed has the right size
+	public, _ = pair.PublicKey()
+	return pair, public
+}

@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/services/apiary"
+)
+
+type authKeygenCmd struct {
+	Dir   string   `arg:"" help:"Directory for the keys. Existing keys are kept."`
+	Extra []string `arg:"" optional:"" help:"Additional keys to create, named CALLER.LABEL, such as gateway.next or operator.alice."`
+}
+
+func (c *authKeygenCmd) run(_ context.Context, env env) error {
+	callers := apiary.Callers()
+	for _, name := range c.Extra {
+		if !slices.Contains(callers, serviceauth.CallerOf(name)) || filepath.Base(name) != name {
+			return usageError{fmt.Sprintf("invalid key name %q: want CALLER.LABEL, where CALLER is one of %s",
+				name, strings.Join(callers, ", "))}
+		}
+	}
+	ring, err := serviceauth.LoadKeyring(c.Dir, append(callers, c.Extra...)...)
+	if err != nil {
+		return err
+	}
+	trusted := filepath.Join(c.Dir, "trusted-keys")
+	if err := datadir.Replace(trusted, []byte(strings.Join(ring.TrustedKeys(), ","))); err != nil {
+		return err
+	}
+	users := filepath.Join(c.Dir, "nats-users.conf")
+	if err := datadir.Replace(users, []byte(apiary.NATSUsers(ring))); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(env.Out, "Trusted keys: %s\n\nGive each service its own key and the public keys:\n"+
+		"    APIARY_AUTH_KEY_FILE=%s\n    APIARY_AUTH_TRUSTED_KEYS=$(cat %s)\n\n"+
+		"To restrict NATS, include %s in its authorization block and set --nats.use-auth-key.\n",
+		strings.Join(slices.Sorted(maps.Keys(ring)), ", "), serviceauth.KeyFile(c.Dir, "SERVICE"), trusted, users)
+	return err
+}
