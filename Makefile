@@ -116,6 +116,13 @@ versitygw: go
 	@[ -e .bin/.versitygw-$(VERSITYGW) ] || { echo "building versitygw (first run only)" && GOWORK=off GOBIN=$(CURDIR)/.bin \
 		go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW) && touch .bin/.versitygw-$(VERSITYGW); }
 
+.PHONY: bench-workflow chaos-workflow
+bench-workflow: postgres build nats-server ## Measure workflow latency and a burst of 2,000 runs (ARGS)
+	@bin/chaos workflow --burst --runs 2000 $(ARGS)
+
+chaos-workflow: postgres build nats-server ## Kill a replica every 2 s during 500 workflow runs, and check their effects (ARGS)
+	@bin/chaos workflow $(ARGS)
+
 .PHONY: bench-audit chaos-audit
 bench-audit: postgres build nats-server ## Measure how fast the audit log is appended and verified (ARGS)
 	@bin/bench audit $(ARGS)

@@ -10,6 +10,7 @@ build:
     - {image: apiary/fanout, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: fanout}}}
     - {image: apiary/search, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: search}}}
     - {image: apiary/audit, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: audit}}}
+    - {image: apiary/workflow, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: workflow}}}
     - {image: apiary/media, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: media}}}
     - {image: apiary/apiary, context: ., docker: {dockerfile: deploy/docker/Dockerfile, buildArgs: {SERVICE: apiary}}}
 deploy:
@@ -28,6 +29,7 @@ deploy:
           image.tags.fanout: "{{.IMAGE_TAG_apiary_fanout}}"
           image.tags.search: "{{.IMAGE_TAG_apiary_search}}"
           image.tags.audit: "{{.IMAGE_TAG_apiary_audit}}"
+          image.tags.workflow: "{{.IMAGE_TAG_apiary_workflow}}"
           image.tags.media: "{{.IMAGE_TAG_apiary_media}}"
           image.tags.apiary: "{{.IMAGE_TAG_apiary_apiary}}"
 portForward:

@@ -184,6 +184,13 @@ search:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
 
+# -- Runs workflows. Saving a workflow requires relayKey.
+workflow:
+  # -- Resource requests and limits.
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 1Gi}
+
 # -- Maintains the tamper-evident audit logs.
 audit:
   # -- Resource requests and limits.
@@ -296,6 +303,8 @@ networkPolicy:
   natsTo: []
   # -- NATS port.
   natsPort: 4222
+  # -- Egress rules for the webhooks that workflows call.
+  workflowEgress: [{ports: [{port: 80}, {port: 443}]}]
   # -- Egress rules that let media reach S3 and the servers that it mirrors files from.
   mediaEgress: [{ports: [{port: 80}, {port: 443}]}]
   # -- Container port of the cluster's DNS pods.

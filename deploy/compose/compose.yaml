@@ -56,6 +56,10 @@ services:
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: ingest}}
     image: apiary/ingest:dev
     command: ["--grpc.listen", "0.0.0.0:7401"]
+    environment:
+      <<: *environment
+      # Workflows need a relay key. This one is public, so anyone can forge its signatures.
+      APIARY_INGEST_RELAY_KEY: "0000000000000000000000000000000000000000000000000000000000000001"
     depends_on: {migrate: {condition: service_completed_successfully}}
 
   search:
@@ -80,6 +84,14 @@ services:
     command: ["--grpc.listen", "0.0.0.0:7404", "--search.targets", "dns:///search:7403"]
     depends_on: {migrate: {condition: service_completed_successfully}}
 
+  workflow:
+    <<: *service
+    build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: workflow}}
+    image: apiary/workflow:dev
+    environment: {<<: *environment, APIARY_AUTH_KEY: insecure-evaluation-only-key-workflow}
+    command: ["--grpc.listen", "0.0.0.0:7405", "--ingest.targets", "dns:///ingest:7401"]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+
   media:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: media}}
@@ -93,8 +105,11 @@ services:
     <<: *service
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: gateway}}
     image: apiary/gateway:dev
-    environment: {<<: *common, APIARY_AUTH_KEY: insecure-evaluation-only-key-gateway}
-    command: ["--gateway.listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403", "--audit.targets", "dns:///audit:7404", "--media.targets", "dns:///media:7406"]
+    environment:
+      <<: *common
+      APIARY_AUTH_KEY: insecure-evaluation-only-key-gateway
+      APIARY_GATEWAY_RELAY_PUBKEY: 79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798
+    command: ["--gateway.listen", "0.0.0.0:3000", "--ingest.targets", "dns:///ingest:7401", "--fanout.targets", "dns:///fanout:7402", "--search.targets", "dns:///search:7403", "--audit.targets", "dns:///audit:7404", "--workflow.targets", "dns:///workflow:7405", "--media.targets", "dns:///media:7406"]
     ports: ["127.0.0.1:3000:3000"]
 
   community:

@@ -4,6 +4,7 @@
 //	chaos [--seconds 60] [--only NAME] [scenario.yaml ...]
 //	chaos --ha [--only NAME]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
+//	chaos workflow [--runs 500] [--burst]
 //
 // It starts a local cluster and runs the given scenarios in order, or the built-in ones by default.
 // It prints a table, examples of any violations, and a final line with "RESULT" and the totals as
@@ -12,6 +13,8 @@
 //
 // "chaos watch" runs the same clients and checks against an existing relay and injects no faults.
 // Use it during a rolling update or while scaling.
+//
+// "chaos workflow" checks workflow runs instead of deliveries; see package workflowload.
 //
 // A run fails on a violation or if a scenario cannot be executed. Pause times are only reported,
 // and are comparable only between runs on the same machine.
@@ -53,14 +56,17 @@ func main() {
 func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var do func(*slog.Logger) error
 	var err error
-	if len(args) > 0 && args[0] == "watch" {
+	switch {
+	case len(args) > 0 && args[0] == "workflow":
+		do, err = workflowCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "watch":
 		var opts watchOptions
 		opts, err = parseWatch(args[1:], stderr)
 		do = func(logger *slog.Logger) error {
 			opts.logger = logger
 			return watch(ctx, opts, stdout)
 		}
-	} else {
+	default:
 		var opts options
 		opts, err = parse(args, stderr)
 		do = func(logger *slog.Logger) error {

@@ -65,7 +65,8 @@ var (
 var overrides = map[string]object{
 	"commonLabels": stringMap, "commonAnnotations": stringMap,
 	"image.tags": typed("object", object{"additionalProperties": false, "properties": object{
-		"gateway": name, "ingest": name, "fanout": name, "search": name, "audit": name, "media": name, "apiary": name,
+		"gateway": name, "ingest": name, "fanout": name, "search": name, "audit": name,
+		"workflow": name, "media": name, "apiary": name,
 	}}),
 	"image.pullPolicy": {"enum": []string{"Always", "IfNotPresent", "Never"}}, "image.pullSecrets": listOf(name),
 	"cluster.partitions": count, "cluster.maxLimit": count, "cluster.maxClockSkew": duration,
@@ -86,6 +87,7 @@ var overrides = map[string]object{
 	"test.host": host,
 
 	"media.s3.existingSecret": secret, "networkPolicy.mediaEgress": objectList,
+	"networkPolicy.workflowEgress": objectList,
 
 	"*.replicas": count, "*.autoscaling.minReplicas": count, "*.autoscaling.maxReplicas": count,
 	"*.autoscaling.targetCPU": percent, "*.autoscaling.targetMemory": percent, "*.autoscaling.metrics": objectList,

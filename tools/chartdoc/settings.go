@@ -10,14 +10,14 @@ import (
 )
 
 // components are the services that the chart deploys.
-var components = []string{"gateway", "ingest", "fanout", "search", "audit", "media"}
+var components = []string{"gateway", "ingest", "fanout", "search", "audit", "workflow", "media"}
 
 // chartManaged lists the settings that the chart derives from other values. Users cannot set them
 // under config.
 var chartManaged = []string{
 	"config", "admin.listen", "drain.delay", "drain.timeout", "gateway.listen", "grpc.listen",
 	"ingest.targets", "fanout.targets", "search.targets", "postgres.url", "nats.url", "nats.credentials", "nats.ca",
-	"audit.targets", "audit.signing-key",
+	"audit.targets", "audit.signing-key", "workflow.targets",
 	"media.targets", "data", "media.s3.bucket", "media.s3.endpoint", "media.s3.region",
 	"media.s3.access-key", "media.s3.secret-key",
 	"gateway.relay-pubkey", "ingest.relay-key", "ingest.stream-replicas",

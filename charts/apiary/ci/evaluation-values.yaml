@@ -6,4 +6,5 @@ gateway: {resources: {requests: {cpu: 25m}}}
 ingest: {resources: {requests: {cpu: 25m}}}
 fanout: {resources: {requests: {cpu: 25m}}}
 search: {resources: {requests: {cpu: 25m}}}
+workflow: {resources: {requests: {cpu: 25m}}}
 audit: {resources: {requests: {cpu: 25m}}}

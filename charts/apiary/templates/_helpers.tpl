@@ -2,11 +2,12 @@
 port, protocol: the main listener. postgres, nats: required infrastructure. calls: the components
 that this one calls. operators: whether the operator CLI calls it. */ -}}
 {{- define "apiary.components" -}}
-gateway: {port: 3000, protocol: http, postgres: false, nats: true, calls: [ingest, fanout, search, audit, media], operators: false}
+gateway: {port: 3000, protocol: http, postgres: false, nats: true, calls: [ingest, fanout, search, audit, workflow, media], operators: false}
 ingest: {port: 7401, protocol: grpc, postgres: true, nats: true, calls: [], operators: true}
 fanout: {port: 7402, protocol: grpc, postgres: false, nats: true, calls: [search], operators: false}
 search: {port: 7403, protocol: grpc, postgres: true, nats: true, calls: [], operators: true}
 audit: {port: 7404, protocol: grpc, postgres: true, nats: true, calls: [search], operators: false}
+workflow: {port: 7405, protocol: grpc, postgres: true, nats: true, calls: [ingest], operators: false}
 media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest], operators: false}
 {{- end -}}
 

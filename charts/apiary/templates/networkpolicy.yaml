@@ -46,6 +46,9 @@ spec:
       to:
         - {{- include "apiary.podSelector" (dict "root" $ "name" .) | nindent 10 }}
     {{- end }}
+    {{- if and (eq $name "workflow") $p.workflowEgress }}
+    {{- toYaml $p.workflowEgress | nindent 4 }}
+    {{- end }}
     {{- if and (eq $name "media") $p.mediaEgress }}
     {{- toYaml $p.mediaEgress | nindent 4 }}
     {{- end }}

@@ -69,7 +69,7 @@ func queueApprovalChanges(b *pgx.Batch, r *run) {
 	}
 }
 
-// resumeApproval applies the approval's outcome. If there is none yet, it returns remaining.
+// resumeApproval applies the approval's outcome. While it is pending, it returns remaining.
 func (e *Engine) resumeApproval(ctx context.Context, r *run, remaining time.Duration) (time.Duration, error) {
 	var status workflow.Status
 	var approver, note string

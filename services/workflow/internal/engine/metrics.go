@@ -26,16 +26,16 @@ type metrics struct {
 func newMetrics(meter metric.Meter, db *pgxpool.Pool) (*metrics, error) {
 	var m metrics
 	var errs [5]error
-	m.runs, errs[0] = meter.Int64Counter("apiary.workflow.runs", metric.WithUnit("{run}"),
+	m.runs, errs[0] = meter.Int64Counter("apiary_workflow_runs", metric.WithUnit("{run}"),
 		metric.WithDescription("Runs that ended, by trigger and status."))
-	m.skips, errs[1] = meter.Int64Counter("apiary.workflow.skipped_triggers", metric.WithUnit("{trigger}"),
+	m.skips, errs[1] = meter.Int64Counter("apiary_workflow_skipped_triggers", metric.WithUnit("{trigger}"),
 		metric.WithDescription("Triggers that started no run, by reason."))
-	m.jobErrors, errs[2] = meter.Int64Counter("apiary.workflow.job_errors", metric.WithUnit("{error}"),
+	m.jobErrors, errs[2] = meter.Int64Counter("apiary_workflow_job_errors", metric.WithUnit("{error}"),
 		metric.WithDescription("Jobs postponed because a call to Postgres or ingest failed."))
-	m.stepDuration, errs[3] = meter.Float64Histogram("apiary.workflow.step.duration", metric.WithUnit("s"),
+	m.stepDuration, errs[3] = meter.Float64Histogram("apiary_workflow_step_duration", metric.WithUnit("s"),
 		metric.WithDescription("Duration of step attempts, excluding waits, by action and status."),
 		metric.WithExplicitBucketBoundaries(.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10))
-	_, errs[4] = meter.Int64ObservableGauge("apiary.workflow.unfinished_runs", metric.WithUnit("{run}"),
+	_, errs[4] = meter.Int64ObservableGauge("apiary_workflow_unfinished_runs", metric.WithUnit("{run}"),
 		metric.WithDescription("Unfinished runs in the cluster, by status. Every replica reports the same value."),
 		metric.WithInt64Callback(func(ctx context.Context, o metric.Int64Observer) error {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)

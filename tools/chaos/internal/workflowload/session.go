@@ -1,0 +1,157 @@
+// Package workflowload runs workflows on a local cluster and checks that every run completes and
+// every effect happens exactly once.
+package workflowload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+)
+
+const (
+	channel = "workflows"
+	// stallTimeout is how long to wait for an event before the remaining runs count as stuck.
+	stallTimeout = 3 * time.Minute
+)
+
+// session is the client that owns the workflow and observes its channel.
+type session struct {
+	*client.Client
+	key *nostr.SecretKey
+	sub *client.Subscription
+
+	mu sync.Mutex
+	// effects maps each effect to the event IDs or idempotency keys that delivered it.
+	effects map[string]map[string]bool
+	ended   map[string]bool // by run ID
+}
+
+func newSession() *session {
+	return &session{effects: map[string]map[string]bool{}, ended: map[string]bool{}}
+}
+
+// open connects and creates the channel and the workflow. The connection lasts until the cluster
+// stops.
+func (s *session) open(ctx context.Context, cluster *local.Cluster, definition string) (err error) {
+	if s.key, err = nostr.GenerateSecretKey(); err != nil {
+		return err
+	}
+	s.Client, err = backoff.Retry(ctx, func() (*client.Client, error) {
+		return client.Connect(ctx, client.Config{URL: "ws://localhost", Addr: cluster.Plan.Gateways[0].Address, Key: s.key})
+	}, backoff.WithMaxElapsedTime(time.Minute))
+	if err != nil {
+		return err
+	}
+	if err := s.send(ctx, nostr.KindCreateGroup, "", nostr.Tag{"name", channel}); err != nil {
+		return err
+	}
+	if err := s.send(ctx, nostr.KindWorkflow, definition, nostr.Tag{"d", uuid.NewString()}); err != nil {
+		return err
+	}
+	s.sub, err = s.Subscribe(ctx, nostr.Filter{
+		Kinds: []nostr.Kind{
+			nostr.KindChat, nostr.KindApprovalRequested,
+			nostr.KindWorkflowCompleted, nostr.KindWorkflowFailed, nostr.KindWorkflowCanceled,
+		},
+		Tags: []nostr.TagCondition{{Name: 'h', Values: []string{channel}}},
+	})
+	return err
+}
+
+// send publishes an event in the channel and retries temporary rejections.
+func (s *session) send(ctx context.Context, kind nostr.Kind, content string, tags ...nostr.Tag) error {
+	ev := &nostr.Event{Kind: kind, Content: content, CreatedAt: time.Now().Unix()}
+	ev.Tags = append(nostr.Tags{{"h", channel}}, tags...)
+	if err := ev.Sign(s.key); err != nil {
+		return err
+	}
+	_, err := backoff.Retry(ctx, func() (string, error) {
+		message, err := s.Publish(ctx, ev)
+		if rejected, ok := errors.AsType[*client.RejectedError](err); !ok || !rejected.Temporary() {
+			err = backoff.Permanent(err)
+		}
+		return message, err
+	}, backoff.WithMaxElapsedTime(stallTimeout))
+	if err != nil {
+		return fmt.Errorf("publish kind %d: %w", kind, err)
+	}
+	return nil
+}
+
+// record notes that an effect was delivered under id. Repeating an ID is not a double effect.
+func (s *session) record(effect, id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.effects[effect] == nil {
+		s.effects[effect] = map[string]bool{}
+	}
+	s.effects[effect][id] = true
+}
+
+// observe records events until it has seen the given totals or stallTimeout passes without an
+// event. It passes each approval request to onApproval, which is nil if the workflow has none.
+func (s *session) observe(ctx context.Context, ended, effects int, onApproval func(ref string)) error {
+	for !s.reached(ended, effects) {
+		waitCtx, cancel := context.WithTimeout(ctx, stallTimeout)
+		ev, err := s.sub.Next(waitCtx)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("wait for workflow events: %w", err)
+		}
+		switch run, _ := ev.Tags.First("run"); {
+		case ev.PubKey == s.key.PubKey(): // a trigger
+		case ev.Kind == nostr.KindChat:
+			s.record(ev.Content, ev.ID.String())
+		case ev.Kind == nostr.KindApprovalRequested:
+			s.record("approval "+run, ev.ID.String())
+			onApproval(ev.DTag())
+		default:
+			s.ended[run] = true
+		}
+	}
+	return nil
+}
+
+func (s *session) reached(ended, effects int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.ended) >= ended && len(s.effects) >= effects
+}
+
+type figure struct {
+	name  string
+	value int
+}
+
+// report prints a table and the RESULT line. It fails unless each run and effect happened once.
+func (s *session) report(out io.Writer, runs, effects int, extra ...figure) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stuck, lost, double := runs-len(s.ended), effects-len(s.effects), 0
+	for _, ids := range s.effects {
+		double += len(ids) - 1
+	}
+	var fields []string
+	for _, f := range append([]figure{
+		{"runs", runs}, {"ended", len(s.ended)}, {"stuck", stuck}, {"double_effects", double}, {"lost_effects", lost},
+	}, extra...) {
+		fmt.Fprintf(out, "%-18s %6d\n", f.name, f.value)
+		fields = append(fields, fmt.Sprintf("%q:%d", f.name, f.value))
+	}
+	fmt.Fprintf(out, "RESULT {%s}\n", strings.Join(fields, ","))
+	if stuck != 0 || double != 0 || lost != 0 {
+		return errors.New("some runs or effects did not happen exactly once")
+	}
+	return nil
+}
