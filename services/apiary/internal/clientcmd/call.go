@@ -2,6 +2,9 @@ package clientcmd
 
 import (
 	"context"
+	"errors"
+	"net/http"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -12,7 +15,16 @@ import (
 func Call(ctx context.Context, cfg client.Config, op, method, path string, result any) error {
 	relay := client.NewHTTP(cfg)
 	defer relay.Close()
-	if err := relay.Call(ctx, method, path, nil, result); err != nil {
+	var body []byte
+	if method == http.MethodPost {
+		body = []byte{} // a POST's token must have a payload tag even if the body is empty
+	}
+	err := relay.Call(ctx, method, path, body, result)
+	// The gateway's 404 for an unknown host is a bare "not found". Others name the missing resource.
+	if rejected, ok := errors.AsType[*client.RejectedError](err); ok && strings.HasSuffix(rejected.Message, " not found") {
+		err = errors.New(rejected.Message)
+	}
+	if err != nil {
 		return &opError{op, cfg, err}
 	}
 	return nil
