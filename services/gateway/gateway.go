@@ -93,7 +93,7 @@ type Service struct {
 	sessions *session.Server
 	relay    *edge.Relay
 	pairing  *pairing.Server
-	handler  http.Handler
+	server   *http.Server
 
 	directory   *edge.Directory
 	revocations *authz.RevocationLog
@@ -183,7 +183,14 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.pairing = pairing.New(deps.Pairing, s.relay.Upgrader, limiter)
 	addRoutes(router, s.relay, api, s.pairing, deps, log)
-	s.handler = fault.Handler(log, router)
+	s.server = &http.Server{
+		Handler:        fault.Handler(log, router),
+		ReadTimeout:    readTimeout,
+		WriteTimeout:   writeTimeout,
+		IdleTimeout:    idleTimeout,
+		MaxHeaderBytes: maxHeaderBytes,
+		ErrorLog:       slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+	}
 	return s, nil
 }
 
@@ -237,27 +244,16 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	background.Go(func() { s.revalidator.Run(backgroundCtx) })
 	background.Go(func() { s.accessLog.Run(backgroundCtx, s.cfg.AccessLogInterval) })
 
-	server := &http.Server{
-		Handler:        s.handler,
-		ReadTimeout:    readTimeout,
-		WriteTimeout:   writeTimeout,
-		IdleTimeout:    idleTimeout,
-		MaxHeaderBytes: maxHeaderBytes,
-		ErrorLog:       slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
-	}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(listener) }()
 	s.log.LogAttrs(ctx, slog.LevelInfo, "listening for clients", slog.String("address", tcp.Addr().String()))
 	ready()
 
-	select {
-	case err = <-served: // the listener failed
-	case <-ctx.Done():
-		_ = server.Close() // fails only if the listener is already closed
-		if err = <-served; errors.Is(err, http.ErrServerClosed) {
-			err = nil
-		}
+	stopClose := context.AfterFunc(ctx, func() { _ = s.server.Close() })
+	if err = s.server.Serve(listener); errors.Is(err, http.ErrServerClosed) {
+		<-ctx.Done() // after Drain closes the listener, in-flight requests still need the backends
+		err = nil
 	}
+	stopClose()
+	_ = s.server.Close() // fails only if the listener is already closed
 	s.pairing.Close()
 	s.closeRemaining()
 	s.relay.Wait()
@@ -286,11 +282,11 @@ func (s *Service) closeRemaining() {
 }
 
 // Drain rejects new WebSocket connections and closes existing ones with status 1012. It spreads the
-// closes over Config.DrainWindow to avoid a reconnect storm, and returns when all have closed or
-// ctx is done.
+// closes over Config.DrainWindow to avoid a reconnect storm, then stops listening and waits for
+// in-flight HTTP requests. It returns early if ctx is done.
 //
-// If ctx has a deadline, the window shrinks to fit. In-flight requests must finish within 80% of
-// the available time, and connections still open at 90% are killed.
+// If ctx has a deadline, the window shrinks to fit. WebSocket requests must finish within 80% of
+// the available time, and WebSockets still open at 90% are killed.
 func (s *Service) Drain(ctx context.Context) error {
 	window := s.cfg.DrainWindow
 	flushCtx, requestDeadline := ctx, time.Time{}
@@ -306,6 +302,7 @@ func (s *Service) Drain(ctx context.Context) error {
 	s.roster.StartDraining()
 	s.log.LogAttrs(ctx, slog.LevelInfo, "draining",
 		slog.Int("connections", s.conns.Len()), slog.Duration("window", window))
+	s.server.SetKeepAlivesEnabled(false) // moves HTTP clients to other replicas
 	s.conns.Drain(flushCtx, max(window, 0), requestDeadline)
 	for _, m := range s.conns.Members() {
 		m.Kill()
@@ -314,5 +311,6 @@ func (s *Service) Drain(ctx context.Context) error {
 	case <-s.conns.Empty():
 	case <-ctx.Done():
 	}
+	_ = s.server.Shutdown(ctx) // Run aborts the requests that outlast ctx
 	return nil
 }

@@ -2,6 +2,8 @@ package gateway_test
 
 import (
 	"context"
+	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -38,18 +40,19 @@ func TestDrain_ClosesGraduallyAndRejectsUpgrades(t *testing.T) {
 	go func() { drained <- gw.Service.Drain(ctx) }()
 
 	var last time.Duration
-	for _, c := range clients {
+	for i, c := range clients {
 		code, reason := c.WaitClosed()
 		require.Equal(t, websocket.StatusServiceRestart, code)
 		require.Equal(t, "service restart", reason)
 		last = max(last, time.Since(start))
+		if i == 0 { // the other clients have not answered their close frames, so the drain is still running
+			resp := gw.DialRejected(gatewaytest.OpenHost)
+			require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
+			require.NotEmpty(t, resp.Header.Get("Retry-After"))
+		}
 	}
 	require.NoError(t, gatewaytest.Receive(t, drained))
 	require.Greater(t, last, 500*time.Millisecond, "closes should be spread over the drain window")
-
-	resp := gw.DialRejected(gatewaytest.OpenHost)
-	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
-	require.NotEmpty(t, resp.Header.Get("Retry-After"))
 }
 
 func TestDrain_FlushesQueuedFrames(t *testing.T) {
@@ -108,6 +111,40 @@ func TestDrain_WaitsForVerdicts(t *testing.T) {
 			require.NoError(t, gatewaytest.Receive(t, drained))
 		})
 	}
+}
+
+func TestDrain_WaitsForHTTPRequests(t *testing.T) {
+	release := make(chan struct{})
+	gw := gatewaytest.New(t, gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).Flush()
+		select {
+		case <-release:
+			_, _ = io.WriteString(w, "done")
+		case <-r.Context().Done():
+		}
+	}))
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+gw.Addr+"/upload", nil)
+	require.NoError(t, err)
+	req.Host, req.Close = gatewaytest.OpenHost, true
+	resp, err := new(http.Transport).RoundTrip(req)
+	require.NoError(t, err)
+	defer resp.Body.Close()
+
+	stopped := make(chan error, 1)
+	go func() {
+		err := gw.Service.Drain(t.Context())
+		gw.Stop("gateway")
+		stopped <- err
+	}()
+	require.Eventually(t, func() bool {
+		c, err := new(net.Dialer).DialContext(t.Context(), "tcp", gw.Addr)
+		return err != nil || c.Close() != nil
+	}, gatewaytest.Timeout, 10*time.Millisecond, "the gateway kept listening")
+	close(release)
+	body, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	require.Equal(t, "done", string(body))
+	require.NoError(t, gatewaytest.Receive(t, stopped))
 }
 
 func TestDrain_KillsUnresponsiveClients(t *testing.T) {
