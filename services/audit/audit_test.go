@@ -130,7 +130,7 @@ func TestMaintain_DetectsDatabaseTampering(t *testing.T) {
 			f.exec(tt.sql + `; UPDATE audit.checkpoints SET created_at = '2000-01-01'`)
 			require.NoError(t, f.maintain(t.Context()))
 			require.Equal(t, 1, f.metric("apiary_audit_corrupt_logs"))
-			_, err := f.store.Verify(t.Context(), 1)
+			_, err := f.store.Verify(t.Context(), 1, time.Time{})
 			require.ErrorContains(t, err, tt.want)
 		})
 	}
@@ -198,6 +198,16 @@ func TestMaintain_PrunedLogStaysProvable(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, tlog.CheckRecord(proof, head.Size, head.Root, e.Seq, e.Sum()))
 	}
+}
+
+func TestMaintain_BackdatedCheckpointsDoNotPruneRecentEntries(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Retention = store.MinRetention
+	f.append(1, slices.Insert(records(0, 5), 3, store.NewRecord("community.transferred", nil)))
+	f.exec(`UPDATE audit.checkpoints SET created_at = '2000-01-01'`)
+	require.NoError(t, f.maintain(t.Context()))
+	require.Equal(t, "community.transferred", f.entries(1, "")[0].Action)
+	require.NoError(t, f.verify(auditlog.VerifyOptions{}))
 }
 
 func TestEntries_FiltersAndPages(t *testing.T) {

@@ -35,11 +35,15 @@ func (s *Service) maintain(ctx context.Context) error {
 	var (
 		corrupt int64
 		lastErr error
+		cutoff  time.Time
 	)
+	if s.cfg.Retention > 0 {
+		cutoff = time.Now().Add(-s.cfg.Retention)
+	}
 	for _, community := range communities {
-		log, err := s.store.Verify(ctx, community)
+		log, err := s.store.Verify(ctx, community, cutoff)
 		if err == nil && s.cfg.Retention > 0 {
-			err = s.store.Prune(ctx, log, time.Now().Add(-s.cfg.Retention))
+			err = s.store.Prune(ctx, log, cutoff)
 		}
 		if errors.Is(err, store.ErrCorrupt) {
 			corrupt++

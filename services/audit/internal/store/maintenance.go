@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -17,12 +18,14 @@ const MinRetention = 30 * 24 * time.Hour
 // Verify checks all retained entries of a log against its latest checkpoint and returns the log. It
 // returns ErrCorrupt if they do not match. It accepts auditlog.LogResigned entries, which are
 // reported when they are appended.
-func (s *Store) Verify(ctx context.Context, community tenant.ID) (*Log, error) {
+//
+// If cutoff is not zero, Verify also finds the leading entries that are older than it, for Prune.
+func (s *Store) Verify(ctx context.Context, community tenant.ID, cutoff time.Time) (*Log, error) {
 	l, err := s.Open(ctx, community)
 	if err != nil {
 		return nil, err
 	}
-	if err = l.verify(ctx); !errors.Is(err, ErrCorrupt) {
+	if err = l.verify(ctx, cutoff); !errors.Is(err, ErrCorrupt) {
 		return l, err
 	}
 	// Entries also go missing if another replica prunes or purges the log during the check.
@@ -31,12 +34,12 @@ func (s *Store) Verify(ctx context.Context, community tenant.ID) (*Log, error) {
 		return nil, loadErr
 	}
 	if current.First != l.First {
-		return s.Verify(ctx, community)
+		return s.Verify(ctx, community, cutoff)
 	}
 	return nil, err
 }
 
-func (l *Log) verify(ctx context.Context) error {
+func (l *Log) verify(ctx context.Context, cutoff time.Time) error {
 	corrupt := func(err error) error { return fmt.Errorf("%w: %w", ErrCorrupt, err) }
 	if l.unsigned {
 		return corrupt(fmt.Errorf("entry %d: not covered by a checkpoint", l.Size))
@@ -50,6 +53,7 @@ func (l *Log) verify(ctx context.Context) error {
 	if err != nil {
 		return corrupt(err)
 	}
+	expiring := !cutoff.IsZero()
 	for next := &omitted.Size; next != nil; {
 		page, err := l.List(ctx, Query{From: *next, To: l.Size, Limit: auditlog.MaxPageSize})
 		if err != nil {
@@ -58,6 +62,12 @@ func (l *Log) verify(ctx context.Context) error {
 		for _, line := range page.Entries {
 			if err := v.Add(line); err != nil {
 				return corrupt(err)
+			}
+			if expiring {
+				var e auditlog.Entry
+				if expiring = json.Unmarshal(line, &e) == nil && e.Time.Before(cutoff); expiring {
+					l.expired = e.Seq + 1
+				}
 			}
 		}
 		next = page.Next
@@ -69,13 +79,16 @@ func (l *Log) verify(ctx context.Context) error {
 }
 
 // Prune drops the entries of l that were appended before cutoff. It first appends an
-// auditlog.LogPruned entry, so that a verifier can tell retention from tampering.
+// auditlog.LogPruned entry, so that a verifier can tell retention from tampering. l must come from
+// Verify with the same cutoff.
 func (s *Store) Prune(ctx context.Context, l *Log, cutoff time.Time) error {
 	before, err := l.sizeAt(ctx, cutoff)
 	if err != nil {
 		return err
 	}
-	if before > l.First {
+	// The time of a checkpoint is not signed. Relying on it alone would let an attacker with database
+	// access backdate it and have the service endorse the deletion of recent entries.
+	if before = min(before, l.expired); before > l.First {
 		record := NewRecord(auditlog.LogPruned, map[string]string{"before": strconv.FormatInt(before, 10)})
 		// All replicas use the same key, so only one of them can advance the boundary from l.First.
 		record.Key = fmt.Sprintf("prune.%d.%d", l.community, l.First)

@@ -57,7 +57,8 @@ type Log struct {
 	db        *pgxpool.Pool
 	community tenant.ID
 	signer    note.Signer
-	unsigned  bool // there are entries after the latest checkpoint
+	unsigned  bool  // there are entries after the latest checkpoint
+	expired   int64 // set by Verify: the entries below it have signed times before the cutoff
 }
 
 const sqlLoad = `
