@@ -171,7 +171,8 @@ func (r *run) end(status workflow.Status, f *failure) {
 	if r.stepStarted() && r.result().CompletedAt == 0 {
 		r.result().Status, r.result().CompletedAt = status, time.Now().Unix()
 	}
-	content, record := fields{"status": status}, r.addAudit(endings[status].auditAction)
+	content, record := fields{"status": status}, r.auditRecord(endings[status].auditAction)
+	r.audit = append(r.audit, record)
 	if f != nil {
 		content["error_code"], content["error_message"] = f.Code, f.Message
 		record.Actor, record.Details["error_code"] = f.actor, f.Code
@@ -179,12 +180,10 @@ func (r *run) end(status workflow.Status, f *failure) {
 	r.emit(endings[status].kind, time.Now(), content)
 }
 
-func (r *run) addAudit(action string) *busv1.AuditRecord {
-	record := &busv1.AuditRecord{
+func (r *run) auditRecord(action string) *busv1.AuditRecord {
+	return &busv1.AuditRecord{
 		Community: r.community, Action: action, Channel: r.trigger.Channel,
 		ObjectType: "workflow_run", ObjectId: r.id.String(),
 		Details: map[string]string{"workflow_id": r.workflowID.String(), "trigger": string(r.trigger.Type)},
 	}
-	r.audit = append(r.audit, record)
-	return record
 }

@@ -16,6 +16,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
@@ -30,9 +34,16 @@ const (
 // callWebhook completes with any HTTP status, as in Buzz, so that later steps can branch on it. If
 // the step has a retry policy, transient statuses fail the attempt instead.
 func (e *Engine) callWebhook(ctx context.Context, r *run, args workflow.Args) (fields, error) {
+	// Audit before sending. The transition is discarded if the run is canceled during the request.
+	record := r.auditRecord("workflow_run.webhook_called")
+	record.Actor, record.Details["step_id"] = r.owner, r.step().ID
+	err := postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		return commitlog.AppendAudit(ctx, tx, record)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("audit webhook call: %w", err)
+	}
 	status, body, err := e.send(ctx, r, args.Request)
-	record := r.addAudit("workflow_run.webhook_called")
-	record.Actor, record.Details["step_id"], record.Details["status"] = r.owner, r.step().ID, strconv.Itoa(status)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()

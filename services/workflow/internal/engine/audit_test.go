@@ -1,0 +1,51 @@
+package engine
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+func (f *fixture) auditActions() (actions []string) {
+	f.Helper()
+	for _, data := range column[[]byte](f, `SELECT audit FROM commitlog.batches ORDER BY id`) {
+		var batch busv1.AuditBatch
+		require.NoError(f, proto.Unmarshal(data, &batch))
+		for _, record := range batch.GetRecords() {
+			actions = append(actions, record.GetAction())
+		}
+	}
+	return actions
+}
+
+func TestAudit_RecordsRunOutcomes(t *testing.T) {
+	f := newFixture(t)
+	f.finish(f.trigger(f.create(onWebhook, postStep)))
+	f.finish(f.trigger(f.create(onWebhook, "{id: a, action: call_webhook, url: 'http://127.0.0.2'}")))
+	require.Equal(t, []string{"workflow_run.completed", "workflow_run.webhook_called", "workflow_run.failed"},
+		f.auditActions())
+}
+
+func TestAudit_RecordsWebhookOfCanceledRun(t *testing.T) {
+	f := newFixture(t)
+	runs := make(chan *run, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		r := <-runs
+		r.end(workflow.Canceled, errDeleted)
+		if err := f.save(t.Context(), r); err != nil {
+			t.Error(err)
+		}
+	}))
+	defer server.Close()
+	id := f.trigger(f.create(onWebhook, "{id: a, action: call_webhook, url: '"+server.URL+"'}"))
+	runs <- f.get(id)
+	_, err := f.step(id)
+	require.ErrorIs(t, err, errStale)
+	require.Equal(t, []string{"workflow_run.webhook_called", "workflow_run.canceled"}, f.auditActions())
+}
