@@ -39,7 +39,7 @@ CROSS JOIN LATERAL (
     SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = @community AND i.id = q.id OFFSET 0
 ) AS i
 CROSS JOIN LATERAL (
-    SELECT e.id, e.pubkey, e.created_at, e.channel_id FROM ingest.events e
+    SELECT e.id, e.pubkey, e.kind, e.created_at, e.channel_id FROM ingest.events e
     WHERE e.community_id = @community AND e.created_at = i.created_at AND e.id = q.id
         AND (e.expires_at IS NULL OR e.expires_at > $4) OFFSET 0
 ) AS e
@@ -57,6 +57,7 @@ CROSS JOIN LATERAL (
     ORDER BY r.created_at DESC, r.id DESC LIMIT 32
 ) AS r
 WHERE ` + access.Admitted + ` AND ` + access.ReadableEvent + ` AND ` + access.NotVanished + `
+    AND ` + access.InAudience + `
 ORDER BY e.id, r.created_at DESC`)
 
 // Threads returns summaries for the roots that r can read and that have replies.
