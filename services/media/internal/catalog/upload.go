@@ -28,6 +28,7 @@ const (
 	// reservationTTL is how long an uncommitted object is safe from garbage collection. It exceeds
 	// writeTimeout so that a write cannot finish after its object was collected.
 	reservationTTL = time.Hour
+	discardTimeout = 5 * time.Second
 )
 
 // Every statement uses primary keys only.
@@ -126,6 +127,15 @@ func (c *Catalog) Write(ctx context.Context, u User, b *Blob, data io.Reader, th
 		return fault.Wrap(fault.Overloaded, "", err)
 	}
 	return nil
+}
+
+// Discard ends the reservation of a blob whose Write succeeded and whose Commit failed, because no
+// quota covers its bytes. It has no effect if the commit took effect after all.
+func (c *Catalog) Discard(ctx context.Context, b Blob) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
+	defer cancel()
+	// If this fails, the reservation still expires.
+	_, _ = c.DB.Exec(ctx, `UPDATE media.garbage SET due_at = now() WHERE object_key = $1 AND NOT collecting`, b.ObjectKey)
 }
 
 // Commit makes b visible as an upload by u, and sets b.UploadedAt. b must come from Write or

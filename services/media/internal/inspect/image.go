@@ -18,6 +18,9 @@ import (
 
 const (
 	maxFrames = 2000
+	// maxDecoders limits concurrent decoding. Pixels alone do not bound memory: a tiny WebP image can
+	// need over 100 MB for its Huffman trees or data partitions.
+	maxDecoders = 4
 	// maxAnimationPixels limits the canvas size times the frame count. It protects clients; the
 	// service decodes only the first frame.
 	maxAnimationPixels = 1e9
@@ -48,10 +51,11 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 	}
 	info.Width, info.Height = c.orientation.size(header.Width, header.Height)
 
-	if err := in.decoding.Acquire(ctx, pixels); err != nil {
+	weight := max(pixels, in.maxPixels/maxDecoders)
+	if err := in.decoding.Acquire(ctx, weight); err != nil {
 		return nil, err
 	}
-	defer in.decoding.Release(pixels)
+	defer in.decoding.Release(weight)
 	var encoded io.Reader = rewind(file)
 	if info.Type == "image/jpeg" {
 		// Like libjpeg, complete a slightly short final scan with zeros. c.start is the end marker.

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"hash/crc32"
 	"image"
@@ -13,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -98,6 +101,17 @@ func TestInspect_ToleratesShortJPEGScan(t *testing.T) {
 	_, thumbnail, err := inspect(t, slices.Delete(photo, len(photo)-5, len(photo)-2))
 	require.NoError(t, err)
 	require.NotEmpty(t, thumbnail)
+}
+
+func TestInspect_SmallImageWaitsForDecoder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := New(testMaxPixels)
+		require.True(t, in.decoding.TryAcquire(testMaxPixels-1000))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := in.Inspect(ctx, section(animation(1, 1)), &Info{Type: "image/gif"})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+	})
 }
 
 func TestInspect_ReadsMP4(t *testing.T) {

@@ -123,8 +123,8 @@ func (c *crasher) Delete(ctx context.Context, key string) error {
 }
 
 func (c *crasher) TraceQueryStart(ctx context.Context, _ *pgx.Conn, query pgx.TraceQueryStartData) context.Context {
-	if c.written.Load() {
-		c.reach("before " + query.SQL)
+	if c.written.Load() && strings.HasSuffix(query.SQL, "COMMIT") {
+		c.reach("before commit")
 	}
 	return ctx
 }

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"image"
@@ -44,12 +45,13 @@ var communities = map[string]tenant.ID{openHost: 1, closedHost: 2}
 // fixture is a media server behind the gateway's reverse proxy.
 type fixture struct {
 	*testing.T
-	db      *pgxpool.Pool // superuser
-	catalog *catalog.Catalog
-	cfg     server.Config
-	dir     string
-	s3      objstore.Config
-	gateway *httptest.Server
+	db        *pgxpool.Pool // superuser
+	catalog   *catalog.Catalog
+	cfg       server.Config
+	dir       string
+	spoolSize int64
+	s3        objstore.Config
+	gateway   *httptest.Server
 }
 
 type option func(*fixture)
@@ -86,7 +88,7 @@ func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 
 func (f *fixture) start() {
 	log := slog.New(slog.NewTextHandler(f.Output(), nil))
-	uploads, err := spool.New(f.dir+"/spool", 1<<30)
+	uploads, err := spool.New(f.dir+"/spool", cmp.Or(f.spoolSize, 1<<30))
 	require.NoError(f, err)
 	handler, err := server.New(f.cfg, server.Deps{Catalog: f.catalog, Spool: uploads, Log: log, Meter: noop.Meter{}})
 	require.NoError(f, err)

@@ -24,7 +24,7 @@ const (
 )
 
 // receiveMirror downloads the URL that the request names (BUD-04).
-func (s *server) receiveMirror(_ http.ResponseWriter, r *http.Request) (*spool.File, error) {
+func (s *server) receiveMirror(_ http.ResponseWriter, r *http.Request, sl *slot) (*spool.File, error) {
 	// Unknown fields are allowed because some clients send a whole descriptor.
 	var body struct{ URL string }
 	if data, err := io.ReadAll(io.LimitReader(r.Body, maxJSONBody)); err != nil || json.Unmarshal(data, &body) != nil {
@@ -49,7 +49,7 @@ func (s *server) receiveMirror(_ http.ResponseWriter, r *http.Request) (*spool.F
 	case resp.ContentLength > s.cfg.MaxBlobSize:
 		return nil, s.tooLarge()
 	}
-	file, err := s.receive(resp.Body, cancel)
+	file, err := s.receive(sl, resp.Body, cancel)
 	if errors.Is(err, spool.ErrTooSlow) || errors.Is(err, spool.ErrRead) {
 		return nil, &statusError{http.StatusBadGateway, "the download from the origin server failed or timed out"}
 	}

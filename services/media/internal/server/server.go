@@ -77,8 +77,11 @@ func New(cfg Config, deps Deps) (http.Handler, error) {
 	}
 	s := &server{
 		Deps: deps, cfg: cfg, mirrorClient: mirrorClient,
-		inspector:  inspect.New(cfg.MaxPixels),
-		slots:      &uploadSlots{total: cfg.MaxUploads, used: map[any]int{}},
+		inspector: inspect.New(cfg.MaxPixels),
+		slots: &uploadSlots{
+			maxUploads: cfg.MaxUploads, maxBytes: deps.Spool.Size(), shares: map[any]*share{},
+			minShareBytes: 2 * cfg.MaxBlobSize, // stripping metadata makes a copy
+		},
 		uploadRate: limit.NewKeyed[catalog.User](float64(cfg.UploadRate)/60, cfg.UploadRate, maxRateLimitKeys),
 		attestRate: limit.NewKeyed[netip.Prefix](attestsPerMinute/60.0, attestsPerMinute, maxRateLimitKeys),
 	}

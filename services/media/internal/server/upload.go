@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -38,6 +39,7 @@ type upload struct {
 	*client
 	route route
 	hash  blossom.Hash // from X-SHA-256; zero if the header is absent
+	slot  *slot        // nil in a preflight request
 }
 
 // authorizeUpload runs the checks that need only the headers. size is negative if it is unknown.
@@ -104,11 +106,10 @@ func (s *server) upload(rt route) handler {
 		if wait, ok := s.uploadRate.Allow(u.User, 1, time.Now()); !ok {
 			return fault.New(fault.RateLimited, "too many uploads").After(wait + time.Second)
 		}
-		release, err := s.slots.acquire(u.User, httpauth.CallerFrom(ctx).Network())
-		if err != nil {
+		if u.slot, err = s.slots.acquire(u.User, httpauth.CallerFrom(ctx).Network()); err != nil {
 			return err
 		}
-		defer release()
+		defer u.slot.release()
 		s.activeUploads.Add(ctx, 1)
 		defer s.activeUploads.Add(ctx, -1)
 
@@ -116,7 +117,7 @@ func (s *server) upload(rt route) handler {
 		if rt == mirrorRoute {
 			receive = s.receiveMirror
 		}
-		file, err := receive(w, r)
+		file, err := receive(w, r, u.slot)
 		if err != nil {
 			return err
 		}
@@ -135,10 +136,10 @@ func (s *server) upload(rt route) handler {
 	}
 }
 
-func (s *server) receiveBody(w http.ResponseWriter, r *http.Request) (*spool.File, error) {
+func (s *server) receiveBody(w http.ResponseWriter, r *http.Request, sl *slot) (*spool.File, error) {
 	// Setting the deadline fails only if the connection is closed, which also ends the read.
 	interrupt := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }
-	file, err := s.receive(http.MaxBytesReader(w, r.Body, s.cfg.MaxBlobSize), interrupt)
+	file, err := s.receive(sl, http.MaxBytesReader(w, r.Body, s.cfg.MaxBlobSize), interrupt)
 	switch {
 	case errors.Is(err, spool.ErrTooSlow):
 		return nil, &statusError{http.StatusRequestTimeout, err.Error()}
@@ -148,9 +149,12 @@ func (s *server) receiveBody(w http.ResponseWriter, r *http.Request) (*spool.Fil
 	return file, err
 }
 
-// receive spools a body that is wrapped in an http.MaxBytesReader.
-func (s *server) receive(body io.Reader, interrupt func()) (*spool.File, error) {
-	file, err := s.Spool.Receive(body, interrupt)
+// receive spools body and counts it against sl. The caller limits its size.
+func (s *server) receive(sl *slot, body io.Reader, interrupt func()) (*spool.File, error) {
+	file, err := s.Spool.Receive(io.TeeReader(body, sl), interrupt)
+	if errors.Is(err, errNoSpace) {
+		return nil, errNoSpace
+	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, s.tooLarge()
 	}
@@ -180,26 +184,39 @@ func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b cata
 		if err != nil {
 			return b, false, err
 		}
-		if file, err = s.Spool.Receive(stripped, func() {}); err != nil {
+		if file, err = s.receive(u.slot, stripped, func() {}); err != nil {
 			return b, false, err
 		}
 		defer file.Close()
 	}
 	b, err = s.Catalog.FindIntact(ctx, u.User, file.Hash)
 	if created = errors.Is(err, catalog.ErrNotFound); created {
-		b, err = s.write(ctx, u.User, file, info)
+		b, err = s.write(ctx, u, file, info)
 	}
-	if err == nil {
-		err = s.Catalog.Commit(ctx, u.User, &b, u.token.CreatedAt)
+	if err != nil {
+		return b, false, err
+	}
+	if err = s.Catalog.Commit(ctx, u.User, &b, u.token.CreatedAt); err != nil && created {
+		s.Catalog.Discard(ctx, b)
 	}
 	return b, created, err
 }
 
-func (s *server) write(ctx context.Context, u catalog.User, file *spool.File, info inspect.Info) (catalog.Blob, error) {
+func (s *server) write(ctx context.Context, u *upload, file *spool.File, info inspect.Info) (catalog.Blob, error) {
 	b := catalog.Blob{Info: info, Hash: file.Hash, Size: file.Size}
-	thumbnail, err := s.inspector.Inspect(ctx, file.Reader(), &b.Info)
+	var thumbnail []byte
+	validate := func() (err error) {
+		thumbnail, err = s.inspector.Inspect(ctx, file.Reader(), &b.Info)
+		return err
+	}
+	var err error
+	if strings.HasPrefix(info.Type, "image/") {
+		err = u.slot.decode(ctx, validate)
+	} else {
+		err = validate()
+	}
 	if err == nil {
-		err = s.Catalog.Write(ctx, u, &b, file.Reader(), thumbnail)
+		err = s.Catalog.Write(ctx, u.User, &b, file.Reader(), thumbnail)
 	}
 	return b, err
 }

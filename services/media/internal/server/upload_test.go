@@ -94,7 +94,23 @@ func TestUpload_RechecksAccessAtCommit(t *testing.T) {
 	finish := bob.startPut("data")
 	bob.exec(`DELETE FROM ingest.community_members`)
 	finish(nil).fails(403, "not a relay member")
+	deleted, err := bob.catalog.Collect(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, 1, deleted, "a rejected upload must not wait for its reservation to expire")
 	require.Empty(t, bob.collect())
+}
+
+func TestUpload_StalledClientCannotFillSpool(t *testing.T) {
+	const size = 64 << 10
+	f := newFixture(t, func(f *fixture) { f.cfg.MaxBlobSize, f.spoolSize = size, 16*size })
+	mallory, data := f.user(openHost, "mallory"), strings.Repeat("x", size)
+	var resp response
+	for i := 0; i < 12 && resp.status != 429; i++ {
+		mallory.startPut(data)
+		resp = mallory.put(data)
+	}
+	resp.fails(429, "too much data")
+	f.user(openHost, "alice").put(data[1:]).is(201)
 }
 
 func TestUpload_StalledClientCannotTakeEverySlot(t *testing.T) {

@@ -34,6 +34,7 @@ var (
 // processes may share the directory.
 type Spool struct {
 	dir   string
+	size  int64
 	space *semaphore.Weighted
 }
 
@@ -47,8 +48,11 @@ func New(dir string, maxBytes int64) (*Spool, error) {
 	for _, name := range stale {
 		os.RemoveAll(name)
 	}
-	return &Spool{dir: dir, space: semaphore.NewWeighted(maxBytes)}, nil
+	return &Spool{dir: dir, size: maxBytes, space: semaphore.NewWeighted(maxBytes)}, nil
 }
+
+// Size returns the spool's capacity in bytes.
+func (s *Spool) Size() int64 { return s.size }
 
 // File is a completely received upload. It has no name, so a crash frees its disk space.
 type File struct {

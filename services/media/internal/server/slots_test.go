@@ -1,0 +1,70 @@
+package server
+
+import (
+	"net/netip"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+)
+
+func acquireSlot(t *testing.T, s *uploadSlots, community tenant.ID, ip, key byte) *slot {
+	t.Helper()
+	network := netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, ip}), 32)
+	sl, err := s.acquire(catalog.User{Community: community, PubKey: nostr.PubKey{key}}, network)
+	require.NoError(t, err)
+	return sl
+}
+
+func TestSlot_LimitsShareOfSpool(t *testing.T) {
+	s := &uploadSlots{maxUploads: 128, maxBytes: 8, shares: map[any]*share{}}
+	var slots []*slot
+	write := func(community tenant.ID, ip, key byte) error {
+		sl := acquireSlot(t, s, community, ip, key)
+		slots = append(slots, sl)
+		_, err := sl.Write([]byte{0})
+		return err
+	}
+	require.NoError(t, write(1, 1, 1))
+	require.ErrorIs(t, write(1, 2, 1), errNoSpace, "key")
+	require.NoError(t, write(1, 1, 2))
+	require.ErrorIs(t, write(2, 1, 3), errNoSpace, "IP address")
+	require.NoError(t, write(1, 2, 4))
+	require.NoError(t, write(1, 2, 5))
+	require.ErrorIs(t, write(1, 3, 6), errNoSpace, "community")
+	require.NoError(t, write(2, 3, 6))
+
+	slots[0].release()
+	require.NoError(t, write(1, 1, 1))
+	for _, sl := range slots[1:] {
+		sl.release()
+	}
+	require.Empty(t, s.shares)
+}
+
+func TestSlot_DecodeBacklogDoesNotStarveOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &uploadSlots{maxUploads: 128, shares: map[any]*share{}}
+		started, finish := make(chan string, 16), make(chan error)
+		defer close(finish)
+		start := func(name string, sl *slot) {
+			go sl.decode(t.Context(), func() error {
+				started <- name
+				return <-finish
+			})
+			synctest.Wait()
+		}
+		for key := range byte(8) {
+			start("flood", acquireSlot(t, s, 1, 1, key))
+		}
+		start("same community", acquireSlot(t, s, 1, 2, 100))
+		start("other community", acquireSlot(t, s, 2, 3, 100))
+		finish <- nil
+		finish <- nil
+		require.Equal(t, []string{"flood", "other community", "same community"}, []string{<-started, <-started, <-started})
+	})
+}
