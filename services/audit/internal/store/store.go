@@ -21,6 +21,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -122,13 +123,16 @@ func (s *Store) Open(ctx context.Context, community tenant.ID) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := l.Open(); err == nil {
-		return l, nil
+	if _, err := l.Open(); err != nil {
+		if err := s.appendBatch(ctx, community, nil); err != nil {
+			return nil, err
+		}
+		if l, err = s.load(ctx, community); err != nil {
+			return nil, err
+		}
 	}
-	if err := s.appendBatch(ctx, community, nil); err != nil {
-		return nil, err
-	}
-	return s.load(ctx, community)
+	// A checkpoint that is served and then lost in a failover would look like tampering.
+	return l, postgres.AwaitReplication(ctx, s.DB)
 }
 
 // Communities lists the IDs of all logs, including RelayLog.
