@@ -17,6 +17,9 @@ const (
 	maxConditionSize      = 4 << 10
 	maxTotalConditionSize = 16 << 10
 	maxConditionDepth     = 32
+	// Type checking takes quadratic time in the number of syntax tree nodes.
+	maxConditionNodes      = 256
+	maxTotalConditionNodes = 1024
 	// maxConditionCost is roughly the number of bytes that one evaluation may pass to functions.
 	maxConditionCost = 16 << 20
 )
@@ -46,7 +49,7 @@ func stringPredicate(name string, fn func(a, b string) bool) cel.EnvOption {
 
 var errNotBool = errors.New("the condition must evaluate to true or false")
 
-func compileCondition(text string, isDefined func(variable string) bool) (*Condition, error) {
+func (p *parser) compileCondition(text string, isDefined func(variable string) bool) (*Condition, error) {
 	env, err := baseEnv()
 	if err != nil {
 		return nil, err
@@ -56,9 +59,8 @@ func compileCondition(text string, isDefined func(variable string) bool) (*Condi
 		return nil, firstIssue(issues)
 	}
 	root := ast.NavigateAST(parsed.NativeRep())
-	// Cost is charged after each call, so the limit could not interrupt one slow match.
-	if len(ast.MatchDescendants(root, ast.FunctionMatcher(overloads.Matches))) > 0 {
-		return nil, errors.New("regular expressions are not supported")
+	if err := p.checkComplexity(root); err != nil {
+		return nil, err
 	}
 	var variables []cel.EnvOption
 	for _, node := range ast.MatchDescendants(root, ast.KindMatcher(ast.IdentKind)) {
@@ -80,6 +82,20 @@ func compileCondition(text string, isDefined func(variable string) bool) (*Condi
 	}
 	program, err := env.Program(checked, cel.CostTracking(argumentCost{}), cel.CostLimit(maxConditionCost))
 	return &Condition{program}, err
+}
+
+// checkComplexity rejects expressions that are slow in ways that maxConditionCost does not cover.
+func (p *parser) checkComplexity(root ast.NavigableExpr) error {
+	nodes := len(ast.MatchDescendants(root, ast.AllMatcher()))
+	if p.conditionNodes += nodes; nodes > maxConditionNodes || p.conditionNodes > maxTotalConditionNodes {
+		return fmt.Errorf("conditions are limited to %d values and operators each and %d in total",
+			maxConditionNodes, maxTotalConditionNodes)
+	}
+	// Cost is charged after each call, so the limit could not interrupt one slow match.
+	if len(ast.MatchDescendants(root, ast.FunctionMatcher(overloads.Matches))) > 0 {
+		return errors.New("regular expressions are not supported")
+	}
+	return nil
 }
 
 func variableType(name string) *cel.Type {

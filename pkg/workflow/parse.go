@@ -70,7 +70,7 @@ func (d *Definition) parseCondition(m *mapping, name string) *Condition {
 			return nil, fmt.Errorf("conditions are limited to %d bytes each and %d bytes in total",
 				maxConditionSize, maxTotalConditionSize)
 		}
-		return compileCondition(text, func(variable string) bool {
+		return m.compileCondition(text, func(variable string) bool {
 			if _, ok := NewScope(&Trigger{}, nil)[variable]; ok {
 				return true
 			}

@@ -61,6 +61,7 @@ var invalidDefinitions = []struct{ source, want string }{
 	{withCondition("trigger_text.matches('a')"), "regular expressions"},
 	{withCondition(strings.Repeat("(", 99) + "true" + strings.Repeat(")", 99)), "recursion"},
 	{withCondition(strings.Repeat(" ", 4096) + "true"), "limited to 4096 bytes"},
+	{withCondition(strings.Repeat("[][0]<[][0]||", 40) + "true"), "limited to 256 values"},
 	{withTrigger("on: message_posted, filter: trigger_txet == ''"), `unknown variable "trigger_txet"`},
 	{withTrigger("on: schedule"), "exactly one of cron and interval"},
 	{withTrigger("on: schedule, interval: 59"), "at least 60s"},
@@ -75,6 +76,16 @@ func TestParse_ReportsErrors(t *testing.T) {
 		_, err := workflow.Parse(tc.source)
 		require.ErrorContains(t, err, tc.want)
 	}
+}
+
+func TestParse_LimitsTotalConditionNodes(t *testing.T) {
+	source := withCondition("true")
+	for i := range 5 {
+		mustParse(t, source)
+		source += fmt.Sprintf("\n- {id: s%d, action: delay, duration: 1, if: '%strue'}", i, strings.Repeat("1==1||", 60))
+	}
+	_, err := workflow.Parse(source)
+	require.ErrorContains(t, err, "1024 in total")
 }
 
 func FuzzParse(f *testing.F) {

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+
+	"github.com/google/uuid"
 )
 
 // Trigger describes the cause of a run. Keys and event IDs are in hex.
@@ -27,6 +29,8 @@ type Trigger struct {
 	Inputs map[string]string `json:"inputs,omitempty"`
 	// Depth is the number of workflow runs in the chain that led to this trigger.
 	Depth int `json:"depth,omitempty"`
+	// Chain is shared by all runs that one original trigger causes. It is set only for events.
+	Chain *uuid.UUID `json:"-"`
 }
 
 // ParseInputs converts a JSON object to trigger inputs. Strings are unquoted, and other values stay

@@ -57,6 +57,7 @@ type parser struct {
 	err            error
 	scalarBytes    int // bounds the expansion of YAML aliases
 	conditionBytes int
+	conditionNodes int
 }
 
 func (p *parser) failf(at *yaml.Node, format string, args ...any) {

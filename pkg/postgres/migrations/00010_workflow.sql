@@ -16,6 +16,8 @@ CREATE TABLE workflow.definitions (
     owner        bytea       NOT NULL,
     version      bytea       NOT NULL, -- ID of the current kind 30620 event
     trigger_type text        NOT NULL,
+    enabled      boolean     NOT NULL DEFAULT true,
+    needs_admin  boolean     NOT NULL DEFAULT false, -- the owner must be a channel owner or admin
     secret_hash  bytea,                -- SHA-256 of the incoming webhook secret
     signing_key  bytea,                -- HMAC key for outgoing webhooks
     next_fire_at timestamptz,          -- NULL unless enabled and scheduled
@@ -43,6 +45,7 @@ CREATE TABLE workflow.runs (
     trigger         json        NOT NULL,
     author          bytea,                          -- the user who triggered the run
     payload_hash    bytea,                          -- SHA-256 of a webhook request's body
+    chain           uuid,                           -- shared by the runs that one trigger causes
     status          text        NOT NULL DEFAULT 'pending',
     revision        integer     NOT NULL DEFAULT 0, -- fences jobs; incremented by every transition
     state           json        NOT NULL DEFAULT '{}',
@@ -55,6 +58,7 @@ CREATE TABLE workflow.runs (
     FOREIGN KEY (definition, version) REFERENCES workflow.versions ON DELETE CASCADE
 );
 CREATE INDEX runs_history ON workflow.runs (definition, created_at, id);
+CREATE INDEX runs_chain ON workflow.runs (chain) WHERE chain IS NOT NULL;
 CREATE INDEX runs_unfinished ON workflow.runs (definition) WHERE completed_at IS NULL;
 CREATE INDEX runs_pending ON workflow.runs (community_id, created_at) WHERE status = 'pending';
 CREATE INDEX runs_running ON workflow.runs (community_id) WHERE status = 'running';

@@ -184,6 +184,7 @@ CREATE TABLE workflow.runs (
     trigger json NOT NULL,
     author bytea,
     payload_hash bytea,
+    chain uuid,
     status text DEFAULT 'pending'::text NOT NULL,
     revision integer DEFAULT 0 NOT NULL,
     state json DEFAULT '{}'::json NOT NULL,
@@ -974,6 +975,8 @@ CREATE TABLE workflow.definitions (
     owner bytea NOT NULL,
     version bytea NOT NULL,
     trigger_type text NOT NULL,
+    enabled boolean DEFAULT true NOT NULL,
+    needs_admin boolean DEFAULT false NOT NULL,
     secret_hash bytea,
     signing_key bytea,
     next_fire_at timestamp with time zone,
@@ -988,6 +991,8 @@ CREATE VIEW workflow.live_definitions AS
     d.owner,
     d.version,
     d.trigger_type,
+    d.enabled,
+    d.needs_admin,
     d.secret_hash,
     d.signing_key,
     d.next_fire_at,
@@ -1435,6 +1440,8 @@ CREATE UNIQUE INDEX river_job_unique_idx ON workflow.river_job USING btree (uniq
 CREATE INDEX river_notification_created_at_idx ON workflow.river_notification USING btree (created_at);
 
 CREATE INDEX river_notification_topic_id_idx ON workflow.river_notification USING btree (topic, id);
+
+CREATE INDEX runs_chain ON workflow.runs USING btree (chain) WHERE (chain IS NOT NULL);
 
 CREATE INDEX runs_completed ON workflow.runs USING btree (completed_at) WHERE (completed_at IS NOT NULL);
 

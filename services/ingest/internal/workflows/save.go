@@ -37,9 +37,11 @@ SELECT count(*) FROM workflow.live_definitions WHERE community_id = $1 AND chann
 	sqlSave = `
 WITH saved AS (
     INSERT INTO workflow.definitions AS d
-        (key, community_id, id, channel_id, owner, version, trigger_type, secret_hash, signing_key, next_fire_at)
-    VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+        (key, community_id, id, channel_id, owner, version, trigger_type, secret_hash, signing_key, next_fire_at,
+        enabled, needs_admin)
+    VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $12, $13)
     ON CONFLICT (key) DO UPDATE SET version = $6, trigger_type = $7, secret_hash = $8, signing_key = $9,
+        enabled = $12, needs_admin = $13,
         next_fire_at = CASE WHEN $10 IS NOT NULL AND d.next_fire_at <= now() THEN d.next_fire_at ELSE $10 END
 )
 INSERT INTO workflow.versions (definition, version, source) VALUES ($1, $6, $11)`
@@ -121,7 +123,8 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	}
 	return policy.Response(response), tx.Exec(ctx, "save workflow", sqlSave,
 		key, tx.Community, s.id, ch.ID, tx.Actor[:], tx.Event.ID[:], s.definition.On,
-		stored.webhookHash, stored.signingKey, nextFire, tx.Event.Content)
+		stored.webhookHash, stored.signingKey, nextFire, tx.Event.Content,
+		s.definition.Enabled, s.definition.CallsWebhooks())
 }
 
 type secrets struct{ webhookHash, signingKey []byte }

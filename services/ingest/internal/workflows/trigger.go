@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// Finds a workflow that user $3 can see. Indexes: definitions_id, versions_pkey.
+	// Finds a workflow that user $3 can see. Index: definitions_id.
 	sqlVisible = `
-SELECT d.key, d.h, v.source, CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END, workflow.backlog_full(d.key)
+SELECT d.key, d.h, d.enabled, d.needs_admin, CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END,
+    workflow.backlog_full(d.key)
 FROM workflow.live_definitions d
-JOIN workflow.versions v ON v.definition = d.key AND v.version = d.version
 WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL`
 
 	sqlInsertRun = `
@@ -67,25 +67,23 @@ func parseTrigger(c *policy.Candidate) (trigger, policy.Verdict) {
 }
 
 // triggerWorkflow accepts only the workflow's owner, because the run has the owner's permissions.
+// It must not parse the definition: that is slow and would delay the commits of all communities.
 func triggerWorkflow(ctx context.Context, tx *txn.Tx, t trigger) (policy.Verdict, error) {
 	var (
-		key                  uuid.UUID
-		h, source, ownerRole string
-		backlogFull          bool
+		key                              uuid.UUID
+		h, ownerRole                     string
+		enabled, needsAdmin, backlogFull bool
 	)
 	err := tx.Conn.QueryRow(ctx, sqlVisible, tx.Community, t.workflow, tx.Actor[:]).
-		Scan(&key, &h, &source, &ownerRole, &backlogFull)
-	if errors.Is(err, pgx.ErrNoRows) {
+		Scan(&key, &h, &enabled, &needsAdmin, &ownerRole, &backlogFull)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
 		return policy.Invalid("workflow not found"), nil
-	} else if err != nil {
-		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
-	}
-	switch definition, err := workflow.Parse(source); {
 	case err != nil:
-		return policy.Verdict{}, fmt.Errorf("parse stored workflow: %w", err)
-	case !definition.AllowsOwner(ownerRole):
+		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
+	case ownerRole == "", needsAdmin && !workflow.IsAdmin(ownerRole):
 		return policy.Restricted("not authorized to trigger this workflow"), nil
-	case !definition.Enabled:
+	case !enabled:
 		return policy.Restricted("workflow is disabled"), nil
 	case backlogFull:
 		return policy.Verdict{Reason: fault.RateLimited, Message: "the workflow has too many unfinished runs"}, nil

@@ -29,6 +29,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/workflow"
@@ -71,6 +72,8 @@ type Engine struct {
 	metrics  *metrics
 	webhooks *http.Client
 	versions *lru.Cache[string, *workflow.Definition]
+	// triggerTime limits each community's share of HandleEvents. A token is one microsecond.
+	triggerTime *limit.Keyed[int64]
 	// jobs inserts all jobs. It also executes them, except behind a connection pooler, which does not
 	// support LISTEN. There, pollingJobs executes them.
 	jobs, pollingJobs *river.Client[pgx.Tx]
@@ -79,6 +82,7 @@ type Engine struct {
 // New returns an Engine without connecting to its dependencies.
 func New(cfg Config, deps Deps) (*Engine, error) {
 	e := &Engine{cfg: cfg, db: deps.DB, relay: deps.Relay, log: telemetry.Sampled(deps.Log, logInterval)}
+	e.triggerTime = limit.NewKeyed[int64](triggerTimeRate, triggerTimeBurst, trackedCommunities)
 	var err error
 	e.webhooks, err = safehttp.New(safehttp.Config{
 		Timeout: webhookTimeout, MaxResponseBytes: maxResponseBytes, Allow: cfg.WebhookAllow,

@@ -12,6 +12,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/workflow"
@@ -154,11 +156,11 @@ func TestTick_MergesMissedInstants(t *testing.T) {
 }
 
 // deliver passes a chat message, committed at the given time, to the engine.
-func (f *fixture) deliver(community int64, author string, at time.Time) {
+func (f *fixture) deliver(community int64, author string, at time.Time, opts ...nostrtest.Option) {
 	f.Helper()
 	require.NoError(f, f.HandleEvents(f.Context(), []*commitlog.Message{{Time: at, Envelope: &commonv1.Envelope{
 		Header: &commonv1.Header{Community: community, Channel: "ops", Kind: 9},
-		Raw:    nostrtest.Raw(nostrtest.Event(f, author, nostrtest.CreatedAt(1000))),
+		Raw:    nostrtest.Raw(nostrtest.Event(f, author, append(opts, nostrtest.CreatedAt(1000))...)),
 	}}}))
 }
 
@@ -172,6 +174,36 @@ func TestHandleEvents_StartsOneRunPerNewEvent(t *testing.T) {
 	f.deliver(community, "alice", time.Now())
 	f.deliver(community, "alice", time.Now())
 	require.Len(t, f.runIDs(), 1)
+}
+
+func TestHandleEvents_LimitsRunsPerChain(t *testing.T) {
+	f := newFixture(t)
+	f.triggerTime = limit.NewKeyed[int64](0, 0, 0)
+	community := f.create("on: message_posted", postStep).Community
+	f.deliver(community, "alice", time.Now())
+	for range maxChainRuns + 1 {
+		parent := column[string](f, `SELECT id::text FROM workflow.runs ORDER BY created_at DESC`)[0]
+		f.deliver(community, "relay", time.Now(), nostrtest.Tag(kind.WorkflowTag, uuid.NewString(), parent, "post", "1"))
+	}
+	require.Len(t, f.runIDs(), maxChainRuns)
+	require.Equal(t, []string{"chain_full"}, column[string](f, `SELECT reason FROM workflow.skips`))
+
+	f.deliver(community, "bob", time.Now())
+	require.Len(t, f.runIDs(), maxChainRuns+1)
+}
+
+func TestHandleEvents_DefersOnlyCommunityOverBudget(t *testing.T) {
+	f := newFixture(t)
+	f.triggerTime = limit.NewKeyed[int64](0.01, 5, 2) // one event uses up the budget
+	busy, quiet := f.create("on: message_posted", postStep).Community, f.create("on: message_posted", postStep).Community
+	f.deliver(busy, "alice", time.Now())
+	f.deliver(busy, "bob", time.Now())
+	f.deliver(quiet, "alice", time.Now())
+	require.ElementsMatch(t, []int64{busy, quiet}, column[int64](f, `SELECT community_id FROM workflow.runs`))
+
+	f.Engine = f.newReplica()
+	f.deliver(busy, "bob", time.Now())
+	require.Len(t, f.runIDs(), 3)
 }
 
 func TestPurge_DeletesOnlyItsSubject(t *testing.T) {

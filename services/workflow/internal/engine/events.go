@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
@@ -16,8 +18,24 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-// maxDepth is the maximum length of a chain of runs that trigger each other.
-const maxDepth = 3
+const (
+	// maxDepth is the maximum length of a chain of runs that trigger each other.
+	maxDepth = 3
+	// maxChainRuns is the number of runs at which a chain's events stop triggering workflows. Depth
+	// alone is not enough, because each run can post 50 messages that each trigger 49 workflows.
+	maxChainRuns = 100
+
+	// A replica handles the events of all communities serially. One community may use half of that
+	// time, in microseconds per second.
+	triggerTimeRate    = 500_000
+	triggerTimeBurst   = 5_000_000
+	trackedCommunities = 1024
+)
+
+// Returns the chain of run $1 and its size. A run that no event triggered starts its own chain.
+const sqlChain = `
+SELECT c.id, (SELECT count(*) FROM workflow.runs WHERE chain = c.id)
+FROM (SELECT coalesce((SELECT chain FROM workflow.runs WHERE id = $1), $1) AS id) c`
 
 const sqlThreadPosition = `
 SELECT encode(root_id, 'hex'), encode(parent_id, 'hex') FROM workflow.replies
@@ -104,7 +122,16 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	if isDecision {
 		return s.wakeApproval(ctx, ev.DTag())
 	}
+	start := time.Now()
+	if _, ok := s.triggerTime.Allow(src.community, 1, start); !ok {
+		return fmt.Errorf("community %d exceeded its share of trigger processing time", src.community)
+	}
+	defer func() { s.triggerTime.Spend(src.community, int(time.Since(start).Microseconds()), start) }()
 	t, err := s.eventTrigger(ctx, src, ev)
+	if err != nil {
+		return err
+	}
+	chainRuns, err := s.joinChain(ctx, src.community, ev, t)
 	if err != nil {
 		return err
 	}
@@ -115,6 +142,8 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 		case m.Time.Before(w.CreatedAt): // the event predates the workflow
 		case origin == w.ID.String() || t.Depth >= maxDepth:
 			_ = s.skip(w, t, errLoop)
+		case chainRuns >= maxChainRuns:
+			_ = s.skip(w, t, errChainFull)
 		default:
 			_, err := s.start(ctx, w, t, w.runID("event:"+ev.ID.String()), nil)
 			errs = append(errs, err)
@@ -123,14 +152,29 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	return errors.Join(errs...)
 }
 
+// joinChain sets t.Chain and t.Depth. If a run published ev, it returns the number of runs in that
+// run's chain. Any other event starts a new chain.
+func (e *Engine) joinChain(ctx context.Context, community int64, ev *nostr.Event, t *workflow.Trigger) (int, error) {
+	t.Chain = new(uuid.NewSHA1(uuid.Nil, fmt.Appendf(nil, "%d:%s", community, ev.ID)))
+	var runs int
+	for tag := range ev.Tags.All(kind.WorkflowTag) {
+		if len(tag) != 5 { // name, workflow, run, step and depth; see publishAsOwner
+			continue
+		}
+		parent, _ := uuid.Parse(tag[2])
+		t.Depth, _ = strconv.Atoi(tag[4])
+		if err := e.db.QueryRow(ctx, sqlChain, parent).Scan(t.Chain, &runs); err != nil {
+			return 0, fmt.Errorf("count chained runs: %w", err)
+		}
+	}
+	return runs, nil
+}
+
 // eventTrigger describes ev. Unlike Buzz, it ignores the actor tag, which any client could forge.
 func (e *Engine) eventTrigger(ctx context.Context, src source, ev *nostr.Event) (*workflow.Trigger, error) {
 	t := &workflow.Trigger{
 		Type: src.on, Channel: src.channel, Timestamp: ev.CreatedAt,
 		Text: ev.Content, Author: ev.PubKey.String(), MessageID: ev.ID.String(),
-	}
-	for tag := range ev.Tags.All(kind.WorkflowTag) {
-		t.Depth, _ = strconv.Atoi(tag[len(tag)-1])
 	}
 	if src.on == workflow.OnReaction {
 		t.Emoji = ev.Content

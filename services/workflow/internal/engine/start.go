@@ -22,8 +22,8 @@ SELECT key, id, community_id, h, version, trigger_type, owner_role, next_fire_at
 FROM workflow.live_definitions WHERE `
 
 	sqlInsertRun = `
-INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, payload_hash, triggered_at)
-SELECT $1, $2, $3, $4, $5, decode(nullif($6, ''), 'hex'), $7, to_timestamp($8::bigint)
+INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, payload_hash, triggered_at, chain)
+SELECT $1, $2, $3, $4, $5, decode(nullif($6, ''), 'hex'), $7, to_timestamp($8::bigint), $9
 WHERE NOT workflow.backlog_full($3)
 ON CONFLICT DO NOTHING`
 
@@ -58,6 +58,7 @@ func (e *Engine) findWorkflows(ctx context.Context, where string, args ...any) (
 // Reasons for skipping a trigger.
 var (
 	errBacklogFull = &failure{Code: "backlog_full", Message: "the workflow has too many unfinished runs"}
+	errChainFull   = &failure{Code: "chain_full", Message: "the original trigger has already caused too many runs"}
 	errDisabled    = &failure{Code: "disabled", Message: "the workflow is disabled"}
 	errLoop        = &failure{Code: "loop", Message: "the event came from this workflow or from a chain of 3 runs"}
 	errMissed      = &failure{Code: "missed_schedule", Message: "instants missed in an outage were merged into one run"}
@@ -100,7 +101,8 @@ func (s *starter) start(
 		return s.skip(w, t, reason), nil
 	}
 	s.communities[w.Community] = true
-	tag, err := s.db.Exec(ctx, sqlInsertRun, id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp)
+	tag, err := s.db.Exec(ctx, sqlInsertRun,
+		id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp, t.Chain)
 	storedHash := payloadHash
 	if err == nil && tag.RowsAffected() == 0 {
 		err = s.db.QueryRow(ctx, `SELECT payload_hash FROM workflow.runs WHERE id = $1`, id).Scan(&storedHash)

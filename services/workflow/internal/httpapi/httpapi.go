@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
@@ -34,12 +35,13 @@ const (
 type api struct {
 	engine *engine.Engine
 	log    *slog.Logger
-	slots  chan struct{}
+	slots  *limit.FairSemaphore
 }
 
 // New returns the handler. Each request's context must carry an httpauth.Caller.
 func New(e *engine.Engine, log *slog.Logger) http.Handler {
-	a := &api{engine: e, log: telemetry.Sampled(log, requestTimeout), slots: make(chan struct{}, maxConcurrent)}
+	slots := limit.NewFairSemaphore(maxConcurrent, func(context.Context, time.Duration) {})
+	a := &api{engine: e, log: telemetry.Sampled(log, requestTimeout), slots: slots}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /hooks/{id}", a.hook)
 	mux.HandleFunc("GET /workflows/{id}/runs", a.runs)
@@ -65,14 +67,15 @@ func (a *api) respond(w http.ResponseWriter, r *http.Request, status int, fn fun
 	httpjson.Fail(w, err)
 }
 
+// withSlot calls fn in a concurrency slot. Slots rotate among communities and their clients, so a
+// flood of anonymous webhook requests cannot starve other callers.
 func (a *api) withSlot(ctx context.Context, fn func(context.Context) (any, error)) (any, error) {
-	select {
-	case a.slots <- struct{}{}:
-		defer func() { <-a.slots }()
-		return fn(ctx)
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	caller := httpauth.CallerFrom(ctx)
+	if err := a.slots.Acquire(ctx, 1, caller.Community, caller.PubKey, caller.Network()); err != nil {
+		return nil, err
 	}
+	defer a.slots.Release(1)
+	return fn(ctx)
 }
 
 func (a *api) hook(w http.ResponseWriter, r *http.Request) {
@@ -102,7 +105,7 @@ func (a *api) hook(w http.ResponseWriter, r *http.Request) {
 
 func (a *api) runs(w http.ResponseWriter, r *http.Request) {
 	a.respond(w, r, http.StatusOK, func(ctx context.Context) (any, error) {
-		cursor, limit, err := parsePage(r.URL.Query())
+		cursor, size, err := parsePage(r.URL.Query())
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +113,7 @@ func (a *api) runs(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return nil, err
 		}
-		return history.Runs(ctx, cursor, limit)
+		return history.Runs(ctx, cursor, size)
 	})
 }
 
@@ -148,13 +151,13 @@ func pathID(r *http.Request, name string) (uuid.UUID, error) {
 	return id, nil
 }
 
-func parsePage(query url.Values) (cursor workflow.Cursor, limit int, err error) {
-	limit, err = strconv.Atoi(cmp.Or(query.Get("limit"), "20"))
-	if err != nil || limit < 1 || limit > maxPageSize {
+func parsePage(query url.Values) (cursor workflow.Cursor, size int, err error) {
+	size, err = strconv.Atoi(cmp.Or(query.Get("limit"), "20"))
+	if err != nil || size < 1 || size > maxPageSize {
 		return cursor, 0, fault.New(fault.Invalid, fmt.Sprintf("limit must be from 1 to %d", maxPageSize))
 	}
 	if !query.Has("before") && !query.Has("before_id") {
-		return cursor, limit, nil
+		return cursor, size, nil
 	}
 	if cursor.Before, err = time.Parse(time.RFC3339, query.Get("before")); err == nil {
 		cursor.BeforeID, err = uuid.Parse(query.Get("before_id"))
@@ -162,5 +165,5 @@ func parsePage(query url.Values) (cursor workflow.Cursor, limit int, err error) 
 	if err != nil {
 		return cursor, 0, fault.New(fault.Invalid, "before (RFC 3339) and before_id (UUID) must be given together")
 	}
-	return cursor, limit, nil
+	return cursor, size, nil
 }
