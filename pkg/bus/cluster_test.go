@@ -39,7 +39,7 @@ func startCluster(t *testing.T) *bus.Bus {
 	return b
 }
 
-func TestEnsure_NeverReducesReplicas(t *testing.T) {
+func TestEnsure_KeepsReplicasAndEpoch(t *testing.T) {
 	t.Parallel()
 	b := startCluster(t)
 	const size = 1 << 20
@@ -55,4 +55,17 @@ func TestEnsure_NeverReducesReplicas(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 3, stream.CachedInfo().Config.Replicas, name)
 	}
+
+	// Changing the pinned epoch simulates a leader that reports a different creation time.
+	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
+	require.NoError(t, err)
+	cfg := stream.CachedInfo().Config
+	require.NotEmpty(t, cfg.Metadata["apiary.epoch"])
+	cfg.Metadata["apiary.epoch"] = "7"
+	_, err = b.JetStream().UpdateStream(t.Context(), cfg)
+	require.NoError(t, err)
+	require.NoError(t, b.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: 2 * size, EphemeralMaxBytes: size}))
+	state, err := b.StreamState(t.Context(), subject.StreamEvents)
+	require.NoError(t, err)
+	require.EqualValues(t, 7, state.Epoch)
 }

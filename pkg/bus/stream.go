@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strconv"
 	"sync"
 	"time"
@@ -26,6 +27,10 @@ const (
 	lookupTimeout = 2 * time.Second
 	// metaPartitions is the stream metadata key for the number of partitions.
 	metaPartitions = "apiary.partitions"
+	// metaEpoch is the metadata key that pins a replicated stream's creation time, in Unix
+	// nanoseconds. In NATS 2.12, the nodes can report different times after one has restarted, so a
+	// leader change would look like a new stream.
+	metaEpoch = "apiary.epoch"
 )
 
 // ErrPartitions means that the streams were created with a different number of partitions.
@@ -112,6 +117,10 @@ func (b *Bus) ensureStream(ctx context.Context, want jetstream.StreamConfig) err
 		return fmt.Errorf("%w: the stream has %s, but %s are configured", ErrPartitions, p, want.Metadata[metaPartitions])
 	}
 	want.Replicas, want.MaxBytes = b.keepCapacity(ctx, &have, want.Replicas, want.MaxBytes)
+	if want.Replicas > 1 || have.Metadata[metaEpoch] != "" {
+		want.Metadata = maps.Clone(want.Metadata)
+		want.Metadata[metaEpoch] = strconv.FormatInt(createdAt(stream.CachedInfo()).UnixNano(), 10)
+	}
 	if sameConfig(have, want) {
 		return nil
 	}
@@ -141,7 +150,17 @@ func sameConfig(a, b jetstream.StreamConfig) bool {
 	return len(a.Subjects) == 1 && a.Subjects[0] == b.Subjects[0] && a.Storage == b.Storage &&
 		a.Description == b.Description &&
 		a.Retention == b.Retention && a.Discard == b.Discard && a.MaxAge == b.MaxAge && a.MaxBytes == b.MaxBytes &&
-		a.Duplicates == b.Duplicates && a.Replicas == b.Replicas && a.Metadata[metaPartitions] == b.Metadata[metaPartitions]
+		a.Duplicates == b.Duplicates && a.Replicas == b.Replicas &&
+		a.Metadata[metaPartitions] == b.Metadata[metaPartitions] &&
+		a.Metadata[metaEpoch] == b.Metadata[metaEpoch]
+}
+
+// createdAt returns the stream's creation time, which is its epoch.
+func createdAt(info *jetstream.StreamInfo) time.Time {
+	if pinned, err := strconv.ParseInt(info.Config.Metadata[metaEpoch], 10, 64); err == nil {
+		return time.Unix(0, pinned)
+	}
+	return info.Created
 }
 
 // StreamState fetches a stream's state. It returns ErrNoStream if the stream does not exist.
@@ -153,10 +172,15 @@ func (b *Bus) StreamState(ctx context.Context, stream string) (State, error) {
 		return State{}, fmt.Errorf("read state of stream %s: %w", stream, translate(err))
 	}
 	info := s.CachedInfo()
+	if info.Config.Replicas > 1 && info.Cluster != nil && info.Cluster.Leader == "" {
+		// A follower responded, and its state may be stale.
+		return State{}, fmt.Errorf("read state of stream %s: no leader: %w", stream, ErrUnacknowledged)
+	}
+	created := createdAt(info)
 	state := State{
-		Epoch: uint64(info.Created.UnixNano()), FirstSeq: info.State.FirstSeq, LastSeq: info.State.LastSeq,
+		Epoch: uint64(created.UnixNano()), FirstSeq: info.State.FirstSeq, LastSeq: info.State.LastSeq,
 		Messages: info.State.Msgs, Bytes: info.State.Bytes,
-		Restored: info.State.Msgs > 0 && info.State.FirstTime.Before(info.Created),
+		Restored: info.State.Msgs > 0 && info.State.FirstTime.Before(created),
 	}
 	if state.Messages == 0 {
 		state.FirstSeq = state.LastSeq + 1
