@@ -16,7 +16,7 @@ import (
 // A failover or a physical restore changes the server's start time, and a logical restore changes
 // the table's file. A plain restart also changes the value, which only costs a cache refresh.
 const HistoryID = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('` + schemaTable + `'),
-	    (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint)`
+    (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint)`
 
 // ReplicationBarrier is a statement that makes its transaction's commit wait for the synchronous
 // standbys, even if the transaction changes nothing. It does nothing if none are configured.
@@ -25,7 +25,7 @@ const HistoryID = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('
 // retry that finds its work already done must therefore pass the barrier before it reports success.
 // Postgres waits only for transactions that wrote WAL, so the barrier writes an empty message.
 const ReplicationBarrier = `SELECT pg_catalog.pg_logical_emit_message(true, 'apiary', '')
-	WHERE pg_catalog.current_setting('synchronous_standby_names') <> ''`
+WHERE pg_catalog.current_setting('synchronous_standby_names') <> ''`
 
 // AwaitReplication runs ReplicationBarrier in its own transaction, after a read that found a write
 // already done. Where possible, read within InTx instead, which also detects a failover between the

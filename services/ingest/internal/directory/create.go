@@ -20,8 +20,8 @@ const (
 	// The ID is the time in microseconds. A sequence would be rewound by a restore or a failover, and
 	// a new community would inherit the subscriptions, cached grants and blobs of a lost one.
 	sqlInsertCommunity = `
-	INSERT INTO ingest.communities (id, name, description, access) OVERRIDING SYSTEM VALUE
-	VALUES ((extract(epoch FROM clock_timestamp()) * 1000000)::bigint, $1, $2, $3) RETURNING id`
+INSERT INTO ingest.communities (id, name, description, access) OVERRIDING SYSTEM VALUE
+VALUES ((extract(epoch FROM clock_timestamp()) * 1000000)::bigint, $1, $2, $3) RETURNING id`
 
 	// The first host is the primary one. A conflict means that a concurrent call took a host.
 	// Index: community_hosts_pkey.

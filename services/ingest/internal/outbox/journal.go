@@ -19,7 +19,7 @@ const epochLock int64 = 0x6a6f75726e616c
 const (
 	// The time keeps a receipt from before a failover from deleting a new row with the same ID.
 	sqlDeleteOutboxRows = `
-	DELETE FROM ingest.outbox WHERE batch_id = ANY($1::bigint[]) AND created_at = ANY($2::timestamptz[])`
+DELETE FROM ingest.outbox WHERE batch_id = ANY($1::bigint[]) AND created_at = ANY($2::timestamptz[])`
 
 	sqlJournalEpoch = `SELECT epoch FROM ingest.journal_state WHERE id = 1`
 
