@@ -52,6 +52,12 @@ spec:
             matchLabels:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: migrate
 ---
 # Source: apiary/templates/evaluation.yaml
@@ -114,6 +120,12 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: search
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
     - ports: [{port: 6222}]
       from:
         -
@@ -296,6 +308,14 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: audit
+    - ports: [{port: 7405}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
     - ports: [{port: 7406}]
       to:
         -
@@ -349,6 +369,12 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: media
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
         - podSelector: {matchLabels: {apiary/operator: "true"}}
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
@@ -474,6 +500,66 @@ spec:
         - podSelector: {matchLabels: {apiary/operator: "true"}}
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 5432}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: postgres
+    - ports: [{port: 4222}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: nats
+---
+# Source: apiary/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: workflow
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports: [{port: 7405}]
+      from:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: gateway
+  egress:
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 7401}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: ingest
+    - ports:
+      - port: 80
+      - port: 443
     - ports: [{port: 5432}]
       to:
         -
@@ -660,6 +746,30 @@ spec:
       app.kubernetes.io/component: search
 ---
 # Source: apiary/templates/workloads.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  maxUnavailable: 1
+  # Unhealthy pods must not block a node drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: workflow
+---
+# Source: apiary/templates/workloads.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -755,6 +865,22 @@ metadata:
     helm.sh/chart: apiary-0.1.0
 automountServiceAccountToken: false
 ---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+automountServiceAccountToken: false
+---
 # Source: apiary/templates/evaluation.yaml
 # Bundled Postgres and NATS for evaluation. NOT FOR PRODUCTION.
 apiVersion: v1
@@ -783,6 +909,7 @@ stringData:
   ingest.key: insecure-evaluation-only-key-ingest
   media.key: insecure-evaluation-only-key-media
   search.key: insecure-evaluation-only-key-search
+  workflow.key: insecure-evaluation-only-key-workflow
   operator.key: insecure-evaluation-only-key-operator
   trusted-keys: >-
     audit:cdabaea3ed6a6ad947ca1ce3c4a5685dc29008429b805f059c65ae1faa4548be,
@@ -850,7 +977,7 @@ data:
   APIARY_GRPC_LISTEN: "0.0.0.0:7404"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -874,7 +1001,7 @@ data:
   APIARY_GRPC_LISTEN: "0.0.0.0:7402"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -901,10 +1028,11 @@ data:
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
+  APIARY_WORKFLOW_TARGETS: "dns:///apiary-workflow-peers:7405"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -930,7 +1058,7 @@ data:
   APIARY_INGEST_STREAM_REPLICAS: "3"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -955,7 +1083,7 @@ data:
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -978,7 +1106,31 @@ data:
   APIARY_GRPC_LISTEN: "0.0.0.0:7403"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
+  APIARY_PARTITIONS: "64"
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+data:
+  APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_DRAIN_TIMEOUT: "20s"
+  APIARY_GRPC_LISTEN: "0.0.0.0:7405"
+  APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/media-volume.yaml
@@ -1231,6 +1383,32 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-workflow-peers
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: workflow
+  ports:
+    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -1263,7 +1441,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 087d48ec751f5f8815e343f3d64b47014b25d560d85a6c14b5931e7ede066218
+        checksum/config: 5e6b3a6f0faade1c07f4e85cf2b0e7543161214e25657a911532def66f980c4e
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1376,7 +1554,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 8bd16151c33824b2cdd10d9454052ff31b3d5e00f7743084cf8274823a0684aa
+        checksum/config: 0895b86688ac50ceeccbb4276684530c2f94e6f707dc69d5f74a190cfbbe65ac
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1487,7 +1665,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: db4b6b34144b1995ac47960eb1399bb373029a6a5d9229a0922ddd156ca33ceb
+        checksum/config: 72cceeefec6fb2f9c2840cdf7a8b866abea73d24e88652e5abfddd5a4567aa5f
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1598,7 +1776,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: d8759c6a2239a9165d2d861fcfa50f8b5a977eb1b086ec6751411169ff3b25c5
+        checksum/config: 8023a260181ea0aa9c1805c726bebae5450b22c8e4af6342883c3352e38a7793
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1710,7 +1888,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 3cdb05fac3741ad99ff3f76a352648d0a9a0395a5bee2fc6ff7d48fe9ee7842b
+        checksum/config: 979c70351b2330d60581c630eef3b94300ce6b4be43a1e65da6a0ce1d33f2542
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1830,7 +2008,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: a0a472051521f1384a662937e4925207d33b9a6da049ad895b63384b832b54d2
+        checksum/config: 5a61e81c1043b4f6047d4100fad4779099f74ab4944c96b18af6e0be30d24183
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1909,6 +2087,119 @@ spec:
             requests:
               cpu: 25m
               memory: 256Mi
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.1.0
+spec:
+  replicas: 2
+  revisionHistoryLimit: 5
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: workflow
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: workflow
+        app.kubernetes.io/instance: apiary
+        app.kubernetes.io/name: apiary
+        app.kubernetes.io/part-of: apiary
+      annotations:
+        checksum/config: e521fc344b983f8926fb1000ab475b64b53f935b7e123aee046fc5b49ded0e86
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      serviceAccountName: apiary-workflow
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
+      terminationGracePeriodSeconds: 40
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
+          matchLabelKeys: [pod-template-hash]
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
+          matchLabelKeys: [pod-template-hash]
+      containers:
+        - name: workflow
+          image: apiary/workflow:dev
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          envFrom:
+            - configMapRef: {name: apiary-workflow}
+          env:
+            - name: APIARY_POSTGRES_URL
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
+            - name: APIARY_NATS_URL
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: workflow.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+          ports:
+            - {name: grpc, containerPort: 7405}
+            - {name: admin, containerPort: 9090}
+          startupProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 150
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+            failureThreshold: 6
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 2
+            periodSeconds: 3
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 25m
+              memory: 128Mi
 ---
 # Source: apiary/templates/evaluation.yaml
 apiVersion: apps/v1

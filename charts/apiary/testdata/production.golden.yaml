@@ -183,6 +183,14 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: audit
+    - ports: [{port: 7405}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
     - ports: [{port: 7406}]
       to:
         -
@@ -237,6 +245,12 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: media
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
         - podSelector: {matchLabels: {apiary/operator: "true"}}
     - ports: [{port: 9090}]
       from:
@@ -371,6 +385,68 @@ spec:
               kubernetes.io/metadata.name: monitoring
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 5432}]
+      to:
+        - ipBlock:
+            cidr: 10.1.0.0/24
+    - ports: [{port: 4222}]
+      to:
+        - ipBlock:
+            cidr: 10.2.0.0/24
+    - ports:
+      - port: 4317
+---
+# Source: apiary/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: workflow
+  policyTypes: [Ingress, Egress]
+  ingress:
+    - ports: [{port: 7405}]
+      from:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: gateway
+    - ports: [{port: 9090}]
+      from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+  egress:
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 7401}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: ingest
+    - ports:
+      - port: 80
+      - port: 443
     - ports: [{port: 5432}]
       to:
         - ipBlock:
@@ -598,6 +674,33 @@ spec:
       app.kubernetes.io/component: search
 ---
 # Source: apiary/templates/workloads.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  maxUnavailable: 1
+  # Unhealthy pods must not block a node drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: workflow
+---
+# Source: apiary/templates/workloads.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -700,6 +803,25 @@ metadata:
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: search
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+automountServiceAccountToken: false
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
     app.kubernetes.io/instance: apiary
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: apiary
@@ -735,7 +857,7 @@ data:
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -763,7 +885,7 @@ data:
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
@@ -796,10 +918,11 @@ data:
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
   APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
+  APIARY_WORKFLOW_TARGETS: "dns:///apiary-workflow-peers:7405"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -826,7 +949,7 @@ data:
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -855,7 +978,7 @@ data:
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_MEDIA_S3_BUCKET: "apiary-media"
   APIARY_MEDIA_S3_ENDPOINT: "https://s3.amazonaws.com"
   APIARY_MEDIA_S3_REGION: "eu-west-1"
@@ -885,7 +1008,35 @@ data:
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
-  APIARY_MAX_LIMIT: "500"
+  APIARY_MAX_LIMIT: "1000"
+  APIARY_PARTITIONS: "64"
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+data:
+  APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_DRAIN_TIMEOUT: "20s"
+  APIARY_GRPC_LISTEN: "0.0.0.0:7405"
+  APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
+  APIARY_LOG_LEVEL: "warn"
+  APIARY_MAX_CLOCK_SKEW: "15m"
+  APIARY_MAX_CONTENT_SIZE: "256KiB"
+  APIARY_MAX_LIMIT: "1000"
   APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/clients.yaml
@@ -1091,6 +1242,35 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Headless Service for peer discovery. It includes unready pods because callers run health checks.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-workflow-peers
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: workflow
+  ports:
+    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -1126,7 +1306,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: a9bb20dfe31b72ccab31899cafa63a24b70a15d213a153befe1c2fdcf4eb59f0
+        checksum/config: 49bbf2ea8c86e4b599601ac96d9b38c57a892b3fc6b3020bce4298b877a4f892
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1258,7 +1438,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 58d3dbc4ed660346f36e5ca02858148e3290e5ae9df1f0860b6ca68138753514
+        checksum/config: a06c478356d17722bae520428aeda047537913a77abd7678d62c90ac03e99a0a
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1385,7 +1565,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 5bea13d7a3e6f9d31913b31cacf97c7f0eb9cf3b12594516032fbae327e07c96
+        checksum/config: 2b462509cf180d682a96952d42ed4ed550e333abb08e1a09019653f181c8555e
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1514,7 +1694,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: a534f288bd45267e65d90a73ff1c6fd41232ec8c3c7ebe4ba27b4c482b6f3eaf
+        checksum/config: 9a666942ff980bdc75c6ea87775362dd3c988dcd4e4b81a6e7a3dbb17bd3992e
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1645,7 +1825,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: d919119c149f667a6437e4e20db115a9c3b3ac47ab4bd05a7253d553eef94279
+        checksum/config: 4f3a3c01578d6a42e047bd6550b45ff481e8755646fe9332ceea54ac612449e5
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1783,7 +1963,7 @@ spec:
         team: chat
         tier: read
       annotations:
-        checksum/config: 2be072f858b1c04c583d081a3ccf89411065d58988e02634c074909e284869f5
+        checksum/config: e8db131fa1964111d03a3750fd5993a1a77c28b4d435e7eea7b52aa39dd9fae9
         note: reads
     spec:
       automountServiceAccountToken: false
@@ -1887,6 +2067,135 @@ spec:
       tolerations:
       - key: pool
         operator: Exists
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  revisionHistoryLimit: 5
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: workflow
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: workflow
+        app.kubernetes.io/instance: apiary
+        app.kubernetes.io/name: apiary
+        app.kubernetes.io/part-of: apiary
+        team: chat
+      annotations:
+        checksum/config: 0885d2f356ac2db9e4b0c1e4ed4f35537b49707f5e9ec4870356e6f092621312
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      imagePullSecrets:
+        - name: "pull"
+      serviceAccountName: apiary-workflow
+      # The preStop delay, the drain timeout and 15 seconds for cleanup.
+      terminationGracePeriodSeconds: 40
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
+          matchLabelKeys: [pod-template-hash]
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: workflow
+          matchLabelKeys: [pod-template-hash]
+      containers:
+        - name: workflow
+          image: registry.example/apiary/workflow:1.2.3
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          envFrom:
+            - configMapRef: {name: apiary-workflow}
+          env:
+            - name: APIARY_POSTGRES_URL
+              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
+            - name: APIARY_NATS_URL
+              valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
+            - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
+            - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
+            - name: APIARY_AUTH_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: workflow.key}}
+            - name: APIARY_AUTH_TRUSTED_KEYS
+              valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+          ports:
+            - {name: grpc, containerPort: 7405}
+            - {name: admin, containerPort: 9090}
+          startupProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 150
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+            failureThreshold: 6
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            failureThreshold: 2
+            periodSeconds: 3
+            timeoutSeconds: 3
+          lifecycle:
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 100m
+              memory: 128Mi
+          volumeMounts:
+            - {name: nats, mountPath: /etc/apiary/nats, readOnly: true}
+      volumes:
+        - name: nats
+          secret:
+            secretName: "apiary-nats"
+            items:
+              - {key: "user.creds", path: "user.creds"}
+              - {key: "ca.crt", path: "ca.crt"}
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: autoscaling/v2
@@ -2035,6 +2344,38 @@ metadata:
     owner: platform
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: apiary-search}
+  minReplicas: 3
+  maxReplicas: 10
+  metrics:
+    - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}}
+    - {type: Resource, resource: {name: memory, target: {type: Utilization, averageUtilization: 80}}}
+  behavior:
+    scaleDown:
+      policies:
+      - periodSeconds: 60
+        type: Pods
+        value: 1
+      stabilizationWindowSeconds: 300
+---
+# Source: apiary/templates/workloads.yaml
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.1.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: apiary-workflow}
   minReplicas: 3
   maxReplicas: 10
   metrics:
