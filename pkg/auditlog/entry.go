@@ -78,8 +78,12 @@ func (e *Entry) appendFields(b []byte) []byte {
 	b = append(appendPrefix(b, e.Log, e.Seq, e.Prev), `"time":"`...)
 	b = append(e.Time.UTC().AppendFormat(b, timeLayout), '"')
 	for _, field := range [...][2]string{
-		{"action", e.Action}, {"actor", e.Actor}, {"object_type", e.ObjectType}, {"object_id", e.ObjectID},
-		{"channel", e.Channel}, {"event_id", e.EventID},
+		{"action", e.Action},
+		{"actor", e.Actor},
+		{"object_type", e.ObjectType},
+		{"object_id", e.ObjectID},
+		{"channel", e.Channel},
+		{"event_id", e.EventID},
 	} {
 		if field[1] != "" {
 			b = appendMember(append(b, ','), field[0], field[1])

@@ -29,7 +29,8 @@ var clientLimits = []struct {
 	use func(p limitProbe, n int) string
 }{
 	{
-		"max_message_length", [2]int{4000, 700_000},
+		"max_message_length",
+		[2]int{4000, 700_000},
 		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxMessageSize = n },
 		func(p limitProbe, n int) string {
 			n -= len(p.event(nostrtest.Tag("padding", "")))
@@ -37,24 +38,28 @@ var clientLimits = []struct {
 		},
 	},
 	{
-		"max_content_length", [2]int{100, 600_000},
+		"max_content_length",
+		[2]int{100, 600_000},
 		func(cfg *apiary.Config, n int) { cfg.Shared.MaxContentSize = n },
 		func(p limitProbe, n int) string { return p.send(p.event(nostrtest.Content(strings.Repeat("x", n)))) },
 	},
 	{
-		"max_subid_length", [2]int{20, 300},
+		"max_subid_length",
+		[2]int{20, 300},
 		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxSubscriptionID = n },
 		func(p limitProbe, n int) string { return p.req(strings.Repeat("x", n), byAuthor("absent")) },
 	},
 	{
-		"max_filters", [2]int{2, 128},
+		"max_filters",
+		[2]int{2, 128},
 		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxFilters = n },
 		func(p limitProbe, n int) string {
 			return p.req("s", slices.Repeat([]nostr.Filter{byAuthor("absent")}, n)...)
 		},
 	},
 	{
-		"max_channels", [2]int{3, 130},
+		"max_channels",
+		[2]int{3, 130},
 		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxChannels = n },
 		func(p limitProbe, n int) string {
 			f := tagValues('h', n)
@@ -63,7 +68,8 @@ var clientLimits = []struct {
 		},
 	},
 	{
-		"max_subscriptions", [2]int{4, 1030},
+		"max_subscriptions",
+		[2]int{4, 1030},
 		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxSubscriptions = n },
 		func(p limitProbe, n int) string {
 			frames := make([][]byte, n)
@@ -74,7 +80,8 @@ var clientLimits = []struct {
 		},
 	},
 	{
-		"max_subscription_values", [2]int{200, 101_000},
+		"max_subscription_values",
+		[2]int{200, 101_000},
 		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxFilterValues = int64(n) },
 		func(p limitProbe, n int) (rejection string) {
 			const overhead, chunk = 16, 5000

@@ -245,7 +245,8 @@ func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
 
 	for _, opts := range [][]nostrtest.Option{
 		channelEvent(9, "staff"), channelEvent(9, "missing"), channelEvent(9008, "lobby"),
-		{nostrtest.Tag("-")}, {nostrtest.Kind(20001)},
+		{nostrtest.Tag("-")},
+		{nostrtest.Kind(20001)},
 	} {
 		requireRejection(t, anonymous, "auth-required:", opts...)
 	}

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 

@@ -22,8 +22,13 @@ func TestUpload_StoresOneCopyPerCommunity(t *testing.T) {
 		base := "http://open.test/media/" + hashOf(photo).String()
 		require.NotEmpty(f, d.Blurhash)
 		require.Equal(f, nostr.Tags{
-			{"url", base + ".png"}, {"m", "image/png"}, {"x", hashOf(photo).String()}, {"size", strconv.Itoa(len(photo))},
-			{"dim", "640x10"}, {"blurhash", d.Blurhash}, {"thumb", base + ".thumb.jpg"},
+			{"url", base + ".png"},
+			{"m", "image/png"},
+			{"x", hashOf(photo).String()},
+			{"size", strconv.Itoa(len(photo))},
+			{"dim", "640x10"},
+			{"blurhash", d.Blurhash},
+			{"thumb", base + ".thumb.jpg"},
 		}, d.NIP94)
 		require.Equal(f, d, decode[blossom.Descriptor](alice.put(photo).is(200)))
 		bob.put(photo).is(200)
