@@ -87,7 +87,7 @@ func (r *relayServer) prepare(it *relayItem, community int64, draft *ingestv1.Re
 		return v
 	}
 	if len(sub.Raw) > r.service.maxEventBytes() {
-		return policy.Invalid("event is too large")
+		return policy.Invalid(fmt.Sprintf("event is too large (maximum %d bytes)", r.service.maxEventBytes()))
 	}
 	return r.service.checkMessageSize(it.candidate)
 }

@@ -2,6 +2,7 @@ package search
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -216,14 +217,17 @@ func (s *Service) countWithSketch(
 		}
 	}
 	if n >= tooMany {
-		return nil, errCountTooLarge
+		return nil, s.countTooLarge()
 	}
 	return &searchv1.CountResponse{Count: uint64(n), Hll: registers[:]}, nil
 }
 
-// errCountTooLarge rejects a count above the limit. Clients would mistake a capped count for an
+// countTooLarge rejects a count above the limit. Clients would mistake a capped count for an
 // exact one.
-var errCountTooLarge = fault.New(fault.Restricted, "count filter requires narrower constraints")
+func (s *Service) countTooLarge() error {
+	return fault.New(fault.Restricted,
+		fmt.Sprintf("count filter requires narrower constraints (maximum %d events)", s.cfg.MaxCount))
+}
 
 // count counts the distinct events that filters match.
 func (s *Service) count(ctx context.Context, r access.Reader, filters []*nostr.Filter) (int, error) {
@@ -246,7 +250,7 @@ func (s *Service) count(ctx context.Context, r access.Reader, filters []*nostr.F
 		return 0, err
 	}
 	if n >= tooMany {
-		return 0, errCountTooLarge
+		return 0, s.countTooLarge()
 	}
 	return n, nil
 }

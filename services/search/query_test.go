@@ -244,7 +244,7 @@ func TestCount_RejectsResultOverLimit(t *testing.T) {
 	for _, filters := range [][]nostr.Filter{{all}, {alice, all}} {
 		_, err := count(filters...)
 		require.Equal(t, fault.Restricted, fault.ReasonOf(err))
-		require.Equal(t, "count filter requires narrower constraints", fault.Message(err))
+		require.Regexp(t, `^count filter requires narrower constraints \(maximum \d+ events\)$`, fault.Message(err))
 	}
 	n, err := count(alice)
 	require.NoError(t, err)

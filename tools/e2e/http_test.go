@@ -59,7 +59,7 @@ func testRejectionParity(t *testing.T, c *e2e.Cluster) {
 		},
 		"expired":         {alice.Sign(nostrtest.Tag("expiration", "1")), http.StatusBadRequest},
 		"AUTH event":      {alice.Sign(nostrtest.Kind(nostr.KindAuth)), http.StatusBadRequest},
-		"relay-only kind": {alice.Sign(nostrtest.Kind(nostr.KindThreadSummary)), http.StatusForbidden},
+		"relay-only kind": {alice.Sign(nostrtest.Kind(nostr.KindThreadSummary)), http.StatusBadRequest},
 		"no such channel": {
 			alice.Sign(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("parity-none")), http.StatusForbidden,
 		},

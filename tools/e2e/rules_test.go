@@ -69,13 +69,15 @@ func testUnauthorizedDeletion(t *testing.T, c *e2e.Cluster) {
 	requireRejection(t, mallory, "invalid: must be event author",
 		channelEvent(5, open, nostrtest.Tag("a", "30023:"+visible.PubKey.String()+":x"))...)
 	requireRejection(t, mallory, "only one e tag", channelEvent(40003, open, targeting(first), targeting(visible))...)
-	require.Len(t, alice.Query(withIDs(first)), 1, "a rejected request deletes nothing")
+	requireRejection(t, mallory, "malformed",
+		channelEvent(5, open, targeting(second), nostrtest.Tag("e", strings.ToUpper(visible.ID.String())))...)
+	require.Len(t, alice.Query(withIDs(first, second)), 2, "a rejected request deletes nothing")
 
 	for _, opts := range [][]nostrtest.Option{
 		{nostrtest.Kind(5), targeting(hidden)},
 		{nostrtest.Kind(5), targeting(missing)},
 		channelEvent(5, open, targeting(first), targeting(hidden)),
-		channelEvent(5, open, targeting(second), nostrtest.Tag("e", strings.ToUpper(visible.ID.String()))),
+		channelEvent(5, open, targeting(second), targeting(missing)),
 	} {
 		request := mallory.Sign(opts...)
 		for range 2 {
@@ -159,14 +161,19 @@ func testAccessFlags(t *testing.T, c *e2e.Cluster) {
 	} {
 		requireRejection(t, bob, "restricted:", opts...)
 	}
+	spam := bob.MustPublish(channelEvent(5, h, targeting(bob.MustPublish()), nostrtest.Content("spam"))...)
+	require.Empty(t, owner.Query(withIDs(spam)), "a deletion must not let a non-member post")
 	code := nostrtest.Tag("code", "let-me-in")
 	owner.MustPublish(channelEvent(9009, h, code)...)
 	bob.MustPublish(channelEvent(9021, h, code)...)
-	bob.MustPublish(channelEvent(9, h)...)
+	post := bob.MustPublish(channelEvent(9, h)...)
 	bob.MustPublish(nostrtest.Kind(7), targeting(message), nostrtest.Content("+"))
 
 	reopen := channelEvent(9002, h, nostrtest.Tag("unrestricted"), nostrtest.Tag("open"))
 	requireRejection(t, bob, "not authorized", reopen...)
+	bob.MustPublish(channelEvent(9022, h)...)
+	deletion := bob.MustPublish(channelEvent(5, h, targeting(post))...)
+	require.Len(t, owner.Query(withIDs(deletion)), 1, "a former member's deletion is published")
 	owner.MustPublish(reopen...)
 	carol.MustPublish(channelEvent(9, h)...)
 	carol.MustPublish(channelEvent(9021, h)...)
@@ -229,6 +236,7 @@ func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
 	zeroKey := nostrtest.Tag("p", nostr.PubKey{}.String())
 	owner.MustPublish(channelEvent(9007, "lobby")...)
 	owner.MustPublish(channelEvent(9007, "staff", nostrtest.Tag("private"))...)
+	owner.MustPublish(channelEvent(9007, "news", nostrtest.Tag("restricted"))...)
 	owner.MustPublish(channelEvent(9000, "staff", zeroKey)...)
 
 	global, staff := anonymous.Subscribe(byAuthor(name)), anonymous.Subscribe(inChannel("staff"))
@@ -244,7 +252,11 @@ func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
 	require.True(t, owner.Publish(nostrtest.Event(t, "another author")).OK)
 
 	for _, opts := range [][]nostrtest.Option{
-		channelEvent(9, "staff"), channelEvent(9, "missing"), channelEvent(9008, "lobby"),
+		channelEvent(9, "staff"), channelEvent(9, "missing"),
+		channelEvent(9, "news"),
+		{nostrtest.Kind(nostr.KindAgentFrame), pTag("bot"), nostrtest.Tag("agent", nostrtest.PubKey("bot").String()),
+			nostrtest.Tag("frame", "control"), nostrtest.Content("Ag" + strings.Repeat("A", 130))},
+		channelEvent(9008, "lobby"),
 		{nostrtest.Tag("-")},
 		{nostrtest.Kind(20001)},
 	} {

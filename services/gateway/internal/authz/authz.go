@@ -130,8 +130,8 @@ func (a *Authorizer) AuthorizePublish(
 	}
 	if !owner.IsZero() && ev.PubKey == key {
 		agent := ratelimit.Agent{Community: c.ID, Key: key, Owner: owner}
-		if wait, ok := client.AllowAgentEvent(agent, ev.Kind, time.Now()); !ok {
-			return ratelimit.QuotaExceeded(wait)
+		if err := client.CheckAgentEvent(agent, ev.Kind, time.Now()); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ func (a *Authorizer) registerAgent(
 	ctx context.Context, c Community, client *ratelimit.Client, attestation *auth.Attestation,
 ) (uint64, error) {
 	if !client.AllowAttestation(time.Now()) {
-		return 0, fault.New(fault.RateLimited, "too many new agents from this IP address, try again in a minute")
+		return 0, ratelimit.ErrAttestations
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()

@@ -121,18 +121,15 @@ func (a *API) RequireMember(maxBody int, next http.HandlerFunc) http.HandlerFunc
 // agents.
 func (a *API) members(maxBody int) httpauth.Policy {
 	return a.policy(maxBody, func(ctx context.Context, req request) (err error) {
-		if wait, ok := a.Limiter.AllowHTTPRequest(req.limitKey(), time.Now()); !ok {
-			return ratelimit.QuotaExceeded(wait)
+		if err := a.Limiter.CheckHTTPRequest(req.limitKey(), time.Now()); err != nil {
+			return err
 		}
 		req.Owner, err = a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, req.Attestation)
 		if err != nil || req.Owner.IsZero() {
 			return err
 		}
 		agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
-		if wait, ok := a.Limiter.AllowAgentRequest(agent, time.Now()); !ok {
-			return ratelimit.QuotaExceeded(wait)
-		}
-		return nil
+		return a.Limiter.CheckAgentRequest(agent, time.Now())
 	})
 }
 

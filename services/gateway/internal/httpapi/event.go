@@ -8,8 +8,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -18,8 +18,8 @@ import (
 func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 	var ev *nostr.Event
 	authorize := func(ctx context.Context, req request) (err error) {
-		if wait, ok := a.Limiter.AllowHTTPEvent(req.limitKey(), time.Now()); !ok {
-			return withPrefix(ratelimit.QuotaExceeded(wait))
+		if err := a.Limiter.CheckHTTPEvent(req.limitKey(), time.Now()); err != nil {
+			return withPrefix(err)
 		}
 		// The body is stored verbatim, so drop the surrounding whitespace.
 		req.Body = bytes.Trim(req.Body, " \t\r\n")
@@ -31,6 +31,10 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 	a.serve(w, r, a.policy(a.cfg.Wire.Frame, authorize), func(ctx context.Context, req request) (any, error) {
 		v := a.Publisher.Publish(ctx,
 			submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: req.Body})
+		if v.Reason == fault.Restricted && kind.Of(ev.Kind).Sender == kind.Relay {
+			// Status 400, as in Buzz: no permission would make this request valid.
+			return nil, fault.New(fault.Invalid, fault.FrameText(v.Reason, v.Message))
+		}
 		if !fault.Succeeded(v.Reason) && v.Reason != fault.Exists {
 			return nil, withPrefix(fault.New(v.Reason, v.Message))
 		}

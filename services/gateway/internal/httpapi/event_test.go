@@ -148,7 +148,8 @@ func TestSubmit_NonMemberMayOnlyRequestToJoin(t *testing.T) {
 	}
 	status, v = post(join)
 	require.Equal(t, http.StatusTooManyRequests, status)
-	require.Equal(t, "rate-limited: too many invite attempts, try again in a minute", v.Error)
+	require.Equal(t, "rate-limited: too many invite attempts, try again in a minute (maximum 10 per key, 60 "+
+		"per IP address)", v.Error)
 	require.Len(t, gw.Ingests[0].Received(), 10)
 }
 
@@ -164,7 +165,7 @@ func TestAPI_RateLimitsPerKey(t *testing.T) {
 	status, header, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events",
 		gatewaytest.Token(t, "alice", "/events", body), body)
 	require.Equal(t, http.StatusTooManyRequests, status)
-	require.JSONEq(t, `{"error":"rate-limited: quota exceeded; retry in 1s"}`, response)
+	require.JSONEq(t, `{"error":"rate-limited: quota exceeded; retry in 1s (maximum 1 events per second)"}`, response)
 	require.Equal(t, "1", header.Get("Retry-After"))
 	for range 3 {
 		status, response = gw.Post("alice", "/count", `[{}]`)
@@ -172,7 +173,7 @@ func TestAPI_RateLimitsPerKey(t *testing.T) {
 	}
 	status, response = gw.Post("alice", "/query", `[{}]`)
 	require.Equal(t, http.StatusTooManyRequests, status)
-	require.JSONEq(t, `{"error":"quota exceeded; retry in 1s"}`, response)
+	require.JSONEq(t, `{"error":"quota exceeded; retry in 1s (maximum 1 requests per second)"}`, response)
 	status, response = gw.Post("bob", "/count", `[{}]`)
 	require.Equal(t, http.StatusOK, status, response)
 	require.Len(t, gw.Ingests[0].Received(), 2)

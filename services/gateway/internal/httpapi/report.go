@@ -11,7 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -48,8 +47,8 @@ func (a *API) reportBlob(ctx context.Context, req request) error {
 		return fault.New(fault.Restricted, "a protected event (NIP-70) must be sent to POST /events")
 	}
 	req.PubKey = ev.PubKey
-	if wait, ok := a.Limiter.AllowHTTPEvent(req.limitKey(), time.Now()); !ok {
-		return ratelimit.QuotaExceeded(wait)
+	if err := a.Limiter.CheckHTTPEvent(req.limitKey(), time.Now()); err != nil {
+		return err
 	}
 	if err := a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, nil, ev); err != nil {
 		return err

@@ -32,7 +32,7 @@ func TestGateway_RejectsRequestsOverRate(t *testing.T) {
 		if ok.OK {
 			accepted++
 		} else {
-			require.Equal(t, quotaMessage, ok.Message)
+			require.Equal(t, quotaMessage+" (maximum 2 events per second)", ok.Message)
 		}
 	}
 	require.Less(t, accepted, total)
@@ -47,7 +47,7 @@ func TestGateway_RejectsRequestsOverRate(t *testing.T) {
 			opened++
 		} else {
 			require.Equal(t, wire.LabelClosed, f.Label)
-			require.Equal(t, quotaMessage, f.Message)
+			require.Equal(t, quotaMessage+" (maximum 2 requests per second)", f.Message)
 		}
 	}
 	require.Less(t, opened, total)
@@ -60,7 +60,7 @@ func TestGateway_RejectsRequestsOverRate(t *testing.T) {
 			counted++
 		} else {
 			require.Equal(t, wire.LabelClosed, f.Label)
-			require.Equal(t, quotaMessage, f.Message)
+			require.Equal(t, quotaMessage+" (maximum 2 requests per second)", f.Message)
 		}
 	}
 	require.Less(t, counted, total)

@@ -64,18 +64,24 @@ const (
 )
 
 // ErrInviteAttempts is returned when a key or IP address exceeds its limit on invite operations.
-var ErrInviteAttempts = fault.New(fault.RateLimited, "too many invite attempts, try again in a minute")
+var ErrInviteAttempts = fault.New(fault.RateLimited, fmt.Sprintf(
+	"too many invite attempts, try again in a minute (maximum %d per key, %d per IP address)",
+	inviteAttemptsPerMinute, claimsPerMinute))
 
-// QuotaExceeded returns the client-facing error for a denied request. It rounds wait up to seconds
-// so that the client does not retry too early.
-func QuotaExceeded(wait time.Duration) *fault.Error {
+// ErrAttestations is returned when an IP address exceeds its limit on new agents.
+var ErrAttestations = fault.New(fault.RateLimited, fmt.Sprintf(
+	"too many new agents from this IP address, try again in a minute (maximum %d)", attestationsPerMinute))
+
+// quotaExceeded returns the client-facing error for exceeding a limit of n units. It rounds wait up
+// to seconds so that the client does not retry too early. Buzz clients parse "retry in Ns".
+func quotaExceeded(wait time.Duration, n int, unit string) error {
 	seconds := int64((wait + time.Second - 1) / time.Second)
-	message := fmt.Sprintf("quota exceeded; retry in %ds", seconds)
+	message := fmt.Sprintf("quota exceeded; retry in %ds (maximum %d %s)", seconds, n, unit)
 	return fault.New(fault.RateLimited, message).After(time.Duration(seconds) * time.Second)
 }
 
-// Limiter holds the buckets that are shared across connections. When a request is denied, the wait
-// result is the time until it could succeed.
+// Limiter holds the buckets that are shared across connections. Its errors, and those of Client,
+// are client-facing and state the limit.
 type Limiter struct {
 	cfg                Config
 	violations, claims *limit.Keyed[netip.Prefix]
@@ -129,19 +135,28 @@ func perMinute[K comparable](n, maxKeys int) *limit.Keyed[K] {
 	return limit.NewKeyed[K](float64(n)/time.Minute.Seconds(), n, maxKeys)
 }
 
-// AllowHTTPEvent reports whether c may submit an event over HTTP.
-func (l *Limiter) AllowHTTPEvent(c Caller, now time.Time) (wait time.Duration, ok bool) {
-	return l.events.Allow(c, 1, now)
+// CheckHTTPEvent returns an error unless c may submit an event over HTTP.
+func (l *Limiter) CheckHTTPEvent(c Caller, now time.Time) error {
+	return charge(l.events, c, now, l.cfg.Events.PerSecond, "events per second")
 }
 
-// AllowHTTPRequest reports whether c may make an HTTP request other than submitting an event.
-func (l *Limiter) AllowHTTPRequest(c Caller, now time.Time) (wait time.Duration, ok bool) {
-	return l.requests.Allow(c, 1, now)
+// CheckHTTPRequest returns an error unless c may make an HTTP request other than submitting an
+// event.
+func (l *Limiter) CheckHTTPRequest(c Caller, now time.Time) error {
+	return charge(l.requests, c, now, l.cfg.Requests.PerSecond, "requests per second")
 }
 
-// AllowAgentRequest reports whether an HTTP request is within the agent's quota.
-func (l *Limiter) AllowAgentRequest(a Agent, now time.Time) (wait time.Duration, ok bool) {
-	return l.agentRequests.Allow(Caller{a.Community, a.Key}, 1, now)
+// CheckAgentRequest returns an error unless an HTTP request is within the agent's quota.
+func (l *Limiter) CheckAgentRequest(a Agent, now time.Time) error {
+	return charge(l.agentRequests, Caller{a.Community, a.Key}, now, l.cfg.AgentRequests, "requests per minute per agent")
+}
+
+// charge takes one token from c's bucket. n and unit describe the limit in the error.
+func charge(buckets *limit.Keyed[Caller], c Caller, now time.Time, n int, unit string) error {
+	if wait, ok := buckets.Allow(c, 1, now); !ok {
+		return quotaExceeded(wait, n, unit)
+	}
+	return nil
 }
 
 // Client is the rate-limit state of one WebSocket connection or HTTP request.
@@ -215,37 +230,40 @@ func (c *Client) Network() netip.Prefix { return c.network }
 // bytesPerEventToken makes large events cost more: one extra token per this many bytes.
 const bytesPerEventToken = 4 << 10
 
-// AllowEvent reports whether the connection may send an EVENT of size bytes. A denial also delays
-// the next read.
-func (c *Client) AllowEvent(size int, now time.Time) (wait time.Duration, ok bool) {
+// CheckEvent returns an error unless the connection may send an EVENT of size bytes. A denial also
+// delays the next read.
+func (c *Client) CheckEvent(size int, now time.Time) error {
 	// Cap the cost at the burst size, or a large event could never pass.
-	return c.allow(c.events, min(1+size/bytesPerEventToken, max(c.limiter.cfg.Events.Burst, 1)), now)
+	rate := c.limiter.cfg.Events
+	return c.charge(c.events, min(1+size/bytesPerEventToken, max(rate.Burst, 1)), now, rate, "events per second")
 }
 
-// AllowAgentEvent reports whether an event of kind k is within the quotas of the agent and its
-// owner. Ephemeral events are exempt.
-func (c *Client) AllowAgentEvent(a Agent, k nostr.Kind, now time.Time) (wait time.Duration, ok bool) {
+// CheckAgentEvent returns an error unless an event of kind k is within the quotas of the agent and
+// its owner. Ephemeral events are exempt.
+func (c *Client) CheckAgentEvent(a Agent, k nostr.Kind, now time.Time) error {
 	if kind.Of(k).Class == kind.Ephemeral {
-		return 0, true
+		return nil
 	}
-	if wait, ok = c.limiter.agentEvents.Allow(Caller{a.Community, a.Key}, 1, now); !ok {
-		return wait, false
+	l := c.limiter
+	err := charge(l.agentEvents, Caller{a.Community, a.Key}, now, l.cfg.AgentEvents, "events per minute per agent")
+	if err != nil {
+		return err
 	}
-	return c.limiter.ownerEvents.Allow(Caller{a.Community, a.Owner}, 1, now)
+	return charge(l.ownerEvents, Caller{a.Community, a.Owner}, now, l.cfg.OwnerEvents, "agent events per minute per owner")
 }
 
-// AllowRequest reports whether the connection may send a REQ or COUNT. A denial also delays the
-// next read.
-func (c *Client) AllowRequest(now time.Time) (wait time.Duration, ok bool) {
-	return c.allow(c.requests, 1, now)
+// CheckRequest returns an error unless the connection may send a REQ or COUNT. A denial also delays
+// the next read.
+func (c *Client) CheckRequest(now time.Time) error {
+	return c.charge(c.requests, 1, now, c.limiter.cfg.Requests, "requests per second")
 }
 
-func (c *Client) allow(b *limit.Bucket, n int, now time.Time) (time.Duration, bool) {
-	wait, ok := b.Allow(n, now)
-	if !ok {
+func (c *Client) charge(b *limit.Bucket, tokens int, now time.Time, rate Rate, unit string) error {
+	if wait, ok := b.Allow(tokens, now); !ok {
 		c.penalize(wait)
+		return quotaExceeded(wait, rate.PerSecond, unit)
 	}
-	return wait, ok
+	return nil
 }
 
 // RecordViolation charges a protocol violation to the client's IP address. If the address is over

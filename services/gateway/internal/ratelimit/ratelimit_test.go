@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
@@ -28,31 +29,22 @@ func TestClient_PerConnectionLimits(t *testing.T) {
 	l := newLimiter()
 	c := l.Client(clientIP, epoch)
 	for range 2 {
-		_, ok := c.AllowEvent(1, epoch)
-		require.True(t, ok)
+		require.NoError(t, c.CheckEvent(1, epoch))
 	}
-	wait, ok := c.AllowEvent(1, epoch)
-	require.False(t, ok)
-	require.Equal(t, 100*time.Millisecond, wait)
-	_, ok = c.AllowRequest(epoch)
-	require.True(t, ok, "requests have a separate limit")
-	_, ok = l.Client(clientIP, epoch).AllowEvent(1, epoch)
-	require.True(t, ok, "another connection")
+	require.Equal(t, time.Second, fault.From(c.CheckEvent(1, epoch)).RetryAfter, "rounded up")
+	require.NoError(t, c.CheckRequest(epoch), "requests have a separate limit")
+	require.NoError(t, l.Client(clientIP, epoch).CheckEvent(1, epoch), "another connection")
 	require.Equal(t, 100*time.Millisecond, c.Read(0, epoch), "a denial delays the next read")
 	require.Zero(t, c.Read(0, epoch), "the delay applies only once")
-	_, ok = c.AllowEvent(1, epoch.Add(wait))
-	require.True(t, ok)
+	require.NoError(t, c.CheckEvent(1, epoch.Add(100*time.Millisecond)))
 }
 
-func TestAllowEvent_LargeEventsCostMore(t *testing.T) {
+func TestCheckEvent_LargeEventsCostMore(t *testing.T) {
 	t.Parallel()
 	c := newLimiter().Client(clientIP, epoch)
-	_, ok := c.AllowEvent(4<<10, epoch)
-	require.True(t, ok, "4 KiB costs two tokens")
-	_, ok = c.AllowEvent(1, epoch)
-	require.False(t, ok)
-	_, ok = c.AllowEvent(1<<20, epoch.Add(time.Second))
-	require.True(t, ok, "the cost is capped at the burst")
+	require.NoError(t, c.CheckEvent(4<<10, epoch), "4 KiB costs two tokens")
+	require.Error(t, c.CheckEvent(1, epoch))
+	require.NoError(t, c.CheckEvent(1<<20, epoch.Add(time.Second)), "the cost is capped at the burst")
 }
 
 func TestRead_ThrottlesBytes(t *testing.T) {
@@ -134,10 +126,8 @@ func TestClient_Unlimited(t *testing.T) {
 	t.Parallel()
 	c := ratelimit.New(ratelimit.Config{}).Client(clientIP, epoch)
 	for range 10_000 {
-		_, ok := c.AllowEvent(1, epoch)
-		require.True(t, ok)
-		_, ok = c.AllowRequest(epoch)
-		require.True(t, ok)
+		require.NoError(t, c.CheckEvent(1, epoch))
+		require.NoError(t, c.CheckRequest(epoch))
 		c.RecordViolation(epoch)
 		require.Zero(t, c.Read(1<<20, epoch))
 	}
@@ -166,26 +156,20 @@ func TestLimiter_AgentAndOwnerQuotas(t *testing.T) {
 		return ratelimit.Agent{Community: community, Key: [32]byte{key}, Owner: [32]byte{owner}}
 	}
 	event := func(a ratelimit.Agent, now time.Time) bool {
-		_, ok := l.Client(clientIP, epoch).AllowAgentEvent(a, nostr.KindText, now)
-		return ok
+		return l.Client(clientIP, epoch).CheckAgentEvent(a, nostr.KindText, now) == nil
 	}
 	for range 2 {
 		require.True(t, event(agent(1, 1, 9), epoch))
 	}
-	wait, ok := l.Client(clientIP, epoch).AllowAgentEvent(agent(1, 1, 9), nostr.KindText, epoch)
-	require.False(t, ok)
-	require.Equal(t, 30*time.Second, wait)
+	require.Equal(t, 30*time.Second,
+		fault.From(l.Client(clientIP, epoch).CheckAgentEvent(agent(1, 1, 9), nostr.KindText, epoch)).RetryAfter)
 	require.True(t, event(agent(1, 2, 9), epoch), "another agent of the owner")
 	require.False(t, event(agent(1, 3, 9), epoch), "the owner's quota is exhausted")
 	require.True(t, event(agent(1, 4, 8), epoch), "another owner")
 	require.True(t, event(agent(2, 1, 9), epoch), "in another community")
 	require.True(t, event(agent(1, 1, 9), epoch.Add(time.Minute)))
 
-	_, ok = l.AllowAgentRequest(agent(1, 1, 9), epoch)
-	require.True(t, ok)
-	wait, ok = l.AllowAgentRequest(agent(1, 1, 9), epoch)
-	require.False(t, ok)
-	require.Equal(t, time.Minute, wait)
-	_, ok = newLimiter().AllowAgentRequest(agent(1, 1, 9), epoch)
-	require.True(t, ok, "without a limit")
+	require.NoError(t, l.CheckAgentRequest(agent(1, 1, 9), epoch))
+	require.Equal(t, time.Minute, fault.From(l.CheckAgentRequest(agent(1, 1, 9), epoch)).RetryAfter)
+	require.NoError(t, newLimiter().CheckAgentRequest(agent(1, 1, 9), epoch), "without a limit")
 }

@@ -103,7 +103,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		reply(fault.Restricted, alreadyFailed)
 		return
 	case s.auth.failures.Load() >= maxFailures:
-		reply(fault.Restricted, "too many failed attempts on this connection")
+		reply(fault.Restricted, fmt.Sprintf("too many failed attempts on this connection (maximum %d)", maxFailures))
 		return
 	}
 	ev, err := s.decodeEvent(f)

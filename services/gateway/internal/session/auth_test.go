@@ -83,7 +83,7 @@ func TestAuth_FailureKeepsExistingKeys(t *testing.T) {
 		require.Contains(t, bad(c), "auth-required: verification failed")
 	}
 	c.Auth("carol")
-	require.Equal(t, "restricted: too many failed attempts on this connection", c.Expect(wire.LabelOK).Message)
+	require.Equal(t, "restricted: too many failed attempts on this connection (maximum 8)", c.Expect(wire.LabelOK).Message)
 	c.Publish(nostrtest.Event(t, "bob"))
 	require.True(t, c.Expect(wire.LabelOK).OK)
 	require.Len(t, gw.Ingests[0].Received()[0].GetPrincipal().GetPubkeys(), 2)

@@ -103,10 +103,7 @@ func (s *Session) checkAgentQuota(p *commonv1.Principal, ev *nostr.Event, now ti
 		return nil
 	}
 	agent := ratelimit.Agent{Community: s.community.ID, Key: key, Owner: owner}
-	if wait, ok := s.client.AllowAgentEvent(agent, ev.Kind, now); !ok {
-		return ratelimit.QuotaExceeded(wait)
-	}
-	return nil
+	return s.client.CheckAgentEvent(agent, ev.Kind, now)
 }
 
 // acquireEventSlot blocks until another EVENT may be in flight. It returns false if the connection

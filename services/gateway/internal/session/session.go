@@ -197,25 +197,25 @@ func (s *Session) OnMessage(text bool, msg []byte) {
 func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 	switch f.Label {
 	case wire.LabelEvent:
-		wait, ok := s.client.AllowEvent(len(f.RawEvent), now)
-		if !ok {
-			s.respond(f.EventID, fault.RateLimited, ratelimit.QuotaExceeded(wait).Message, now)
+		err := s.client.CheckEvent(len(f.RawEvent), now)
+		if err != nil {
+			s.respond(f.EventID, fault.RateLimited, fault.Message(err), now)
 		}
-		return !ok
+		return err != nil
 	case wire.LabelReq:
-		wait, ok := s.client.AllowRequest(now)
-		if !ok {
+		err := s.client.CheckRequest(now)
+		if err != nil {
 			s.recordRateLimit()
-			s.rejectReq(f.SubID, fault.Frame(ratelimit.QuotaExceeded(wait)))
+			s.rejectReq(f.SubID, fault.Frame(err))
 		}
-		return !ok
+		return err != nil
 	case wire.LabelCount:
-		wait, ok := s.client.AllowRequest(now)
-		if !ok {
+		err := s.client.CheckRequest(now)
+		if err != nil {
 			s.recordRateLimit()
-			s.sendClosed(f.SubID, fault.Frame(ratelimit.QuotaExceeded(wait)))
+			s.sendClosed(f.SubID, fault.Frame(err))
 		}
-		return !ok
+		return err != nil
 	default:
 		return false
 	}

@@ -1,6 +1,8 @@
 package events
 
 import (
+	"slices"
+
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -125,9 +127,8 @@ func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 		queueDeletionChannel(b, e)
 		collect := collectWithinLimit(
 			func(_ int, st storedEvent) { e.erase = append(e.erase, st) },
-			func() { e.verdict = policy.DeletionTooLarge },
+			func() { e.verdict = policy.DeletionTooLarge(limit) },
 		)
-		e.withheld = e.Deletion.Malformed
 		if len(e.Deletion.IDs) > 0 {
 			communities, ids, pubkeys := deletionColumns(e)
 			b.Queue(sqlDeletionTargets, communities, ids, pubkeys, limit).Query(collect)
@@ -149,7 +150,7 @@ func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 // authorizeIDs compares the rows of sqlVisibleTargets with e.erase, which must hold the result of
 // sqlDeletionTargets.
 func (e *entry) authorizeIDs(rows pgx.Rows) error {
-	e.withheld = e.withheld || len(e.erase) < len(e.Deletion.IDs)
+	e.withheld = len(e.erase) < len(e.Deletion.IDs)
 	deletable := make(map[nostr.ID]bool, len(e.erase))
 	for _, st := range e.erase {
 		deletable[st.id] = true
@@ -164,6 +165,14 @@ func (e *entry) authorizeIDs(rows pgx.Rows) error {
 		return nil
 	})
 	return err
+}
+
+// bypassesRestriction reports whether publishing a deletion would let a non-member post in a
+// restricted channel. Former members may only announce deletions of their events in that channel.
+func (e *entry) bypassesRestriction(st *policy.State) bool {
+	_, tagged := e.Event.Channel()
+	return tagged && st.IsReadOnly(e.Candidate) &&
+		!slices.ContainsFunc(e.erase, func(target storedEvent) bool { return target.channel == e.Channel })
 }
 
 func deletionColumns(e *entry) (communities []int64, ids, pubkeys [][]byte) {

@@ -161,9 +161,9 @@ func TestDeletion_RejectsOversizedTargets(t *testing.T) {
 	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 25_000 })
 
 	request := f.Candidate("alice", storetest.Deletion(storetest.E(one), storetest.E(two), storetest.E(three))...)
-	require.Equal(t, policy.DeletionTooLarge, f.Submit(request))
+	require.Equal(t, policy.DeletionTooLarge(25_000), f.Submit(request))
 	verdicts, _ := f.Commit(request, neighbor)
-	require.Equal(t, []policy.Verdict{policy.DeletionTooLarge, {}}, verdicts)
+	require.Equal(t, []policy.Verdict{policy.DeletionTooLarge(25_000), {}}, verdicts)
 	f.RequireStored(one, two, three, article, neighbor)
 
 	// The rejected request left no ID behind, so it succeeds once fewer targets remain.
@@ -174,7 +174,7 @@ func TestDeletion_RejectsOversizedTargets(t *testing.T) {
 
 	f.Configure(func(c *storetest.Config) { c.Events.MaxEraseBytes = 5_000 })
 	byAddress := f.Candidate("alice", storetest.Deletion(aTag("alice", "30023", "x"))...)
-	require.Equal(t, policy.DeletionTooLarge, f.Submit(byAddress))
+	require.Equal(t, policy.DeletionTooLarge(5000), f.Submit(byAddress))
 	f.RequireStored(article, neighbor, part)
 	before := f.Candidate("alice",
 		storetest.Deletion(aTag("alice", "30023", "x"), nostrtest.CreatedAt(nostrtest.Epoch-1))...)

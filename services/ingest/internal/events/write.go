@@ -52,6 +52,7 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 			queueErase(b, e.erase, true)
 			queueTombstones(b, e)
 			t.auditDeletion(e)
+			e.withheld = e.withheld || e.bypassesRestriction(&t.state)
 		}
 		if !e.IsStored() {
 			queueRecordCommand(b, e)

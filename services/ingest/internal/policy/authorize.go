@@ -259,10 +259,15 @@ func authorizeChannel(c *Candidate, st *State) Verdict {
 	switch ch := st.Channels[c.ChannelKey()]; {
 	case ch.Archived:
 		return ChannelArchived
-	case ch.Restricted && c.Deletion == nil && !isChannelMember(c, st): // former members can delete their events
+	case c.Deletion == nil && st.IsReadOnly(c): // former members can delete their events
 		return NotChannelMember
 	}
 	return checkPreviousTags(c, st)
+}
+
+// IsReadOnly reports whether c's channel is restricted and none of c's writers is a member.
+func (st *State) IsReadOnly(c *Candidate) bool {
+	return st.Channels[c.ChannelKey()].Restricted && !isChannelMember(c, st)
 }
 
 // channelVisible reports whether c's channel exists and is visible to its writers.

@@ -89,8 +89,6 @@ type Deletion struct {
 	IDs []nostr.ID
 	// Addresses holds the distinct targets of a tags.
 	Addresses []Address
-	// Malformed is true if an e or a tag was skipped. A lenient client might still act on it.
-	Malformed bool
 }
 
 // Address identifies a replaceable or addressable event (NIP-01).

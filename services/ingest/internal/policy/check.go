@@ -188,14 +188,14 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 	return Verdict{}
 }
 
-// parseDeletion parses a deletion's targets. It skips malformed tags, which are common, but rejects
-// a request with no valid target so that it does not appear to succeed.
+// parseDeletion parses a deletion's targets. A malformed tag rejects the request, because OK would
+// imply that it was applied and a lenient client might act on it.
 func (c *Candidate) parseDeletion() Verdict {
-	d := &Deletion{}
+	d, malformed := &Deletion{}, false
 	ids := map[nostr.ID]bool{}
 	for t := range c.Event.Tags.All("e") {
 		if id, err := nostr.ParseID(t.Value()); err != nil {
-			d.Malformed = true
+			malformed = true
 		} else if !ids[id] {
 			ids[id] = true
 			d.IDs = append(d.IDs, id)
@@ -205,7 +205,7 @@ func (c *Candidate) parseDeletion() Verdict {
 	for t := range c.Event.Tags.All("a") {
 		at, author, ok := parseAddress(t.Value())
 		if a := (Address{author, at}); !ok {
-			d.Malformed = true
+			malformed = true
 		} else if !addresses[a] {
 			addresses[a] = true
 			d.Addresses = append(d.Addresses, a)
@@ -213,6 +213,9 @@ func (c *Candidate) parseDeletion() Verdict {
 	}
 	if len(d.IDs)+len(d.Addresses) == 0 {
 		return Invalid("deletion events must reference at least one target via e or a tag")
+	}
+	if malformed {
+		return Invalid("deletion has a malformed e or a tag")
 	}
 	c.Deletion = d
 	return Verdict{}

@@ -423,7 +423,7 @@ func check(t *testing.T, by policy.Submission, opts ...nostrtest.Option) *policy
 func TestCheck_ParsesDeletionTargets(t *testing.T) {
 	alice, bob := nostrtest.PubKey("alice").String(), nostrtest.PubKey("bob").String()
 	c := check(t, submission("alice"), nostrtest.Kind(5), nostrtest.Tag("e", idA), nostrtest.Tag("e", idB),
-		nostrtest.Tag("e", idA, "wss://relay"), nostrtest.Tag("e", strings.ToUpper(idA)),
+		nostrtest.Tag("e", idA, "wss://relay"),
 		nostrtest.Tag("a", "30023:"+alice+":a:b"), nostrtest.Tag("a", "30023:"+alice+":a:b"),
 		nostrtest.Tag("a", "0:"+alice+":ignored"), nostrtest.Tag("a", "10002:"+alice), nostrtest.Tag("a", "30023:"+bob+":x"))
 	a, b := nostr.ID{}, nostr.ID{}
@@ -438,6 +438,5 @@ func TestCheck_ParsesDeletionTargets(t *testing.T) {
 			{Author: c.Event.PubKey, Coordinate: policy.Coordinate{Kind: 10002}},
 			{Author: nostrtest.PubKey("bob"), Coordinate: policy.Coordinate{Kind: 30023, D: "x"}},
 		},
-		Malformed: true,
 	}, c.Deletion)
 }

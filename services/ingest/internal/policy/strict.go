@@ -25,9 +25,13 @@ func (c *Candidate) CheckStrict(stored bool) Verdict {
 
 // authorizeStrict calls CheckStrict unless the event is public content in a public community. A
 // missing channel counts as private, so that the verdict does not tell the two apart.
+//
+// A signature does not name a community, so anyone could replay an event from another one. That
+// must not confer the author's right to write to a restricted channel or to control an agent.
 func authorizeStrict(c *Candidate, st *State, community Community) Verdict {
 	ch, exists := st.Channels[c.ChannelKey()]
-	if community.Public && c.Command == nil && (c.Channel == "" || exists && !ch.Private) {
+	unrestricted := c.Channel == "" || exists && !ch.Private && !ch.Restricted
+	if community.Public && unrestricted && c.Command == nil && c.AgentLink == nil {
 		return Verdict{}
 	}
 	return c.CheckStrict(st.Stored[c.Key()])

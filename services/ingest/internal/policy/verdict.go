@@ -47,8 +47,6 @@ var (
 	Vanished = Verdict{fault.Blocked, "event is covered by a request to vanish"}
 	// WrongRelay rejects a vanish request addressed to other relays.
 	WrongRelay = Verdict{fault.Invalid, "the request to vanish does not name this relay"}
-	// DeletionTooLarge rejects a deletion whose targets are too large for one transaction.
-	DeletionTooLarge = Verdict{fault.Restricted, "deletion targets are too large; split the request"}
 	// ReactionExists rejects a second reaction with the same author, target and emoji.
 	ReactionExists = Verdict{fault.Exists, "reaction already exists"}
 	// NotChannelMember rejects a write to a missing or hidden channel without revealing which it is.
@@ -64,6 +62,11 @@ func Invalid(msg string) Verdict { return Verdict{fault.Invalid, msg} }
 
 // Restricted returns a rejection with the "restricted:" prefix.
 func Restricted(msg string) Verdict { return Verdict{fault.Restricted, msg} }
+
+// DeletionTooLarge rejects a deletion whose targets are too large for one transaction.
+func DeletionTooLarge(maxBytes int64) Verdict {
+	return Restricted(fmt.Sprintf("deletion targets are too large (maximum %d bytes); split the request", maxBytes))
+}
 
 // TimedOut rejects a write by a user who is timed out until the given time in Unix seconds.
 func TimedOut(until int64) Verdict {
