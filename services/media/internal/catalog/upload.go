@@ -84,7 +84,8 @@ func (c *Catalog) checkBlob(ctx context.Context, db querier, u User, hash blosso
 		return fault.New(fault.RateLimited, fmt.Sprintf("the file exceeds your storage quota: %s of %s is in use",
 			humanize.IBytes(uint64(*keyBytes)), humanize.IBytes(uint64(c.KeyQuota))))
 	case exceeds(communityBytes, c.CommunityQuota):
-		return fault.New(fault.RateLimited, "the file exceeds the community's storage quota")
+		return fault.New(fault.RateLimited,
+			"the file exceeds the community's storage quota of "+humanize.IBytes(uint64(c.CommunityQuota)))
 	}
 	return nil
 }

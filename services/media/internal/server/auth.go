@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -68,7 +69,8 @@ func (s *server) registerAgent(ctx context.Context, c *client, a *auth.Attestati
 	if wait, ok := s.attestRate.Allow(httpauth.CallerFrom(ctx).Network(), 1, time.Now()); ok {
 		_, err = s.Agents.Attest(ctx, req)
 	} else {
-		err = fault.New(fault.RateLimited, "too many new agents from this IP address").After(wait + time.Second)
+		message := fmt.Sprintf("too many new agents from this IP address (maximum %d per minute)", attestsPerMinute)
+		err = fault.New(fault.RateLimited, message).After(wait + time.Second)
 	}
 	switch {
 	case err == nil:

@@ -104,7 +104,8 @@ func (s *server) upload(rt route) handler {
 			return err
 		}
 		if wait, ok := s.uploadRate.Allow(u.User, 1, time.Now()); !ok {
-			return fault.New(fault.RateLimited, "too many uploads").After(wait + time.Second)
+			message := fmt.Sprintf("too many uploads (maximum %d per minute)", s.cfg.UploadRate)
+			return fault.New(fault.RateLimited, message).After(wait + time.Second)
 		}
 		if u.slot, err = s.slots.acquire(u.User, httpauth.CallerFrom(ctx).Network()); err != nil {
 			return err
