@@ -53,6 +53,9 @@ type Consumer struct {
 	// message is acknowledged unless its Retry or DeadLetter method was called. If it returns an
 	// error, all remaining messages are retried. The lease is extended for as long as Handle runs, so
 	// Handle must set its own timeouts. It is nil for a consumer that only takes purges.
+	//
+	// If Handle panics, it is called again with fewer messages, and those that panic on their own are
+	// dead-lettered. Panics in goroutines that Handle starts are not recovered.
 	Handle func(ctx context.Context, messages []*Message) error
 	// Purge deletes part of the service's data for p and reports whether all of it is gone. Each call
 	// has 20 seconds, and calls repeat until one returns true. A purge starts only after the consumer

@@ -128,6 +128,30 @@ func TestConsumer_AppliesPerMessageResults(t *testing.T) {
 	require.Zero(t, f.count("dead_letters"))
 }
 
+func TestConsumer_DeadLettersOnlyMessagesThatPanic(t *testing.T) {
+	f := newFixture(t)
+	f.commit("a", "poison", "retry")
+	f.commit("b", "poison", "c")
+	var handled []*Message
+	f.receive(func(messages []*Message) {
+		for _, m := range messages {
+			switch m.Audit.GetAction() {
+			case "poison":
+				messages[0].Retry(errUnavailable) // must be discarded
+				panic("bug")
+			case "retry":
+				m.Retry(errUnavailable)
+			}
+		}
+		handled = append(handled, messages...)
+	})
+	require.Equal(t, []string{"a", "retry", "b", "c"}, actions(handled))
+	require.Equal(t, 2, f.count("dead_letters"))
+	require.Equal(t, 2, f.count("dead_letters WHERE item = -2 AND error LIKE '%panicked: bug%'"))
+	f.expireDelays()
+	require.Equal(t, []string{"retry"}, actions(f.receive(nil)))
+}
+
 func TestConsumer_OutageNeverDeadLetters(t *testing.T) {
 	f := newFixture(t)
 	f.commit("a", "b")

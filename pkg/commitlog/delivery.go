@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -111,10 +112,45 @@ func (c *Consumer) handle(ctx context.Context, leased []*delivery) error {
 	if messages = slices.DeleteFunc(messages, func(m *Message) bool { return m.dead }); len(messages) == 0 {
 		return nil
 	}
-	if err := c.Handle(ctx, messages); err != nil {
+	if err := c.isolatePanics(ctx, messages); err != nil {
 		return fmt.Errorf("handle %d messages: %w", len(messages), err)
 	}
 	return nil
+}
+
+// isolatePanics calls Handle. After a panic it repeats each half of the messages, in order, and
+// dead-letters a message only if it panics on its own.
+func (c *Consumer) isolatePanics(ctx context.Context, messages []*Message) error {
+	err := c.callHandle(ctx, messages)
+	if !errors.Is(err, errPanic) {
+		return err
+	}
+	if len(messages) == 1 {
+		messages[0].DeadLetter(err)
+		return nil
+	}
+	for _, m := range messages {
+		m.err, m.dead = nil, false // discard the results of the interrupted call
+	}
+	half := len(messages) / 2
+	if err := c.isolatePanics(ctx, messages[:half]); err != nil {
+		return err
+	}
+	return c.isolatePanics(ctx, messages[half:])
+}
+
+var errPanic = errors.New("handler panicked")
+
+// callHandle converts a panic in Handle to an error that wraps errPanic.
+func (c *Consumer) callHandle(ctx context.Context, messages []*Message) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("%w: %v", errPanic, v)
+			c.Log.LogAttrs(ctx, slog.LevelError, "commit log handler panicked",
+				slog.String("consumer", c.Name), slog.Any("error", err), slog.String("stack", string(debug.Stack())))
+		}
+	}()
+	return c.Handle(ctx, messages)
 }
 
 // extendLeases renews leases until ctx is done.
