@@ -2,6 +2,7 @@ package channel
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -91,8 +92,11 @@ func (s *Store) addToConversationHandler() command.Handler[*OpenConversation] {
 }
 
 func parseOpenConversation(c *policy.Candidate) (*OpenConversation, policy.Verdict) {
+	if _, ok := c.Event.Channel(); ok {
+		return nil, policy.Invalid("the relay assigns a DM's ID; omit the h tag, or use kind 41011 to add participants")
+	}
 	others, v := parseParticipants(c)
-	return &OpenConversation{Others: others}, v
+	return &OpenConversation{Others: others}, cmp.Or(v, rejectSettings(c))
 }
 
 func parseAddToConversation(c *policy.Candidate) (*OpenConversation, policy.Verdict) {
@@ -101,7 +105,20 @@ func parseAddToConversation(c *policy.Candidate) (*OpenConversation, policy.Verd
 		return nil, v
 	}
 	others, v := parseParticipants(c)
-	return &OpenConversation{Others: others, Base: h}, v
+	return &OpenConversation{Others: others, Base: h}, cmp.Or(v, rejectSettings(c))
+}
+
+// rejectSettings rejects channel settings, which opening a conversation does not apply.
+func rejectSettings(c *policy.Candidate) policy.Verdict {
+	for _, name := range []string{
+		"name", "about", "picture", "banner", "topic", "purpose", "visibility", "channel_type", "ttl", "archived",
+		"previous_required", "role", "public", "open",
+	} {
+		if c.Event.Tags.Count(name) > 0 {
+			return policy.Invalid("the " + name + " tag does not apply when opening a DM")
+		}
+	}
+	return policy.Verdict{}
 }
 
 // parseConversation returns the h tag. The command itself is stored outside the conversation,

@@ -94,7 +94,7 @@ func TestAddressable_StaleVersionDoesNotFailBatch(t *testing.T) {
 	require.Equal(t, `response:{"content":"current"}`, f.Submit(current).Message)
 
 	verdicts, _ := f.Commit(version(f, "one", 1, "stale"), f.Candidate("bob"))
-	require.Equal(t, []policy.Verdict{policy.Superseded, {}}, verdicts)
+	require.Equal(t, []policy.Verdict{policy.StaleCommand, {}}, verdicts)
 	require.Equal(t, policy.Processed, f.Submit(current))
 
 	// On a tie the lower ID wins.
@@ -104,7 +104,7 @@ func TestAddressable_StaleVersionDoesNotFailBatch(t *testing.T) {
 	}
 	require.True(t, f.Submit(high).Accepted())
 	require.True(t, f.Submit(low).Accepted())
-	require.Equal(t, policy.Superseded, f.Submit(high))
+	require.Equal(t, policy.StaleCommand, f.Submit(high))
 
 	require.Equal(t, []string{"current", high.Event.Content, low.Event.Content}, executed(f))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = $1`, addressableKind))
@@ -154,7 +154,7 @@ func TestAddressable_ConcurrentStaleVersionWaits(t *testing.T) {
 	release()
 	require.NoError(t, group.Wait())
 	require.Equal(t, []policy.Verdict{{}}, current.Verdicts)
-	require.Equal(t, []policy.Verdict{policy.Superseded}, stale.Verdicts)
+	require.Equal(t, []policy.Verdict{policy.StaleCommand}, stale.Verdicts)
 	require.Empty(t, started, "the stale version must not execute")
 }
 

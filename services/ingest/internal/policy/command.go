@@ -75,6 +75,7 @@ func checkSupported(k nostr.Kind, commands CommandParser) Verdict {
 var singleTags = []string{
 	"h", "role", "name", "about", "picture", "banner", "topic", "purpose", "visibility", "channel_type", "ttl",
 	"archived", "previous_required", "code", "claim", "expiration", "icon", "report", "status", "action",
+	"d", "expected-revision", "rotate-secrets",
 }
 
 // parseCommand sets c.Command if the event is a command.
@@ -121,13 +122,17 @@ func authorizeCommand(c *Candidate, st *State, community Community) Verdict {
 		return v
 	}
 	if st.Superseded[c.Key()] {
-		return Superseded
+		return StaleCommand
 	}
 	return Verdict{}
 }
 
 // Processed is the response to a command that was already executed.
 var Processed = Verdict{fault.Duplicate, "already processed"}
+
+// StaleCommand rejects an addressable command that loses to a stored version. Superseded would be
+// sent as OK true, which implies that the command was executed.
+var StaleCommand = Invalid("conflict: a newer version is stored; retry with a later created_at")
 
 // NoKey rejects a command that needs a relay key when none is configured.
 var NoKey = Verdict{fault.Restricted, "this command requires a relay signing key, which is not configured"}

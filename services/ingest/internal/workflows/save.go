@@ -69,6 +69,9 @@ func parseSave(c *policy.Candidate) (save, policy.Verdict) {
 	if !v.Accepted() {
 		return save{}, v
 	}
+	if value, _ := c.Event.Tags.First("rotate-secrets"); value != "" && value != "true" {
+		return save{}, policy.Invalid(`rotate-secrets must be "true" or empty; omit the tag to keep the secrets`)
+	}
 	definition, err := workflow.Parse(c.Event.Content)
 	if err != nil {
 		return save{}, policy.Invalid("workflow YAML parse error: " + err.Error())
