@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"log/slog"
+	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
@@ -39,16 +40,20 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 		r.Handle("GET /pair", pair.ServeHTTP)
 	}
 
+	proxy := func(backend http.RoundTripper, authFailed int) http.HandlerFunc {
+		return httpproxy.New(api.AccessLog.Transport(backend, authFailed), log).ServeHTTP
+	}
+
 	if deps.Audit != nil {
-		audit := httpproxy.New(deps.Audit, log).ServeHTTP
+		audit := proxy(deps.Audit, http.StatusUnauthorized)
 		r.Handle("GET /audit/entries", api.RequireMember(0, audit))
 		r.Handle("GET /audit/checkpoint", api.RequireMember(0, audit))
 		r.Handle("GET /audit/proof", api.RequireMember(0, audit))
 	}
 
 	if deps.Workflow != nil {
-		workflow := httpproxy.New(deps.Workflow, log).ServeHTTP
-		r.Handle("POST /hooks/{id}", workflow)
+		workflow := proxy(deps.Workflow, http.StatusUnauthorized)
+		r.Handle("POST /hooks/{id}", proxy(deps.Workflow, http.StatusNotFound)) // a wrong secret gets 404
 		r.Handle("GET /workflows/{id}/runs", api.RequireMember(0, workflow))
 		r.Handle("GET /workflows/{id}/runs/{run}", api.RequireMember(0, workflow))
 		r.Handle("GET /workflows/{id}/runs/{run}/approvals", api.RequireMember(0, workflow))
@@ -56,7 +61,7 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 	}
 
 	if deps.Media != nil {
-		media := httpproxy.New(deps.Media, log).ServeHTTP
+		media := proxy(deps.Media, http.StatusUnauthorized)
 		r.Handle("GET /{blob}", media)
 		r.Handle("DELETE /{blob}", media)
 		r.Handle("HEAD /upload", media)

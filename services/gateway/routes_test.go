@@ -1,16 +1,21 @@
 package gateway_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
+	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
@@ -74,5 +79,65 @@ func TestRoutes_RelayRejectionOfUnreadUpload(t *testing.T) {
 		status, _, body := gw.RequestWithBody(http.MethodPut, gatewaytest.OpenHost, "/upload", nil, upload)
 		require.Equal(t, http.StatusRequestEntityTooLarge, status, size)
 		require.Equal(t, "too large\n", body, size)
+	}
+}
+
+// rejectionLog is an audit service that keeps the records of rejected requests.
+type rejectionLog struct {
+	auditv1.UnimplementedAuditServiceServer
+	records chan *auditv1.AccessRecord
+}
+
+func (l rejectionLog) RecordAccess(
+	_ context.Context, req *auditv1.RecordAccessRequest,
+) (*auditv1.RecordAccessResponse, error) {
+	for _, r := range req.GetRecords() {
+		if r.GetOutcome() != auditv1.Outcome_OUTCOME_SUCCEEDED {
+			l.records <- r
+		}
+	}
+	return &auditv1.RecordAccessResponse{}, nil
+}
+
+func TestRoutes_AuditProxiedRejections(t *testing.T) {
+	records := make(chan *auditv1.AccessRecord, 16)
+	gw := gatewaytest.New(t, gatewaytest.WithAudit(rejectionLog{records: records}),
+		gatewaytest.WithConfig(func(c *gateway.Config) { c.AccessLogInterval = 10 * time.Millisecond }),
+		gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, r *http.Request) {
+			status, _ := strconv.Atoi(r.URL.RawQuery)
+			w.WriteHeader(status)
+		}))
+	expect := func(want auditv1.Outcome) (r *auditv1.AccessRecord) {
+		t.Helper()
+		select {
+		case r = <-records:
+		case <-time.After(time.Minute):
+		}
+		require.Equal(t, want, r.GetOutcome())
+		require.EqualValues(t, gatewaytest.OpenCommunity, r.GetCommunity())
+		return r
+	}
+	for _, tt := range []struct {
+		method, path string
+		status       int
+		want         auditv1.Outcome // zero if nothing is recorded
+	}{
+		{http.MethodPut, "/upload", 404, 0},
+		{http.MethodPost, "/hooks/a", 202, 0},
+		{http.MethodPut, "/upload", 403, auditv1.Outcome_OUTCOME_DENIED},
+		{http.MethodPut, "/upload", 401, auditv1.Outcome_OUTCOME_FAILED},
+		{http.MethodPost, "/hooks/a", 429, auditv1.Outcome_OUTCOME_RATE_LIMITED},
+		{http.MethodPost, "/hooks/a", 404, auditv1.Outcome_OUTCOME_FAILED},
+	} {
+		status, _, _ := gw.Request(tt.method, gatewaytest.OpenHost, fmt.Sprint(tt.path, "?", tt.status), nil)
+		require.Equal(t, tt.status, status)
+		if tt.want != 0 {
+			require.Equal(t, "127.0.0.1/32", expect(tt.want).GetNetwork())
+		}
+	}
+	alice := nostrtest.PubKey("alice")
+	for _, path := range []string{"/audit/entries?403", "/workflows/a/runs?403", "/api/media/usage?403"} {
+		gw.Get("alice", path, path)
+		require.Equal(t, alice[:], expect(auditv1.Outcome_OUTCOME_DENIED).GetActor(), path)
 	}
 }

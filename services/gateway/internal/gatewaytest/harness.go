@@ -18,6 +18,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -46,6 +47,7 @@ const Lagged = "error: lagged, resubscribe"
 // Harness is a running gateway and its fake backends.
 type Harness struct {
 	TB      testing.TB
+	audit   auditv1.AuditServiceServer
 	backend http.Handler
 	memory  *rpc.Memory
 	stops   map[string]func()
@@ -91,6 +93,11 @@ func WithFanouts(n int) Option {
 // WithHTTPBackend serves the proxied routes of audit, workflow and media with handler.
 func WithHTTPBackend(handler http.HandlerFunc) Option {
 	return func(h *Harness, _ *gateway.Config) { h.backend = handler }
+}
+
+// WithAudit sends access records to server. It requires WithHTTPBackend.
+func WithAudit(server auditv1.AuditServiceServer) Option {
+	return func(h *Harness, _ *gateway.Config) { h.audit = server }
 }
 
 // WithConfig applies f to the default configuration.
@@ -144,6 +151,9 @@ func New(tb testing.TB, opts ...Option) *Harness {
 	if h.backend != nil {
 		server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: "http"})
 		server.HandleHTTP(httpproxy.Receive(h.backend))
+		if h.audit != nil {
+			server.Register(func(r grpc.ServiceRegistrar) { auditv1.RegisterAuditServiceServer(r, h.audit) })
+		}
 		h.run("http", server.Run)
 		peers := h.peers([]string{"mem:///http"})
 		deps.Audit, deps.Workflow, deps.Media = peers, peers, peers

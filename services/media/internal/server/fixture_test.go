@@ -101,6 +101,9 @@ func (f *fixture) start() {
 	}), log)
 	f.gateway = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller := httpauth.Caller{Community: communities[r.Host], Scheme: "http", Host: r.Host, Hosts: []string{r.Host}}
+		if strings.HasPrefix(r.URL.Path, "/api/") { // the real gateway authenticates these routes
+			caller.PubKey = nostrtest.PubKey("alice")
+		}
 		proxy.ServeHTTP(w, r.WithContext(httpauth.WithCaller(r.Context(), caller)))
 	}))
 	f.Cleanup(f.gateway.Close)

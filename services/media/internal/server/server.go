@@ -86,7 +86,14 @@ func New(cfg Config, deps Deps) (http.Handler, error) {
 		attestRate: limit.NewKeyed[netip.Prefix](attestsPerMinute/60.0, attestsPerMinute, maxRateLimitKeys),
 	}
 	mux := http.NewServeMux()
-	for pattern, h := range map[string]handler{
+	for pattern, h := range s.routes() {
+		mux.Handle(pattern, s.serve(h))
+	}
+	return httpproxy.Receive(mux), s.initMetrics()
+}
+
+func (s *server) routes() map[string]handler {
+	return map[string]handler{
 		"GET /{blob}":        s.download,
 		"GET /media/{blob}":  s.download,
 		"DELETE /{blob}":     s.delete,
@@ -103,10 +110,7 @@ func New(cfg Config, deps Deps) (http.Handler, error) {
 		"PUT /api/media/settings":          s.admin(s.updateSettings),
 		"PUT /api/media/blocked/{blob}":    s.admin(s.setBlocked),
 		"DELETE /api/media/blocked/{blob}": s.admin(s.setBlocked),
-	} {
-		mux.Handle(pattern, s.serve(h))
 	}
-	return httpproxy.Receive(mux), s.initMetrics()
 }
 
 func (s *server) initMetrics() error {

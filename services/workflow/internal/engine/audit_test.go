@@ -28,8 +28,10 @@ func TestAudit_RecordsRunOutcomes(t *testing.T) {
 	f := newFixture(t)
 	f.finish(f.trigger(f.create(onWebhook, postStep)))
 	f.finish(f.trigger(f.create(onWebhook, "{id: a, action: call_webhook, url: 'http://127.0.0.2'}")))
-	require.Equal(t, []string{"workflow_run.completed", "workflow_run.webhook_called", "workflow_run.failed"},
-		f.auditActions())
+	require.Equal(t, []string{
+		"workflow.triggered", "workflow_run.completed",
+		"workflow.triggered", "workflow_run.webhook_called", "workflow_run.failed",
+	}, f.auditActions())
 }
 
 func TestAudit_RecordsWebhookOfCanceledRun(t *testing.T) {
@@ -47,5 +49,14 @@ func TestAudit_RecordsWebhookOfCanceledRun(t *testing.T) {
 	runs <- f.get(id)
 	_, err := f.step(id)
 	require.ErrorIs(t, err, errStale)
-	require.Equal(t, []string{"workflow_run.webhook_called", "workflow_run.canceled"}, f.auditActions())
+	require.Equal(t, []string{"workflow.triggered", "workflow_run.webhook_called", "workflow_run.canceled"},
+		f.auditActions())
+}
+
+func TestAudit_RecordsRetriedHookOnce(t *testing.T) {
+	f := newFixture(t)
+	hook := f.create(onWebhook, postStep)
+	hook.IdempotencyKey = "a"
+	require.Equal(t, f.trigger(hook), f.trigger(hook))
+	require.Equal(t, []string{"workflow.triggered"}, f.auditActions())
 }

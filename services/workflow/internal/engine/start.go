@@ -12,8 +12,11 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/workflow"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 const (
@@ -101,10 +104,9 @@ func (s *starter) start(
 		return s.skip(w, t, reason), nil
 	}
 	s.communities[w.Community] = true
-	tag, err := s.db.Exec(ctx, sqlInsertRun,
-		id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp, t.Chain)
+	inserted, err := s.insertRun(ctx, w, t, id, payloadHash)
 	storedHash := payloadHash
-	if err == nil && tag.RowsAffected() == 0 {
+	if err == nil && !inserted {
 		err = s.db.QueryRow(ctx, `SELECT payload_hash FROM workflow.runs WHERE id = $1`, id).Scan(&storedHash)
 	}
 	switch {
@@ -116,6 +118,30 @@ func (s *starter) start(
 		return nil, fault.New(fault.Exists, "the idempotency key was already used with a different body")
 	}
 	return nil, nil
+}
+
+// insertRun inserts a run unless it exists or the backlog is full. It audits webhook triggers,
+// because they are the only client requests that start a run without passing through ingest.
+func (e *Engine) insertRun(
+	ctx context.Context, w *liveWorkflow, t *workflow.Trigger, id uuid.UUID, payloadHash []byte,
+) (inserted bool, err error) {
+	args := []any{id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp, t.Chain}
+	if t.Type != workflow.OnWebhook {
+		tag, err := e.db.Exec(ctx, sqlInsertRun, args...)
+		return tag.RowsAffected() > 0, err
+	}
+	err = postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		tag, err := tx.Exec(ctx, sqlInsertRun, args...)
+		if inserted = tag.RowsAffected() > 0; err != nil || !inserted {
+			return err
+		}
+		return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
+			Community: w.Community, Action: "workflow.triggered", Channel: w.Channel,
+			ObjectType: "workflow", ObjectId: w.ID.String(),
+			Details: map[string]string{"run_id": id.String(), "trigger": string(t.Type)},
+		})
+	})
+	return inserted, err
 }
 
 func skipReason(w *liveWorkflow, d *workflow.Definition, t *workflow.Trigger) *failure {

@@ -43,12 +43,20 @@ func New(e *engine.Engine, log *slog.Logger) http.Handler {
 	slots := limit.NewFairSemaphore(maxConcurrent, func(context.Context, time.Duration) {})
 	a := &api{engine: e, log: telemetry.Sampled(log, requestTimeout), slots: slots}
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /hooks/{id}", a.hook)
-	mux.HandleFunc("GET /workflows/{id}/runs", a.runs)
-	mux.HandleFunc("GET /workflows/{id}/runs/{run}", runHandler(a, (*engine.History).Run))
-	mux.HandleFunc("GET /workflows/{id}/runs/{run}/approvals", runHandler(a, (*engine.History).Approvals))
-	mux.HandleFunc("POST /workflows/{id}/runs/{run}/cancel", runHandler(a, (*engine.History).Cancel))
+	for pattern, h := range a.routes() {
+		mux.Handle(pattern, h)
+	}
 	return mux
+}
+
+func (a *api) routes() map[string]http.HandlerFunc {
+	return map[string]http.HandlerFunc{
+		"POST /hooks/{id}":                         a.hook,
+		"GET /workflows/{id}/runs":                 a.runs,
+		"GET /workflows/{id}/runs/{run}":           runHandler(a, (*engine.History).Run),
+		"GET /workflows/{id}/runs/{run}/approvals": runHandler(a, (*engine.History).Approvals),
+		"POST /workflows/{id}/runs/{run}/cancel":   runHandler(a, (*engine.History).Cancel),
+	}
 }
 
 // respond calls fn within the concurrency limit and timeout, and writes its result.

@@ -1,0 +1,70 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"log/slog"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
+)
+
+// sqlCreateWorkflow stores workflow $1, owned by $2 and with an empty secret, in a new community.
+const sqlCreateWorkflow = `
+WITH c AS (INSERT INTO ingest.communities (access) VALUES ('open') RETURNING id),
+ch AS (INSERT INTO ingest.channels (community_id, h, created_by) SELECT id, 'ops', $2 FROM c RETURNING *),
+m AS (INSERT INTO ingest.channel_members SELECT community_id, id, $2, 'owner' FROM ch),
+e AS (INSERT INTO ingest.event_ids SELECT id, sha256('v1'), 0 FROM c),
+v AS (INSERT INTO workflow.versions
+    VALUES ($1, sha256('v1'), '{name: x, trigger: {on: webhook}, steps: [{id: a, action: delay, duration: 1}]}'))
+INSERT INTO workflow.definitions (key, id, community_id, channel_id, owner, version, trigger_type, secret_hash)
+SELECT $1, $1, community_id, id, $2, sha256('v1'), 'webhook', sha256('') FROM ch RETURNING community_id`
+
+// The rows run in order and build on each other.
+func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
+	db, log := pgtest.New(t), slog.New(slog.NewTextHandler(t.Output(), nil))
+	id, owner := uuid.NewString(), httpauth.Caller{PubKey: nostrtest.PubKey("owner")}
+	require.NoError(t, db.QueryRow(t.Context(), sqlCreateWorkflow, id, owner.PubKey[:]).Scan(&owner.Community))
+	e, err := engine.New(engine.Config{MaxConcurrentRuns: 1}, engine.Deps{DB: db, Log: log, Meter: noop.Meter{}})
+	require.NoError(t, err)
+	handler, ctx := New(e, log), httpauth.WithCaller(t.Context(), owner)
+
+	var run struct {
+		ID string `json:"run_id"`
+	}
+	covered, batchID := map[string]bool{}, int64(0)
+	for _, tt := range []struct{ pattern, action string }{
+		{"POST /hooks/{id}", "workflow.triggered"},
+		{"POST /workflows/{id}/runs/{run}/cancel", "workflow_run.canceled"},
+	} {
+		method, path, _ := strings.Cut(strings.NewReplacer("{id}", id, "{run}", run.ID).Replace(tt.pattern), " ")
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, nil))
+		require.Equal(t, 2, w.Code/100, "%s: %s", tt.pattern, w.Body)
+		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &run))
+
+		var data []byte
+		err := db.QueryRow(t.Context(),
+			`SELECT id, audit FROM commitlog.batches WHERE id > $1 ORDER BY id`, batchID).Scan(&batchID, &data)
+		require.NoError(t, err, "%s wrote no audit record", tt.pattern)
+		var batch busv1.AuditBatch
+		require.NoError(t, proto.Unmarshal(data, &batch))
+		require.Equal(t, tt.action, batch.GetRecords()[0].GetAction(), tt.pattern)
+		covered[tt.pattern] = true
+	}
+	for pattern := range new(api).routes() {
+		if !covered[pattern] {
+			require.Regexp(t, "^(GET|HEAD) ", pattern, "a mutating route needs an audit action and a row in this test")
+		}
+	}
+}
