@@ -50,6 +50,7 @@ linters:
       locale: US
     exhaustive:
       default-signifies-exhaustive: true
+      ignore-enum-types: ^time\.Duration$
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -150,7 +151,7 @@ linters:
             - {pkg: github.com/apiary-relay/apiary/services/ingest, desc: "services never import each other"}
             - {pkg: github.com/apiary-relay/apiary/services/fanout, desc: "services never import each other"}
         nats-server:
-          files: ["**", "!**/pkg/bus/embedded/**"]
+          files: ["**", "!**/pkg/bus/embedded/**", "!**/pkg/bus/*_test.go"]
           deny:
             - {pkg: github.com/nats-io/nats-server, desc: "use pkg/bus/embedded"}
         hot-path-json:
@@ -176,6 +177,12 @@ linters:
       # SQL statements that mention tokens or secrets are not credentials.
       - source: '\bsql[A-Z]'
         text: G101
+      # require.EventuallyWithT needs this type.
+      - text: assert\.CollectT
+        linters: [forbidigo]
+      # contextcheck does not always report findings that span packages.
+      - text: is unused for linter "contextcheck"
+        linters: [nolintlint]
       # Struct tags and linter directives cannot be wrapped.
       - source: 'help:"|//nolint:'
         linters: [lll]

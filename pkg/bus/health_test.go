@@ -26,7 +26,7 @@ func requireCheckFails(t *testing.T, b *bus.Bus, cause string) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		assert.ErrorContains(c, b.Check(ctx), cause)
+		require.ErrorContains(c, b.Check(ctx), cause)
 	}, time.Minute, 20*time.Millisecond)
 }
 

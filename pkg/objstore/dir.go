@@ -38,7 +38,7 @@ func (d Dir) Put(ctx context.Context, key string, r io.Reader, size int64) error
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	defer func() { _ = os.Remove(f.Name()) }()
 	if _, err = io.CopyN(f, r, size); err == nil {
 		err = f.Sync()
 	}

@@ -64,7 +64,7 @@ func (s *S3) Open(ctx context.Context, key string) (Object, error) {
 		return nil, s.wrap("open", key, err)
 	}
 	if _, err := object.Stat(); err != nil { // GetObject alone sends no request
-		object.Close()
+		_ = object.Close()
 		return nil, s.wrap("open", key, err)
 	}
 	return object, nil

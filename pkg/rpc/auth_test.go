@@ -45,7 +45,7 @@ func requireUnhealthy(t *testing.T, deps Deps, addr, cause string) {
 	p := newPeers(t, deps, addr)
 	startPeers(t, p)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		assert.ErrorContains(c, p.Check(t.Context()), cause)
+		require.ErrorContains(c, p.Check(t.Context()), cause)
 	}, 30*time.Second, 10*time.Millisecond)
 	require.Empty(t, p.Live())
 }

@@ -48,10 +48,10 @@ func TestToken_ExpiresAndRenews(t *testing.T) {
 		_, err := c.Verify(future, "ingest")
 		require.ErrorContains(t, err, "check the clocks")
 		token := c.Token("ingest")
-		time.Sleep(tokenWindow)
+		time.Sleep(tokenWindow) //nolint:forbidigo // advances the synctest clock
 		_, err = c.Verify(token, "ingest")
 		require.NoError(t, err)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // advances the synctest clock
 		_, err = c.Verify(token, "ingest")
 		require.ErrorContains(t, err, "expired")
 		_, err = c.Verify(c.Token("ingest"), "ingest")

@@ -97,7 +97,7 @@ func TestJournal_TimeoutReportsGap(t *testing.T) {
 
 // overflowStream shrinks the stream and publishes enough events to evict the first ones.
 func (c *cluster) overflowStream() (events []*event) {
-	require.NoError(c.t, c.bus.EnsureStreams(c.t.Context(), bus.StreamOptions{EventsMaxBytes: 64 << 10}))
+	c.server.ShrinkStream(c.t, position.Events.Name(), 64<<10)
 	for range 8 {
 		e := c.event("hive", content(string(make([]byte, 4<<10))))
 		c.publish(e)

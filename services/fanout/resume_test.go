@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
@@ -207,7 +206,7 @@ func TestResume_SurvivesEphemeralStreamLoss(t *testing.T) {
 func TestResume_UnavailablePosition(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	require.NoError(t, c.bus.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: 64 << 10}))
+	c.server.ShrinkStream(t, position.Events.Name(), 64<<10)
 	first := c.event("hive")
 	c.publish(first)
 	n := c.startNode()

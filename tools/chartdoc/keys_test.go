@@ -24,11 +24,11 @@ func TestEvaluationKeys_AreTrusted(t *testing.T) {
 		require.NoError(t, err)
 		text := string(content)
 		for _, entry := range ring.TrustedKeys() {
-			require.True(t, strings.Contains(text, entry), "%s must trust %s", path, entry)
+			require.Contains(t, text, entry, "%s must trust %s", path, entry)
 		}
 		for _, d := range apiary.Services(&apiary.Config{}) {
 			if len(d.Peers) > 0 && strings.Contains(text, "image: apiary/"+d.Name) {
-				require.True(t, strings.Contains(text, prefix+d.Name), "%s must set APIARY_AUTH_KEY for %s", path, d.Name)
+				require.Contains(t, text, prefix+d.Name, "%s must set APIARY_AUTH_KEY for %s", path, d.Name)
 			}
 		}
 	}

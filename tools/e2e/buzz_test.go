@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -43,6 +44,7 @@ func jsonArray(element string, n int) string {
 }
 
 func testChannelListQuery(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	h := newChannel(t, c)
 	last := h.mustPublish(h.owner, nostr.KindChat)
 	filters := strings.Replace(jsonArray(`{"kinds":[9,40002],"#h":["other"],"limit":1}`, 128), `other"],"limit":1}]`,
@@ -55,6 +57,7 @@ func testChannelListQuery(t *testing.T, c *e2e.Cluster) {
 }
 
 func testWebSocketCursor(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	h, now := newChannel(t, c), time.Now().Unix()
 	for range 3 {
 		h.mustPublish(h.owner, nostr.KindChat, nostrtest.CreatedAt(now), unique())
@@ -71,6 +74,7 @@ func testWebSocketCursor(t *testing.T, c *e2e.Cluster) {
 }
 
 func testFeedWithOwnP(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	h, bob := newChannel(t, c), user(t, "bob")
 	h.mustPublish(h.owner, nostr.KindChat, pTag(bob))
 	h.mustPublish(h.owner, nostr.KindChat)
@@ -81,6 +85,7 @@ func testFeedWithOwnP(t *testing.T, c *e2e.Cluster) {
 }
 
 func testSystemMessages(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	h, owner := newChannel(t, c), nostrtest.PubKey(user(t, "owner"))
 	bob, filter := h.dial("bob"), inChannel(h.id)
 	filter.Kinds = []nostr.Kind{nostr.KindSystemMessage}
@@ -101,6 +106,7 @@ func testSystemMessages(t *testing.T, c *e2e.Cluster) {
 }
 
 func testStateMatchesChannel(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	h := newChannel(t, c, nostrtest.Tag("private"))
 	filter := inChannel(h.id)
 	filter.Kinds = []nostr.Kind{nostr.KindGroupMembers}
@@ -113,6 +119,7 @@ func testStateMatchesChannel(t *testing.T, c *e2e.Cluster) {
 }
 
 func testGitEventsAreGlobal(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	h := newChannel(t, c, nostrtest.Tag("private"))
 	request := h.mustPublish(h.owner, nostr.KindGitPullRequest)
 	h.mustPublish(h.owner, nostr.KindText) // stays in the channel
@@ -120,6 +127,7 @@ func testGitEventsAreGlobal(t *testing.T, c *e2e.Cluster) {
 }
 
 func testMembershipSignals(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	closed := c.CreateCommunity(t, "signals.example", user(t, "owner"))
 	for host, want := range map[string]bool{"localhost": false, closed: true} {
 		var info struct {
@@ -135,6 +143,7 @@ func testMembershipSignals(t *testing.T, c *e2e.Cluster) {
 }
 
 func testOpenCommunityNames(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	claim := func(name string, claims int) string {
 		client := e2e.Dial(t, c.Gateway(0), user(t, name))
 		client.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"contested@localhost"}`))
@@ -151,6 +160,7 @@ func testOpenCommunityNames(t *testing.T, c *e2e.Cluster) {
 }
 
 func testModerationQueue(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	url, host := c.Gateway(0), c.CreateCommunity(t, "queue.example", user(t, "owner"))
 	c.PutMember(t, host, user(t, "bob"))
 	owner, bob := e2e.DialHost(t, url, host, user(t, "owner")), e2e.DialHost(t, url, host, user(t, "bob"))
@@ -182,7 +192,7 @@ func testModerationQueue(t *testing.T, c *e2e.Cluster) {
 	}
 	require.WithinDuration(t, time.Now().Add(24*time.Hour), resolve(), time.Hour)
 	soon := time.Now().Add(time.Hour).Unix()
-	mustCommand(t, owner, nostr.KindTimeout, pTag(user(t, "bob")), nostrtest.Tag("expiration", fmt.Sprint(soon)))
+	mustCommand(t, owner, nostr.KindTimeout, pTag(user(t, "bob")), nostrtest.Tag("expiration", strconv.FormatInt(soon, 10)))
 	require.Equal(t, soon, resolve().Unix(), "an active timeout keeps its duration")
 
 	mustCommand(t, owner, nostr.KindBan, pTag(user(t, "bob")), nostrtest.Tag("reason", "spam"))
@@ -193,6 +203,7 @@ func testModerationQueue(t *testing.T, c *e2e.Cluster) {
 }
 
 func testIdentityArchival(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	const archive, unarchive = nostr.KindIdentityArchiveRequest, nostr.KindIdentityUnarchiveRequest
 	host, clients := c.CreateCommunity(t, "identities.example", user(t, "admin")), map[string]*e2e.Client{}
 	for _, name := range []string{"admin", "self", "owner", "mallory"} {
@@ -233,6 +244,7 @@ func testIdentityArchival(t *testing.T, c *e2e.Cluster) {
 }
 
 func testBuzzKinds(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	host := c.CreateCommunity(t, "feedback.example", user(t, "owner"))
 	c.PutMember(t, host, user(t, "alice"))
 	c.PutMember(t, host, user(t, "bob"))
@@ -272,6 +284,7 @@ func testBuzzKinds(t *testing.T, c *e2e.Cluster) {
 }
 
 func testConversationList(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	openConversation(t, alice, "bob")
 	filter := kindAddressedTo(nostr.KindConversationCreated, user(t, "alice"))
@@ -283,6 +296,7 @@ func testConversationList(t *testing.T, c *e2e.Cluster) {
 }
 
 func testCompoundPrefix(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	h := newChannel(t, c)
 	h.mustPublish(h.owner, nostr.KindChat, nostrtest.Content("see foo-bar at https://x.example/yes"))
 	indexed := h.chat()

@@ -48,6 +48,7 @@ func exchange(t *testing.T, conn *client.Conn, frame []byte) wire.RelayFrame {
 }
 
 func testPairing(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	url := "ws://" + c.CreateCommunity(t, "pairing.example", user(t, "owner")) + "/pair"
 	desktop, phone := dialRaw(t, via(c.Gateway(0), url)), dialRaw(t, via(c.Gateway(1), url))
 	elsewhere := dialRaw(t, via(c.Gateway(1), "ws://localhost/pair"))
@@ -79,6 +80,7 @@ func testPairing(t *testing.T, c *e2e.Cluster) {
 }
 
 func testPairingLimits(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	cfg := via(c.Gateway(0), "ws://localhost/pair")
 	conn := dialRaw(t, cfg)
 	for range 33 {

@@ -52,6 +52,7 @@ func requireRejection(t *testing.T, c *e2e.Client, want string, opts ...nostrtes
 }
 
 func testUnauthorizedDeletion(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	alice, mallory := e2e.Dial(t, c.Gateway(0), "forged alice"), e2e.Dial(t, c.Gateway(1), "forged mallory")
 	const open, private = "forged-open", "forged-private"
 	alice.MustPublish(channelEvent(9007, open)...)
@@ -92,6 +93,7 @@ func testUnauthorizedDeletion(t *testing.T, c *e2e.Cluster) {
 }
 
 func testOwnerDeletion(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	const name, h = "deleting owner", "agent-deletion"
 	host := c.CreateCommunity(t, "agent-deletion.example", name)
 	owner, agent := e2e.DialHost(t, c.Gateway(0), host, name), e2e.DialAgent(t, c.Gateway(1), host, "deleted agent", name)
@@ -111,6 +113,7 @@ func testOwnerDeletion(t *testing.T, c *e2e.Cluster) {
 }
 
 func testDeletionOfDependents(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	const name, h = "dependents owner", "dependents"
 	host := c.CreateCommunity(t, "dependents.example", name)
 	c.PutMember(t, host, "dependents alice")
@@ -142,6 +145,7 @@ func testDeletionOfDependents(t *testing.T, c *e2e.Cluster) {
 }
 
 func testAccessFlags(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	const h = "access-flags"
 	owner, bob := e2e.Dial(t, c.Gateway(0), "flags owner"), e2e.Dial(t, c.Gateway(1), "flags bob")
 	carol := e2e.Dial(t, c.Gateway(1), "flags carol")
@@ -180,6 +184,7 @@ func testAccessFlags(t *testing.T, c *e2e.Cluster) {
 }
 
 func testUnenforcedOptions(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	const name, h = "options owner", "options"
 	host := c.CreateCommunity(t, "options.example", name)
 	c.PutMember(t, host, "bob")
@@ -208,6 +213,7 @@ func testUnenforcedOptions(t *testing.T, c *e2e.Cluster) {
 }
 
 func testMaxAge(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	const name, day, slowClock = "aged alice", 24 * time.Hour, 9 * time.Minute
 	host := c.CreateCommunity(t, "ages.example", name)
 	alice := e2e.DialHost(t, c.Gateway(0), host, name, aged(slowClock))
@@ -226,6 +232,7 @@ func testMaxAge(t *testing.T, c *e2e.Cluster) {
 }
 
 func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	const name = "public owner"
 	host := c.CreateCommunity(t, "public-relay.example", name)
 	c.SetAccess(t, host, ingestv1.Access_ACCESS_PUBLIC)
@@ -254,8 +261,10 @@ func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
 	for _, opts := range [][]nostrtest.Option{
 		channelEvent(9, "staff"), channelEvent(9, "missing"),
 		channelEvent(9, "news"),
-		{nostrtest.Kind(nostr.KindAgentFrame), pTag("bot"), nostrtest.Tag("agent", nostrtest.PubKey("bot").String()),
-			nostrtest.Tag("frame", "control"), nostrtest.Content("Ag" + strings.Repeat("A", 130))},
+		{
+			nostrtest.Kind(nostr.KindAgentFrame), pTag("bot"), nostrtest.Tag("agent", nostrtest.PubKey("bot").String()),
+			nostrtest.Tag("frame", "control"), nostrtest.Content("Ag" + strings.Repeat("A", 130)),
+		},
 		channelEvent(9008, "lobby"),
 		{nostrtest.Tag("-")},
 		{nostrtest.Kind(20001)},

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -78,11 +77,11 @@ func TestServiceAuth_EveryMethodAndCaller(t *testing.T) {
 			for _, method := range grpcMethods(d.Name) {
 				switch code := callEmpty(t, conn, method); {
 				case caller == "":
-					assert.Equal(t, codes.Unauthenticated, code, "%s without a key", method)
+					require.Equal(t, codes.Unauthenticated, code, "%s without a key", method)
 				case !slices.Contains(wantCallers(method), caller):
-					assert.Equal(t, codes.PermissionDenied, code, "%s as %s", method, caller)
+					require.Equal(t, codes.PermissionDenied, code, "%s as %s", method, caller)
 				default:
-					assert.NotContains(t, []codes.Code{codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented},
+					require.NotContains(t, []codes.Code{codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented},
 						code, "%s as %s; see Descriptor.Callers", method, caller)
 				}
 			}

@@ -121,7 +121,7 @@ func (c *HTTPClient) doBlossom(req *http.Request, verb blossom.Verb, hash blosso
 	}
 	resp, err := c.http.Do(req)
 	if err == nil && verb == blossom.Get && resp.StatusCode == http.StatusTemporaryRedirect {
-		resp, err = followRedirect(resp)
+		resp, err = followRedirect(req.Context(), resp)
 	}
 	if err != nil || resp.StatusCode < http.StatusMultipleChoices {
 		return resp, err
@@ -132,13 +132,13 @@ func (c *HTTPClient) doBlossom(req *http.Request, verb blossom.Verb, hash blosso
 }
 
 // followRedirect fetches a blob from an object store, without the token and ignoring Config.Addr.
-func followRedirect(resp *http.Response) (*http.Response, error) {
+func followRedirect(ctx context.Context, resp *http.Response) (*http.Response, error) {
 	resp.Body.Close()
 	location, err := resp.Location()
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(resp.Request.Context(), http.MethodGet, location.String(), http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, location.String(), http.NoBody)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
+
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/embedded"
 )
@@ -182,4 +186,20 @@ func EnsureStreams(tb testing.TB, b *bus.Bus) {
 			tb.Fatalf("create streams: %v", err)
 		}
 	}
+}
+
+// ShrinkStream lowers a stream's maximum size, which bus.Bus.EnsureStreams never does.
+func (s *Server) ShrinkStream(tb testing.TB, name string, maxBytes int64) {
+	tb.Helper()
+	conn, err := nats.Connect("", nats.InProcessServer(s))
+	require.NoError(tb, err)
+	defer conn.Close()
+	js, err := jetstream.New(conn)
+	require.NoError(tb, err)
+	stream, err := js.Stream(tb.Context(), name)
+	require.NoError(tb, err)
+	cfg := stream.CachedInfo().Config
+	cfg.MaxBytes = maxBytes
+	_, err = js.UpdateStream(tb.Context(), cfg)
+	require.NoError(tb, err)
 }

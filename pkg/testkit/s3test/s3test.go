@@ -39,7 +39,7 @@ func New(tb testing.TB) objstore.Config {
 	data, socket := filepath.Join(root, "data"), filepath.Join(root, "socket")
 	require.NoError(tb, os.MkdirAll(filepath.Join(data, bucket), 0o700))
 
-	cmd := exec.CommandContext(tb.Context(), program,
+	cmd := exec.CommandContext(tb.Context(), program, //nolint:gosec // the pinned test server
 		"--quiet", "--port", socket, "--access", accessKey, "--secret", secretKey, "posix", data)
 	cmd.Stderr = tb.Output()
 	require.NoError(tb, cmd.Start())

@@ -55,7 +55,7 @@ func ListAudit(ctx context.Context, cfg client.Config, q AuditQuery, out Output)
 			})
 		}
 		if q.Follow && ctx.Err() != nil {
-			return nil
+			return nil //nolint:nilerr // cancellation is the normal way to stop
 		}
 		return err
 	})

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/mod/sumdb/note"
 
@@ -45,7 +44,9 @@ func TestListAudit_FollowResumesAfterFailedPage(t *testing.T) {
 			stop()
 		}
 		signed, err := auditlog.Checkpoint{Log: "log", Size: size.Load()}.Sign(signer)
-		assert.NoError(t, err)
+		if err != nil {
+			t.Error(err)
+		}
 		httpjson.Write(w, http.StatusOK, auditlog.SignedCheckpoint{Note: signed, Key: public})
 	}))
 	defer server.Close()

@@ -184,7 +184,7 @@ func TestDirectory_Errors(t *testing.T) {
 	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Agents: "some"}),
 		"admit or refuse")
 	require.ErrorContains(t, client.UpdateCommunity(t.Context(), operator.Update{Host: "localhost", Access: "ajar"}),
-		"open or closed")
+		"open, closed or public")
 	require.ErrorContains(t, client.PutMember(t.Context(), "localhost", "npub1", "member"), "public key")
 
 	missing, err := operator.Dial("unix://"+filepath.Join(t.TempDir(), "missing"), credentials(t), &strings.Builder{})

@@ -103,13 +103,13 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
+	ctx := r.Context()
 	r = rt.stripPrefix(r)
 	host, err := rt.host(r)
 	if err != nil || path.Clean("/"+r.URL.Path) != r.URL.Path { // the mux would redirect an unclean path
 		notFound(w, r)
 		return
 	}
-	ctx := r.Context()
 	caller := httpauth.Caller{Scheme: "http", Host: host, PathPrefix: rt.PathPrefix, IP: clientAddr(r, rt.TrustedProxies)}
 	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
 		caller.Scheme = "https"

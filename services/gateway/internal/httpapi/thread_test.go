@@ -85,6 +85,7 @@ func TestThread_ReturnsRepliesAndAuxEvents(t *testing.T) {
 
 		`"depth_limit":3`:            page,
 		`"depth_limit":3,"kinds":[]`: "[]",
+
 		`"depth_limit":2147483647,"limit":2,"thread_cursor":-1`:       page,
 		`"depth_limit":4,"#h":["lobby"],"include_aux":true,"limit":2`: withAux,
 		`"depth_limit":5,"include_aux":true,"thread_window":false`:    withAux,

@@ -84,7 +84,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	})
 	defer expiry.Stop()
 	d, closed := &device{bus: s.bus, conn: socket, community: int64(caller.Community)}, make(chan struct{})
-	socket.Start(d, func() { close(closed) })
+	socket.Start(d, func() { close(closed) }) //nolint:contextcheck // the connection has its own context
 	select {
 	case <-closed:
 	case <-s.stop:

@@ -3,7 +3,6 @@ package events_test
 import (
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -40,7 +39,7 @@ func TestStore_RetriesWaitForSynchronousStandby(t *testing.T) {
 	} {
 		for attempt := range 2 {
 			waited, err := run(op)
-			assert.True(t, waited, "%s, attempt %d", name, attempt)
+			require.True(t, waited, "%s, attempt %d", name, attempt)
 			require.Error(t, err, "%s, attempt %d", name, attempt)
 		}
 	}

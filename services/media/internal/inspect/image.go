@@ -64,7 +64,7 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 	}
 	decoded, _, err := image.Decode(encoded)
 	if err != nil {
-		return nil, nil //nolint:nilerr // browsers display more than Go decodes, such as animated WebP
+		return nil, nil // browsers display more than Go decodes, such as animated WebP
 	}
 	// The fast first pass bounds the cost of the second, which removes the aliasing.
 	small := shrink(shrink(decoded, 4*thumbnailSize, draw.ApproxBiLinear), thumbnailSize, draw.BiLinear)

@@ -108,7 +108,7 @@ func (sl *slot) decode(ctx context.Context, fn func() error) error {
 		if err := sh.decoding.Acquire(ctx, 1); err != nil {
 			return err
 		}
-		defer sh.decoding.Release(1) //nolint:gocritic,revive // held until fn returns
+		defer sh.decoding.Release(1) // held until fn returns
 	}
 	return fn()
 }
