@@ -83,7 +83,8 @@ func TestPublish_ReturnsVerdicts(t *testing.T) {
 			return s[:i] + strings.Repeat("0", 128) + s[i+128:]
 		}), invalid, nostr.ErrBadSignature.Error()},
 		{
-			"too old", alice(nostrtest.CreatedAt(time.Now().Unix() - 1000)), invalid, "event timestamp too far from server time",
+			"too old", alice(nostrtest.CreatedAt(time.Now().Unix() - 1000)), invalid,
+			"event timestamp too far from server time (maximum 900 seconds behind)",
 		},
 		{
 			"too large", alice(nostrtest.Content(strings.Repeat("x", 262145))), invalid,

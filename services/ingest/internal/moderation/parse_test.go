@@ -67,7 +67,7 @@ func TestParse_ModerationCommands(t *testing.T) {
 			"stale ban", 9040,
 			[]nostrtest.Option{p, nostrtest.CreatedAt(nostrtest.Epoch - 901)},
 			nil,
-			"event timestamp too far from server time",
+			"event timestamp too far from server time (maximum 900 seconds ahead or behind)",
 		},
 		{"unban", 9041, []nostrtest.Option{p}, &moderation.Sanction{Target: bob}, ""},
 		{"timeout", 9042, []nostrtest.Option{p, inAYear}, &moderation.Sanction{Target: bob, Until: year}, ""},

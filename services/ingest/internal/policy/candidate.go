@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -51,6 +52,8 @@ type Candidate struct {
 	Forwarded bool
 	// Stale is true if the event is older than its kind allows.
 	Stale bool
+	// maxAge is the age at which the event becomes stale.
+	maxAge time.Duration
 	// ExpiresAt is the NIP-40 expiration in Unix seconds, or 0 for none.
 	ExpiresAt int64
 	// DueAt is a reminder's due time in Unix seconds (NIP-ER), or 0 for none.

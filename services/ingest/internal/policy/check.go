@@ -55,18 +55,31 @@ func (c *Candidate) checkAge(skew time.Duration, now time.Time) Verdict {
 	if skew <= 0 {
 		return Verdict{}
 	}
-	if c.Event.CreatedAt < 0 || c.Event.CreatedAt > now.Add(skew).Unix() {
-		return BadTimestamp
+	if c.Event.CreatedAt < 0 {
+		return Invalid(timestampTooFar + " (before 1970)")
 	}
-	maxAge := kind.Of(c.Event.Kind).MaxAge
-	c.Stale = maxAge != kind.AnyAge && c.Event.CreatedAt < now.Add(-maxAge-skew).Unix()
+	if c.Event.CreatedAt > now.Add(skew).Unix() {
+		return badTimestamp(skew, "ahead")
+	}
+	if maxAge := kind.Of(c.Event.Kind).MaxAge; maxAge != kind.AnyAge {
+		c.maxAge = maxAge + skew
+		c.Stale = c.Event.CreatedAt < now.Add(-c.maxAge).Unix()
+	}
 	return Verdict{}
+}
+
+// timestampTooFar is the text that Buzz clients match.
+const timestampTooFar = "event timestamp too far from server time"
+
+// badTimestamp rejects an event whose created_at is off by more than limit in the given direction.
+func badTimestamp(limit time.Duration, direction string) Verdict {
+	return Invalid(fmt.Sprintf("%s (maximum %d seconds %s)", timestampTooFar, int64(limit.Seconds()), direction))
 }
 
 // checkTime requires createdAt to be within window of now.
 func checkTime(createdAt int64, window time.Duration, now time.Time) Verdict {
 	if createdAt < now.Add(-window).Unix() || createdAt > now.Add(window).Unix() {
-		return BadTimestamp
+		return badTimestamp(window, "ahead or behind")
 	}
 	return Verdict{}
 }

@@ -54,19 +54,19 @@ func TestCheck_Verdicts(t *testing.T) {
 		{name: "latest allowed time", opts: []nostrtest.Option{at(nostrtest.Epoch + 900)}},
 		{
 			name: "too early", opts: []nostrtest.Option{at(nostrtest.Epoch - 901)}, reason: fault.Invalid,
-			msg: "event timestamp too far from server time",
+			msg: "event timestamp too far from server time (maximum 900 seconds behind)",
 		},
 		{
 			name: "too late", opts: []nostrtest.Option{at(nostrtest.Epoch + 901)}, reason: fault.Invalid,
-			msg: "event timestamp too far from server time",
+			msg: "event timestamp too far from server time (maximum 900 seconds ahead)",
 		},
 		{
 			name: "minimum int64 time", opts: []nostrtest.Option{at(-1 << 63)}, reason: fault.Invalid,
-			msg: "event timestamp too far from server time",
+			msg: "event timestamp too far from server time (before 1970)",
 		},
 		{
 			name: "maximum int64 time", opts: []nostrtest.Option{at(1<<63 - 1)}, reason: fault.Invalid,
-			msg: "event timestamp too far from server time",
+			msg: "event timestamp too far from server time (maximum 900 seconds ahead)",
 		},
 		{name: "maximum content size", opts: []nostrtest.Option{nostrtest.Content(strings.Repeat("x", 262144))}},
 		{
@@ -87,7 +87,7 @@ func TestCheck_Verdicts(t *testing.T) {
 		{
 			name:   "time is checked before size",
 			opts:   []nostrtest.Option{at(-1), nostrtest.Content(strings.Repeat("x", 262145))},
-			reason: fault.Invalid, msg: "event timestamp too far from server time",
+			reason: fault.Invalid, msg: "event timestamp too far from server time (before 1970)",
 		},
 		{
 			name: "size is checked before author", by: submission("bob"), opts: []nostrtest.Option{

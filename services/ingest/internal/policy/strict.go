@@ -16,7 +16,7 @@ func (c *Candidate) CheckStrict(stored bool) Verdict {
 	case c.Forwarded:
 		return c.wrongSender()
 	case c.Stale && !stored:
-		return BadTimestamp
+		return badTimestamp(c.maxAge, "behind")
 	case c.Event.Kind == nostr.KindMetadata && !json.Valid([]byte(c.Event.Content)):
 		return Invalid("kind:0 content must be valid JSON")
 	}

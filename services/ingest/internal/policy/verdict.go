@@ -35,8 +35,6 @@ var (
 	Deleted = Verdict{fault.Blocked, "event was deleted by its author"}
 	// NotDeletable rejects a deletion request with a target that its author may not delete.
 	NotDeletable = Invalid("must be event author, and commands and deletion requests cannot be deleted")
-	// BadTimestamp rejects an event whose created_at is out of range.
-	BadTimestamp = Invalid("event timestamp too far from server time")
 	// Protected rejects a NIP-70 event that was not submitted by its author.
 	Protected = Verdict{fault.AuthRequired, "this event may only be published by its author"}
 	// Banned rejects a banned user.

@@ -89,7 +89,7 @@ func triggerWorkflow(ctx context.Context, tx *txn.Tx, t trigger) (policy.Verdict
 	case !enabled:
 		return policy.Restricted("workflow is disabled"), nil
 	case backlogFull:
-		return policy.Verdict{Reason: fault.RateLimited, Message: "the workflow has too many unfinished runs"}, nil
+		return policy.Verdict{Reason: fault.RateLimited, Message: "too many unfinished runs (maximum 10,000)"}, nil
 	}
 	return t.response(), tx.Exec(ctx, "insert run", sqlInsertRun, t.run, key, workflow.Trigger{
 		Type: workflow.OnManual, Channel: h, Timestamp: tx.Now, Author: tx.Actor.String(), Inputs: t.inputs,

@@ -49,7 +49,7 @@ func TestUpload_SurvivesSIGKILLAtEveryStage(t *testing.T) {
 			if stage != "after commit" {
 				alice.get(data).is(404)
 				alice.thumbnail(data).is(404)
-				alice.put(data).is(201)
+				alice.put(data).is(200)
 			}
 			b, err := f.catalog.Find(f.Context(), communities[openHost], hashOf(data))
 			require.NoError(f, err, stage)
@@ -86,7 +86,7 @@ func runCrashingReplica(t *testing.T, args []string) {
 	alice := f.user(openHost, "alice")
 	finish := alice.startPut(crashPayload(stage))
 	c.reach("receiving")
-	finish(nil).is(201)
+	finish(nil).is(200)
 	alice.delete(crashPayload(stage)).is(204)
 	f.collect()
 	t.Fatal("the stage was not reached")

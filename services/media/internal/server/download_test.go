@@ -20,7 +20,7 @@ import (
 func TestDownload_SupportsRangesAndETags(t *testing.T) {
 	forEachStore(t, func(f *fixture) {
 		const data = "0123456789"
-		f.user(openHost, "alice").put(data).is(201)
+		f.user(openHost, "alice").put(data).is(200)
 		anyone := f.user(openHost, "")
 		require.Equal(f, "234", anyone.get(data, "Range", "bytes=2-4").is(206).body)
 		require.Equal(f, "89", anyone.get(data, "Range", "bytes=-2").is(206).body)
@@ -41,7 +41,7 @@ func TestDownload_NeverInlinesActiveContent(t *testing.T) {
 		"<!DOCTYPE html><script>alert(1)</script>":                                "text/html attachment",
 		"%PDF-1.4": "application/pdf attachment",
 	} {
-		alice.put(data, "Content-Type", "image/png").is(201)
+		alice.put(data, "Content-Type", "image/png").is(200)
 		h := alice.get(data).is(200).header
 		require.Equal(t, want, h.Get("Content-Type")+" "+h.Get("Content-Disposition"))
 		require.Equal(t, "nosniff", h.Get("X-Content-Type-Options"))
@@ -52,7 +52,7 @@ func TestDownload_NeverInlinesActiveContent(t *testing.T) {
 func TestDownload_RedirectsAfterAuthorizing(t *testing.T) {
 	f := newFixture(t, withS3, func(f *fixture) { f.cfg.RedirectTTL = time.Minute })
 	alice, hash := f.user(closedHost, "alice"), hashOf("data").String()
-	alice.put("data").is(201)
+	alice.put("data").is(200)
 	f.user(closedHost, "").get("data").is(401)
 	require.Contains(t, alice.get("data").is(307).header.Get("Location"), hash)
 
@@ -78,9 +78,9 @@ func TestDownload_HidesOtherCommunitiesBlobs(t *testing.T) {
 		}
 	}
 	before := probe()
-	inside.put(photo).is(201)
+	inside.put(photo).is(200)
 	require.Equal(t, before, probe())
-	outside.put(photo).is(201)
+	outside.put(photo).is(200)
 	outside.delete(photo).is(204)
 	f.collect()
 	inside.get(photo).is(200)
@@ -89,7 +89,7 @@ func TestDownload_HidesOtherCommunitiesBlobs(t *testing.T) {
 func TestDownload_FollowsAccessChangesImmediately(t *testing.T) {
 	f := newFixture(t)
 	alice, bob, anyone := f.user(closedHost, "alice"), f.user(closedHost, "bob"), f.user(closedHost, "")
-	alice.put("data").is(201)
+	alice.put("data").is(200)
 	f.do(bob.request("GET /"+hashOf("data").String(), blossom.Get, hashOf("other"), nil)).fails(401, "x tag")
 
 	f.exec(`INSERT INTO ingest.timeouts (community_id, pubkey, decided_by, expires_at) VALUES (2, $1, $1, 'infinity')`,
@@ -112,12 +112,12 @@ func TestList_PagesThroughOwnUploads(t *testing.T) {
 	f := newFixture(t)
 	alice := f.user(closedHost, "alice")
 	for size := 1; size <= 3; size++ {
-		alice.put(strings.Repeat("x", size)).is(201)
+		alice.put(strings.Repeat("x", size)).is(200)
 	}
 	f.exec(`UPDATE media.uploads u SET uploaded_at = to_timestamp(size + 0.5)
 		FROM media.blobs b WHERE b.sha256 = u.sha256`)
-	f.user(closedHost, "bob").put("other key").is(201)
-	f.user(openHost, "alice").put("other community").is(201)
+	f.user(closedHost, "bob").put("other key").is(200)
+	f.user(openHost, "alice").put("other community").is(200)
 	list := func(u user, query string) response {
 		return f.do(u.request(fmt.Sprintf("GET /list/%x?%s", key("alice"), query), blossom.List, blossom.Hash{}, nil))
 	}
@@ -146,10 +146,10 @@ func (f *fixture) purge(p commitlog.Purge) {
 func TestPurge_VanishHidesUploadsBeforeDeletingThem(t *testing.T) {
 	f := newFixture(t)
 	alice, bob, until := f.user(openHost, "alice"), f.user(openHost, "bob"), time.Now().Add(time.Hour).Unix()
-	alice.put("later").is(201)
+	alice.put("later").is(200)
 	f.exec(`UPDATE media.uploads SET signed_at = $1`, until+1)
-	alice.put("private").is(201)
-	alice.put("shared").is(201)
+	alice.put("private").is(200)
+	alice.put("shared").is(200)
 	bob.put("shared").is(200)
 
 	f.exec(`INSERT INTO ingest.vanished VALUES (1, $1, $2, '')`, key("alice"), until)
@@ -165,7 +165,7 @@ func TestPurge_CommunityLeavesNoRowsOrObjects(t *testing.T) {
 	f := newFixture(t)
 	alice := f.user(closedHost, "alice")
 	for i := range 101 { // more than one batch
-		alice.put(strconv.Itoa(i)).is(201)
+		alice.put(strconv.Itoa(i)).is(200)
 	}
 	require.NoError(t, f.catalog.Block(t.Context(), alice.id(), hashOf("blocked")))
 	f.purge(commitlog.Purge{Community: 2})
@@ -187,9 +187,9 @@ func TestCollect_DoesNotRaceWithUploads(t *testing.T) {
 	alice.exec(`UPDATE media.garbage SET collecting = true`)
 	require.ErrorContains(t, alice.catalog.Commit(t.Context(), alice.id(), &b, 0), "expired")
 
-	alice.put("data").is(201)
+	alice.put("data").is(200)
 	alice.delete("data").is(204)
-	alice.put("data").is(201)
+	alice.put("data").is(200)
 	require.Len(t, alice.collect(), 1)
 	alice.get("data").is(200)
 }

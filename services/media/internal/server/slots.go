@@ -2,24 +2,28 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
 
-// shareDivisors gives the fraction of the slots and of the spool that a key, an IP address and a
-// community may use, in that order.
-var shareDivisors = [...]int{8, 4, 2}
+// shareLimits gives the fraction of the slots and of the spool that each type of owner may use.
+var shareLimits = [...]struct {
+	scope   string
+	divisor int
+}{{"key", 8}, {"IP address", 4}, {"community", 2}}
 
-var (
-	errNoSlot  = fault.New(fault.RateLimited, "too many concurrent uploads").After(time.Second)
-	errNoSpace = fault.New(fault.RateLimited, "too much data in concurrent uploads").After(10 * time.Second)
-)
+func tooManyUploads(limit int, scope string) error {
+	message := fmt.Sprintf("too many concurrent uploads (maximum %d per %s)", limit, scope)
+	return fault.New(fault.RateLimited, message).After(time.Second)
+}
 
 // uploadSlots limits concurrent uploads so that no key, IP address or community can monopolize the
 // slots, the spool or the image decoder.
@@ -45,21 +49,24 @@ type share struct {
 // slot is the usage of one upload.
 type slot struct {
 	slots  *uploadSlots
-	shares [len(shareDivisors)]*share
+	shares [len(shareLimits)]*share
 	bytes  int64
 }
 
 func (s *uploadSlots) acquire(u catalog.User, network netip.Prefix) (*slot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.uploads >= s.maxUploads {
+		return nil, tooManyUploads(s.maxUploads, "server")
+	}
 	sl := &slot{slots: s}
 	for i, owner := range []any{u, network, u.Community} {
 		sh := s.shares[owner]
 		if sh == nil {
 			sh = &share{owner: owner, decoding: semaphore.NewWeighted(1)}
 		}
-		if s.uploads >= s.maxUploads || sh.uploads >= s.maxUploads/shareDivisors[i] {
-			return nil, errNoSlot
+		if limit := s.maxUploads / shareLimits[i].divisor; sh.uploads >= limit {
+			return nil, tooManyUploads(limit, shareLimits[i].scope)
 		}
 		sl.shares[i] = sh
 	}
@@ -84,14 +91,16 @@ func (sl *slot) release() {
 	}
 }
 
-// Write counts p against the slot's shares of the spool, or returns errNoSpace.
+// Write counts p against the slot's shares of the spool, or returns fault.RateLimited.
 func (sl *slot) Write(p []byte) (int, error) {
 	s, n := sl.slots, int64(len(p))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, sh := range sl.shares {
-		if sh.bytes+n > max(s.maxBytes/int64(shareDivisors[i]), s.minShareBytes) {
-			return 0, errNoSpace
+		if limit := max(s.maxBytes/int64(shareLimits[i].divisor), s.minShareBytes); sh.bytes+n > limit {
+			message := fmt.Sprintf("too much data in concurrent uploads (maximum %s per %s)",
+				humanize.IBytes(uint64(limit)), shareLimits[i].scope)
+			return 0, fault.New(fault.RateLimited, message).After(10 * time.Second)
 		}
 	}
 	sl.bytes += n

@@ -30,12 +30,12 @@ func TestSlot_LimitsShareOfSpool(t *testing.T) {
 		return err
 	}
 	require.NoError(t, write(1, 1, 1))
-	require.ErrorIs(t, write(1, 2, 1), errNoSpace, "key")
+	require.ErrorContains(t, write(1, 2, 1), "B per key)")
 	require.NoError(t, write(1, 1, 2))
-	require.ErrorIs(t, write(2, 1, 3), errNoSpace, "IP address")
+	require.ErrorContains(t, write(2, 1, 3), "B per IP address)")
 	require.NoError(t, write(1, 2, 4))
 	require.NoError(t, write(1, 2, 5))
-	require.ErrorIs(t, write(1, 3, 6), errNoSpace, "community")
+	require.ErrorContains(t, write(1, 3, 6), "B per community)")
 	require.NoError(t, write(2, 3, 6))
 
 	slots[0].release()

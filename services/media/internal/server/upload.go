@@ -124,15 +124,12 @@ func (s *server) upload(rt route) handler {
 		}
 		defer file.Close()
 		s.received.Add(ctx, file.Size)
-		b, created, err := s.store(ctx, u, file)
+		b, err := s.store(ctx, u, file)
 		if err != nil {
 			return err
 		}
-		status := http.StatusOK
-		if created && rt != buzzRoute {
-			status = http.StatusCreated
-		}
-		httpjson.Write(w, status, describe(ctx, b))
+		// BUD-02 specifies 201 for a new blob, but 200 is the only status that every client accepts.
+		httpjson.Write(w, http.StatusOK, describe(ctx, b))
 		return nil
 	}
 }
@@ -153,8 +150,8 @@ func (s *server) receiveBody(w http.ResponseWriter, r *http.Request, sl *slot) (
 // receive spools body and counts it against sl. The caller limits its size.
 func (s *server) receive(sl *slot, body io.Reader, interrupt func()) (*spool.File, error) {
 	file, err := s.Spool.Receive(io.TeeReader(body, sl), interrupt)
-	if errors.Is(err, errNoSpace) {
-		return nil, errNoSpace
+	if rejection, ok := errors.AsType[*fault.Error](err); ok && rejection.Reason == fault.RateLimited {
+		return nil, rejection // from sl, not a read error
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, s.tooLarge()
@@ -162,45 +159,46 @@ func (s *server) receive(sl *slot, body io.Reader, interrupt func()) (*spool.Fil
 	return file, err
 }
 
-// store validates and commits a received file. It reports whether the blob is new to the community.
-func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b catalog.Blob, created bool, err error) {
+// store validates and commits a received file.
+func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b catalog.Blob, err error) {
 	if !u.covers(file.Hash) || u.hash != (blossom.Hash{}) && u.hash != file.Hash {
 		if u.route == buzzRoute {
-			return b, false, errWrongBlob
+			return b, errWrongBlob
 		}
-		return b, false, fault.New(fault.Conflict, "the file does not match the declared SHA-256")
+		return b, fault.New(fault.Conflict, "the file does not match the declared SHA-256")
 	}
 	if err := s.Catalog.CheckBlob(ctx, u.User, file.Hash, file.Size); err != nil {
-		return b, false, err
+		return b, err
 	}
 	info, err := inspect.Detect(file.Reader())
 	if err != nil {
-		return b, false, err
+		return b, err
 	}
 	if err := s.checkType(u.route, info.Type); err != nil {
-		return b, false, err
+		return b, err
 	}
 	if u.route == mediaRoute {
 		stripped, err := inspect.Strip(file.Reader(), info.Type)
 		if err != nil {
-			return b, false, err
+			return b, err
 		}
 		if file, err = s.receive(u.slot, stripped, func() {}); err != nil {
-			return b, false, err
+			return b, err
 		}
 		defer file.Close()
 	}
 	b, err = s.Catalog.FindIntact(ctx, u.User, file.Hash)
-	if created = errors.Is(err, catalog.ErrNotFound); created {
+	created := errors.Is(err, catalog.ErrNotFound)
+	if created {
 		b, err = s.write(ctx, u, file, info)
 	}
 	if err != nil {
-		return b, false, err
+		return b, err
 	}
 	if err = s.Catalog.Commit(ctx, u.User, &b, u.token.CreatedAt); err != nil && created {
 		s.Catalog.Discard(ctx, b)
 	}
-	return b, created, err
+	return b, err
 }
 
 func (s *server) write(ctx context.Context, u *upload, file *spool.File, info inspect.Info) (catalog.Blob, error) {

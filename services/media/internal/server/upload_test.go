@@ -18,7 +18,7 @@ import (
 func TestUpload_StoresOneCopyPerCommunity(t *testing.T) {
 	forEachStore(t, func(f *fixture) {
 		alice, bob, photo := f.user(openHost, "alice"), f.user(openHost, "bob"), pngImage(640)
-		d := decode[blossom.Descriptor](alice.put(photo, "Content-Type", "text/html").is(201))
+		d := decode[blossom.Descriptor](alice.put(photo, "Content-Type", "text/html").is(200))
 		base := "http://open.test/media/" + hashOf(photo).String()
 		require.NotEmpty(f, d.Blurhash)
 		require.Equal(f, nostr.Tags{
@@ -45,7 +45,7 @@ func TestUpload_StoresOneCopyPerCommunity(t *testing.T) {
 		bob.thumbnail(photo).is(404)
 		require.Empty(f, f.collect())
 
-		alice.put("").is(201)
+		alice.put("").is(200)
 		require.Empty(f, alice.get("").is(200).body)
 	})
 }
@@ -78,7 +78,7 @@ func TestUpload_RejectsBadInputAndStoresNothing(t *testing.T) {
 
 func TestUpload_MediaStoresOnlyTheStrippedFile(t *testing.T) {
 	alice, original := newFixture(t).user(openHost, "alice"), pngImage(5)+"GPS position"
-	resp := alice.do(alice.request("PUT /media", blossom.Media, hashOf(original), strings.NewReader(original))).is(201)
+	resp := alice.do(alice.request("PUT /media", blossom.Media, hashOf(original), strings.NewReader(original))).is(200)
 	require.Equal(t, hashOf(pngImage(5)), decode[blossom.Descriptor](resp).SHA256)
 	require.Equal(t, pngImage(5), alice.get(pngImage(5)).body)
 	alice.get(original).is(404)
@@ -86,10 +86,10 @@ func TestUpload_MediaStoresOnlyTheStrippedFile(t *testing.T) {
 
 func TestUpload_RepairsLostObject(t *testing.T) {
 	alice := newFixture(t).user(openHost, "alice")
-	alice.put("data").is(201)
+	alice.put("data").is(200)
 	require.NoError(t, alice.catalog.Objects.Delete(t.Context(), alice.collect()[0]))
 	alice.get("data").is(500)
-	alice.put("data").is(201)
+	alice.put("data").is(200)
 	require.Len(t, alice.collect(), 1)
 	alice.get("data").is(200)
 }
@@ -114,32 +114,32 @@ func TestUpload_StalledClientCannotFillSpool(t *testing.T) {
 		mallory.startPut(data)
 		resp = mallory.put(data)
 	}
-	resp.fails(429, "too much data")
-	f.user(openHost, "alice").put(data[1:]).is(201)
+	resp.fails(429, "too much data in concurrent uploads (maximum 128 KiB per key)")
+	f.user(openHost, "alice").put(data[1:]).is(200)
 }
 
 func TestUpload_StalledClientCannotTakeEverySlot(t *testing.T) {
 	f := newFixture(t, func(f *fixture) { f.cfg.MaxUploads = 8 })
 	finish := f.user(openHost, "mallory").startPut("slow")
-	f.user(openHost, "mallory").put("more").fails(429, "concurrent")
+	f.user(openHost, "mallory").put("more").fails(429, "concurrent uploads (maximum 1 per key)")
 	f.user(openHost, "sock puppet").startPut("slow too")
-	f.user(closedHost, "alice").put("same IP address").fails(429, "concurrent")
-	finish(nil).is(201)
-	f.user(openHost, "mallory").put("more").is(201)
+	f.user(closedHost, "alice").put("same IP address").fails(429, "concurrent uploads (maximum 2 per IP address)")
+	finish(nil).is(200)
+	f.user(openHost, "mallory").put("more").is(200)
 }
 
 func TestUpload_IsRateLimitedPerKey(t *testing.T) {
 	f := newFixture(t, func(f *fixture) { f.cfg.UploadRate = 1 })
-	f.user(openHost, "alice").put("1").is(201)
+	f.user(openHost, "alice").put("1").is(200)
 	require.NotEmpty(t, f.user(openHost, "alice").put("2").is(429).header.Get("Retry-After"))
-	f.user(openHost, "bob").put("2").is(201)
+	f.user(openHost, "bob").put("2").is(200)
 }
 
 func TestUpload_EnforcesQuotas(t *testing.T) {
 	const block = 4 << 10 // the minimum that a blob counts
 	f := newFixture(t, func(f *fixture) { f.catalog.KeyQuota, f.catalog.CommunityQuota = 2*block, 3*block })
 	alice, bob := f.user(openHost, "alice"), f.user(openHost, "bob")
-	alice.put("shared").is(201)
+	alice.put("shared").is(200)
 	results := make(chan int)
 	for i := range 8 {
 		go func() { results <- alice.put(strconv.Itoa(i)).status }()
@@ -148,13 +148,13 @@ func TestUpload_EnforcesQuotas(t *testing.T) {
 	for range 8 {
 		statuses[<-results]++
 	}
-	require.Equal(t, map[int]int{201: 1, 429: 7}, statuses)
+	require.Equal(t, map[int]int{200: 1, 429: 7}, statuses)
 
-	bob.put("first").is(201)
+	bob.put("first").is(200)
 	bob.put("second").fails(429, "community's storage quota")
 	bob.put("shared", "X-SHA-256", hashOf("shared").String()).is(200)
 	alice.put("second").fails(429, "8.0 KiB of 8.0 KiB")
-	f.user(closedHost, "alice").put("second").is(201)
+	f.user(closedHost, "alice").put("second").is(200)
 
 	bob.delete("first").is(204)
 	usage, err := f.catalog.Usage(t.Context(), communities[openHost])
@@ -205,6 +205,6 @@ func TestMirror_FetchesOnlyAllowedOrigins(t *testing.T) {
 	mirror(origin.URL+"/echo/other").fails(409, "does not match")
 	mux.Handle("/large", http.RedirectHandler("/echo/"+strings.Repeat("x", 101), http.StatusFound))
 	mirror(origin.URL+"/large").fails(413, "limit")
-	mirror(origin.URL + "/moved").is(201)
+	mirror(origin.URL + "/moved").is(200)
 	require.Equal(t, "data", alice.get("data").body)
 }

@@ -60,7 +60,7 @@ func (e *Engine) findWorkflows(ctx context.Context, where string, args ...any) (
 
 // Reasons for skipping a trigger.
 var (
-	errBacklogFull = &failure{Code: "backlog_full", Message: "the workflow has too many unfinished runs"}
+	errBacklogFull = &failure{Code: "backlog_full", Message: "too many unfinished runs (maximum 10,000)"}
 	errChainFull   = &failure{Code: "chain_full", Message: "the original trigger has already caused too many runs"}
 	errDisabled    = &failure{Code: "disabled", Message: "the workflow is disabled"}
 	errLoop        = &failure{Code: "loop", Message: "the event came from this workflow or from a chain of 3 runs"}
