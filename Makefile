@@ -32,6 +32,8 @@ BENCHTIME ?= 1x
 # Curve arithmetic is excluded from race detection. It shares no state between goroutines, and
 # instrumenting it makes signing and verification about 30 times slower.
 export RACE := -race -gcflags=github.com/decred/dcrd/...=-race=false -gcflags=github.com/btcsuite/btcd/...=-race=false
+# By default, every process built with -race sleeps for a second before it exits.
+export GORACE ?= atexit_sleep_ms=0
 # Not every shell expands ~ after DATA=.
 data_flag = $(if $(DATA),--data "$(patsubst ~/%,$(HOME)/%,$(DATA))")
 

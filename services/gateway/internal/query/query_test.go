@@ -198,7 +198,7 @@ func TestRun_RetriesBeforeFirstResponse(t *testing.T) {
 }
 
 func TestRun_TimesOut(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.RPCTimeout = 100 * time.Millisecond }))
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.RPCTimeout = time.Second }))
 	release := make(chan struct{})
 	defer close(release)
 	gw.Search.WithLock(func() {

@@ -111,14 +111,14 @@ func TestAuth_TimesOut(t *testing.T) {
 }
 
 func TestAuth_SlowAccessCheckExtendsTimeout(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = 50 * time.Millisecond }))
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AuthTimeout = time.Second }))
 	release := make(chan struct{})
 	gw.Search.WithLock(func() { gw.Search.BeforeCheck = func() { <-release } })
 	c := gw.Dial(gatewaytest.OpenHost)
 	c.Auth("alice")
 	ev := nostrtest.Event(t, "alice")
 	c.Publish(ev)
-	<-time.After(time.Second) // outlast the timeout
+	<-time.After(2 * time.Second) // outlast the timeout
 	require.Empty(t, c.Frames)
 	close(release)
 	require.True(t, c.Expect(wire.LabelOK).OK)
