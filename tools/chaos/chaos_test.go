@@ -45,7 +45,7 @@ func smallCluster(t *testing.T) options {
 	t.Helper()
 	return options{
 		bin: programs.Bin(t), natsServer: programs.NATSServer(t), data: t.TempDir(), databaseURL: pgtest.URL(t),
-		gateways: 2, ingests: 2, fanouts: 2, searches: 2, spares: 1, catchUpTimeout: catchUpTimeout,
+		gateways: 2, ingests: 2, fanouts: 2, searches: 2, audits: 2, spares: 1, catchUpTimeout: catchUpTimeout,
 		logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	}
 }

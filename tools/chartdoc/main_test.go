@@ -77,6 +77,10 @@ func TestChart_SetsOnlyKnownVariables(t *testing.T) {
 					variables[name] = true
 				}
 			}
+			if component == "communities" {
+				// The Job runs "apiary community", whose flags are not among the server settings.
+				variables["APIARY_AUTH_KEY"] = true
+			}
 			for _, name := range names {
 				if strings.HasPrefix(name, "APIARY_") {
 					require.True(t, variables[name], "%s: %s has no setting for %s", filepath.Base(path), component, name)
@@ -85,6 +89,7 @@ func TestChart_SetsOnlyKnownVariables(t *testing.T) {
 			}
 		}
 	}
+	delete(seen, "communities")
 	require.Len(t, seen, len(components), "every component must get environment variables")
 }
 

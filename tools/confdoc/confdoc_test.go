@@ -45,7 +45,8 @@ func TestSettings_SameVariablesInBothTopologies(t *testing.T) {
 		return envs
 	}
 	// Only the cluster has network connections, and only the all-in-one embeds a NATS server.
-	cluster := variables(all[:len(all)-1], `^(grpc\.listen|\w+\.targets|nats\.(url|ca|credentials|ping-interval))$`)
+	cluster := variables(all[:len(all)-1],
+		`^(grpc\.listen|\w+\.targets|auth\..+|nats\.(url|ca|cert|key|use-auth-key|credentials|ping-interval))$`)
 	allInOne := variables(all[len(all)-1:], `^nats\.max-(store|memory)$`)
 	require.Equal(t, cluster, allInOne)
 	require.Equal(t, []string{"APIARY_INGEST_RELAY_KEY"}, cluster["ingest.relay-key"])
