@@ -215,7 +215,7 @@ func (c *Config) revalidate() revalidate.Config {
 func (c *Config) presence(id string) presence.Config {
 	return presence.Config{
 		Gateway: id, BatchSize: reportKeys, MinInterval: reportInterval, RetryDelay: reportRetry, Timeout: c.RPCTimeout,
-		Refresh: reportRefresh,
+		Refresh: reportRefresh, DisconnectDelay: time.Second,
 	}
 }
 

@@ -33,6 +33,9 @@ type Config struct {
 	BatchSize int
 	// MinInterval is the minimum time between reports.
 	MinInterval time.Duration
+	// DisconnectDelay is how long a closed connection still counts. Gateways report independently, so
+	// without it a disconnect could overtake the same user's earlier connect at another gateway.
+	DisconnectDelay time.Duration
 	// RetryDelay is the delay after a failed report.
 	RetryDelay time.Duration
 	// Timeout limits one report.
@@ -105,8 +108,16 @@ func (r *Roster) Join(community int64, pubkey nostr.PubKey) {
 	}
 }
 
-// Leave undoes one Join.
+// Leave undoes one Join after Config.DisconnectDelay. It does not block.
 func (r *Roster) Leave(community int64, pubkey nostr.PubKey) {
+	if r.cfg.DisconnectDelay == 0 {
+		r.leave(community, pubkey)
+		return
+	}
+	time.AfterFunc(r.cfg.DisconnectDelay, func() { r.leave(community, pubkey) })
+}
+
+func (r *Roster) leave(community int64, pubkey nostr.PubKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u := r.users[userKey{community, pubkey}]

@@ -196,3 +196,16 @@ func TestRoster_SuppressesDisconnectsWhileDraining(t *testing.T) {
 		require.Len(t, r.users, 1)
 	})
 }
+
+func TestRoster_DelaysDisconnect(t *testing.T) {
+	t.Parallel()
+	run(t, func(r *Roster, i *fakeIngest) {
+		r.cfg.DisconnectDelay = 2 * time.Second
+		r.Join(1, key(1))
+		r.Leave(1, key(1))
+		advance(time.Second)
+		require.True(t, i.has(1), "another gateway needs time to report its connection")
+		advance(2 * time.Second)
+		require.False(t, i.has(1))
+	})
+}
