@@ -50,7 +50,7 @@ linters:
       locale: US
     exhaustive:
       default-signifies-exhaustive: true
-      ignore-enum-types: ^time\.Duration$
+      ignore-types: ^time\.Duration$
     nolintlint:
       require-explanation: true
       require-specific: true

@@ -192,7 +192,8 @@ func testModerationQueue(t *testing.T, c *e2e.Cluster) {
 	}
 	require.WithinDuration(t, time.Now().Add(24*time.Hour), resolve(), time.Hour)
 	soon := time.Now().Add(time.Hour).Unix()
-	mustCommand(t, owner, nostr.KindTimeout, pTag(user(t, "bob")), nostrtest.Tag("expiration", strconv.FormatInt(soon, 10)))
+	mustCommand(t, owner, nostr.KindTimeout, pTag(user(t, "bob")),
+		nostrtest.Tag("expiration", strconv.FormatInt(soon, 10)))
 	require.Equal(t, soon, resolve().Unix(), "an active timeout keeps its duration")
 
 	mustCommand(t, owner, nostr.KindBan, pTag(user(t, "bob")), nostrtest.Tag("reason", "spam"))

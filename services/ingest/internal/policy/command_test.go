@@ -33,8 +33,10 @@ func TestCheck_RejectsTagsThatCommandsWouldIgnore(t *testing.T) {
 	type tags = []nostrtest.Option
 	tag, bob, hall := nostrtest.Tag, storetest.P("bob"), nostrtest.Channel("hall")
 	id := tag("d", "11111111-1111-4111-8111-111111111111")
-	save := tags{id, hall, tag("expected-revision", "a"),
-		nostrtest.Content("{name: x, trigger: {on: manual}, steps: [{id: a, action: delay, duration: 1}]}")}
+	save := tags{
+		id, hall, tag("expected-revision", "a"),
+		nostrtest.Content("{name: x, trigger: {on: manual}, steps: [{id: a, action: delay, duration: 1}]}"),
+	}
 	for _, tt := range []struct {
 		kind  nostr.Kind
 		valid tags

@@ -57,6 +57,7 @@ func TestAudit_RecordsRetriedHookOnce(t *testing.T) {
 	f := newFixture(t)
 	hook := f.create(onWebhook, postStep)
 	hook.IdempotencyKey = "a"
-	require.Equal(t, f.trigger(hook), f.trigger(hook))
+	original, replayed := f.trigger(hook), f.trigger(hook)
+	require.Equal(t, original, replayed)
 	require.Equal(t, []string{"workflow.triggered"}, f.auditActions())
 }
