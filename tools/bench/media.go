@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
@@ -189,13 +190,22 @@ func (m *media) measureDownloads(ctx context.Context, hashes []blossom.Hash) (_ 
 			}
 		}
 	}
+	// Direct requests to the media service need the gateway's credentials.
+	keys, err := serviceauth.LoadKeyring(filepath.Join(root, "keys"), "gateway")
+	if err != nil {
+		return nil, err
+	}
+	gateway, err := serviceauth.New(keys.Config("gateway"))
+	if err != nil {
+		return nil, err
+	}
 	transport := &http.Transport{MaxIdleConnsPerHost: mediaClients}
 	defer transport.CloseIdleConnections()
 	rates := map[string]float64{}
 	for range mediaRounds {
 		for server, list := range urls {
 			elapsed, err := timeConcurrently(m.downloads, func(i int) error {
-				return fetchBlob(ctx, transport, list[i%len(list)], community)
+				return fetchBlob(ctx, transport, list[i%len(list)], community, gateway.Token("media"))
 			})
 			if err != nil {
 				return nil, err
@@ -210,12 +220,13 @@ func (m *media) measureDownloads(ctx context.Context, hashes []blossom.Hash) (_ 
 // cost.
 var blobBuffers = sync.Pool{New: func() any { return new([mediaBlobSize]byte) }}
 
-func fetchBlob(ctx context.Context, transport http.RoundTripper, url, community string) error {
+func fetchBlob(ctx context.Context, transport http.RoundTripper, url, community, token string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Apiary-Caller", `{"community":`+community+`}`) // normally set by the gateway
+	req.Header.Set("Apiary-Token", token)
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return err
