@@ -22,7 +22,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
@@ -191,11 +190,7 @@ func (m *media) measureDownloads(ctx context.Context, hashes []blossom.Hash) (_ 
 		}
 	}
 	// Direct requests to the media service need the gateway's credentials.
-	keys, err := serviceauth.LoadKeyring(filepath.Join(root, "keys"), "gateway")
-	if err != nil {
-		return nil, err
-	}
-	gateway, err := serviceauth.New(keys.Config("gateway"))
+	gateway, err := m.cluster.GatewayCredentials()
 	if err != nil {
 		return nil, err
 	}

@@ -53,8 +53,6 @@ type scalingResult struct {
 }
 
 const (
-	// firstCommunity is the ID of a new cluster's only community. Channel placement depends on it.
-	firstCommunity = 1
 	// placementTimeout allows for the gateway's delay before it moves subscriptions to a new node.
 	placementTimeout = 30 * time.Second
 	// shareTolerance is the maximum relative deviation from an equal share of deliveries.
@@ -107,12 +105,16 @@ func (f *fanout) measureCluster(ctx context.Context, n int) (got scalingResult, 
 			return got, err
 		}
 	}
+	community, err := cluster.CommunityID(ctx)
+	if err != nil {
+		return got, err
+	}
 	fanouts, gateway := cluster.Monitors("fanout"), cluster.Monitors("gateway")
 	topics, perSecond := n*f.scaling.topics, float64(n)*f.scaling.rate/float64(f.scaling.subscribers)
 	pool, err := pubsub.Connect(ctx, pubsub.Config{
 		Addr:          cluster.Addr(),
 		Protocol:      pubsub.Nostr{Auth: true, Channels: true},
-		Names:         balancedChannels(cluster.Plan, topics),
+		Names:         balancedChannels(cluster.Plan, community, topics),
 		Subscribers:   f.scaling.subscribers,
 		Topics:        topics,
 		PerSubscriber: topics,
@@ -168,7 +170,7 @@ func summarizeScaling(res pubsub.Result, before, after []counters) (scalingResul
 
 // balancedChannels returns channel IDs that map to the fan-out nodes in round-robin order. It
 // prefers IDs in unused partitions.
-func balancedChannels(plan *topology.Plan, topics int) []string {
+func balancedChannels(plan *topology.Plan, community int64, topics int) []string {
 	var nodes []string
 	for _, p := range plan.Inner {
 		if p.Service == "fanout" {
@@ -179,7 +181,7 @@ func balancedChannels(plan *topology.Plan, topics int) []string {
 	taken := map[uint32]bool{}
 	for i := 0; len(names) < topics; i++ {
 		name := "bench-" + strconv.Itoa(i)
-		partition := placement.Partition(firstCommunity, name, placement.DefaultPartitions)
+		partition := placement.Partition(community, name, placement.DefaultPartitions)
 		owner, _ := placement.Owner(partition, nodes)
 		usable := !taken[partition] || len(taken) >= placement.DefaultPartitions/2
 		if usable && owner == nodes[len(names)%len(nodes)] {
