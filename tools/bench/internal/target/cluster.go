@@ -33,23 +33,23 @@ func StartCluster(ctx context.Context, cfg local.Config) (*Cluster, error) {
 }
 
 // Stop stops the cluster and removes its data.
-func (s *Cluster) Stop(ctx context.Context) error {
-	return errors.Join(s.Close(ctx), os.RemoveAll(s.dir))
+func (c *Cluster) Stop(ctx context.Context) error {
+	return errors.Join(c.Close(ctx), os.RemoveAll(c.dir))
 }
 
 // Addr returns the gateway's host:port. It bypasses the load balancer, which would use up ephemeral
 // ports.
-func (s *Cluster) Addr() string {
-	gateway := s.Plan.Backends[0]
+func (c *Cluster) Addr() string {
+	gateway := c.Plan.Backends[0]
 	return "localhost" + gateway[strings.LastIndexByte(gateway, ':'):]
 }
 
 // DataDir returns the directory that holds the services' data.
-func (s *Cluster) DataDir() string { return filepath.Join(s.dir, "data") }
+func (c *Cluster) DataDir() string { return filepath.Join(c.dir, "data") }
 
 // Monitors returns a Monitor for each replica of a service.
-func (s *Cluster) Monitors(service string) (all []Monitor) {
-	for _, p := range s.State().Processes {
+func (c *Cluster) Monitors(service string) (all []Monitor) {
+	for _, p := range c.State().Processes {
 		if p.Service == service {
 			all = append(all, Monitor{p.Name, p.PID, p.Admin})
 		}
