@@ -1,7 +1,6 @@
 package clientcmd
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -17,12 +16,11 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/gabriel-vasile/mimetype"
-	"github.com/schollz/progressbar/v3"
-	"golang.org/x/term"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 
 // strippedTypes are the media types from which the relay can remove metadata.
@@ -54,10 +52,10 @@ func Upload(
 	if !original && slices.ContainsFunc(strippedTypes, detected.Is) {
 		verb = blossom.Media
 	}
-	progress := newProgress(stderr, filepath.Base(path), size)
-	defer progress.Close()
+	bar := progress.Bytes(stderr, Printable(filepath.Base(path)), size)
+	defer bar.Close()
 	err = withHTTP(cfg, "upload "+path, func(c *client.HTTPClient) error {
-		body := io.TeeReader(io.NewSectionReader(f, 0, size), progress)
+		body := io.TeeReader(io.NewSectionReader(f, 0, size), bar)
 		d, err = c.Upload(ctx, verb, body, size, blossom.Hash(hash.Sum(nil)))
 		return err
 	})
@@ -86,10 +84,10 @@ func Download(ctx context.Context, cfg client.Config, name string, w, stderr io.
 			return explainNotFound(err, cfg, "no such file")
 		}
 		defer body.Close()
-		progress := newProgress(stderr, "downloading", size)
-		defer progress.Close()
+		bar := progress.Bytes(stderr, "downloading", size)
+		defer bar.Close()
 		hash := sha256.New()
-		if _, err := io.Copy(io.MultiWriter(w, hash, progress), body); err != nil {
+		if _, err := io.Copy(io.MultiWriter(w, hash, bar), body); err != nil {
 			return err
 		}
 		if ext != blossom.ThumbnailExt && blossom.Hash(hash.Sum(nil)) != want {
@@ -97,18 +95,6 @@ func Download(ctx context.Context, cfg client.Config, name string, w, stderr io.
 		}
 		return nil
 	})
-}
-
-// newProgress returns a progress bar that is visible only if w is a terminal.
-func newProgress(w io.Writer, label string, size int64) io.WriteCloser {
-	f, ok := w.(*os.File)
-	if !ok || !term.IsTerminal(int(f.Fd())) {
-		w = io.Discard
-	}
-	return progressbar.NewOptions64(cmp.Or(size, -1),
-		progressbar.OptionSetWriter(w), progressbar.OptionSetDescription(Printable(label)),
-		progressbar.OptionShowBytes(true), progressbar.OptionUseIECUnits(true), progressbar.OptionSetWidth(20),
-		progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish())
 }
 
 // ListBlobs prints the key's uploads, newest first.
