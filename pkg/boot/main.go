@@ -104,6 +104,12 @@ func standalone(ctx context.Context, d Descriptor, host Host) (lifecycle.Service
 	return group, nil
 }
 
+// Reporter is implemented by a grammar that has its own exit codes or error format.
+type Reporter interface {
+	// Report returns the exit code for err and reports whether it has printed the error.
+	Report(err error, stderr io.Writer) (exitCode int, printed bool)
+}
+
 // Command runs a program with subcommands and exits. cli points to its kong grammar.
 func Command(name, description string, cli any, work Run) {
 	os.Exit(run(name, cli, config.Options{Description: description}, os.Args[1:], stdStreams(), work))
@@ -137,17 +143,27 @@ func run(name string, cfg any, opts config.Options, args []string, std Streams, 
 		return exitClean
 	}
 	if err != nil {
-		return report(name, configError{err}, std)
+		return report(name, cfg, configError{err}, std)
 	}
 	ctx, stop := withSignals(context.Background(), func() { os.Exit(exitFailure) })
 	defer stop()
-	return report(name, work(ctx, loaded, std), std)
+	return report(name, cfg, work(ctx, loaded, std), std)
 }
 
 // report writes the error of a command and returns its exit code.
-func report(name string, err error, std Streams) int {
+func report(name string, cfg any, err error, std Streams) int {
 	if err == nil {
 		return exitClean
+	}
+	code := exitFailure
+	if errors.Is(err, ErrConfig) {
+		code = exitConfig
+	}
+	if reporter, ok := cfg.(Reporter); ok {
+		var printed bool
+		if code, printed = reporter.Report(err, std.Err); printed {
+			return code
+		}
 	}
 	if !errors.As(err, new(loggedError)) {
 		// Trim the prefix that lifecycle adds, which would repeat the program name.
@@ -157,10 +173,7 @@ func report(name string, err error, std Streams) int {
 	if errors.As(err, &usage) {
 		_, _ = fmt.Fprintf(std.Err, "Run \"%s --help\" for usage.\n", usage.Command)
 	}
-	if errors.Is(err, ErrConfig) {
-		return exitConfig
-	}
-	return exitFailure
+	return code
 }
 
 // withSignals returns a context that the first SIGTERM, SIGINT or SIGHUP cancels. A later SIGTERM

@@ -9,6 +9,6 @@ import (
 )
 
 func main() {
-	commands := cli.New(os.Args[0], os.Stdin)
+	commands := cli.New(os.Args, os.Stdin)
 	boot.Command("apiary", "A Nostr relay for team workspaces.", commands, commands.Run)
 }

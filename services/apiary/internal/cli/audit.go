@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // auditCommands are the subcommands of "apiary audit".
@@ -28,7 +29,7 @@ type pastTime string
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (p *pastTime) UnmarshalText(text []byte) error {
-	var ago dayDuration
+	var ago command.Duration
 	if ago.UnmarshalText(text) == nil {
 		*p = pastTime(time.Now().Add(-time.Duration(ago)).Format(time.RFC3339))
 		return nil
@@ -44,28 +45,27 @@ func (p *pastTime) UnmarshalText(text []byte) error {
 
 // auditFlags select and format entries.
 type auditFlags struct {
-	clientFlags `embed:""`
-	Action      string   `help:"Match this action, such as user.banned." env:"-" placeholder:"ACTION"`
-	Actor       string   `help:"Match actions by this key, in hex or as npub." env:"-" placeholder:"PUBKEY"`
-	Object      string   `help:"Match actions on this object, such as a public key, event ID or hostname." env:"-" placeholder:"ID"`
-	Channel     string   `help:"Match actions in this channel." env:"-" placeholder:"ID"`
-	Since       pastTime `help:"Match actions at or after this RFC 3339 time, UTC date or age (such as 7d)." env:"-" placeholder:"TIME"`
-	Until       pastTime `help:"Match actions before this RFC 3339 time, UTC date or age (such as 7d)." env:"-" placeholder:"TIME"`
-	Limit       int      `help:"Maximum number of existing entries to print." default:"20" env:"-"`
-	JSON        bool     `name:"json" help:"Print one complete JSON entry per line." env:"-"`
+	command.ClientFlags `embed:""`
+	Action              string   `help:"Match this action, such as user.banned." env:"-" placeholder:"ACTION"`
+	Actor               string   `help:"Match actions by this key, in hex or as npub." env:"-" placeholder:"PUBKEY"`
+	Object              string   `help:"Match actions on this object, such as a public key, event ID or hostname." env:"-" placeholder:"ID"`
+	Channel             string   `help:"Match actions in this channel." env:"-" placeholder:"ID"`
+	Since               pastTime `help:"Match actions at or after this RFC 3339 time, UTC date or age (such as 7d)." env:"-" placeholder:"TIME"`
+	Until               pastTime `help:"Match actions before this RFC 3339 time, UTC date or age (such as 7d)." env:"-" placeholder:"TIME"`
+	Limit               int      `help:"Maximum number of existing entries to print." default:"20" env:"-"`
 }
 
-func (f *auditFlags) print(ctx context.Context, env env, follow bool) error {
+func (f *auditFlags) print(ctx context.Context, env command.Env, follow bool) error {
 	if f.Limit < 0 {
-		return usageError{"--limit must not be negative"}
+		return command.Usagef("--limit must not be negative")
 	}
 	object := f.Object
 	if key, err := nip19.ParsePubKey(object); err == nil {
 		object = key.String()
-	} else if id, err := parseID(object); err == nil {
+	} else if id, err := command.ParseID(object); err == nil {
 		object = id.String()
 	}
-	cfg, err := f.config(env)
+	cfg, err := f.Config(env)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (f *auditFlags) print(ctx context.Context, env env, follow bool) error {
 		"action": {f.Action}, "actor": {f.Actor}, "object": {object}, "channel": {f.Channel},
 		"since": {string(f.Since)}, "until": {string(f.Until)},
 	}
-	out := clientcmd.Output{Stdout: env.Out, Stderr: env.Err, JSON: f.JSON}
+	out := clientcmd.Output{Stdout: env.Out, Stderr: env.Err, JSON: env.JSON}
 	return clientcmd.ListAudit(ctx, cfg, clientcmd.AuditQuery{Filter: filter, Limit: f.Limit, Follow: follow}, out)
 }
 
@@ -81,21 +81,25 @@ type auditListCmd struct {
 	auditFlags `embed:""`
 }
 
-func (c *auditListCmd) run(ctx context.Context, env env) error { return c.print(ctx, env, false) }
+func (c *auditListCmd) Run(ctx context.Context, env command.Env) error {
+	return c.print(ctx, env, false)
+}
 
 type auditTailCmd struct {
 	auditFlags `embed:""`
 }
 
-func (c *auditTailCmd) run(ctx context.Context, env env) error { return c.print(ctx, env, true) }
-
-type auditExportCmd struct {
-	clientFlags `embed:""`
-	From        int64 `help:"Sequence number of the first entry. Default: the oldest retained entry." env:"-" placeholder:"SEQ"`
+func (c *auditTailCmd) Run(ctx context.Context, env command.Env) error {
+	return c.print(ctx, env, true)
 }
 
-func (c *auditExportCmd) run(ctx context.Context, env env) error {
-	cfg, err := c.config(env)
+type auditExportCmd struct {
+	command.ClientFlags `embed:""`
+	From                int64 `help:"Sequence number of the first entry. Default: the oldest retained entry." env:"-" placeholder:"SEQ"`
+}
+
+func (c *auditExportCmd) Run(ctx context.Context, env command.Env) error {
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
@@ -105,9 +109,9 @@ func (c *auditExportCmd) run(ctx context.Context, env env) error {
 			return err
 		}
 		if export.First > c.From {
-			fmt.Fprintf(env.Err, "entries before %d have been pruned\n", export.First)
+			env.Notef("entries before %d have been pruned", export.First)
 		}
-		fmt.Fprintf(env.Err, "exported %d entries; continue with --from %d\n", export.Size-export.First, export.Size)
+		env.Notef("exported %d entries; continue with --from %d", export.Size-export.First, export.Size)
 		return nil
 	})
 }
@@ -135,16 +139,16 @@ func (f *checkpointFlag) saved() (saved *auditlog.SignedCheckpoint, err error) {
 }
 
 type auditCheckpointCmd struct {
-	clientFlags    `embed:""`
-	checkpointFlag `embed:""`
+	command.ClientFlags `embed:""`
+	checkpointFlag      `embed:""`
 }
 
-func (c *auditCheckpointCmd) run(ctx context.Context, env env) error {
+func (c *auditCheckpointCmd) Run(ctx context.Context, env command.Env) error {
 	saved, err := c.saved()
 	if err != nil {
 		return err
 	}
-	cfg, err := c.config(env)
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
@@ -164,12 +168,12 @@ type auditVerifyCmd struct {
 	AcceptResigned int64  `help:"Accept signing key changes (log.resigned entries) up to this sequence number." env:"-" placeholder:"SEQ"`
 }
 
-func (c *auditVerifyCmd) run(_ context.Context, env env) error {
+func (c *auditVerifyCmd) Run(_ context.Context, env command.Env) error {
 	saved, err := c.saved()
 	if err != nil {
 		return err
 	}
-	in := env.in
+	in := env.In
 	if c.File != "-" {
 		file, err := os.Open(c.File)
 		if err != nil {
@@ -188,8 +192,8 @@ func (c *auditVerifyCmd) run(_ context.Context, env env) error {
 	case err != nil:
 		return fmt.Errorf("verify %s: %w", c.File, err)
 	case saved == nil:
-		fmt.Fprintln(env.Err, "note: trusting the key in the export; use --checkpoint to rule out a complete rewrite")
+		env.Notef("note: trusting the key in the export; use --checkpoint to rule out a complete rewrite")
 	}
-	_, err = fmt.Fprintf(env.Out, "verified %d entries of %s\n", export.Size-export.First, clientcmd.Printable(export.Log))
+	_, err = fmt.Fprintf(env.Out, "verified %d entries of %s\n", export.Size-export.First, command.Printable(export.Log))
 	return err
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/services/apiary"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 type authKeygenCmd struct {
@@ -18,12 +18,12 @@ type authKeygenCmd struct {
 	Extra []string `arg:"" optional:"" help:"Additional keys to create, named CALLER.LABEL, such as gateway.next or operator.alice."`
 }
 
-func (c *authKeygenCmd) run(_ context.Context, env env) error {
+func (c *authKeygenCmd) Run(_ context.Context, env command.Env) error {
 	callers := apiary.Callers()
 	for _, name := range c.Extra {
 		if !slices.Contains(callers, serviceauth.CallerOf(name)) || filepath.Base(name) != name {
-			return usageError{fmt.Sprintf("invalid key name %q: want CALLER.LABEL, where CALLER is one of %s",
-				name, strings.Join(callers, ", "))}
+			return command.Usagef("invalid key name %q: want CALLER.LABEL, where CALLER is one of %s",
+				name, strings.Join(callers, ", "))
 		}
 	}
 	ring, err := serviceauth.LoadKeyring(c.Dir, append(callers, c.Extra...)...)
@@ -38,9 +38,10 @@ func (c *authKeygenCmd) run(_ context.Context, env env) error {
 	if err := datadir.Replace(users, []byte(apiary.NATSUsers(ring))); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(env.Out, "Trusted keys: %s\n\nGive each service its own key and the public keys:\n"+
+	names := slices.Sorted(maps.Keys(ring))
+	result := command.Fields{"keys": names, "trusted_keys_file": trusted, "nats_users_file": users}
+	return env.Print(result, "Trusted keys: %s\n\nGive each service its own key and the public keys:\n"+
 		"    APIARY_AUTH_KEY_FILE=%s\n    APIARY_AUTH_TRUSTED_KEYS=$(cat %s)\n\n"+
-		"To restrict NATS, include %s in its authorization block and set --nats.use-auth-key.\n",
-		strings.Join(slices.Sorted(maps.Keys(ring)), ", "), serviceauth.KeyFile(c.Dir, "SERVICE"), trusted, users)
-	return err
+		"To restrict NATS, include %s in its authorization block and set --nats.use-auth-key.",
+		strings.Join(names, ", "), serviceauth.KeyFile(c.Dir, "SERVICE"), trusted, users)
 }

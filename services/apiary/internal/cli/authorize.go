@@ -7,21 +7,22 @@ import (
 	"net/url"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 type authorizeCmd struct {
-	keyFlag `embed:""`
-	URL     string `arg:"" help:"Request URL, including the query string."`
-	Data    string `help:"Exact request body. A single - is taken literally." env:"-" placeholder:"TEXT"`
-	Method  string `help:"HTTP method. Default: POST with a body, GET without." env:"-"`
+	command.KeyFlag `embed:""`
+	URL             string `arg:"" help:"Request URL, including the query string."`
+	Data            string `help:"Exact request body. A single - is taken literally." env:"-" placeholder:"TEXT"`
+	Method          string `help:"HTTP method. Default: POST with a body, GET without." env:"-"`
 }
 
-// run prints a complete header line for use with curl -H.
-func (c *authorizeCmd) run(_ context.Context, env env) error {
+// Run prints a complete header line for use with curl -H.
+func (c *authorizeCmd) Run(_ context.Context, env command.Env) error {
 	if u, err := url.Parse(c.URL); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return usageError{fmt.Sprintf("%q is not an http:// or https:// URL", c.URL)}
+		return command.Usagef("%q is not an http:// or https:// URL", c.URL)
 	}
-	key, err := c.load(env)
+	key, err := c.Load(env)
 	if err != nil {
 		return err
 	}

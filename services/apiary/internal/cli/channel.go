@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // channelCommands manage NIP-29 channels and their members.
@@ -24,7 +25,7 @@ type channelCreateCmd struct {
 	Private   bool   `help:"Hide the channel from non-members." env:"-"`
 }
 
-func (c *channelCreateCmd) run(ctx context.Context, env env) error {
+func (c *channelCreateCmd) Run(ctx context.Context, env command.Env) error {
 	tags := nostr.Tags{{"name", c.Name}}
 	if c.ID != "" {
 		tags = append(tags, nostr.Tag{"h", c.ID})
@@ -46,7 +47,7 @@ type channelFlags struct {
 
 // executeInChannel is like execute but adds the channel's h tag.
 func (f *channelFlags) executeInChannel(
-	ctx context.Context, env env, kind nostr.Kind, tags nostr.Tags, format string, args ...any,
+	ctx context.Context, env command.Env, kind nostr.Kind, tags nostr.Tags, format string, args ...any,
 ) error {
 	return f.execute(ctx, env, kind, append(nostr.Tags{{"h", f.Channel}}, tags...), format, args...)
 }
@@ -57,8 +58,8 @@ type channelAddCmd struct {
 	Role         string `help:"Channel role: owner, admin, member, guest or bot." enum:"owner,admin,member,guest,bot" default:"member" env:"-"`
 }
 
-func (c *channelAddCmd) run(ctx context.Context, env env) error {
-	key, err := parsePubKey(c.Pubkey)
+func (c *channelAddCmd) Run(ctx context.Context, env command.Env) error {
+	key, err := command.ParsePubKey(c.Pubkey)
 	if err != nil {
 		return err
 	}
@@ -71,8 +72,8 @@ type channelRemoveCmd struct {
 	Pubkey       string `arg:"" help:"Public key, in hex or as npub."`
 }
 
-func (c *channelRemoveCmd) run(ctx context.Context, env env) error {
-	key, err := parsePubKey(c.Pubkey)
+func (c *channelRemoveCmd) Run(ctx context.Context, env command.Env) error {
+	key, err := command.ParsePubKey(c.Pubkey)
 	if err != nil {
 		return err
 	}
@@ -85,7 +86,7 @@ type channelJoinCmd struct {
 	Code         string `help:"Invite code for the channel." env:"-"`
 }
 
-func (c *channelJoinCmd) run(ctx context.Context, env env) error {
+func (c *channelJoinCmd) Run(ctx context.Context, env command.Env) error {
 	var tags nostr.Tags
 	if c.Code != "" {
 		tags = nostr.Tags{{"code", c.Code}}
@@ -97,7 +98,7 @@ type channelLeaveCmd struct {
 	channelFlags `embed:""`
 }
 
-func (c *channelLeaveCmd) run(ctx context.Context, env env) error {
+func (c *channelLeaveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.executeInChannel(ctx, env, nostr.KindLeaveRequest, nil, "left %s", c.Channel)
 }
 
@@ -105,6 +106,6 @@ type channelDeleteCmd struct {
 	channelFlags `embed:""`
 }
 
-func (c *channelDeleteCmd) run(ctx context.Context, env env) error {
+func (c *channelDeleteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.executeInChannel(ctx, env, nostr.KindDeleteGroup, nil, "deleted %s", c.Channel)
 }

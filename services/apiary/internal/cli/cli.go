@@ -1,27 +1,20 @@
-// Package cli defines the commands and flags of the apiary program. Packages serve, client and
-// operator implement them.
+// Package cli defines the commands and flags of the apiary program. Each group of commands
+// can live in its own package; see package command.
 package cli
 
 import (
 	"context"
-	"fmt"
 	"io"
+	"slices"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
-
-// env is the environment of a running command.
-type env struct {
-	boot.Streams
-	in      io.Reader
-	program string // os.Args[0], for commands suggested in the output
-	loaded  *config.Loaded
-}
 
 // Commands is the kong grammar of the program.
 type Commands struct {
@@ -59,14 +52,15 @@ type Commands struct {
 	Healthcheck healthcheckCmd `cmd:"" help:"Check whether a running server is ready."`
 	Version     versionCmd     `cmd:"" help:"Print the version."`
 	VersionFlag versionFlag    `name:"version" help:"Print the version and exit." env:"-"`
+	JSON        bool           `name:"json" help:"Print results and errors as JSON." env:"-"`
 
-	in      io.Reader
-	program string
+	in   io.Reader
+	args []string
 }
 
-// New returns the grammar with its defaults set. program is os.Args[0], and in is standard input.
-func New(program string, in io.Reader) *Commands {
-	c := &Commands{program: program, in: in}
+// New returns the grammar with its defaults set. args is os.Args, and in is standard input.
+func New(args []string, in io.Reader) *Commands {
+	c := &Commands{args: args, in: in}
 	for _, settings := range []*serve.Config{
 		&c.Serve.Settings, &c.Config.Print.Settings, &c.Config.Check.Settings, &c.Config.Reference.Settings,
 	} {
@@ -75,39 +69,42 @@ func New(program string, in io.Reader) *Commands {
 	return c
 }
 
-// command is implemented by every leaf of the grammar.
-type command interface {
-	run(ctx context.Context, env env) error
-}
-
-// usageError reports invalid arguments that kong cannot detect.
-type usageError struct{ message string }
-
-func (e usageError) Error() string { return e.message }
-
-// Is matches boot.ErrConfig, which selects exit code 2.
-func (usageError) Is(target error) bool { return target == boot.ErrConfig }
-
 // Run executes the selected command.
 func (c *Commands) Run(ctx context.Context, loaded *config.Loaded, std boot.Streams) error {
-	return loaded.Selected().(command).run(ctx, env{Streams: std, in: c.in, program: c.program, loaded: loaded})
+	env := command.Env{In: c.in, Out: std.Out, Err: std.Err, JSON: c.JSON, Program: c.args[0], Loaded: loaded}
+	return loaded.Selected().(command.Command).Run(ctx, env)
+}
+
+// Report implements boot.Reporter.
+func (c *Commands) Report(err error, stderr io.Writer) (exitCode int, printed bool) {
+	code := command.CodeOf(err)
+	flags := c.args // c.JSON is not set if parsing failed
+	if i := slices.Index(flags, "--"); i >= 0 {
+		flags = flags[:i]
+	}
+	if !c.JSON && !slices.Contains(flags, "--json") {
+		return int(code), false
+	}
+	_ = command.WriteJSON(stderr, command.Fields{"error": code.String(), "message": err.Error()})
+	return int(code), true
 }
 
 type versionCmd struct{}
 
-func (*versionCmd) run(_ context.Context, env env) error { return printVersion(env.Out) }
+func (*versionCmd) Run(_ context.Context, env command.Env) error { return printVersion(env) }
+
+func printVersion(env command.Env) error {
+	info := buildinfo.Read()
+	fields := command.Fields{"version": info.Version, "commit": info.Commit, "modified": info.Dirty, "go": info.Go}
+	return env.Print(fields, "apiary %s", info)
+}
 
 // versionFlag implements --version.
 type versionFlag bool
 
 // BeforeReset is a kong hook. It runs before kong rejects the missing command.
 func (versionFlag) BeforeReset(program *kong.Kong) error {
-	err := printVersion(program.Stdout)
+	err := printVersion(command.Env{Out: program.Stdout})
 	program.Exit(0)
-	return err
-}
-
-func printVersion(out io.Writer) error {
-	_, err := fmt.Fprintln(out, "apiary", buildinfo.Read())
 	return err
 }

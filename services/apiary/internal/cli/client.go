@@ -4,17 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net/url"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // clientCommands are the subcommands of "apiary client".
@@ -47,65 +43,13 @@ type clientCommands struct {
 	Authorize authorizeCmd    `cmd:"" help:"Print a signed Authorization header for use with curl (NIP-98)."`
 }
 
-// keyFlag selects the signing key.
-type keyFlag struct {
-	Key string `help:"Secret key file. A new key is generated if the file does not exist. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE"`
-}
-
-// load reads the key file, creating it if necessary.
-func (f *keyFlag) load(env env) (*nostr.SecretKey, error) {
-	path := f.Key
-	if path == "" {
-		base, err := os.UserConfigDir()
-		if err != nil {
-			return nil, fmt.Errorf("locate default key file: %w; use --key", err)
-		}
-		path = filepath.Join(base, "apiary", "client.key")
-	}
-	key, created, err := clientcmd.LoadKey(path)
-	if err != nil {
-		return nil, err
-	}
-	if created {
-		fmt.Fprintf(env.Err, "generated key %s (public key %s)\n", path, key.PubKey())
-	}
-	return key, nil
-}
-
-// clientFlags are shared by the commands that connect to a relay.
-type clientFlags struct {
-	Relay   string `help:"Relay URL. Use ws:// or wss:// for WebSocket, or http:// or https:// for signed HTTP requests." default:"ws://localhost:3000"`
-	Connect string `help:"Address to connect to instead of the host in --relay, for example before DNS is set up." placeholder:"HOST:PORT" hostport:"empty"`
-	keyFlag `embed:""`
-
-	Attestation string `help:"Attestation that identifies this key as an agent, as printed by client attest." placeholder:"JSON"`
-}
-
-// config loads the key and checks the relay's URL.
-func (f *clientFlags) config(env env) (client.Config, error) {
-	relay, err := url.Parse(f.Relay)
-	if err != nil || relay.Host == "" || !slices.Contains([]string{"ws", "wss", "http", "https"}, relay.Scheme) {
-		message := fmt.Sprintf("--relay %q is not a ws://, wss://, http:// or https:// URL", f.Relay)
-		return client.Config{}, usageError{message}
-	}
-	key, err := f.load(env)
-	if err != nil {
-		return client.Config{}, err
-	}
-	attestation, err := parseAttestation(f.Attestation, key.PubKey())
-	if err != nil {
-		return client.Config{}, err
-	}
-	return client.Config{URL: f.Relay, Addr: f.Connect, Key: key, AuthTags: attestation}, nil
-}
-
 type whoamiCmd struct {
-	keyFlag `embed:""`
+	command.KeyFlag `embed:""`
 }
 
-// run prints the public key in hex and as npub (NIP-19).
-func (c *whoamiCmd) run(_ context.Context, env env) error {
-	key, err := c.load(env)
+// Run prints the public key in hex and as npub (NIP-19).
+func (c *whoamiCmd) Run(_ context.Context, env command.Env) error {
+	key, err := c.Load(env)
 	if err != nil {
 		return err
 	}
@@ -125,30 +69,29 @@ type filterFlags struct {
 	ID      []string `name:"id" help:"Match any of these event IDs, in hex or as note or nevent." env:"-" placeholder:"ID"`
 	Tag     []string `help:"Match a single-letter tag. Repeat a name to match any of several values. A value may be an npub, note, nevent or naddr." env:"-" placeholder:"NAME=VALUE" sep:"none"`
 	ShowIDs bool     `name:"show-ids" help:"Print each event's ID." env:"-"`
-	JSON    bool     `name:"json" help:"Print one JSON event per line, in the order received (newest first for query)." env:"-"`
 }
 
-func (f *filterFlags) output(env env) clientcmd.Output {
-	return clientcmd.Output{Stdout: env.Out, Stderr: env.Err, JSON: f.JSON, ShowIDs: f.ShowIDs}
+func (f *filterFlags) output(env command.Env) clientcmd.Output {
+	return clientcmd.Output{Stdout: env.Out, Stderr: env.Err, JSON: env.JSON, ShowIDs: f.ShowIDs}
 }
 
 func (f *filterFlags) filter() (nostr.Filter, error) {
 	var filter nostr.Filter
 	for _, kind := range f.Kind {
 		if kind < 0 || kind > math.MaxUint16 {
-			return filter, usageError{fmt.Sprintf("--kind %d is out of range (0 to 65535)", kind)}
+			return filter, command.Usagef("--kind %d is out of range (0 to 65535)", kind)
 		}
 		filter.Kinds = append(filter.Kinds, nostr.Kind(kind))
 	}
 	for _, author := range f.Author {
 		pubkey, err := nip19.ParsePubKey(author)
 		if err != nil {
-			return filter, usageError{fmt.Sprintf("--author %q: %v", author, err)}
+			return filter, command.Usagef("--author %q: %v", author, err)
 		}
 		filter.Authors = append(filter.Authors, pubkey)
 	}
 	for _, text := range f.ID {
-		id, err := parseID(text)
+		id, err := command.ParseID(text)
 		if err != nil {
 			return filter, err
 		}
@@ -172,7 +115,7 @@ func addCondition(filter *nostr.Filter, text string) error {
 	case err != nil:
 		return err
 	case len(tag) != 2 || !nostr.IsIndexed(tag[0]):
-		return usageError{fmt.Sprintf("--tag %q: expected NAME=VALUE with a single-letter name", text)}
+		return command.Usagef("--tag %q: expected NAME=VALUE with a single-letter name", text)
 	}
 	for i := range filter.Tags {
 		if c := &filter.Tags[i]; c.Name == tag[0][0] {
@@ -185,23 +128,23 @@ func addCondition(filter *nostr.Filter, text string) error {
 }
 
 type listenCmd struct {
-	clientFlags `embed:""`
-	filterFlags `embed:""`
-	History     int `help:"Number of stored events to print first." default:"0" env:"-"`
+	command.ClientFlags `embed:""`
+	filterFlags         `embed:""`
+	History             int `help:"Number of stored events to print first." default:"0" env:"-"`
 }
 
-func (c *listenCmd) run(ctx context.Context, env env) error {
+func (c *listenCmd) Run(ctx context.Context, env command.Env) error {
 	filter, err := c.filter()
 	if err != nil {
 		return err
 	}
 	switch {
 	case c.History < 0:
-		return usageError{"--history must not be negative"}
+		return command.Usagef("--history must not be negative")
 	case strings.HasPrefix(c.Relay, "http"):
-		return usageError{"listen requires a ws:// or wss:// URL in --relay"}
+		return command.Usagef("listen requires a ws:// or wss:// URL in --relay")
 	}
-	cfg, err := c.config(env)
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
@@ -209,12 +152,12 @@ func (c *listenCmd) run(ctx context.Context, env env) error {
 }
 
 type queryCmd struct {
-	clientFlags `embed:""`
-	filterFlags `embed:""`
-	Search      string        `help:"Full-text search terms (NIP-50)." env:"-" placeholder:"TEXT"`
-	All         bool          `help:"Include every event kind. By default only messages are shown, unless --kind, --id or --search is set." env:"-"`
-	Limit       int           `help:"Maximum number of events to print." default:"20" env:"-"`
-	Timeout     time.Duration `help:"Maximum time to wait for the response." default:"30s" env:"-"`
+	command.ClientFlags `embed:""`
+	filterFlags         `embed:""`
+	Search              string        `help:"Full-text search terms (NIP-50)." env:"-" placeholder:"TEXT"`
+	All                 bool          `help:"Include every event kind. By default only messages are shown, unless --kind, --id or --search is set." env:"-"`
+	Limit               int           `help:"Maximum number of events to print." default:"20" env:"-"`
+	Timeout             time.Duration `help:"Maximum time to wait for the response." default:"30s" env:"-"`
 }
 
 // messageKinds are the kinds that query shows by default.
@@ -229,7 +172,7 @@ func (c *queryCmd) queryFilter() (nostr.Filter, error) {
 		return filter, err
 	}
 	if c.Limit < 1 {
-		return filter, usageError{"--limit must be at least 1"}
+		return filter, command.Usagef("--limit must be at least 1")
 	}
 	filter.Limit, filter.Search = &c.Limit, c.Search
 	if !c.All && len(c.Kind) == 0 && len(c.ID) == 0 && c.Search == "" {
@@ -238,12 +181,12 @@ func (c *queryCmd) queryFilter() (nostr.Filter, error) {
 	return filter, nil
 }
 
-func (c *queryCmd) run(ctx context.Context, env env) error {
+func (c *queryCmd) Run(ctx context.Context, env command.Env) error {
 	filter, err := c.queryFilter()
 	if err != nil {
 		return err
 	}
-	cfg, err := c.config(env)
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}

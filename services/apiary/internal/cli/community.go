@@ -3,69 +3,29 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
 
-	"github.com/apiary-relay/apiary/pkg/boot"
-	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
-// operatorFlags are shared by the commands that make operator calls.
-type operatorFlags struct {
-	boot.DataConfig `embed:""`
-	Auth            serviceauth.ClientConfig `embed:"" prefix:"auth." group:"Cluster credentials"`
-}
-
-// withTarget calls do with the gRPC target of a service and the credentials for it. The target is
-// remote if that is set, and otherwise the control socket of the all-in-one in the data directory.
-func (f *operatorFlags) withTarget(service, remote string, do func(string, *serviceauth.Credentials) error) error {
-	call := func(target string, auth serviceauth.ClientConfig) error {
-		credentials, err := serviceauth.New(serviceauth.Config{ClientConfig: auth})
-		if err != nil {
-			return usageError{err.Error()}
-		}
-		return do(target, credentials)
-	}
-	if remote != "" {
-		return call(remote, f.Auth)
-	}
-	data, err := f.Dir()
-	if err != nil {
-		return err
-	}
-	socket, err := serve.ControlSocket(data, service)
-	if err != nil {
-		return err
-	}
-	key, _ := os.ReadFile(serve.ControlKey(socket)) // if this fails, so does the dial, with a better error
-	err = call("unix://"+socket, serviceauth.ClientConfig{Key: config.NewSecret(string(key))})
-	var unreachable *operator.UnreachableError
-	if errors.As(err, &unreachable) {
-		err = fmt.Errorf("%s: no server is running in %s (%s); use --data for another directory or --%s for a cluster",
-			unreachable.Op, data, unreachable.Reason, service)
-	}
-	return err
-}
-
 // directoryFlags are shared by the commands that call ingest.
 type directoryFlags struct {
-	operatorFlags `embed:""`
-	Ingest        string `help:"Address of an ingest replica, to manage a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
-	Search        string `hidden:"" env:"-"` // accepted only to suggest --ingest
+	operator.Flags `embed:""`
+	Ingest         string `help:"Address of an ingest replica, to manage a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	Search         string `hidden:"" env:"-"` // accepted only to suggest --ingest
 }
 
 // with calls do with a connection to ingest.
-func (f *directoryFlags) with(env env, do func(*operator.Directory) error) error {
+func (f *directoryFlags) with(env command.Env, do func(*operator.Directory) error) error {
 	if f.Search != "" {
-		return usageError{"this command calls ingest; use --ingest instead of --search"}
+		return command.Usagef("this command calls ingest; use --ingest instead of --search")
 	}
-	return f.withTarget(serve.Ingest, f.Ingest, func(target string, credentials *serviceauth.Credentials) error {
-		directory, err := operator.Dial(target, credentials, env.Out)
+	return f.WithTarget(serve.Ingest, f.Ingest, func(target string, credentials *serviceauth.Credentials) error {
+		directory, err := operator.Dial(target, credentials, env)
 		if err != nil { // a control socket is always a valid target
-			return usageError{fmt.Sprintf("--ingest: %v", err)}
+			return command.Usagef("--ingest: %v", err)
 		}
 		return errors.Join(do(directory), directory.Close())
 	})
@@ -73,26 +33,24 @@ func (f *directoryFlags) with(env env, do func(*operator.Directory) error) error
 
 // listFlags are shared by the commands that call search.
 type listFlags struct {
-	operatorFlags `embed:""`
-	Search        string `help:"Address of a search replica, to query a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
-	Limit         int    `help:"Maximum number of rows to print." default:"1000" env:"-"`
-	JSON          bool   `help:"Print one JSON object per line." name:"json" env:"-"`
-	Ingest        string `hidden:"" env:"-"` // accepted only to suggest --search
+	operator.Flags `embed:""`
+	Search         string `help:"Address of a search replica, to query a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	Limit          int    `help:"Maximum number of rows to print." default:"1000" env:"-"`
+	Ingest         string `hidden:"" env:"-"` // accepted only to suggest --search
 }
 
 // with calls do with a connection to search.
-func (f *listFlags) with(env env, do func(*operator.Reader) error) error {
+func (f *listFlags) with(env command.Env, do func(*operator.Reader) error) error {
 	switch {
 	case f.Limit < 1:
-		return usageError{"--limit must be at least 1"}
+		return command.Usagef("--limit must be at least 1")
 	case f.Ingest != "":
-		return usageError{"this command calls search; use --search instead of --ingest"}
+		return command.Usagef("this command calls search; use --search instead of --ingest")
 	}
-	return f.withTarget(serve.Search, f.Search, func(target string, credentials *serviceauth.Credentials) error {
-		reader, err := operator.DialReader(target, credentials,
-			operator.ListOptions{Out: env.Out, Notes: env.Err, Limit: f.Limit, JSON: f.JSON})
+	return f.WithTarget(serve.Search, f.Search, func(target string, credentials *serviceauth.Credentials) error {
+		reader, err := operator.DialReader(target, credentials, env, f.Limit)
 		if err != nil {
-			return usageError{fmt.Sprintf("--search: %v", err)}
+			return command.Usagef("--search: %v", err)
 		}
 		return errors.Join(do(reader), reader.Close())
 	})
@@ -102,7 +60,7 @@ type communityListCmd struct {
 	listFlags `embed:""`
 }
 
-func (c *communityListCmd) run(ctx context.Context, env env) error {
+func (c *communityListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(r *operator.Reader) error { return r.Communities(ctx) })
 }
 
@@ -111,7 +69,7 @@ type communityMembersCmd struct {
 	Host      string `arg:"" help:"Hostname of the community."`
 }
 
-func (c *communityMembersCmd) run(ctx context.Context, env env) error {
+func (c *communityMembersCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(r *operator.Reader) error { return r.Members(ctx, c.Host) })
 }
 
@@ -126,9 +84,9 @@ type communityCreateCmd struct {
 	Owner          string   `help:"Public key of the owner. Required for a closed community." env:"-" placeholder:"PUBKEY"`
 }
 
-func (c *communityCreateCmd) run(ctx context.Context, env env) error {
+func (c *communityCreateCmd) Run(ctx context.Context, env command.Env) error {
 	if c.Access == "closed" && c.Owner == "" {
-		return usageError{"a closed community requires --owner"}
+		return command.Usagef("a closed community requires --owner")
 	}
 	return c.with(env, func(d *operator.Directory) error {
 		return d.CreateCommunity(ctx, operator.Create{
@@ -148,7 +106,7 @@ type communitySetCmd struct {
 	Agents         string  `help:"Policy for agents (NIP-OA) in a closed community: admit (agents of members have access) or refuse (agents must be members)." enum:",admit,refuse" default:"" env:"-"`
 }
 
-func (c *communitySetCmd) run(ctx context.Context, env env) error {
+func (c *communitySetCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error {
 		return d.UpdateCommunity(ctx, operator.Update{
 			Host: c.Host, Access: c.Access, Name: c.Name, Description: c.Description, UnknownKinds: c.UnknownKinds,
@@ -164,7 +122,7 @@ type memberAddCmd struct {
 	Role           string `help:"Role: owner, admin or member." enum:"owner,admin,member" default:"member" env:"-"`
 }
 
-func (c *memberAddCmd) run(ctx context.Context, env env) error {
+func (c *memberAddCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error {
 		return d.PutMember(ctx, c.Host, c.Pubkey, c.Role)
 	})
@@ -176,7 +134,7 @@ type memberRemoveCmd struct {
 	Pubkey         string `arg:"" help:"Public key (hex or npub)."`
 }
 
-func (c *memberRemoveCmd) run(ctx context.Context, env env) error {
+func (c *memberRemoveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error {
 		return d.RemoveMember(ctx, c.Host, c.Pubkey)
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // dmCommands manage conversations (direct messages). A conversation is a channel with fixed
@@ -19,7 +20,7 @@ type dmOpenCmd struct {
 	Pubkey    []string `arg:"" help:"Public keys of up to 8 other participants, in hex or as npub."`
 }
 
-func (c *dmOpenCmd) run(ctx context.Context, env env) error {
+func (c *dmOpenCmd) Run(ctx context.Context, env command.Env) error {
 	others, err := keyTags(c.Pubkey)
 	if err != nil {
 		return err
@@ -32,7 +33,7 @@ type dmAddCmd struct {
 	Pubkey       []string `arg:"" help:"Public keys of the users to add, in hex or as npub."`
 }
 
-func (c *dmAddCmd) run(ctx context.Context, env env) error {
+func (c *dmAddCmd) Run(ctx context.Context, env command.Env) error {
 	more, err := keyTags(c.Pubkey)
 	if err != nil {
 		return err
@@ -46,7 +47,7 @@ type dmHideCmd struct {
 	channelFlags `embed:""`
 }
 
-func (c *dmHideCmd) run(ctx context.Context, env env) error {
+func (c *dmHideCmd) Run(ctx context.Context, env command.Env) error {
 	return c.executeInChannel(ctx, env, nostr.KindHideConversation, nil, "hid conversation %s", c.Channel)
 }
 
@@ -54,7 +55,7 @@ func (c *dmHideCmd) run(ctx context.Context, env env) error {
 func keyTags(keys []string) (nostr.Tags, error) {
 	var tags nostr.Tags
 	for _, text := range keys {
-		key, err := parsePubKey(text)
+		key, err := command.ParsePubKey(text)
 		if err != nil {
 			return nil, err
 		}

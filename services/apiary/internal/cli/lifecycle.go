@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 )
 
@@ -13,7 +14,7 @@ type aliasCmd struct {
 	Remove         bool   `help:"Remove the alias instead of adding it." env:"-"`
 }
 
-func (c *aliasCmd) run(ctx context.Context, env env) error {
+func (c *aliasCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error {
 		if c.Remove {
 			return d.RemoveAlias(ctx, c.Host, c.Alias)
@@ -29,7 +30,7 @@ type transferCmd struct {
 	From           string `help:"Public key of the current owner. Defaults to the longest-serving owner, if any." env:"-" placeholder:"PUBKEY"`
 }
 
-func (c *transferCmd) run(ctx context.Context, env env) error {
+func (c *transferCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error { return d.Transfer(ctx, c.Host, c.Pubkey, c.From) })
 }
 
@@ -38,7 +39,7 @@ type archiveCmd struct {
 	Host           string `arg:"" help:"Hostname of the community."`
 }
 
-func (c *archiveCmd) run(ctx context.Context, env env) error {
+func (c *archiveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error { return d.Archive(ctx, c.Host) })
 }
 
@@ -47,7 +48,7 @@ type unarchiveCmd struct {
 	Host           string `arg:"" help:"Hostname of the community."`
 }
 
-func (c *unarchiveCmd) run(ctx context.Context, env env) error {
+func (c *unarchiveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error { return d.Unarchive(ctx, c.Host) })
 }
 
@@ -58,7 +59,7 @@ type communityDeleteCmd struct {
 	Request        string `help:"Idempotency key, 1 to 128 bytes. Repeat the command with the same key to see its progress. Defaults to the hostname." env:"-" placeholder:"ID"`
 }
 
-func (c *communityDeleteCmd) run(ctx context.Context, env env) error {
+func (c *communityDeleteCmd) Run(ctx context.Context, env command.Env) error {
 	request := c.Request
 	if request == "" {
 		request = c.Host
@@ -71,6 +72,6 @@ type releaseCmd struct {
 	Host           string `arg:"" help:"Hostname to release."`
 }
 
-func (c *releaseCmd) run(ctx context.Context, env env) error {
+func (c *releaseCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error { return d.Release(ctx, c.Host) })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // mediaCommands are the subcommands of "apiary client media".
@@ -28,14 +29,13 @@ type mediaCommands struct {
 }
 
 type uploadCmd struct {
-	clientFlags `embed:""`
-	File        string `arg:"" help:"File to upload."`
-	Original    bool   `help:"Store the file unchanged. By default, metadata such as the GPS position is removed from JPEG, PNG, GIF, WebP and MP4 files." env:"-"`
-	JSON        bool   `name:"json" help:"Print the blob descriptor instead of the URL." env:"-"`
+	command.ClientFlags `embed:""`
+	File                string `arg:"" help:"File to upload."`
+	Original            bool   `help:"Store the file unchanged. By default, metadata such as the GPS position is removed from JPEG, PNG, GIF, WebP and MP4 files." env:"-"`
 }
 
-func (c *uploadCmd) run(ctx context.Context, env env) error {
-	cfg, err := c.config(env)
+func (c *uploadCmd) Run(ctx context.Context, env command.Env) error {
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
@@ -43,16 +43,16 @@ func (c *uploadCmd) run(ctx context.Context, env env) error {
 	if err != nil {
 		return err
 	}
-	if c.JSON {
+	if env.JSON {
 		return json.NewEncoder(env.Out).Encode(d)
 	}
-	_, err = fmt.Fprintln(env.Out, clientcmd.Printable(d.URL))
+	_, err = fmt.Fprintln(env.Out, command.Printable(d.URL))
 	return err
 }
 
 // attach uploads a file and adds it to event.
-func (f *clientFlags) attach(ctx context.Context, env env, event *nostr.Event, file string) error {
-	cfg, err := f.config(env)
+func (f *sendFlags) attach(ctx context.Context, env command.Env, event *nostr.Event, file string) error {
+	cfg, err := f.Config(env)
 	if err != nil {
 		return err
 	}
@@ -72,19 +72,19 @@ type blobArg struct {
 func (a *blobArg) hash() (blossom.Hash, error) {
 	hash, _, err := blossom.ParseName(path.Base(a.Blob))
 	if err != nil {
-		return hash, usageError{fmt.Sprintf("%q is not a SHA-256 hash or a URL that ends in one", a.Blob)}
+		return hash, command.Usagef("%q is not a SHA-256 hash or a URL that ends in one", a.Blob)
 	}
 	return hash, nil
 }
 
 type downloadCmd struct {
-	clientFlags `embed:""`
-	blobArg     `embed:""`
-	Output      string `short:"o" help:"File to create, or - for standard output. Default: the file name in the URL." env:"-" placeholder:"FILE"`
-	Thumbnail   bool   `help:"Download the image's thumbnail." env:"-"`
+	command.ClientFlags `embed:""`
+	blobArg             `embed:""`
+	Output              string `short:"o" help:"File to create, or - for standard output. Default: the file name in the URL." env:"-" placeholder:"FILE"`
+	Thumbnail           bool   `help:"Download the image's thumbnail." env:"-"`
 }
 
-func (c *downloadCmd) run(ctx context.Context, env env) error {
+func (c *downloadCmd) Run(ctx context.Context, env command.Env) error {
 	hash, err := c.hash()
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (c *downloadCmd) run(ctx context.Context, env env) error {
 	if c.Thumbnail {
 		name = hash.String() + "." + blossom.ThumbnailExt
 	}
-	cfg, err := c.config(env)
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
@@ -115,8 +115,8 @@ func (c *downloadCmd) run(ctx context.Context, env env) error {
 }
 
 // call runs fn with the client configuration and the timeout.
-func (f *sendFlags) call(ctx context.Context, env env, fn func(context.Context, client.Config) error) error {
-	cfg, err := f.config(env)
+func (f *sendFlags) call(ctx context.Context, env command.Env, fn func(context.Context, client.Config) error) error {
+	cfg, err := f.Config(env)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ type mediaListCmd struct {
 	sendFlags `embed:""`
 }
 
-func (c *mediaListCmd) run(ctx context.Context, env env) error {
+func (c *mediaListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.call(ctx, env, func(ctx context.Context, cfg client.Config) error {
 		return clientcmd.ListBlobs(ctx, cfg, env.Out)
 	})
@@ -139,7 +139,7 @@ type mediaUsageCmd struct {
 	sendFlags `embed:""`
 }
 
-func (c *mediaUsageCmd) run(ctx context.Context, env env) error {
+func (c *mediaUsageCmd) Run(ctx context.Context, env command.Env) error {
 	return c.call(ctx, env, func(ctx context.Context, cfg client.Config) error {
 		return clientcmd.MediaUsage(ctx, cfg, env.Out)
 	})
@@ -151,7 +151,7 @@ type mediaSettingsCmd struct {
 	Attachments string `help:"Attachments allowed in channel messages: local for files uploaded to the community, or any." env:"-" placeholder:"POLICY"`
 }
 
-func (c *mediaSettingsCmd) run(ctx context.Context, env env) error {
+func (c *mediaSettingsCmd) Run(ctx context.Context, env command.Env) error {
 	settings := blossom.Settings{Downloads: c.Downloads, Attachments: c.Attachments}
 	return c.call(ctx, env, func(ctx context.Context, cfg client.Config) error {
 		return clientcmd.MediaSettings(ctx, cfg, settings, env.Out)
@@ -165,7 +165,7 @@ type blobFlags struct {
 }
 
 func (f *blobFlags) change(
-	ctx context.Context, env env, fn func(context.Context, client.Config, blossom.Hash) error, confirmation string,
+	ctx context.Context, env command.Env, fn func(context.Context, client.Config, blossom.Hash) error, confirmation string,
 ) error {
 	hash, err := f.hash()
 	if err != nil {
@@ -183,7 +183,7 @@ type mediaDeleteCmd struct {
 	blobFlags `embed:""`
 }
 
-func (c *mediaDeleteCmd) run(ctx context.Context, env env) error {
+func (c *mediaDeleteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.change(ctx, env, clientcmd.DeleteBlob, "deleted")
 }
 
@@ -191,7 +191,7 @@ type mediaBlockCmd struct {
 	blobFlags `embed:""`
 }
 
-func (c *mediaBlockCmd) run(ctx context.Context, env env) error {
+func (c *mediaBlockCmd) Run(ctx context.Context, env command.Env) error {
 	return c.change(ctx, env, clientcmd.BlockBlob, "blocked")
 }
 
@@ -199,6 +199,6 @@ type mediaUnblockCmd struct {
 	blobFlags `embed:""`
 }
 
-func (c *mediaUnblockCmd) run(ctx context.Context, env env) error {
+func (c *mediaUnblockCmd) Run(ctx context.Context, env command.Env) error {
 	return c.change(ctx, env, clientcmd.UnblockBlob, "unblocked")
 }

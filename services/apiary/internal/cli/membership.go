@@ -8,17 +8,18 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 type inviteCmd struct {
 	sendFlags `embed:""`
-	For       dayDuration `help:"How long the code is valid, such as 12h or 7d, at most 30d. Default: 3d." env:"-" placeholder:"TIME"`
-	Uses      *uint32     `help:"Maximum number of users who can join with the code. Default: unlimited." env:"-" placeholder:"N"`
+	For       command.Duration `help:"How long the code is valid, such as 12h or 7d, at most 30d. Default: 3d." env:"-" placeholder:"TIME"`
+	Uses      *uint32          `help:"Maximum number of users who can join with the code. Default: unlimited." env:"-" placeholder:"N"`
 }
 
-// run prints only the code, so that scripts can capture it.
-func (c *inviteCmd) run(ctx context.Context, env env) error {
-	cfg, err := c.config(env)
+// Run prints only the code, so that scripts can capture it.
+func (c *inviteCmd) Run(ctx context.Context, env command.Env) error {
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
@@ -39,11 +40,11 @@ type joinCmd struct {
 	ConfirmAge   bool   `help:"Confirm that you meet the join policy's age requirement. Requires --accept-policy." env:"-"`
 }
 
-func (c *joinCmd) run(ctx context.Context, env env) error {
+func (c *joinCmd) Run(ctx context.Context, env command.Env) error {
 	if c.ConfirmAge && c.AcceptPolicy == "" {
-		return usageError{"--confirm-age requires --accept-policy; run without both to see the join policy"}
+		return command.Usagef("--confirm-age requires --accept-policy; run without both to see the join policy")
 	}
-	cfg, err := c.config(env)
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
@@ -82,6 +83,6 @@ type leaveCmd struct {
 	sendFlags `embed:""`
 }
 
-func (c *leaveCmd) run(ctx context.Context, env env) error {
+func (c *leaveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.execute(ctx, env, nostr.KindRelayLeaveRequest, nostr.Tags{{"-"}}, "left %s", c.Relay)
 }

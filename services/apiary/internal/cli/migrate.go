@@ -3,9 +3,11 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 )
 
@@ -26,24 +28,24 @@ type migrateUpCmd struct {
 	databaseFlags `embed:""`
 }
 
-func (c *migrateUpCmd) run(ctx context.Context, env env) error {
-	return operator.MigrateUp(ctx, c.URL.Reveal(), env.Out)
+func (c *migrateUpCmd) Run(ctx context.Context, env command.Env) error {
+	return operator.MigrateUp(ctx, c.URL.Reveal(), env)
 }
 
 type migrateStatusCmd struct {
 	databaseFlags `embed:""`
 }
 
-func (c *migrateStatusCmd) run(ctx context.Context, env env) error {
-	return operator.MigrateStatus(ctx, c.URL.Reveal(), env.Out)
+func (c *migrateStatusCmd) Run(ctx context.Context, env command.Env) error {
+	return operator.MigrateStatus(ctx, c.URL.Reveal(), env)
 }
 
 type migrateRolesCmd struct {
 	Owner string `arg:"" help:"Postgres user that owns the database and runs migrations."`
 }
 
-func (c *migrateRolesCmd) run(_ context.Context, env env) error {
+func (c *migrateRolesCmd) Run(_ context.Context, env command.Env) error {
 	cfg := config.MustDefault(postgres.Config{})
-	_, err := fmt.Fprint(env.Out, cfg.RoleScript(c.Owner))
-	return err
+	script := strings.TrimSuffix(cfg.RoleScript(c.Owner), "\n")
+	return env.Print(command.Fields{"sql": script}, "%s", script)
 }

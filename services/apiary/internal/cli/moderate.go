@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 type reportCmd struct {
@@ -15,8 +16,8 @@ type reportCmd struct {
 	Type        string `help:"Report type: nudity, malware, profanity, illegal, spam, impersonation or other." enum:"nudity,malware,profanity,illegal,spam,impersonation,other" default:"other" env:"-"`
 }
 
-func (c *reportCmd) run(ctx context.Context, env env) error {
-	text, err := readText(c.Text, env.in)
+func (c *reportCmd) Run(ctx context.Context, env command.Env) error {
+	text, err := env.ReadText(c.Text)
 	if err != nil {
 		return err
 	}
@@ -33,8 +34,10 @@ type sanctionFlags struct {
 }
 
 // sanction sends a moderation command and prints verb followed by the target's key.
-func (f *sanctionFlags) sanction(ctx context.Context, env env, kind nostr.Kind, ttl dayDuration, verb string) error {
-	key, err := parsePubKey(f.Pubkey)
+func (f *sanctionFlags) sanction(
+	ctx context.Context, env command.Env, kind nostr.Kind, ttl command.Duration, verb string,
+) error {
+	key, err := command.ParsePubKey(f.Pubkey)
 	if err != nil {
 		return err
 	}
@@ -43,7 +46,7 @@ func (f *sanctionFlags) sanction(ctx context.Context, env env, kind nostr.Kind, 
 }
 
 // sanctionTags returns the expiration and reason tags. A zero ttl means no expiration.
-func sanctionTags(ttl dayDuration, reason string) (tags nostr.Tags) {
+func sanctionTags(ttl command.Duration, reason string) (tags nostr.Tags) {
 	if ttl > 0 {
 		expires := time.Now().Add(time.Duration(ttl))
 		tags = append(tags, nostr.Tag{"expiration", strconv.FormatInt(expires.Unix(), 10)})
@@ -56,10 +59,10 @@ func sanctionTags(ttl dayDuration, reason string) (tags nostr.Tags) {
 
 type banCmd struct {
 	sanctionFlags `embed:""`
-	For           dayDuration `help:"Length of the ban, such as 12h or 7d. Default: permanent." env:"-" placeholder:"TIME"`
+	For           command.Duration `help:"Length of the ban, such as 12h or 7d. Default: permanent." env:"-" placeholder:"TIME"`
 }
 
-func (c *banCmd) run(ctx context.Context, env env) error {
+func (c *banCmd) Run(ctx context.Context, env command.Env) error {
 	return c.sanction(ctx, env, nostr.KindBan, c.For, "banned")
 }
 
@@ -67,16 +70,16 @@ type unbanCmd struct {
 	sanctionFlags `embed:""`
 }
 
-func (c *unbanCmd) run(ctx context.Context, env env) error {
+func (c *unbanCmd) Run(ctx context.Context, env command.Env) error {
 	return c.sanction(ctx, env, nostr.KindUnban, 0, "unbanned")
 }
 
 type timeoutCmd struct {
 	sanctionFlags `embed:""`
-	For           dayDuration `help:"Length of the timeout, such as 10m or 7d, at most 365d." required:"" env:"-" placeholder:"TIME"`
+	For           command.Duration `help:"Length of the timeout, such as 10m or 7d, at most 365d." required:"" env:"-" placeholder:"TIME"`
 }
 
-func (c *timeoutCmd) run(ctx context.Context, env env) error {
+func (c *timeoutCmd) Run(ctx context.Context, env command.Env) error {
 	return c.sanction(ctx, env, nostr.KindTimeout, c.For, "timed out")
 }
 
@@ -84,27 +87,27 @@ type untimeoutCmd struct {
 	sanctionFlags `embed:""`
 }
 
-func (c *untimeoutCmd) run(ctx context.Context, env env) error {
+func (c *untimeoutCmd) Run(ctx context.Context, env command.Env) error {
 	return c.sanction(ctx, env, nostr.KindUntimeout, 0, "lifted the timeout for")
 }
 
 type resolveCmd struct {
 	sendFlags `embed:""`
-	Report    string      `arg:"" help:"Report ID, in hex or as note or nevent."`
-	Action    string      `arg:"" help:"Action to take: delete (the event); kick, ban or timeout (its author); dismiss or escalate (the report)." enum:"delete,kick,ban,timeout,dismiss,escalate"`
-	For       dayDuration `help:"Length of a ban or timeout, such as 12h or 7d. Bans are permanent by default." env:"-" placeholder:"TIME"`
-	Reason    string      `help:"Reason to record in the moderation log." env:"-" placeholder:"TEXT"`
+	Report    string           `arg:"" help:"Report ID, in hex or as note or nevent."`
+	Action    string           `arg:"" help:"Action to take: delete (the event); kick, ban or timeout (its author); dismiss or escalate (the report)." enum:"delete,kick,ban,timeout,dismiss,escalate"`
+	For       command.Duration `help:"Length of a ban or timeout, such as 12h or 7d. Bans are permanent by default." env:"-" placeholder:"TIME"`
+	Reason    string           `help:"Reason to record in the moderation log." env:"-" placeholder:"TEXT"`
 }
 
-func (c *resolveCmd) run(ctx context.Context, env env) error {
-	id, err := parseID(c.Report)
+func (c *resolveCmd) Run(ctx context.Context, env command.Env) error {
+	id, err := command.ParseID(c.Report)
 	switch {
 	case err != nil:
 		return err
 	case c.Action == "timeout" && c.For == 0:
-		return usageError{"the timeout action requires --for"}
+		return command.Usagef("the timeout action requires --for")
 	case c.For > 0 && c.Action != "timeout" && c.Action != "ban":
-		return usageError{"--for applies only to the ban and timeout actions"}
+		return command.Usagef("--for applies only to the ban and timeout actions")
 	}
 	status, verb := "resolved", "resolved"
 	switch c.Action {

@@ -7,19 +7,20 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 type pingCmd struct {
-	clientFlags `embed:""`
-	Timeout     time.Duration `help:"Maximum time to wait, including retries." default:"1m" env:"-"`
+	command.ClientFlags `embed:""`
+	Timeout             time.Duration `help:"Maximum time to wait, including retries." default:"1m" env:"-"`
 }
 
-// run publishes an event, waits for it on a second connection, and prints how long both took.
-func (c *pingCmd) run(ctx context.Context, env env) error {
+// Run publishes an event, waits for it on a second connection, and prints how long both took.
+func (c *pingCmd) Run(ctx context.Context, env command.Env) error {
 	if strings.HasPrefix(c.Relay, "http") {
-		return usageError{"ping requires a ws:// or wss:// URL in --relay"}
+		return command.Usagef("ping requires a ws:// or wss:// URL in --relay")
 	}
-	cfg, err := c.config(env)
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}

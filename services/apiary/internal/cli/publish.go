@@ -2,33 +2,28 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
-
-// maxStdinBytes limits content read from standard input. The relay's own limit is lower.
-const maxStdinBytes = 1 << 20
 
 // sendFlags are shared by the commands that publish an event.
 type sendFlags struct {
-	clientFlags `embed:""`
-	Timeout     time.Duration `help:"Maximum time to wait, including retries." default:"30s" env:"-"`
+	command.ClientFlags `embed:""`
+	Timeout             time.Duration `help:"Maximum time to wait, including retries." default:"30s" env:"-"`
 }
 
 // buildFunc returns the unsigned event to publish. It may query the relay.
 type buildFunc func(ctx context.Context, cfg client.Config) (*nostr.Event, error)
 
 // send builds, signs and publishes an event. It returns the event and the relay's OK message.
-func (f *sendFlags) send(ctx context.Context, env env, build buildFunc) (*nostr.Event, string, error) {
-	cfg, err := f.config(env)
+func (f *sendFlags) send(ctx context.Context, env command.Env, build buildFunc) (*nostr.Event, string, error) {
+	cfg, err := f.Config(env)
 	if err != nil {
 		return nil, "", err
 	}
@@ -43,13 +38,13 @@ func (f *sendFlags) send(ctx context.Context, env env, build buildFunc) (*nostr.
 }
 
 // publish sends an event and prints its ID. Any OK message goes to standard error.
-func (f *sendFlags) publish(ctx context.Context, env env, build buildFunc) error {
+func (f *sendFlags) publish(ctx context.Context, env command.Env, build buildFunc) error {
 	event, message, err := f.send(ctx, env, build)
 	if err != nil {
 		return err
 	}
 	if message != "" {
-		fmt.Fprintln(env.Err, clientcmd.Printable(message))
+		fmt.Fprintln(env.Err, command.Printable(message))
 	}
 	_, err = fmt.Fprintln(env.Out, event.ID)
 	return err
@@ -57,7 +52,7 @@ func (f *sendFlags) publish(ctx context.Context, env env, build buildFunc) error
 
 // execute sends a command event and prints a confirmation.
 func (f *sendFlags) execute(
-	ctx context.Context, env env, kind nostr.Kind, tags nostr.Tags, format string, args ...any,
+	ctx context.Context, env command.Env, kind nostr.Kind, tags nostr.Tags, format string, args ...any,
 ) error {
 	_, _, err := f.send(ctx, env, func(context.Context, client.Config) (*nostr.Event, error) {
 		return &nostr.Event{Kind: kind, Tags: tags}, nil
@@ -71,7 +66,7 @@ func (f *sendFlags) execute(
 
 // create sends a command that creates a channel and prints the channel ID. The ID comes from the
 // relay's response or, failing that, from the command.
-func (f *sendFlags) create(ctx context.Context, env env, event *nostr.Event) error {
+func (f *sendFlags) create(ctx context.Context, env command.Env, event *nostr.Event) error {
 	_, message, err := f.send(ctx, env, func(context.Context, client.Config) (*nostr.Event, error) {
 		return event, nil
 	})
@@ -86,23 +81,8 @@ func (f *sendFlags) create(ctx context.Context, env env, event *nostr.Event) err
 		}
 		id = named
 	}
-	_, err = fmt.Fprintln(env.Out, clientcmd.Printable(id))
+	_, err = fmt.Fprintln(env.Out, command.Printable(id))
 	return err
-}
-
-// readText returns argument, or the contents of stdin if argument is "-".
-func readText(argument string, stdin io.Reader) (string, error) {
-	if argument != "-" {
-		return argument, nil
-	}
-	text, err := io.ReadAll(io.LimitReader(stdin, maxStdinBytes+1))
-	if err != nil {
-		return "", fmt.Errorf("read standard input: %w", err)
-	}
-	if len(text) > maxStdinBytes {
-		return "", errors.New("read standard input: content exceeds 1 MiB")
-	}
-	return strings.TrimSuffix(string(text), "\n"), nil
 }
 
 // eventFlags describe an event of any kind.
@@ -114,7 +94,7 @@ type eventFlags struct {
 }
 
 // event returns the unsigned event.
-func (f *eventFlags) event(stdin io.Reader) (*nostr.Event, error) {
+func (f *eventFlags) event(env command.Env) (*nostr.Event, error) {
 	event := &nostr.Event{Kind: nostr.KindText, Tags: nostr.Tags{}}
 	if f.Channel != "" {
 		event.Kind = nostr.KindChat
@@ -122,9 +102,9 @@ func (f *eventFlags) event(stdin io.Reader) (*nostr.Event, error) {
 	}
 	switch {
 	case len(f.Kind) > 1:
-		return nil, usageError{"--kind may be given only once"}
+		return nil, command.Usagef("--kind may be given only once")
 	case len(f.Kind) == 1 && (f.Kind[0] < 0 || f.Kind[0] > math.MaxUint16):
-		return nil, usageError{fmt.Sprintf("--kind %d is out of range (0 to 65535)", f.Kind[0])}
+		return nil, command.Usagef("--kind %d is out of range (0 to 65535)", f.Kind[0])
 	case len(f.Kind) == 1:
 		event.Kind = nostr.Kind(f.Kind[0])
 	}
@@ -136,7 +116,7 @@ func (f *eventFlags) event(stdin io.Reader) (*nostr.Event, error) {
 		event.Tags = append(event.Tags, tag)
 	}
 	var err error
-	event.Content, err = readText(f.Text, stdin)
+	event.Content, err = env.ReadText(f.Text)
 	return event, err
 }
 
@@ -146,8 +126,8 @@ type publishCmd struct {
 	Attach     []string `help:"File to upload and attach. Repeatable." env:"-" placeholder:"FILE" sep:"none"`
 }
 
-func (c *publishCmd) run(ctx context.Context, env env) error {
-	event, err := c.event(env.in)
+func (c *publishCmd) Run(ctx context.Context, env command.Env) error {
+	event, err := c.event(env)
 	if err != nil {
 		return err
 	}
@@ -160,17 +140,17 @@ func (c *publishCmd) run(ctx context.Context, env env) error {
 }
 
 type signCmd struct {
-	keyFlag    `embed:""`
-	eventFlags `embed:""`
+	command.KeyFlag `embed:""`
+	eventFlags      `embed:""`
 }
 
-// run prints the event instead of publishing it.
-func (c *signCmd) run(_ context.Context, env env) error {
-	event, err := c.event(env.in)
+// Run prints the event instead of publishing it.
+func (c *signCmd) Run(_ context.Context, env command.Env) error {
+	event, err := c.event(env)
 	if err != nil {
 		return err
 	}
-	key, err := c.load(env)
+	key, err := c.Load(env)
 	if err != nil {
 		return err
 	}
@@ -190,9 +170,9 @@ type targetFlags struct {
 
 // publishForTarget fetches the target event and publishes the event that build derives from it.
 func (f *targetFlags) publishForTarget(
-	ctx context.Context, env env, build func(event *nostr.Event, signer nostr.PubKey) (*nostr.Event, error),
+	ctx context.Context, env command.Env, build func(event *nostr.Event, signer nostr.PubKey) (*nostr.Event, error),
 ) error {
-	id, err := parseID(f.ID)
+	id, err := command.ParseID(f.ID)
 	if err != nil {
 		return err
 	}
@@ -210,8 +190,8 @@ type replyCmd struct {
 	Text        string `arg:"" help:"Reply text, or - to read standard input."`
 }
 
-func (c *replyCmd) run(ctx context.Context, env env) error {
-	text, err := readText(c.Text, env.in)
+func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
+	text, err := env.ReadText(c.Text)
 	if err != nil {
 		return err
 	}
@@ -225,7 +205,7 @@ type reactCmd struct {
 	Reaction    string `arg:"" help:"An emoji, + or -." default:"+"`
 }
 
-func (c *reactCmd) run(ctx context.Context, env env) error {
+func (c *reactCmd) Run(ctx context.Context, env command.Env) error {
 	return c.publishForTarget(ctx, env, func(event *nostr.Event, _ nostr.PubKey) (*nostr.Event, error) {
 		return clientcmd.React(event, c.Reaction), nil
 	})
@@ -236,8 +216,8 @@ type editCmd struct {
 	Text        string `arg:"" help:"New text, or - to read standard input."`
 }
 
-func (c *editCmd) run(ctx context.Context, env env) error {
-	text, err := readText(c.Text, env.in)
+func (c *editCmd) Run(ctx context.Context, env command.Env) error {
+	text, err := env.ReadText(c.Text)
 	if err != nil {
 		return err
 	}
@@ -251,7 +231,7 @@ type deleteCmd struct {
 	Reason      string `help:"Reason for the deletion." env:"-" placeholder:"TEXT"`
 }
 
-func (c *deleteCmd) run(ctx context.Context, env env) error {
+func (c *deleteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.publishForTarget(ctx, env, func(event *nostr.Event, signer nostr.PubKey) (*nostr.Event, error) {
 		return clientcmd.Delete(event, signer, c.Reason), nil
 	})

@@ -2,10 +2,10 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/admin"
 	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
@@ -13,8 +13,8 @@ type serveCmd struct {
 	Settings serve.Config `embed:""`
 }
 
-func (c *serveCmd) run(ctx context.Context, env env) error {
-	return serve.Run(ctx, c.Settings, env.loaded, env.program, env.Out, env.Err)
+func (c *serveCmd) Run(ctx context.Context, env command.Env) error {
+	return serve.Run(ctx, c.Settings, env.Loaded, env.Program, env.Out, env.Err)
 }
 
 type configPrintCmd struct {
@@ -25,35 +25,47 @@ type configPrintCmd struct {
 // Unchecked lets the command print an invalid configuration, which helps to debug it.
 func (*configPrintCmd) Unchecked() {}
 
-func (c *configPrintCmd) run(_ context.Context, env env) error {
-	if err := env.loaded.Print(env.Out, c.Diff); err != nil {
+func (c *configPrintCmd) Run(_ context.Context, env command.Env) error {
+	if err := c.print(env); err != nil {
 		return err
 	}
-	if err := env.loaded.Check(); err != nil {
-		return usageError{"invalid configuration: " + err.Error()}
+	if err := env.Loaded.Check(); err != nil {
+		return command.Usagef("invalid configuration: %w", err)
 	}
 	return nil
+}
+
+func (c *configPrintCmd) print(env command.Env) error {
+	if !env.JSON {
+		return env.Loaded.Print(env.Out, c.Diff)
+	}
+	settings := command.Fields{}
+	for _, s := range env.Loaded.Settings() {
+		if s.Changed || !c.Diff {
+			settings[s.Name] = command.Fields{"value": s.Value, "source": s.Source.Kind}
+		}
+	}
+	return command.WriteJSON(env.Out, settings)
 }
 
 type configCheckCmd struct {
 	Settings serve.Config `embed:""`
 }
 
-// run only prints warnings, because parsing has already validated the settings.
-func (c *configCheckCmd) run(_ context.Context, env env) error {
-	for _, warning := range env.loaded.Warnings() {
-		fmt.Fprintf(env.Err, "warning: %s\n", warning)
+// Run only prints warnings, because parsing has already validated the settings.
+func (c *configCheckCmd) Run(_ context.Context, env command.Env) error {
+	for _, warning := range env.Loaded.Warnings() {
+		env.Notef("warning: %s", warning)
 	}
-	_, err := fmt.Fprintln(env.Out, "configuration is valid")
-	return err
+	return env.Print(command.Fields{"valid": true}, "configuration is valid")
 }
 
 type configReferenceCmd struct {
 	Settings serve.Config `embed:""`
 }
 
-func (c *configReferenceCmd) run(_ context.Context, env env) error {
-	return env.loaded.Reference(env.Out)
+func (c *configReferenceCmd) Run(_ context.Context, env command.Env) error {
+	return env.Loaded.Reference(env.Out)
 }
 
 type healthcheckCmd struct {
@@ -62,7 +74,7 @@ type healthcheckCmd struct {
 	Live            bool   `help:"Check liveness instead of readiness." env:"-"`
 }
 
-func (c *healthcheckCmd) run(ctx context.Context, _ env) error {
+func (c *healthcheckCmd) Run(ctx context.Context, env command.Env) error {
 	address := c.Address
 	if address == "" {
 		data, err := c.Dir()
@@ -77,5 +89,8 @@ func (c *healthcheckCmd) run(ctx context.Context, _ env) error {
 	if c.Live {
 		path = "/healthz"
 	}
-	return admin.Probe(ctx, address, path)
+	if err := admin.Probe(ctx, address, path); err != nil {
+		return command.WithCode(command.Failed, err) // container runtimes expect status 1
+	}
+	return env.Table(command.Fields{"healthy": true}, nil)
 }

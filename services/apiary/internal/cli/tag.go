@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // parseTag parses NAME=VALUE, a bare NAME or a JSON array of strings. It decodes a NIP-19 key,
@@ -16,7 +17,7 @@ func parseTag(text string) (nostr.Tag, error) {
 	var tag nostr.Tag
 	if strings.HasPrefix(text, "[") {
 		if err := json.Unmarshal([]byte(text), &tag); err != nil {
-			return nil, usageError{fmt.Sprintf("--tag %q is not a JSON array of strings", text)}
+			return nil, command.Usagef("--tag %q is not a JSON array of strings", text)
 		}
 	} else if name, value, hasValue := strings.Cut(text, "="); hasValue {
 		tag = nostr.Tag{name, value}
@@ -24,12 +25,12 @@ func parseTag(text string) (nostr.Tag, error) {
 		tag = nostr.Tag{name}
 	}
 	if tag.Key() == "" {
-		return nil, usageError{fmt.Sprintf("--tag %q has no name", text)}
+		return nil, command.Usagef("--tag %q has no name", text)
 	}
 	if len(tag) > 1 {
 		value, err := decodeTagValue(tag[0], tag[1])
 		if err != nil {
-			return nil, usageError{fmt.Sprintf("--tag %q: %v", text, err)}
+			return nil, command.Usagef("--tag %q: %v", text, err)
 		}
 		tag[1] = value
 	}
@@ -73,25 +74,4 @@ func hasNIP19Prefix(value string) bool {
 	prefix, _, found := strings.Cut(strings.TrimPrefix(value, "nostr:"), "1")
 	prefixes := []string{"npub", "nprofile", "note", "nevent", "naddr", "nsec"}
 	return found && slices.Contains(prefixes, strings.ToLower(prefix))
-}
-
-// parseID parses an event ID given as 64 hex digits, note or nevent.
-func parseID(text string) (nostr.ID, error) {
-	if id, err := nostr.ParseID(strings.ToLower(text)); err == nil {
-		return id, nil
-	}
-	ref, err := nip19.Decode(strings.TrimPrefix(text, "nostr:"))
-	if err != nil || (ref.Type != nip19.Note && ref.Type != nip19.Event) {
-		return nostr.ID{}, usageError{fmt.Sprintf("invalid event ID %q: expected 64 hex digits, note or nevent", text)}
-	}
-	return ref.ID, nil
-}
-
-// parsePubKey parses a public key given as 64 hex digits, npub or nprofile.
-func parsePubKey(text string) (nostr.PubKey, error) {
-	key, err := nip19.ParsePubKey(text)
-	if err != nil {
-		return key, usageError{fmt.Sprintf("%q: %v", text, err)}
-	}
-	return key, nil
 }

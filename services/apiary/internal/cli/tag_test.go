@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 func encode(t *testing.T, ref nip19.Ref) string {
@@ -89,10 +90,10 @@ func TestQueryCmd_DefaultsToMessages(t *testing.T) {
 func TestParseID_AcceptsHexAndNIP19(t *testing.T) {
 	id := nostr.ID{0xab}
 	for _, text := range []string{id.String(), "AB" + id.String()[2:], encode(t, nip19.Ref{Type: nip19.Event, ID: id})} {
-		got, err := parseID(text)
+		got, err := command.ParseID(text)
 		require.NoError(t, err)
 		require.Equal(t, id, got)
 	}
-	_, err := parseID(encode(t, nip19.Ref{Type: nip19.PubKey, PubKey: nostrtest.PubKey("alice")}))
+	_, err := command.ParseID(encode(t, nip19.Ref{Type: nip19.PubKey, PubKey: nostrtest.PubKey("alice")}))
 	require.Error(t, err)
 }

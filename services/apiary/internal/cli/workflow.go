@@ -5,9 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/google/uuid"
@@ -16,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // workflowCommands are the subcommands of "apiary workflow".
@@ -35,14 +34,15 @@ type workflowCommands struct {
 
 // workflowFlags are shared by the workflow commands that connect to a relay.
 type workflowFlags struct {
-	clientFlags `embed:""`
-	JSON        bool          `name:"json" help:"Print the result as JSON." env:"-"`
-	Timeout     time.Duration `help:"Maximum time to wait for the relay." default:"30s" env:"-"`
+	command.ClientFlags `embed:""`
+	Timeout             time.Duration `help:"Maximum time to wait for the relay." default:"30s" env:"-"`
 }
 
 // connect calls fn with the client configuration and the timeout.
-func (f *workflowFlags) connect(ctx context.Context, env env, fn func(context.Context, client.Config) error) error {
-	cfg, err := f.config(env)
+func (f *workflowFlags) connect(
+	ctx context.Context, env command.Env, fn func(context.Context, client.Config) error,
+) error {
+	cfg, err := f.Config(env)
 	if err != nil {
 		return err
 	}
@@ -51,29 +51,9 @@ func (f *workflowFlags) connect(ctx context.Context, env env, fn func(context.Co
 	return fn(ctx, cfg)
 }
 
-// print writes value if --json is set, and otherwise rows as aligned columns.
-func (f *workflowFlags) print(out io.Writer, value any, rows [][]any) error {
-	if f.JSON {
-		return json.NewEncoder(out).Encode(value)
-	}
-	return printColumns(out, rows)
-}
-
-func printColumns(out io.Writer, rows [][]any) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		cells := make([]string, len(row))
-		for i, cell := range row {
-			cells[i] = clientcmd.Printable(fmt.Sprint(cell))
-		}
-		fmt.Fprintln(w, strings.Join(cells, "\t"))
-	}
-	return w.Flush()
-}
-
 // send publishes a command and prints the relay's response, starting with the named field. fallback
 // is that field's value if the relay omits it, as it does after a retry.
-func (f *workflowFlags) send(ctx context.Context, env env, event *nostr.Event, field, fallback string) error {
+func (f *workflowFlags) send(ctx context.Context, env command.Env, event *nostr.Event, field, fallback string) error {
 	return f.connect(ctx, env, func(ctx context.Context, cfg client.Config) error {
 		message, err := clientcmd.Publish(ctx, cfg, event, env.Err)
 		if err != nil {
@@ -81,7 +61,7 @@ func (f *workflowFlags) send(ctx context.Context, env env, event *nostr.Event, f
 		}
 		response := map[string]string{field: fallback}
 		if message != "" && json.Unmarshal([]byte(strings.TrimPrefix(message, "response:")), &response) != nil {
-			fmt.Fprintln(env.Err, clientcmd.Printable(message))
+			fmt.Fprintln(env.Err, command.Printable(message))
 		}
 		rows := [][]any{{response[field]}}
 		for _, name := range []string{"webhook_secret", "signing_secret"} {
@@ -89,7 +69,7 @@ func (f *workflowFlags) send(ctx context.Context, env env, event *nostr.Event, f
 				rows = append(rows, []any{name, secret, "(shown only once)"})
 			}
 		}
-		return f.print(env.Out, response, rows)
+		return env.Table(response, rows)
 	})
 }
 
@@ -107,7 +87,7 @@ type workflowSummary struct {
 	owned bool
 }
 
-func (f *workflowFlags) list(ctx context.Context, env env, channel string) ([]workflowSummary, error) {
+func (f *workflowFlags) list(ctx context.Context, env command.Env, channel string) ([]workflowSummary, error) {
 	list := []workflowSummary{}
 	err := f.connect(ctx, env, func(ctx context.Context, cfg client.Config) error {
 		events, err := clientcmd.Workflows(ctx, cfg, channel)
@@ -130,7 +110,7 @@ type workflowListCmd struct {
 	Channel       string `help:"List only this channel's workflows." env:"-" placeholder:"ID"`
 }
 
-func (c *workflowListCmd) run(ctx context.Context, env env) error {
+func (c *workflowListCmd) Run(ctx context.Context, env command.Env) error {
 	list, err := c.list(ctx, env, c.Channel)
 	if err != nil {
 		return err
@@ -139,7 +119,7 @@ func (c *workflowListCmd) run(ctx context.Context, env env) error {
 	for _, s := range list {
 		rows = append(rows, []any{s.ID, s.Channel, s.Trigger, s.Enabled, s.Name})
 	}
-	return c.print(env.Out, list, rows)
+	return env.Table(list, rows)
 }
 
 type workflowApplyCmd struct {
@@ -150,7 +130,7 @@ type workflowApplyCmd struct {
 	RotateSecrets bool      `help:"Replace the webhook secret and the signing secret." env:"-"`
 }
 
-func (c *workflowApplyCmd) run(ctx context.Context, env env) error {
+func (c *workflowApplyCmd) Run(ctx context.Context, env command.Env) error {
 	source, definition, err := readWorkflow(env, c.File)
 	if err != nil {
 		return err
@@ -186,7 +166,7 @@ type workflowDeleteCmd struct {
 	workflowArg `embed:""`
 }
 
-func (c *workflowDeleteCmd) run(ctx context.Context, env env) error {
+func (c *workflowDeleteCmd) Run(ctx context.Context, env command.Env) error {
 	list, err := c.list(ctx, env, "")
 	if err != nil {
 		return err
@@ -207,7 +187,7 @@ type workflowTriggerCmd struct {
 	Inputs      string `help:"JSON object whose fields the steps can read as {{trigger.FIELD}}." env:"-" placeholder:"JSON"`
 }
 
-func (c *workflowTriggerCmd) run(ctx context.Context, env env) error {
+func (c *workflowTriggerCmd) Run(ctx context.Context, env command.Env) error {
 	// Without a unique tag, two triggers in the same second would be one event.
 	tags := nostr.Tags{{"d", c.Workflow.String()}, {"request", uuid.NewString()}}
 	return c.send(ctx, env, &nostr.Event{Kind: nostr.KindTriggerWorkflow, Tags: tags, Content: c.Inputs}, "run_id", "")
@@ -219,12 +199,14 @@ type workflowApproveCmd struct {
 	Note          string    `help:"Reason for the decision, visible in the channel." env:"-" placeholder:"TEXT"`
 }
 
-func (c *workflowApproveCmd) decide(ctx context.Context, env env, kind nostr.Kind, outcome workflow.Status) error {
+func (c *workflowApproveCmd) decide(
+	ctx context.Context, env command.Env, kind nostr.Kind, outcome workflow.Status,
+) error {
 	tags := nostr.Tags{{"d", workflow.ApprovalRef(c.Token).String()}}
 	return c.send(ctx, env, &nostr.Event{Kind: kind, Tags: tags, Content: c.Note}, "status", string(outcome))
 }
 
-func (c *workflowApproveCmd) run(ctx context.Context, env env) error {
+func (c *workflowApproveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.decide(ctx, env, nostr.KindGrantApproval, workflow.Granted)
 }
 
@@ -232,6 +214,6 @@ type workflowDenyCmd struct {
 	workflowApproveCmd `embed:""`
 }
 
-func (c *workflowDenyCmd) run(ctx context.Context, env env) error {
+func (c *workflowDenyCmd) Run(ctx context.Context, env command.Env) error {
 	return c.decide(ctx, env, nostr.KindDenyApproval, workflow.Denied)
 }

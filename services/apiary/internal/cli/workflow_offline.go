@@ -16,11 +16,12 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // readWorkflow reads and validates a workflow file, or standard input if path is "-".
-func readWorkflow(env env, path string) (string, *workflow.Definition, error) {
-	in := env.in
+func readWorkflow(env command.Env, path string) (string, *workflow.Definition, error) {
+	in := env.In
 	if path != "-" {
 		file, err := os.Open(path) //nolint:gosec // the user names the file
 		if err != nil {
@@ -44,7 +45,7 @@ type workflowValidateCmd struct {
 	Files []string `arg:"" help:"Workflow files, or - for standard input."`
 }
 
-func (c *workflowValidateCmd) run(_ context.Context, env env) error {
+func (c *workflowValidateCmd) Run(_ context.Context, env command.Env) error {
 	var errs []error
 	for _, path := range c.Files {
 		if _, _, err := readWorkflow(env, path); err != nil {
@@ -70,7 +71,7 @@ type workflowTestCmd struct {
 // sampleHex stands in for keys and event IDs in a dry run.
 var sampleHex = strings.Repeat("a", 64)
 
-func (c *workflowTestCmd) run(_ context.Context, env env) error {
+func (c *workflowTestCmd) Run(_ context.Context, env command.Env) error {
 	_, definition, err := readWorkflow(env, c.File)
 	if err != nil {
 		return err
@@ -81,11 +82,11 @@ func (c *workflowTestCmd) run(_ context.Context, env env) error {
 	}
 	var outputs map[string]map[string]any
 	if json.Unmarshal([]byte(c.Outputs), &outputs) != nil {
-		return usageError{"--outputs must be a JSON object that maps step IDs to objects"}
+		return command.Usagef("--outputs must be a JSON object that maps step IDs to objects")
 	}
 	for id := range outputs {
 		if !slices.ContainsFunc(definition.Steps, func(s *workflow.Step) bool { return s.ID == id }) {
-			return usageError{fmt.Sprintf("--outputs: the workflow has no step %q", id)}
+			return command.Usagef("--outputs: the workflow has no step %q", id)
 		}
 	}
 	switch matches, err := definition.Matches(trigger); {
@@ -97,13 +98,13 @@ func (c *workflowTestCmd) run(_ context.Context, env env) error {
 		fmt.Fprintln(env.Out, "next run:", definition.Schedule.Next(time.Now()).Format(time.RFC1123))
 	}
 	rows, err := dryRun(definition, trigger, outputs)
-	return errors.Join(printColumns(env.Out, rows), err)
+	return errors.Join(env.Table(rows, rows), err)
 }
 
 func (c *workflowTestCmd) trigger(on workflow.TriggerType) (*workflow.Trigger, error) {
 	inputs, err := workflow.ParseInputs([]byte(c.Inputs))
 	if err != nil {
-		return nil, usageError{"--inputs: " + err.Error()}
+		return nil, command.Usagef("--inputs: %w", err)
 	}
 	t := &workflow.Trigger{Channel: c.Channel, Timestamp: time.Now().Unix(), Text: c.Text, Emoji: c.Emoji, Inputs: inputs}
 	if on != workflow.OnSchedule && on != workflow.OnWebhook {

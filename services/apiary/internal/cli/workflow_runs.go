@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 func (c *workflowArg) getRuns(ctx context.Context, cfg client.Config, suffix string, result any) error {
@@ -27,7 +28,7 @@ type workflowRunsCmd struct {
 	Limit       int `help:"Maximum number of runs to print, up to 100." default:"20" env:"-"`
 }
 
-func (c *workflowRunsCmd) run(ctx context.Context, env env) error {
+func (c *workflowRunsCmd) Run(ctx context.Context, env command.Env) error {
 	return c.connect(ctx, env, func(ctx context.Context, cfg client.Config) error {
 		var list workflow.RunList
 		if err := c.getRuns(ctx, cfg, fmt.Sprint("?limit=", c.Limit), &list); err != nil {
@@ -43,7 +44,7 @@ func (c *workflowRunsCmd) run(ctx context.Context, env env) error {
 		for _, s := range list.Skipped {
 			rows = append(rows, []any{s.Count, formatUnix(s.LastAt), s.Message})
 		}
-		return c.print(env.Out, list, rows)
+		return env.Table(list, rows)
 	})
 }
 
@@ -63,7 +64,7 @@ func (d *runDetails) needsDecision() bool {
 		d.Approvals[len(d.Approvals)-1].Status == workflow.Pending
 }
 
-func (c *workflowShowCmd) run(ctx context.Context, env env) error {
+func (c *workflowShowCmd) Run(ctx context.Context, env command.Env) error {
 	return c.connect(ctx, env, func(ctx context.Context, cfg client.Config) error {
 		d, err := c.fetch(ctx, cfg)
 		for err == nil && c.Wait && !d.Status.Ended() && !d.needsDecision() {
@@ -78,7 +79,7 @@ func (c *workflowShowCmd) run(ctx context.Context, env env) error {
 		if d.ID == uuid.Nil {
 			return fmt.Errorf(`the workflow has no runs; "apiary workflow runs %s" lists skipped triggers`, c.Workflow)
 		}
-		return c.print(env.Out, d, d.rows())
+		return env.Table(d, d.rows())
 	})
 }
 
@@ -122,13 +123,13 @@ type workflowCancelCmd struct {
 	RunID       uuid.UUID `arg:"" name:"run" help:"Run ID."`
 }
 
-func (c *workflowCancelCmd) run(ctx context.Context, env env) error {
+func (c *workflowCancelCmd) Run(ctx context.Context, env command.Env) error {
 	return c.connect(ctx, env, func(ctx context.Context, cfg client.Config) error {
 		var run workflow.Run
 		path := fmt.Sprintf("/workflows/%s/runs/%s/cancel", c.Workflow, c.RunID)
 		if err := clientcmd.Call(ctx, cfg, "cancel run", http.MethodPost, path, &run); err != nil {
 			return err
 		}
-		return c.print(env.Out, run, [][]any{{run.Status}})
+		return env.Table(run, [][]any{{run.Status}})
 	})
 }

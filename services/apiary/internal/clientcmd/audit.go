@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // auditPollInterval is how often a followed log is checked for new entries.
@@ -131,7 +132,7 @@ func (p *auditPrinter) print(line []byte) error {
 	}
 	text := string(line)
 	if !p.out.JSON {
-		text = Printable(formatEntry(&e))
+		text = command.Printable(formatEntry(&e))
 	}
 	if _, err := fmt.Fprintln(p.out.Stdout, text); err != nil {
 		return err

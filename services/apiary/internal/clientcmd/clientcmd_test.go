@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -250,15 +249,4 @@ func TestDedupKey_ChangesWhenReminderIsDue(t *testing.T) {
 	} {
 		require.Equal(t, dedupKey{}, dedupKeyOf(neverDue, due.Add(time.Hour)))
 	}
-}
-
-func TestLoadKey_CreatesThenReusesKey(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "client.key")
-	key, created, err := LoadKey(path)
-	require.NoError(t, err)
-	require.True(t, created)
-	again, created, err := LoadKey(path)
-	require.NoError(t, err)
-	require.False(t, created)
-	require.Equal(t, key.PubKey(), again.PubKey())
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // Reply returns an unsigned reply in the same channel and thread as its parent (NIP-10).
@@ -104,5 +105,5 @@ func CreatedChannel(message string) (string, error) {
 			return response.Channel, nil
 		}
 	}
-	return "", fmt.Errorf("relay response contains no channel ID: %s", Printable(message))
+	return "", fmt.Errorf("relay response contains no channel ID: %s", command.Printable(message))
 }

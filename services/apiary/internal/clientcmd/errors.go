@@ -17,6 +17,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 const (
@@ -38,7 +39,7 @@ func (e *opError) Error() string {
 	if errors.As(e.err, new(*client.RejectedError)) {
 		op += " as " + e.cfg.Key.PubKey().String() // an admin needs the key to grant access
 	}
-	return op + ": " + Printable(e.cause())
+	return op + ": " + command.Printable(e.cause())
 }
 
 func (e *opError) cause() string {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // InviteOptions limits an invite code. The zero value uses the relay's defaults.
@@ -38,7 +39,7 @@ func Invite(ctx context.Context, cfg client.Config, opts InviteOptions) (code st
 		return "", fmt.Errorf("create invite as %s: no code returned; "+
 			"only owners and admins can create invites, at most 10 per minute", cfg.Key.PubKey())
 	}
-	return Printable(code), nil
+	return command.Printable(code), nil
 }
 
 func inviteOverWebSocket(ctx context.Context, cfg client.Config) (string, error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 const (
@@ -43,7 +44,7 @@ func Listen(ctx context.Context, cfg client.Config, filter nostr.Filter, history
 	cfg.OnNotice = func(message string) {
 		// The relay also sends a revocation as CLOSED, which Listen returns as its error.
 		if !strings.HasPrefix(message, "blocked:") && !strings.HasPrefix(message, "restricted:") {
-			fmt.Fprintf(out.Stderr, "notice: %s\n", Printable(message))
+			fmt.Fprintf(out.Stderr, "notice: %s\n", command.Printable(message))
 		}
 	}
 	l := &listener{
@@ -85,7 +86,7 @@ func (l *listener) runConnection(ctx context.Context) error {
 			if !isTemporaryRejection(err) {
 				return err
 			}
-			fmt.Fprintf(l.out.Stderr, "subscription closed: %s; resubscribing\n", Printable(err.Error()))
+			fmt.Fprintf(l.out.Stderr, "subscription closed: %s; resubscribing\n", command.Printable(err.Error()))
 			select {
 			case <-time.After(minBackoff):
 			case <-ctx.Done():

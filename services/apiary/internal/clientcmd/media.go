@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 
@@ -52,7 +53,7 @@ func Upload(
 	if !original && slices.ContainsFunc(strippedTypes, detected.Is) {
 		verb = blossom.Media
 	}
-	bar := progress.Bytes(stderr, Printable(filepath.Base(path)), size)
+	bar := progress.Bytes(stderr, command.Printable(filepath.Base(path)), size)
 	defer bar.Close()
 	err = withHTTP(cfg, "upload "+path, func(c *client.HTTPClient) error {
 		body := io.TeeReader(io.NewSectionReader(f, 0, size), bar)
@@ -112,7 +113,7 @@ func ListBlobs(ctx context.Context, cfg client.Config, stdout io.Writer) error {
 			}
 			for _, d := range page {
 				fmt.Fprintf(table, "%s\t%s\t%s\n",
-					time.Unix(d.Uploaded, 0).Format(time.DateTime), humanize.IBytes(uint64(d.Size)), Printable(d.URL))
+					time.Unix(d.Uploaded, 0).Format(time.DateTime), humanize.IBytes(uint64(d.Size)), command.Printable(d.URL))
 				cursor = d.SHA256.String()
 			}
 		}
@@ -177,7 +178,7 @@ func MediaSettings(ctx context.Context, cfg client.Config, settings blossom.Sett
 			return err
 		}
 		_, err := fmt.Fprintf(stdout, "downloads    %s\nattachments  %s\n",
-			Printable(settings.Downloads), Printable(settings.Attachments))
+			command.Printable(settings.Downloads), command.Printable(settings.Attachments))
 		return err
 	})
 }

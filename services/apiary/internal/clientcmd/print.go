@@ -5,26 +5,12 @@ import (
 	"io"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
-
-// Printable makes untrusted text safe for a terminal. Newlines and tabs become spaces. Other
-// control characters and bidirectional overrides become U+FFFD.
-func Printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t':
-			return ' '
-		case unicode.IsControl(r), unicode.Is(unicode.Bidi_Control, r), r == '\u2028', r == '\u2029':
-			return '\uFFFD'
-		}
-		return r
-	}, text)
-}
 
 // Limits on the tags shown in text output.
 const (
@@ -54,7 +40,7 @@ func (o Output) print(received client.Event, now time.Time) error {
 		parts = append([]string{event.ID.String()}, parts...)
 	}
 	if channel := channelOf(event); channel != "" {
-		parts = append(parts, "#"+Printable(channel))
+		parts = append(parts, "#"+command.Printable(channel))
 	}
 	if label := label(event); label != "" {
 		parts = append(parts, label)
@@ -62,7 +48,7 @@ func (o Output) print(received client.Event, now time.Time) error {
 	if event.Content != "" {
 		lines := strings.Split(event.Content, "\n")
 		for i, line := range lines {
-			lines[i] = Printable(line)
+			lines[i] = command.Printable(line)
 		}
 		parts = append(parts, strings.Join(lines, "\n           "))
 	}
@@ -136,7 +122,7 @@ func abbreviate(text string) string {
 	if runes := []rune(text); len(runes) > maxValueRunes {
 		text = string(runes[:maxValueRunes]) + "…"
 	}
-	return Printable(text)
+	return command.Printable(text)
 }
 
 // formatTime returns the local time of day, with the date unless it is today.

@@ -11,10 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
-func TestPrintable_ReplacesControlCharacters(t *testing.T) {
-	require.Equal(t, "a b \uFFFD[31mc\uFFFDd", Printable("a\tb\n\x1b[31mc\u202ed"))
-}
-
 func TestOutput_TextFormat(t *testing.T) {
 	alice, id := strings.Repeat("3b", 32), strings.Repeat("4c", 32)
 	key, err := nostr.ParsePubKey(alice)

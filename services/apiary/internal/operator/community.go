@@ -25,9 +25,10 @@ func (d *Directory) Archive(ctx context.Context, host string) error {
 	host = cmp.Or(response.GetHost(), canonical(host))
 	since := response.GetArchiveTime().AsTime().UTC().Format(time.RFC3339)
 	if !response.GetAnnounced() {
-		return d.printf("archived %s at %s; NATS is unreachable, so connections may stay open for 30 seconds", host, since)
+		return d.print(host, "archived",
+			"archived %s at %s; NATS is unreachable, so connections may stay open for 30 seconds", host, since)
 	}
-	return d.printf("archived %s at %s", host, since)
+	return d.print(host, "archived", "archived %s at %s", host, since)
 }
 
 // Unarchive brings an archived community back online.
@@ -36,7 +37,7 @@ func (d *Directory) Unarchive(ctx context.Context, host string) error {
 	if err != nil {
 		return explainCommunityError("unarchive "+host, err)
 	}
-	return d.printf("unarchived %s (%s)", cmp.Or(response.GetHost(), canonical(host)), cacheNote)
+	return d.print(host, "unarchived", "unarchived %s (%s)", cmp.Or(response.GetHost(), canonical(host)), cacheNote)
 }
 
 // Transfer changes the owner of a community. If from is empty, it replaces the longest-serving
@@ -57,11 +58,12 @@ func (d *Directory) Transfer(ctx context.Context, host, to, from string) error {
 	case err != nil:
 		return explainCommunityError("transfer "+host, err)
 	case !response.GetTransferred():
-		return d.printf("%x already owns %s", request.GetNewOwner(), canonical(host))
+		return d.print(host, "already_owner", "%x already owns %s", request.GetNewOwner(), canonical(host))
 	case len(response.GetPreviousOwner()) == 0:
-		return d.printf("%x now owns %s, which had no owner", request.GetNewOwner(), canonical(host))
+		return d.print(host, "transferred", "%x now owns %s, which had no owner", request.GetNewOwner(), canonical(host))
 	}
-	return d.printf("%x now owns %s; %x is a member", request.GetNewOwner(), canonical(host), response.GetPreviousOwner())
+	return d.print(host, "transferred", "%x now owns %s; %x is a member", request.GetNewOwner(), canonical(host),
+		response.GetPreviousOwner())
 }
 
 // Delete starts deleting an archived community. Repeating the call with the same requestID prints
@@ -78,12 +80,13 @@ func (d *Directory) Delete(ctx context.Context, host, owner, requestID string) e
 	}
 	switch response.GetStage() {
 	case ingestv1.DeletionStage_DELETION_STAGE_DELETED:
-		return d.printf("deleted %s (%d rows); its hostnames are reserved until released", canonical(host),
+		return d.print(host, "deleted", "deleted %s (%d rows); its hostnames are reserved until released", canonical(host),
 			response.GetRemoved())
 	case ingestv1.DeletionStage_DELETION_STAGE_PURGING:
-		return d.printf("deleting %s (%d rows so far)", canonical(host), response.GetRemoved())
+		return d.print(host, "purging", "deleting %s (%d rows so far)", canonical(host), response.GetRemoved())
 	default:
-		return d.printf("scheduled %s for deletion; repeat this command to see the progress", canonical(host))
+		return d.print(host, "requested", "scheduled %s for deletion; repeat this command to see the progress",
+			canonical(host))
 	}
 }
 
@@ -94,9 +97,9 @@ func (d *Directory) AddAlias(ctx context.Context, host, alias string) error {
 	case err != nil:
 		return explain("add alias "+alias+" to "+host, "ingest", err)
 	case !response.GetAdded():
-		return d.printf("%s is already an alias of %s", canonical(alias), canonical(host))
+		return d.print(host, "existed", "%s is already an alias of %s", canonical(alias), canonical(host))
 	}
-	return d.printf("added alias %s to %s (%s)", canonical(alias), canonical(host), cacheNote)
+	return d.print(host, "added", "added alias %s to %s (%s)", canonical(alias), canonical(host), cacheNote)
 }
 
 // RemoveAlias removes a hostname from a community.
@@ -104,7 +107,8 @@ func (d *Directory) RemoveAlias(ctx context.Context, host, alias string) error {
 	if _, err := d.client.RemoveHost(ctx, &ingestv1.RemoveHostRequest{Community: byHost(host), Alias: alias}); err != nil {
 		return explain("remove alias "+alias+" from "+host, "ingest", err)
 	}
-	return d.printf("removed alias %s from %s; its connections will be closed", canonical(alias), canonical(host))
+	return d.print(host, "removed", "removed alias %s from %s; its connections will be closed", canonical(alias),
+		canonical(host))
 }
 
 // Release makes a deleted community's hostname available for reuse.
@@ -114,9 +118,9 @@ func (d *Directory) Release(ctx context.Context, host string) error {
 	case err != nil:
 		return explain("release "+host, "ingest", err)
 	case !response.GetReleased():
-		return d.printf("%s is not reserved", canonical(host))
+		return d.print(host, "free", "%s is not reserved", canonical(host))
 	}
-	return d.printf("released %s", canonical(host))
+	return d.print(host, "released", "released %s", canonical(host))
 }
 
 // explainCommunityError adds a hint to NotFound, which ingest also returns for a wrong owner and

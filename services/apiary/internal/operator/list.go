@@ -3,12 +3,8 @@ package operator
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
-	"fmt"
-	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // maxMemberCount is the number at which search stops counting members.
@@ -26,26 +22,18 @@ const maxMemberCount = 100_000
 type Reader struct {
 	conn   *grpc.ClientConn
 	client searchv1.DirectoryServiceClient
-	list   ListOptions
+	env    command.Env
+	limit  int
 }
 
-// ListOptions controls the output of a Reader.
-type ListOptions struct {
-	// Out receives the rows. Notes receives a notice if they are truncated.
-	Out, Notes io.Writer
-	// Limit is the maximum number of rows. It must be positive.
-	Limit int
-	// JSON prints one object per line, without a header.
-	JSON bool
-}
-
-// DialReader returns a Reader for target (HOST:PORT or unix:///PATH). It connects lazily.
-func DialReader(target string, credentials *serviceauth.Credentials, list ListOptions) (*Reader, error) {
+// DialReader returns a Reader for target (HOST:PORT or unix:///PATH) that prints up to limit rows.
+// It connects lazily.
+func DialReader(target string, credentials *serviceauth.Credentials, env command.Env, limit int) (*Reader, error) {
 	conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: "search"})
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{conn: conn, client: searchv1.NewDirectoryServiceClient(clientConn{conn}), list: list}, nil
+	return &Reader{conn: conn, client: searchv1.NewDirectoryServiceClient(clientConn{conn}), env: env, limit: limit}, nil
 }
 
 // Close closes the connection.
@@ -73,19 +61,19 @@ func stateOf(c *searchv1.CommunityEntry) string {
 	return "active"
 }
 
-func (c community) row() string {
+func (c community) row() []any {
 	count := strconv.FormatUint(uint64(c.Members), 10)
 	if c.Members >= maxMemberCount {
 		count += "+"
 	}
-	return strings.Join([]string{
-		strings.Join(c.Hosts, ","), c.Access, c.State, count, date(c.Created), clientcmd.Printable(c.Name),
-	}, "\t")
+	return []any{
+		strings.Join(c.Hosts, ","), c.Access, c.State, count, date(c.Created), c.Name,
+	}
 }
 
 // Communities prints the communities, oldest first.
 func (r *Reader) Communities(ctx context.Context) error {
-	return list(ctx, r, "HOSTS\tACCESS\tSTATE\tMEMBERS\tCREATED\tNAME",
+	return list(ctx, r, []any{"HOSTS", "ACCESS", "STATE", "MEMBERS", "CREATED", "NAME"},
 		func(ctx context.Context, token string, size uint32) ([]community, string, error) {
 			page, err := r.client.ListCommunities(ctx, &searchv1.ListCommunitiesRequest{PageToken: token, PageSize: size})
 			if err != nil {
@@ -115,11 +103,11 @@ type member struct {
 	Since  time.Time `json:"since"`
 }
 
-func (m member) row() string { return strings.Join([]string{m.PubKey, m.Role, date(m.Since)}, "\t") }
+func (m member) row() []any { return []any{m.PubKey, m.Role, date(m.Since)} }
 
 // Members prints the members of a community, sorted by public key.
 func (r *Reader) Members(ctx context.Context, host string) error {
-	return list(ctx, r, "PUBKEY\tROLE\tSINCE",
+	return list(ctx, r, []any{"PUBKEY", "ROLE", "SINCE"},
 		func(ctx context.Context, token string, size uint32) ([]member, string, error) {
 			page, err := r.client.ListMembers(ctx, &searchv1.ListMembersRequest{Host: host, PageToken: token, PageSize: size})
 			if err != nil {
@@ -134,41 +122,23 @@ func (r *Reader) Members(ctx context.Context, host string) error {
 }
 
 // list fetches and prints one page at a time, up to the limit.
-func list[E interface{ row() string }](
-	ctx context.Context, r *Reader, heading string,
+func list[E interface{ row() []any }](
+	ctx context.Context, r *Reader, header []any,
 	read func(ctx context.Context, token string, size uint32) ([]E, string, error),
 ) error {
-	encoder := json.NewEncoder(r.list.Out)
-	token, remaining := "", r.list.Limit
+	token, remaining := "", r.limit
 	for first := true; first || (token != "" && remaining > 0); first = false {
 		entries, next, err := read(ctx, token, uint32(min(remaining, 1000)))
 		if err != nil {
 			return err
 		}
-		table := tabwriter.NewWriter(r.list.Out, 0, 0, 2, ' ', 0)
-		if first && !r.list.JSON {
-			if _, err := fmt.Fprintln(table, heading); err != nil {
-				return err
-			}
-		}
-		for _, e := range entries {
-			if r.list.JSON {
-				err = encoder.Encode(e)
-			} else {
-				_, err = fmt.Fprintln(table, e.row())
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if err := table.Flush(); err != nil {
+		if err := command.List(r.env, entries, header, E.row); err != nil {
 			return err
 		}
-		token, remaining = next, remaining-len(entries)
+		token, remaining, header = next, remaining-len(entries), nil
 	}
 	if token != "" {
-		_, err := fmt.Fprintf(r.list.Notes, "output truncated to %d rows; raise --limit to see more\n", r.list.Limit)
-		return err
+		r.env.Notef("output truncated to %d rows; raise --limit to see more", r.limit)
 	}
 	return nil
 }

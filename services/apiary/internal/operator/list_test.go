@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 )
 
@@ -66,7 +67,7 @@ func reader(t *testing.T, limit int, asJSON bool) (r *operator.Reader, out, note
 	})
 	out, notes = &strings.Builder{}, &strings.Builder{}
 	r, err := operator.DialReader(target, credentials(t),
-		operator.ListOptions{Out: out, Notes: notes, Limit: limit, JSON: asJSON})
+		command.Env{Out: out, Err: notes, JSON: asJSON}, limit)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	return r, out, notes
@@ -108,7 +109,7 @@ func TestReader_Members(t *testing.T) {
 		out.String())
 
 	missing, err := operator.DialReader("unix://"+filepath.Join(t.TempDir(), "missing"), credentials(t),
-		operator.ListOptions{Out: out, Notes: out, Limit: 1})
+		command.Env{}, 1)
 	require.NoError(t, err)
 	defer missing.Close()
 	require.ErrorContains(t, missing.Communities(t.Context()), "list communities: cannot reach search (dial unix ")

@@ -2,15 +2,14 @@ package operator
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"text/tabwriter"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // MigrateUp applies pending migrations and prints their names.
-func MigrateUp(ctx context.Context, url string, out io.Writer) error {
+func MigrateUp(ctx context.Context, url string, env command.Env) error {
 	before, err := postgres.Migrations(ctx, url)
 	if err != nil {
 		return err
@@ -18,36 +17,32 @@ func MigrateUp(ctx context.Context, url string, out io.Writer) error {
 	if err := postgres.Migrate(ctx, url); err != nil {
 		return err
 	}
-	pending := 0
+	applied := []string{}
 	for _, m := range before {
 		if !m.Applied {
-			pending++
-			if _, err := fmt.Fprintf(out, "applied %s\n", m.Name); err != nil {
-				return err
-			}
+			applied = append(applied, m.Name)
 		}
 	}
-	if pending == 0 {
-		_, err = fmt.Fprintln(out, "the schema is up to date")
+	if len(applied) == 0 {
+		return env.Print(command.Fields{"applied": applied}, "the schema is up to date")
 	}
-	return err
+	return env.Print(command.Fields{"applied": applied}, "applied %s", strings.Join(applied, "\napplied "))
 }
 
 // MigrateStatus prints the version, state and name of each migration.
-func MigrateStatus(ctx context.Context, url string, out io.Writer) error {
+func MigrateStatus(ctx context.Context, url string, env command.Env) error {
 	migrations, err := postgres.Migrations(ctx, url)
 	if err != nil {
 		return err
 	}
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	for _, m := range migrations {
-		state := "pending"
+	items := make([]command.Fields, len(migrations))
+	for i, m := range migrations {
+		items[i] = command.Fields{"version": m.Version, "state": "pending", "name": m.Name}
 		if m.Applied {
-			state = "applied"
-		}
-		if _, err := fmt.Fprintf(table, "%d\t%s\t%s\n", m.Version, state, m.Name); err != nil {
-			return err
+			items[i]["state"] = "applied"
 		}
 	}
-	return table.Flush()
+	return command.List(env, items, nil, func(m command.Fields) []any {
+		return []any{m["version"], m["state"], m["name"]}
+	})
 }

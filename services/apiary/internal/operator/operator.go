@@ -4,9 +4,7 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -19,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // callTimeout limits one RPC, including the time to connect.
@@ -28,17 +27,17 @@ const callTimeout = 15 * time.Second
 type Directory struct {
 	conn   *grpc.ClientConn
 	client ingestv1.DirectoryServiceClient
-	out    io.Writer
+	env    command.Env
 }
 
-// Dial returns a Directory for target (HOST:PORT or unix:///PATH) that prints to out. It connects
+// Dial returns a Directory for target (HOST:PORT or unix:///PATH) that prints to env. It connects
 // lazily.
-func Dial(target string, credentials *serviceauth.Credentials, out io.Writer) (*Directory, error) {
+func Dial(target string, credentials *serviceauth.Credentials, env command.Env) (*Directory, error) {
 	conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: "ingest"})
 	if err != nil {
 		return nil, err
 	}
-	return &Directory{conn: conn, client: ingestv1.NewDirectoryServiceClient(clientConn{conn}), out: out}, nil
+	return &Directory{conn: conn, client: ingestv1.NewDirectoryServiceClient(clientConn{conn}), env: env}, nil
 }
 
 // Close closes the connection.
@@ -75,18 +74,18 @@ func (d *Directory) CreateCommunity(ctx context.Context, c Create) error {
 	response, err := d.client.CreateCommunity(ctx, request)
 	switch {
 	case c.IfMissing && status.Code(err) == codes.AlreadyExists:
-		return d.printf("%s", status.Convert(err).Message())
+		return d.print(c.Host, "existed", "%s", status.Convert(err).Message())
 	case err != nil:
 		return explain("create community "+c.Host, "ingest", err)
 	}
 	switch differences := response.GetDifferences(); {
 	case response.GetCreated():
-		return d.printf("created %s community %s (%s)", c.Access, canonical(c.Host), cacheNote)
+		return d.print(c.Host, "created", "created %s community %s (%s)", c.Access, canonical(c.Host), cacheNote)
 	case len(differences) > 0 && !c.IfMissing:
 		return fmt.Errorf("create community %s: already exists with different settings (%s); "+
 			"change it with the set, alias, transfer or unarchive command", c.Host, strings.Join(differences, ", "))
 	}
-	return d.printf("community %s already exists", canonical(c.Host))
+	return d.print(c.Host, "existed", "community %s already exists", canonical(c.Host))
 }
 
 // Update holds the arguments of UpdateCommunity. Zero fields are remaining unchanged.
@@ -118,7 +117,7 @@ var agents = map[string]ingestv1.Agents{
 // UpdateCommunity changes a community.
 func (d *Directory) UpdateCommunity(ctx context.Context, u Update) error {
 	if u == (Update{Host: u.Host}) {
-		return errors.New("nothing to change; specify --access, --name, --description, --unknown-kinds or --agents")
+		return command.Usagef("nothing to change; specify --access, --name, --description, --unknown-kinds or --agents")
 	}
 	kinds, ok := unknownKinds[u.UnknownKinds]
 	if !ok {
@@ -138,7 +137,7 @@ func (d *Directory) UpdateCommunity(ctx context.Context, u Update) error {
 	if err != nil {
 		return explain("update community "+u.Host, "ingest", err)
 	}
-	return d.printf("updated community %s", canonical(u.Host))
+	return d.print(u.Host, "updated", "updated community %s", canonical(u.Host))
 }
 
 // PutMember adds a member or changes its role.
@@ -151,7 +150,7 @@ func (d *Directory) PutMember(ctx context.Context, host, pubkey, role string) er
 	if err != nil {
 		return explain("add member to "+host, "ingest", err)
 	}
-	return d.printf("%s now has role %s in %s", pubkey, role, canonical(host))
+	return d.print(host, "member_added", "%s now has role %s in %s", pubkey, role, canonical(host))
 }
 
 // RemoveMember removes a member, and fails if pubkey is not one. It notes when the key keeps access
@@ -173,7 +172,7 @@ func (d *Directory) RemoveMember(ctx context.Context, host, pubkey string) error
 		return fmt.Errorf(`remove member from %s: %s is not a member%s; run "apiary community members %s" to list members`,
 			host, pubkey, agentNote, host)
 	}
-	return d.printf("removed %s from %s%s", pubkey, canonical(host), agentNote)
+	return d.print(host, "member_removed", "removed %s from %s%s", pubkey, canonical(host), agentNote)
 }
 
 // cacheNote reflects the maximum of gateway.host-cache-ttl.
@@ -187,9 +186,10 @@ func canonical(host string) string {
 	return host
 }
 
-func (d *Directory) printf(format string, args ...any) error {
-	_, err := fmt.Fprintf(d.out, format+"\n", args...)
-	return err
+// print reports the outcome of an operation on host. outcome is a stable word for scripts.
+func (d *Directory) print(host, outcome, format string, args ...any) error {
+	message := fmt.Sprintf(format, args...)
+	return d.env.Print(command.Fields{"host": canonical(host), "status": outcome, "message": message}, "%s", message)
 }
 
 // UnreachableError reports a failure to connect to a service.
@@ -220,9 +220,9 @@ func explain(op, service string, err error) error {
 			return fmt.Errorf("%s: the address is not a gRPC server; check --%s (%s), or set --auth.tls-ca if it uses TLS",
 				op, service, portHint)
 		}
-		return &UnreachableError{Op: op, Service: service, Reason: reason}
+		return command.WithCode(command.Unavailable, &UnreachableError{Op: op, Service: service, Reason: reason})
 	}
-	return fmt.Errorf("%s: %s%s", op, s.Message(), remedy(s.Message()))
+	return command.WithCode(command.CodeOf(err), fmt.Errorf("%s: %s%s", op, s.Message(), remedy(s.Message())))
 }
 
 // remedy returns advice to append to an error message, or "" if there is none.
@@ -252,7 +252,7 @@ func parseAccess(text string) (ingestv1.Access, error) {
 func parsePubKey(text string) ([]byte, error) {
 	key, err := nip19.ParsePubKey(text)
 	if err != nil {
-		return nil, fmt.Errorf("public key %q: %w", text, err)
+		return nil, command.Usagef("public key %q: %w", text, err)
 	}
 	return key[:], nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 )
 
@@ -114,7 +115,7 @@ func serve(t *testing.T, d *fakeIngest) (*operator.Directory, *strings.Builder) 
 	t.Helper()
 	target := listen(t, "ingest", func(r grpc.ServiceRegistrar) { ingestv1.RegisterDirectoryServiceServer(r, d) })
 	var out strings.Builder
-	client, err := operator.Dial(target, credentials(t), &out)
+	client, err := operator.Dial(target, credentials(t), command.Env{Out: &out})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, client.Close()) })
 	return client, &out
@@ -187,7 +188,7 @@ func TestDirectory_Errors(t *testing.T) {
 		"open, closed or public")
 	require.ErrorContains(t, client.PutMember(t.Context(), "localhost", "npub1", "member"), "public key")
 
-	missing, err := operator.Dial("unix://"+filepath.Join(t.TempDir(), "missing"), credentials(t), &strings.Builder{})
+	missing, err := operator.Dial("unix://"+filepath.Join(t.TempDir(), "missing"), credentials(t), command.Env{})
 	require.NoError(t, err)
 	defer missing.Close()
 	err = missing.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
@@ -201,7 +202,7 @@ func TestDial_IdentifiesWrongService(t *testing.T) {
 	search := listen(t, "search", func(r grpc.ServiceRegistrar) {
 		searchv1.RegisterDirectoryServiceServer(r, fakeSearch{})
 	})
-	client, err := operator.Dial(search, credentials(t), &strings.Builder{})
+	client, err := operator.Dial(search, credentials(t), command.Env{})
 	require.NoError(t, err)
 	defer client.Close()
 	err = client.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
@@ -212,14 +213,14 @@ func TestDial_IdentifiesWrongService(t *testing.T) {
 		ingestv1.RegisterDirectoryServiceServer(r, &fakeIngest{})
 	})
 	reader, err := operator.DialReader(ingest, credentials(t),
-		operator.ListOptions{Out: &strings.Builder{}, Notes: &strings.Builder{}, Limit: 1})
+		command.Env{}, 1)
 	require.NoError(t, err)
 	defer reader.Close()
 	require.ErrorContains(t, reader.Communities(t.Context()),
 		"list communities: the address belongs to ingest, not search; check --search")
 
 	empty := listen(t, "media", func(grpc.ServiceRegistrar) {})
-	other, err := operator.Dial(empty, credentials(t), &strings.Builder{})
+	other, err := operator.Dial(empty, credentials(t), command.Env{})
 	require.NoError(t, err)
 	defer other.Close()
 	require.ErrorContains(t, other.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()),
@@ -227,7 +228,7 @@ func TestDial_IdentifiesWrongService(t *testing.T) {
 
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
-	clients, err := operator.Dial(strings.TrimPrefix(web.URL, "http://"), credentials(t), &strings.Builder{})
+	clients, err := operator.Dial(strings.TrimPrefix(web.URL, "http://"), credentials(t), command.Env{})
 	require.NoError(t, err)
 	defer clients.Close()
 	require.ErrorContains(t, clients.RemoveMember(t.Context(), "localhost", nostrtest.PubKey("alice").String()),

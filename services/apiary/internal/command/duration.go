@@ -1,4 +1,4 @@
-package cli
+package command
 
 import (
 	"errors"
@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// dayDuration is a positive duration flag that also accepts whole days, such as 7d or 1d12h. Zero
+// Duration is a positive duration flag that also accepts whole days, such as 7d or 1d12h. Zero
 // means that the flag was not set.
-type dayDuration time.Duration
+type Duration time.Duration
 
 var errDuration = errors.New("must be a positive duration, such as 30m, 12h, 7d or 1d12h")
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (s *dayDuration) UnmarshalText(text []byte) error {
+func (s *Duration) UnmarshalText(text []byte) error {
 	days, rest, found := strings.Cut(string(text), "d")
 	if !found {
 		days, rest = "0", string(text)
@@ -35,6 +35,6 @@ func (s *dayDuration) UnmarshalText(text []byte) error {
 	if sum <= 0 {
 		return errDuration
 	}
-	*s = dayDuration(sum)
+	*s = Duration(sum)
 	return nil
 }

@@ -1,4 +1,4 @@
-package clientcmd
+package command
 
 import (
 	"fmt"

@@ -1,0 +1,70 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+)
+
+// Code classifies a failure. Its value is the program's exit status.
+type Code int
+
+// Exit codes. They are documented in services/docs/reference/cli.md.
+const (
+	Failed      Code = 1 + iota // no more specific code applies
+	Usage                       // invalid arguments or configuration
+	Unavailable                 // network error, timeout or rate limit; a retry may succeed
+	Denied                      // not authenticated or not permitted
+	NotFound                    // missing or hidden
+	Rejected                    // the server considers the request invalid or conflicting
+)
+
+// String returns the name used in JSON errors.
+func (c Code) String() string {
+	return [...]string{"ok", "failed", "usage", "unavailable", "denied", "not_found", "rejected"}[c]
+}
+
+type codedError struct {
+	error
+	code Code
+}
+
+func (e codedError) Unwrap() error { return e.error }
+
+// WithCode sets the exit code for err, which must not be nil.
+func WithCode(code Code, err error) error { return codedError{err, code} }
+
+// Usagef reports invalid arguments that kong cannot detect.
+func Usagef(format string, args ...any) error { return WithCode(Usage, fmt.Errorf(format, args...)) }
+
+// CodeOf classifies err by the explicit code, relay rejection or gRPC status in its chain.
+func CodeOf(err error) Code {
+	if coded, ok := errors.AsType[codedError](err); ok {
+		return coded.code
+	}
+	if errors.Is(err, boot.ErrConfig) {
+		return Usage
+	}
+	if rejected, ok := errors.AsType[*client.RejectedError](err); ok {
+		return codeOfStatus(rejected.StatusCode)
+	}
+	return codeOfStatus(fault.HTTPStatus(fault.ReasonOf(err)))
+}
+
+func codeOfStatus(status int) Code {
+	switch status {
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return Unavailable
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return Denied
+	case http.StatusNotFound:
+		return NotFound
+	case http.StatusBadRequest, http.StatusConflict:
+		return Rejected
+	}
+	return Failed
+}

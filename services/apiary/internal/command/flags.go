@@ -1,0 +1,104 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+)
+
+// KeyFlag selects the signing key.
+type KeyFlag struct {
+	Key string `help:"Secret key file. A new key is generated if the file does not exist. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE"`
+}
+
+// Load reads the key file, creating it if necessary.
+func (f *KeyFlag) Load(env Env) (*nostr.SecretKey, error) {
+	path := f.Key
+	if path == "" {
+		base, err := os.UserConfigDir()
+		if err != nil {
+			return nil, fmt.Errorf("locate default key file: %w; use --key", err)
+		}
+		path = filepath.Join(base, "apiary", "client.key")
+	}
+	key, created, err := LoadKey(path)
+	if err != nil {
+		return nil, err
+	}
+	if created {
+		env.Notef("generated key %s (public key %s)", path, key.PubKey())
+	}
+	return key, nil
+}
+
+// ClientFlags are shared by the commands that connect to a relay.
+type ClientFlags struct {
+	Relay   string `help:"Relay URL. Use ws:// or wss:// for WebSocket, or http:// or https:// for signed HTTP requests." default:"ws://localhost:3000"`
+	Connect string `help:"Address to connect to instead of the host in --relay, for example before DNS is set up." placeholder:"HOST:PORT" hostport:"empty"`
+	KeyFlag `embed:""`
+
+	Attestation string `help:"Attestation that identifies this key as an agent, as printed by client attest." placeholder:"JSON"`
+}
+
+// Config loads the key and checks the relay's URL.
+func (f *ClientFlags) Config(env Env) (client.Config, error) {
+	relay, err := url.Parse(f.Relay)
+	if err != nil || relay.Host == "" || !slices.Contains([]string{"ws", "wss", "http", "https"}, relay.Scheme) {
+		return client.Config{}, Usagef("--relay %q is not a ws://, wss://, http:// or https:// URL", f.Relay)
+	}
+	key, err := f.Load(env)
+	if err != nil {
+		return client.Config{}, err
+	}
+	attestation, err := parseAttestation(f.Attestation, key.PubKey())
+	if err != nil {
+		return client.Config{}, err
+	}
+	return client.Config{URL: f.Relay, Addr: f.Connect, Key: key, AuthTags: attestation}, nil
+}
+
+// parseAttestation validates the value of --attestation for an agent's key and returns the tags to
+// authenticate with.
+func parseAttestation(text string, agent nostr.PubKey) (nostr.Tags, error) {
+	if text == "" {
+		return nil, nil
+	}
+	var tag nostr.Tag
+	if err := json.Unmarshal([]byte(text), &tag); err != nil {
+		return nil, Usagef("--attestation must be the JSON array printed by client attest")
+	}
+	if _, err := auth.ParseAttestation(tag, agent); err != nil {
+		return nil, Usagef("--attestation: %v", err)
+	}
+	return nostr.Tags{tag}, nil
+}
+
+// ParseID parses an event ID given as 64 hex digits, note or nevent.
+func ParseID(text string) (nostr.ID, error) {
+	if id, err := nostr.ParseID(strings.ToLower(text)); err == nil {
+		return id, nil
+	}
+	ref, err := nip19.Decode(strings.TrimPrefix(text, "nostr:"))
+	if err != nil || (ref.Type != nip19.Note && ref.Type != nip19.Event) {
+		return nostr.ID{}, Usagef("invalid event ID %q: expected 64 hex digits, note or nevent", text)
+	}
+	return ref.ID, nil
+}
+
+// ParsePubKey parses a public key given as 64 hex digits, npub or nprofile.
+func ParsePubKey(text string) (nostr.PubKey, error) {
+	key, err := nip19.ParsePubKey(text)
+	if err != nil {
+		return key, Usagef("%q: %v", text, err)
+	}
+	return key, nil
+}
