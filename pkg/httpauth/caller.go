@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -31,6 +32,9 @@ type Caller struct {
 	PubKey nostr.PubKey `json:"pubkey,omitzero"`
 	// Owner is the verified owner of PubKey if that key is an agent (NIP-OA), and zero otherwise.
 	Owner nostr.PubKey `json:"owner,omitzero"`
+	// Grant is set if the request has a valid API token instead of a signature. PubKey is then the
+	// token's issuer, whose own permissions still apply.
+	Grant *apitoken.Grant `json:"grant,omitempty"`
 }
 
 // Network returns the unit of per-IP limits: an IPv4 address, or the /64 of an IPv6 address.

@@ -7,7 +7,8 @@
 //  3. The route's authorization policy.
 //  4. Replay protection: ingest records the token as used for the whole cluster.
 //
-// A request is rejected if any check cannot be completed.
+// A request is rejected if any check cannot be completed. If the gateway has accepted an API token
+// for the route (see Caller.Grant), only the size limit and the policy apply.
 package httpauth
 
 import (
@@ -68,7 +69,7 @@ type Policy struct {
 // Request is a request whose token and body have been verified.
 type Request struct {
 	Caller
-	// Token is the kind 27235 event. It is nil under an anonymous policy.
+	// Token is the kind 27235 event. It is nil under an anonymous policy or with an API token.
 	Token *nostr.Event
 	// Attestation is the valid NIP-OA attestation sent with the request, or nil.
 	Attestation *auth.Attestation
@@ -132,7 +133,8 @@ func (a *Authenticator) Do(
 	w http.ResponseWriter, r *http.Request, p Policy, fn func(context.Context, *Request) error,
 ) (err error) {
 	req := &Request{Caller: CallerFrom(r.Context())}
-	if !p.Anonymous {
+	signed := !p.Anonymous && req.Grant == nil
+	if signed {
 		if a.Observe != nil {
 			defer func() { a.Observe(req.Caller, err) }()
 		}
@@ -148,7 +150,7 @@ func (a *Authenticator) Do(
 	if req.Body, err = a.readBody(w, r, req.Network(), p.MaxBody); err != nil {
 		return err
 	}
-	if !p.Anonymous {
+	if signed {
 		sum := sha256.Sum256(req.Body)
 		if err := auth.CheckPayload(req.Token, sum[:]); err != nil {
 			return unauthorized(err)
@@ -165,7 +167,7 @@ func (a *Authenticator) Do(
 			return err
 		}
 	}
-	if !p.Anonymous {
+	if signed {
 		if err := a.consume(ctx, req); err != nil {
 			return err
 		}

@@ -156,8 +156,12 @@ func (d *frameDecoder) filters() bool {
 			return d.fail(fmt.Sprintf("%s has more than %d filters", d.f.Label, d.limits.Filters))
 		}
 		f := filterDecoder{scanner: &d.scanner, limits: d.limits}
+		f.allowCursor = d.f.Label == LabelReq && len(d.f.Filters) == 0
 		if !f.decode() {
 			return false
+		}
+		if f.resume != nil {
+			d.f.Cursor = f.resume
 		}
 		if f.unsupported != "" {
 			unsupported = f.unsupported
@@ -238,6 +242,8 @@ type filterDecoder struct {
 	f           nostr.Filter
 	seen        uint64 // bit set of the keys decoded so far
 	unsupported string
+	allowCursor bool
+	resume      *string // value of the cursor key
 }
 
 // Bits in filterDecoder.seen. The low 52 bits are for tag letters.
@@ -250,6 +256,7 @@ const (
 	seenLimit
 	seenSearch
 	seenBeforeID
+	seenCursor
 )
 
 func (d *filterDecoder) decode() bool {
@@ -285,6 +292,10 @@ func (d *filterDecoder) member(key text) bool {
 	case "search":
 		return d.markSeen(key, seenSearch) && d.search()
 	default:
+		if d.allowCursor && string(k) == "cursor" {
+			d.resume = new(string)
+			return d.markSeen(key, seenCursor) && d.cursor(d.resume)
+		}
 		if len(k) == 2 && k[0] == '#' && nostr.IsTagLetter(k[1]) {
 			return d.markSeen(key, letterBit(k[1])) && d.tag(k[1])
 		}

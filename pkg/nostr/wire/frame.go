@@ -5,8 +5,8 @@ import "github.com/apiary-relay/apiary/pkg/nostr"
 // Label is the first element of a frame.
 type Label uint8
 
-// Labels defined by NIP-01, NIP-42 and NIP-45. LabelUnknown stands for a missing or unrecognized
-// label.
+// Labels defined by NIP-01, NIP-42, NIP-45 and [ResumeExtension]. LabelUnknown stands for a missing
+// or unrecognized label.
 const (
 	LabelUnknown Label = iota
 	LabelEvent
@@ -18,6 +18,7 @@ const (
 	LabelEOSE
 	LabelClosed
 	LabelNotice
+	LabelCursor
 )
 
 var labels = [...]string{
@@ -31,6 +32,7 @@ var labels = [...]string{
 	LabelEOSE:    "EOSE",
 	LabelClosed:  "CLOSED",
 	LabelNotice:  "NOTICE",
+	LabelCursor:  "CURSOR",
 }
 
 // String returns the wire form of the label, or "unknown". The set of results is fixed, so it is
@@ -66,6 +68,8 @@ type Frame struct {
 	HaveID bool
 	// Filters holds the one or more filters in a REQ or COUNT.
 	Filters []nostr.Filter
+	// Cursor is set in a resumable REQ. It points to "" if the subscription is new.
+	Cursor *string
 }
 
 // Limits holds the maximum sizes that a decoder accepts. Zero disables any limit except Depth.

@@ -9,9 +9,9 @@ import (
 
 // RelayFrame is a frame sent by a relay. Label determines which fields are set.
 type RelayFrame struct {
-	// Label is EVENT, OK, EOSE, CLOSED, NOTICE, AUTH or COUNT.
+	// Label is EVENT, OK, EOSE, CLOSED, NOTICE, AUTH, COUNT or CURSOR.
 	Label Label
-	// SubID is the subscription or query ID of EVENT, EOSE, CLOSED and COUNT.
+	// SubID is the subscription or query ID of EVENT, EOSE, CLOSED, COUNT and CURSOR.
 	SubID string
 	// RawEvent is the event object in an EVENT. It aliases the input.
 	RawEvent []byte
@@ -25,6 +25,8 @@ type RelayFrame struct {
 	Count uint64
 	// HLL holds the NIP-45 HyperLogLog registers in a COUNT, or nil if there are none.
 	HLL []byte
+	// Cursor is the opaque position in a CURSOR.
+	Cursor string
 }
 
 // Registers is the number of registers in a NIP-45 HyperLogLog.
@@ -69,6 +71,8 @@ func (d *relayDecoder) decode() bool {
 		ok = d.next() && d.message()
 	case LabelCount:
 		ok = d.next() && d.subID() && d.next() && d.count()
+	case LabelCursor:
+		ok = d.next() && d.subID() && d.next() && d.cursor(&d.r.Cursor)
 	default:
 		d.f.Label = LabelUnknown
 		return d.fail("unknown message type")
