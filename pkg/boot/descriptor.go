@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/admin"
 	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -32,6 +33,8 @@ type Descriptor struct {
 	Callers rpc.Callers
 	// NATS lists the subjects and streams that the service uses.
 	NATS bus.Permissions
+	// Stats selects the metrics that "apiary status" shows.
+	Stats clusterstatus.Stats
 	// UsesDataDir requests Env.DataDir.
 	UsesDataDir bool
 	// Public marks a service that opens its own listener for clients and has no gRPC server.
@@ -61,6 +64,8 @@ type Env struct {
 	Peers map[string]*rpc.Peers
 	// Checks is initially empty. New may add dependency checks to it, by name.
 	Checks map[string]admin.Check
+	// Status reports this replica to operators. New may add probes and settings to it.
+	Status *clusterstatus.Reporter
 	// DataDir is the service's subdirectory of the data directory. It may not exist yet.
 	DataDir string
 	// Draining is closed when the instance starts to drain. The service must then end its long-lived

@@ -9,13 +9,17 @@ import (
 	"path/filepath"
 
 	"github.com/nats-io/nats.go"
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/admin"
 	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 )
 
 // Host specifies where an instance listens and where it finds its dependencies.
@@ -26,7 +30,9 @@ type Host struct {
 	Auth serviceauth.Config
 	// Health, if set, receives the Postgres and NATS checks and controls the gRPC health status.
 	Health *admin.Health
-	Shared config.Shared
+	// Metrics, if set, supplies the values for Descriptor.Stats.
+	Metrics prometheus.Gatherer
+	Shared  config.Shared
 	// DataDir is the parent of Env.DataDir.
 	DataDir string
 
@@ -81,6 +87,7 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 	}
 	err = inst.connect(ctx, d, h)
 	if err == nil {
+		inst.addReporter(d, h)
 		inst.Service, err = d.New(&inst.env)
 	}
 	if err != nil {
@@ -91,9 +98,7 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 	if !d.Public {
 		inst.add("grpc", inst.newServer(d, h)) //nolint:contextcheck // the server gets its context in Run
 	}
-	if h.Health != nil {
-		inst.addChecks(h.Health)
-	}
+	inst.addChecks(h.Health)
 	return inst, nil
 }
 
@@ -156,19 +161,41 @@ func (i *Instance) newServer(d Descriptor, h Host) *rpc.Server {
 	if service, ok := i.Service.(GRPCService); ok {
 		server.Register(service.Register)
 	}
+	// Descriptor.Callers decides whether this service offers it to operators.
+	server.Register(func(r grpc.ServiceRegistrar) { statusv1.RegisterStatusServiceServer(r, i.env.Status) })
 	if handler, ok := i.Service.(http.Handler); ok {
 		server.HandleHTTP(handler)
 	}
 	return server
 }
 
+func (i *Instance) addReporter(d Descriptor, h Host) {
+	r := clusterstatus.NewReporter(d.Name, i.env.Bus)
+	r.Health, r.Metrics, r.Stats = h.Health, h.Metrics, d.Stats
+	for name, value := range map[string]any{
+		"max-content-size": h.Shared.MaxContentSize, "max-clock-skew": h.Shared.MaxClockSkew,
+		"max-limit": h.Shared.MaxLimit, "partitions": h.Shared.Partitions,
+	} {
+		r.Settings[name] = fmt.Sprint(value)
+	}
+	for name, peers := range i.env.Peers {
+		r.Checks[name] = peers.Check
+	}
+	i.env.Status = r
+	i.add("status", r)
+}
+
+// addChecks registers the dependency checks. health may be nil.
 func (i *Instance) addChecks(health *admin.Health) {
 	if i.env.DB != nil {
-		health.AddCheck("postgres", i.env.DB.Ping)
+		i.env.Checks["postgres"] = i.env.DB.Ping
 	}
-	health.AddCheck("nats", i.env.Bus.Check)
+	i.env.Checks["nats"] = i.env.Bus.Check
 	for name, check := range i.env.Checks {
-		health.AddCheck(name, check)
+		i.env.Status.Checks[name] = check
+		if health != nil {
+			health.AddCheck(name, check)
+		}
 	}
 }
 

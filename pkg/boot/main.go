@@ -72,7 +72,7 @@ func Main(d Descriptor, db Connector) {
 		sections = append(sections, config.Section{Config: host.Peers[peer], Prefix: peer + ".", Group: network})
 	}
 	build := func(p *Process) (_ lifecycle.Service, err error) {
-		host.RPC, host.Health = p.RPC(), p.Health
+		host.RPC, host.Health, host.Metrics = p.RPC(), p.Health, p.Telemetry.Registry
 		if d.UsesDataDir {
 			if host.DataDir, err = data.Dir(); err != nil {
 				return nil, err

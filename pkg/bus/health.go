@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
@@ -36,4 +37,34 @@ func (b *Bus) recordPublish(to string, err error) {
 	if strings.HasPrefix(to, strings.TrimSuffix(subject.AllEvents, "*")) {
 		b.publishFailure.Set(err)
 	}
+}
+
+// Layout describes how a stream is partitioned and replicated.
+type Layout struct {
+	Partitions uint32
+	Replicas   int
+	// Clustered reports whether NATS runs as a cluster.
+	Clustered bool
+	// Offline names the servers whose replicas have stopped responding to the leader.
+	Offline []string
+}
+
+// StreamLayout fetches a stream's layout.
+func (b *Bus) StreamLayout(ctx context.Context, name string) (Layout, error) {
+	stream, err := b.js.Stream(ctx, name)
+	if err != nil {
+		return Layout{}, fmt.Errorf("read stream %s: %w", name, translate(err))
+	}
+	info := stream.CachedInfo()
+	partitions, _ := strconv.ParseUint(info.Config.Metadata[metaPartitions], 10, 32) // 0 if it is missing
+	layout := Layout{Partitions: uint32(partitions), Replicas: info.Config.Replicas}
+	if info.Cluster != nil {
+		layout.Clustered = info.Cluster.Name != ""
+		for _, peer := range info.Cluster.Replicas {
+			if peer.Offline || peer.Active > apiTimeout { // NATS takes minutes to notice a crash
+				layout.Offline = append(layout.Offline, peer.Name)
+			}
+		}
+	}
+	return layout, nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Permissions lists what a service may do on NATS. Every service may also receive its own replies,
-// call Bus.Check and listen on subject.Committed, which has no payload.
+// call Bus.Check, respond to status requests and listen on subject.Committed, which has no payload.
 type Permissions struct {
 	// Publish and Subscribe hold subjects, with optional wildcards.
 	Publish, Subscribe []string
@@ -27,7 +27,7 @@ type Permissions struct {
 // publishSubjects returns Publish plus the subjects of the JetStream API calls that p implies.
 func (p Permissions) publishSubjects() []string {
 	const api = "$JS.API."
-	list := append([]string{api + "STREAM.INFO." + subject.StreamEvents}, p.Publish...)
+	list := append([]string{api + "STREAM.INFO." + subject.StreamEvents, subject.AllStatusReplies}, p.Publish...)
 	var buckets []string
 	for _, bucket := range p.Buckets {
 		list = append(list, api+"INFO", bucketSubject(bucket, ">"))
@@ -57,7 +57,8 @@ func UsersConfig(keys serviceauth.Keyring, services map[string]Permissions) stri
 			continue
 		}
 		_, public := nkey(keys[name])
-		subscribe := append([]string{subject.Inbox(service) + ".>", subject.Committed}, p.Subscribe...)
+		subscribe := append([]string{subject.Inbox(service) + ".>", subject.Committed, subject.AllStatusRequests},
+			p.Subscribe...)
 		fmt.Fprintf(&b, "  # %s\n  {\n    nkey: %s\n    permissions: {\n      publish: %s\n      subscribe: %s\n    }\n  }\n",
 			name, public, quote(p.publishSubjects()), quote(subscribe))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
@@ -46,6 +47,8 @@ type Consumer struct {
 	Bus *bus.Bus
 	// Log is required.
 	Log *slog.Logger
+	// Tracer, if set, continues the traces of sampled events.
+	Tracer trace.Tracer
 	// Linger is how long to wait after catching up, to trade latency for larger batches.
 	Linger time.Duration
 

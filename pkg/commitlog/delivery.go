@@ -12,9 +12,12 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
 
 const (
@@ -143,6 +146,7 @@ var errPanic = errors.New("handler panicked")
 
 // callHandle converts a panic in Handle to an error that wraps errPanic.
 func (c *Consumer) callHandle(ctx context.Context, messages []*Message) (err error) {
+	defer func(start time.Time) { c.recordSpans(ctx, messages, start, err) }(time.Now())
 	defer func() {
 		if v := recover(); v != nil {
 			err = fmt.Errorf("%w: %v", errPanic, v)
@@ -151,6 +155,22 @@ func (c *Consumer) callHandle(ctx context.Context, messages []*Message) (err err
 		}
 	}()
 	return c.Handle(ctx, messages)
+}
+
+// recordSpans adds a span for a call to Handle to the trace of each sampled event.
+func (c *Consumer) recordSpans(ctx context.Context, messages []*Message, start time.Time, batchErr error) {
+	for _, m := range messages {
+		parent := m.Envelope.GetHeader().GetTraceparent()
+		if parent == "" || c.Tracer == nil {
+			continue
+		}
+		_, span := c.Tracer.Start(telemetry.WithTraceParent(ctx, parent), c.Name+".consume",
+			trace.WithSpanKind(trace.SpanKindConsumer), trace.WithTimestamp(start))
+		if err := cmp.Or(m.err, batchErr); err != nil {
+			span.SetStatus(codes.Error, err.Error())
+		}
+		span.End()
+	}
 }
 
 // extendLeases renews leases until ctx is done.

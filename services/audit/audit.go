@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
@@ -23,13 +24,14 @@ import (
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
 
-// Deps holds the service's dependencies. All are required.
+// Deps holds the service's dependencies. All except Tracer are required.
 type Deps struct {
 	// DB is a pool on the primary that uses Role.
 	DB     *pgxpool.Pool
 	Search searchv1.SearchServiceClient
 	Log    *slog.Logger
 	Meter  metric.Meter
+	Tracer trace.Tracer
 }
 
 // Service is one replica. Its Handler serves the routes that the gateway proxies.
@@ -39,6 +41,7 @@ type Service struct {
 
 	cfg     Config
 	log     *slog.Logger
+	tracer  trace.Tracer
 	store   *store.Store
 	metrics *metrics
 }
@@ -53,7 +56,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create audit metrics: %w", err)
 	}
-	s := &Service{cfg: cfg, log: deps.Log, metrics: m}
+	s := &Service{cfg: cfg, log: deps.Log, tracer: deps.Tracer, metrics: m}
 	s.store = &store.Store{DB: deps.DB, Secret: secret, OnAppend: s.observeAppend}
 	s.Handler = api.New(s.store, deps.Search, deps.Log)
 	return s, nil
@@ -77,7 +80,8 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	// The consumer polls instead of waking on every commit. That makes batches larger, and each batch
 	// costs a durable commit and a checkpoint row.
 	consumer := &commitlog.Consumer{
-		Name: "audit", DB: s.store.DB, Log: s.log, Handle: s.consume, Purge: s.purge, OnGap: s.recordGap,
+		Name: "audit", DB: s.store.DB, Log: s.log, Tracer: s.tracer,
+		Handle: s.consume, Purge: s.purge, OnGap: s.recordGap,
 	}
 	return consumer.Run(ctx, ready)
 }

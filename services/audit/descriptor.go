@@ -1,8 +1,13 @@
 package audit
 
 import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
@@ -21,11 +26,28 @@ func Describe(cfg *Config) boot.Descriptor {
 		Database: boot.Database{Role: Role},
 		Peers:    []string{"search"},
 		Callers:  rpc.Callers{"gateway": {auditv1.AuditService_RecordAccess_FullMethodName}},
+		Stats:    clusterstatus.Stats{clusterstatus.Processed: "apiary_audit_entries_total"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
+			cfg.describeKey(env.Status)
 			return New(*cfg, Deps{
 				DB: database.Pool(env), Search: searchv1.NewSearchServiceClient(env.Peers["search"]),
-				Log: env.Log, Meter: env.Meter,
+				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
 			})
 		},
+	}
+}
+
+// describeKey lets "apiary doctor" detect a missing signing key, or one that differs by replica.
+func (c *Config) describeKey(status *clusterstatus.Reporter) {
+	key, _ := c.signingKey() // New reports a malformed key
+	status.Settings["audit.signing-key"] = fmt.Sprintf("sha256:%.4x", sha256.Sum256(key))
+	if len(key) > 0 {
+		return
+	}
+	status.Probes["audit-key"] = func(context.Context) ([]*clusterstatus.Finding, error) {
+		return []*clusterstatus.Finding{clusterstatus.Warning(
+			"audit has no signing key, so database access is enough to forge checkpoints",
+			`Set --audit.signing-key to the output of "openssl rand -hex 32".`,
+		)}, nil
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
@@ -18,6 +19,11 @@ func Describe(cfg *Config) boot.Descriptor {
 		Peers:   []string{"search"},
 		Callers: rpc.Callers{"gateway": {fanoutv1.FanoutService_Attach_FullMethodName}},
 		NATS:    bus.Permissions{Consume: []string{subject.StreamEvents, subject.StreamEphemeral}},
+		Stats: clusterstatus.Stats{
+			clusterstatus.Processed:     "apiary_fanout_delivered_total",
+			clusterstatus.Subscriptions: "apiary_fanout_subscriptions",
+			clusterstatus.Backlog:       "apiary_fanout_pending_messages",
+		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
 			return New(*cfg, Deps{

@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -22,8 +23,13 @@ func Describe(cfg *Config) boot.Descriptor {
 		Peers:   []string{"ingest", "fanout", "search", "audit", "workflow", "media"},
 		Public:  true,
 		NATS: bus.Permissions{
-			Publish:   []string{subject.AllPairing},
-			Subscribe: []string{subject.AllPairing, subject.AllControl},
+			Publish:   []string{subject.AllPairing, subject.AllStatusRequests},
+			Subscribe: []string{subject.AllPairing, subject.AllControl, subject.AllStatusReplies},
+		},
+		Stats: clusterstatus.Stats{
+			clusterstatus.Processed:     "apiary_gateway_event_results_total",
+			clusterstatus.Connections:   "apiary_gateway_connections",
+			clusterstatus.Subscriptions: "apiary_gateway_subscriptions",
 		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
@@ -33,7 +39,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			return New(*cfg, Deps{
 				Ingest: env.Peers["ingest"], Fanout: env.Peers["fanout"], Search: env.Peers["search"],
 				Audit: env.Peers["audit"], Workflow: env.Peers["workflow"], Media: env.Peers["media"],
-				Control: env.Bus, Pairing: env.Bus, Version: buildinfo.Read().Version,
+				Control: env.Bus, Pairing: env.Bus, Status: env.Status, Version: buildinfo.Read().Version,
 				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
 			})
 		},

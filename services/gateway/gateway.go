@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -55,6 +56,8 @@ type Deps struct {
 	Control revalidate.Bus
 	// Pairing carries device pairing messages between gateways. If it is nil, /pair returns 404.
 	Pairing pairing.Bus
+	// Status collects the state of the cluster. If it is nil, /operator/status returns 404.
+	Status *clusterstatus.Reporter
 	// Version is shown in NIP-11.
 	Version string
 	// Log, Meter and Tracer may be nil.
@@ -178,8 +181,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		PathPrefix: cfg.PathPrefix,
 		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
 			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
-			Auth: s.newAuthenticator(moderation), Audit: deps.Audit,
+			Auth: s.newAuthenticator(moderation), Audit: deps.Audit, Status: deps.Status,
 		}),
+	}
+	if deps.Status != nil {
+		deps.Status.Probes["proxy"] = router.DiagnoseProxy
 	}
 	s.pairing = pairing.New(deps.Pairing, s.relay.Upgrader, limiter)
 	addRoutes(router, s.relay, api, s.pairing, deps, log)

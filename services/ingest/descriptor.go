@@ -5,10 +5,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/boot/database"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/diagnose"
 )
 
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
@@ -38,14 +41,23 @@ func Describe(cfg *Config) boot.Descriptor {
 				ingestv1.DirectoryService_RemoveHost_FullMethodName,
 				ingestv1.DirectoryService_ReleaseHost_FullMethodName,
 			},
-			"workflow":           {ingestv1.RelayService_PublishAsRelay_FullMethodName},
-			"media":              {ingestv1.AgentService_Attest_FullMethodName},
-			serviceauth.Operator: {ingestv1.DirectoryService_ServiceDesc.ServiceName},
+			"workflow": {ingestv1.RelayService_PublishAsRelay_FullMethodName},
+			"media":    {ingestv1.AgentService_Attest_FullMethodName},
+			serviceauth.Operator: {
+				ingestv1.DirectoryService_ServiceDesc.ServiceName, statusv1.StatusService_ServiceDesc.ServiceName,
+			},
 		},
 		NATS: bus.Permissions{
-			Publish: []string{subject.AllEvents, subject.AllEphemeral, subject.AllControl, subject.Committed},
-			Manage:  []string{subject.StreamEvents, subject.StreamEphemeral},
-			Buckets: []string{subject.BucketPresence},
+			Publish: []string{
+				subject.AllEvents, subject.AllEphemeral, subject.AllControl, subject.Committed, subject.AllStatusRequests,
+			},
+			Subscribe: []string{subject.AllStatusReplies},
+			Manage:    []string{subject.StreamEvents, subject.StreamEphemeral},
+			Buckets:   []string{subject.BucketPresence},
+		},
+		Stats: clusterstatus.Stats{
+			clusterstatus.Processed: "apiary_ingest_events_total",
+			clusterstatus.Backlog:   "apiary_ingest_outbox_pending_rows",
 		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
@@ -57,6 +69,8 @@ func Describe(cfg *Config) boot.Descriptor {
 				return nil, err
 			}
 			env.Checks["relay-key"] = s.relayKeys.Check
+			env.Status.Probes = diagnose.Probes(database.Pool(env), env.Bus, cfg.Partitions, cfg.StreamReplicas)
+			env.Status.Consumers = s.metrics.consumers
 			return s, nil
 		},
 	}

@@ -232,7 +232,7 @@ func (s *Service) expireDeliveries(ctx context.Context, limit int) (int, error) 
 func (s *Service) updateLogMetrics(ctx context.Context) (more bool, err error) {
 	stats, err := s.outbox.LogStats(ctx)
 	if err == nil {
-		s.metrics.setLogStats(&stats)
+		s.metrics.logStats.Store(&stats)
 	}
 	return false, err
 }

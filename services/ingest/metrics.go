@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -68,7 +69,7 @@ type metrics struct {
 	dropped   metric.Int64Counter
 	streams   metric.Int64UpDownCounter
 
-	setLogStats func(*outbox.LogStats)
+	logStats atomic.Pointer[outbox.LogStats] // nil until they are first read
 
 	verdicts [][classes]metric.MeasurementOption // by reason
 	outcomes [2]metric.MeasurementOption         // ok, failed
@@ -106,8 +107,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	x.streams, err = m.Int64UpDownCounter("apiary_ingest_streams",
 		metric.WithDescription("Open Publish streams."))
 	errs = append(errs, err)
-	x.setLogStats, err = observeLog(m)
-	errs = append(errs, err)
+	errs = append(errs, x.observeLog(m))
 
 	x.verdicts = make([][classes]metric.MeasurementOption, len(commonv1.Reason_name))
 	for reason := range x.verdicts {
@@ -148,9 +148,9 @@ func (x *metrics) observeOutbox(m metric.Meter, publisher *outbox.Publisher, swe
 	return errors.Join(errs...)
 }
 
-// observeLog registers the commit log gauges and returns a function that updates them. Ingest
-// exports them so that they remain available while a consumer is down.
-func observeLog(m metric.Meter) (update func(*outbox.LogStats), err error) {
+// observeLog registers the commit log gauges. Ingest exports them so that they remain available
+// while a consumer is down.
+func (x *metrics) observeLog(m metric.Meter) error {
 	var errs []error
 	gauge := func(name, help, unit string) metric.Int64ObservableGauge {
 		g, err := m.Int64ObservableGauge("apiary_ingest_log_"+name, metric.WithDescription(help), metric.WithUnit(unit))
@@ -161,9 +161,8 @@ func observeLog(m metric.Meter) (update func(*outbox.LogStats), err error) {
 	lag := gauge("consumer_lag", "Age of the oldest unprocessed batch, by consumer.", "s")
 	dead := gauge("dead_letters", "Messages that could not be processed, by consumer.", "")
 	purges := gauge("pending_purges", "Unacknowledged community deletions and vanish requests, by consumer.", "")
-	var latest atomic.Pointer[outbox.LogStats]
-	_, err = m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-		stats := latest.Load()
+	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+		stats := x.logStats.Load()
 		if stats == nil {
 			return nil
 		}
@@ -176,7 +175,19 @@ func observeLog(m metric.Meter) (update func(*outbox.LogStats), err error) {
 		}
 		return nil
 	}, size, lag, dead, purges)
-	return latest.Store, errors.Join(append(errs, err)...)
+	return errors.Join(append(errs, err)...)
+}
+
+// consumers returns the latest progress of the commit log consumers.
+func (x *metrics) consumers() (list []*statusv1.Consumer) {
+	if stats := x.logStats.Load(); stats != nil {
+		for _, c := range stats.Consumers {
+			list = append(list, &statusv1.Consumer{
+				Name: c.Name, LagSeconds: c.Lag.Seconds(), DeadLetters: uint32(c.DeadLetters),
+			})
+		}
+	}
+	return list
 }
 
 func (x *metrics) recordVerdict(ctx context.Context, class int, v policy.Verdict, took time.Duration) {

@@ -3,6 +3,7 @@ package media
 import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
@@ -19,11 +20,19 @@ func Describe(cfg *Config) boot.Descriptor {
 		Database:    boot.Database{Role: Role},
 		Peers:       []string{"ingest"},
 		UsesDataDir: true,
+		Stats:       clusterstatus.Stats{clusterstatus.Processed: "apiary_media_request_duration_seconds"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
-			return New(*cfg, Deps{
+			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Agents: ingestv1.NewAgentServiceClient(env.Peers["ingest"]),
 				DataDir: env.DataDir, Log: env.Log, Meter: env.Meter,
 			})
+			if err != nil {
+				return nil, err
+			}
+			env.Checks["object-store"] = s.checkObjectStore
+			env.Status.Probes["object-store"] = s.probeObjectStore
+			env.Status.Settings["media.s3.bucket"] = cfg.S3.Bucket
+			return s, nil
 		},
 	}
 }

@@ -82,7 +82,6 @@ func New(cfg Config, deps Deps) (*Service, error) {
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { s.checkObjectStore(ctx) })
 	wg.Go(func() {
 		for ctx.Err() == nil {
 			if err := s.collect(ctx); err != nil && ctx.Err() == nil {
@@ -93,15 +92,6 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	})
 	purges := &commitlog.Consumer{Name: "media", DB: s.catalog.DB, Log: s.log, Purge: s.catalog.Purge}
 	return purges.Run(ctx, ready)
-}
-
-// checkObjectStore reports a wrong bucket or credentials before the first upload fails.
-func (s *Service) checkObjectStore(ctx context.Context) {
-	for _, err := range s.catalog.Objects.List(ctx, "startup-check") {
-		if err != nil && ctx.Err() == nil {
-			s.log.LogAttrs(ctx, slog.LevelError, "object store is unavailable", slog.Any(telemetry.KeyError, err))
-		}
-	}
 }
 
 func (s *Service) collect(ctx context.Context) error {

@@ -3,6 +3,7 @@ package search
 import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
@@ -26,6 +27,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			"audit":              {searchv1.SearchService_CheckAccess_FullMethodName},
 			serviceauth.Operator: {searchv1.DirectoryService_ServiceDesc.ServiceName},
 		},
+		Stats: clusterstatus.Stats{clusterstatus.Processed: "apiary_search_request_duration_seconds"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
 			return New(*cfg, Deps{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
@@ -29,7 +30,11 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
 		Peers:    []string{"ingest"},
-		New:      func(env *boot.Env) (lifecycle.Service, error) { return newService(*cfg, env) },
+		Stats: clusterstatus.Stats{
+			clusterstatus.Processed: "apiary_workflow_runs_total",
+			clusterstatus.Backlog:   "apiary_workflow_unfinished_runs",
+		},
+		New: func(env *boot.Env) (lifecycle.Service, error) { return newService(*cfg, env) },
 	}
 }
 
@@ -49,7 +54,8 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	group := lifecycle.NewGroup(lifecycle.Config{Log: env.Log})
 	group.Add("jobs", eng)
 	group.Add("triggers", &commitlog.Consumer{
-		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Handle: eng.HandleEvents, Purge: eng.Purge,
+		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
+		Handle: eng.HandleEvents, Purge: eng.Purge,
 	})
 	return service{group, httpproxy.Receive(httpapi.New(eng, env.Log))}, nil
 }

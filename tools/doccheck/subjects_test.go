@@ -34,6 +34,11 @@ var subjectNames = map[string]string{
 	"Pairing":         "apiary.v1.pair.<community>.<pubkey>",
 	"BucketPresence":  subject.BucketPresence,
 	"PresenceKey":     "<community>.<pubkey>.<gateway>",
+
+	"AllStatusRequests": subject.AllStatusRequests,
+	"AllStatusReplies":  subject.AllStatusReplies,
+	"StatusRequest":     subject.StatusRequest("*"),
+	"StatusReply":       subject.StatusReply(subject.StatusRequest("*")),
 }
 
 // exported returns the exported constants and functions in files, excluding parsers.
@@ -135,5 +140,5 @@ func TestSubjects_PayloadsExist(t *testing.T) {
 	t.Parallel()
 	payloads := captures("^\\| `[^`]+` \\| `([A-Z]\\w+)`", page(t, "reference/subjects.md"))
 	require.NotEmpty(t, payloads)
-	require.Subset(t, captures(`^message (\w+)`, readAll(t, findFiles(t, ".proto", "proto/apiary/bus"))), payloads)
+	require.Subset(t, captures(`^message (\w+)`, readAll(t, findFiles(t, ".proto", "proto/apiary"))), payloads)
 }

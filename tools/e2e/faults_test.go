@@ -176,11 +176,11 @@ func TestAllInOne_KeepsEventsAcrossCrash(t *testing.T) {
 	require.Equal(t, alice.MustPublish(nostrtest.Content("after")).ID, s.Next().ID)
 }
 
-func TestTrace_SpansGatewayToFanout(t *testing.T) {
+func TestTrace_FollowsEventThroughServices(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Traced())
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	s := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(byAuthor(user(t, "alice")))
 	event := alice.MustPublish(nostrtest.Content("traced"))
 	require.Equal(t, event.ID, s.Next().ID)
-	c.AwaitTrace(t, "gateway.event", "ingest.publish", "fanout.match")
+	c.AwaitTrace(t, "gateway.event", "ingest.publish", "fanout.match", "audit.consume", "workflow.consume")
 }

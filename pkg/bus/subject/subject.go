@@ -26,6 +26,7 @@ const (
 	ephemeralPrefix = "apiary.v1.eph."
 	controlPrefix   = "apiary.v1.control."
 	pairingPrefix   = "apiary.v1.pair."
+	statusPrefix    = "apiary.v1.status."
 )
 
 // Wildcards and subjects without a parameter.
@@ -38,6 +39,10 @@ const (
 	AllControl = controlPrefix + "*"
 	// AllPairing matches Pairing of every community and recipient.
 	AllPairing = pairingPrefix + ">"
+	// AllStatusRequests matches every StatusRequest.
+	AllStatusRequests = statusPrefix + "*"
+	// AllStatusReplies matches every StatusReply.
+	AllStatusReplies = AllStatusRequests + ".reply"
 	// Committed carries empty notifications that wake commit log consumers.
 	Committed = "apiary.v1.committed"
 )
@@ -70,6 +75,12 @@ func Control(community int64) string {
 func Pairing(community int64, recipient [32]byte) string {
 	return pairingPrefix + strconv.FormatInt(community, 10) + "." + hex.EncodeToString(recipient[:])
 }
+
+// StatusRequest returns the subject for a status request to all replicas. id is a random token.
+func StatusRequest(id string) string { return statusPrefix + id }
+
+// StatusReply returns the subject for the replies to the given StatusRequest subject.
+func StatusReply(request string) string { return request + ".reply" }
 
 // PresenceKey returns the BucketPresence key for a user connected to a gateway. The gateway ID must
 // satisfy ParseGateway.

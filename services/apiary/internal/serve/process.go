@@ -206,7 +206,7 @@ func (p *process) runServices(
 		listen[service] = "unix://" + socket
 	}
 	services, err := apiary.New(ctx, p.cfg.Services, boot.Host{
-		RPC: p.env.RPC(), Health: p.env.Health, DataDir: p.dir.Path(),
+		RPC: p.env.RPC(), Health: p.env.Health, Metrics: p.env.Telemetry.Registry, DataDir: p.dir.Path(),
 		Postgres: &p.cfg.Postgres, NATS: config.MustDefault(bus.Config{}), EmbeddedNATS: nats,
 	}, listen)
 	if err != nil {

@@ -45,8 +45,9 @@ type Router struct {
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
 
-	mux   http.ServeMux
-	paths map[string]methods
+	mux      http.ServeMux
+	paths    map[string]methods
+	proxyLog proxyLog
 }
 
 // Handle registers h on every community's hosts. pattern is a method and an http.ServeMux path,
@@ -104,6 +105,7 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
+	rt.inspectProxy(r)
 	r = rt.stripPrefix(r)
 	host, err := rt.host(r)
 	if err != nil || path.Clean("/"+r.URL.Path) != r.URL.Path { // the mux would redirect an unclean path

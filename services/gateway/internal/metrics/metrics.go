@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -136,7 +137,7 @@ func reasonLabel(r fault.Reason) string {
 	if r == fault.Accepted {
 		return "accepted"
 	}
-	return r.String()
+	return strings.ToLower(strings.TrimPrefix(r.String(), "REASON_"))
 }
 
 // labelsFor returns the attribute set for k. An unknown key, such as a reason from a newer ingest,

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
@@ -28,7 +29,7 @@ import (
 // maxBody is the maximum request body in bytes. It fits 63 aliases of 261 bytes and a description.
 const maxBody = 64 << 10
 
-// Deps holds the API's dependencies. All except Audit are required.
+// Deps holds the API's dependencies. All except Audit and Status are required.
 type Deps struct {
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
@@ -37,6 +38,8 @@ type Deps struct {
 	Auth *httpauth.Authenticator
 	// Audit serves the relay-wide audit log.
 	Audit *rpc.Peers
+	// Status collects the state of the cluster.
+	Status *clusterstatus.Reporter
 }
 
 // API is the operator API's http.Handler.
@@ -64,6 +67,11 @@ func New(keys map[nostr.PubKey]bool, hosts []string, deps Deps) *API {
 		"/release":      {http.MethodPost: a.releaseHost},
 	} {
 		a.mux.HandleFunc("/operator/communities"+path, func(w http.ResponseWriter, r *http.Request) { a.serve(w, r, ops) })
+	}
+	if deps.Status != nil {
+		a.mux.HandleFunc("/operator/status", func(w http.ResponseWriter, r *http.Request) {
+			a.serve(w, r, operations{http.MethodGet: a.status})
+		})
 	}
 	if deps.Audit != nil {
 		audit := httpproxy.New(deps.Audit, deps.Log)

@@ -1,0 +1,85 @@
+package edge
+
+import (
+	"context"
+	"net/http"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
+)
+
+// proxyMistakeTTL is how long a mistake is reported after the latest request that showed it.
+const proxyMistakeTTL = time.Minute
+
+// proxyMistakes lists the reverse proxy mistakes that a request can show. trusted reports whether
+// the TCP peer is a trusted proxy, and trustHost is Router.TrustForwardedHost.
+var proxyMistakes = [...]struct {
+	shownBy         func(r *http.Request, trusted, trustHost bool) bool
+	problem, remedy string
+}{{
+	func(r *http.Request, trusted, _ bool) bool {
+		return !trusted && r.Header.Get("X-Forwarded-For") != ""
+	},
+	"sends X-Forwarded-For but is not trusted, so its clients share one rate limit",
+	"If that is your proxy, add it to --gateway.trusted-proxies.",
+}, {
+	func(r *http.Request, trusted, _ bool) bool { // ignores the proxy's own health checks
+		return trusted && r.Header.Get("X-Forwarded-For") == "" && r.Header.Get("Sec-Websocket-Key") != ""
+	},
+	"is a trusted proxy but omits X-Forwarded-For, so its clients share one rate limit",
+	"Make the proxy append the client's address to X-Forwarded-For.",
+}, {
+	func(r *http.Request, _, _ bool) bool {
+		return r.Header.Get("X-Forwarded-For") != "" && r.Header.Get("X-Forwarded-Proto") == ""
+	},
+	"omits X-Forwarded-Proto, so generated links use http",
+	"Make the proxy set X-Forwarded-Proto.",
+}, {
+	func(r *http.Request, _, _ bool) bool {
+		return r.Header.Get("Sec-Websocket-Key") != "" && r.Header.Get("Upgrade") == ""
+	},
+	"removes the Upgrade header, so WebSocket connections fail",
+	"Make the proxy use HTTP/1.1 and forward the Upgrade and Connection headers.",
+}, {
+	func(r *http.Request, _, trustHost bool) bool {
+		original := r.Header.Get("X-Forwarded-Host")
+		return !trustHost && original != "" && original != r.Host
+	},
+	"rewrites the Host header, which selects the community",
+	"Make the proxy preserve Host, or set --gateway.trust-forwarded-host.",
+}}
+
+// proxyLog holds the latest occurrence of each entry in proxyMistakes.
+type proxyLog [len(proxyMistakes)]atomic.Pointer[proxyRequest]
+
+type proxyRequest struct {
+	peer netip.Addr
+	time time.Time
+}
+
+// inspectProxy records the mistakes that r shows. It ignores untrusted public addresses, so that an
+// attacker cannot have one recommended as a trusted proxy.
+func (rt *Router) inspectProxy(r *http.Request) {
+	peer := clientAddr(r, nil)
+	trusted := within(peer, rt.TrustedProxies)
+	if !trusted && !peer.IsPrivate() && !peer.IsLoopback() {
+		return
+	}
+	for i, mistake := range proxyMistakes {
+		if mistake.shownBy(r, trusted, rt.TrustForwardedHost) {
+			rt.proxyLog[i].Store(&proxyRequest{peer, time.Now()})
+		}
+	}
+}
+
+// DiagnoseProxy is a clusterstatus.Probe that reports the proxy mistakes seen in the last minute.
+func (rt *Router) DiagnoseProxy(context.Context) (found []*clusterstatus.Finding, _ error) {
+	for i, mistake := range proxyMistakes {
+		if r := rt.proxyLog[i].Load(); r != nil && time.Since(r.time) < proxyMistakeTTL {
+			found = append(found, clusterstatus.Warning(r.peer.String()+" "+mistake.problem, mistake.remedy))
+		}
+	}
+	return found, nil
+}
