@@ -31,7 +31,8 @@ FUZZTIME ?= 20s
 BENCHTIME ?= 1x
 # Curve arithmetic is excluded from race detection. It shares no state between goroutines, and
 # instrumenting it makes signing and verification about 30 times slower.
-export RACE := -race -gcflags=github.com/decred/dcrd/...=-race=false -gcflags=github.com/btcsuite/btcd/...=-race=false
+export RACE := -race -gcflags=github.com/decred/dcrd/...=-race=false -gcflags=github.com/btcsuite/btcd/...=-race=false \
+	-gcflags=github.com/consensys/gnark-crypto/...=-race=false
 # By default, every process built with -race sleeps for a second before it exits.
 export GORACE ?= atexit_sleep_ms=0
 # Not every shell expands ~ after DATA=.
@@ -105,6 +106,13 @@ hostile: postgres build ## Send abusive traffic and measure its effect on other 
 bench-fanout: postgres build nats-server peers ## Compare live delivery with khatru, rely and Centrifugo (ARGS)
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)
+
+.PHONY: bench-compare
+bench-compare: postgres build peers ## Compare write and query costs with another commit and other relays (BASE, ARGS)
+	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
+		git archive $(or $(BASE),$(error BASE is required; example: make bench-compare BASE=main)) | tar -x -C "$$dir" && \
+		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
+	@taskset --cpu-list 1 bin/bench compare $(ARGS)
 
 bench-memory: postgres build nats-server ## Measure the memory used by 10,000 idle connections (ARGS)
 	@bin/bench memory $(ARGS)

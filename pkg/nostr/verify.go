@@ -54,13 +54,13 @@ const minBatch = 8
 // Otherwise it returns one entry per event: nil, ErrBadID or ErrBadSignature.
 //
 // Signatures are verified as a batch when there are enough of them. A batch of 64 events takes
-// about half the CPU time of 64 calls to Event.Verify, or a third if it has only 16 authors.
+// about a third of the CPU time of 64 calls to Event.Verify, and less if authors repeat.
 //
-// If the batch fails, each signature is verified individually, for a total of about 1.75 times the
+// If the batch fails, each signature is verified individually, for a total of about 1.4 times the
 // unbatched cost. Bisecting would cost about the same for one bad signature, and much more when an
 // attacker sends many.
 //
-// VerifyEach runs on the calling goroutine and does not retain events.
+// VerifyEach uses one CPU and does not retain events.
 func VerifyEach(events []*Event) []error {
 	var errs []error
 	reject := func(i int, err error) {

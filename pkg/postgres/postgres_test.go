@@ -193,6 +193,7 @@ func TestInTx(t *testing.T) {
 
 func TestTagKey(t *testing.T) {
 	t.Parallel()
+	require.Equal(t, "\x02"+strings.Repeat("\xab", 32), string(postgres.TagKey(strings.Repeat("ab", 32))))
 	for name, c := range map[string]struct {
 		value string
 		raw   bool
@@ -204,6 +205,8 @@ func TestTagKey(t *testing.T) {
 		"too long":                  {strings.Repeat("x", 201), false},
 		"digest prefix":             {"\x01", false},
 		"starts with digest prefix": {"\x01abc", false},
+		"starts with ID prefix":     {"\x02abc", false},
+		"uppercase ID":              {strings.Repeat("AB", 32), true},
 	} {
 		key := postgres.TagKey(c.value)
 		require.NotNil(t, key, name)

@@ -1,7 +1,8 @@
 // Package bip340 verifies BIP-340 Schnorr signatures over secp256k1, individually or in batches.
 //
-// It builds on btcec's field and group arithmetic. btcec's own verifier is not used because it has
-// no batch mode, allocates on every call, and does not reject s ≥ n as BIP-340 requires.
+// Verify builds on btcec's group arithmetic. btcec's own verifier is not used because it allocates
+// on every call and does not reject s ≥ n as BIP-340 requires. VerifyBatch builds on gnark-crypto's
+// multi-scalar multiplication.
 //
 // The code is not constant time and handles only public data. It is tested against the BIP-340
 // vectors and fuzzed against btcec. All functions are safe for concurrent use.
@@ -28,7 +29,8 @@ func Verify(pub *[32]byte, msg []byte, sig *[64]byte) bool {
 	if s.SetByteSlice(sig[32:]) {
 		return false // s ≥ n
 	}
-	e := challenge(sig, pub, msg)
+	var e btcec.ModNScalar
+	e.SetBytes(new(challenge(sig, pub, msg)))
 
 	// R = s·G − e·P must be finite, with an even y and x = r.
 	e.Negate()
@@ -63,16 +65,13 @@ var challengeTag = func() (t [64]byte) {
 	return t
 }()
 
-// challenge returns e = int(taggedHash(r ‖ pub ‖ msg)) mod n. The buffer is sized so that a 32-byte
-// message stays on the stack.
-func challenge(sig *[64]byte, pub *[32]byte, msg []byte) btcec.ModNScalar {
+// challenge returns taggedHash(r ‖ pub ‖ msg), which is e mod n. The buffer is sized so that a
+// 32-byte message stays on the stack.
+func challenge(sig *[64]byte, pub *[32]byte, msg []byte) [32]byte {
 	in := make([]byte, 0, 160)
 	in = append(in, challengeTag[:]...)
 	in = append(in, sig[:32]...)
 	in = append(in, pub[:]...)
 	in = append(in, msg...)
-	h := sha256.Sum256(in)
-	var e btcec.ModNScalar
-	e.SetBytes(&h)
-	return e
+	return sha256.Sum256(in)
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/csv"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"slices"
@@ -32,8 +33,9 @@ func loadVectors(tb testing.TB) []vector {
 	require.Len(tb, rows, 1+19)
 	var vectors []vector
 	for _, r := range rows[1:] {
-		item := unpack(mustDecodeHex(r[2] + r[5] + r[4]))
-		vectors = append(vectors, vector{Item: item, name: r[0] + " " + r[7], valid: r[6] == "TRUE"})
+		packed, err := hex.DecodeString(r[2] + r[5] + r[4])
+		require.NoError(tb, err)
+		vectors = append(vectors, vector{Item: unpack(packed), name: r[0] + " " + r[7], valid: r[6] == "TRUE"})
 	}
 	return vectors
 }
@@ -160,4 +162,13 @@ func BenchmarkVerifyBatch(b *testing.B) {
 			})
 		}
 	}
+}
+
+// Without the random coefficients, the two errors would cancel out.
+func TestVerifyBatch_RejectsSwappedScalars(t *testing.T) {
+	t.Parallel()
+	items := validItems(t, 8, 1)
+	a, b := (*[32]byte)(items[0].Sig[32:]), (*[32]byte)(items[1].Sig[32:])
+	*a, *b = *b, *a
+	require.False(t, VerifyBatch(items))
 }

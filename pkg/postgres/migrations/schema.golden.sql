@@ -124,6 +124,10 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION ingest.tag_key(id bytea) RETURNS bytea
+    LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
+    RETURN ('\x02'::bytea || id);
+
 CREATE FUNCTION media.blob_changed() RETURNS trigger
     LANGUAGE plpgsql
     AS $$

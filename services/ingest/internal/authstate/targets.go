@@ -33,12 +33,12 @@ SELECT q.n, EXISTS (SELECT FROM ingest.event_ids s WHERE s.community_id = q.comm
     EXISTS (SELECT FROM ingest.agents a
         WHERE a.community_id = q.community_id AND a.pubkey = e.pubkey AND a.owner = q.by OFFSET 0),
     EXISTS (SELECT FROM ingest.event_tags t
-        WHERE t.community_id = q.community_id AND t.name = 'p' AND t.value = convert_to(encode(q.by, 'hex'), 'UTF8')
+        WHERE t.community_id = q.community_id AND t.name = 'p' AND t.value = ingest.tag_key(q.by)
             AND t.created_at = e.created_at AND t.id = q.id OFFSET 0),
     EXISTS (SELECT FROM ingest.agents a
         WHERE a.owner = q.by AND a.community_id = q.community_id AND EXISTS (SELECT FROM ingest.event_tags t
             WHERE t.community_id = q.community_id AND t.name = 'p'
-                AND t.value = convert_to(encode(a.pubkey, 'hex'), 'UTF8')
+                AND t.value = ingest.tag_key(a.pubkey)
                 AND t.created_at = e.created_at AND t.id = q.id OFFSET 0) OFFSET 0)
 FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::bytea[])
     WITH ORDINALITY AS q (community_id, id, own, writer, root, by, n)

@@ -240,7 +240,7 @@ func (f *commandFixture) hiddenBy(viewer string) (list []string) {
 	key := nostrtest.PubKey(viewer)
 	rows, err := f.Admin.Query(f.T.Context(), `
 SELECT e.raw FROM ingest.events e JOIN ingest.addresses a USING (community_id, id)
-WHERE a.community_id = $1 AND a.kind = 30622 AND a.d = convert_to(encode($2, 'hex'), 'UTF8')`, f.Community, key[:])
+WHERE a.community_id = $1 AND a.kind = 30622 AND a.d = ingest.tag_key($2)`, f.Community, key[:])
 	require.NoError(f.T, err)
 	for rows.Next() {
 		require.Nil(f.T, list, "more than one version is stored")

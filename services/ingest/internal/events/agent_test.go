@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -89,7 +90,7 @@ func TestCommit_IndexesAudienceMark(t *testing.T) {
 	f.MustAccept(shared, hidden, metric)
 	marked := func(c *policy.Candidate, mark string) int {
 		return f.Count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1 AND name = $2 AND value = $3`, c.Event.ID[:],
-			kind.MarkName, []byte(mark))
+			kind.MarkName, postgres.TagKey(mark))
 	}
 	require.Equal(t, 1, marked(shared, kind.MarkPublic))
 	require.Zero(t, marked(hidden, kind.MarkPublic))

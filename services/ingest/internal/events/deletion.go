@@ -25,7 +25,7 @@ JOIN ingest.events e
     ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
 WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey OR (e.kind = 1059 AND EXISTS (
     SELECT FROM ingest.event_tags p
-    WHERE p.community_id = e.community_id AND p.name = 'p' AND p.value = convert_to(encode(q.pubkey, 'hex'), 'UTF8')
+    WHERE p.community_id = e.community_id AND p.name = 'p' AND p.value = ingest.tag_key(q.pubkey)
         AND p.created_at = e.created_at AND p.id = e.id))
     OR EXISTS (SELECT FROM ingest.agents a
         WHERE a.community_id = e.community_id AND a.pubkey = e.pubkey AND a.owner = q.pubkey OFFSET 0))`

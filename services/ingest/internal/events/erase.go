@@ -212,7 +212,8 @@ type tagRow struct {
 }
 
 // tagRows returns a row for each distinct single-letter tag that has a value, and one for the
-// event's audience mark. The rows share no memory with ev.
+// event's audience mark. It omits h tags, because queries match the channel_id column. The rows
+// share no memory with ev.
 func tagRows(ev *nostr.Event) []tagRow {
 	type seenRow struct {
 		letter byte
@@ -221,7 +222,7 @@ func tagRows(ev *nostr.Event) []tagRow {
 	var seen map[seenRow]struct{}
 	var rows []tagRow
 	for _, t := range ev.Tags {
-		if len(t) < 2 || !nostr.IsIndexed(t[0]) {
+		if len(t) < 2 || !nostr.IsIndexed(t[0]) || t[0] == "h" {
 			continue
 		}
 		r := tagRow{string([]byte{t[0][0]}), postgres.TagKey(t[1])}

@@ -42,7 +42,7 @@ WHERE EXISTS (
         WHERE e.community_id = v.community_id AND e.pubkey = v.pubkey AND e.created_at <= v.until AND e.kind <> 62)
     OR EXISTS (
         SELECT FROM ingest.event_tags t
-        WHERE t.community_id = v.community_id AND t.name = 'p' AND t.value = convert_to(encode(v.pubkey, 'hex'), 'UTF8')
+        WHERE t.community_id = v.community_id AND t.name = 'p' AND t.value = ingest.tag_key(v.pubkey)
             AND t.created_at <= v.until AND t.kind = 1059)
 LIMIT $1`
 )

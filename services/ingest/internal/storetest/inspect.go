@@ -126,7 +126,7 @@ func (f *Fixture) CountPublished(row *outbox.Row, kinds ...nostr.Kind) (n int) {
 func indexedTags(ev *nostr.Event) int {
 	distinct := map[[2]string]bool{}
 	for _, tag := range ev.Tags {
-		if len(tag) > 1 && nostr.IsIndexed(tag[0]) {
+		if len(tag) > 1 && nostr.IsIndexed(tag[0]) && tag[0] != "h" {
 			distinct[[2]string(tag)] = true
 		}
 	}

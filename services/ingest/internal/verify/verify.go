@@ -51,7 +51,7 @@ type Pool struct {
 
 const (
 	// queuePerWorker keeps the workers busy while the submitters are woken up.
-	queuePerWorker = 64
+	queuePerWorker = maxBatch
 	// largeQueueSize is high enough that large events rarely block a stream's reader.
 	largeQueueSize = 1024
 	// largeEvent is the size in bytes above which decoding and hashing cost more than the signature
@@ -92,8 +92,8 @@ func (p *Pool) Run(ctx context.Context, ready func()) error {
 
 // Limits of one verification batch. Larger batches add latency but save little CPU.
 const (
-	maxBatch      = 64
-	maxBatchBytes = 64 << 10
+	maxBatch      = 256
+	maxBatchBytes = 256 << 10
 )
 
 // work processes jobs from q. gather extends a job into a batch.

@@ -150,7 +150,7 @@ func TestPool_BoundsQueueAndDrainsOnStop(t *testing.T) {
 		}
 		jobs = append(jobs, j)
 	}
-	require.Len(t, jobs, 3*64)
+	require.Len(t, jobs, 3*256)
 
 	// Run finishes the queued jobs even if its context is already canceled.
 	ctx, cancel := context.WithCancel(t.Context())

@@ -100,7 +100,7 @@ var InAudience = `(e.kind <> ALL (` + kindArray(kind.Parties, kind.Author, kind.
                 WHERE p.community_id = @community
                     AND p.name = CASE WHEN e.kind = ANY (` + kindArray(kind.Owner) + `)
                         THEN '` + kind.MarkName + `' ELSE 'p' END
-                    AND p.value = convert_to(encode(q.key, 'hex'), 'UTF8')
+                    AND p.value = ingest.tag_key(q.key)
                     AND p.created_at = e.created_at AND p.id = e.id OFFSET 0)
                 AND (e.kind <> 1059 OR NOT EXISTS (
                     SELECT FROM ingest.vanished v
