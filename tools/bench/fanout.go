@@ -113,6 +113,11 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 				Publishers: fanoutPublishers,
 			}
 			got, err := f.measure(ctx, name, cfg)
+			if err != nil && name != "apiary" && ctx.Err() == nil {
+				fmt.Fprintf(os.Stderr, "bench: %s failed: %v\n", name, err)
+				fmt.Fprintf(table, "%s\t%s\tfailed\t-\t-\t-\t-\t-\n", name, load.name)
+				continue
+			}
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", name, load.name, err)
 			}

@@ -1,6 +1,7 @@
 // Command bench benchmarks real Apiary processes over real sockets, with durable commits.
 //
 //	bench          signature verification, ingest, query and delivery performance
+//	bench compare  the cost of writes and queries, compared with another commit and other relays
 //	bench fanout   live delivery, compared with other servers and across cluster sizes
 //	bench memory   memory per idle connection
 //	bench media    media throughput compared with nginx, and memory use for a large file
@@ -26,6 +27,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
 	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
@@ -90,6 +92,8 @@ func command(ctx context.Context, args []string) error {
 			return err
 		}
 		return m.run(ctx, os.Stdout)
+	case len(args) > 0 && args[0] == "compare":
+		return compare.Run(ctx, args[1:], os.Stdout)
 	case len(args) > 0 && args[0] == "audit":
 		return runAudit(ctx, args[1:], os.Stdout)
 	case len(args) == 2 && args[0] == "attack": // internal: subprocess of bench hostile

@@ -1,6 +1,7 @@
-// Command khatru runs a khatru relay that broadcasts events without storing them.
+// Command khatru runs a khatru relay. It stores events with Badger in DIR, or only broadcasts them
+// if DIR is omitted.
 //
-//	khatru HOST:PORT
+//	khatru HOST:PORT [DIR]
 package main
 
 import (
@@ -15,22 +16,23 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/fiatjaf/eventstore/badger"
 	"github.com/fiatjaf/khatru"
 	"github.com/nbd-wtf/go-nostr"
 )
 
 func main() {
-	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: khatru HOST:PORT")
+	if len(os.Args) < 2 {
+		fmt.Fprintln(os.Stderr, "usage: khatru HOST:PORT [DIR]")
 		os.Exit(2)
 	}
-	if err := serve(os.Args[1]); err != nil {
+	if err := serve(os.Args[1], os.Args[2:]); err != nil {
 		fmt.Fprintln(os.Stderr, "khatru:", err)
 		os.Exit(1)
 	}
 }
 
-func serve(addr string) error {
+func serve(addr string, dir []string) error {
 	relay := khatru.NewRelay()
 	relay.Log = log.New(io.Discard, "", 0)
 	relay.StoreEvent = append(relay.StoreEvent, func(context.Context, *nostr.Event) error { return nil })
@@ -39,6 +41,14 @@ func serve(addr string) error {
 		close(none)
 		return none, nil
 	})
+	if len(dir) > 0 {
+		db := &badger.BadgerBackend{Path: dir[0]}
+		if err := db.Init(); err != nil {
+			return err
+		}
+		defer db.Close()
+		relay.StoreEvent[0], relay.QueryEvents[0] = db.SaveEvent, db.QueryEvents
+	}
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return err

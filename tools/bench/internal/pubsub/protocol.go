@@ -66,17 +66,7 @@ func (p Nostr) CreateTopics(s *Socket, topics []string) error {
 		return nil
 	}
 	for _, topic := range topics {
-		event := nostr.Event{
-			Kind: nostr.KindCreateGroup, CreatedAt: time.Now().Unix(),
-			Tags: nostr.Tags{{"h", topic}, {"name", topic}, {"public"}},
-		}
-		if err := event.Sign(s.secret); err != nil {
-			return err
-		}
-		if err := s.WriteText(wire.AppendClientEvent(nil, event.AppendJSON(nil))); err != nil {
-			return err
-		}
-		if err := s.ReadOK(); err != nil {
+		if err := s.CreateChannel(s.secret, topic); err != nil {
 			return fmt.Errorf("create channel %s: %w", topic, err)
 		}
 	}

@@ -2,6 +2,7 @@ package rawws
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -36,13 +37,33 @@ func (c *Conn) WriteAuth(key *nostr.SecretKey, challenge string) error {
 	return c.WriteText(wire.AppendClientAuth(nil, event.AppendJSON(nil)))
 }
 
-// Authenticate performs the NIP-42 exchange on a new connection.
-func (c *Conn) Authenticate(key *nostr.SecretKey) error {
-	challenge, err := c.ReadRelayFrame()
+// Authenticate performs the NIP-42 exchange for each key on a new connection.
+func (c *Conn) Authenticate(keys ...*nostr.SecretKey) error {
+	frame, err := c.ReadRelayFrame()
 	if err != nil {
 		return err
 	}
-	if err := c.WriteAuth(key, challenge.Message); err != nil {
+	challenge := strings.Clone(frame.Message)
+	for _, key := range keys {
+		if err := c.WriteAuth(key, challenge); err != nil {
+			return err
+		}
+		if err := c.ReadOK(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CreateChannel creates a public NIP-29 channel.
+func (c *Conn) CreateChannel(key *nostr.SecretKey, id string) error {
+	event := nostr.Event{
+		Kind: nostr.KindCreateGroup, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"h", id}, {"name", id}, {"public"}},
+	}
+	if err := event.Sign(key); err != nil {
+		return err
+	}
+	if err := c.WriteText(wire.AppendClientEvent(nil, event.AppendJSON(nil))); err != nil {
 		return err
 	}
 	return c.ReadOK()

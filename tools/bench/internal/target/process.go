@@ -159,19 +159,20 @@ func PinDescendants(ctx context.Context, core int) error {
 	return nil
 }
 
-// parseStat extracts the parent PID and the user plus system CPU time from /proc/PID/stat.
+// parseStat extracts the parent PID and the user plus system CPU time from /proc/PID/stat. The
+// time includes children that have exited, such as autovacuum workers.
 func parseStat(stat string) (parent int, cpu time.Duration, err error) {
 	// The command name is in parentheses and may contain any character. Field 3 follows it. The parent
-	// PID is field 4; utime and stime are fields 14 and 15.
+	// PID is field 4; utime, stime, cutime and cstime are fields 14 to 17.
 	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	if len(fields) < 13 {
+	if len(fields) < 15 {
 		return 0, 0, errors.New("parse /proc/PID/stat: too few fields")
 	}
 	if parent, err = strconv.Atoi(fields[1]); err != nil {
 		return 0, 0, err
 	}
 	var ticks int64
-	for _, f := range fields[11:13] {
+	for _, f := range fields[11:15] {
 		n, err := strconv.ParseInt(f, 10, 64)
 		if err != nil {
 			return 0, 0, err

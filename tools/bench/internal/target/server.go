@@ -8,8 +8,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // Server is an all-in-one Apiary process with a temporary data directory.
@@ -95,6 +98,16 @@ func (s *Server) Stop() error {
 		return fmt.Errorf("stop server: %w\n%s", err, &s.log)
 	}
 	return nil
+}
+
+// Database connects to the server's private Postgres as the superuser.
+func (s *Server) Database(ctx context.Context) (*pgx.Conn, error) {
+	data, err := os.ReadFile(filepath.Join(s.dir, "data", "postgres", "data", "postmaster.pid"))
+	if err != nil {
+		return nil, err
+	}
+	lines := strings.Split(string(data), "\n")
+	return pgx.Connect(ctx, fmt.Sprintf("port=%s host='%s' user=postgres dbname=apiary", lines[3], lines[4]))
 }
 
 // CPU returns the CPU time used by the server, excluding Postgres.

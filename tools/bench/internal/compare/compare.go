@@ -1,0 +1,208 @@
+// Package compare measures the cost of writes, queries and deliveries for two builds of Apiary and
+// for other relays. Runs alternate between the relays so that machine noise affects all of them.
+// CPU time includes Postgres and background work.
+package compare
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+)
+
+// Rows of the table.
+const (
+	ingestRate = "ingest, events/s"
+	ingestCPU  = "ingest, CPU µs/event"
+	queryRate  = "mixed REQs/s"
+	queryCPU   = "mixed REQs, CPU µs"
+	pointP50   = "REQ for one ID, p50 µs"
+	fanoutRate = "fan-out, deliveries/s"
+	fanoutCPU  = "fan-out, CPU ns/delivery"
+	largeRate  = "large ingest, events/s"
+	dbBytes    = "large ingest, stored bytes/event"
+	walBytes   = "large ingest, WAL bytes/event"
+)
+
+// runTimeout ends a run against a relay that stops responding.
+const runTimeout = 20 * time.Minute
+
+// candidate is a column of the table.
+type candidate struct {
+	name    string
+	start   func(context.Context) (*relay, error)
+	peer    bool                 // a failure is reported but does not fail the benchmark
+	samples map[string][]float64 // by row
+}
+
+// Run runs "bench compare" with the given arguments and writes the results to out.
+func Run(ctx context.Context, args []string, out io.Writer) error {
+	flags := flag.NewFlagSet("bench compare", flag.ContinueOnError)
+	base := flags.String("base", "bin/base/apiary", "apiary binary to compare with")
+	current := flags.String("apiary", "bin/apiary", "apiary binary to measure")
+	khatru := flags.String("khatru", ".bin/peers/khatru", "khatru binary")
+	only := flags.String("only", "base,new,new+consumers,khatru,strfry", "comma-separated relays to measure")
+	runs := flags.Int("runs", 5, "runs per relay")
+	events := flags.Int("events", 20_000, "events per run, at least 5000")
+	large := flags.Int("large", 500_000, "events in the single run that measures storage; 0 skips it")
+	core := flags.Int("cpu", 0, "CPU that a relay and its database share; -1 disables pinning")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	apiary := func(name, binary string, consumers bool) *candidate {
+		start := func(ctx context.Context) (*relay, error) { return startApiary(ctx, *core, binary, consumers) }
+		return &candidate{name: name, start: start, samples: map[string][]float64{}}
+	}
+	peer := func(name, binary string, arguments func(addr, dir string) ([]string, error)) *candidate {
+		start := func(ctx context.Context) (*relay, error) { return startPeer(ctx, *core, binary, arguments) }
+		return &candidate{name: name, start: start, peer: true, samples: map[string][]float64{}}
+	}
+	before, after := apiary("base", *base, false), apiary("new", *current, false)
+	all := []*candidate{before, after, apiary("new+consumers", *current, true), peer("khatru", *khatru, khatruArgs)}
+	if path, err := exec.LookPath("strfry"); err == nil {
+		all = append(all, peer("strfry", path, strfryArgs))
+	}
+	all = slices.DeleteFunc(all, func(c *candidate) bool { return !slices.Contains(strings.Split(*only, ","), c.name) })
+
+	data, err := newDataset(max(*events, *large))
+	if err != nil {
+		return err
+	}
+	for i := range *runs {
+		if err := round(ctx, fmt.Sprint("run ", i+1), all, data.last(*events), (*candidate).measureSpeed); err != nil {
+			return err
+		}
+	}
+	if *large > 0 {
+		if err := round(ctx, "large run", all, data.last(*large), (*candidate).measureStorage); err != nil {
+			return err
+		}
+	}
+	return report(out, all, before, after)
+}
+
+// round runs a workload once against a new instance of each candidate.
+func round(
+	ctx context.Context, name string, all []*candidate, d *dataset,
+	workload func(*candidate, context.Context, *relay, *dataset) error,
+) error {
+	for _, c := range all {
+		fmt.Fprintf(os.Stderr, "bench: %s, %s\n", name, c.name)
+		runCtx, cancel := context.WithTimeout(ctx, runTimeout)
+		r, err := c.start(runCtx)
+		if err == nil {
+			err = errors.Join(workload(c, runCtx, r, d), r.stop())
+		}
+		cancel()
+		if err != nil && (!c.peer || ctx.Err() != nil) {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+		if err != nil {
+			fmt.Fprintf(os.Stderr, "bench: %s failed: %v\n", c.name, err)
+		}
+	}
+	return nil
+}
+
+func (c *candidate) record(values map[string]float64) {
+	for row, value := range values {
+		c.samples[row] = append(c.samples[row], value)
+	}
+}
+
+func (c *candidate) measureSpeed(ctx context.Context, r *relay, d *dataset) error {
+	n := len(d.ids)
+	rate, cpu, err := r.ingest(ctx, d)
+	if err != nil {
+		return fmt.Errorf("ingest: %w", err)
+	}
+	c.record(map[string]float64{ingestRate: rate, ingestCPU: cpu})
+	if rate, cpu, _, err = r.query(ctx, d, n/8, readers, d.mixedFilter); err != nil {
+		return fmt.Errorf("query: %w", err)
+	}
+	_, _, p50, err := r.query(ctx, d, n/20, 1, d.pointFilter)
+	if err != nil {
+		return fmt.Errorf("query by ID: %w", err)
+	}
+	c.record(map[string]float64{queryRate: rate, queryCPU: cpu, pointP50: p50})
+	if rate, cpu, err = r.flood(ctx, n/4); err != nil {
+		return fmt.Errorf("fan-out: %w", err)
+	}
+	c.record(map[string]float64{fanoutRate: rate, fanoutCPU: 1000 * cpu})
+	return nil
+}
+
+func (c *candidate) measureStorage(ctx context.Context, r *relay, d *dataset) error {
+	storedBefore, walBefore, err := r.storage(ctx)
+	if err != nil {
+		return err
+	}
+	rate, _, err := r.ingest(ctx, d)
+	if err != nil {
+		return fmt.Errorf("ingest: %w", err)
+	}
+	stored, wal, err := r.storage(ctx)
+	if err != nil {
+		return err
+	}
+	n := float64(len(d.ids))
+	c.record(map[string]float64{
+		largeRate: rate, dbBytes: float64(stored-storedBefore) / n, walBytes: float64(wal-walBefore) / n,
+	})
+	return nil
+}
+
+// report prints each median with its range, and then the ratios of after to before.
+func report(out io.Writer, all []*candidate, before, after *candidate) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, "MEDIAN (RANGE)")
+	for _, c := range all {
+		fmt.Fprint(table, "\t", c.name)
+	}
+	for _, row := range []string{
+		ingestRate, ingestCPU, queryRate, queryCPU, pointP50, fanoutRate, fanoutCPU, largeRate, dbBytes, walBytes,
+	} {
+		fmt.Fprint(table, "\n", row)
+		for _, c := range all {
+			fmt.Fprint(table, "\t", summarize(c.samples[row]))
+		}
+	}
+	ratios := map[string]float64{}
+	for key, row := range map[string]string{
+		"ingest_cpu": ingestCPU, "query_cpu": queryCPU, "point_query_p50": pointP50,
+		"wal_bytes": walBytes, "db_bytes": dbBytes, "fanout_cpu": fanoutCPU,
+	} {
+		if b, a := median(before.samples[row]), median(after.samples[row]); b > 0 && a > 0 {
+			ratios[key] = math.Round(100*a/b) / 100
+		}
+	}
+	fmt.Fprint(table, "\nRESULT ")
+	return errors.Join(table.Flush(), json.NewEncoder(out).Encode(ratios))
+}
+
+func summarize(samples []float64) string {
+	switch {
+	case median(samples) == 0:
+		return "-"
+	case len(samples) == 1:
+		return fmt.Sprintf("%.0f", samples[0])
+	}
+	return fmt.Sprintf("%.0f (%.0f-%.0f)", median(samples), slices.Min(samples), slices.Max(samples))
+}
+
+// median returns 0 if there are no samples.
+func median(samples []float64) float64 {
+	if len(samples) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(samples))[len(samples)/2]
+}

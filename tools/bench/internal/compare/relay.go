@@ -1,0 +1,130 @@
+package compare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+)
+
+// relay is a running server with an empty database.
+type relay struct {
+	addr string
+	pid  int
+	// workspace is true if clients must authenticate and create channels.
+	workspace bool
+	// storage returns the bytes stored and the bytes of WAL written so far.
+	storage func(context.Context) (stored, wal int64, err error)
+	stop    func() error
+}
+
+// startApiary starts the all-in-one from any commit. Unless consumers is true, audit and workflow
+// receive no events.
+func startApiary(ctx context.Context, core int, binary string, consumers bool) (*relay, error) {
+	server, err := target.StartPinnedServer(ctx, core, binary, supportedFlags(ctx, binary)...)
+	if err != nil {
+		return nil, err
+	}
+	db, err := server.Database(ctx)
+	if err != nil {
+		return nil, errors.Join(err, server.Stop())
+	}
+	r := &relay{addr: server.Addr, pid: server.PID, workspace: true}
+	r.stop = func() error { return errors.Join(db.Close(context.WithoutCancel(ctx)), server.Stop()) }
+	r.storage = func(ctx context.Context) (stored, wal int64, err error) {
+		const query = `SELECT pg_database_size(current_database()), (pg_current_wal_insert_lsn() - '0/0')::bigint`
+		err = db.QueryRow(ctx, query).Scan(&stored, &wal)
+		return stored, wal, err
+	}
+	if !consumers {
+		if err := disableConsumers(ctx, db); err != nil {
+			return nil, errors.Join(err, r.stop())
+		}
+	}
+	return r, nil
+}
+
+// supportedFlags returns the flags that disable rate limits and admit the data set's timestamps.
+// Their names depend on the commit.
+func supportedFlags(ctx context.Context, binary string) []string {
+	var help []byte
+	for _, flag := range []string{"--help", "--help-all"} {
+		out, _ := exec.CommandContext(ctx, binary, "serve", flag).Output() //nolint:gosec // the user picks the binary
+		help = append(help, out...)
+	}
+	flags := slices.Concat(target.NoRateLimits, []string{
+		"--max-clock-skew=24h", "--ingest.max-skew=24h", "--gateway.created-at-window=24h", "--gateway.address-read-rate=0",
+	})
+	return slices.DeleteFunc(flags, func(flag string) bool {
+		name, _, _ := strings.Cut(flag, "=")
+		return !strings.Contains(string(help), name+"=")
+	})
+}
+
+func disableConsumers(ctx context.Context, db *pgx.Conn) error {
+	_, err := db.Exec(ctx, `DO $$ BEGIN IF to_regclass('commitlog.consumers') IS NOT NULL THEN
+    UPDATE commitlog.consumers SET wants_envelopes = false WHERE name IN ('audit', 'workflow');
+END IF; END $$`)
+	return err
+}
+
+func khatruArgs(addr, dir string) ([]string, error) { return []string{addr, dir}, nil }
+
+func strfryArgs(addr, dir string) ([]string, error) {
+	host, port, _ := net.SplitHostPort(addr)
+	path := filepath.Join(dir, "strfry.conf")
+	config := fmt.Appendf(nil, "db = %q\nrelay {\n  bind = %q\n  port = %s\n  nofiles = 0\n}\n", dir, host, port)
+	return []string{"--config=" + path, "relay"}, os.WriteFile(path, config, 0o600)
+}
+
+// startPeer starts another relay. arguments configures its address and data directory.
+func startPeer(
+	ctx context.Context, core int, binary string, arguments func(addr, dir string) ([]string, error),
+) (*relay, error) {
+	addr, err := target.FreeAddress(ctx)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "apiary-bench-")
+	if err != nil {
+		return nil, err
+	}
+	args, err := arguments(addr, dir)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	process, err := target.StartProcess(ctx, core, addr, binary, args...)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return &relay{
+		addr: addr, pid: process.PID,
+		stop: func() error { return errors.Join(process.Stop(), os.RemoveAll(dir)) },
+		storage: func(context.Context) (stored, wal int64, err error) {
+			stored, err = diskUsage(dir)
+			return stored, 0, err
+		},
+	}, nil
+}
+
+// diskUsage returns the bytes allocated to the files under dir, which may be sparse.
+func diskUsage(dir string) (size int64, err error) {
+	err = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			size += info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+		return err
+	})
+	return size, err
+}

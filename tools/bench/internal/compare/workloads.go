@@ -1,0 +1,171 @@
+package compare
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/bench/internal/pubsub"
+	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
+	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+)
+
+const (
+	publishers  = 8
+	maxInFlight = 32 // per publisher
+	readers     = 4
+)
+
+// dial connects and authenticates with keys. The connection closes when ctx is done.
+func (r *relay) dial(ctx context.Context, keys ...*nostr.SecretKey) (*rawws.Conn, error) {
+	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", r.addr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { tcp.Close() })
+	conn, err := rawws.Upgrade(tcp, r.addr, "")
+	if err != nil || !r.workspace {
+		return conn, err
+	}
+	return conn, conn.Authenticate(keys...)
+}
+
+// idleCPU waits until background work such as indexing has finished, and returns the CPU time that
+// the relay and its database have used.
+func (r *relay) idleCPU(ctx context.Context) (time.Duration, error) {
+	const interval = time.Second
+	for last := -interval; ; {
+		used, err := target.TreeCPU(r.pid)
+		if err != nil || used-last < interval/20 {
+			return used, err
+		}
+		if last = used; !lifecycle.Sleep(ctx, interval) {
+			return 0, ctx.Err()
+		}
+	}
+}
+
+// measure runs work on each of several clients. It returns the rate of their n operations and the
+// server's CPU time for one, in microseconds.
+func (r *relay) measure(
+	ctx context.Context, n, clients int, work func(ctx context.Context, client int) error,
+) (rate, cpu float64, err error) {
+	before, err := r.idleCPU(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	start := time.Now()
+	group, groupCtx := errgroup.WithContext(ctx)
+	for client := range clients {
+		group.Go(func() error { return work(groupCtx, client) })
+	}
+	if err := group.Wait(); err != nil {
+		return 0, 0, err
+	}
+	rate = float64(n) / time.Since(start).Seconds()
+	after, err := r.idleCPU(ctx)
+	return rate, float64((after - before).Microseconds()) / float64(n), err
+}
+
+// ingest publishes the data set and requires every event to be accepted.
+func (r *relay) ingest(ctx context.Context, d *dataset) (rate, cpu float64, err error) {
+	if r.workspace {
+		conn, err := r.dial(ctx, d.keys[0])
+		if err != nil {
+			return 0, 0, err
+		}
+		for i := range channels {
+			if err := conn.CreateChannel(d.keys[0], channelName(i)); err != nil {
+				return 0, 0, err
+			}
+		}
+		conn.Close()
+	}
+	return r.measure(ctx, len(d.frames), publishers, func(ctx context.Context, client int) error {
+		conn, err := r.dial(ctx, share(d.keys, client)...)
+		frames := share(d.frames, client)
+		for sent, acked := 0, 0; err == nil && acked < len(frames); {
+			if sent < min(len(frames), acked+maxInFlight) {
+				err = conn.WriteText(frames[sent])
+				sent++
+			} else {
+				err = conn.ReadOK()
+				acked++
+			}
+		}
+		return err
+	})
+}
+
+// share returns the elements that belong to one publisher.
+func share[T any](all []T, publisher int) (part []T) {
+	for i := publisher; i < len(all); i += publishers {
+		part = append(part, all[i])
+	}
+	return part
+}
+
+// query runs n REQs and also returns their median latency in microseconds.
+func (r *relay) query(
+	ctx context.Context, d *dataset, n, clients int, filter func(int) nostr.Filter,
+) (rate, cpu, p50 float64, err error) {
+	latencies := make([]float64, n)
+	rate, cpu, err = r.measure(ctx, n, clients, func(ctx context.Context, client int) error {
+		conn, err := r.dial(ctx, d.keys[client])
+		for i := client; err == nil && i < n; i += clients {
+			id := fmt.Sprint(i)
+			req, start := wire.AppendReq(nil, id, filter(i)), time.Now()
+			if err := request(conn, req); err != nil {
+				return err
+			}
+			latencies[i] = float64(time.Since(start).Microseconds())
+			err = conn.WriteText(wire.AppendClose(nil, id))
+		}
+		return err
+	})
+	return rate, cpu, median(latencies), err
+}
+
+// request sends a REQ and requires at least one event before the EOSE.
+func request(conn *rawws.Conn, req []byte) error {
+	if err := conn.WriteText(req); err != nil {
+		return err
+	}
+	for events := 0; ; events++ {
+		frame, err := conn.Next()
+		if err != nil || (events > 0 && bytes.HasPrefix(frame, []byte(`["EOSE"`))) {
+			return err
+		}
+		if !bytes.HasPrefix(frame, []byte(`["EVENT"`)) {
+			return fmt.Errorf("%s: got %s after %d events", req, frame, events)
+		}
+	}
+}
+
+// flood publishes n messages to 200 subscribers as fast as they are delivered. It returns
+// deliveries per second and the server's CPU time for one, in microseconds.
+func (r *relay) flood(ctx context.Context, n int) (rate, cpu float64, err error) {
+	pool, err := pubsub.Connect(ctx, pubsub.Config{
+		Addr: r.addr, Protocol: pubsub.Nostr{Auth: r.workspace}, Subscribers: 200, Topics: 1, PerSubscriber: 1, Publishers: 4,
+	})
+	if err != nil {
+		return 0, 0, err
+	}
+	defer pool.Close()
+	var got pubsub.Result
+	_, cpu, err = r.measure(ctx, 1, 1, func(ctx context.Context, _ int) (err error) {
+		got, err = pool.Flood(ctx, 10*time.Second, 40_000, n)
+		return err
+	})
+	if err == nil && (got.Deliveries == 0 || got.Lost+got.Duplicates > 0) {
+		err = fmt.Errorf("%d deliveries, %d lost, %d duplicated", got.Deliveries, got.Lost, got.Duplicates)
+	}
+	return float64(got.Deliveries) / got.Elapsed.Seconds(), cpu / float64(got.Deliveries), err
+}
