@@ -1,12 +1,14 @@
 package bus_test
 
 import (
+	"context"
 	"log/slog"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
@@ -68,4 +70,40 @@ func TestEnsure_KeepsReplicasAndEpoch(t *testing.T) {
 	state, err := b.StreamState(t.Context(), subject.StreamEvents)
 	require.NoError(t, err)
 	require.EqualValues(t, 7, state.Epoch)
+}
+
+// frozenNode fails the first three consumer creations as if a frozen node had received them.
+type frozenNode struct {
+	jetstream.JetStream
+	attempts int
+	wasted   time.Duration // the sum of their timeouts
+}
+
+func (f *frozenNode) CreateConsumer(
+	ctx context.Context, stream string, cfg jetstream.ConsumerConfig,
+) (jetstream.Consumer, error) {
+	if f.attempts++; f.attempts > 3 {
+		return f.JetStream.CreateConsumer(ctx, stream, cfg)
+	}
+	deadline, _ := ctx.Deadline()
+	f.wasted += time.Until(deadline).Abs()
+	return nil, context.DeadlineExceeded
+}
+
+func TestConsumeOrdered_AbandonsFrozenNodeQuickly(t *testing.T) {
+	t.Parallel()
+	b := startCluster(t)
+	require.Eventually(t, func() bool {
+		err := b.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: 1 << 20, EphemeralMaxBytes: 1 << 20})
+		if err == nil {
+			_, err = b.JetStream().Publish(t.Context(), subject.Events(0), nil)
+		}
+		return err == nil
+	}, time.Minute, 100*time.Millisecond)
+	frozen := &frozenNode{JetStream: b.JetStream()}
+	b.SetJetStream(frozen)
+	require.NoError(t, b.ConsumeOrdered(t.Context(), subject.StreamEvents, subject.Events(0), 1,
+		func(context.Context, bus.Msg) error { return bus.ErrStop }))
+	require.Greater(t, frozen.attempts, 3)
+	require.Less(t, frozen.wasted, 2*time.Second)
 }

@@ -13,3 +13,6 @@ func (b *Bus) JetStream() jetstream.JetStream { return b.js }
 func WithHeartbeat(d time.Duration) OrderedOption {
 	return func(o *ordered) { o.heartbeatInterval, o.gapCheckInterval = d, d/2 }
 }
+
+// SetJetStream replaces the NATS client so that tests can drop requests.
+func (b *Bus) SetJetStream(js jetstream.JetStream) { b.js = js }

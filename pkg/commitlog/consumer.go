@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/panics"
 )
 
 const (
@@ -71,8 +72,8 @@ type Consumer struct {
 	leaseTTL time.Duration // overrides defaultLeaseTTL in tests
 }
 
-// Run consumes until ctx is done, and then returns nil. It logs and retries all failures. It
-// implements lifecycle.Service.
+// Run consumes until ctx is done, and then returns nil. It logs and retries all failures, including
+// panics in Purge and OnGap. It implements lifecycle.Service.
 func (c *Consumer) Run(ctx context.Context, ready func()) error {
 	var loops sync.WaitGroup
 	if c.Handle != nil {
@@ -107,7 +108,11 @@ func (c *Consumer) poll(ctx context.Context, wake <-chan struct{}, step func(con
 	retry := backoff.NewExponentialBackOff()
 	retry.MaxInterval = maxBackoff
 	for ctx.Err() == nil {
-		more, err := step(ctx)
+		var more bool
+		err := panics.Catch(ctx, c.Log, func() (err error) {
+			more, err = step(ctx)
+			return err
+		})
 		if err != nil && ctx.Err() == nil {
 			c.Log.LogAttrs(ctx, slog.LevelWarn, "commit log consumer failed, retrying",
 				slog.String("consumer", c.Name), slog.Any("error", err))

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -312,4 +314,22 @@ func TestConsumer_RedeliversAfterHistoryChange(t *testing.T) {
 	f.expireDelays()
 	require.Equal(t, []string{"lost"}, actions(f.receive(nil)))
 	require.Zero(t, f.count("deliveries"))
+}
+
+func TestConsumer_RetriesPurgeAndGapAfterPanic(t *testing.T) {
+	f := newFixture(t)
+	f.exec(`UPDATE commitlog.consumers SET dropped_batches = 3`)
+	b := &pgx.Batch{}
+	Purge{Community: 7}.Queue(b)
+	require.NoError(t, pgtest.NewAs(t, "apiary_ingest").SendBatch(t.Context(), b).Close())
+	var gaps, purges atomic.Int32
+	f.OnGap = func(context.Context, int64) error { panic(gaps.Add(1)) }
+	f.Purge = func(context.Context, Purge) (bool, error) { panic(purges.Add(1)) }
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = f.Run(t.Context(), func() {}) })
+	require.Eventually(t, func() bool {
+		f.exec(`UPDATE commitlog.purges SET available_at = now()`)
+		return gaps.Load() > 1 && purges.Load() > 1
+	}, time.Minute, 50*time.Millisecond)
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
@@ -124,8 +124,10 @@ func (c *Consumer) handle(ctx context.Context, leased []*delivery) error {
 // isolatePanics calls Handle. After a panic it repeats each half of the messages, in order, and
 // dead-letters a message only if it panics on its own.
 func (c *Consumer) isolatePanics(ctx context.Context, messages []*Message) error {
-	err := c.callHandle(ctx, messages)
-	if !errors.Is(err, errPanic) {
+	start := time.Now()
+	err := panics.Catch(ctx, c.Log, func() error { return c.Handle(ctx, messages) })
+	c.recordSpans(ctx, messages, start, err)
+	if !errors.Is(err, panics.ErrRecovered) {
 		return err
 	}
 	if len(messages) == 1 {
@@ -140,21 +142,6 @@ func (c *Consumer) isolatePanics(ctx context.Context, messages []*Message) error
 		return err
 	}
 	return c.isolatePanics(ctx, messages[half:])
-}
-
-var errPanic = errors.New("handler panicked")
-
-// callHandle converts a panic in Handle to an error that wraps errPanic.
-func (c *Consumer) callHandle(ctx context.Context, messages []*Message) (err error) {
-	defer func(start time.Time) { c.recordSpans(ctx, messages, start, err) }(time.Now())
-	defer func() {
-		if v := recover(); v != nil {
-			err = fmt.Errorf("%w: %v", errPanic, v)
-			c.Log.LogAttrs(ctx, slog.LevelError, "commit log handler panicked",
-				slog.String("consumer", c.Name), slog.Any("error", err), slog.String("stack", string(debug.Stack())))
-		}
-	}()
-	return c.Handle(ctx, messages)
 }
 
 // recordSpans adds a span for a call to Handle to the trace of each sampled event.

@@ -81,3 +81,16 @@ func TestInTx_FailsWithoutSynchronousStandby(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, waited)
 }
+
+func TestAwaitReplication_DetectsHistoryChange(t *testing.T) {
+	t.Parallel()
+	p := pgtest.New(t)
+	history, err := postgres.ReadHistory(t.Context(), p)
+	require.NoError(t, err)
+	require.NoError(t, postgres.AwaitReplication(t.Context(), p, history))
+	_, err = p.Exec(t.Context(), `VACUUM FULL public.apiary_migrations`) // a new file, as after a restore
+	require.NoError(t, err)
+	err = postgres.AwaitReplication(t.Context(), p, history)
+	require.ErrorIs(t, err, postgres.ErrHistoryChanged)
+	require.True(t, postgres.IsUnavailable(err))
+}

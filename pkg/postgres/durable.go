@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 
@@ -27,11 +28,28 @@ const HistoryID = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('
 const ReplicationBarrier = `SELECT pg_catalog.pg_logical_emit_message(true, 'apiary', '')
 WHERE pg_catalog.current_setting('synchronous_standby_names') <> ''`
 
+// ErrHistoryChanged means that a failover or restart may have invalidated an earlier read.
+// IsUnavailable reports true for it.
+var ErrHistoryChanged = errors.New("the database failed over or restarted")
+
+// ReadHistory returns the current HistoryID.
+func ReadHistory(ctx context.Context, q Querier) (history int64, err error) {
+	if err := q.QueryRow(ctx, `SELECT `+HistoryID).Scan(&history); err != nil {
+		return 0, fmt.Errorf("read history ID: %w", err)
+	}
+	return history, nil
+}
+
 // AwaitReplication runs ReplicationBarrier in its own transaction, after a read that found a write
-// already done. Where possible, read within InTx instead, which also detects a failover between the
-// read and the barrier.
-func AwaitReplication(ctx context.Context, pool *pgxpool.Pool) error {
-	if _, err := pool.Exec(ctx, ReplicationBarrier); err != nil {
+// already done. history is a HistoryID from before or during that read. If it is no longer current,
+// the write may be lost, and AwaitReplication returns ErrHistoryChanged.
+func AwaitReplication(ctx context.Context, pool *pgxpool.Pool, history int64) error {
+	var current int64
+	err := pool.QueryRow(ctx, `SELECT `+HistoryID+`, (`+ReplicationBarrier+`)`).Scan(&current, nil)
+	if err == nil && current != history {
+		err = ErrHistoryChanged
+	}
+	if err != nil {
 		return fmt.Errorf("wait for synchronous replication: %w", err)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
@@ -19,7 +20,7 @@ const maintenanceDelay = 10 * time.Minute
 func (s *Service) maintainPeriodically(ctx context.Context) {
 	for delay := maintenanceDelay; lifecycle.Sleep(ctx, min(delay, s.cfg.VerifyInterval)); {
 		delay = s.cfg.VerifyInterval
-		if err := s.maintain(ctx); err != nil && ctx.Err() == nil {
+		if err := panics.Catch(ctx, s.log, func() error { return s.maintain(ctx) }); err != nil && ctx.Err() == nil {
 			s.log.LogAttrs(ctx, slog.LevelWarn, "audit maintenance failed, retrying", slog.Any(telemetry.KeyError, err))
 			delay = maintenanceDelay
 		}

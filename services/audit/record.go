@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -61,7 +62,8 @@ func (s *Service) appendAll(ctx context.Context, b batch) map[string]error {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, appendTimeout)
 			defer cancel()
-			if err := s.store.Append(ctx, community, records...); err != nil && !errors.Is(err, store.ErrNotFound) {
+			err := panics.Catch(ctx, s.log, func() error { return s.store.Append(ctx, community, records...) })
+			if err != nil && !errors.Is(err, store.ErrNotFound) {
 				mu.Lock()
 				defer mu.Unlock()
 				for _, r := range records {

@@ -18,7 +18,10 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:  cfg,
 		Peers:   []string{"search"},
 		Callers: rpc.Callers{"gateway": {fanoutv1.FanoutService_Attach_FullMethodName}},
-		NATS:    bus.Permissions{Consume: []string{subject.StreamEvents, subject.StreamEphemeral}},
+		NATS: bus.Permissions{
+			Consume: []string{subject.StreamEvents, subject.StreamEphemeral},
+			Publish: []string{subject.RolledBack},
+		},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed:     "apiary_fanout_delivered_total",
 			clusterstatus.Subscriptions: "apiary_fanout_subscriptions",

@@ -179,6 +179,26 @@ func TestDelivery_SurvivesNATSRestart(t *testing.T) {
 	require.Equal(t, typed.at, position.FromProto(g.requireDelivery(typed, 1).GetPosition()))
 }
 
+func TestFeed_SurvivesEphemeralRollback(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	var ingest sync.WaitGroup
+	t.Cleanup(ingest.Wait)
+	ingest.Go(func() { noError(t, c.bus.ServeEpochs(t.Context(), func() {})) })
+	g := c.startNode().attach()
+	g.send(subscribe(1, "hive", nostr.Filter{}))
+	g.requireAttached(1)
+	deliver := func() position.Position {
+		typing := c.event("hive", ofKind(20001))
+		c.publish(typing)
+		return position.FromProto(g.requireDelivery(typing, 1).GetPosition())
+	}
+	deliver()
+	before := deliver()
+	c.server.RollBackStream(t, position.Ephemeral.Name())
+	require.True(t, deliver().IsAfter(before))
+}
+
 // reconnect waits for the NATS connection and recreates any lost streams.
 func (c *cluster) reconnect() {
 	c.t.Helper()

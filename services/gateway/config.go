@@ -139,9 +139,12 @@ func (c *Config) Validate() error {
 const (
 	// batchEvents is the maximum number of events in one message to ingest.
 	batchEvents = 256
-	// submitWindow is the maximum number of events in flight to ingest. It is just enough to keep
-	// ingest busy, because the gateway queues fairly by connection and ingest only by key.
-	submitWindow = 1024
+	// communityWindow is the maximum number of a community's events in flight to an ingest replica. It
+	// is just enough to keep ingest busy, because the gateway queues fairly by connection and ingest
+	// only by key.
+	communityWindow = 1024
+	// submitWindow is the limit for all communities together. It matches ingest's stream window.
+	submitWindow = 4 * communityWindow
 	// Limits of the queue for frames that are never dropped. Reading pauses when it is half full.
 	controlFrames = 4096
 	controlBytes  = 8 << 20
@@ -223,7 +226,7 @@ func (c *Config) submit(id string) submit.Config {
 	return submit.Config{
 		Gateway:  id,
 		Deadline: c.SubmitTimeout, ConnectTimeout: c.SubmitWait, BatchEvents: batchEvents, BatchBytes: rpc.BatchBytes,
-		Window: submitWindow,
+		Window: submitWindow, CommunityWindow: communityWindow,
 	}
 }
 

@@ -51,9 +51,10 @@ type Config struct {
 	PresenceBucketSize  int64 `help:"Maximum memory usage of the presence bucket. Updates are dropped when it is full." default:"64MiB" type:"size" advanced:"" group:"NATS"`
 
 	// StreamWindow is the maximum number of pending submissions per gateway stream.
-	StreamWindow int `default:"1024" group:"internal"`
-	// QueueEvents is the maximum number of verified events queued behind the next batch.
-	QueueEvents int `default:"4096" group:"internal"`
+	StreamWindow int `default:"4096" group:"internal"`
+	// QueueEvents is the maximum number of verified events queued behind the next batch. A stalled
+	// community can occupy 1,024 per gateway.
+	QueueEvents int `default:"32768" group:"internal"`
 	// OutboxAge is the age at which any replica republishes an outbox row.
 	OutboxAge time.Duration `default:"3s" group:"internal"`
 	// OutboxInterval is the interval between scans for such rows.

@@ -51,7 +51,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			Publish: []string{
 				subject.AllEvents, subject.AllEphemeral, subject.AllControl, subject.Committed, subject.AllStatusRequests,
 			},
-			Subscribe: []string{subject.AllStatusReplies},
+			Subscribe: []string{subject.AllStatusReplies, subject.RolledBack},
 			Manage:    []string{subject.StreamEvents, subject.StreamEphemeral},
 			Buckets:   []string{subject.BucketPresence},
 		},

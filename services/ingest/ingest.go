@@ -44,6 +44,9 @@ const maxTopics = 256
 // them.
 const maxErasures = 256
 
+// lanePoolPercent is the share of the Postgres pool for batches that may wait for locks.
+const lanePoolPercent = 40
+
 // stopMargin is added to the commit timeout to get a component's stop timeout.
 const stopMargin = 5 * time.Second
 
@@ -146,7 +149,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	limits.Frame = cfg.BatchSize
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
-		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now,
+		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now, Log: s.sampledLog,
 		Policy:  policy.Limits{Content: cfg.MaxContentSize, Skew: cfg.MaxClockSkew, Commands: commands},
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})
@@ -197,6 +200,7 @@ func (s *Service) buildQueues(deps Deps) {
 		Timeout: s.cfg.CommitTimeout, Observe: s.metrics.recordCommit, Tracer: deps.Tracer, Log: s.sampledLog,
 	}
 	s.commits = commit.NewQueue(s.cfg.QueueEvents, limits, committer.Flush)
+	s.commits.Isolate(int(deps.DB.Config().MaxConns)*lanePoolPercent/100, committer.TryFlush)
 	ephemeral := &commit.Ephemeral{
 		Store: s.store, Bus: deps.Bus, Partitions: s.cfg.Partitions, Timeout: s.cfg.CommitTimeout,
 		Presence: s.presence, Log: s.sampledLog,
@@ -213,6 +217,7 @@ func (s *Service) assemble(sweeper *outbox.Sweeper) {
 		// A stream ends only after its last batch commits or times out.
 		StopTimeout: s.cfg.CommitTimeout + stopMargin,
 	})
+	s.group.Add("epochs", lifecycle.Func(s.bus.ServeEpochs))
 	s.group.Add("sweeper", sweeper)
 	s.group.Add("publisher", s.publisher)
 	s.group.Add("commits", s.commits, "publisher")

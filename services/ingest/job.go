@@ -6,6 +6,8 @@ import (
 	"errors"
 	"log/slog"
 	"time"
+
+	"github.com/apiary-relay/apiary/pkg/panics"
 )
 
 const (
@@ -39,7 +41,11 @@ func (j job) run(ctx context.Context, log *slog.Logger) {
 			wake = j.wake()
 		}
 		stepCtx, cancel := context.WithTimeout(ctx, jobTimeout)
-		more, err := j.step(stepCtx)
+		var more bool
+		err := panics.Catch(ctx, log, func() (err error) {
+			more, err = j.step(stepCtx)
+			return err
+		})
 		cancel()
 		delay := j.interval
 		if err != nil && ctx.Err() == nil {

@@ -186,7 +186,7 @@ func (st *stream) start(ctx context.Context, in *ingestv1.Submission, gateway st
 // parseSubmission validates a submission's metadata and size without decoding the event.
 func (s *Service) parseSubmission(in *ingestv1.Submission) (policy.Submission, policy.Verdict) {
 	maxEvent := s.maxEventBytes()
-	out := policy.Submission{Community: in.GetCommunity(), Raw: in.GetRaw()}
+	out := policy.Submission{Community: in.GetCommunity(), Raw: in.GetRaw(), Connection: in.GetConnection()}
 	keys := in.GetPrincipal().GetPubkeys()
 	switch {
 	case out.Community == 0:

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -84,7 +85,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	defer wg.Wait()
 	wg.Go(func() {
 		for ctx.Err() == nil {
-			if err := s.collect(ctx); err != nil && ctx.Err() == nil {
+			if err := panics.Catch(ctx, s.log, func() error { return s.collect(ctx) }); err != nil && ctx.Err() == nil {
 				s.log.LogAttrs(ctx, slog.LevelWarn, "garbage collection failed", slog.Any(telemetry.KeyError, err))
 			}
 			lifecycle.Sleep(ctx, collectInterval)

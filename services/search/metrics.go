@@ -19,6 +19,7 @@ const (
 	callQuery      = "query"
 	callCount      = "count"
 	callResolve    = "resolve"
+	callName       = "name"
 	callAccess     = "access"
 	callModeration = "moderation"
 	callJournal    = "journal"
@@ -67,7 +68,9 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	for _, d := range plan.Drivers() {
 		x.drivers[d] = metric.WithAttributeSet(attribute.NewSet(attribute.String("driver", d.String())))
 	}
-	for _, call := range []string{callQuery, callCount, callResolve, callAccess, callModeration, callJournal, callList} {
+	for _, call := range []string{
+		callQuery, callCount, callResolve, callName, callAccess, callModeration, callJournal, callList,
+	} {
 		for n := range commonv1.Reason_name {
 			r := fault.Reason(n)
 			x.outcomes[outcome{call, r}] = metric.WithAttributeSet(attribute.NewSet(

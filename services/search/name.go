@@ -25,7 +25,7 @@ const maxNameBytes = 64
 func (s *Service) ResolveName(
 	ctx context.Context, req *searchv1.ResolveNameRequest,
 ) (resp *searchv1.ResolveNameResponse, err error) {
-	end, err := s.beginRequest(ctx, callResolve)
+	end, err := s.beginRequest(ctx, callName)
 	if err != nil {
 		return nil, err
 	}

@@ -194,6 +194,9 @@ func TestService_LimitsConcurrencyPerClass(t *testing.T) {
 			}
 			require.Equal(t, want, fault.ReasonOf(err), call)
 		}
+		_, err := c.ResolveName(t.Context(), &searchv1.ResolveNameRequest{Community: 1, Name: "a", Host: "relay.example"})
+		require.Equal(t, tt.slots == s.querySlots, fault.ReasonOf(err) == fault.Overloaded,
+			"NIP-05 lookups must not compete with host lookups")
 		tt.slots.Release(2)
 	}
 }

@@ -69,5 +69,8 @@ func (p *checkedPool) Ping(ctx context.Context) error {
 	if p.readOnly {
 		return nil
 	}
-	return postgres.AwaitReplication(ctx, p.Pool)
+	if _, err := p.Exec(ctx, postgres.ReplicationBarrier); err != nil {
+		return fmt.Errorf("wait for synchronous replication: %w", err)
+	}
+	return nil
 }

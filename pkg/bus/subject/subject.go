@@ -45,6 +45,10 @@ const (
 	AllStatusReplies = AllStatusRequests + ".reply"
 	// Committed carries empty notifications that wake commit log consumers.
 	Committed = "apiary.v1.committed"
+	// RolledBack carries the epoch, in decimal, in which StreamEphemeral reused sequence numbers.
+	RolledBack = "apiary.v1.rolledback"
+	// Usage carries the gateways' reports of community quota usage.
+	Usage = "apiary.v1.usage"
 )
 
 // ErrSubject is wrapped by all parse errors.

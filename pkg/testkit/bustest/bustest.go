@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -201,5 +202,23 @@ func (s *Server) ShrinkStream(tb testing.TB, name string, maxBytes int64) {
 	cfg := stream.CachedInfo().Config
 	cfg.MaxBytes = maxBytes
 	_, err = js.UpdateStream(tb.Context(), cfg)
+	require.NoError(tb, err)
+}
+
+// RollBackStream empties a stream and restarts its sequence in the same epoch. That happens to a
+// replicated memory stream when all nodes restart.
+func (s *Server) RollBackStream(tb testing.TB, name string) {
+	tb.Helper()
+	conn, err := nats.Connect("", nats.InProcessServer(s))
+	require.NoError(tb, err)
+	defer conn.Close()
+	js, err := jetstream.New(conn)
+	require.NoError(tb, err)
+	stream, err := js.Stream(tb.Context(), name)
+	require.NoError(tb, err)
+	info := stream.CachedInfo()
+	info.Config.Metadata["apiary.epoch"] = strconv.FormatInt(info.Created.UnixNano(), 10)
+	require.NoError(tb, js.DeleteStream(tb.Context(), name))
+	_, err = js.CreateStream(tb.Context(), info.Config)
 	require.NoError(tb, err)
 }

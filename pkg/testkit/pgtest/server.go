@@ -49,7 +49,10 @@ func LoseStandby(tb testing.TB) func(op func() error) (bool, error) {
 	}
 	run := func(op func() error) (bool, error) { return cancelWaits(tb, admin, op) }
 	require.Eventually(tb, func() bool {
-		waited, _ := run(func() error { return postgres.AwaitReplication(tb.Context(), admin) })
+		waited, _ := run(func() error {
+			_, err := admin.Exec(tb.Context(), postgres.ReplicationBarrier)
+			return err
+		})
 		return waited
 	}, adminTimeout, pollInterval)
 	return run

@@ -88,7 +88,7 @@ func (l *Log) extend(ctx context.Context, records []Record) ([]auditlog.Entry, e
 		records = slices.Insert(records, 0, NewRecord(auditlog.LogResigned, map[string]string{"key": l.Key}))
 	}
 	if len(records) == 0 {
-		return nil, postgres.AwaitReplication(ctx, l.db)
+		return nil, postgres.AwaitReplication(ctx, l.db, l.history)
 	}
 	entries := make([]auditlog.Entry, len(records))
 	nodes := make([]byte, 0, 2*len(records)*tlog.HashSize)

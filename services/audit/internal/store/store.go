@@ -58,6 +58,7 @@ type Log struct {
 	db        *pgxpool.Pool
 	community tenant.ID
 	signer    note.Signer
+	history   int64 // postgres.HistoryID at load time
 	unsigned  bool  // there are entries after the latest checkpoint
 	expired   int64 // set by Verify: the entries below it have signed times before the cutoff
 }
@@ -66,7 +67,8 @@ const sqlLoad = `
 SELECT c.log_name, l.key_salt, coalesce(head.size, 0), coalesce(head.note, ''),
     coalesce((SELECT (details ->> 'before')::bigint FROM audit.entries
         WHERE community_id = $1 AND action = 'log.pruned' ORDER BY seq DESC LIMIT 1), 0),
-    coalesce((SELECT max(seq) FROM audit.entries WHERE community_id = $1), -1) >= coalesce(head.size, 0)
+    coalesce((SELECT max(seq) FROM audit.entries WHERE community_id = $1), -1) >= coalesce(head.size, 0),
+    ` + postgres.HistoryID + `
 FROM audit.communities c
 LEFT JOIN audit.logs l ON l.community_id = c.id
 LEFT JOIN (SELECT size, note FROM audit.checkpoints WHERE community_id = $1 ORDER BY first_hash DESC LIMIT 1) head
@@ -77,7 +79,8 @@ WHERE c.id = $1`
 func (s *Store) load(ctx context.Context, community tenant.ID) (*Log, error) {
 	l := &Log{db: s.DB, community: community}
 	var salt []byte
-	err := s.DB.QueryRow(ctx, sqlLoad, replan, community).Scan(&l.Name, &salt, &l.Size, &l.Note, &l.First, &l.unsigned)
+	err := s.DB.QueryRow(ctx, sqlLoad, replan, community).
+		Scan(&l.Name, &salt, &l.Size, &l.Note, &l.First, &l.unsigned, &l.history)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, ErrNotFound
@@ -132,7 +135,7 @@ func (s *Store) Open(ctx context.Context, community tenant.ID) (*Log, error) {
 		}
 	}
 	// A checkpoint that is served and then lost in a failover would look like tampering.
-	return l, postgres.AwaitReplication(ctx, s.DB)
+	return l, postgres.AwaitReplication(ctx, s.DB, l.history)
 }
 
 // Communities lists the IDs of all logs, including RelayLog.

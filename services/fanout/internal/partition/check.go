@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/failpoint"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
@@ -60,8 +61,12 @@ func (p *Partition) startCheck(ctx context.Context, t *access.Topic, v access.Ve
 	p.workers.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, p.cfg.AccessTimeout)
 		defer cancel()
-		result, err := access.Check(ctx, p.deps.Access, req)
-		p.access.done <- completedCheck{topic: t, request: req, result: result, err: err}
+		check := completedCheck{topic: t, request: req}
+		check.err = panics.Catch(ctx, p.deps.Log, func() (err error) {
+			check.result, err = access.Check(ctx, p.deps.Access, req)
+			return err
+		})
+		p.access.done <- check
 	})
 }
 

@@ -38,6 +38,7 @@ type Config struct {
 // Bus is the subset of *bus.Bus that a partition uses.
 type Bus interface {
 	StreamState(ctx context.Context, stream string) (bus.State, error)
+	RenewEphemeralEpoch(ctx context.Context, epoch uint64) bool
 	ConsumeOrdered(ctx context.Context, stream, subject string, startSeq uint64,
 		handle func(context.Context, bus.Msg) error, opts ...bus.OrderedOption) error
 	Replay(ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error,

@@ -158,7 +158,13 @@ func (p *Partition) consume(ctx context.Context, f *feed, stream position.Stream
 			}
 			return send(ctx, input{progress: position.After(g.Epoch, g.To)})
 		}),
-		bus.OnRecreated(func(ctx context.Context, rec bus.Recreated) error { return send(ctx, input{recreated: &rec}) }),
+		bus.OnRecreated(func(ctx context.Context, rec bus.Recreated) error {
+			if stream == position.Ephemeral && rec.NewEpoch == rec.OldEpoch &&
+				p.deps.Bus.RenewEphemeralEpoch(ctx, rec.OldEpoch) {
+				return nil // the consumer reports the new epoch next
+			}
+			return send(ctx, input{recreated: &rec})
+		}),
 		bus.OnProgress(func(ctx context.Context, epoch, seq uint64) error {
 			return send(ctx, input{progress: position.After(epoch, seq)})
 		}),

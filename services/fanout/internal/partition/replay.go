@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
 	"github.com/apiary-relay/apiary/services/fanout/internal/index"
@@ -91,7 +92,7 @@ func (p *Partition) runReplay(r *replay) {
 	}
 	select {
 	case b := <-r.bounds:
-		err := p.readRange(r.ctx, deadline, b, send)
+		err := panics.Catch(r.ctx, p.deps.Log, func() error { return p.readRange(r.ctx, deadline, b, send) })
 		_ = send(r.ctx, input{end: true, err: err}) // fails only if the replay was canceled
 	case <-r.ctx.Done():
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -32,17 +33,20 @@ type Event struct {
 // Publisher wraps a Submitter with tracing and a process-wide limit on in-flight bytes. It is safe
 // for concurrent use.
 type Publisher struct {
-	submitter *Submitter
-	tracer    trace.Tracer
-	metrics   *metrics.Metrics
-	maxBytes  int64
-	inFlight  *semaphore.Weighted
+	submitter   *Submitter
+	tracer      trace.Tracer
+	metrics     *metrics.Metrics
+	maxBytes    int64
+	inFlight    *semaphore.Weighted
+	byCommunity *limit.KeyedSemaphore[int64]
 }
 
-// NewPublisher returns a Publisher that allows up to maxBytes of events to await a verdict.
+// NewPublisher returns a Publisher that allows up to maxBytes of events to await a verdict. One
+// community may use a quarter of that.
 func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.Metrics) *Publisher {
 	return &Publisher{
 		submitter: s, tracer: tracer, metrics: m, maxBytes: maxBytes, inFlight: semaphore.NewWeighted(maxBytes),
+		byCommunity: limit.NewKeyedSemaphore[int64](maxBytes / 4),
 	}
 }
 
@@ -53,7 +57,12 @@ func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.
 //nolint:spancheck // the Done callback ends the span
 func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event, done func(Verdict)) error {
 	size := min(int64(len(ev.Raw)), p.maxBytes)
+	community := ev.Community // the callback must not retain ev.Raw
+	if err := p.byCommunity.Acquire(ctx, community, size); err != nil {
+		return err
+	}
 	if err := p.inFlight.Acquire(ctx, size); err != nil {
+		p.byCommunity.Release(community, size)
 		return context.Cause(ctx)
 	}
 	ctx, span := p.tracer.Start(ctx, "gateway.event", trace.WithNewRoot(),
@@ -68,11 +77,13 @@ func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event,
 			Community:   ev.Community,
 			Raw:         bytes.Clone(ev.Raw),
 			Principal:   ev.Principal,
+			Connection:  affinity,
 			Traceparent: telemetry.TraceParent(ctx),
 		},
 		Done: func(v Verdict) {
 			done(v)
 			p.inFlight.Release(size)
+			p.byCommunity.Release(community, size)
 			if span.IsRecording() && !fault.Succeeded(v.Reason) {
 				span.SetAttributes(attribute.String(telemetry.KeyReason, v.Reason.String()))
 				span.SetStatus(codes.Error, v.Reason.String())

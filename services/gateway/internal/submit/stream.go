@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/apiary-relay/apiary/pkg/fairqueue"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -28,9 +27,9 @@ type stream struct {
 
 	mu      sync.Mutex
 	lastRef uint64
-	queue   fairqueue.Queue[uint64, *job] // unsent, keyed by affinity
-	pending map[uint64]*job               // sent, by ref
-	wake    chan struct{}                 // wakes the sender
+	queue   queue           // unsent
+	pending map[uint64]*job // sent, by ref
+	wake    chan struct{}   // wakes the sender
 }
 
 var errDrained = errors.New("replica drained")
@@ -39,7 +38,7 @@ var errDrained = errors.New("replica drained")
 func (st *stream) enqueue(j *job) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	st.queue.Push(j.Affinity, j)
+	st.queue.push(j)
 	st.notify()
 }
 
@@ -56,12 +55,16 @@ func (st *stream) nextBatch(cfg Config) *ingestv1.PublishRequest {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	var batch []*job
-	for limit, bytes := min(cfg.BatchEvents, cfg.Window-len(st.pending)), 0; len(batch) < limit && !st.queue.Empty(); {
-		bytes += proto.Size(st.queue.Peek().Event)
+	for limit, bytes := min(cfg.BatchEvents, cfg.Window-len(st.pending)), 0; len(batch) < limit; {
+		next := st.queue.peek(cfg.CommunityWindow)
+		if next == nil {
+			break
+		}
+		bytes += proto.Size(next.Event)
 		if len(batch) > 0 && bytes > cfg.BatchBytes {
 			break
 		}
-		batch = append(batch, st.queue.Pop())
+		batch = append(batch, st.queue.pop())
 	}
 	n := len(batch)
 	if n == 0 {
@@ -83,6 +86,9 @@ func (st *stream) complete(ref uint64) (*job, bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	j, ok := st.pending[ref]
+	if ok {
+		st.queue.release(j)
+	}
 	delete(st.pending, ref)
 	if len(st.pending) == 0 {
 		st.notify()
@@ -94,7 +100,7 @@ func (st *stream) complete(ref uint64) (*job, bool) {
 func (st *stream) refill() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if !st.queue.Empty() {
+	if !st.queue.empty() {
 		st.notify()
 	}
 }
@@ -107,10 +113,11 @@ func (st *stream) expired(now time.Time) []*job {
 	for ref, j := range st.pending {
 		if now.After(j.deadline) {
 			late = append(late, j)
+			st.queue.release(j)
 			delete(st.pending, ref)
 		}
 	}
-	late = append(late, st.queue.Remove(func(j *job) bool { return now.After(j.deadline) })...)
+	late = append(late, st.queue.remove(func(j *job) bool { return now.After(j.deadline) })...)
 	if len(late) > 0 {
 		st.notify() // a leaving stream may now be idle
 	}
@@ -124,7 +131,7 @@ func (st *stream) end() (sent, unsent []*job) {
 	for _, ref := range slices.Sorted(maps.Keys(st.pending)) {
 		sent = append(sent, st.pending[ref])
 	}
-	unsent = st.queue.Remove(func(*job) bool { return true })
+	unsent = st.queue.remove(func(*job) bool { return true })
 	st.pending = nil
 	return sent, unsent
 }
@@ -132,7 +139,7 @@ func (st *stream) end() (sent, unsent []*job) {
 func (st *stream) idle() bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	return len(st.pending) == 0 && st.queue.Empty()
+	return len(st.pending) == 0 && st.queue.empty()
 }
 
 // serve keeps a stream to n open until n leaves or ctx is done.

@@ -18,7 +18,7 @@ func newJob(affinity, ref uint64) *job {
 
 func TestStream_LimitsInFlightEvents(t *testing.T) {
 	st := &stream{pending: make(map[uint64]*job), wake: make(chan struct{}, 1)}
-	cfg := Config{BatchEvents: 3, BatchBytes: 1 << 20, Window: 4}
+	cfg := Config{BatchEvents: 3, BatchBytes: 1 << 20, Window: 4, CommunityWindow: 4}
 	for range 10 {
 		st.enqueue(newJob(1, 0))
 	}
@@ -42,7 +42,7 @@ func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
 	m, err := metrics.New(noop.NewMeterProvider().Meter(""))
 	require.NoError(t, err)
 	s := New(Config{Deadline: time.Hour, ConnectTimeout: time.Hour}, nil, slog.New(slog.DiscardHandler), m)
-	cfg := Config{BatchEvents: 10, BatchBytes: 1 << 20, Window: 10}
+	cfg := Config{BatchEvents: 10, BatchBytes: 1 << 20, Window: 10, CommunityWindow: 1000}
 	submit := func(id byte) {
 		s.Submit(Submission{Affinity: 1, Event: &ingestv1.Submission{Raw: []byte{id}}, Done: func(Verdict) {}})
 	}
@@ -74,4 +74,25 @@ func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
 	submit('f')
 	require.Equal(t, "bcdef", ids(three), "event a has used both attempts")
 	require.True(t, two.idle())
+}
+
+func TestStream_StalledCommunityLeavesWindowForOthers(t *testing.T) {
+	cfg := Config{BatchEvents: 10, BatchBytes: 1 << 20, Window: 10, CommunityWindow: 2}
+	st := &stream{pending: map[uint64]*job{}}
+	for i, community := range []int64{1, 1, 1, 1, 2} {
+		st.enqueue(&job{Submission: Submission{Affinity: uint64(i), Event: &ingestv1.Submission{Community: community}}})
+	}
+	next := func() (communities []int64) {
+		for _, s := range st.nextBatch(cfg).GetSubmissions() {
+			communities = append(communities, s.GetCommunity())
+		}
+		return communities
+	}
+	require.Equal(t, []int64{1, 2, 1}, next())
+	require.Empty(t, next())
+	st.complete(1)
+	require.Equal(t, []int64{1}, next())
+	require.Len(t, st.expired(time.Now()), 4)
+	require.Empty(t, st.queue.inFlight)
+	require.Empty(t, st.queue.jobs)
 }

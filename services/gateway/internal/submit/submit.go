@@ -26,6 +26,8 @@ type Config struct {
 	BatchEvents, BatchBytes int
 	// Window is the maximum number of submissions in flight per replica.
 	Window int
+	// CommunityWindow is the part of Window that one community may use.
+	CommunityWindow int
 }
 
 // Submission is an event to send to ingest.

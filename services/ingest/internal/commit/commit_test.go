@@ -275,3 +275,82 @@ func TestFlush_IsolatesPersistentConflict(t *testing.T) {
 		require.Equal(t, want, it.verdicts[0], "event %d", it.n)
 	}
 }
+
+// TryCommit skips community 2 in batches that start with item 0.
+func (r *failingStore) TryCommit(ctx context.Context, batch []*policy.Candidate) (events.Result, error) {
+	result, err := r.Commit(ctx, batch)
+	result.Skipped = map[int64]bool{2: r.items[batch[0]].n == 0}
+	return result, err
+}
+
+func TestTryFlush_KeepsOrderWhenBisecting(t *testing.T) {
+	s := &failingStore{items: map[*policy.Candidate]*item{}, err: func(n int) error {
+		return map[int]error{3: errors.New("bad event")}[n]
+	}}
+	var batch []Item
+	for n := range 4 {
+		it := inOtherCommunity(makeItem(n, 1, 1, nostr.Event{Kind: 1}))
+		s.items[it.candidate], batch = it, append(batch, it)
+	}
+	c := &Committer{Store: s, Publish: func(context.Context, *outbox.Row) {}, Timeout: time.Minute}
+	require.Equal(t, []int{0, 1, 2, 3}, numbers(c.TryFlush(t.Context(), batch)))
+}
+
+func TestFlush_IsolatesPanic(t *testing.T) {
+	items, _, _ := flushWith(t, 4, func(n int) error {
+		if n == 2 {
+			panic("bug")
+		}
+		return nil
+	})
+	for _, it := range items {
+		require.Equal(t, it.n != 2, it.verdicts[0].Accepted())
+	}
+}
+
+func TestQueue_IsolatesSlowCommunities(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var shared, alone [][]int
+		unblock := make(chan struct{})
+		q := NewQueue(100, fixedLimits(defaultLimits), func(_ context.Context, batch []Item) {
+			alone = append(alone, numbers(batch))
+			<-unblock
+		})
+		q.Isolate(1, func(_ context.Context, batch []Item) []Item {
+			if batch[0].Candidate().Community == 3 {
+				return batch
+			}
+			shared = append(shared, numbers(batch))
+			return nil
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error)
+		go func() { done <- q.Run(ctx, func() {}) }()
+		submit := func(n int, community int64, k nostr.Kind) *item {
+			it := makeItem(n, 1, 1, nostr.Event{Kind: k})
+			it.candidate.Community = community
+			require.NoError(t, q.Submit(ctx, it))
+			synctest.Wait()
+			return it
+		}
+		submit(0, 1, nostr.KindDeletion)
+		submit(1, 1, nostr.KindDeletion)
+		submit(2, 1, 1)
+		submit(3, 3, 1)
+		submit(4, 2, 1)
+		require.Equal(t, [][]int{{4}}, shared)
+		for range 3 {
+			unblock <- struct{}{}
+			synctest.Wait()
+		}
+		require.Equal(t, [][]int{{0}, {3}, {1}}, alone, "communities must get the lane round-robin")
+		require.Equal(t, [][]int{{4}, {2}}, shared)
+
+		submit(5, 1, nostr.KindDeletion)
+		last := submit(6, 1, 1)
+		cancel()
+		close(unblock)
+		require.NoError(t, <-done)
+		require.Equal(t, []policy.Verdict{policy.Draining}, last.verdicts)
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
@@ -20,9 +21,13 @@ import (
 // Store commits a batch in one transaction.
 type Store interface {
 	Commit(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
+	TryCommit(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
 }
 
-// Committer flushes batches of events that are stored in Postgres.
+// commitFunc is a method of Store.
+type commitFunc func(context.Context, []*policy.Candidate) (events.Result, error)
+
+// Committer flushes batches of events that are stored in Postgres. It is safe for concurrent use.
 type Committer struct {
 	Store Store
 	// Publish receives the outbox row of each commit. It must not block.
@@ -46,6 +51,16 @@ const maxLinks = 32
 // Flush commits a batch and gives each item its verdict. If the transaction fails for any reason
 // other than an outage, Flush bisects the batch so that only the offending events are rejected.
 func (c *Committer) Flush(ctx context.Context, batch []Item) {
+	c.flushTraced(ctx, batch, c.Store.Commit)
+}
+
+// TryFlush is like Flush but does not wait for advisory locks. It returns the items of communities
+// whose locks were unavailable, in order and without a verdict.
+func (c *Committer) TryFlush(ctx context.Context, batch []Item) (deferred []Item) {
+	return c.flushTraced(ctx, batch, c.Store.TryCommit)
+}
+
+func (c *Committer) flushTraced(ctx context.Context, batch []Item, commit commitFunc) (deferred []Item) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	var links []trace.Link
@@ -60,16 +75,20 @@ func (c *Committer) Flush(ctx context.Context, batch []Item) {
 			trace.WithAttributes(attribute.Int("events", len(batch))))
 		defer span.End()
 	}
-	c.flush(ctx, batch)
+	return c.flush(ctx, batch, commit)
 }
 
-func (c *Committer) flush(ctx context.Context, batch []Item) {
+func (c *Committer) flush(ctx context.Context, batch []Item, commit commitFunc) (deferred []Item) {
 	candidates := make([]*policy.Candidate, len(batch))
 	for i, it := range batch {
 		candidates[i] = it.Candidate()
 	}
 	start := time.Now()
-	result, err := c.Store.Commit(ctx, candidates)
+	var result events.Result
+	err := panics.Catch(ctx, c.Log, func() (err error) {
+		result, err = commit(ctx, candidates)
+		return err
+	})
 	if c.Observe != nil {
 		c.Observe(ctx, len(batch), time.Since(start), err != nil)
 	}
@@ -83,15 +102,22 @@ func (c *Committer) flush(ctx context.Context, batch []Item) {
 			c.OnPurgePending()
 		}
 		for i, it := range batch {
-			it.Complete(result.Verdicts[i])
+			if result.Skipped[candidates[i].Community] {
+				deferred = append(deferred, it)
+			} else {
+				it.Complete(result.Verdicts[i])
+			}
 		}
 	// A conflict that outlasts the retries is probably caused by one event, so it splits the batch.
 	case ctx.Err() != nil, txn.IsTransient(err) && (len(batch) == 1 || !errors.Is(err, txn.ErrConflict)):
 		c.Log.LogAttrs(ctx, slog.LevelWarn, "failed to commit batch", slog.Int("events", len(batch)), slog.Any("error", err))
 		completeAll(batch, policy.Overloaded)
 	case len(batch) > 1:
-		c.flush(ctx, batch[:len(batch)/2])
-		c.flush(ctx, batch[len(batch)/2:])
+		first, second := batch[:len(batch)/2], batch[len(batch)/2:]
+		if deferred = c.flush(ctx, first, commit); len(deferred) > 0 {
+			return append(deferred, second...) // they must not overtake the deferred items
+		}
+		return c.flush(ctx, second, commit)
 	case errors.As(err, &rejected):
 		completeAll(batch, rejected.Verdict)
 	default:
@@ -99,6 +125,7 @@ func (c *Committer) flush(ctx context.Context, batch []Item) {
 		c.Log.LogAttrs(ctx, slog.LevelError, "failed to store event", slog.Any("error", internal))
 		completeAll(batch, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
 	}
+	return deferred
 }
 
 func completeAll(batch []Item, v policy.Verdict) {

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
@@ -68,7 +69,17 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 	for i, it := range batch {
 		candidates[i] = it.Candidate()
 	}
-	state, err := e.Store.ReadState(ctx, candidates)
+	var state *policy.State
+	verdicts := make([]policy.Verdict, len(batch))
+	err := panics.Catch(ctx, e.Log, func() (err error) {
+		if state, err = e.Store.ReadState(ctx, candidates); err != nil {
+			return err
+		}
+		for i, c := range candidates {
+			verdicts[i] = policy.Authorize(c, state)
+		}
+		return nil
+	})
 	if err != nil {
 		e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to authorize ephemeral batch", slog.Int("events", len(batch)),
 			slog.Any("error", err))
@@ -77,8 +88,8 @@ func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
 	}
 	authorized := make(map[uint32][]Item)
 	envelopes := &outbox.Entry{}
-	for _, it := range batch {
-		v := policy.Authorize(it.Candidate(), state)
+	for i, it := range batch {
+		v := verdicts[i]
 		if v.Accepted() {
 			v = e.Frames.allow(it.Candidate())
 		}

@@ -285,3 +285,15 @@ func BenchmarkPick(b *testing.B) {
 		pick(waiting, Limits{Events: 1024, Bytes: 1 << 20, Topics: 256})
 	}
 }
+
+func TestPick_OrdersAnonymousClientsByConnection(t *testing.T) {
+	var waiting []Item
+	for n, connection := range []uint64{1, 1, 2} {
+		it := makeItem(n, 0, byte(n), nostr.Event{Kind: 1})
+		it.candidate.Connection = connection
+		waiting = append(waiting, it)
+	}
+	waiting[0].Candidate().Deletion = &policy.Deletion{}
+	batch, _ := pick(waiting, defaultLimits)
+	require.Equal(t, []int{0, 2}, numbers(batch))
+}

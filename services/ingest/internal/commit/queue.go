@@ -8,6 +8,7 @@ package commit
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -20,19 +21,46 @@ type Item interface {
 	Complete(v policy.Verdict)
 }
 
-// Queue collects items and passes them to a flush function, one batch at a time.
+// Queue collects items and flushes them one batch at a time. Communities share batches unless they
+// are isolated; see Isolate.
 type Queue struct {
-	in      chan Item
-	limits  func() Limits
-	flush   func(ctx context.Context, batch []Item)
-	waiting []Item // owned by the Run goroutine
+	in     chan Item
+	limits func() Limits
+	flush  func(ctx context.Context, batch []Item)
+	// flushShared flushes a shared batch and returns the items that it deferred.
+	flushShared func(ctx context.Context, batch []Item) []Item
+	lanes       int
+	finished    chan int64 // communities whose isolated batch has ended
+
+	// The remaining fields are owned by the Run goroutine.
+	waiting  []Item           // for the next shared batches
+	isolated map[int64][]Item // waiting items of each community that has or awaits a lane
+	needLane []int64          // oldest first
+	running  int              // lanes in use
 }
 
 // NewQueue returns a queue that holds up to size new items and size deferred items. It calls limits
 // before each batch. flush must complete every item. Its context is not canceled at shutdown, so an
 // in-flight batch can finish.
 func NewQueue(size int, limits func() Limits, flush func(ctx context.Context, batch []Item)) *Queue {
-	return &Queue{in: make(chan Item, max(size, 1)), limits: limits, flush: flush}
+	return &Queue{
+		in: make(chan Item, max(size, 1)), limits: limits, flush: flush,
+		finished: make(chan int64), isolated: make(map[int64][]Item),
+		flushShared: func(ctx context.Context, batch []Item) []Item {
+			flush(ctx, batch)
+			return nil
+		},
+	}
+}
+
+// Isolate keeps slow work out of the shared batches. It must be called before Run.
+//
+// Shared batches then go to tryFlush, which returns the items that would have to wait for a lock. A
+// community with such an item, or with one that takes exclusive locks, gets its next batch to
+// itself. Up to lanes of those batches run alongside the shared one. A community is never in two
+// batches at a time, which preserves the order of its events.
+func (q *Queue) Isolate(lanes int, tryFlush func(ctx context.Context, batch []Item) (deferred []Item)) {
+	q.lanes, q.flushShared = max(lanes, 1), tryFlush
 }
 
 // Submit queues an item, blocking while the queue is full. If ctx is done first, the item is not
@@ -46,47 +74,122 @@ func (q *Queue) Submit(ctx context.Context, it Item) error {
 	}
 }
 
-// Run flushes batches until ctx is done, then finishes the current batch and rejects the remaining
-// items. Do not call Submit after ctx is done.
+// Run flushes batches until ctx is done, then finishes the current batches and rejects the
+// remaining items. Do not call Submit after ctx is done.
 func (q *Queue) Run(ctx context.Context, ready func()) error {
 	ready()
+	flushCtx := context.WithoutCancel(ctx)
 	for q.gather(ctx) {
-		batch, rest := pick(q.waiting, q.limits())
-		q.waiting = rest
-		q.flush(context.WithoutCancel(ctx), batch)
+		q.startLanes(flushCtx)
+		if len(q.waiting) > 0 {
+			q.flushWaiting(flushCtx)
+			q.startLanes(flushCtx)
+		}
+	}
+	for ; q.running > 0; q.running-- {
+		<-q.finished
 	}
 	q.rejectRemaining()
 	return nil
 }
 
-// gather waits until there is at least one item and collects all that are available. It returns
-// false if ctx is done.
+func (q *Queue) flushWaiting(ctx context.Context) {
+	batch, rest := pick(q.waiting, q.limits())
+	deferred := q.flushShared(ctx, batch)
+	q.waiting = slices.Insert(rest, 0, deferred...)
+	for _, it := range deferred {
+		q.isolate(it.Candidate().Community)
+	}
+}
+
+func (q *Queue) startLanes(ctx context.Context) {
+	for ; q.running < q.lanes && len(q.needLane) > 0; q.running++ {
+		community := q.needLane[0]
+		batch, rest := pick(q.isolated[community], q.limits())
+		q.needLane, q.isolated[community] = q.needLane[1:], rest
+		go func() {
+			q.flush(ctx, batch)
+			q.finished <- community
+		}()
+	}
+}
+
+// gather collects new items and finished lanes. It waits for one if there is nothing to flush. It
+// returns false if ctx is done.
 func (q *Queue) gather(ctx context.Context) bool {
-	if ctx.Err() != nil {
-		return false
+	free := cap(q.in) - len(q.waiting)
+	for _, items := range q.isolated {
+		free -= len(items)
 	}
 	if len(q.waiting) == 0 {
+		in := q.in
+		if free <= 0 {
+			in = nil
+		}
 		select {
-		case it := <-q.in:
-			q.waiting = append(q.waiting, it)
+		case it := <-in:
+			q.add(it)
+			free--
+		case community := <-q.finished:
+			q.releaseLane(community)
 		case <-ctx.Done():
+		}
+	}
+	for range min(free, len(q.in)) {
+		q.add(<-q.in)
+	}
+	for {
+		select {
+		case community := <-q.finished:
+			q.releaseLane(community)
+		default:
+			return ctx.Err() == nil
+		}
+	}
+}
+
+func (q *Queue) add(it Item) {
+	c := it.Candidate()
+	if q.lanes > 0 && (c.Deletion != nil || c.Command != nil || c.Vanish != nil) {
+		q.isolate(c.Community)
+	}
+	if items, ok := q.isolated[c.Community]; ok {
+		q.isolated[c.Community] = append(items, it)
+	} else {
+		q.waiting = append(q.waiting, it)
+	}
+}
+
+// isolate takes a community out of the shared batches and queues it for a lane. It is idempotent.
+func (q *Queue) isolate(community int64) {
+	if _, ok := q.isolated[community]; ok {
+		return
+	}
+	var items []Item
+	q.waiting = slices.DeleteFunc(q.waiting, func(it Item) bool {
+		if it.Candidate().Community != community {
 			return false
 		}
+		items = append(items, it)
+		return true
+	})
+	q.isolated[community], q.needLane = items, append(q.needLane, community)
+}
+
+// releaseLane requeues a community's remaining items, which may isolate it again.
+func (q *Queue) releaseLane(community int64) {
+	q.running--
+	items := q.isolated[community]
+	delete(q.isolated, community)
+	for _, it := range items {
+		q.add(it)
 	}
-	for len(q.waiting) < cap(q.in) {
-		select {
-		case it := <-q.in:
-			q.waiting = append(q.waiting, it)
-		default:
-			return true
-		}
-	}
-	return true
 }
 
 func (q *Queue) rejectRemaining() {
-	for _, it := range q.waiting {
-		it.Complete(policy.Draining)
+	completeAll(q.waiting, policy.Draining)
+	for _, items := range q.isolated {
+		completeAll(items, policy.Draining)
 	}
 	q.waiting = nil
 	for {

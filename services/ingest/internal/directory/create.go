@@ -154,6 +154,10 @@ func (s *Store) reconcile(ctx context.Context, id int64, c Spec) (CreateResult, 
 	if c.Existing == RejectExisting {
 		return CreateResult{}, ErrCommunityExists
 	}
+	history, err := s.db.History(ctx)
+	if err != nil {
+		return CreateResult{}, err
+	}
 	if c.Existing == RotateOwner && c.Owner != nil {
 		_, err := s.transfer(ctx, id, *c.Owner, nil, policy.RoleAdmin)
 		if err != nil && !errors.Is(err, txn.ErrNoCommunity) { // reported as a retired host below
@@ -188,5 +192,5 @@ func (s *Store) reconcile(ctx context.Context, id int64, c Spec) (CreateResult, 
 			result.Owner = c.Owner
 		}
 	}
-	return result, postgres.AwaitReplication(ctx, s.db.Pool)
+	return result, postgres.AwaitReplication(ctx, s.db.Pool, history)
 }

@@ -82,6 +82,10 @@ func (d *Deletion) matches(ref Ref, id int64) bool {
 func (s *Store) DeleteCommunity(
 	ctx context.Context, ref Ref, owner nostr.PubKey, requestID string,
 ) (Deletion, error) {
+	history, err := s.db.History(ctx)
+	if err != nil {
+		return Deletion{}, err
+	}
 	for {
 		id, err := s.Find(ctx, ref)
 		if err != nil && !errors.Is(err, txn.ErrNoCommunity) {
@@ -93,7 +97,7 @@ func (s *Store) DeleteCommunity(
 		case ok && d.matches(ref, id) && d.Owner != owner:
 			return Deletion{}, txn.ErrNoCommunity
 		case ok && d.matches(ref, id) && d.RequestID == requestID:
-			return d, postgres.AwaitReplication(ctx, s.db.Pool)
+			return d, postgres.AwaitReplication(ctx, s.db.Pool, history)
 		case ok:
 			return Deletion{}, ErrDeletionConflict
 		case id == 0:

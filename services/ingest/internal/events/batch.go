@@ -37,6 +37,8 @@ type Result struct {
 	Row *outbox.Row
 	// CleanupPending is true if a vanish request left events for SweepVanished.
 	CleanupPending bool
+	// Skipped holds the communities whose candidates TryCommit did not process.
+	Skipped map[int64]bool
 }
 
 // entry tracks one event through a transaction.
@@ -67,7 +69,9 @@ type transaction struct {
 	begunAt      int64  // Unix microseconds, by the database clock
 	authorizedAt int64  // the last clock reading before the commit, in Unix microseconds
 
-	locked      map[int64]bool              // advisory locks taken; nil unless an entry inherits its target's channel
+	noWait      bool                        // skip communities whose advisory locks are unavailable
+	skipped     map[int64]bool              // those communities
+	locked      map[int64]bool              // advisory locks taken; set with noWait or if an entry inherits its channel
 	winners     []*entry                    // entries that replace a stored version
 	threads     map[policy.EventKey]*thread // changed threads by root; empty without a relay key
 	due         []*entry                    // stored reminders to republish
@@ -88,16 +92,28 @@ type transaction struct {
 // After an error, either nothing or everything was stored, and the batch can safely be retried. A
 // *txn.RejectedError is caused by one of the candidates.
 func (s *Store) Commit(ctx context.Context, batch []*policy.Candidate) (Result, error) {
+	return s.commit(ctx, batch, false)
+}
+
+// TryCommit is like Commit but does not wait for advisory locks. If one is unavailable, it skips
+// all candidates of that community. The batch must not contain commands, deletions or vanish
+// requests, which need exclusive locks.
+func (s *Store) TryCommit(ctx context.Context, batch []*policy.Candidate) (Result, error) {
+	return s.commit(ctx, batch, true)
+}
+
+func (s *Store) commit(ctx context.Context, batch []*policy.Candidate, noWait bool) (Result, error) {
 	var t *transaction
 	err := s.Retry(ctx, func(conn *pgx.Conn) error {
 		t = s.newTransaction(batch)
+		t.noWait = noWait
 		return t.run(ctx, conn)
 	})
 	if err != nil {
 		return Result{}, fmt.Errorf("commit batch of %d: %w", len(batch), err)
 	}
 	t.announceRevocations(ctx)
-	result := Result{Verdicts: make([]policy.Verdict, len(batch)), Row: t.row}
+	result := Result{Verdicts: make([]policy.Verdict, len(batch)), Row: t.row, Skipped: t.skipped}
 	for i, e := range t.entries[:len(batch)] {
 		result.Verdicts[i] = cmp.Or(e.replay, e.verdict)
 		result.CleanupPending = result.CleanupPending || e.cleanupPending
@@ -106,7 +122,7 @@ func (s *Store) Commit(ctx context.Context, batch []*policy.Candidate) (Result, 
 }
 
 func (s *Store) newTransaction(batch []*policy.Candidate) *transaction {
-	t := &transaction{cfg: &s.cfg, entries: make([]*entry, len(batch))}
+	t := &transaction{cfg: &s.cfg, skipped: map[int64]bool{}, entries: make([]*entry, len(batch))}
 	for i, c := range batch {
 		t.entries[i] = &entry{Candidate: c}
 	}
@@ -192,6 +208,10 @@ func (t *transaction) authorize(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	for _, e := range t.entries {
+		if t.skipped[e.Community] {
+			e.verdict = policy.Overloaded
+			continue
+		}
 		e.verdict = policy.Authorize(e.Candidate, &t.state)
 		e.channel = t.state.Channels[e.ChannelKey()]
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -28,6 +29,12 @@ func TestStore_RetriesWaitForSynchronousStandby(t *testing.T) {
 		"event": commit(f.Candidate("alice")),
 		"command": commit(f.Candidate("alice",
 			storetest.CreateGroup(nostrtest.Tag("h", "c"), nostrtest.Tag("name", "c"))...)),
+		"attest": func() error {
+			_, err := f.Members.Attest(t.Context(), membership.Attestation{
+				Community: f.Community, Agent: nostrtest.PubKey("bot"), Owner: nostrtest.PubKey("alice"),
+			}, 1)
+			return err
+		},
 		"add host": func() error {
 			_, err := f.Directory.AddHost(t.Context(), f.Community, "alias.example")
 			return err

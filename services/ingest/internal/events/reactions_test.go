@@ -261,7 +261,7 @@ func TestLockWithTargets_MatchesChannelLock(t *testing.T) {
 			append(want, txn.ChannelLock(message.ChannelKey()))
 	}
 	own := txn.CommunityLock(f.Community)
-	rows, err := f.Admin.Query(t.Context(), events.SQLLockWithTargets, []int64{own}, []bool{true}, communities, ids)
+	rows, err := f.Admin.Query(t.Context(), events.SQLLockWithTargets, []int64{own}, []bool{true}, communities, ids, false)
 	require.NoError(t, err)
 	var got []int64
 	var key int64

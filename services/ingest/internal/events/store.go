@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -57,6 +58,9 @@ type Store struct {
 	txn.DB
 	cfg   Config
 	slots *semaphore.Weighted // connections available to non-batch work
+	// modifying queues a community's calls to Modify, so that they do not each hold a slot while they
+	// wait for its lock.
+	modifying *limit.KeyedSemaphore[int64]
 }
 
 // New returns a Store that uses pool.
@@ -66,7 +70,9 @@ func New(pool *pgxpool.Pool, cfg Config) *Store {
 	}
 	cfg.MaxEraseBytes = cmp.Or(cfg.MaxEraseBytes, defaultMaxEraseBytes)
 	slots := max(int64(pool.Config().MaxConns)/nonBatchPoolDivisor, 1)
-	return &Store{DB: txn.DB{Pool: pool}, cfg: cfg, slots: semaphore.NewWeighted(slots)}
+	return &Store{
+		DB: txn.DB{Pool: pool}, cfg: cfg, slots: semaphore.NewWeighted(slots), modifying: limit.NewKeyedSemaphore[int64](1),
+	}
 }
 
 // CanSign reports whether the relay has a signing key.

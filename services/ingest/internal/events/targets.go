@@ -8,10 +8,14 @@ import (
 )
 
 // Takes locks $1 in modes $2, plus shared locks on the channels of events ($3, $4), all in
-// ascending order. Returns the keys. The key expression must match txn.ChannelLock. OFFSET 0
-// forces lookups by event_ids_pkey, events_time and channels_pkey.
+// ascending order. Returns each key and whether it was granted. If $5 is true, shared locks are not
+// waited for. The key expression must match txn.ChannelLock. OFFSET 0 forces lookups by
+// event_ids_pkey, events_time and channels_pkey.
 const sqlLockWithTargets = `
-SELECT key, CASE WHEN exclusive THEN pg_advisory_xact_lock(key)::text ELSE pg_advisory_xact_lock_shared(key)::text END
+SELECT key, CASE
+    WHEN exclusive THEN pg_advisory_xact_lock(key)::text = ''
+    WHEN $5 THEN pg_try_advisory_xact_lock_shared(key)
+    ELSE pg_advisory_xact_lock_shared(key)::text = '' END
 FROM (
     SELECT key, bool_or(exclusive) AS exclusive
     FROM (
@@ -37,6 +41,10 @@ FROM (
     GROUP BY key ORDER BY key
 ) AS sorted`
 
+// Takes those of the shared locks $1 that are available. Returns the same columns as
+// sqlLockWithTargets.
+const sqlTryLock = `SELECT key, pg_try_advisory_xact_lock_shared(key) FROM unnest($1::bigint[]) AS key`
+
 // inheritingEntries returns the entries that inherit their target's channel.
 func (t *transaction) inheritingEntries() []*entry {
 	var list []*entry
@@ -51,7 +59,7 @@ func (t *transaction) inheritingEntries() []*entry {
 // queueLocks takes locks, plus the locks of the channels that entries inherit.
 func (t *transaction) queueLocks(b *pgx.Batch, locks txn.Locks) {
 	inheriting := t.inheritingEntries()
-	if len(inheriting) == 0 {
+	if len(inheriting) == 0 && !t.noWait {
 		locks.Queue(b)
 		return
 	}
@@ -61,10 +69,15 @@ func (t *transaction) queueLocks(b *pgx.Batch, locks txn.Locks) {
 	}
 	keys, exclusive := locks.Columns()
 	t.locked = make(map[int64]bool, len(keys)+len(inheriting))
-	b.Queue(sqlLockWithTargets, keys, exclusive, communities, ids).Query(func(rows pgx.Rows) error {
+	query, args := sqlTryLock, []any{keys}
+	if len(inheriting) > 0 {
+		query, args = sqlLockWithTargets, []any{keys, exclusive, communities, ids, t.noWait}
+	}
+	b.Queue(query, args...).Query(func(rows pgx.Rows) error {
 		var key int64
-		_, err := pgx.ForEachRow(rows, []any{&key, nil}, func() error {
-			t.locked[key] = true
+		var granted bool
+		_, err := pgx.ForEachRow(rows, []any{&key, &granted}, func() error {
+			t.locked[key] = granted
 			return nil
 		})
 		return err
@@ -73,17 +86,23 @@ func (t *transaction) queueLocks(b *pgx.Batch, locks txn.Locks) {
 
 // resolveTargets assigns replies to their threads and reactions to their targets' channels. It
 // returns txn.ErrConflict if a target was stored after queueLocks ran, because that target's
-// channel is not locked.
+// channel is not locked. With noWait, any missing lock skips the community instead.
 func (t *transaction) resolveTargets() error {
 	for _, e := range t.entries {
-		if len(e.Targets()) == 0 {
-			continue
-		}
 		inherits := e.InheritsChannel()
-		e.Candidate = policy.ResolveTargets(e.Candidate, &t.state)
-		if inherits && e.Channel != "" && !t.locked[txn.ChannelLock(e.ChannelKey())] {
+		if len(e.Targets()) > 0 {
+			e.Candidate = policy.ResolveTargets(e.Candidate, &t.state)
+		}
+		switch {
+		case t.noWait && !t.holdsLocks(e):
+			t.skipped[e.Community] = true
+		case inherits && !t.holdsLocks(e):
 			return txn.ErrConflict
 		}
 	}
 	return nil
+}
+
+func (t *transaction) holdsLocks(e *entry) bool {
+	return t.locked[txn.CommunityLock(e.Community)] && (e.Channel == "" || t.locked[txn.ChannelLock(e.ChannelKey())])
 }

@@ -54,6 +54,10 @@ func (s *Store) transact(ctx context.Context, locks txn.Locks, fn func(*transact
 func (s *Store) Modify(
 	ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error, extraLocks ...int64,
 ) (uint64, error) {
+	if err := s.modifying.Acquire(ctx, community, 1); err != nil {
+		return 0, fmt.Errorf("modify community: %w", err)
+	}
+	defer s.modifying.Release(community, 1)
 	locks := txn.Locks{}
 	locks.Exclusive(txn.CommunityLock(community))
 	for _, key := range extraLocks {

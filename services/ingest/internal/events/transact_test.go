@@ -60,10 +60,11 @@ func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
 	release := f.HoldLock(txn.CommunityLock(f.Community), true)
 	maxConns := int(f.Events.Pool.Config().MaxConns)
 	var waiting sync.WaitGroup
-	for i := range 2 * maxConns {
-		key := nostrtest.PubKey("key " + strconv.Itoa(i))
+	for range 2 * maxConns {
 		waiting.Go(func() {
-			_, err := f.Directory.PutMember(t.Context(), f.Community, key, policy.RoleMember)
+			err := f.Events.Transact(t.Context(), txn.Locks{txn.CommunityLock(f.Community): true}, func(*txn.Tx) error {
+				return nil
+			})
 			if err != nil {
 				t.Error(err)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -138,16 +139,23 @@ func (st *attestationState) check(a Attestation, maxAgents int) error {
 // Agents attest on every connection, so repeated and rejected attestations are handled without the
 // community lock.
 func (s *Store) Attest(ctx context.Context, a Attestation, maxAgents int) (uint64, error) {
+	history, err := s.db.History(ctx)
+	if err != nil {
+		return 0, err
+	}
 	var st attestationState
-	err := s.db.Retry(ctx, func(conn *pgx.Conn) (err error) {
+	err = s.db.Retry(ctx, func(conn *pgx.Conn) (err error) {
 		st, err = readAttestationState(ctx, conn, a, maxAgents)
 		return err
 	})
 	if err == nil {
 		err = st.check(a, maxAgents)
 	}
-	if err != nil || st.covered {
+	if err != nil {
 		return st.version, err
+	}
+	if st.covered {
+		return st.version, postgres.AwaitReplication(ctx, s.db.Pool, history)
 	}
 	return s.db.ModifyActive(ctx, a.Community, a.Agent, func(tx *txn.Tx) error { return attest(ctx, tx, a, maxAgents) })
 }

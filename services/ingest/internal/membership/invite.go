@@ -141,8 +141,12 @@ type Claim struct {
 //
 // Anyone can call it, so it validates the claim before it takes the community lock.
 func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
+	history, err := s.db.History(ctx)
+	if err != nil {
+		return "", err
+	}
 	var role policy.Role
-	err := s.db.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
+	err = s.db.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		role, err = s.checkClaim(ctx, r, c.Code, c.Receipt)
 		return err
 	})
@@ -154,7 +158,7 @@ func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
 		})
 	}
 	if errors.Is(err, ErrAlreadyMember) { // clients treat this as success
-		err = cmp.Or(postgres.AwaitReplication(ctx, s.db.Pool), err)
+		err = cmp.Or(postgres.AwaitReplication(ctx, s.db.Pool, history), err)
 	}
 	if err != nil {
 		return role, fmt.Errorf("claim invite: %w", err)

@@ -22,6 +22,8 @@ type Submission struct {
 	Traceparent string
 	// Gateway identifies the gateway that holds the client's connection, if there is one.
 	Gateway string
+	// Connection identifies the client's connection within its gateway.
+	Connection uint64
 	// RelaySigned is set if the relay signed the event for another service; see RelayMaySign.
 	RelaySigned bool
 	// OnBehalfOf is the user whose permissions apply to a relay-signed event, if any.
@@ -33,10 +35,17 @@ type Submission struct {
 type Client struct {
 	Community int64
 	Key       nostr.PubKey
+	// Connection is set only for anonymous clients, which all have the zero key.
+	Connection uint64
 }
 
-// Client identifies the sender by the first key of its principal.
-func (s *Submission) Client() Client { return Client{s.Community, s.Principal[0]} }
+// Client identifies the sender by the first key of its principal, or else by its connection.
+func (s *Submission) Client() Client {
+	if s.isAnonymous() {
+		return Client{Community: s.Community, Connection: s.Connection}
+	}
+	return Client{Community: s.Community, Key: s.Principal[0]}
+}
 
 // MaxPrincipal is the maximum number of keys in a principal.
 const MaxPrincipal = 16

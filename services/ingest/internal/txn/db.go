@@ -100,6 +100,15 @@ func (db DB) InTx(ctx context.Context, locks Locks, fn func(*pgx.Conn) error) er
 	})
 }
 
+// History returns the current postgres.HistoryID, with the retries of Retry.
+func (db DB) History(ctx context.Context) (history int64, err error) {
+	err = db.Retry(ctx, func(conn *pgx.Conn) (err error) {
+		history, err = postgres.ReadHistory(ctx, conn)
+		return err
+	})
+	return history, err
+}
+
 // Prune runs a DELETE statement and returns the number of deleted rows. op describes the operation
 // in errors.
 func (db DB) Prune(ctx context.Context, op, query string, args ...any) (int, error) {

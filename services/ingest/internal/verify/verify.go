@@ -8,12 +8,14 @@ package verify
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -26,6 +28,8 @@ type Config struct {
 	Wire wire.Limits
 	// Policy limits the decoded event.
 	Policy policy.Limits
+	// Log receives recovered panics.
+	Log *slog.Logger
 	// Now is the clock.
 	Now func() time.Time
 	// Observe, if set, is called for each event with its share of the batch's duration.
@@ -132,11 +136,41 @@ func (p *Pool) gatherBatch(first *Job) []*Job {
 	return batch
 }
 
-// process runs the checks that need no database. Clients see the first failure in this order:
-// syntax, kind, ID, signature, policy. Signatures are verified as a batch, but an invalid one fails
-// only its own job.
 func (p *Pool) process(ctx context.Context, batch []*Job) {
 	start := time.Now()
+	p.isolatePanics(ctx, batch)
+	took := time.Since(start) / time.Duration(len(batch))
+	for _, j := range batch {
+		if p.cfg.Observe != nil {
+			p.cfg.Observe(ctx, took)
+		}
+		if j.Done != nil {
+			j.Done()
+		}
+	}
+}
+
+// isolatePanics checks batch, and rejects only the jobs that panic on their own.
+func (p *Pool) isolatePanics(ctx context.Context, batch []*Job) {
+	err := panics.Catch(ctx, p.cfg.Log, func() error {
+		p.check(batch)
+		return nil
+	})
+	switch {
+	case err == nil:
+	case len(batch) == 1:
+		batch[0].Candidate, batch[0].Verdict = nil, policy.Verdict{Reason: fault.InternalFault}
+	default:
+		for i := range batch {
+			p.isolatePanics(ctx, batch[i:i+1])
+		}
+	}
+}
+
+// check runs the checks that need no database. Clients see the first failure in this order:
+// syntax, kind, ID, signature, policy. Signatures are verified as a batch, but an invalid one fails
+// only its own job.
+func (p *Pool) check(batch []*Job) {
 	jobs, events := make([]*Job, 0, len(batch)), make([]*nostr.Event, 0, len(batch))
 	for _, j := range batch {
 		ev := p.decode(j)
@@ -152,15 +186,6 @@ func (p *Pool) process(ctx context.Context, batch []*Job) {
 			continue
 		}
 		j.Candidate, j.Verdict = policy.Check(j.Submission, events[i], p.cfg.Policy, p.cfg.Now())
-	}
-	took := time.Since(start) / time.Duration(len(batch))
-	for _, j := range batch {
-		if p.cfg.Observe != nil {
-			p.cfg.Observe(ctx, took)
-		}
-		if j.Done != nil {
-			j.Done()
-		}
 	}
 }
 

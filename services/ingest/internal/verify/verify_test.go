@@ -2,6 +2,7 @@ package verify_test
 
 import (
 	"context"
+	"log/slog"
 	"runtime"
 	"strconv"
 	"strings"
@@ -212,4 +213,27 @@ func BenchmarkVerify(b *testing.B) {
 	b.ReportMetric(float64(n)/b.Elapsed().Seconds(), "events/s")
 	cancel()
 	<-done
+}
+
+func TestPool_RejectsOnlyJobThatPanics(t *testing.T) {
+	cfg := config(1)
+	now, calls := cfg.Now, 0
+	cfg.Now = func() time.Time {
+		if calls++; calls%2 == 0 { // the second job, in the batch and then alone
+			panic("bug")
+		}
+		return now()
+	}
+	cfg.Log = slog.New(slog.DiscardHandler)
+	p := verify.New(cfg)
+	jobs := make([]verify.Job, 3)
+	for i := range jobs {
+		jobs[i].Submission = submission(nostrtest.Raw(nostrtest.Event(t, "alice")))
+		require.NoError(t, p.Submit(t.Context(), &jobs[i]))
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	require.NoError(t, p.Run(ctx, cancel))
+	for i, want := range []fault.Reason{fault.Accepted, fault.InternalFault, fault.Accepted} {
+		require.Equal(t, want, jobs[i].Verdict.Reason)
+	}
 }

@@ -172,11 +172,17 @@ func (e *Engine) Drain(ctx context.Context) error {
 	return errors.Join(e.jobs.Stop(ctx), e.pollingJobs.Stop(ctx))
 }
 
-// warnOnly drops River's routine progress messages.
+// warnOnly drops River's routine progress messages and logs its errors as warnings. River retries
+// them all, and the health check reports a lasting outage as one error.
 type warnOnly struct{ slog.Handler }
 
 func (h warnOnly) Enabled(ctx context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, level)
+	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, slog.LevelWarn)
+}
+
+func (h warnOnly) Handle(ctx context.Context, r slog.Record) error {
+	r.Level = slog.LevelWarn
+	return h.Handler.Handle(ctx, r)
 }
 
 // advanceArgs is the job that performs a run's next transition.

@@ -631,7 +631,9 @@ type GetHostResponse struct {
 	// uuid identifies the community that uses the host, if any.
 	Uuid string `protobuf:"bytes,3,opt,name=uuid,proto3" json:"uuid,omitempty"`
 	// retired is true if the host is still reserved by a deleted community.
-	Retired       bool `protobuf:"varint,4,opt,name=retired,proto3" json:"retired,omitempty"`
+	Retired bool `protobuf:"varint,4,opt,name=retired,proto3" json:"retired,omitempty"`
+	// quotas holds the community's overrides of the default quotas, by name. 0 is unlimited.
+	Quotas        map[string]int64 `protobuf:"bytes,5,rep,name=quotas,proto3" json:"quotas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -692,6 +694,13 @@ func (x *GetHostResponse) GetRetired() bool {
 		return x.Retired
 	}
 	return false
+}
+
+func (x *GetHostResponse) GetQuotas() map[string]int64 {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
 }
 
 // ListOwnedRequest is the request for ListOwned.
@@ -1680,7 +1689,9 @@ type UpdateCommunityRequest struct {
 	// agents is the new policy for members' agents.
 	Agents Agents `protobuf:"varint,5,opt,name=agents,proto3,enum=apiary.ingest.v1.Agents" json:"agents,omitempty"`
 	// description, if set, is the new description.
-	Description   *string `protobuf:"bytes,6,opt,name=description,proto3,oneof" json:"description,omitempty"`
+	Description *string `protobuf:"bytes,6,opt,name=description,proto3,oneof" json:"description,omitempty"`
+	// quotas holds the quotas to change, by name. 0 is unlimited, and -1 restores the default.
+	Quotas        map[string]int64 `protobuf:"bytes,7,rep,name=quotas,proto3" json:"quotas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1755,6 +1766,13 @@ func (x *UpdateCommunityRequest) GetDescription() string {
 		return *x.Description
 	}
 	return ""
+}
+
+func (x *UpdateCommunityRequest) GetQuotas() map[string]int64 {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
 }
 
 // UpdateCommunityResponse is the response for UpdateCommunity.
@@ -2058,12 +2076,16 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"\x04uuid\x18\x02 \x01(\tH\x00R\x04uuidB\x04\n" +
 	"\x02by\"$\n" +
 	"\x0eGetHostRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\"q\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\"\xf3\x01\n" +
 	"\x0fGetHostResponse\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1c\n" +
 	"\tavailable\x18\x02 \x01(\bR\tavailable\x12\x12\n" +
 	"\x04uuid\x18\x03 \x01(\tR\x04uuid\x12\x18\n" +
-	"\aretired\x18\x04 \x01(\bR\aretired\"(\n" +
+	"\aretired\x18\x04 \x01(\bR\aretired\x12E\n" +
+	"\x06quotas\x18\x05 \x03(\v2-.apiary.ingest.v1.GetHostResponse.QuotasEntryR\x06quotas\x1a9\n" +
+	"\vQuotasEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"(\n" +
 	"\x10ListOwnedRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\fR\x05owner\"\x92\x01\n" +
 	"\x11ListOwnedResponse\x12B\n" +
@@ -2120,14 +2142,18 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"\x12ReleaseHostRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\"1\n" +
 	"\x13ReleaseHostResponse\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\bR\breleased\"\xae\x02\n" +
+	"\breleased\x18\x01 \x01(\bR\breleased\"\xb7\x03\n" +
 	"\x16UpdateCommunityRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x120\n" +
 	"\x06access\x18\x02 \x01(\x0e2\x18.apiary.ingest.v1.AccessR\x06access\x12\x17\n" +
 	"\x04name\x18\x03 \x01(\tH\x00R\x04name\x88\x01\x01\x12C\n" +
 	"\runknown_kinds\x18\x04 \x01(\x0e2\x1e.apiary.ingest.v1.UnknownKindsR\funknownKinds\x120\n" +
 	"\x06agents\x18\x05 \x01(\x0e2\x18.apiary.ingest.v1.AgentsR\x06agents\x12%\n" +
-	"\vdescription\x18\x06 \x01(\tH\x01R\vdescription\x88\x01\x01B\a\n" +
+	"\vdescription\x18\x06 \x01(\tH\x01R\vdescription\x88\x01\x01\x12L\n" +
+	"\x06quotas\x18\a \x03(\v24.apiary.ingest.v1.UpdateCommunityRequest.QuotasEntryR\x06quotas\x1a9\n" +
+	"\vQuotasEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\a\n" +
 	"\x05_nameB\x0e\n" +
 	"\f_description\":\n" +
 	"\x17UpdateCommunityResponse\x12\x1f\n" +
@@ -2200,7 +2226,7 @@ func file_apiary_ingest_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_ingest_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_apiary_ingest_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_apiary_ingest_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_apiary_ingest_v1_directory_proto_goTypes = []any{
 	(Access)(0),                        // 0: apiary.ingest.v1.Access
 	(UnknownKinds)(0),                  // 1: apiary.ingest.v1.UnknownKinds
@@ -2235,57 +2261,61 @@ var file_apiary_ingest_v1_directory_proto_goTypes = []any{
 	(*PutMemberResponse)(nil),          // 30: apiary.ingest.v1.PutMemberResponse
 	(*RemoveMemberRequest)(nil),        // 31: apiary.ingest.v1.RemoveMemberRequest
 	(*RemoveMemberResponse)(nil),       // 32: apiary.ingest.v1.RemoveMemberResponse
-	(*timestamppb.Timestamp)(nil),      // 33: google.protobuf.Timestamp
+	nil,                                // 33: apiary.ingest.v1.GetHostResponse.QuotasEntry
+	nil,                                // 34: apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
+	(*timestamppb.Timestamp)(nil),      // 35: google.protobuf.Timestamp
 }
 var file_apiary_ingest_v1_directory_proto_depIdxs = []int32{
 	0,  // 0: apiary.ingest.v1.CreateCommunityRequest.access:type_name -> apiary.ingest.v1.Access
 	3,  // 1: apiary.ingest.v1.CreateCommunityRequest.existing:type_name -> apiary.ingest.v1.Existing
-	12, // 2: apiary.ingest.v1.ListOwnedResponse.communities:type_name -> apiary.ingest.v1.OwnedCommunity
-	33, // 3: apiary.ingest.v1.OwnedCommunity.create_time:type_name -> google.protobuf.Timestamp
-	33, // 4: apiary.ingest.v1.OwnedCommunity.archive_time:type_name -> google.protobuf.Timestamp
-	7,  // 5: apiary.ingest.v1.ArchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	33, // 6: apiary.ingest.v1.ArchiveCommunityResponse.archive_time:type_name -> google.protobuf.Timestamp
-	7,  // 7: apiary.ingest.v1.UnarchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	7,  // 8: apiary.ingest.v1.TransferCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	7,  // 9: apiary.ingest.v1.DeleteCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	4,  // 10: apiary.ingest.v1.DeleteCommunityResponse.stage:type_name -> apiary.ingest.v1.DeletionStage
-	33, // 11: apiary.ingest.v1.DeleteCommunityResponse.request_time:type_name -> google.protobuf.Timestamp
-	7,  // 12: apiary.ingest.v1.PutHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	7,  // 13: apiary.ingest.v1.RemoveHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	0,  // 14: apiary.ingest.v1.UpdateCommunityRequest.access:type_name -> apiary.ingest.v1.Access
-	1,  // 15: apiary.ingest.v1.UpdateCommunityRequest.unknown_kinds:type_name -> apiary.ingest.v1.UnknownKinds
-	2,  // 16: apiary.ingest.v1.UpdateCommunityRequest.agents:type_name -> apiary.ingest.v1.Agents
-	5,  // 17: apiary.ingest.v1.DirectoryService.CreateCommunity:input_type -> apiary.ingest.v1.CreateCommunityRequest
-	8,  // 18: apiary.ingest.v1.DirectoryService.GetHost:input_type -> apiary.ingest.v1.GetHostRequest
-	10, // 19: apiary.ingest.v1.DirectoryService.ListOwned:input_type -> apiary.ingest.v1.ListOwnedRequest
-	13, // 20: apiary.ingest.v1.DirectoryService.ArchiveCommunity:input_type -> apiary.ingest.v1.ArchiveCommunityRequest
-	15, // 21: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:input_type -> apiary.ingest.v1.UnarchiveCommunityRequest
-	17, // 22: apiary.ingest.v1.DirectoryService.TransferCommunity:input_type -> apiary.ingest.v1.TransferCommunityRequest
-	19, // 23: apiary.ingest.v1.DirectoryService.DeleteCommunity:input_type -> apiary.ingest.v1.DeleteCommunityRequest
-	21, // 24: apiary.ingest.v1.DirectoryService.PutHost:input_type -> apiary.ingest.v1.PutHostRequest
-	23, // 25: apiary.ingest.v1.DirectoryService.RemoveHost:input_type -> apiary.ingest.v1.RemoveHostRequest
-	25, // 26: apiary.ingest.v1.DirectoryService.ReleaseHost:input_type -> apiary.ingest.v1.ReleaseHostRequest
-	27, // 27: apiary.ingest.v1.DirectoryService.UpdateCommunity:input_type -> apiary.ingest.v1.UpdateCommunityRequest
-	29, // 28: apiary.ingest.v1.DirectoryService.PutMember:input_type -> apiary.ingest.v1.PutMemberRequest
-	31, // 29: apiary.ingest.v1.DirectoryService.RemoveMember:input_type -> apiary.ingest.v1.RemoveMemberRequest
-	6,  // 30: apiary.ingest.v1.DirectoryService.CreateCommunity:output_type -> apiary.ingest.v1.CreateCommunityResponse
-	9,  // 31: apiary.ingest.v1.DirectoryService.GetHost:output_type -> apiary.ingest.v1.GetHostResponse
-	11, // 32: apiary.ingest.v1.DirectoryService.ListOwned:output_type -> apiary.ingest.v1.ListOwnedResponse
-	14, // 33: apiary.ingest.v1.DirectoryService.ArchiveCommunity:output_type -> apiary.ingest.v1.ArchiveCommunityResponse
-	16, // 34: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:output_type -> apiary.ingest.v1.UnarchiveCommunityResponse
-	18, // 35: apiary.ingest.v1.DirectoryService.TransferCommunity:output_type -> apiary.ingest.v1.TransferCommunityResponse
-	20, // 36: apiary.ingest.v1.DirectoryService.DeleteCommunity:output_type -> apiary.ingest.v1.DeleteCommunityResponse
-	22, // 37: apiary.ingest.v1.DirectoryService.PutHost:output_type -> apiary.ingest.v1.PutHostResponse
-	24, // 38: apiary.ingest.v1.DirectoryService.RemoveHost:output_type -> apiary.ingest.v1.RemoveHostResponse
-	26, // 39: apiary.ingest.v1.DirectoryService.ReleaseHost:output_type -> apiary.ingest.v1.ReleaseHostResponse
-	28, // 40: apiary.ingest.v1.DirectoryService.UpdateCommunity:output_type -> apiary.ingest.v1.UpdateCommunityResponse
-	30, // 41: apiary.ingest.v1.DirectoryService.PutMember:output_type -> apiary.ingest.v1.PutMemberResponse
-	32, // 42: apiary.ingest.v1.DirectoryService.RemoveMember:output_type -> apiary.ingest.v1.RemoveMemberResponse
-	30, // [30:43] is the sub-list for method output_type
-	17, // [17:30] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	33, // 2: apiary.ingest.v1.GetHostResponse.quotas:type_name -> apiary.ingest.v1.GetHostResponse.QuotasEntry
+	12, // 3: apiary.ingest.v1.ListOwnedResponse.communities:type_name -> apiary.ingest.v1.OwnedCommunity
+	35, // 4: apiary.ingest.v1.OwnedCommunity.create_time:type_name -> google.protobuf.Timestamp
+	35, // 5: apiary.ingest.v1.OwnedCommunity.archive_time:type_name -> google.protobuf.Timestamp
+	7,  // 6: apiary.ingest.v1.ArchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	35, // 7: apiary.ingest.v1.ArchiveCommunityResponse.archive_time:type_name -> google.protobuf.Timestamp
+	7,  // 8: apiary.ingest.v1.UnarchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	7,  // 9: apiary.ingest.v1.TransferCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	7,  // 10: apiary.ingest.v1.DeleteCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	4,  // 11: apiary.ingest.v1.DeleteCommunityResponse.stage:type_name -> apiary.ingest.v1.DeletionStage
+	35, // 12: apiary.ingest.v1.DeleteCommunityResponse.request_time:type_name -> google.protobuf.Timestamp
+	7,  // 13: apiary.ingest.v1.PutHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	7,  // 14: apiary.ingest.v1.RemoveHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	0,  // 15: apiary.ingest.v1.UpdateCommunityRequest.access:type_name -> apiary.ingest.v1.Access
+	1,  // 16: apiary.ingest.v1.UpdateCommunityRequest.unknown_kinds:type_name -> apiary.ingest.v1.UnknownKinds
+	2,  // 17: apiary.ingest.v1.UpdateCommunityRequest.agents:type_name -> apiary.ingest.v1.Agents
+	34, // 18: apiary.ingest.v1.UpdateCommunityRequest.quotas:type_name -> apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
+	5,  // 19: apiary.ingest.v1.DirectoryService.CreateCommunity:input_type -> apiary.ingest.v1.CreateCommunityRequest
+	8,  // 20: apiary.ingest.v1.DirectoryService.GetHost:input_type -> apiary.ingest.v1.GetHostRequest
+	10, // 21: apiary.ingest.v1.DirectoryService.ListOwned:input_type -> apiary.ingest.v1.ListOwnedRequest
+	13, // 22: apiary.ingest.v1.DirectoryService.ArchiveCommunity:input_type -> apiary.ingest.v1.ArchiveCommunityRequest
+	15, // 23: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:input_type -> apiary.ingest.v1.UnarchiveCommunityRequest
+	17, // 24: apiary.ingest.v1.DirectoryService.TransferCommunity:input_type -> apiary.ingest.v1.TransferCommunityRequest
+	19, // 25: apiary.ingest.v1.DirectoryService.DeleteCommunity:input_type -> apiary.ingest.v1.DeleteCommunityRequest
+	21, // 26: apiary.ingest.v1.DirectoryService.PutHost:input_type -> apiary.ingest.v1.PutHostRequest
+	23, // 27: apiary.ingest.v1.DirectoryService.RemoveHost:input_type -> apiary.ingest.v1.RemoveHostRequest
+	25, // 28: apiary.ingest.v1.DirectoryService.ReleaseHost:input_type -> apiary.ingest.v1.ReleaseHostRequest
+	27, // 29: apiary.ingest.v1.DirectoryService.UpdateCommunity:input_type -> apiary.ingest.v1.UpdateCommunityRequest
+	29, // 30: apiary.ingest.v1.DirectoryService.PutMember:input_type -> apiary.ingest.v1.PutMemberRequest
+	31, // 31: apiary.ingest.v1.DirectoryService.RemoveMember:input_type -> apiary.ingest.v1.RemoveMemberRequest
+	6,  // 32: apiary.ingest.v1.DirectoryService.CreateCommunity:output_type -> apiary.ingest.v1.CreateCommunityResponse
+	9,  // 33: apiary.ingest.v1.DirectoryService.GetHost:output_type -> apiary.ingest.v1.GetHostResponse
+	11, // 34: apiary.ingest.v1.DirectoryService.ListOwned:output_type -> apiary.ingest.v1.ListOwnedResponse
+	14, // 35: apiary.ingest.v1.DirectoryService.ArchiveCommunity:output_type -> apiary.ingest.v1.ArchiveCommunityResponse
+	16, // 36: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:output_type -> apiary.ingest.v1.UnarchiveCommunityResponse
+	18, // 37: apiary.ingest.v1.DirectoryService.TransferCommunity:output_type -> apiary.ingest.v1.TransferCommunityResponse
+	20, // 38: apiary.ingest.v1.DirectoryService.DeleteCommunity:output_type -> apiary.ingest.v1.DeleteCommunityResponse
+	22, // 39: apiary.ingest.v1.DirectoryService.PutHost:output_type -> apiary.ingest.v1.PutHostResponse
+	24, // 40: apiary.ingest.v1.DirectoryService.RemoveHost:output_type -> apiary.ingest.v1.RemoveHostResponse
+	26, // 41: apiary.ingest.v1.DirectoryService.ReleaseHost:output_type -> apiary.ingest.v1.ReleaseHostResponse
+	28, // 42: apiary.ingest.v1.DirectoryService.UpdateCommunity:output_type -> apiary.ingest.v1.UpdateCommunityResponse
+	30, // 43: apiary.ingest.v1.DirectoryService.PutMember:output_type -> apiary.ingest.v1.PutMemberResponse
+	32, // 44: apiary.ingest.v1.DirectoryService.RemoveMember:output_type -> apiary.ingest.v1.RemoveMemberResponse
+	32, // [32:45] is the sub-list for method output_type
+	19, // [19:32] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_directory_proto_init() }
@@ -2304,7 +2334,7 @@ func file_apiary_ingest_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_directory_proto_rawDesc), len(file_apiary_ingest_v1_directory_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -92,7 +92,9 @@ type Submission struct {
 	// principal is the authenticated client.
 	Principal *v1.Principal `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	// traceparent is the W3C trace context of the submission, empty when it is not sampled.
-	Traceparent   string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Traceparent string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// connection distinguishes a gateway's anonymous clients for ordering and fair queueing.
+	Connection    uint64 `protobuf:"varint,6,opt,name=connection,proto3" json:"connection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +162,13 @@ func (x *Submission) GetTraceparent() string {
 		return x.Traceparent
 	}
 	return ""
+}
+
+func (x *Submission) GetConnection() uint64 {
+	if x != nil {
+		return x.Connection
+	}
+	return 0
 }
 
 // PublishResponse is a batch of verdicts.
@@ -279,14 +288,17 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x1dapiary/ingest/v1/ingest.proto\x12\x10apiary.ingest.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/reason.proto\"j\n" +
 	"\x0ePublishRequest\x12>\n" +
 	"\vsubmissions\x18\x01 \x03(\v2\x1c.apiary.ingest.v1.SubmissionR\vsubmissions\x12\x18\n" +
-	"\agateway\x18\x02 \x01(\tR\agateway\"\xab\x01\n" +
+	"\agateway\x18\x02 \x01(\tR\agateway\"\xcb\x01\n" +
 	"\n" +
 	"Submission\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\x04R\x03ref\x12\x1c\n" +
 	"\tcommunity\x18\x02 \x01(\x03R\tcommunity\x12\x10\n" +
 	"\x03raw\x18\x03 \x01(\fR\x03raw\x129\n" +
 	"\tprincipal\x18\x04 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12 \n" +
-	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\"H\n" +
+	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"connection\x18\x06 \x01(\x04R\n" +
+	"connection\"H\n" +
 	"\x0fPublishResponse\x125\n" +
 	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"g\n" +
 	"\aVerdict\x12\x10\n" +

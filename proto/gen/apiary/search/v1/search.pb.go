@@ -903,7 +903,9 @@ type ResolveCommunityResponse struct {
 	// communities.
 	Uuid string `protobuf:"bytes,11,opt,name=uuid,proto3" json:"uuid,omitempty"`
 	// public is true when public data needs no authentication.
-	Public        bool `protobuf:"varint,12,opt,name=public,proto3" json:"public,omitempty"`
+	Public bool `protobuf:"varint,12,opt,name=public,proto3" json:"public,omitempty"`
+	// quotas holds the community's overrides of the default quotas, by name. 0 is unlimited.
+	Quotas        map[string]int64 `protobuf:"bytes,13,rep,name=quotas,proto3" json:"quotas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1020,6 +1022,13 @@ func (x *ResolveCommunityResponse) GetPublic() bool {
 		return x.Public
 	}
 	return false
+}
+
+func (x *ResolveCommunityResponse) GetQuotas() map[string]int64 {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
 }
 
 // ResolveNameRequest holds a NIP-05 identifier.
@@ -1625,7 +1634,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x17ResolveCommunityRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1c\n" +
 	"\tcommunity\x18\x02 \x01(\x03R\tcommunity\x12&\n" +
-	"\x0fmin_acl_version\x18\x03 \x01(\x04R\rminAclVersion\"\xd7\x02\n" +
+	"\x0fmin_acl_version\x18\x03 \x01(\x04R\rminAclVersion\"\xe2\x03\n" +
 	"\x18ResolveCommunityResponse\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -1640,7 +1649,11 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x05owner\x18\n" +
 	" \x01(\fR\x05owner\x12\x12\n" +
 	"\x04uuid\x18\v \x01(\tR\x04uuid\x12\x16\n" +
-	"\x06public\x18\f \x01(\bR\x06public\"Z\n" +
+	"\x06public\x18\f \x01(\bR\x06public\x12N\n" +
+	"\x06quotas\x18\r \x03(\v26.apiary.search.v1.ResolveCommunityResponse.QuotasEntryR\x06quotas\x1a9\n" +
+	"\vQuotasEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"Z\n" +
 	"\x12ResolveNameRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -1709,7 +1722,7 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(ModerationList)(0),              // 0: apiary.search.v1.ModerationList
 	(*QueryRequest)(nil),             // 1: apiary.search.v1.QueryRequest
@@ -1732,44 +1745,46 @@ var file_apiary_search_v1_search_proto_goTypes = []any{
 	(*ListModerationRequest)(nil),    // 18: apiary.search.v1.ListModerationRequest
 	(*ListModerationResponse)(nil),   // 19: apiary.search.v1.ListModerationResponse
 	(*ModerationEntry)(nil),          // 20: apiary.search.v1.ModerationEntry
-	(*v1.Principal)(nil),             // 21: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 22: apiary.common.v1.Filter
-	(*v1.Snapshot)(nil),              // 23: apiary.common.v1.Snapshot
+	nil,                              // 21: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 22: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 23: apiary.common.v1.Filter
+	(*v1.Snapshot)(nil),              // 24: apiary.common.v1.Snapshot
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
-	21, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	22, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	22, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	23, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
 	2,  // 2: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	23, // 3: apiary.search.v1.QueryResponse.snapshot:type_name -> apiary.common.v1.Snapshot
-	21, // 4: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
+	24, // 3: apiary.search.v1.QueryResponse.snapshot:type_name -> apiary.common.v1.Snapshot
+	22, // 4: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
 	6,  // 5: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	21, // 6: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	21, // 7: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	22, // 8: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	17, // 9: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	0,  // 10: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
-	20, // 11: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
-	1,  // 12: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
-	4,  // 13: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	7,  // 14: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	9,  // 15: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	11, // 16: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	13, // 17: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	15, // 18: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	18, // 19: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	3,  // 20: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
-	5,  // 21: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	8,  // 22: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	10, // 23: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	12, // 24: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	14, // 25: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	16, // 26: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	19, // 27: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	20, // [20:28] is the sub-list for method output_type
-	12, // [12:20] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	22, // 6: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
+	22, // 7: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	23, // 8: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	21, // 9: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	17, // 10: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	0,  // 11: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
+	20, // 12: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
+	1,  // 13: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
+	4,  // 14: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	7,  // 15: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	9,  // 16: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	11, // 17: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	13, // 18: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	15, // 19: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	18, // 20: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
+	3,  // 21: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
+	5,  // 22: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	8,  // 23: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	10, // 24: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	12, // 25: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	14, // 26: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	16, // 27: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	19, // 28: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
+	21, // [21:29] is the sub-list for method output_type
+	13, // [13:21] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -1783,7 +1798,7 @@ func file_apiary_search_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

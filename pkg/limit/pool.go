@@ -1,0 +1,79 @@
+package limit
+
+import (
+	"slices"
+	"sync"
+)
+
+// Pool is a non-blocking semaphore for slots that clients can hold for a long time. One client may
+// use all slots, but when none is free, a lighter user preempts the heaviest one. Locking everyone
+// out therefore takes as many identities as there are slots.
+//
+// A holder has keys, such as its community and IP address. Its load is the number of slots held
+// under each of them, summed. Operations take time linear in the size, so keep pools small.
+type Pool struct {
+	size int
+
+	mu      sync.Mutex
+	holders []*holder   // oldest first
+	held    map[any]int // slots per key; has no zero entries
+}
+
+type holder struct {
+	keys    []any
+	preempt func()
+}
+
+// NewPool returns a pool of size slots.
+func NewPool(size int) *Pool { return &Pool{size: size, held: make(map[any]int)} }
+
+// Acquire takes a slot. It fails if the pool is full and no holder has a higher load than the
+// caller would. The keys must be comparable.
+//
+// preempt is called if the slot is given to another caller, and never after release has returned.
+// It must abort the holder's work without blocking or using the pool.
+func (p *Pool) Acquire(preempt func(), keys ...any) (release func(), ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	h := &holder{keys, preempt}
+	p.holders = append(p.holders, h)
+	for _, key := range keys {
+		p.held[key]++
+	}
+	if len(p.holders) > p.size {
+		heaviest := slices.MaxFunc(p.holders, p.compareLoad)
+		if p.compareLoad(heaviest, h) == 0 {
+			p.remove(h)
+			return nil, false
+		}
+		p.remove(heaviest)
+		heaviest.preempt()
+	}
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.remove(h)
+	}, true
+}
+
+func (p *Pool) compareLoad(a, b *holder) int { return p.load(a) - p.load(b) }
+
+func (p *Pool) load(h *holder) (n int) {
+	for _, key := range h.keys {
+		n += p.held[key]
+	}
+	return n
+}
+
+func (p *Pool) remove(h *holder) {
+	i := slices.Index(p.holders, h)
+	if i < 0 {
+		return // preempted
+	}
+	p.holders = slices.Delete(p.holders, i, i+1)
+	for _, key := range h.keys {
+		if p.held[key]--; p.held[key] == 0 {
+			delete(p.held, key)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package ingest_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+func TestPublish_LockedCommunityDoesNotStallOthers(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("one")
+	locked := h.createCommunity(r, "locked.example", ingestv1.Access_ACCESS_OPEN)
+	other := h.createCommunity(r, "other.example", ingestv1.Access_ACCESS_OPEN)
+	tx, err := pgtest.New(t).Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(t.Context()) }()
+	_, err = tx.Exec(t.Context(), `SELECT pg_advisory_xact_lock($1)`, txn.CommunityLock(locked))
+	require.NoError(t, err)
+
+	putMember := func(host string) error {
+		key := nostrtest.PubKey("bob")
+		_, err := r.directory.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: host, Pubkey: key[:], Role: "member"})
+		return err
+	}
+	var calls errgroup.Group
+	for range 10 {
+		calls.Go(func() error { return putMember("locked.example") })
+	}
+	c := h.openStream(r)
+	refs := c.send(notes(t, locked, "alice", "waits", 3)...)
+	require.Eventually(t, func() bool {
+		return h.count(`
+SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) >= 2
+	}, time.Minute, time.Millisecond)
+
+	note := event(t, "alice")
+	deletion := event(t, "alice", nostrtest.Kind(nostr.KindDeletion), nostrtest.Tag("e", note.ID.String()))
+	c.mustAccept(submitAs(other, note, "alice"), submitAs(other, deletion, "alice"))
+	require.NoError(t, putMember("other.example"))
+
+	// If the other community had waited, these would have timed out first.
+	require.NoError(t, tx.Rollback(t.Context()))
+	for _, v := range c.verdicts(refs...) {
+		requireVerdict(t, fault.Accepted, "", v)
+	}
+	require.NoError(t, calls.Wait())
+}
