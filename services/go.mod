@@ -2,6 +2,8 @@ module github.com/apiary-relay/apiary/services
 
 go 1.26.0
 
+ignore ./web
+
 require (
 	github.com/alecthomas/kong v1.17.0
 	github.com/apiary-relay/apiary/pkg v0.0.0

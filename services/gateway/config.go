@@ -32,6 +32,8 @@ type Config struct {
 	TrustForwardedHost  bool          `help:"Select the community by the last X-Forwarded-Host value. Enable only behind a proxy that sets this header."`
 	TrustedProxies      []string      `help:"IP addresses or CIDR ranges of proxies whose X-Forwarded-For header is trusted." placeholder:"CIDR"`
 	PathPrefix          string        `help:"Path under which a proxy exposes the relay, such as /relay. The proxy may strip it or pass it through." placeholder:"PATH"`
+	DisableWebApp       bool          `help:"Do not serve the web app."`
+	StaticDir           string        `help:"Directory with index.html and assets/ to serve instead of the built-in web app. Short form: --static-dir." placeholder:"DIR" shorthand:"static-dir"`
 	Contact             string        `help:"Hex public key advertised as the NIP-11 contact of communities that have no owner." placeholder:"PUBKEY"`
 	RelayPubkey         string        `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY"`
 	OperatorHosts       []string      `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`

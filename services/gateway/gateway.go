@@ -40,6 +40,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/webapp"
 )
 
 // software is the project URL advertised in NIP-11.
@@ -165,7 +166,14 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Authz: authorizer, Limiter: limiter, Queries: queries, Publisher: publisher, Invites: invites,
 		Moderation: moderation, ModerationLists: searchv1.NewModerationServiceClient(deps.Search), Search: s.search,
 	})
+	var app *webapp.App
+	if !cfg.DisableWebApp {
+		if app, err = webapp.New(cfg.StaticDir); err != nil {
+			return nil, err
+		}
+	}
 	s.relay = &edge.Relay{
+		App: app,
 		Log: log, Metrics: m, Limiter: limiter, Directory: s.directory, Conns: s.conns, Sessions: s.sessions,
 		Upgrader: conn.Upgrader{Config: cfg.conn(), Log: log, Metrics: m},
 		Info: edge.Info{
@@ -180,6 +188,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
 		PathPrefix: cfg.PathPrefix,
 		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
+			App: app, Listing: searchv1.NewDirectoryServiceClient(deps.Search),
 			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
 			Auth: s.newAuthenticator(moderation), Audit: deps.Audit, Status: deps.Status,
 		}),

@@ -15,7 +15,8 @@ import (
 // The gateway authenticates a proxied route if it is wrapped in RequireMember. Otherwise the body
 // is streamed and the owning service must authenticate the request.
 func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairing.Server, deps Deps, log *slog.Logger) {
-	r.Handle("GET /{$}", relay.ServeRoot)
+	r.Handle("GET /{$}", relay.App.Page(relay.ServeRoot))
+	r.Handle("GET /assets/{file...}", relay.App.ServeAsset)
 	r.Handle("GET /info", relay.ServeInfo)
 	r.Handle("GET /.well-known/nostr.json", relay.ServeNames)
 
@@ -28,7 +29,7 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 	r.Handle("GET /moderation/audit", api.Audit)
 	r.Handle("GET /moderation/restricted", api.Restricted)
 
-	r.Handle("GET /invite/{code}", edge.ServeInvite)
+	r.Handle("GET /invite/{code}", relay.App.Invite(edge.ServeInvite))
 	r.Handle("POST /api/invites", api.MintInvite)
 	r.Handle("POST /api/invites/claim", api.ClaimInvite)
 	r.Handle("POST /api/invites/accept-policy", api.AcceptPolicy)
@@ -54,6 +55,7 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 	if deps.Workflow != nil {
 		workflow := proxy(deps.Workflow, http.StatusUnauthorized)
 		r.Handle("POST /hooks/{id}", proxy(deps.Workflow, http.StatusNotFound)) // a wrong secret gets 404
+		r.Handle("POST /workflows/validate", api.RequireMember(64<<10, workflow))
 		r.Handle("GET /workflows/{id}/runs", api.RequireMember(0, workflow))
 		r.Handle("GET /workflows/{id}/runs/{run}", api.RequireMember(0, workflow))
 		r.Handle("GET /workflows/{id}/runs/{run}/approvals", api.RequireMember(0, workflow))

@@ -24,11 +24,13 @@ import (
 func wantCallers(method string) []string {
 	for _, rule := range []struct{ prefix, callers string }{
 		{"ingest.v1.AgentService/Attest", "gateway media"},
+		{"ingest.v1.DirectoryService/InviteOwner", "operator"},
 		{"ingest.v1.DirectoryService/PutMember", "operator"},
 		{"ingest.v1.DirectoryService/RemoveMember", "operator"},
 		{"ingest.v1.DirectoryService/UpdateCommunity", "operator"},
 		{"ingest.v1.DirectoryService/", "gateway operator"},
 		{"ingest.v1.RelayService/", "workflow"},
+		{"search.v1.DirectoryService/ListCommunities", "gateway operator"},
 		{"search.v1.DirectoryService/", "operator"},
 		{"search.v1.JournalService/", "fanout"},
 		{"search.v1.SearchService/CheckAccess", "gateway fanout audit"},

@@ -699,7 +699,7 @@ CREATE TABLE ingest.invites (
     CONSTRAINT invites_code_hash_check CHECK ((octet_length(code_hash) = 32)),
     CONSTRAINT invites_created_by_check CHECK ((octet_length(created_by) = 32)),
     CONSTRAINT invites_max_uses_check CHECK ((max_uses > 0)),
-    CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['admin'::text, 'member'::text])))
+    CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text])))
 );
 
 CREATE TABLE ingest.journal (

@@ -33,6 +33,7 @@ type Commands struct {
 		Delete       communityDeleteCmd  `cmd:"" help:"Permanently delete an archived community. Its hostnames stay reserved."`
 		Release      releaseCmd          `cmd:"" help:"Release a deleted community's hostname for reuse."`
 		Members      communityMembersCmd `cmd:"" help:"List the members of a community."`
+		InviteOwner  inviteOwnerCmd      `cmd:"" help:"Print a single-use invite code that makes its holder an owner."`
 		MemberAdd    memberAddCmd        `cmd:"" help:"Add a member or change a member's role."`
 		MemberRemove memberRemoveCmd     `cmd:"" help:"Remove a member, effective immediately."`
 	} `cmd:"" help:"Manage communities and their members."`

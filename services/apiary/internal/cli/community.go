@@ -115,6 +115,15 @@ func (c *communitySetCmd) Run(ctx context.Context, env command.Env) error {
 	})
 }
 
+type inviteOwnerCmd struct {
+	directoryFlags `embed:""`
+	Host           string `arg:"" help:"Hostname of the community."`
+}
+
+func (c *inviteOwnerCmd) Run(ctx context.Context, env command.Env) error {
+	return c.with(env, func(d *operator.Directory) error { return d.InviteOwner(ctx, c.Host) })
+}
+
 type memberAddCmd struct {
 	directoryFlags `embed:""`
 	Host           string `arg:"" help:"Hostname of the community."`

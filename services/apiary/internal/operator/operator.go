@@ -140,6 +140,15 @@ func (d *Directory) UpdateCommunity(ctx context.Context, u Update) error {
 	return d.print(u.Host, "updated", "updated community %s", canonical(u.Host))
 }
 
+// InviteOwner prints a single-use invite code for the owner role.
+func (d *Directory) InviteOwner(ctx context.Context, host string) error {
+	response, err := d.client.InviteOwner(ctx, &ingestv1.InviteOwnerRequest{Host: host})
+	if err != nil {
+		return explain("invite an owner to "+host, "ingest", err)
+	}
+	return d.env.Print(command.Fields{"code": response.GetCode()}, "%s", response.GetCode())
+}
+
 // PutMember adds a member or changes its role.
 func (d *Directory) PutMember(ctx context.Context, host, pubkey, role string) error {
 	key, err := parsePubKey(pubkey)

@@ -63,6 +63,9 @@ func newProcess(
 	if p.cfg.Services.Gateway.Contact == "" {
 		p.cfg.Services.Gateway.Contact = p.operator.key.PubKey().String()
 	}
+	if g := &p.cfg.Services.Gateway; len(g.OperatorHosts) == 0 {
+		g.OperatorHosts, g.OperatorKeys = []string{"operator." + localHost}, []string{p.operator.key.PubKey().String()}
+	}
 	if !p.cfg.Services.Ingest.RelayKey.IsSet() {
 		if p.relay, err = loadIdentity(dir, "relay"); err != nil {
 			return nil, err

@@ -188,7 +188,7 @@ func TestBanner(t *testing.T) {
 	}
 
 	admin := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9090}
-	first := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 3000}, admin, true)
+	first := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 3000}, admin, true, "")
 	require.Contains(t, first, "data    "+dir.Path()+"\nadmin   http://127.0.0.1:9090\n")
 	require.Contains(t, first, "ready   ws://localhost:3000\n")
 	require.Contains(t, first, "    bin/apiary client listen\n")
@@ -198,7 +198,7 @@ func TestBanner(t *testing.T) {
 
 	p.relay.created, p.operator.created = false, false
 	p.cfg.Data = "my data"
-	later := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4000}, nil, false)
+	later := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4000}, nil, false, "")
 	require.NotContains(t, later, "admin  ")
 	require.Contains(t, later, `bin/apiary client publish --relay ws://localhost:4000 "hello, hive"`)
 	require.NotRegexp(t, "Generated|Created", later)

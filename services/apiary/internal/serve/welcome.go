@@ -23,8 +23,24 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprint(p.out, p.banner(services.Addr(), p.env.AdminAddr(), created))
+	var ownerCode string
+	if p.cfg.OwnerLink {
+		if ownerCode, err = inviteOwner(ctx, services); err != nil { // the community may have been deleted
+			fmt.Fprintf(p.out, "Cannot create an owner link: %s\n", fault.Message(err))
+		}
+	}
+	_, err = fmt.Fprint(p.out, p.banner(services.Addr(), p.env.AdminAddr(), created, ownerCode))
 	return err
+}
+
+func inviteOwner(ctx context.Context, services *apiary.Service) (code string, err error) {
+	conn, err := services.Dial(Ingest)
+	if err != nil {
+		return "", err
+	}
+	request := &ingestv1.InviteOwnerRequest{Host: localHost}
+	response, err := ingestv1.NewDirectoryServiceClient(conn).InviteOwner(ctx, request)
+	return response.GetCode(), errors.Join(err, conn.Close())
 }
 
 // createCommunity creates an open community for localhost, unless one exists or was deleted.
@@ -46,7 +62,7 @@ func createCommunity(ctx context.Context, services *apiary.Service, operator ide
 	return response.GetCreated(), errors.Join(err, conn.Close())
 }
 
-func (p *process) banner(addr, admin net.Addr, created bool) string {
+func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) string {
 	var b strings.Builder
 	url, relayFlag := "ws://"+localHost, ""
 	if _, port, err := net.SplitHostPort(addr.String()); err == nil {
@@ -78,6 +94,10 @@ func (p *process) banner(addr, admin net.Addr, created bool) string {
 		fmt.Fprintf(&b, "admin   http://%s\n", admin)
 	}
 	fmt.Fprintf(&b, "ready   %s\n\n", url)
+	if ownerCode != "" {
+		fmt.Fprintf(&b, "Open this link to use the workspace as its owner (it works once):\n")
+		fmt.Fprintf(&b, "    http%s/invite/%s\n\n", strings.TrimPrefix(url, "ws"), ownerCode)
+	}
 	fmt.Fprintf(&b, "Try it in two other terminals:\n")
 	fmt.Fprintf(&b, "    %s client listen%s\n", p.program, relayFlag)
 	fmt.Fprintf(&b, "    %s client publish%s \"hello, hive\"\n", p.program, relayFlag)

@@ -18,10 +18,12 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
+	"github.com/apiary-relay/apiary/services/gateway/internal/webapp"
 )
 
 // Relay serves the standard endpoints of a Nostr relay. Its handlers must be mounted on a Router.
 type Relay struct {
+	App       *webapp.App // nil if disabled
 	Info      Info
 	Upgrader  conn.Upgrader
 	Limiter   *ratelimit.Limiter
@@ -37,7 +39,7 @@ type Relay struct {
 // Wait blocks until all WebSocket connections have closed.
 func (rl *Relay) Wait() { rl.open.Wait() }
 
-// ServeRoot serves the relay URL: a WebSocket upgrade, the NIP-11 document, or a hint for browsers.
+// ServeRoot serves the relay URL: a WebSocket upgrade, the NIP-11 document, or a plain-text hint.
 func (rl *Relay) ServeRoot(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case isUpgrade(r) && r.ContentLength != 0:

@@ -23,17 +23,21 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/webapp"
 )
 
 // maxBody is the maximum request body in bytes. It fits 63 aliases of 261 bytes and a description.
 const maxBody = 64 << 10
 
-// Deps holds the API's dependencies. All except Audit and Status are required.
+// Deps holds the API's dependencies. All except App, Audit and Status are required.
 type Deps struct {
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
 	Directory ingestv1.DirectoryServiceClient
+	Listing   searchv1.DirectoryServiceClient
+	App       *webapp.App
 	// Auth must not be shared with other APIs, so that their load cannot lock operators out.
 	Auth *httpauth.Authenticator
 	// Audit serves the relay-wide audit log.
@@ -58,6 +62,7 @@ func New(keys map[nostr.PubKey]bool, hosts []string, deps Deps) *API {
 	a := &API{Deps: deps, keys: keys, hosts: hosts}
 	for path, ops := range map[string]operations{
 		"":              {http.MethodGet: a.listOwned, http.MethodPost: a.createCommunity},
+		"/all":          {http.MethodGet: a.listAll},
 		"/availability": {http.MethodGet: a.availability},
 		"/archive":      {http.MethodPost: a.archiveCommunity},
 		"/unarchive":    {http.MethodPost: a.unarchiveCommunity},
@@ -77,9 +82,10 @@ func New(keys map[nostr.PubKey]bool, hosts []string, deps Deps) *API {
 		audit := httpproxy.New(deps.Audit, deps.Log)
 		a.mux.Handle("GET /audit/{resource}", a.Auth.Require(httpauth.Policy{CheckKey: a.checkKey}, audit, a.fail))
 	}
-	a.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		httpjson.Error(w, http.StatusNotFound, "not found")
-	})
+	notFound := func(w http.ResponseWriter, _ *http.Request) { httpjson.Error(w, http.StatusNotFound, "not found") }
+	a.mux.HandleFunc("GET /{$}", deps.App.Page(notFound))
+	a.mux.HandleFunc("GET /assets/{file...}", deps.App.ServeAsset)
+	a.mux.HandleFunc("/", notFound)
 	return a
 }
 

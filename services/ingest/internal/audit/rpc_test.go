@@ -118,6 +118,10 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"operator", `member.role_changed pubkey:bob role=admin`,
 		},
 		{
+			call(dir.InviteOwner, &ingestv1.InviteOwnerRequest{Host: host}),
+			"operator", `invite.created invite:\w{16} role=owner`,
+		},
+		{
 			call(dir.RemoveMember, &ingestv1.RemoveMemberRequest{Host: host, Pubkey: bob}),
 			"operator", `member.removed pubkey:bob`,
 		},

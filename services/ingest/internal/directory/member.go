@@ -44,6 +44,15 @@ func (s *Store) PutMember(ctx context.Context, community int64, pubkey nostr.Pub
 	}, extraLocks...)
 }
 
+// InviteOwner returns a single-use invite code that makes its claimant an owner.
+func (s *Store) InviteOwner(ctx context.Context, community int64) (code string, err error) {
+	_, err = s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
+		code, err = membership.InviteOwner(ctx, tx)
+		return err
+	})
+	return code, err
+}
+
 // Removal is the result of RemoveMember.
 type Removal struct {
 	// ACLVersion is the community's ACL version after the removal.

@@ -109,6 +109,21 @@ func (s *Server) PutMember(ctx context.Context, req *ingestv1.PutMemberRequest) 
 	return &ingestv1.PutMemberResponse{AclVersion: version}, nil
 }
 
+// InviteOwner creates a single-use invite for the owner role.
+func (s *Server) InviteOwner(
+	ctx context.Context, req *ingestv1.InviteOwnerRequest,
+) (*ingestv1.InviteOwnerResponse, error) {
+	community, err := s.community(ctx, req.GetHost())
+	if err != nil {
+		return nil, err
+	}
+	code, err := s.Store.InviteOwner(ctx, community)
+	if err != nil {
+		return nil, rpcError(err)
+	}
+	return &ingestv1.InviteOwnerResponse{Code: code}, nil
+}
+
 // RemoveMember removes a user from the community and its channels.
 func (s *Server) RemoveMember(
 	ctx context.Context, req *ingestv1.RemoveMemberRequest,

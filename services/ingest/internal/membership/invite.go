@@ -28,7 +28,7 @@ VALUES ($1, $2, $3, $4, now() + make_interval(secs => $5), nullif($6, 0))
 RETURNING expires_at`
 
 	// Always returns one row, even for an unknown code. A code is valid only while its creator is a
-	// moderator and is not banned.
+	// moderator and is not banned. Owner invites come from an operator and have no creator.
 	// Indexes: invites_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey.
 	sqlCheckClaim = `
 SELECT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = $2),
@@ -36,8 +36,8 @@ SELECT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND
     coalesce(i.role, ''), coalesce(i.expires_at <= now(), false), coalesce(i.uses >= i.max_uses, false)
 FROM (SELECT) AS one
 LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
-    AND EXISTS (SELECT FROM ingest.community_members c
-        WHERE c.community_id = $1 AND c.pubkey = i.created_by AND c.role IN ('owner', 'admin'))
+    AND (i.role = 'owner' OR EXISTS (SELECT FROM ingest.community_members c
+        WHERE c.community_id = $1 AND c.pubkey = i.created_by AND c.role IN ('owner', 'admin')))
     AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = i.created_by OFFSET 0)`
 
 	// Scans at most MaxInvites rows. Index: invites_pkey.
@@ -83,6 +83,12 @@ type Invite struct {
 	Event *nostr.Event
 }
 
+func newInviteCode() string {
+	var random [18]byte
+	_, _ = rand.Read(random[:])
+	return codePrefix + base64.RawURLEncoding.EncodeToString(random[:])
+}
+
 // inviteObject identifies an invite in the audit log by a prefix of its hash. Codes are random, so
 // this links claims to their invite without revealing the code.
 func inviteObject(code string) audit.Object {
@@ -94,9 +100,7 @@ func inviteObject(code string) audit.Object {
 func (s *Store) MintInvite(
 	ctx context.Context, community int64, actor nostr.PubKey, ttl time.Duration, uses int,
 ) (Invite, error) {
-	var random [18]byte
-	_, _ = rand.Read(random[:])
-	invite := Invite{Code: codePrefix + base64.RawURLEncoding.EncodeToString(random[:])}
+	invite := Invite{Code: newInviteCode()}
 	_, err := AsModerator(ctx, s.db, community, actor, func(tx *txn.Tx) error {
 		var open int
 		if err := tx.Conn.QueryRow(ctx, sqlCountInvites, community).Scan(&open); err != nil {
@@ -127,6 +131,20 @@ func (s *Store) MintInvite(
 	return invite, nil
 }
 
+// InviteOwner returns the code of a single-use invite for the owner role, and revokes the previous
+// one. The caller must be acting for an operator.
+func InviteOwner(ctx context.Context, tx *txn.Tx) (string, error) {
+	const ttl = 24 * time.Hour
+	var noCreator nostr.PubKey
+	if err := deleteInvitesBy(ctx, tx, noCreator); err != nil {
+		return "", err
+	}
+	code := newInviteCode()
+	tx.Audit(audit.InviteCreated, inviteObject(code).With("role", string(policy.RoleOwner)))
+	return code, tx.Exec(ctx, "invite owner", sqlInsertInvite,
+		tx.Community, policy.HashInviteCode(code), policy.RoleOwner, noCreator[:], ttl.Seconds(), 1)
+}
+
 // Claim is a user's request to join with an invite.
 type Claim struct {
 	Community int64
@@ -137,7 +155,7 @@ type Claim struct {
 
 // ClaimInvite adds a member and returns the member's role. It can return ErrInviteInvalid,
 // ErrInviteExpired, ErrInviteUsedUp, ErrPolicyRequired and ErrBanned. For an existing member it
-// returns the current role and ErrAlreadyMember.
+// returns the current role and ErrAlreadyMember, unless an owner invite promotes the member.
 //
 // Anyone can call it, so it validates the claim before it takes the community lock.
 func (s *Store) ClaimInvite(ctx context.Context, c Claim) (policy.Role, error) {
@@ -172,12 +190,13 @@ func (s *Store) checkClaim(ctx context.Context, r txn.Reader, code, receipt stri
 	var current, granted policy.Role
 	err := r.Conn.QueryRow(ctx, sqlCheckClaim, r.Community, r.Actor[:], policy.HashInviteCode(code)).
 		Scan(&banned, &current, &granted, &expired, &usedUp)
+	promotes := granted == policy.RoleOwner && current != granted && !expired && !usedUp
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("look up invite: %w", err)
 	case banned:
 		return "", ErrBanned
-	case current != "":
+	case current != "" && !promotes:
 		return current, ErrAlreadyMember
 	case granted == "":
 		return "", ErrInviteInvalid

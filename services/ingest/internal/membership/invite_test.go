@@ -227,3 +227,28 @@ func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
 		require.Equal(t, []policy.Verdict{tt.want}, result.Verdicts)
 	}
 }
+
+func TestInviteOwner_WorksOnce(t *testing.T) {
+	f := storetest.New(t)
+	f.PutMember(f.Community, "alice", policy.RoleMember)
+	f.PutMember(f.Community, "bob", policy.RoleMember)
+	claim := func(name, code string) (policy.Role, error) {
+		return f.Members.ClaimInvite(t.Context(),
+			membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey(name), Code: code})
+	}
+	replaced, err := f.Directory.InviteOwner(t.Context(), f.Community)
+	require.NoError(t, err)
+	code, err := f.Directory.InviteOwner(t.Context(), f.Community)
+	require.NoError(t, err)
+
+	_, err = claim("carol", replaced)
+	require.ErrorIs(t, err, membership.ErrInviteInvalid)
+	role, err := claim("alice", code)
+	require.NoError(t, err)
+	require.Equal(t, policy.RoleOwner, role)
+	_, err = claim("carol", code)
+	require.ErrorIs(t, err, membership.ErrInviteUsedUp)
+	role, err = claim("bob", code)
+	require.ErrorIs(t, err, membership.ErrAlreadyMember)
+	require.Equal(t, policy.RoleMember, role)
+}

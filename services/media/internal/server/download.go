@@ -43,8 +43,9 @@ func (s *server) download(w http.ResponseWriter, r *http.Request) error {
 
 func (s *server) serveObject(w http.ResponseWriter, r *http.Request, key, mediaType, etag string) error {
 	h := w.Header()
-	// A signed URL is valid only for GET.
-	if bucket, ok := s.Catalog.Objects.(*objstore.S3); ok && s.cfg.RedirectTTL > 0 && r.Method == http.MethodGet {
+	// A signed URL is valid only for GET. The web app's security policy forbids other origins.
+	canRedirect := r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") != "same-origin"
+	if bucket, ok := s.Catalog.Objects.(*objstore.S3); ok && s.cfg.RedirectTTL > 0 && canRedirect {
 		url, err := bucket.SignedURL(r.Context(), key, mediaType, disposition(mediaType), s.cfg.RedirectTTL)
 		if err != nil {
 			return fault.Wrap(fault.Overloaded, "", err)

@@ -52,6 +52,7 @@ func New(e *engine.Engine, log *slog.Logger) http.Handler {
 func (a *api) routes() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"POST /hooks/{id}":                         a.hook,
+		"POST /workflows/validate":                 a.validate,
 		"GET /workflows/{id}/runs":                 a.runs,
 		"GET /workflows/{id}/runs/{run}":           runHandler(a, (*engine.History).Run),
 		"GET /workflows/{id}/runs/{run}/approvals": runHandler(a, (*engine.History).Approvals),
@@ -84,6 +85,24 @@ func (a *api) withSlot(ctx context.Context, fn func(context.Context) (any, error
 	}
 	defer a.slots.Release(1)
 	return fn(ctx)
+}
+
+// validate checks the definition in the body without saving it. The response lists the first
+// problem, if there is one.
+func (a *api) validate(w http.ResponseWriter, r *http.Request) {
+	source, err := io.ReadAll(io.LimitReader(r.Body, workflow.MaxSize+1))
+	if err != nil {
+		httpjson.Error(w, http.StatusBadRequest, "cannot read the body")
+		return
+	}
+	a.respond(w, r, http.StatusOK, func(context.Context) (any, error) {
+		problems := []map[string]any{}
+		_, err := workflow.Parse(string(source))
+		if e, ok := errors.AsType[*workflow.Error](err); ok {
+			problems = append(problems, map[string]any{"line": e.Line, "column": e.Column, "message": e.Message})
+		}
+		return map[string]any{"problems": problems}, nil
+	})
 }
 
 func (a *api) hook(w http.ResponseWriter, r *http.Request) {

@@ -1931,6 +1931,98 @@ func (x *PutMemberResponse) GetAclVersion() uint64 {
 	return 0
 }
 
+// InviteOwnerRequest is the request for InviteOwner.
+type InviteOwnerRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// host is a hostname of the community.
+	Host          string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InviteOwnerRequest) Reset() {
+	*x = InviteOwnerRequest{}
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InviteOwnerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InviteOwnerRequest) ProtoMessage() {}
+
+func (x *InviteOwnerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InviteOwnerRequest.ProtoReflect.Descriptor instead.
+func (*InviteOwnerRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *InviteOwnerRequest) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+// InviteOwnerResponse is the response for InviteOwner.
+type InviteOwnerResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// code is returned only once. The relay stores its hash.
+	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InviteOwnerResponse) Reset() {
+	*x = InviteOwnerResponse{}
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InviteOwnerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InviteOwnerResponse) ProtoMessage() {}
+
+func (x *InviteOwnerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InviteOwnerResponse.ProtoReflect.Descriptor instead.
+func (*InviteOwnerResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *InviteOwnerResponse) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
 // RemoveMemberRequest is the request for RemoveMember.
 type RemoveMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1944,7 +2036,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[26]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2048,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[26]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2061,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RemoveMemberRequest) GetHost() string {
@@ -2002,7 +2094,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[27]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2106,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[27]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2119,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RemoveMemberResponse) GetAclVersion() uint64 {
@@ -2165,7 +2257,11 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"\x04role\x18\x03 \x01(\tR\x04role\"4\n" +
 	"\x11PutMemberResponse\x12\x1f\n" +
 	"\vacl_version\x18\x01 \x01(\x04R\n" +
-	"aclVersion\"A\n" +
+	"aclVersion\"(\n" +
+	"\x12InviteOwnerRequest\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\")\n" +
+	"\x13InviteOwnerResponse\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\"A\n" +
 	"\x13RemoveMemberRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\"r\n" +
@@ -2196,7 +2292,8 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"\x1aDELETION_STAGE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18DELETION_STAGE_REQUESTED\x10\x01\x12\x1a\n" +
 	"\x16DELETION_STAGE_PURGING\x10\x02\x12\x1a\n" +
-	"\x16DELETION_STAGE_DELETED\x10\x032\xf4\t\n" +
+	"\x16DELETION_STAGE_DELETED\x10\x032\xd0\n" +
+	"\n" +
 	"\x10DirectoryService\x12f\n" +
 	"\x0fCreateCommunity\x12(.apiary.ingest.v1.CreateCommunityRequest\x1a).apiary.ingest.v1.CreateCommunityResponse\x12N\n" +
 	"\aGetHost\x12 .apiary.ingest.v1.GetHostRequest\x1a!.apiary.ingest.v1.GetHostResponse\x12T\n" +
@@ -2210,7 +2307,8 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"RemoveHost\x12#.apiary.ingest.v1.RemoveHostRequest\x1a$.apiary.ingest.v1.RemoveHostResponse\x12Z\n" +
 	"\vReleaseHost\x12$.apiary.ingest.v1.ReleaseHostRequest\x1a%.apiary.ingest.v1.ReleaseHostResponse\x12f\n" +
 	"\x0fUpdateCommunity\x12(.apiary.ingest.v1.UpdateCommunityRequest\x1a).apiary.ingest.v1.UpdateCommunityResponse\x12T\n" +
-	"\tPutMember\x12\".apiary.ingest.v1.PutMemberRequest\x1a#.apiary.ingest.v1.PutMemberResponse\x12]\n" +
+	"\tPutMember\x12\".apiary.ingest.v1.PutMemberRequest\x1a#.apiary.ingest.v1.PutMemberResponse\x12Z\n" +
+	"\vInviteOwner\x12$.apiary.ingest.v1.InviteOwnerRequest\x1a%.apiary.ingest.v1.InviteOwnerResponse\x12]\n" +
 	"\fRemoveMember\x12%.apiary.ingest.v1.RemoveMemberRequest\x1a&.apiary.ingest.v1.RemoveMemberResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
@@ -2226,7 +2324,7 @@ func file_apiary_ingest_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_ingest_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_apiary_ingest_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_apiary_ingest_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_apiary_ingest_v1_directory_proto_goTypes = []any{
 	(Access)(0),                        // 0: apiary.ingest.v1.Access
 	(UnknownKinds)(0),                  // 1: apiary.ingest.v1.UnknownKinds
@@ -2259,32 +2357,34 @@ var file_apiary_ingest_v1_directory_proto_goTypes = []any{
 	(*UpdateCommunityResponse)(nil),    // 28: apiary.ingest.v1.UpdateCommunityResponse
 	(*PutMemberRequest)(nil),           // 29: apiary.ingest.v1.PutMemberRequest
 	(*PutMemberResponse)(nil),          // 30: apiary.ingest.v1.PutMemberResponse
-	(*RemoveMemberRequest)(nil),        // 31: apiary.ingest.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),       // 32: apiary.ingest.v1.RemoveMemberResponse
-	nil,                                // 33: apiary.ingest.v1.GetHostResponse.QuotasEntry
-	nil,                                // 34: apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
-	(*timestamppb.Timestamp)(nil),      // 35: google.protobuf.Timestamp
+	(*InviteOwnerRequest)(nil),         // 31: apiary.ingest.v1.InviteOwnerRequest
+	(*InviteOwnerResponse)(nil),        // 32: apiary.ingest.v1.InviteOwnerResponse
+	(*RemoveMemberRequest)(nil),        // 33: apiary.ingest.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),       // 34: apiary.ingest.v1.RemoveMemberResponse
+	nil,                                // 35: apiary.ingest.v1.GetHostResponse.QuotasEntry
+	nil,                                // 36: apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
+	(*timestamppb.Timestamp)(nil),      // 37: google.protobuf.Timestamp
 }
 var file_apiary_ingest_v1_directory_proto_depIdxs = []int32{
 	0,  // 0: apiary.ingest.v1.CreateCommunityRequest.access:type_name -> apiary.ingest.v1.Access
 	3,  // 1: apiary.ingest.v1.CreateCommunityRequest.existing:type_name -> apiary.ingest.v1.Existing
-	33, // 2: apiary.ingest.v1.GetHostResponse.quotas:type_name -> apiary.ingest.v1.GetHostResponse.QuotasEntry
+	35, // 2: apiary.ingest.v1.GetHostResponse.quotas:type_name -> apiary.ingest.v1.GetHostResponse.QuotasEntry
 	12, // 3: apiary.ingest.v1.ListOwnedResponse.communities:type_name -> apiary.ingest.v1.OwnedCommunity
-	35, // 4: apiary.ingest.v1.OwnedCommunity.create_time:type_name -> google.protobuf.Timestamp
-	35, // 5: apiary.ingest.v1.OwnedCommunity.archive_time:type_name -> google.protobuf.Timestamp
+	37, // 4: apiary.ingest.v1.OwnedCommunity.create_time:type_name -> google.protobuf.Timestamp
+	37, // 5: apiary.ingest.v1.OwnedCommunity.archive_time:type_name -> google.protobuf.Timestamp
 	7,  // 6: apiary.ingest.v1.ArchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	35, // 7: apiary.ingest.v1.ArchiveCommunityResponse.archive_time:type_name -> google.protobuf.Timestamp
+	37, // 7: apiary.ingest.v1.ArchiveCommunityResponse.archive_time:type_name -> google.protobuf.Timestamp
 	7,  // 8: apiary.ingest.v1.UnarchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
 	7,  // 9: apiary.ingest.v1.TransferCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
 	7,  // 10: apiary.ingest.v1.DeleteCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
 	4,  // 11: apiary.ingest.v1.DeleteCommunityResponse.stage:type_name -> apiary.ingest.v1.DeletionStage
-	35, // 12: apiary.ingest.v1.DeleteCommunityResponse.request_time:type_name -> google.protobuf.Timestamp
+	37, // 12: apiary.ingest.v1.DeleteCommunityResponse.request_time:type_name -> google.protobuf.Timestamp
 	7,  // 13: apiary.ingest.v1.PutHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
 	7,  // 14: apiary.ingest.v1.RemoveHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
 	0,  // 15: apiary.ingest.v1.UpdateCommunityRequest.access:type_name -> apiary.ingest.v1.Access
 	1,  // 16: apiary.ingest.v1.UpdateCommunityRequest.unknown_kinds:type_name -> apiary.ingest.v1.UnknownKinds
 	2,  // 17: apiary.ingest.v1.UpdateCommunityRequest.agents:type_name -> apiary.ingest.v1.Agents
-	34, // 18: apiary.ingest.v1.UpdateCommunityRequest.quotas:type_name -> apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
+	36, // 18: apiary.ingest.v1.UpdateCommunityRequest.quotas:type_name -> apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
 	5,  // 19: apiary.ingest.v1.DirectoryService.CreateCommunity:input_type -> apiary.ingest.v1.CreateCommunityRequest
 	8,  // 20: apiary.ingest.v1.DirectoryService.GetHost:input_type -> apiary.ingest.v1.GetHostRequest
 	10, // 21: apiary.ingest.v1.DirectoryService.ListOwned:input_type -> apiary.ingest.v1.ListOwnedRequest
@@ -2297,22 +2397,24 @@ var file_apiary_ingest_v1_directory_proto_depIdxs = []int32{
 	25, // 28: apiary.ingest.v1.DirectoryService.ReleaseHost:input_type -> apiary.ingest.v1.ReleaseHostRequest
 	27, // 29: apiary.ingest.v1.DirectoryService.UpdateCommunity:input_type -> apiary.ingest.v1.UpdateCommunityRequest
 	29, // 30: apiary.ingest.v1.DirectoryService.PutMember:input_type -> apiary.ingest.v1.PutMemberRequest
-	31, // 31: apiary.ingest.v1.DirectoryService.RemoveMember:input_type -> apiary.ingest.v1.RemoveMemberRequest
-	6,  // 32: apiary.ingest.v1.DirectoryService.CreateCommunity:output_type -> apiary.ingest.v1.CreateCommunityResponse
-	9,  // 33: apiary.ingest.v1.DirectoryService.GetHost:output_type -> apiary.ingest.v1.GetHostResponse
-	11, // 34: apiary.ingest.v1.DirectoryService.ListOwned:output_type -> apiary.ingest.v1.ListOwnedResponse
-	14, // 35: apiary.ingest.v1.DirectoryService.ArchiveCommunity:output_type -> apiary.ingest.v1.ArchiveCommunityResponse
-	16, // 36: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:output_type -> apiary.ingest.v1.UnarchiveCommunityResponse
-	18, // 37: apiary.ingest.v1.DirectoryService.TransferCommunity:output_type -> apiary.ingest.v1.TransferCommunityResponse
-	20, // 38: apiary.ingest.v1.DirectoryService.DeleteCommunity:output_type -> apiary.ingest.v1.DeleteCommunityResponse
-	22, // 39: apiary.ingest.v1.DirectoryService.PutHost:output_type -> apiary.ingest.v1.PutHostResponse
-	24, // 40: apiary.ingest.v1.DirectoryService.RemoveHost:output_type -> apiary.ingest.v1.RemoveHostResponse
-	26, // 41: apiary.ingest.v1.DirectoryService.ReleaseHost:output_type -> apiary.ingest.v1.ReleaseHostResponse
-	28, // 42: apiary.ingest.v1.DirectoryService.UpdateCommunity:output_type -> apiary.ingest.v1.UpdateCommunityResponse
-	30, // 43: apiary.ingest.v1.DirectoryService.PutMember:output_type -> apiary.ingest.v1.PutMemberResponse
-	32, // 44: apiary.ingest.v1.DirectoryService.RemoveMember:output_type -> apiary.ingest.v1.RemoveMemberResponse
-	32, // [32:45] is the sub-list for method output_type
-	19, // [19:32] is the sub-list for method input_type
+	31, // 31: apiary.ingest.v1.DirectoryService.InviteOwner:input_type -> apiary.ingest.v1.InviteOwnerRequest
+	33, // 32: apiary.ingest.v1.DirectoryService.RemoveMember:input_type -> apiary.ingest.v1.RemoveMemberRequest
+	6,  // 33: apiary.ingest.v1.DirectoryService.CreateCommunity:output_type -> apiary.ingest.v1.CreateCommunityResponse
+	9,  // 34: apiary.ingest.v1.DirectoryService.GetHost:output_type -> apiary.ingest.v1.GetHostResponse
+	11, // 35: apiary.ingest.v1.DirectoryService.ListOwned:output_type -> apiary.ingest.v1.ListOwnedResponse
+	14, // 36: apiary.ingest.v1.DirectoryService.ArchiveCommunity:output_type -> apiary.ingest.v1.ArchiveCommunityResponse
+	16, // 37: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:output_type -> apiary.ingest.v1.UnarchiveCommunityResponse
+	18, // 38: apiary.ingest.v1.DirectoryService.TransferCommunity:output_type -> apiary.ingest.v1.TransferCommunityResponse
+	20, // 39: apiary.ingest.v1.DirectoryService.DeleteCommunity:output_type -> apiary.ingest.v1.DeleteCommunityResponse
+	22, // 40: apiary.ingest.v1.DirectoryService.PutHost:output_type -> apiary.ingest.v1.PutHostResponse
+	24, // 41: apiary.ingest.v1.DirectoryService.RemoveHost:output_type -> apiary.ingest.v1.RemoveHostResponse
+	26, // 42: apiary.ingest.v1.DirectoryService.ReleaseHost:output_type -> apiary.ingest.v1.ReleaseHostResponse
+	28, // 43: apiary.ingest.v1.DirectoryService.UpdateCommunity:output_type -> apiary.ingest.v1.UpdateCommunityResponse
+	30, // 44: apiary.ingest.v1.DirectoryService.PutMember:output_type -> apiary.ingest.v1.PutMemberResponse
+	32, // 45: apiary.ingest.v1.DirectoryService.InviteOwner:output_type -> apiary.ingest.v1.InviteOwnerResponse
+	34, // 46: apiary.ingest.v1.DirectoryService.RemoveMember:output_type -> apiary.ingest.v1.RemoveMemberResponse
+	33, // [33:47] is the sub-list for method output_type
+	19, // [19:33] is the sub-list for method input_type
 	19, // [19:19] is the sub-list for extension type_name
 	19, // [19:19] is the sub-list for extension extendee
 	0,  // [0:19] is the sub-list for field type_name
@@ -2334,7 +2436,7 @@ func file_apiary_ingest_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_directory_proto_rawDesc), len(file_apiary_ingest_v1_directory_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,6 +31,7 @@ const (
 	DirectoryService_ReleaseHost_FullMethodName        = "/apiary.ingest.v1.DirectoryService/ReleaseHost"
 	DirectoryService_UpdateCommunity_FullMethodName    = "/apiary.ingest.v1.DirectoryService/UpdateCommunity"
 	DirectoryService_PutMember_FullMethodName          = "/apiary.ingest.v1.DirectoryService/PutMember"
+	DirectoryService_InviteOwner_FullMethodName        = "/apiary.ingest.v1.DirectoryService/InviteOwner"
 	DirectoryService_RemoveMember_FullMethodName       = "/apiary.ingest.v1.DirectoryService/RemoveMember"
 )
 
@@ -76,6 +77,9 @@ type DirectoryServiceClient interface {
 	UpdateCommunity(ctx context.Context, in *UpdateCommunityRequest, opts ...grpc.CallOption) (*UpdateCommunityResponse, error)
 	// PutMember adds a member or changes a member's role. It returns INVALID for a banned key.
 	PutMember(ctx context.Context, in *PutMemberRequest, opts ...grpc.CallOption) (*PutMemberResponse, error)
+	// InviteOwner creates a single-use invite that makes its claimant an owner, regardless of the
+	// limit on communities per owner. It is valid for 24 hours or until the next call.
+	InviteOwner(ctx context.Context, in *InviteOwnerRequest, opts ...grpc.CallOption) (*InviteOwnerResponse, error)
 	// RemoveMember removes a member. The removal applies to all events committed afterward.
 	RemoveMember(ctx context.Context, in *RemoveMemberRequest, opts ...grpc.CallOption) (*RemoveMemberResponse, error)
 }
@@ -208,6 +212,16 @@ func (c *directoryServiceClient) PutMember(ctx context.Context, in *PutMemberReq
 	return out, nil
 }
 
+func (c *directoryServiceClient) InviteOwner(ctx context.Context, in *InviteOwnerRequest, opts ...grpc.CallOption) (*InviteOwnerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(InviteOwnerResponse)
+	err := c.cc.Invoke(ctx, DirectoryService_InviteOwner_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *directoryServiceClient) RemoveMember(ctx context.Context, in *RemoveMemberRequest, opts ...grpc.CallOption) (*RemoveMemberResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RemoveMemberResponse)
@@ -260,6 +274,9 @@ type DirectoryServiceServer interface {
 	UpdateCommunity(context.Context, *UpdateCommunityRequest) (*UpdateCommunityResponse, error)
 	// PutMember adds a member or changes a member's role. It returns INVALID for a banned key.
 	PutMember(context.Context, *PutMemberRequest) (*PutMemberResponse, error)
+	// InviteOwner creates a single-use invite that makes its claimant an owner, regardless of the
+	// limit on communities per owner. It is valid for 24 hours or until the next call.
+	InviteOwner(context.Context, *InviteOwnerRequest) (*InviteOwnerResponse, error)
 	// RemoveMember removes a member. The removal applies to all events committed afterward.
 	RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error)
 	mustEmbedUnimplementedDirectoryServiceServer()
@@ -307,6 +324,9 @@ func (UnimplementedDirectoryServiceServer) UpdateCommunity(context.Context, *Upd
 }
 func (UnimplementedDirectoryServiceServer) PutMember(context.Context, *PutMemberRequest) (*PutMemberResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PutMember not implemented")
+}
+func (UnimplementedDirectoryServiceServer) InviteOwner(context.Context, *InviteOwnerRequest) (*InviteOwnerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method InviteOwner not implemented")
 }
 func (UnimplementedDirectoryServiceServer) RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveMember not implemented")
@@ -548,6 +568,24 @@ func _DirectoryService_PutMember_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DirectoryService_InviteOwner_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(InviteOwnerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DirectoryServiceServer).InviteOwner(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DirectoryService_InviteOwner_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DirectoryServiceServer).InviteOwner(ctx, req.(*InviteOwnerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DirectoryService_RemoveMember_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RemoveMemberRequest)
 	if err := dec(in); err != nil {
@@ -620,6 +658,10 @@ var DirectoryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PutMember",
 			Handler:    _DirectoryService_PutMember_Handler,
+		},
+		{
+			MethodName: "InviteOwner",
+			Handler:    _DirectoryService_InviteOwner_Handler,
 		},
 		{
 			MethodName: "RemoveMember",
