@@ -19,8 +19,8 @@ const challengeWait = 3 * time.Second
 
 // Client multiplexes requests over one connection. It is safe for concurrent use.
 //
-// Canceling a request's context abandons only that request, unless its frame is still being
-// written. In that case the connection closes.
+// Canceling a request's context abandons only that request, unless its frame is still being written
+// a second later. In that case the connection closes.
 type Client struct {
 	conn       *Conn
 	challenged chan struct{} // closed when the first challenge arrives
@@ -141,10 +141,22 @@ func (c *Client) submit(ctx context.Context, id nostr.ID, frame []byte) (wire.Re
 			delete(c.pending, id)
 		}
 	}()
-	if err := c.conn.Write(ctx, frame); err != nil {
+	if err := c.write(ctx, frame); err != nil {
 		return wire.RelayFrame{}, err
 	}
 	return receive(ctx, c, reply)
+}
+
+// write sends a frame. An interrupted write closes the connection for all requests, so cancellation
+// takes effect only after a grace period.
+func (c *Client) write(ctx context.Context, frame []byte) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	writeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })()
+	return c.conn.Write(writeCtx, frame)
 }
 
 // Ping sends a WebSocket ping and waits for the pong.

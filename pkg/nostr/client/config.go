@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -85,14 +86,31 @@ type Event struct {
 	Raw []byte
 }
 
-// verify decodes an event and checks its ID and signature. Failures go to OnInvalid.
-func (c Config) verify(raw []byte) (Event, bool) {
+// MarshalJSON returns the event in NIP-01 form.
+func (e Event) MarshalJSON() ([]byte, error) { return e.AppendJSON(nil), nil }
+
+// UnmarshalJSON decodes an event and checks its ID and signature.
+func (e *Event) UnmarshalJSON(raw []byte) (err error) {
+	*e, err = decodeEvent(bytes.Clone(raw))
+	return err
+}
+
+func decodeEvent(raw []byte) (Event, error) {
 	event, err := wire.DecodeEvent(raw, wire.DefaultLimits())
 	if err == nil {
 		err = event.Verify()
 	}
-	if err != nil && c.OnInvalid != nil {
-		c.OnInvalid(fmt.Errorf("invalid event %.200q: %w", raw, err))
+	if err != nil {
+		return Event{}, fmt.Errorf("invalid event %.200q: %w", raw, err)
 	}
-	return Event{Event: event, Raw: raw}, err == nil
+	return Event{Event: event, Raw: raw}, nil
+}
+
+// verify decodes an event and checks its ID and signature. Failures go to OnInvalid.
+func (c Config) verify(raw []byte) (Event, bool) {
+	event, err := decodeEvent(raw)
+	if err != nil && c.OnInvalid != nil {
+		c.OnInvalid(err)
+	}
+	return event, err == nil
 }

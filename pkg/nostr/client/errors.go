@@ -1,10 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
@@ -21,6 +25,45 @@ var (
 	ErrOverflow = errors.New("relay sent more than the client can buffer")
 )
 
+// Classes of *RejectedError and *StatusError. Test for them with [errors.Is].
+var (
+	ErrDenied      = errors.New("permission denied")
+	ErrInvalid     = errors.New("invalid request")
+	ErrRateLimited = errors.New("rate limited")
+	ErrNotFound    = errors.New("not found")
+	// ErrNoCommunity is an ErrNotFound that names no resource, so the host or route is unknown.
+	ErrNoCommunity = errors.New("no such community")
+)
+
+var (
+	prefixClasses = map[string]error{
+		"auth-required": ErrDenied, "restricted": ErrDenied, "blocked": ErrDenied, "rate-limited": ErrRateLimited,
+		"invalid": ErrInvalid, "pow": ErrInvalid, "duplicate": ErrInvalid, "unsupported": ErrInvalid,
+	}
+	statusClasses = map[int]error{
+		http.StatusUnauthorized: ErrDenied, http.StatusForbidden: ErrDenied,
+		http.StatusNotFound: ErrNotFound, http.StatusTooManyRequests: ErrRateLimited,
+		http.StatusBadRequest: ErrInvalid, http.StatusConflict: ErrInvalid,
+		http.StatusRequestEntityTooLarge: ErrInvalid, http.StatusUnsupportedMediaType: ErrInvalid,
+	}
+	retryHint = regexp.MustCompile(`retry in (\d+)s`)
+)
+
+// RetryAfter returns how long the relay asked the client to wait, or 0 if err has no such hint.
+func RetryAfter(err error) time.Duration {
+	var hint string
+	if status, ok := errors.AsType[*StatusError](err); ok {
+		hint = status.Header.Get("Retry-After")
+	} else if rejected, ok := errors.AsType[*RejectedError](err); ok {
+		hint = rejected.retryAfter
+		if match := retryHint.FindStringSubmatch(rejected.Message); match != nil {
+			hint = match[1]
+		}
+	}
+	seconds, _ := strconv.ParseUint(hint, 10, 16) // 0 if malformed
+	return time.Duration(seconds) * time.Second
+}
+
 // RejectedError is an explicit rejection by the relay: a negative OK, a CLOSED, or an HTTP error
 // with a reason.
 type RejectedError struct {
@@ -28,10 +71,19 @@ type RejectedError struct {
 	Message string
 	// StatusCode is the HTTP status, or 0 for a rejection received over WebSocket.
 	StatusCode int
+
+	retryAfter string // the Retry-After header
 }
 
 // Error returns the relay's reason.
 func (e *RejectedError) Error() string { return e.Message }
+
+// Is reports whether the rejection belongs to a class such as ErrDenied.
+func (e *RejectedError) Is(target error) bool {
+	prefix, _, _ := strings.Cut(e.Message, ":")
+	return target == cmp.Or(prefixClasses[prefix], statusClasses[e.StatusCode]) ||
+		target == ErrNoCommunity && e.Message == "not found"
+}
 
 // Temporary reports whether the same request may succeed later.
 func (e *RejectedError) Temporary() bool {
@@ -46,6 +98,11 @@ type StatusError struct{ Response }
 // Error returns the HTTP status.
 func (e *StatusError) Error() string {
 	return fmt.Sprintf("unexpected HTTP status %d %s", e.StatusCode, http.StatusText(e.StatusCode))
+}
+
+// Is reports whether the status belongs to a class such as ErrDenied.
+func (e *StatusError) Is(target error) bool {
+	return target == statusClasses[e.StatusCode] || target == ErrNoCommunity && e.StatusCode == http.StatusNotFound
 }
 
 // authError returns the outcome of authentication, given the relay's OK frame.

@@ -126,6 +126,7 @@ func responseError(resp Response) error {
 		return &StatusError{resp}
 	}
 	rejected := &RejectedError{Message: cmp.Or(body.Message, body.Error), StatusCode: resp.StatusCode}
+	rejected.retryAfter = resp.Header.Get("Retry-After")
 	if resp.StatusCode == http.StatusUnauthorized {
 		return fmt.Errorf("%w: %w", ErrAuth, rejected)
 	}

@@ -26,6 +26,10 @@ type Subscription struct {
 	ID string
 	// Stored holds the events received before EOSE, in the relay's order.
 	Stored []Event
+	// Cursor is the latest resume token that has been read. It covers the events read before it.
+	Cursor string
+	// OnCursor, if set, is called by Next and NextFrame when Cursor changes.
+	OnCursor func(cursor string)
 
 	client   *Client
 	ready    chan struct{} // signaled when queue or err changes
@@ -55,7 +59,18 @@ func (c *Client) SubscribeJSON(ctx context.Context, filters ...[]byte) (*Subscri
 	for _, filter := range filters {
 		req = append(append(req, ','), filter...)
 	}
-	err := c.conn.Write(ctx, append(req, ']'))
+	return c.open(ctx, sub, append(req, ']'))
+}
+
+// Resume is like Subscribe but uses the resume extension. An empty cursor starts a new
+// subscription. Otherwise there are no stored events, and Next continues after the cursor.
+func (c *Client) Resume(ctx context.Context, cursor string, filters ...nostr.Filter) (*Subscription, error) {
+	sub := c.register()
+	return c.open(ctx, sub, wire.AppendResumableReq(nil, sub.ID, cursor, filters...))
+}
+
+func (c *Client) open(ctx context.Context, sub *Subscription, req []byte) (*Subscription, error) {
+	err := c.write(ctx, req)
 	if err == nil {
 		err = sub.readStored(ctx)
 	}
@@ -82,7 +97,7 @@ func (c *Client) Query(ctx context.Context, filters ...nostr.Filter) ([]Event, e
 func (c *Client) Count(ctx context.Context, filters ...nostr.Filter) (count uint64, hll []byte, err error) {
 	sub := c.register()
 	defer sub.unregister()
-	if err := c.conn.Write(ctx, wire.AppendCountReq(nil, sub.ID, filters...)); err != nil {
+	if err := c.write(ctx, wire.AppendCountReq(nil, sub.ID, filters...)); err != nil {
 		return 0, nil, err
 	}
 	frame, err := sub.NextFrame(ctx)
@@ -124,6 +139,8 @@ func (s *Subscription) readStored(ctx context.Context) error {
 			return s.rejected
 		case frame.Label == wire.LabelEOSE:
 			return nil
+		case frame.Label == wire.LabelCursor:
+			continue
 		}
 		size += frameSize(frame)
 		if event, ok := s.client.conn.cfg.verify(frame.RawEvent); ok {
@@ -141,8 +158,8 @@ func (s *Subscription) Next(ctx context.Context) (Event, error) {
 		if err != nil {
 			return Event{}, err
 		}
-		if frame.Label == wire.LabelClosed {
-			break
+		if frame.Label == wire.LabelClosed || frame.Label == wire.LabelCursor {
+			continue
 		}
 		if event, ok := s.client.conn.cfg.verify(frame.RawEvent); ok {
 			return event, nil
@@ -158,6 +175,11 @@ func (s *Subscription) NextFrame(ctx context.Context) (wire.RelayFrame, error) {
 		frame, ok, err := s.dequeue()
 		if frame.Label == wire.LabelClosed {
 			s.rejected = &RejectedError{Message: frame.Message}
+		}
+		if frame.Label == wire.LabelCursor {
+			if s.Cursor = frame.Cursor; s.OnCursor != nil {
+				s.OnCursor(s.Cursor)
+			}
 		}
 		if ok || err != nil {
 			return frame, err
@@ -217,5 +239,5 @@ func (s *Subscription) dequeue() (frame wire.RelayFrame, ok bool, err error) {
 // frameSize estimates the memory that a frame occupies, in bytes.
 func frameSize(frame wire.RelayFrame) int {
 	const overhead = 256
-	return overhead + len(frame.RawEvent) + len(frame.Message)
+	return overhead + len(frame.RawEvent) + len(frame.Message) + len(frame.Cursor)
 }

@@ -12,16 +12,19 @@ import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/services/apiary/internal/auditcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
+	"github.com/apiary-relay/apiary/services/apiary/internal/workflowcmd"
 )
 
 // Commands is the kong grammar of the program.
 type Commands struct {
-	Serve     serveCmd         `cmd:"" help:"Run all services in one process."`
-	Client    clientCommands   `cmd:"" help:"Read and publish events as a Nostr client."`
-	Audit     auditCommands    `cmd:"" help:"Read, export and verify a community's audit log."`
-	Workflow  workflowCommands `cmd:"" help:"Validate, deploy and operate workflows."`
+	Serve     serveCmd             `cmd:"" help:"Run all services in one process."`
+	Client    clientcmd.Commands   `cmd:"" help:"Read and publish events as a Nostr client."`
+	Audit     auditcmd.Commands    `cmd:"" help:"Read, export and verify a community's audit log."`
+	Workflow  workflowcmd.Commands `cmd:"" help:"Validate, deploy and operate workflows."`
 	Community struct {
 		List         communityListCmd    `cmd:"" help:"List communities."`
 		Create       communityCreateCmd  `cmd:"" help:"Create a community."`

@@ -1,201 +1,249 @@
 package clientcmd
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
-	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/dustin/go-humanize"
-	"github.com/gabriel-vasile/mimetype"
 
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 
-// strippedTypes are the media types from which the relay can remove metadata.
-var strippedTypes = []string{"image/jpeg", "image/png", "image/gif", "image/webp", "video/mp4"}
+// mediaCommands are the subcommands of "apiary client media".
+type mediaCommands struct {
+	List     mediaListCmd     `cmd:"" help:"List your uploads, newest first."`
+	Delete   mediaDeleteCmd   `cmd:"" help:"Delete one of your uploads."`
+	Usage    mediaUsageCmd    `cmd:"" help:"Show the storage used by the community and its largest users (admins)."`
+	Settings mediaSettingsCmd `cmd:"" help:"Show or change the community's media policy (admins)."`
+	Block    mediaBlockCmd    `cmd:"" help:"Remove a file and prevent it from being uploaded again (admins)."`
+	Unblock  mediaUnblockCmd  `cmd:"" help:"Allow a blocked file to be uploaded again (admins)."`
+}
 
-// Upload stores the file at path and shows progress on stderr. Unless original is set, the relay
-// strips the metadata of images and videos.
-func Upload(
-	ctx context.Context, cfg client.Config, path string, original bool, stderr io.Writer,
+type uploadCmd struct {
+	command.ClientFlags `embed:""`
+	File                string `arg:"" help:"File to upload, or - to read standard input."`
+	Original            bool   `help:"Store the file unchanged. By default, metadata such as the GPS position is removed from JPEG, PNG, GIF, WebP and MP4 files." env:"-"`
+}
+
+func (c *uploadCmd) Run(ctx context.Context, env command.Env) error {
+	d, err := upload(ctx, env, &c.ClientFlags, c.File, c.Original)
+	if err != nil {
+		return err
+	}
+	return env.Print(d, "%s", command.Printable(d.URL))
+}
+
+func upload(
+	ctx context.Context, env command.Env, flags *command.ClientFlags, name string, original bool,
 ) (d blossom.Descriptor, err error) {
-	f, err := os.Open(filepath.Clean(path))
+	f, err := openUpload(env, name)
 	if err != nil {
 		return d, err
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return d, fmt.Errorf("%s is not a regular file", path)
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return d, fmt.Errorf("%s is not a regular file", name)
 	}
-	hash := sha256.New()
-	size, err := io.Copy(hash, f)
-	if err != nil {
-		return d, err
-	}
-	detected, err := mimetype.DetectReader(io.NewSectionReader(f, 0, size))
-	if err != nil {
-		return d, err
-	}
-	verb := blossom.Upload
-	if !original && slices.ContainsFunc(strippedTypes, detected.Is) {
-		verb = blossom.Media
-	}
-	bar := progress.Bytes(stderr, command.Printable(filepath.Base(path)), size)
+	bar := progress.Bytes(env.Progress(), command.Printable(filepath.Base(name)), info.Size())
 	defer bar.Close()
-	err = withHTTP(cfg, "upload "+path, func(c *client.HTTPClient) error {
-		body := io.TeeReader(io.NewSectionReader(f, 0, size), bar)
-		d, err = c.Upload(ctx, verb, body, size, blossom.Hash(hash.Sum(nil)))
+	err = flags.With(ctx, env, "upload "+name, func(ctx context.Context, relay *sdk.Client) (err error) {
+		d, err = relay.Upload(ctx, f, info.Size(), sdk.UploadOptions{Original: original, Progress: bar})
 		return err
 	})
 	return d, err
 }
 
-// Attach adds a blob to an unsigned event. NIP-92 requires the URL to appear in the content.
-func Attach(event *nostr.Event, d blossom.Descriptor, filename string) {
-	event.Tags = append(event.Tags, append(d.Imeta(), "filename "+filename))
-	if event.Content != "" {
-		event.Content += " "
+// openUpload opens a file. It copies standard input to an unlinked file, because an upload is
+// hashed before it is sent.
+func openUpload(env command.Env, name string) (*os.File, error) {
+	if name != "-" {
+		return os.Open(filepath.Clean(name))
 	}
-	event.Content += d.URL
+	f, err := os.CreateTemp("", "apiary-upload-")
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Remove(f.Name()); err == nil {
+		_, err = io.Copy(f, env.In)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
-// Download copies a blob to w and verifies its hash. name is the hash with an optional extension. A
-// thumbnail cannot be verified.
-func Download(ctx context.Context, cfg client.Config, name string, w, stderr io.Writer) error {
-	want, ext, err := blossom.ParseName(name)
+// blobArg selects a stored file.
+type blobArg struct {
+	Blob string `arg:"" help:"The file's SHA-256 or URL. The host of a URL is ignored in favor of --relay."`
+}
+
+func (a *blobArg) hash() (blossom.Hash, error) {
+	hash, _, err := blossom.ParseName(path.Base(a.Blob))
+	if err != nil {
+		return hash, command.Usagef("%q is not a SHA-256 hash or a URL that ends in one", a.Blob)
+	}
+	return hash, nil
+}
+
+type downloadCmd struct {
+	command.ClientFlags `embed:""`
+	blobArg             `embed:""`
+	Output              string `short:"o" help:"File to create, or - for standard output. Default: the file name in the URL." env:"-" placeholder:"FILE"`
+	Thumbnail           bool   `help:"Download the image's thumbnail." env:"-"`
+}
+
+func (c *downloadCmd) Run(ctx context.Context, env command.Env) error {
+	hash, err := c.hash()
 	if err != nil {
 		return err
 	}
-	return withHTTP(cfg, "download", func(c *client.HTTPClient) error {
-		body, size, err := c.Download(ctx, name)
+	name := path.Base(c.Blob)
+	if c.Thumbnail {
+		name = hash.String() + "." + blossom.ThumbnailExt
+	}
+	if c.Output == "-" {
+		if env.JSON {
+			return command.Usagef("--json cannot be combined with --output -")
+		}
+		return c.download(ctx, env, name, env.Out)
+	}
+	output := filepath.Clean(cmp.Or(c.Output, name))
+	f, err := os.OpenFile(output, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%s already exists; remove it or choose another --output", output)
+	} else if err != nil {
+		return err
+	}
+	if err := errors.Join(c.download(ctx, env, name, f), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(output))
+	}
+	return env.Print(command.Fields{"file": output}, "%s", output)
+}
+
+func (c *downloadCmd) download(ctx context.Context, env command.Env, name string, w io.Writer) error {
+	return c.With(ctx, env, "download", func(ctx context.Context, relay *sdk.Client) error {
+		body, size, err := relay.Download(ctx, name)
 		if err != nil {
-			return explainNotFound(err, cfg, "no such file")
+			return err
 		}
 		defer body.Close()
-		bar := progress.Bytes(stderr, "downloading", size)
+		bar := progress.Bytes(env.Progress(), "downloading", size)
 		defer bar.Close()
-		hash := sha256.New()
-		if _, err := io.Copy(io.MultiWriter(w, hash, bar), body); err != nil {
-			return err
-		}
-		if ext != blossom.ThumbnailExt && blossom.Hash(hash.Sum(nil)) != want {
-			return errors.New("the received data does not match the hash")
-		}
-		return nil
-	})
-}
-
-// ListBlobs prints the key's uploads, newest first.
-func ListBlobs(ctx context.Context, cfg client.Config, stdout io.Writer) error {
-	table := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "UPLOADED\tSIZE\tURL")
-	return withHTTP(cfg, "list files", func(c *client.HTTPClient) error {
-		for cursor := ""; ; {
-			page, err := c.ListBlobs(ctx, cfg.Key.PubKey(), cursor)
-			if err != nil {
-				return err
-			}
-			if len(page) == 0 {
-				return table.Flush()
-			}
-			for _, d := range page {
-				fmt.Fprintf(table, "%s\t%s\t%s\n",
-					time.Unix(d.Uploaded, 0).Format(time.DateTime), humanize.IBytes(uint64(d.Size)), command.Printable(d.URL))
-				cursor = d.SHA256.String()
-			}
-		}
-	})
-}
-
-// DeleteBlob deletes the key's upload of a blob.
-func DeleteBlob(ctx context.Context, cfg client.Config, hash blossom.Hash) error {
-	return withHTTP(cfg, "delete file", func(c *client.HTTPClient) error {
-		return explainNotFound(c.DeleteBlob(ctx, hash), cfg, "you have no such upload")
-	})
-}
-
-// BlockBlob removes a blob and prevents it from being uploaded again.
-func BlockBlob(ctx context.Context, cfg client.Config, hash blossom.Hash) error {
-	return withHTTP(cfg, "block file", func(c *client.HTTPClient) error {
-		return c.Call(ctx, http.MethodPut, "/api/media/blocked/"+hash.String(), []byte{}, &struct{}{})
-	})
-}
-
-// UnblockBlob allows a blocked blob to be uploaded again.
-func UnblockBlob(ctx context.Context, cfg client.Config, hash blossom.Hash) error {
-	return withHTTP(cfg, "unblock file", func(c *client.HTTPClient) error {
-		err := c.Call(ctx, http.MethodDelete, "/api/media/blocked/"+hash.String(), []byte{}, &struct{}{})
-		return explainNotFound(err, cfg, "the file is not blocked")
-	})
-}
-
-// MediaUsage prints the storage used by the community and its largest users.
-func MediaUsage(ctx context.Context, cfg client.Config, stdout io.Writer) error {
-	return withHTTP(cfg, "get media usage", func(c *client.HTTPClient) error {
-		var usage blossom.Usage
-		if err := c.Call(ctx, http.MethodGet, "/api/media/usage", nil, &usage); err != nil {
-			return err
-		}
-		table := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
-		row := func(owner string, u blossom.Usage) {
-			quota := "none"
-			if u.Quota > 0 {
-				quota = humanize.IBytes(uint64(u.Quota))
-			}
-			fmt.Fprintf(table, "%d\t%s\t%s\t%s\n", u.Blobs, humanize.IBytes(uint64(u.Bytes)), quota, owner)
-		}
-		fmt.Fprintln(table, "FILES\tUSED\tQUOTA\tOWNER")
-		row("community", usage)
-		for _, key := range usage.Keys {
-			row(key.PubKey.String(), key)
-		}
-		return table.Flush()
-	})
-}
-
-// MediaSettings applies the non-empty fields of settings and prints the result.
-func MediaSettings(ctx context.Context, cfg client.Config, settings blossom.Settings, stdout io.Writer) error {
-	op, method, body := "get media settings", http.MethodGet, []byte(nil)
-	if settings != (blossom.Settings{}) {
-		op, method = "change media settings", http.MethodPut
-		body, _ = json.Marshal(settings) // strings always marshal
-	}
-	return withHTTP(cfg, op, func(c *client.HTTPClient) error {
-		if err := c.Call(ctx, method, "/api/media/settings", body, &settings); err != nil {
-			return err
-		}
-		_, err := fmt.Fprintf(stdout, "downloads    %s\nattachments  %s\n",
-			command.Printable(settings.Downloads), command.Printable(settings.Attachments))
+		_, err = io.Copy(io.MultiWriter(w, bar), body)
 		return err
 	})
 }
 
-func withHTTP(cfg client.Config, op string, fn func(*client.HTTPClient) error) error {
-	c := client.NewHTTP(cfg)
-	defer c.Close()
-	if err := fn(c); err != nil {
-		return &opError{op, cfg, err}
-	}
-	return nil
+type mediaListCmd struct {
+	command.RequestFlags `embed:""`
 }
 
-// explainNotFound replaces a 404 error, which opError would report as an unknown community.
-func explainNotFound(err error, cfg client.Config, message string) error {
-	if isNotFound(err) {
-		return errors.New(message + " at " + location(cfg))
+func (c *mediaListCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "list files", func(ctx context.Context, relay *sdk.Client) error {
+		blobs, err := sdk.Collect(relay.Blobs(ctx))
+		if err != nil {
+			return err
+		}
+		return command.List(env, blobs, []any{"UPLOADED", "SIZE", "URL"}, func(d blossom.Descriptor) []any {
+			return []any{time.Unix(d.Uploaded, 0).Format(time.DateTime), humanize.IBytes(uint64(d.Size)), d.URL}
+		})
+	})
+}
+
+type mediaUsageCmd struct {
+	command.RequestFlags `embed:""`
+}
+
+func (c *mediaUsageCmd) Run(ctx context.Context, env command.Env) error {
+	row := func(owner string, u blossom.Usage) []any {
+		quota := "none"
+		if u.Quota > 0 {
+			quota = humanize.IBytes(uint64(u.Quota))
+		}
+		return []any{u.Blobs, humanize.IBytes(uint64(u.Bytes)), quota, owner}
 	}
-	return err
+	return c.Do(ctx, env, "get media usage", func(ctx context.Context, relay *sdk.Client) error {
+		usage, err := relay.MediaUsage(ctx)
+		if err != nil {
+			return err
+		}
+		rows := [][]any{{"FILES", "USED", "QUOTA", "OWNER"}, row("community", usage)}
+		for _, key := range usage.Keys {
+			rows = append(rows, row(key.PubKey.String(), key))
+		}
+		return env.Table(usage, rows)
+	})
+}
+
+type mediaSettingsCmd struct {
+	command.RequestFlags `embed:""`
+	Downloads            string `help:"Download access: public, members, or auto for members only while the community is closed." env:"-" placeholder:"POLICY"`
+	Attachments          string `help:"Attachments allowed in channel messages: local for files uploaded to the community, or any." env:"-" placeholder:"POLICY"`
+}
+
+func (c *mediaSettingsCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "manage media settings", func(ctx context.Context, relay *sdk.Client) error {
+		s, err := relay.MediaSettings(ctx, blossom.Settings{Downloads: c.Downloads, Attachments: c.Attachments})
+		if err != nil {
+			return err
+		}
+		return env.Table(s, [][]any{{"downloads", s.Downloads}, {"attachments", s.Attachments}})
+	})
+}
+
+// blobFlags are shared by the commands that change one stored file.
+type blobFlags struct {
+	command.RequestFlags `embed:""`
+	blobArg              `embed:""`
+}
+
+func (f *blobFlags) change(
+	ctx context.Context, env command.Env, fn func(*sdk.Client, context.Context, blossom.Hash) error, verb, done string,
+) error {
+	hash, err := f.hash()
+	if err != nil {
+		return err
+	}
+	return f.Do(ctx, env, verb+" file", func(ctx context.Context, relay *sdk.Client) error {
+		if err := fn(relay, ctx, hash); err != nil {
+			return err
+		}
+		return env.Print(command.Fields{"status": done, "sha256": hash}, "%s %s", done, hash)
+	})
+}
+
+type mediaDeleteCmd struct {
+	blobFlags `embed:""`
+}
+
+func (c *mediaDeleteCmd) Run(ctx context.Context, env command.Env) error {
+	return c.change(ctx, env, (*sdk.Client).DeleteBlob, "delete", "deleted")
+}
+
+type mediaBlockCmd struct {
+	blobFlags `embed:""`
+}
+
+func (c *mediaBlockCmd) Run(ctx context.Context, env command.Env) error {
+	return c.change(ctx, env, (*sdk.Client).BlockBlob, "block", "blocked")
+}
+
+type mediaUnblockCmd struct {
+	blobFlags `embed:""`
+}
+
+func (c *mediaUnblockCmd) Run(ctx context.Context, env command.Env) error {
+	return c.change(ctx, env, (*sdk.Client).UnblockBlob, "unblock", "unblocked")
 }

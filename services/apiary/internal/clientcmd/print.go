@@ -1,14 +1,20 @@
 package clientcmd
 
 import (
+	"cmp"
+	"context"
 	"fmt"
-	"io"
+	"maps"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -18,43 +24,99 @@ const (
 	maxValueRunes = 48
 )
 
-// Output controls where and how events are printed.
-type Output struct {
-	// Stdout receives events. Stderr receives status messages and must be safe for concurrent use.
-	Stdout, Stderr io.Writer
-	// JSON prints each event as the relay sent it, instead of as text.
-	JSON bool
-	// ShowIDs starts each event's text with its ID.
-	ShowIDs bool
+const (
+	nameCacheSize = 4096
+	nameTimeout   = 2 * time.Second
+)
+
+type idsFlag struct {
+	ShowIDs bool `name:"show-ids" help:"Print each event's ID." env:"-"`
 }
 
-// print writes one event. In text output, continuation lines are indented.
-func (o Output) print(received client.Event, now time.Time) error {
-	if o.JSON {
-		_, err := fmt.Fprintf(o.Stdout, "%s\n", received.Raw)
-		return err
-	}
-	event := received.Event
-	parts := []string{formatTime(event.CreatedAt, now), event.PubKey.String()[:8]}
-	if o.ShowIDs {
-		parts = append([]string{event.ID.String()}, parts...)
-	}
-	if channel := channelOf(event); channel != "" {
-		parts = append(parts, "#"+command.Printable(channel))
-	}
-	if label := label(event); label != "" {
-		parts = append(parts, label)
-	}
-	if event.Content != "" {
-		lines := strings.Split(event.Content, "\n")
-		for i, line := range lines {
-			lines[i] = command.Printable(line)
-		}
-		parts = append(parts, strings.Join(lines, "\n           "))
-	}
-	_, err := fmt.Fprintln(o.Stdout, strings.TrimRight(strings.Join(parts, "  "), " "))
-	return err
+// eventPrinter prints events as JSON, or as text with their authors' names.
+type eventPrinter struct {
+	env     command.Env
+	relay   *sdk.Client
+	showIDs bool
+	names   *lru.Cache[nostr.PubKey, string]
 }
+
+func newEventPrinter(env command.Env, relay *sdk.Client, showIDs bool) *eventPrinter {
+	names, _ := lru.New[nostr.PubKey, string](nameCacheSize) // fails only for an invalid size
+	return &eventPrinter{env: env, relay: relay, showIDs: showIDs, names: names}
+}
+
+func (p *eventPrinter) print(ctx context.Context, events ...sdk.Event) error {
+	if !p.env.JSON {
+		p.loadNames(ctx, events)
+	}
+	for _, event := range events {
+		name, _ := p.names.Get(event.PubKey)
+		if err := p.env.Print(event, "%s", formatEvent(event.Event, name, p.showIDs, time.Now())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loadNames caches the authors' names. If that fails, their events show only a key.
+func (p *eventPrinter) loadNames(ctx context.Context, events []sdk.Event) {
+	var missing []nostr.PubKey
+	for _, event := range events {
+		if !p.names.Contains(event.PubKey) || event.Kind == nostr.KindMetadata {
+			missing = append(missing, event.PubKey)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, nameTimeout)
+	defer cancel()
+	names, _ := p.relay.Names(ctx, missing...)
+	for user, name := range names {
+		p.names.Add(user, name)
+	}
+}
+
+func formatEvent(e *nostr.Event, author string, showID bool, now time.Time) string {
+	m := sdk.Message{
+		ID: e.ID, Channel: channelOf(e), Author: e.PubKey, AuthorName: author, Time: time.Unix(e.CreatedAt, 0),
+		Text: e.Content,
+	}
+	return formatMessage(m, label(e), showID, now)
+}
+
+// formatMessage returns a message's header, label and text. Continuation lines are indented.
+func formatMessage(m sdk.Message, label string, showID bool, now time.Time) string {
+	var parts []string
+	add := func(include bool, part string) {
+		if include {
+			parts = append(parts, part)
+		}
+	}
+	add(showID, m.ID.String())
+	parts = append(parts, formatTime(m.Time.Unix(), now), formatUser(m.Author, m.AuthorName))
+	add(m.Channel != "", "#"+command.Printable(m.Channel))
+	add(label != "", label)
+	add(m.Text != "", printableLines(cmp.Or(m.Snippet, m.Text), "           "))
+	add(m.Edited, "(edited)")
+	for _, emoji := range slices.Sorted(maps.Keys(m.Reactions)) {
+		parts = append(parts, fmt.Sprintf("[%s %d]", command.Printable(emoji), m.Reactions[emoji]))
+	}
+	add(m.Replies > 0, fmt.Sprintf("[replies: %d]", m.Replies))
+	return strings.TrimRight(strings.Join(parts, "  "), " ")
+}
+
+// formatUser puts part of the key before the name, because users can choose any name.
+func formatUser(user nostr.PubKey, name string) string {
+	return strings.TrimSpace(user.String()[:8] + " " + abbreviate(name))
+}
+
+// printableLines is like command.Printable but keeps tabs and line breaks. It indents all lines but
+// the first.
+func printableLines(text, indent string) string {
+	text = textRun.ReplaceAllStringFunc(strings.ReplaceAll(text, "\r\n", "\n"), command.Printable)
+	return strings.ReplaceAll(text, "\n", "\n"+indent)
+}
+
+var textRun = regexp.MustCompile(`[^\t\n]+`)
 
 // channelOf returns the channel that an event belongs to or, for channel state, describes.
 func channelOf(event *nostr.Event) string {
@@ -70,8 +132,8 @@ func channelOf(event *nostr.Event) string {
 // anything but a plain message.
 func label(event *nostr.Event) string {
 	if event.Kind == nostr.KindText || event.Kind == nostr.KindChat {
-		if parent, ok := markedEventID(event.Tags, "reply"); ok {
-			return "(reply to " + abbreviate(parent) + ")"
+		if parent := sdk.Parent(event); !parent.IsZero() {
+			return "(reply to " + abbreviate(parent.String()) + ")"
 		}
 		return ""
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
 func TestOutput_TextFormat(t *testing.T) {
@@ -36,13 +35,7 @@ func TestOutput_TextFormat(t *testing.T) {
 			"…": {Kind: 1234, Tags: nostr.Tags{{"t", strings.Repeat("\a", 49)}}},
 	} {
 		event.PubKey, event.CreatedAt = key, at.Unix()
-		var out strings.Builder
-		o := Output{Stdout: &out}
-		require.NoError(t, o.print(client.Event{Event: &event}, at))
-		require.Equal(t, want+"\n", out.String())
-		out.Reset()
-		o.ShowIDs = true
-		require.NoError(t, o.print(client.Event{Event: &event}, at))
-		require.Equal(t, event.ID.String()+"  "+want+"\n", out.String())
+		require.Equal(t, want, formatEvent(&event, "", false, at))
+		require.Equal(t, event.ID.String()+"  "+want, formatEvent(&event, "", true, at))
 	}
 }

@@ -2,37 +2,221 @@ package clientcmd
 
 import (
 	"context"
-	"io"
+	"fmt"
+	"math"
+	"path/filepath"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// Publish signs and publishes an event and returns the message of the relay's OK, which is usually
-// empty. It retries temporary failures until ctx is done and reports each retry to stderr.
-func Publish(ctx context.Context, cfg client.Config, event *nostr.Event, stderr io.Writer) (string, error) {
-	if event.CreatedAt == 0 {
-		event.CreatedAt = time.Now().Unix()
-	}
-	if err := event.Sign(cfg.Key); err != nil {
-		return "", err
-	}
-	var message string
-	err := retry(ctx, newBackoff(), stderr, func() (err error) {
-		if message, err = publishOnce(ctx, cfg, event); err != nil {
-			return &opError{"publish", cfg, err}
-		}
-		return nil
-	})
-	return message, err
+// sendFlags are shared by the commands that publish an event. Their JSON output is an sdk.Receipt.
+type sendFlags struct {
+	command.RequestFlags `embed:""`
 }
 
-func publishOnce(ctx context.Context, cfg client.Config, event *nostr.Event) (string, error) {
-	relay, err := open(ctx, cfg)
-	if err != nil {
-		return "", err
+// send calls publish and prints the event's ID. Any OK message becomes a note.
+func (f *sendFlags) send(
+	ctx context.Context, env command.Env, publish func(context.Context, *sdk.Client) (sdk.Receipt, error),
+) error {
+	return f.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		receipt, err := publish(ctx, relay)
+		if err != nil {
+			return err
+		}
+		if receipt.Message != "" {
+			env.Notef("%s", receipt.Message)
+		}
+		return env.Print(receipt, "%s", receipt.ID)
+	})
+}
+
+// execute publishes a command event and prints a confirmation.
+func (f *sendFlags) execute(
+	ctx context.Context, env command.Env, event *nostr.Event, format string, args ...any,
+) error {
+	return f.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		receipt, err := relay.Publish(ctx, event)
+		if err != nil {
+			return err
+		}
+		return env.Print(receipt, format, args...)
+	})
+}
+
+// create publishes a command that creates a channel and prints the channel ID.
+func (f *sendFlags) create(ctx context.Context, env command.Env, event *nostr.Event) error {
+	return f.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		receipt, err := relay.Publish(ctx, event)
+		if err != nil {
+			return err
+		}
+		if receipt.Channel == "" {
+			return fmt.Errorf("relay response contains no channel ID: %q", receipt.Message)
+		}
+		return env.Print(receipt, "%s", command.Printable(receipt.Channel))
+	})
+}
+
+// eventFlags describe an event of any kind.
+type eventFlags struct {
+	Channel string   `help:"Channel to publish in." env:"-" placeholder:"ID"`
+	Kind    []int    `help:"Event kind. Default: 1, or 9 in a channel." env:"-" placeholder:"N" sep:"none"`
+	Tag     []string `help:"Tag to add, as NAME=VALUE, a bare NAME or a JSON array. A value may be an npub, note, nevent or naddr. The name - marks a protected event (NIP-70). Repeatable." env:"-" placeholder:"NAME=VALUE" sep:"none"`
+	Text    string   `arg:"" help:"Event content, or - to read standard input."`
+}
+
+// event returns the unsigned event.
+func (f *eventFlags) event(env command.Env) (*nostr.Event, error) {
+	event := &nostr.Event{Kind: nostr.KindText, Tags: nostr.Tags{}}
+	if f.Channel != "" {
+		event = sdk.NewMessage(f.Channel, "")
 	}
-	defer relay.Close()
-	return relay.Publish(ctx, event)
+	switch {
+	case len(f.Kind) > 1:
+		return nil, command.Usagef("--kind may be given only once")
+	case len(f.Kind) == 1 && (f.Kind[0] < 0 || f.Kind[0] > math.MaxUint16):
+		return nil, command.Usagef("--kind %d is out of range (0 to 65535)", f.Kind[0])
+	case len(f.Kind) == 1:
+		event.Kind = nostr.Kind(f.Kind[0])
+	}
+	for _, arg := range f.Tag {
+		tag, err := parseTag(arg)
+		if err != nil {
+			return nil, err
+		}
+		event.Tags = append(event.Tags, tag)
+	}
+	var err error
+	event.Content, err = env.ReadText(f.Text)
+	return event, err
+}
+
+type mentionFlag struct {
+	Mention []command.PubKey `help:"User to notify, in hex or as npub. Repeatable." env:"-" placeholder:"PUBKEY"`
+}
+
+type publishCmd struct {
+	sendFlags   `embed:""`
+	eventFlags  `embed:""`
+	mentionFlag `embed:""`
+	Attach      []string `help:"File to upload and attach. Repeatable." env:"-" placeholder:"FILE" sep:"none"`
+}
+
+func (c *publishCmd) Run(ctx context.Context, env command.Env) error {
+	event, err := c.event(env)
+	if err != nil {
+		return err
+	}
+	for _, file := range c.Attach {
+		d, err := upload(ctx, env, &c.ClientFlags, file, false)
+		if err != nil {
+			return err
+		}
+		sdk.Attach(event, d, filepath.Base(file))
+	}
+	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
+		return relay.Publish(ctx, sdk.Mention(event, command.Keys(c.Mention)...))
+	})
+}
+
+type signCmd struct {
+	command.KeyFlag `embed:""`
+	eventFlags      `embed:""`
+}
+
+// Run prints the event instead of publishing it.
+func (c *signCmd) Run(_ context.Context, env command.Env) error {
+	event, err := c.event(env)
+	if err != nil {
+		return err
+	}
+	key, err := c.Load(env)
+	if err != nil {
+		return err
+	}
+	event.CreatedAt = time.Now().Unix()
+	if err := event.Sign(key); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(env.Out, "%s\n", event.AppendJSON(nil))
+	return err
+}
+
+// targetFlags are shared by the commands that act on an existing event.
+type targetFlags struct {
+	sendFlags `embed:""`
+	ID        command.EventID `arg:"" help:"Event ID, in hex or as note or nevent."`
+}
+
+// onTarget is like send but first fetches the target event.
+func (f *targetFlags) onTarget(
+	ctx context.Context, env command.Env, publish func(context.Context, *sdk.Client, *nostr.Event) (sdk.Receipt, error),
+) error {
+	return f.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
+		target, err := relay.Event(ctx, nostr.ID(f.ID))
+		if err != nil {
+			return sdk.Receipt{}, err
+		}
+		return publish(ctx, relay, target.Event)
+	})
+}
+
+type replyCmd struct {
+	mentionFlag `embed:""`
+	targetFlags `embed:""`
+	Text        string `arg:"" help:"Reply text, or - to read standard input."`
+}
+
+func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
+	text, err := env.ReadText(c.Text)
+	if err != nil {
+		return err
+	}
+	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
+		return relay.Publish(ctx, sdk.Mention(sdk.Reply(target, text), command.Keys(c.Mention)...))
+	})
+}
+
+type reactCmd struct {
+	targetFlags `embed:""`
+	Reaction    string `arg:"" help:"An emoji, + or -." default:"+"`
+	Remove      bool   `help:"Remove your reaction instead of adding it." env:"-"`
+}
+
+func (c *reactCmd) Run(ctx context.Context, env command.Env) error {
+	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
+		if c.Remove {
+			return relay.Unreact(ctx, target, c.Reaction)
+		}
+		return relay.Publish(ctx, sdk.React(target, c.Reaction))
+	})
+}
+
+type editCmd struct {
+	targetFlags `embed:""`
+	Text        string `arg:"" help:"New text, or - to read standard input."`
+}
+
+func (c *editCmd) Run(ctx context.Context, env command.Env) error {
+	text, err := env.ReadText(c.Text)
+	if err != nil {
+		return err
+	}
+	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
+		return relay.EditMessage(ctx, target, text)
+	})
+}
+
+type deleteCmd struct {
+	targetFlags `embed:""`
+	Reason      string `help:"Reason for the deletion." env:"-" placeholder:"TEXT"`
+}
+
+func (c *deleteCmd) Run(ctx context.Context, env command.Env) error {
+	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
+		return relay.Publish(ctx, sdk.Delete(target, relay.PubKey(), c.Reason))
+	})
 }

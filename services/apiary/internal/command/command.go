@@ -130,3 +130,11 @@ func Printable(text string) string {
 		return r
 	}, text)
 }
+
+// Progress returns the writer for progress bars, which are not drawn in JSON mode.
+func (e Env) Progress() io.Writer {
+	if e.JSON {
+		return io.Discard
+	}
+	return e.Err
+}

@@ -1,10 +1,16 @@
 package command
 
 import (
+	"errors"
+	"net"
 	"path/filepath"
+	"syscall"
 	"testing"
 
+	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
 func TestPrintable_ReplacesControlCharacters(t *testing.T) {
@@ -20,4 +26,25 @@ func TestLoadKey_CreatesThenReusesKey(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, created)
 	require.Equal(t, key.PubKey(), again.PubKey())
+}
+
+func TestOpError_ExplainsNetworkErrors(t *testing.T) {
+	for _, tt := range []struct {
+		err  error
+		want string
+	}{
+		{errors.Join(client.ErrClosed, syscall.ECONNRESET), "connection lost"},
+		{websocket.CloseError{Code: websocket.StatusGoingAway}, "relay closed the connection (1001 GoingAway)"},
+		{
+			&net.OpError{Err: syscall.ECONNREFUSED},
+			"connect to ws://team.example at lb:80: connection refused; check that the relay is running on this port",
+		},
+		{
+			&net.OpError{Err: &net.DNSError{Name: "team.example", IsNotFound: true}},
+			"host team.example not found; use --connect HOST:PORT if it is not in DNS yet",
+		},
+		{errors.New("other"), "other"},
+	} {
+		require.EqualError(t, &opError{op: "query", location: "ws://team.example at lb:80", err: tt.err}, "query: "+tt.want)
+	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
 // Code classifies a failure. Its value is the program's exit status.
@@ -46,25 +46,17 @@ func CodeOf(err error) Code {
 	if coded, ok := errors.AsType[codedError](err); ok {
 		return coded.code
 	}
-	if errors.Is(err, boot.ErrConfig) {
+	switch status := fault.HTTPStatus(fault.ReasonOf(err)); {
+	case errors.Is(err, boot.ErrConfig):
 		return Usage
-	}
-	if rejected, ok := errors.AsType[*client.RejectedError](err); ok {
-		return codeOfStatus(rejected.StatusCode)
-	}
-	return codeOfStatus(fault.HTTPStatus(fault.ReasonOf(err)))
-}
-
-func codeOfStatus(status int) Code {
-	switch status {
-	case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return Unavailable
-	case http.StatusUnauthorized, http.StatusForbidden:
+	case errors.Is(err, sdk.ErrDenied), status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return Denied
-	case http.StatusNotFound:
+	case errors.Is(err, sdk.ErrNotFound), status == http.StatusNotFound:
 		return NotFound
-	case http.StatusBadRequest, http.StatusConflict:
+	case errors.Is(err, sdk.ErrInvalid), status == http.StatusBadRequest, status == http.StatusConflict:
 		return Rejected
+	case sdk.IsTemporary(err), fault.Retryable(fault.ReasonOf(err)):
+		return Unavailable
 	}
 	return Failed
 }

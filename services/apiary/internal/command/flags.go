@@ -102,3 +102,36 @@ func ParsePubKey(text string) (nostr.PubKey, error) {
 	}
 	return key, nil
 }
+
+// PubKey is an argument or flag that accepts the same forms as ParsePubKey.
+type PubKey struct {
+	Key nostr.PubKey
+	// Text is the key as the user wrote it.
+	Text string
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (p *PubKey) UnmarshalText(text []byte) (err error) {
+	p.Text = string(text)
+	p.Key, err = ParsePubKey(p.Text)
+	return err
+}
+
+// Keys returns the parsed keys.
+func Keys(args []PubKey) []nostr.PubKey {
+	keys := make([]nostr.PubKey, len(args))
+	for i, arg := range args {
+		keys[i] = arg.Key
+	}
+	return keys
+}
+
+// EventID is an argument or flag that accepts the same forms as ParseID.
+type EventID nostr.ID
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (e *EventID) UnmarshalText(text []byte) error {
+	id, err := ParseID(string(text))
+	*e = EventID(id)
+	return err
+}

@@ -1,0 +1,226 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// ChannelOptions describes a new channel. Only Name is required.
+type ChannelOptions struct {
+	// ID consists of letters, digits, - and _. If it is empty, the relay generates one.
+	ID          string
+	Name, About string
+	// Type is "stream" (the default), "forum" or "workflow".
+	Type string
+	// Private hides the channel from non-members.
+	Private bool
+}
+
+// CreateChannel builds a command that creates a channel (NIP-29). Its Receipt has the channel ID.
+func CreateChannel(o ChannelOptions) *nostr.Event {
+	event := newCommand(nostr.KindCreateGroup, "name", o.Name, "h", o.ID, "about", o.About, "channel_type", o.Type)
+	if o.Private {
+		event.Tags = append(event.Tags, nostr.Tag{"private"})
+	}
+	return event
+}
+
+// ChannelUpdate changes a channel. Nil fields stay unchanged.
+type ChannelUpdate struct {
+	Name, About, Topic, Purpose *string
+	Archived                    *bool
+}
+
+// UpdateChannel builds a command that changes a channel. Any member can set the topic and purpose.
+func UpdateChannel(channel string, u ChannelUpdate) *nostr.Event {
+	event := newCommand(nostr.KindEditMetadata, "h", channel)
+	set := func(name string, value *string) {
+		if value != nil {
+			event.Tags = append(event.Tags, nostr.Tag{name, *value})
+		}
+	}
+	set("name", u.Name)
+	set("about", u.About)
+	set("topic", u.Topic)
+	set("purpose", u.Purpose)
+	if u.Archived != nil {
+		set("archived", new(strconv.FormatBool(*u.Archived)))
+	}
+	return event
+}
+
+// DeleteChannel builds a command that deletes a channel and its messages.
+func DeleteChannel(channel string) *nostr.Event {
+	return newCommand(nostr.KindDeleteGroup, "h", channel)
+}
+
+// JoinChannel builds a request to join a channel. code is empty for an open channel.
+func JoinChannel(channel, code string) *nostr.Event {
+	return newCommand(nostr.KindJoinRequest, "h", channel, "code", code)
+}
+
+// LeaveChannel builds a request to leave a channel.
+func LeaveChannel(channel string) *nostr.Event {
+	return newCommand(nostr.KindLeaveRequest, "h", channel)
+}
+
+// AddMember builds a command that adds a channel member or changes their role: "owner", "admin",
+// "member", "guest" or "bot".
+func AddMember(channel string, user nostr.PubKey, role string) *nostr.Event {
+	return newCommand(nostr.KindPutUser, "h", channel, "p", user.String(), "role", role)
+}
+
+// RemoveMember builds a command that removes a channel member.
+func RemoveMember(channel string, user nostr.PubKey) *nostr.Event {
+	return newCommand(nostr.KindRemoveUser, "h", channel, "p", user.String())
+}
+
+// OpenDM builds a command that opens the conversation with 1 to 8 other users. Its Receipt has the
+// channel ID.
+func OpenDM(users ...nostr.PubKey) *nostr.Event {
+	return Mention(newCommand(nostr.KindOpenConversation), users...)
+}
+
+// AddToDM is like OpenDM but also includes the participants of an existing conversation.
+func AddToDM(channel string, users ...nostr.PubKey) *nostr.Event {
+	return Mention(newCommand(nostr.KindAddToConversation, "h", channel), users...)
+}
+
+// HideDM builds a command that hides a conversation until it is reopened.
+func HideDM(channel string) *nostr.Event { return newCommand(nostr.KindHideConversation, "h", channel) }
+
+// Channel describes a channel or a direct message conversation.
+type Channel struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Type is "stream", "forum", "workflow" or "dm".
+	Type     string `json:"type"`
+	About    string `json:"about,omitempty"`
+	Topic    string `json:"topic,omitempty"`
+	Purpose  string `json:"purpose,omitempty"`
+	Private  bool   `json:"private"`
+	Archived bool   `json:"archived"`
+	// Participants is set only for conversations.
+	Participants []nostr.PubKey `json:"participants,omitempty"`
+}
+
+// IsDM reports whether the channel is a direct message conversation.
+func (c Channel) IsDM() bool { return c.Type == "dm" }
+
+func parseChannel(e Event) Channel {
+	tag := func(name string) string {
+		value, _ := e.Tags.First(name)
+		return value
+	}
+	ch := Channel{
+		ID: e.DTag(), Name: tag("name"), Type: tag("t"), About: tag("about"), Topic: tag("topic"),
+		Purpose: tag("purpose"), Private: e.Tags.Count("private") > 0, Archived: tag("archived") == "true",
+	}
+	for _, m := range parseMembers(e) {
+		ch.Participants = append(ch.Participants, m.PubKey)
+	}
+	return ch
+}
+
+// Channels returns the channels and conversations that the user can see, sorted by name. It omits
+// the conversations that the user has hidden.
+func (c *Client) Channels(ctx context.Context) ([]Channel, error) {
+	hidden, anyHidden, err := c.latest(ctx, c.addressedToUser(nostr.KindHiddenConversations))
+	if err != nil && c.cfg.Key != nil { // an anonymous client has no such list
+		return nil, err
+	}
+	channels := []Channel{}
+	for event, err := range c.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindGroupMetadata}}) {
+		if err != nil {
+			return nil, err
+		}
+		if !anyHidden || !hasTag(hidden.Event, "h", event.DTag()) {
+			channels = append(channels, parseChannel(event))
+		}
+	}
+	slices.SortStableFunc(channels, func(a, b Channel) int { return cmp.Compare(a.Name, b.Name) })
+	return channels, nil
+}
+
+func (c *Client) addressedToUser(kinds ...nostr.Kind) nostr.Filter {
+	return Tagged('p', []string{c.PubKey().String()}, kinds...)
+}
+
+// Channel returns one channel, or ErrNotFound.
+func (c *Client) Channel(ctx context.Context, id string) (Channel, error) {
+	event, err := c.channelState(ctx, id, nostr.KindGroupMetadata)
+	if err != nil {
+		return Channel{}, err
+	}
+	return parseChannel(event), nil
+}
+
+func (c *Client) channelState(ctx context.Context, id string, k nostr.Kind) (Event, error) {
+	event, found, err := c.latest(ctx, Tagged('d', []string{id}, k))
+	if err == nil && !found {
+		err = c.notFound("channel", id)
+	}
+	return event, err
+}
+
+// Member is a member of a channel.
+type Member struct {
+	PubKey nostr.PubKey `json:"pubkey"`
+	// Name is empty if the user has no profile.
+	Name string `json:"name,omitempty"`
+	Role string `json:"role"`
+}
+
+func parseMembers(e Event) []Member {
+	members := []Member{}
+	for tag := range e.Tags.All("p") {
+		if key, err := nostr.ParsePubKey(tag.Value()); err == nil {
+			members = append(members, Member{PubKey: key, Role: tag[len(tag)-1]})
+		}
+	}
+	return members
+}
+
+// Members returns up to 1,500 members of a channel, or ErrNotFound.
+func (c *Client) Members(ctx context.Context, channel string) ([]Member, error) {
+	event, err := c.channelState(ctx, channel, nostr.KindGroupMembers)
+	if err != nil {
+		return nil, err
+	}
+	members := parseMembers(event)
+	names, err := c.Names(ctx, convert(members, func(m Member) nostr.PubKey { return m.PubKey })...)
+	for i := range members {
+		members[i].Name = names[members[i].PubKey]
+	}
+	return members, err
+}
+
+// Canvas returns a channel's shared Markdown document, which is initially empty, or ErrNotFound.
+func (c *Client) Canvas(ctx context.Context, channel string) (string, error) {
+	event, found, err := c.latest(ctx, Tagged('h', []string{channel}, nostr.KindCanvas))
+	if found {
+		return event.Content, nil
+	}
+	if err == nil {
+		_, err = c.Channel(ctx, channel)
+	}
+	return "", err
+}
+
+// SetCanvas replaces a channel's shared document. The last write wins.
+func (c *Client) SetCanvas(ctx context.Context, channel, markdown string) (Receipt, error) {
+	event := &nostr.Event{Kind: nostr.KindCanvas, Tags: nostr.Tags{{"h", channel}}, Content: markdown}
+	return c.supersede(ctx, Tagged('h', []string{channel}, nostr.KindCanvas), event)
+}
+
+func convert[From, To any](values []From, fn func(From) To) []To {
+	converted := make([]To, len(values))
+	for i, value := range values {
+		converted[i] = fn(value)
+	}
+	return converted
+}

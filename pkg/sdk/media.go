@@ -1,0 +1,153 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"hash"
+	"io"
+	"iter"
+	"net/http"
+	"slices"
+
+	"github.com/gabriel-vasile/mimetype"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+)
+
+// strippedTypes are the media types from which the relay can remove metadata.
+var strippedTypes = []string{"image/jpeg", "image/png", "image/gif", "image/webp", "video/mp4"}
+
+// UploadOptions configures an upload. The zero value is valid.
+type UploadOptions struct {
+	// Original stores images and videos with their metadata, such as the GPS position.
+	Original bool
+	// Progress, if set, receives a copy of the bytes as they are sent. Its errors end the upload.
+	Progress io.Writer
+}
+
+// Upload stores size bytes of file (Blossom). Use [Attach] to add the result to a message.
+func (c *Client) Upload(
+	ctx context.Context, file io.ReaderAt, size int64, opts UploadOptions,
+) (d blossom.Descriptor, err error) {
+	open := func() io.Reader { return io.NewSectionReader(file, 0, size) }
+	hash := sha256.New()
+	if _, err := io.Copy(hash, open()); err != nil {
+		return d, err
+	}
+	detected, err := mimetype.DetectReader(open())
+	if err != nil {
+		return d, err
+	}
+	verb := blossom.Upload
+	if !opts.Original && slices.ContainsFunc(strippedTypes, detected.Is) {
+		verb = blossom.Media
+	}
+	err = c.Retry(ctx, isRateLimited, func() (err error) {
+		body := io.TeeReader(open(), cmp.Or(opts.Progress, io.Discard))
+		d, err = c.http.Upload(ctx, verb, body, size, blossom.Hash(hash.Sum(nil)))
+		return err
+	})
+	return d, err
+}
+
+// Download opens a blob. name is its hash with an optional extension, and size is -1 if unknown.
+// The last read fails if the data does not match the hash, except for thumbnails, which cannot be
+// verified. The caller must close body.
+func (c *Client) Download(ctx context.Context, name string) (body io.ReadCloser, size int64, err error) {
+	want, ext, err := blossom.ParseName(name)
+	if err != nil {
+		return nil, 0, err
+	}
+	err = c.Retry(ctx, isRateLimited, func() (err error) {
+		body, size, err = c.http.Download(ctx, name)
+		return err
+	})
+	if err == nil && ext != blossom.ThumbnailExt {
+		body = &verifiedBody{body, sha256.New(), want}
+	}
+	return body, size, c.explainNotFound(err, "no such file")
+}
+
+type verifiedBody struct {
+	io.ReadCloser
+	hash hash.Hash
+	want blossom.Hash
+}
+
+func (b *verifiedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.hash.Write(p[:n])
+	if errors.Is(err, io.EOF) && blossom.Hash(b.hash.Sum(nil)) != b.want {
+		err = errors.New("the received data does not match the hash")
+	}
+	return n, err
+}
+
+// Blobs iterates over the user's uploads, newest first. An error ends the iteration.
+func (c *Client) Blobs(ctx context.Context) iter.Seq2[blossom.Descriptor, error] {
+	return func(yield func(blossom.Descriptor, error) bool) {
+		var page []blossom.Descriptor
+		for cursor := ""; ; cursor = page[len(page)-1].SHA256.String() {
+			err := c.Retry(ctx, c.canRetryRead, func() (err error) {
+				page, err = c.http.ListBlobs(ctx, c.PubKey(), cursor)
+				return err
+			})
+			if err != nil {
+				yield(blossom.Descriptor{}, err)
+				return
+			}
+			for _, d := range page {
+				if !yield(d, nil) {
+					return
+				}
+			}
+			if len(page) == 0 {
+				return
+			}
+		}
+	}
+}
+
+// DeleteBlob deletes the user's upload of a blob.
+func (c *Client) DeleteBlob(ctx context.Context, blob blossom.Hash) error {
+	err := c.Retry(ctx, isRateLimited, func() error { return c.http.DeleteBlob(ctx, blob) })
+	return c.explainNotFound(err, "you have no such upload")
+}
+
+// BlockBlob removes a blob and prevents it from being uploaded again. It requires an admin.
+func (c *Client) BlockBlob(ctx context.Context, blob blossom.Hash) error {
+	return c.Call(ctx, http.MethodPut, "/api/media/blocked/"+blob.String(), nil, &struct{}{})
+}
+
+// UnblockBlob allows a blocked blob to be uploaded again. It requires an admin.
+func (c *Client) UnblockBlob(ctx context.Context, blob blossom.Hash) error {
+	err := c.Call(ctx, http.MethodDelete, "/api/media/blocked/"+blob.String(), nil, &struct{}{})
+	return c.explainNotFound(err, "the file is not blocked")
+}
+
+// MediaUsage returns the storage used by the community and its largest users. It requires an admin.
+func (c *Client) MediaUsage(ctx context.Context) (usage blossom.Usage, err error) {
+	err = c.Call(ctx, http.MethodGet, "/api/media/usage", nil, &usage)
+	return usage, err
+}
+
+// MediaSettings applies the non-empty fields of update, if any, and returns the community's media
+// policy. It requires an admin.
+func (c *Client) MediaSettings(ctx context.Context, update blossom.Settings) (s blossom.Settings, err error) {
+	method, request := http.MethodGet, any(nil)
+	if update != (blossom.Settings{}) {
+		method, request = http.MethodPut, update
+	}
+	err = c.Call(ctx, method, "/api/media/settings", request, &s)
+	return s, err
+}
+
+// explainNotFound replaces a 404 error, which would otherwise look like an unknown community.
+func (c *Client) explainNotFound(err error, message string) error {
+	if errors.Is(err, ErrNotFound) {
+		return alsoError{errors.New(message + " at " + c.cfg.URL), ErrNotFound}
+	}
+	return err
+}

@@ -1,0 +1,167 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"sync"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Inbox is the progress of [Client.Mentions]. Save it as JSON to continue in another process.
+type Inbox struct {
+	// Since is the Unix time of the earliest message to deliver. Zero is replaced with the current
+	// time.
+	Since int64 `json:"since"`
+	// Channels holds the position in each channel that has had a message.
+	Channels map[string]Position `json:"channels,omitempty"`
+}
+
+// Mentions iterates over other users' messages that mention the user or arrive in a direct message
+// conversation. It watches the channels that the user is a member of, including those joined later,
+// with one subscription each. Delivery and errors are as for [Client.Subscribe].
+//
+// inbox may be nil. In the loop body, it includes the current message and no later one.
+func (c *Client) Mentions(ctx context.Context, inbox *Inbox) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		m := &mentions{
+			client: c, inbox: cmp.Or(inbox, &Inbox{}), yield: yield,
+			steps: make(chan func() error), watched: map[string]context.CancelFunc{},
+		}
+		defer m.running.Wait()
+		defer cancel()
+		m.inbox.Since = cmp.Or(m.inbox.Since, time.Now().Unix())
+		if m.inbox.Channels == nil {
+			m.inbox.Channels = map[string]Position{}
+		}
+		m.running.Go(func() { m.followMemberships(ctx) })
+		var err error
+		for err == nil {
+			select {
+			case step := <-m.steps:
+				err = step()
+			case <-ctx.Done():
+				return
+			}
+		}
+		if ctx.Err() == nil && !errors.Is(err, errStopped) {
+			yield(Event{}, err)
+		}
+	}
+}
+
+// mentions merges subscriptions. Their goroutines send steps to the iterating goroutine, which owns
+// inbox, yield and watched.
+type mentions struct {
+	client  *Client
+	inbox   *Inbox
+	yield   func(Event, error) bool
+	watched map[string]context.CancelFunc // by channel ID
+	steps   chan func() error
+	running sync.WaitGroup
+}
+
+// do runs step on the iterating goroutine, unless ctx is done by then.
+func (m *mentions) do(ctx context.Context, step func() error) {
+	guarded := func() (err error) {
+		if ctx.Err() == nil {
+			err = step()
+		}
+		return err
+	}
+	select {
+	case m.steps <- guarded:
+	case <-ctx.Done():
+	}
+}
+
+func (m *mentions) followMemberships(ctx context.Context) {
+	opts := SubscribeOptions{OnReady: func(resumed bool) {
+		if !resumed {
+			m.do(ctx, func() error { return m.watchJoined(ctx, m.client.addressedToUser(nostr.KindGroupMembers)) })
+		}
+	}}
+	notices := m.client.addressedToUser(nostr.KindMemberAdded, nostr.KindMemberRemoved)
+	for notice, err := range m.client.Subscribe(ctx, notices, opts) {
+		m.do(ctx, func() error {
+			if err != nil {
+				return err
+			}
+			channel, _ := notice.Channel()
+			m.unwatch(channel)
+			if notice.Kind == nostr.KindMemberAdded {
+				m.watch(ctx, channel)
+				return nil
+			}
+			// Notices can arrive out of order, so the user may have been added again.
+			list := m.client.addressedToUser(nostr.KindGroupMembers)
+			list.Tags = append(list.Tags, nostr.TagCondition{Name: 'd', Values: []string{channel}})
+			return m.watchJoined(ctx, list)
+		})
+	}
+}
+
+// watchJoined watches each channel whose member list matches the filter.
+func (m *mentions) watchJoined(ctx context.Context, lists nostr.Filter) error {
+	for list, err := range m.client.Events(ctx, lists) {
+		if err != nil {
+			return err
+		}
+		if m.watched[list.DTag()] == nil {
+			m.watch(ctx, list.DTag())
+		}
+	}
+	return nil
+}
+
+func (m *mentions) unwatch(channel string) {
+	if cancel := m.watched[channel]; cancel != nil {
+		cancel()
+		delete(m.watched, channel)
+	}
+}
+
+func (m *mentions) watch(ctx context.Context, channel string) {
+	ctx, m.watched[channel] = context.WithCancel(ctx)
+	position := m.inbox.Channels[channel]
+	position.Since = cmp.Or(position.Since, m.inbox.Since)
+	m.running.Go(func() {
+		err := m.followChannel(ctx, channel, &position)
+		m.do(ctx, func() error {
+			m.unwatch(channel)
+			if errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound) {
+				return nil // losing access to the whole community also ends followMemberships
+			}
+			return err
+		})
+	})
+}
+
+func (m *mentions) followChannel(ctx context.Context, id string, position *Position) error {
+	channel, err := m.client.Channel(ctx, id)
+	if err != nil {
+		return err
+	}
+	filter := Tagged('h', []string{id}, messageKinds...)
+	if !channel.IsDM() {
+		filter.Tags = append(filter.Tags, m.client.addressedToUser().Tags...)
+	}
+	for event, err := range m.client.Subscribe(ctx, filter, SubscribeOptions{Position: position}) {
+		if err != nil {
+			return err
+		}
+		snapshot := *position
+		m.do(ctx, func() error {
+			m.inbox.Channels[id] = snapshot
+			if event.PubKey != m.client.PubKey() && !m.yield(event, nil) {
+				return errStopped
+			}
+			return nil
+		})
+	}
+	return nil
+}

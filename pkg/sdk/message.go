@@ -1,0 +1,283 @@
+package sdk
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// The relay's maximum page sizes.
+const (
+	windowSize     = 200
+	searchPageSize = 100
+)
+
+// messageKinds are the kinds of channel messages.
+var messageKinds = []nostr.Kind{
+	nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment,
+}
+
+// Message is an event as a chat client shows it, with its latest edit and its reactions applied.
+type Message struct {
+	ID      nostr.ID     `json:"id"`
+	Channel string       `json:"channel"`
+	Author  nostr.PubKey `json:"author"`
+	// AuthorName is empty if the author has no profile.
+	AuthorName string    `json:"author_name,omitempty"`
+	Time       time.Time `json:"time"`
+	Text       string    `json:"text"`
+	Edited     bool      `json:"edited,omitempty"`
+	// ReplyTo is the parent's ID, or zero.
+	ReplyTo nostr.ID `json:"reply_to,omitzero"`
+	// Reactions counts the reactions by emoji.
+	Reactions map[string]int `json:"reactions,omitempty"`
+	// Replies is the size of the message's thread. Only History sets it.
+	Replies int `json:"replies,omitempty"`
+	// Snippet is the part of Text that matches the query. Only Search sets it.
+	Snippet string `json:"snippet,omitempty"`
+}
+
+// Page selects the newest messages of a channel or thread.
+type Page struct {
+	// Limit is the maximum number of messages. It must be positive.
+	Limit int
+	// Before, unless zero, selects only messages that precede this one. Use [Messages.Older].
+	Before nostr.ID
+}
+
+// Messages is a page of a channel or thread.
+type Messages struct {
+	// Messages is sorted oldest first.
+	Messages []Message `json:"messages"`
+	// Older is the Page.Before for the previous page, or zero if there is none.
+	Older nostr.ID `json:"older,omitzero"`
+}
+
+// History returns a channel's top-level messages, or ErrNotFound.
+func (c *Client) History(ctx context.Context, channel string, page Page) (Messages, error) {
+	return c.window(ctx, channel, map[string]any{"top_level": true, "include_summaries": true}, page)
+}
+
+// Thread returns the root of the thread that contains a message, followed by a page of replies.
+func (c *Client) Thread(ctx context.Context, id nostr.ID, page Page) (Messages, error) {
+	root, err := c.Event(ctx, id)
+	if err != nil {
+		return Messages{}, err
+	}
+	channel, ok := root.Channel()
+	if !ok {
+		return Messages{}, c.notFound("channel message", id)
+	}
+	filter := map[string]any{"thread_window": true, "#e": []nostr.ID{id}}
+	for !Parent(root.Event).IsZero() {
+		id = cmp.Or(markedID(root.Event, "root"), Parent(root.Event)) // the root tag is optional
+		filter["#e"] = []nostr.ID{id}
+		if root, err = c.Event(ctx, id); errors.Is(err, ErrNotFound) {
+			return c.window(ctx, channel, filter, page) // the root was deleted
+		} else if err != nil {
+			return Messages{}, err
+		}
+	}
+	return c.window(ctx, channel, filter, page, root)
+}
+
+// window reads a channel or thread window and appends it to head.
+func (c *Client) window(
+	ctx context.Context, channel string, filter map[string]any, page Page, head ...Event,
+) (result Messages, err error) {
+	filter["#h"], filter["kinds"] = []string{channel}, messageKinds
+	if !page.Before.IsZero() {
+		before, err := c.Event(ctx, page.Before)
+		if err != nil {
+			return result, err
+		}
+		filter["until"], filter["before_id"] = before.CreatedAt, before.ID
+	}
+	w := window{replies: map[string]int{}, bounds: windowBounds{HasMore: true}}
+	for w.bounds.HasMore && len(w.rows) < page.Limit {
+		filter["limit"] = min(page.Limit-len(w.rows), windowSize)
+		events, err := c.queryExtended(ctx, filter)
+		if err != nil {
+			return result, err
+		}
+		if len(events)+len(head) == 0 { // even an empty window has bounds
+			return result, c.notFound("channel", channel)
+		}
+		w.add(events)
+		filter["until"], filter["before_id"] = w.bounds.Next.CreatedAt, w.bounds.Next.ID
+	}
+	SortChronologically(w.rows)
+	result.Older = w.bounds.Next.ID
+	result.Messages, err = c.render(ctx, append(head, w.rows...))
+	for i := range result.Messages {
+		result.Messages[i].Replies = w.replies[result.Messages[i].ID.String()]
+	}
+	return result, err
+}
+
+// window accumulates the responses to window queries.
+type window struct {
+	rows    []Event
+	replies map[string]int // by root ID
+	bounds  windowBounds   // of the latest response
+}
+
+type windowBounds struct {
+	HasMore bool `json:"has_more"`
+	Next    struct {
+		CreatedAt int64    `json:"created_at"`
+		ID        nostr.ID `json:"id"`
+	} `json:"next_cursor"`
+}
+
+func (w *window) add(events []Event) {
+	w.bounds = windowBounds{}
+	for _, event := range events {
+		switch event.Kind {
+		case nostr.KindWindowBounds, nostr.KindThreadBounds:
+			_ = json.Unmarshal([]byte(event.Content), &w.bounds) // malformed bounds end the paging
+		case nostr.KindThreadSummary:
+			var summary struct {
+				Count int `json:"descendant_count"`
+			}
+			if json.Unmarshal([]byte(event.Content), &summary) == nil {
+				w.replies[event.DTag()] = summary.Count
+			}
+		default:
+			w.rows = append(w.rows, event)
+		}
+	}
+}
+
+// Search returns up to limit messages, best match first. The query supports "phrases", OR, -word,
+// word*, from:USER, in:CHANNEL, before:DATE, after:DATE and has:link.
+func (c *Client) Search(ctx context.Context, query string, limit int) ([]Message, error) {
+	type part struct {
+		Text string `json:"text"`
+	}
+	var events []Event
+	var snippets []string
+	request := map[string]any{"query": query, "kinds": messageKinds}
+	for more := true; more && len(events) < limit; {
+		var response struct {
+			Hits []struct {
+				Event   Event  `json:"event"`
+				Snippet []part `json:"snippet"`
+			} `json:"hits"`
+			Next string `json:"next_cursor"`
+		}
+		request["limit"] = min(limit-len(events), searchPageSize)
+		if err := c.read(ctx, "/search", request, &response); err != nil {
+			return nil, err
+		}
+		for _, hit := range response.Hits {
+			if hit.Event.Event == nil {
+				return nil, errors.New("search result has no event")
+			}
+			events = append(events, hit.Event)
+			snippets = append(snippets, strings.Join(convert(hit.Snippet, func(p part) string { return p.Text }), ""))
+		}
+		request["cursor"], more = response.Next, response.Next != ""
+	}
+	messages, err := c.render(ctx, events)
+	for i := range messages {
+		messages[i].Snippet = snippets[i]
+	}
+	return messages, err
+}
+
+// Feed returns up to limit (at most 100) recent items for the user. The types are "mentions",
+// "needs_action" and "activity"; the default is the first two. Each type is sorted newest first.
+func (c *Client) Feed(ctx context.Context, limit int, types ...string) ([]Message, error) {
+	if len(types) == 0 {
+		types = []string{"needs_action", "mentions"}
+	}
+	events, err := c.queryExtended(ctx, map[string]any{"feed_types": types, "limit": limit})
+	if err != nil {
+		return nil, err
+	}
+	return c.render(ctx, events)
+}
+
+// render converts events to messages, in the same order.
+func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) {
+	names, err := c.Names(ctx, convert(events, func(e Event) nostr.PubKey { return e.PubKey })...)
+	if err != nil {
+		return nil, err
+	}
+	messages, byID := make([]Message, len(events)), map[string]*Message{}
+	for i, e := range events {
+		messages[i] = Message{
+			ID: e.ID, Author: e.PubKey, AuthorName: names[e.PubKey], Time: time.Unix(e.CreatedAt, 0).UTC(),
+			Text: e.Content, ReplyTo: Parent(e.Event), Reactions: map[string]int{},
+		}
+		messages[i].Channel, _ = e.Channel()
+		byID[e.ID.String()] = &messages[i]
+	}
+	for ids := range slices.Chunk(slices.Collect(maps.Keys(byID)), pageSize) {
+		for e, err := range c.Events(ctx, Tagged('e', ids, nostr.KindMessageEdit, nostr.KindReaction)) {
+			if err != nil {
+				return nil, err
+			}
+			switch m := byID[target(e)]; {
+			case m == nil:
+			case e.Kind == nostr.KindReaction:
+				m.Reactions[e.Content]++
+			case !m.Edited: // the newest edit comes first
+				m.Text, m.Edited = e.Content, true
+			}
+		}
+	}
+	return messages, nil
+}
+
+// target returns the ID that the relay authorized: an edit's first e tag, or a reaction's last.
+func target(e Event) (id string) {
+	for tag := range e.Tags.All("e") {
+		if id = tag.Value(); e.Kind == nostr.KindMessageEdit {
+			break
+		}
+	}
+	return id
+}
+
+// EditMessage replaces the text of a message. Unlike publishing [Edit], it also takes effect if
+// there was another edit in the same second.
+func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text string) (Receipt, error) {
+	edit, err := Edit(message, text)
+	if err != nil {
+		return Receipt{}, err
+	}
+	return c.supersede(ctx, Tagged('e', []string{message.ID.String()}, nostr.KindMessageEdit), edit)
+}
+
+// Unreact deletes the user's reaction to an event, or returns ErrNotFound.
+func (c *Client) Unreact(ctx context.Context, to *nostr.Event, reaction string) (Receipt, error) {
+	filter := Tagged('e', []string{to.ID.String()}, nostr.KindReaction)
+	filter.Authors = []nostr.PubKey{c.PubKey()}
+	for event, err := range c.Events(ctx, filter) {
+		if err != nil {
+			return Receipt{}, err
+		}
+		if event.Content == reaction && target(event) == to.ID.String() {
+			return c.Publish(ctx, Delete(event.Event, c.PubKey(), ""))
+		}
+	}
+	return Receipt{}, c.notFound("reaction", reaction)
+}
+
+// SendDM opens the conversation with 1 to 8 other users and posts a message that notifies them.
+func (c *Client) SendDM(ctx context.Context, text string, users ...nostr.PubKey) (Receipt, error) {
+	opened, err := c.Publish(ctx, OpenDM(users...))
+	if err != nil {
+		return Receipt{}, err
+	}
+	return c.Publish(ctx, Mention(NewMessage(opened.Channel, text), users...))
+}

@@ -1,0 +1,32 @@
+package clientcmd
+
+import (
+	"context"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+)
+
+type attestCmd struct {
+	command.KeyFlag `embed:""`
+	Agent           string `arg:"" help:"Public key of the agent, in hex or as npub."`
+	Conditions      string `help:"Restrictions on the attestation, joined by &: kind=N, created_at<UNIX_TIME or created_at>UNIX_TIME." env:"-" placeholder:"TEXT"`
+}
+
+// Run prints the NIP-OA tag as JSON, for the agent to pass to --attestation.
+func (c *attestCmd) Run(_ context.Context, env command.Env) error {
+	agent, err := nip19.ParsePubKey(c.Agent)
+	if err != nil {
+		return command.Usagef("%q: %v", c.Agent, err)
+	}
+	key, err := c.Load(env)
+	if err != nil {
+		return err
+	}
+	tag, err := auth.Attest(key, agent, c.Conditions)
+	if err != nil {
+		return command.WithCode(command.Usage, err)
+	}
+	return command.WriteJSON(env.Out, tag)
+}

@@ -1,0 +1,75 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+)
+
+type inviteCmd struct {
+	sendFlags `embed:""`
+	For       command.Duration `help:"How long the code is valid, such as 12h or 7d, at most 30d. Default: 3d." env:"-" placeholder:"TIME"`
+	Uses      *uint32          `help:"Maximum number of users who can join with the code. Default: unlimited." env:"-" placeholder:"N"`
+}
+
+// Run prints only the code, so that scripts can capture it.
+func (c *inviteCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "create invite", func(ctx context.Context, relay *sdk.Client) error {
+		code, err := relay.Invite(ctx, sdk.InviteOptions{TTL: time.Duration(c.For), MaxUses: c.Uses})
+		if err != nil {
+			return err
+		}
+		return env.Print(command.Fields{"code": code}, "%s", command.Printable(code))
+	})
+}
+
+type joinCmd struct {
+	sendFlags    `embed:""`
+	Code         string `arg:"" help:"The invite code."`
+	AcceptPolicy string `help:"Accept this version of the relay's join policy. Run without this flag to see the policy, if any." env:"-" placeholder:"VERSION"`
+	ConfirmAge   bool   `help:"Confirm that you meet the join policy's age requirement. Requires --accept-policy." env:"-"`
+}
+
+func (c *joinCmd) Run(ctx context.Context, env command.Env) error {
+	if c.ConfirmAge && c.AcceptPolicy == "" {
+		return command.Usagef("--confirm-age requires --accept-policy; run without both to see the join policy")
+	}
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		err := relay.Join(ctx, c.Code, sdk.Acceptance{Version: c.AcceptPolicy, AgeConfirmed: c.ConfirmAge})
+		if policyErr, ok := errors.AsType[*sdk.PolicyError](err); ok {
+			return command.WithCode(command.Denied, errors.New(policyInstructions(policyErr)))
+		}
+		if err != nil {
+			return err
+		}
+		return env.Print(command.Fields{"status": "joined"}, "joined %s", c.Relay)
+	})
+}
+
+// policyInstructions explains where to read the join policy and how to accept it.
+func policyInstructions(err *sdk.PolicyError) string {
+	text, policy := err.Error(), err.Policy
+	if policy.TermsURL != "" {
+		text += "\n    terms    " + policy.TermsURL
+	}
+	if policy.PrivacyURL != "" {
+		text += "\n    privacy  " + policy.PrivacyURL
+	}
+	flags := "--accept-policy " + policy.Version
+	if policy.RequiresAge {
+		text += "\n    age      confirmation required"
+		flags += " --confirm-age"
+	}
+	return text + "\nTo accept, run the command again with " + flags
+}
+
+type leaveCmd struct {
+	sendFlags `embed:""`
+}
+
+func (c *leaveCmd) Run(ctx context.Context, env command.Env) error {
+	return c.execute(ctx, env, sdk.LeaveCommunity(), "left %s", c.Relay)
+}

@@ -1,0 +1,116 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+// RelayFunc is the part of a command that talks to the relay.
+type RelayFunc func(ctx context.Context, relay *sdk.Client) error
+
+// With calls fn with an SDK client. It reports retries as notes, and rewrites network errors and
+// rejections for a user at a terminal. op names the operation in those messages.
+func (f *ClientFlags) With(ctx context.Context, env Env, op string, fn RelayFunc) error {
+	cfg, err := f.Config(env)
+	if err != nil {
+		return err
+	}
+	cfg.OnNotice = func(message string) {
+		// The relay also sends a revocation as CLOSED, which becomes the command's error.
+		if !strings.HasPrefix(message, "blocked:") && !strings.HasPrefix(message, "restricted:") {
+			env.Notef("notice: %s", message)
+		}
+	}
+	relay := sdk.New(cfg)
+	defer relay.Close()
+	relay.OnRetry = func(err error, delay time.Duration) {
+		env.Notef("%v; retrying in %s", &opError{op, f.Location(), relay.PubKey(), err}, delay.Round(10*time.Millisecond))
+	}
+	if err = fn(ctx, relay); responded(err) || sdk.IsTemporary(err) {
+		return &opError{op, f.Location(), relay.PubKey(), err}
+	}
+	return err
+}
+
+// Location describes where the relay is, for messages.
+func (f *ClientFlags) Location() string {
+	if f.Connect != "" {
+		return f.Relay + " at " + f.Connect
+	}
+	return f.Relay
+}
+
+// RequestFlags are shared by the commands that make a few short requests to a relay.
+type RequestFlags struct {
+	ClientFlags `embed:""`
+	Timeout     time.Duration `help:"Maximum time to wait, including retries." default:"30s" env:"-"`
+}
+
+// Do is like With but applies the timeout.
+func (f *RequestFlags) Do(ctx context.Context, env Env, op string, fn RelayFunc) error {
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+	defer cancel()
+	return f.With(ctx, env, op, fn)
+}
+
+// responded reports whether err is a server's response.
+func responded(err error) bool {
+	return errors.As(err, new(*client.RejectedError)) || errors.As(err, new(*client.StatusError))
+}
+
+// opError is a failed operation. Its message is written for a user at a terminal.
+type opError struct {
+	op       string
+	location string
+	user     nostr.PubKey
+	err      error
+}
+
+func (e *opError) Unwrap() error { return e.err }
+
+func (e *opError) Error() string {
+	op := e.op
+	if errors.As(e.err, new(*client.RejectedError)) && !errors.Is(e.err, sdk.ErrNotFound) {
+		op += " as " + e.user.String() // an admin needs the key to grant access
+	}
+	return op + ": " + Printable(e.cause())
+}
+
+func (e *opError) cause() string {
+	var (
+		closed websocket.CloseError
+		dns    *net.DNSError
+		netErr *net.OpError
+	)
+	switch err := e.err; {
+	case errors.As(err, &closed):
+		reason := cmp.Or(closed.Reason, strings.TrimPrefix(closed.Code.String(), "Status"))
+		return fmt.Sprintf("relay closed the connection (%d %s)", closed.Code, reason)
+	case errors.Is(err, client.ErrClosed):
+		return "connection lost"
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "connect to " + e.location + ": connection refused; check that the relay is running on this port"
+	case errors.As(err, &dns) && dns.IsNotFound:
+		return "host " + dns.Name + " not found; use --connect HOST:PORT if it is not in DNS yet"
+	case errors.As(err, &netErr):
+		return "connect to " + e.location + ": " + netErr.Err.Error()
+	case errors.Is(err, sdk.ErrNoCommunity):
+		return "no community at " + e.location + "; check --relay"
+	case errors.Is(err, context.DeadlineExceeded) && !responded(err):
+		return "timed out waiting for " + e.location
+	default:
+		return err.Error()
+	}
+}
