@@ -29,6 +29,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -133,11 +134,11 @@ func (a *Authenticator) Do(
 	w http.ResponseWriter, r *http.Request, p Policy, fn func(context.Context, *Request) error,
 ) (err error) {
 	req := &Request{Caller: CallerFrom(r.Context())}
+	if !p.Anonymous && a.Observe != nil {
+		defer func() { a.Observe(req.Caller, err) }()
+	}
 	signed := !p.Anonymous && req.Grant == nil
 	if signed {
-		if a.Observe != nil {
-			defer func() { a.Observe(req.Caller, err) }()
-		}
 		if err := req.verifyToken(r); err != nil {
 			return err
 		}
@@ -180,6 +181,9 @@ func (req *Request) verifyToken(r *http.Request) error {
 	header := r.Header.Get("Authorization")
 	if header == "" {
 		return fault.New(fault.AuthRequired, "missing Authorization header (NIP-98)")
+	}
+	if _, ok := apitoken.FromRequest(r); ok {
+		return fault.New(fault.AuthRequired, "this endpoint does not accept API tokens; sign the request (NIP-98)")
 	}
 	token, err := auth.CheckHTTPToken(header, r.Method, req.PathPrefix+r.URL.RequestURI(), req.Hosts, time.Now())
 	if errors.Is(err, auth.ErrURL) && req.PathPrefix != "" && r.URL.RequestURI() == "/" {

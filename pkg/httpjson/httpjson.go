@@ -84,7 +84,7 @@ func PrepareError(h http.Header, err error) (status int) {
 	}
 	e := fault.From(err)
 	switch {
-	case e.Reason == fault.AuthRequired:
+	case e.Reason == fault.AuthRequired && h.Get("WWW-Authenticate") == "":
 		h.Set("WWW-Authenticate", "Nostr")
 	case e.Reason == fault.Overloaded:
 		h.Set("Retry-After", strconv.Itoa(1+rand.N(5))) //nolint:gosec // jitter

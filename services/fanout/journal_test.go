@@ -95,6 +95,20 @@ func TestJournal_TimeoutReportsGap(t *testing.T) {
 	g.requireLost(fault.NotFound, 1)
 }
 
+func TestJournal_GapSparesNewerSubscriptionsInSameReplay(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	seen := c.event("hive")
+	c.publish(seen, c.event("hive"))
+	g := c.startNode().attach()
+	g.send(subscribe(1, "hive", chats, resume(position.Cursor{position.Events: position.After(1, 1)})),
+		subscribe(2, "hive", chats, resume(c.cursorAfter(seen))))
+	g.requireAttached(1)
+	g.requireAttached(2)
+	g.requireLost(fault.Overloaded, 2)
+	g.requireLost(fault.NotFound, 1)
+}
+
 // overflowStream shrinks the stream and publishes enough events to evict the first ones.
 func (c *cluster) overflowStream() (events []*event) {
 	c.server.ShrinkStream(c.t, position.Events.Name(), 64<<10)

@@ -52,7 +52,8 @@ type Config struct {
 	MaxSubscriptions  int   `help:"Maximum number of open subscriptions per connection. 0 disables the limit." default:"1024" min:"0" group:"Client limits"`
 	MaxFilters        int   `help:"Maximum number of filters in a REQ or COUNT, at most 128. HTTP queries can always have 128." default:"10" max:"128" group:"Client limits"`
 	MaxChannels       int   `help:"Maximum number of #h values in a REQ, COUNT or HTTP query." default:"128" max:"5000" group:"Client limits"`
-	MaxFilterValues   int64 `help:"Maximum number of filter values in all subscriptions of a connection. A filter counts its values plus 16, once per channel. 0 disables the limit." default:"100000" min:"0" advanced:"" group:"Client limits"`
+	MaxLiveChannels   int   `help:"Maximum number of #h values in a REQ whose filters all have limit 0. Applies instead of --gateway.max-channels." default:"2048" max:"5000" group:"Client limits"`
+	MaxFilterValues   int64 `help:"Maximum number of filter values in all subscriptions of a connection. A filter counts its values plus 16, once per channel. 0 disables the limit." default:"200000" min:"0" advanced:"" group:"Client limits"`
 	MaxSubscriptionID int   `help:"Maximum length of a subscription ID, in bytes." default:"256" advanced:"" group:"Client limits"`
 	MaxPendingEvents  int   `help:"Maximum number of events per connection that are waiting for an OK." default:"128" advanced:"" group:"Client limits"`
 	MaxQueriesPerConn int64 `help:"Maximum number of concurrent stored-event queries per connection." default:"4" advanced:"" group:"Client limits"`
@@ -78,6 +79,7 @@ type Config struct {
 	SubmitTimeout time.Duration `help:"Maximum time to wait for ingest to accept or reject an event, including a retry." default:"15s" advanced:"" group:"Timeouts"`
 	AttachTimeout time.Duration `help:"Maximum time to register a new subscription with fanout." default:"5s" advanced:"" group:"Timeouts"`
 	ResumeTimeout time.Duration `help:"Maximum time a subscription may have no fanout replica before it is closed as lagged." default:"30s" advanced:"" group:"Timeouts"`
+	CursorTTL     time.Duration `help:"Time during which a client can resume a subscription from a cursor, at most 24h." default:"1h" min:"1m" max:"24h" group:"Timeouts"`
 	RPCTimeout    time.Duration `help:"Maximum time to wait for one response from another service." default:"10s" advanced:"" group:"Timeouts"`
 	QueryTimeout  time.Duration `help:"Maximum duration of a stored-event query, including the time the client takes to read the results." default:"2m" group:"Timeouts"`
 
@@ -209,7 +211,7 @@ func (c *Config) session() session.Config {
 func (c *Config) query() query.Config {
 	return query.Config{
 		MaxChannels: c.MaxChannels, MaxLimit: c.MaxLimit, DefaultLimit: c.DefaultLimit(), MaxQueries: int(c.MaxQueries),
-		RPCTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
+		MaxLiveChannels: c.MaxLiveChannels, RPCTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
 	}
 }
 

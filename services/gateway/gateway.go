@@ -27,6 +27,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
+	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
@@ -151,6 +152,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
+		Cursors: &cursor.Issuer{
+			Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest), Partitions: cfg.Partitions, TTL: cfg.CursorTTL,
+		},
 		Live: s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule, AccessLog: s.accessLog,
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
@@ -164,6 +168,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}, httpapi.Deps{
 		Log: log, Metrics: m, Auth: s.newAuthenticator(moderation), AccessLog: s.accessLog,
 		Authz: authorizer, Limiter: limiter, Queries: queries, Publisher: publisher, Invites: invites,
+		Tokens:     ingestv1.NewTokenServiceClient(deps.Ingest),
 		Moderation: moderation, ModerationLists: searchv1.NewModerationServiceClient(deps.Search), Search: s.search,
 	})
 	var app *webapp.App
@@ -179,7 +184,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Info: edge.Info{
 			Software: software, Version: deps.Version, PubKey: cfg.Contact, Self: cfg.RelayPubkey,
 			Wire: cfg.wire(), MaxSubs: cfg.MaxSubscriptions, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.DefaultLimit(),
-			MaxChannels: cfg.MaxChannels, MaxSubValues: cfg.MaxFilterValues,
+			MaxChannels: cfg.MaxChannels, MaxLiveChannels: cfg.MaxLiveChannels, MaxSubValues: cfg.MaxFilterValues,
 			CreatedAtWindow: cfg.MaxClockSkew,
 		},
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/pairing"
@@ -20,9 +21,13 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 	r.Handle("GET /info", relay.ServeInfo)
 	r.Handle("GET /.well-known/nostr.json", relay.ServeNames)
 
-	r.Handle("POST /events", api.Submit)
-	r.Handle("POST /query", api.Query)
-	r.Handle("POST /count", api.Count)
+	r.Handle("POST /events", api.AllowToken(api.Submit, apitoken.MessagesWrite))
+	r.Handle("POST /query", api.AllowToken(api.Query, apitoken.MessagesRead))
+	r.Handle("POST /count", api.AllowToken(api.Count, apitoken.MessagesRead))
+
+	r.Handle("POST /api/tokens", api.CreateToken)
+	r.Handle("GET /api/tokens", api.ListTokens)
+	r.Handle("DELETE /api/tokens/{id}", api.RevokeToken)
 
 	r.Handle("POST /{$}", api.Manage)
 	r.Handle("GET /moderation/reports", api.Reports)
@@ -47,34 +52,35 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 
 	if deps.Audit != nil {
 		audit := proxy(deps.Audit, http.StatusUnauthorized)
-		r.Handle("GET /audit/entries", api.RequireMember(0, audit))
-		r.Handle("GET /audit/checkpoint", api.RequireMember(0, audit))
-		r.Handle("GET /audit/proof", api.RequireMember(0, audit))
+		r.Handle("GET /audit/entries", api.AllowToken(api.RequireMember(0, audit), apitoken.AuditRead))
+		r.Handle("GET /audit/checkpoint", api.AllowToken(api.RequireMember(0, audit), apitoken.AuditRead))
+		r.Handle("GET /audit/proof", api.AllowToken(api.RequireMember(0, audit), apitoken.AuditRead))
 	}
 
 	if deps.Workflow != nil {
 		workflow := proxy(deps.Workflow, http.StatusUnauthorized)
 		r.Handle("POST /hooks/{id}", proxy(deps.Workflow, http.StatusNotFound)) // a wrong secret gets 404
 		r.Handle("POST /workflows/validate", api.RequireMember(64<<10, workflow))
-		r.Handle("GET /workflows/{id}/runs", api.RequireMember(0, workflow))
-		r.Handle("GET /workflows/{id}/runs/{run}", api.RequireMember(0, workflow))
-		r.Handle("GET /workflows/{id}/runs/{run}/approvals", api.RequireMember(0, workflow))
+		r.Handle("GET /workflows/{id}/runs", api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
+		r.Handle("GET /workflows/{id}/runs/{run}", api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
+		r.Handle("GET /workflows/{id}/runs/{run}/approvals",
+			api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
 		r.Handle("POST /workflows/{id}/runs/{run}/cancel", api.RequireMember(0, workflow))
 	}
 
 	if deps.Media != nil {
 		media := proxy(deps.Media, http.StatusUnauthorized)
-		r.Handle("GET /{blob}", media)
-		r.Handle("DELETE /{blob}", media)
-		r.Handle("HEAD /upload", media)
-		r.Handle("PUT /upload", media)
-		r.Handle("HEAD /media", media)
-		r.Handle("PUT /media", media)
-		r.Handle("PUT /mirror", media)
+		r.Handle("GET /{blob}", api.AllowToken(media, apitoken.FilesRead))
+		r.Handle("DELETE /{blob}", api.AllowToken(media, apitoken.FilesWrite))
+		r.Handle("HEAD /upload", api.AllowToken(media, apitoken.FilesWrite))
+		r.Handle("PUT /upload", api.AllowToken(media, apitoken.FilesWrite))
+		r.Handle("HEAD /media", api.AllowToken(media, apitoken.FilesWrite))
+		r.Handle("PUT /media", api.AllowToken(media, apitoken.FilesWrite))
+		r.Handle("PUT /mirror", api.AllowToken(media, apitoken.FilesWrite))
 		r.Handle("PUT /report", api.ReportBlob)
-		r.Handle("GET /list/{pubkey}", media)
-		r.Handle("GET /media/{blob}", media)
-		r.Handle("PUT /media/upload", media)
+		r.Handle("GET /list/{pubkey}", api.AllowToken(media, apitoken.FilesRead))
+		r.Handle("GET /media/{blob}", api.AllowToken(media, apitoken.FilesRead))
+		r.Handle("PUT /media/upload", api.AllowToken(media, apitoken.FilesWrite))
 		r.Handle("GET /api/media/usage", api.RequireMember(0, media))
 		r.Handle("GET /api/media/settings", api.RequireMember(0, media))
 		r.Handle("PUT /api/media/settings", api.RequireMember(1<<10, media))

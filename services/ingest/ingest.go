@@ -33,6 +33,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
@@ -88,6 +89,7 @@ type Service struct {
 	channels    *channel.Store
 	members     *membership.Store
 	moderation  *moderation.Store
+	tokens      *tokens.Server
 	directory   *directory.Store
 	relayKeys   *relaykey.Store
 	verifier    *verify.Pool
@@ -167,6 +169,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})
 		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
+		ingestv1.RegisterTokenServiceServer(r, s.tokens)
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	}
 	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,

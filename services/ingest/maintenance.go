@@ -72,6 +72,7 @@ func (s *Service) jobs() []job {
 			whileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTimeouts)),
 			whileFull(rowPage, s.olderThan(pruneGrace, s.store.PruneCommands)),
 			whileFull(rowPage, s.olderThan(pruneGrace, s.members.PruneInvites)),
+			whileFull(rowPage, s.olderThan(pruneGrace, s.tokens.Prune)),
 			whileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
 			whileFull(rowPage, s.moderation.ExpireBans),
 		)},

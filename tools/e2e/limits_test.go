@@ -68,6 +68,12 @@ var clientLimits = []struct {
 		},
 	},
 	{
+		"max_live_channels",
+		[2]int{3, 200},
+		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxLiveChannels = n },
+		func(p limitProbe, n int) string { return p.req("s", tagValues('h', n)) },
+	},
+	{
 		"max_subscriptions",
 		[2]int{4, 1030},
 		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxSubscriptions = n },
@@ -81,7 +87,7 @@ var clientLimits = []struct {
 	},
 	{
 		"max_subscription_values",
-		[2]int{200, 101_000},
+		[2]int{200, 201_000},
 		func(cfg *apiary.Config, n int) { cfg.Gateway.MaxFilterValues = int64(n) },
 		func(p limitProbe, n int) (rejection string) {
 			const overhead, chunk = 16, 5000

@@ -20,6 +20,7 @@ func FuzzDecode(f *testing.F) {
 	for _, s := range []string{
 		`["EVENT",` + eventJSON(nil) + `]`, `["AUTH",{"id":"` + hexID + `","":[{}]}]`, `["CLOSE","\ud83d\ude00"]`,
 		`["REQ","s",{"kinds":[1],"#e":["x"],"limit":-0},{"ids":[]}]`, `["COUNT","s",{"bogus":1e9}]`,
+		`["REQ","s",{"cursor":"c"}]`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -39,6 +40,9 @@ func FuzzDecode(f *testing.F) {
 			again = wire.AppendClientAuth(nil, got.RawEvent)
 		case wire.LabelReq:
 			again = wire.AppendReq(nil, got.SubID, got.Filters...)
+			if got.Cursor != nil {
+				again = wire.AppendResumableReq(nil, got.SubID, *got.Cursor, got.Filters...)
+			}
 		case wire.LabelCount:
 			again = wire.AppendCountReq(nil, got.SubID, got.Filters...)
 		case wire.LabelClose:
@@ -105,7 +109,7 @@ func FuzzDecodeRelay(f *testing.F) {
 		`["EVENT","s",` + eventJSON(nil) + `]`, `["OK","` + hexID + `",true,""]`, `["EOSE","s"]`,
 		`["CLOSED","s","error: \u00e9"]`,
 		`["NOTICE","x"]`, `["AUTH","challenge"]`, `["COUNT","s",{"approximate":true,"count":3,"hll":"00"}]`,
-		`["COUNT","s",{"count":1,"count":2}]`,
+		`["COUNT","s",{"count":1,"count":2}]`, `["CURSOR","s","c"]`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -132,6 +136,8 @@ func FuzzDecodeRelay(f *testing.F) {
 		case wire.LabelClosed:
 			require.Equal(t, got.Message, unmarshal[string](t, elements[2]))
 			again = wire.AppendClosed(nil, got.SubID, got.Message)
+		case wire.LabelCursor:
+			again = wire.AppendCursor(nil, got.SubID, got.Cursor)
 		case wire.LabelNotice:
 			again = wire.AppendNotice(nil, got.Message)
 		case wire.LabelAuth:
@@ -368,6 +374,7 @@ func requireFilter(t *testing.T, raw []byte, f nostr.Filter) {
 			}
 			requireList(t, kinds, f.Kinds)
 			empty = empty || len(f.Kinds) == 0
+		case "cursor": // belongs to the frame
 		case "since":
 			require.Equal(t, unmarshal[int64](t, value), *f.Since)
 		case "until":

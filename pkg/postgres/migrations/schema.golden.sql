@@ -405,6 +405,21 @@ CREATE TABLE ingest.allowed_kinds (
     CONSTRAINT allowed_kinds_kind_check CHECK (((kind >= 0) AND (kind <= 65535)))
 );
 
+CREATE TABLE ingest.api_tokens (
+    community_id bigint NOT NULL,
+    id text NOT NULL,
+    secret_hash bytea NOT NULL,
+    issuer bytea NOT NULL,
+    name text NOT NULL,
+    scopes text[] NOT NULL,
+    channels text[] NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    last_used_at timestamp with time zone,
+    CONSTRAINT api_tokens_issuer_check CHECK ((octet_length(issuer) = 32)),
+    CONSTRAINT api_tokens_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
+);
+
 CREATE TABLE ingest.archived_identities (
     community_id bigint NOT NULL,
     pubkey bytea NOT NULL,
@@ -1160,6 +1175,9 @@ ALTER TABLE ONLY ingest.agents
 ALTER TABLE ONLY ingest.allowed_kinds
     ADD CONSTRAINT allowed_kinds_pkey PRIMARY KEY (community_id, kind);
 
+ALTER TABLE ONLY ingest.api_tokens
+    ADD CONSTRAINT api_tokens_pkey PRIMARY KEY (community_id, id);
+
 ALTER TABLE ONLY ingest.archived_identities
     ADD CONSTRAINT archived_identities_pkey PRIMARY KEY (community_id, pubkey);
 
@@ -1329,6 +1347,10 @@ CREATE INDEX agents_owner ON ingest.agents USING btree (owner) INCLUDE (communit
 
 CREATE INDEX agents_until ON ingest.agents USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
 
+CREATE INDEX api_tokens_expiry ON ingest.api_tokens USING btree (expires_at);
+
+CREATE INDEX api_tokens_issuer ON ingest.api_tokens USING btree (community_id, issuer);
+
 CREATE INDEX banned_pubkeys_expiry ON ingest.banned_pubkeys USING btree (expires_at) WHERE (expires_at IS NOT NULL);
 
 CREATE INDEX channel_invites_expiry ON ingest.channel_invites USING btree (expires_at);
@@ -1488,6 +1510,9 @@ ALTER TABLE ONLY ingest.agents
 
 ALTER TABLE ONLY ingest.allowed_kinds
     ADD CONSTRAINT allowed_kinds_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.api_tokens
+    ADD CONSTRAINT api_tokens_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.archived_identities
     ADD CONSTRAINT archived_identities_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -1714,6 +1739,8 @@ GRANT SELECT ON TABLE ingest.agents TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.allowed_kinds TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.api_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.archived_identities TO apiary_ingest;
 

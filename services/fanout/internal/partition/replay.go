@@ -98,6 +98,15 @@ func (p *Partition) runReplay(r *replay) {
 	}
 }
 
+// gapError is a failure to read committed events up to end. It does not affect subscriptions that
+// resume from there or later.
+type gapError struct {
+	error
+	end position.Position
+}
+
+func (e *gapError) Unwrap() error { return e.error }
+
 // readRange sends every message within b, one stream at a time.
 func (p *Partition) readRange(
 	ctx context.Context, deadline time.Time, b bounds, send func(context.Context, input) error,
@@ -116,22 +125,23 @@ func (p *Partition) readRange(
 			begin := position.After(upto.Epoch, 0)
 			if stream == position.Events {
 				if err := p.readJournal(ctx, position.After(from.Epoch, max(from.Next(), 1)-1), begin, r.handle); err != nil {
-					return err
+					return &gapError{err, begin}
 				}
 			}
 			from, r.forwarded = begin, nil
 		}
 		var gapErr error
+		var gapEnd position.Position
 		err := p.deps.Bus.Replay(ctx, stream.Name(), stream.Subject(p.number), from.Next(), upto.Sequence, r.handle,
 			bus.WithEpoch(upto.Epoch), bus.OnGap(func(ctx context.Context, g bus.Gap) error {
 				if stream == position.Events { // ephemeral events cannot be recovered
 					g.To = min(g.To, upto.Sequence)
-					gapErr = r.fillGap(ctx, g)
+					gapErr, gapEnd = r.fillGap(ctx, g), position.After(g.Epoch, g.To)
 				}
 				return gapErr
 			}))
 		if gapErr != nil {
-			return errors.Join(errUnrecoverable, gapErr) // on a timeout, err would hide the gap
+			return &gapError{errors.Join(errUnrecoverable, gapErr), gapEnd} // on a timeout, err would hide the gap
 		}
 		var recreated *bus.RecreatedError
 		if stream == position.Ephemeral && errors.As(err, &recreated) {
@@ -207,6 +217,12 @@ func (p *Partition) failReplay(ctx context.Context, r *replay, err error) {
 	}
 	p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "replay failed",
 		slog.Int("handles", len(r.subs)), slog.Any(telemetry.KeyError, err))
+	gap, _ := errors.AsType[*gapError](err)
+	for s := range r.subs {
+		if gap != nil && !gap.end.IsAfter(s.from[position.Events]) {
+			p.drop(ctx, s, fault.Overloaded, "replay failed for an older subscription", dropReplayFailed)
+		}
+	}
 	for s := range r.subs {
 		p.drop(ctx, s, reason, message, dropReplayFailed)
 	}

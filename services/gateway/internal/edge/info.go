@@ -33,8 +33,9 @@ type Info struct {
 	MaxSubs int
 	// MaxSubValues is how many filter values those subscriptions may have in total.
 	MaxSubValues int64
-	// MaxChannels is how many #h values a request may have.
-	MaxChannels int
+	// MaxChannels is how many #h values a request may have, and MaxLiveChannels how many a live-only
+	// REQ may have.
+	MaxChannels, MaxLiveChannels int
 	// MaxLimit and DefaultLimit apply to a filter's limit field.
 	MaxLimit, DefaultLimit int
 	// CreatedAtWindow is how far an event's created_at may be from now.
@@ -73,6 +74,7 @@ type limitation struct {
 	CreatedAtUpperLimit int64 `json:"created_at_upper_limit,omitempty"`
 	// Limits for which NIP-11 has no field.
 	MaxChannels           int   `json:"max_channels,omitempty"`
+	MaxLiveChannels       int   `json:"max_live_channels,omitempty"`
 	MaxHTTPFilters        int   `json:"max_http_filters"`
 	MaxListValues         int   `json:"max_list_values,omitempty"`
 	MaxRequestValues      int   `json:"max_request_values"`
@@ -90,6 +92,10 @@ func (i *Info) render(c *Community) ([]byte, error) {
 	if c.Public {
 		maxAge = 0
 	}
+	extensions := supportedExtensions
+	if i.Self != "" { // the cursor key is derived from the relay key
+		extensions = append(slices.Clip(extensions), wire.ResumeExtension)
+	}
 	return json.Marshal(document{
 		Name:          c.Name,
 		Description:   c.Description,
@@ -97,7 +103,7 @@ func (i *Info) render(c *Community) ([]byte, error) {
 		PubKey:        cmp.Or(c.Owner, i.PubKey),
 		Self:          i.Self,
 		SupportedNIPs: i.nips(c),
-		Extensions:    supportedExtensions,
+		Extensions:    extensions,
 		Software:      i.Software,
 		Version:       i.Version,
 		Limitation: limitation{
@@ -115,6 +121,7 @@ func (i *Info) render(c *Community) ([]byte, error) {
 			CreatedAtLowerLimit:   maxAge,
 			CreatedAtUpperLimit:   window,
 			MaxChannels:           i.MaxChannels,
+			MaxLiveChannels:       i.MaxLiveChannels,
 			MaxHTTPFilters:        nostrpb.MaxFilters,
 			MaxListValues:         i.Wire.ListValues,
 			MaxRequestValues:      nostrpb.MaxValues,

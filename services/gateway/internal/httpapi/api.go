@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -37,7 +38,7 @@ const maxResponse = 4 << 20
 type Config struct {
 	// Wire limits events and filters. Wire.Frame is the maximum size of a body that contains them.
 	Wire wire.Limits
-	// Timeout limits loading the join policy.
+	// Timeout limits loading the join policy and verifying an API token.
 	Timeout time.Duration
 	// MaxLimit and DefaultLimit apply to a filter's limit field.
 	MaxLimit, DefaultLimit int
@@ -53,6 +54,7 @@ type Deps struct {
 	Limiter         *ratelimit.Limiter
 	Queries         *query.Executor
 	Publisher       *submit.Publisher
+	Tokens          ingestv1.TokenServiceClient
 	Invites         ingestv1.InviteServiceClient
 	Moderation      ingestv1.ModerationServiceClient
 	ModerationLists searchv1.ModerationServiceClient
@@ -62,14 +64,18 @@ type Deps struct {
 // API provides handlers to mount on an edge.Router.
 type API struct {
 	Deps
-	cfg      Config
-	policies policyCache
+	cfg         Config
+	policies    policyCache
+	tokenChecks *limit.FairSemaphore
 }
 
 // New returns an API.
 func New(cfg Config, deps Deps) *API {
 	cfg.Wire.Filters = nostrpb.MaxFilters // Buzz's apps send one filter per channel
-	return &API{Deps: deps, cfg: cfg, policies: policyCache{loading: make(chan struct{}, 1)}}
+	return &API{
+		Deps: deps, cfg: cfg, policies: policyCache{loading: make(chan struct{}, 1)},
+		tokenChecks: limit.NewFairSemaphore(maxTokenChecks, func(context.Context, time.Duration) {}),
+	}
 }
 
 // request is an authenticated request with its community and rate limiter.

@@ -26,6 +26,9 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 		if ev, err = wire.DecodeEvent(req.Body, a.cfg.Wire); err != nil {
 			return fault.Wrap(fault.Invalid, "invalid event JSON: "+decodeMessage(err), err)
 		}
+		if err := req.checkTokenWrite(ev); err != nil {
+			return withPrefix(err)
+		}
 		return withPrefix(a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, ev))
 	}
 	a.serve(w, r, a.policy(a.cfg.Wire.Frame, authorize), func(ctx context.Context, req request) (any, error) {

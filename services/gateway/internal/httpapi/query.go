@@ -188,7 +188,9 @@ func (a *API) filters(req request, body []byte) ([]nostr.Filter, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, "invalid filters: "+decodeMessage(err), err)
 	}
-	err = a.Queries.Validate(req.principal(), filters)
+	if err = req.checkTokenRead(filters...); err == nil {
+		err = a.Queries.Validate(req.principal(), filters)
+	}
 	if fault.ReasonOf(err) == fault.Restricted {
 		err = withPrefix(err)
 	}

@@ -43,6 +43,7 @@ type Attachment struct {
 	spec      Spec // Filters is nil if packed is set
 	packed    []byte
 	partition uint32
+	member    *member // nil outside a Group
 	// Set once by the loop, before the first binding.
 	topic *topic
 	seq   uint64 // selects the node when the topic is spread
@@ -98,12 +99,22 @@ type binding struct {
 
 	// Guarded by att.mu.
 	attached    bool   // the node has confirmed the binding and still serves it
+	synced      bool   // syncPosition has succeeded
+	unbound     bool   // the loop has removed the binding
 	confirmedAt uint64 // the link's item count at the confirmation
 }
 
-// deliver passes the events of r that a has not yet received to its Target and returns their
-// number. batch holds all of r's events.
-func (a *Attachment) deliver(r *pendingBatch, batch *hub.Batch) (fresh int) {
+// activeLocked reports whether b may move its attachment's position. After one event is skipped,
+// all later ones must be too.
+func (b *binding) activeLocked() bool {
+	return !b.unbound && (b.att.member == nil || !b.att.member.paused)
+}
+
+// deliver passes the events of r that the attachment has not yet received to its Target and returns
+// their number. batch holds all of r's events. If a Sink refused some, the caller must post
+// opPause.
+func (b *binding) deliver(r *pendingBatch, batch *hub.Batch) (fresh, refused int) {
+	a := b.att
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	at := r.positions
@@ -111,18 +122,28 @@ func (a *Attachment) deliver(r *pendingBatch, batch *hub.Batch) (fresh int) {
 	for known < len(at) && at[known].compare(a.last[r.stream]) <= 0 {
 		known++
 	}
-	if a.detached || known == len(at) || (r.stream == events && !a.enterEpochLocked(r.at.epoch, r.recovered)) {
-		return 0
+	if a.detached || !b.activeLocked() || known == len(at) ||
+		(r.stream == events && !a.enterEpochLocked(r.at.epoch, r.recovered)) {
+		return 0, 0
 	}
-	a.last[r.stream] = at[len(at)-1]
-	if slices.ContainsFunc(r.earlier, a.receivedLocked) {
-		return 0
+	fresh = len(at) - known
+	switch {
+	case slices.ContainsFunc(r.earlier, a.receivedLocked):
+		known, fresh = len(at), 0
+	case a.member != nil:
+		fresh = a.member.sink.Offer(batch.Events()[known:])
+		refused = len(at) - known - fresh
+		a.member.paused = refused > 0
+		if fresh == 0 {
+			return 0, refused
+		}
+	case known > 0:
+		a.spec.Target.Deliver(hub.NewBatch(batch.Events()[known:]...))
+	default:
+		a.spec.Target.Deliver(batch)
 	}
-	if known > 0 {
-		batch = hub.NewBatch(batch.Events()[known:]...)
-	}
-	a.spec.Target.Deliver(batch)
-	return len(at) - known
+	a.last[r.stream] = at[known+fresh-1]
+	return fresh, refused
 }
 
 // enterEpochLocked must be called before the committed position advances within or into epoch.
@@ -159,22 +180,27 @@ func (b *binding) confirm(from cursor, items uint64) {
 	b.attached, b.confirmedAt = true, items
 	if !b.resumed {
 		a.last.raise(from) // a resumed binding must replay up to there first
+	} else if a.member != nil && a.last[ephemeral] == (position{}) {
+		a.last[ephemeral] = from[ephemeral]
 	}
 }
 
 // syncPosition advances the attachment's resume position to the link's progress, if the binding is
-// confirmed and has finished its replay.
-func (b *binding) syncPosition() {
+// confirmed and has finished its replay. It reports whether that is the case.
+func (b *binding) syncPosition() bool {
 	done, watermark := b.link.progress(b.att.partition)
 	a := b.att
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if b.attached && (!b.resumed || watermark > b.confirmedAt) {
-		if !a.enterEpochLocked(done[events].epoch, false) {
-			done[events] = position{}
-		}
-		a.last.raise(done)
+	if !b.attached || !b.activeLocked() || b.resumed && watermark <= b.confirmedAt {
+		return false
 	}
+	if !a.enterEpochLocked(done[events].epoch, false) {
+		done[events] = position{}
+	}
+	a.last.raise(done)
+	b.synced = true
+	return true
 }
 
 // unconfirm marks the binding as dropped by its node, which disables syncPosition.

@@ -79,12 +79,15 @@ func (l *link) flush(lv *Live) {
 			if failpoint.Enabled && failpoint.Drops(r.events[0].Raw()) {
 				continue
 			}
-			n := b.att.deliver(&r, batch)
+			n, refused := b.deliver(&r, batch)
+			if refused > 0 {
+				lv.post(op{kind: opPause, att: b.att})
+			}
 			if n > 0 {
 				loaded = b.att.topic
 			}
 			fresh += int64(n)
-			duplicates += int64(len(r.events) - n)
+			duplicates += int64(len(r.events) - n - refused)
 			if failpoint.Enabled && n > 0 && failpoint.Duplicates(r.events[0].Raw()) {
 				b.att.spec.Target.Deliver(batch)
 			}

@@ -35,4 +35,10 @@
 // A link records its node's progress in each partition, from all deliveries and watermarks. An idle
 // attachment resumes from there rather than from its own last event. The exception is a binding
 // that is still replaying, which lasts until the first watermark after Attached.
+//
+// # Groups
+//
+// A Group exports the positions of one subscription's attachments as a checkpoint, from which any
+// gateway can continue. A replay can exceed every queue, so its Sink may refuse events. The
+// attachment then returns to the waiting state until the Sink is ready.
 package live

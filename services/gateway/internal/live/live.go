@@ -59,9 +59,14 @@ func (lv *Live) WaitCapacity(ctx context.Context) error { return lv.backlog.awai
 // Attach starts attaching spec without blocking. The result is a call to the Target's Attached or
 // Lost method.
 func (lv *Live) Attach(spec Spec) *Attachment {
+	a := lv.newAttachment(spec)
+	lv.post(op{kind: opAttach, att: a})
+	return a
+}
+
+func (lv *Live) newAttachment(spec Spec) *Attachment {
 	a := &Attachment{spec: spec, partition: placement.Partition(spec.Community, spec.Channel, lv.cfg.Partitions)}
 	a.pack()
-	lv.post(op{kind: opAttach, att: a})
 	return a
 }
 
@@ -76,6 +81,7 @@ const (
 	opDetach
 	opAttached
 	opLost
+	opPause
 	opLinkUp
 	opLinkLeaving
 	opLinkDown

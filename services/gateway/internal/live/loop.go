@@ -54,6 +54,8 @@ func (lv *Live) handle(ctx context.Context, o op) {
 		lv.onAttached(o.binding)
 	case opLost:
 		lv.onLost(ctx, o.binding, o.reason, o.message)
+	case opPause:
+		lv.onPause(ctx, o.att)
 	case opLinkUp:
 		lv.onLinkUp(o.link)
 	case opLinkLeaving:
@@ -97,14 +99,18 @@ func (lv *Live) assign(a *Attachment) {
 	}
 }
 
-// subscribe creates a binding on l. It resumes from a's last position if a was attached before.
+// subscribe creates a binding on l. It resumes from a's last position if a was attached before or
+// has a checkpoint.
 func (lv *Live) subscribe(a *Attachment, l *link) *binding {
-	b := &binding{att: a, link: l, resumed: a.everAttached}
+	b := &binding{att: a, link: l, resumed: a.everAttached || a.member != nil && a.member.resumed}
 	cmd := a.command()
 	if b.resumed {
 		a.mu.Lock()
 		cmd.ResumeAfter = a.last.proto()
 		a.mu.Unlock()
+		if !a.everAttached {
+			cmd.ResumeAfter.Ephemeral = nil // a checkpoint covers only committed events
+		}
 	}
 	b.handle = lv.bindings.Add(b)
 	cmd.Handle = b.handle
@@ -115,6 +121,9 @@ func (lv *Live) subscribe(a *Attachment, l *link) *binding {
 
 // unbind removes a binding and unsubscribes it from its node.
 func (lv *Live) unbind(b *binding) {
+	b.att.mu.Lock()
+	b.unbound = true
+	b.att.mu.Unlock()
 	lv.bindings.Remove(b.handle)
 	if _, ok := b.link.bindings[b.handle]; !ok {
 		return
@@ -140,12 +149,7 @@ func (lv *Live) remove(a *Attachment) {
 	}
 	a.registered = false
 	a.end()
-	for _, b := range []*binding{a.cur, a.next} {
-		if b != nil {
-			lv.unbind(b)
-		}
-	}
-	a.cur, a.next = nil, nil
+	lv.unbindAll(a)
 	delete(lv.state.waiting, a)
 	set := lv.state.partitions[a.partition]
 	delete(set, a)
@@ -153,6 +157,15 @@ func (lv *Live) remove(a *Attachment) {
 		delete(lv.state.partitions, a.partition)
 	}
 	lv.leaveTopic(a)
+}
+
+func (lv *Live) unbindAll(a *Attachment) {
+	for _, b := range []*binding{a.cur, a.next} {
+		if b != nil {
+			lv.unbind(b)
+		}
+	}
+	a.cur, a.next = nil, nil
 	lv.endMigration(a)
 }
 
@@ -177,6 +190,11 @@ func (lv *Live) onAttached(b *binding) {
 	}
 	a.waitingSince, a.retryAt, a.avoid, a.attempts = time.Time{}, time.Time{}, nil, 0
 	delete(lv.state.waiting, a)
+	if a.member != nil {
+		a.mu.Lock()
+		a.member.bound, a.member.boundAt = b, time.Now()
+		a.mu.Unlock()
+	}
 	if !a.everAttached {
 		a.everAttached = true
 		a.spec.Target.Attached()
@@ -210,6 +228,9 @@ func (lv *Live) onLost(ctx context.Context, b *binding, reason fault.Reason, mes
 		return
 	}
 	a.cur = nil
+	if reason == fault.Overloaded && b.replayOverdue(lv.cfg.AttachTimeout) {
+		reason = fault.NotFound // the checkpoint is too far behind, so a retry would time out too
+	}
 	switch reason {
 	case fault.Overloaded:
 		lv.metrics.Resumed(ctx, metrics.OutcomeOverloaded, 1)
@@ -303,7 +324,8 @@ func (lv *Live) onTick(ctx context.Context, now time.Time) {
 		switch {
 		case now.Sub(a.waitingSince) > lv.cfg.AttachTimeout:
 			lv.fail(a, fault.Overloaded)
-		case a.cur == nil && a.next == nil && !now.Before(a.retryAt):
+		case a.cur == nil && a.next == nil && !now.Before(a.retryAt) &&
+			(a.member == nil || !a.everAttached || a.member.sink.Ready()):
 			lv.assign(a)
 		}
 	}

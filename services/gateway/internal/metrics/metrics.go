@@ -39,6 +39,8 @@ type Metrics struct {
 	liveDeliveries *atomicCounter
 	fanoutEvents   *atomicCounter
 	liveDuplicates *atomicCounter
+	cursors        metric.Int64Counter
+	tokens         metric.Int64Counter
 	resumes        metric.Int64Counter
 	retries        metric.Int64Counter
 	links          metric.Int64UpDownCounter
@@ -113,6 +115,8 @@ func New(m metric.Meter) (*Metrics, error) {
 			"Live events delivered, once per subscription."),
 		liveDuplicates: b.atomicCounter("apiary_gateway_live_duplicates_total", "Live deliveries skipped as duplicates."),
 		resumes:        b.counter("apiary_gateway_fanout_resumes_total", "Subscriptions resumed on fan-out, by cause."),
+		cursors:        b.counter("apiary_gateway_cursors_total", "Cursors presented by clients, by outcome."),
+		tokens:         b.counter("apiary_gateway_api_token_checks_total", "API token checks, by reason."),
 		retries:        b.counter("apiary_gateway_submit_retries_total", "Events resubmitted to ingest."),
 		links:          b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
 		httpRequests:   b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
@@ -222,6 +226,20 @@ func (x *Metrics) Delivery(events, deliveries, duplicates int64) {
 	x.fanoutEvents.Add(events)
 	x.liveDeliveries.Add(deliveries)
 	x.liveDuplicates.Add(duplicates)
+}
+
+// CursorPresented counts a REQ that continues from a cursor.
+func (x *Metrics) CursorPresented(ctx context.Context, valid bool) {
+	outcome := OutcomeInvalid
+	if valid {
+		outcome = OutcomeAccepted
+	}
+	x.cursors.Add(ctx, 1, labelsFor(x.outcomes, outcome))
+}
+
+// TokenChecked counts a request with an API token.
+func (x *Metrics) TokenChecked(ctx context.Context, r fault.Reason) {
+	x.tokens.Add(ctx, 1, labelsFor(x.okReasons, r))
 }
 
 // Resumed counts n subscriptions that were registered with a fan-out node again.

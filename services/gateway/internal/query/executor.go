@@ -27,6 +27,8 @@ import (
 type Config struct {
 	// MaxChannels is the maximum number of #h values across the filters of a request.
 	MaxChannels int
+	// MaxLiveChannels replaces MaxChannels for subscriptions that request no stored events.
+	MaxLiveChannels int
 	// MaxLimit and DefaultLimit apply to a filter's limit field.
 	MaxLimit, DefaultLimit int
 	// MaxQueries is the number of query slots.

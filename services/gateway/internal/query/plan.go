@@ -25,6 +25,7 @@ type Plan struct {
 	// Invites are the filters that request a new NIP-43 invite.
 	Invites []*commonv1.Filter
 
+	topicIndex      map[string]int     // position in Topics, by channel
 	filters         []*commonv1.Filter // served by search
 	paging          []*searchv1.Paging // parallel to filters; nil for first pages
 	stored          bool               // at least one of filters has a positive limit
@@ -67,7 +68,19 @@ func countValues(f *commonv1.Filter) int {
 // stored events and have their own result order, so they cannot be mixed with other filters. Errors
 // are of type *fault.Error.
 func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (*Plan, error) {
-	p := &Plan{}
+	return e.plan(principal, filters, e.cfg.MaxChannels)
+}
+
+// PlanSubscription is like Plan for a REQ. It allows more channels if no filter needs a query.
+func (e *Executor) PlanSubscription(principal *commonv1.Principal, filters []nostr.Filter) (*Plan, error) {
+	if slices.ContainsFunc(filters, func(f nostr.Filter) bool { return f.Limit == nil || *f.Limit > 0 }) {
+		return e.Plan(principal, filters)
+	}
+	return e.plan(principal, filters, e.cfg.MaxLiveChannels)
+}
+
+func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, maxChannels int) (*Plan, error) {
+	p := &Plan{topicIndex: make(map[string]int)}
 	if slices.ContainsFunc(filters, func(f nostr.Filter) bool { return isSearch(f) != isSearch(filters[0]) }) {
 		return nil, fault.New(fault.Invalid, "mixed search and non-search filters not supported")
 	}
@@ -77,8 +90,8 @@ func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (
 		f := &filters[i]
 		values, scoped := f.Tag('h')
 		channels += len(values)
-		if channels > e.cfg.MaxChannels {
-			return nil, fault.New(fault.Invalid, fmt.Sprintf("too many explicit channels (maximum %d)", e.cfg.MaxChannels))
+		if channels > maxChannels {
+			return nil, fault.New(fault.Invalid, fmt.Sprintf("too many explicit channels (maximum %d)", maxChannels))
 		}
 		if slices.ContainsFunc(values, func(h string) bool { return !nostr.ValidChannelID(h) }) {
 			return nil, fault.New(fault.Invalid, "a value of #h is not a channel id")
@@ -116,8 +129,10 @@ func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (
 		case !scoped:
 			p.addToTopic("", pb)
 		default:
-			for i, h := range values {
-				if !slices.Contains(values[:i], h) {
+			seen := make(map[string]bool, len(values))
+			for _, h := range values {
+				if !seen[h] {
+					seen[h] = true
 					p.addToTopic(h, narrowToChannel(pb, h))
 				}
 			}
@@ -170,9 +185,10 @@ func cursorOf(f *nostr.Filter) *searchv1.Paging {
 func isSearch(f nostr.Filter) bool { return f.Search != "" }
 
 func (p *Plan) addToTopic(channel string, f *commonv1.Filter) {
-	i := slices.IndexFunc(p.Topics, func(t Topic) bool { return t.Channel == channel })
-	if i < 0 {
+	i, ok := p.topicIndex[channel]
+	if !ok {
 		i = len(p.Topics)
+		p.topicIndex[channel] = i
 		p.Topics = append(p.Topics, Topic{Channel: channel})
 	}
 	p.Topics[i].Filters = append(p.Topics[i].Filters, f)

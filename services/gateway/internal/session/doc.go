@@ -22,4 +22,5 @@
 //
 // A subscription can close in any phase. Until it is live, incoming events go to a bounded buffer.
 // Events visible in the history query's snapshot are dropped as duplicates in every phase.
+// A resumable subscription has no buffer: it refuses events, and package live replays them later.
 package session

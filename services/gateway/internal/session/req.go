@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
@@ -19,7 +20,7 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 		s.sendClosed(f.SubID, fault.Frame(s.unauthorizedError()))
 		return
 	}
-	plan, err := s.srv.Queries.Plan(p, f.Filters)
+	plan, err := s.srv.Queries.PlanSubscription(p, f.Filters)
 	if err != nil {
 		s.rejectReq(f.SubID, fault.Frame(err))
 		return
@@ -30,6 +31,12 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 		return
 	}
 	sub := newSubscription(s, f.SubID, plan)
+	if f.Cursor != nil {
+		if sub.resume, err = s.newResumeState(s.ctx, plan, *f.Cursor); err != nil {
+			s.rejectReq(f.SubID, fault.Frame(err))
+			return
+		}
+	}
 	if err := s.register(sub); err != nil {
 		s.sendClosed(f.SubID, fault.Frame(err))
 		return
@@ -120,13 +127,16 @@ func (s *Session) serveReq(sub *subscription, p *commonv1.Principal) string {
 	if !sub.startHistory() {
 		return ""
 	}
-	if len(plan.Invites) > 0 && p != anonymousPrincipal {
+	if len(plan.Invites) > 0 && p != anonymousPrincipal && !sub.resumed() {
 		s.sendInvite(ctx, sub, plan.Invites, p)
 	}
-	if plan.HasHistory() {
+	if plan.HasHistory() && !sub.resumed() {
 		if err := s.sendHistory(ctx, sub, plan, p); err != nil {
 			return fault.Frame(err)
 		}
+	}
+	if sub.resume != nil {
+		sub.refreshCursor()
 	}
 	if !sub.sendEOSE() {
 		return ""
@@ -165,7 +175,9 @@ func (s *Session) attach(ctx context.Context, sub *subscription, p *commonv1.Pri
 	if err := s.srv.Live.WaitCapacity(ctx); err != nil {
 		return err
 	}
-	sub.attach(p)
+	if !sub.attach(p) {
+		return cursor.ErrExpired
+	}
 	select {
 	case <-sub.ready:
 		return nil

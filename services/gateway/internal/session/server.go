@@ -14,6 +14,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
@@ -69,6 +70,7 @@ type Deps struct {
 	Queries     *query.Executor
 	Publisher   *submit.Publisher
 	Live        *live.Live
+	Cursors     *cursor.Issuer
 	Roster      *presence.Roster
 	Invites     ingestv1.InviteServiceClient
 	// Revalidate schedules a new access check for a session. It must not block.

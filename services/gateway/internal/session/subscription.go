@@ -34,6 +34,7 @@ type subscription struct {
 	prefix []byte        // encoded start of each EVENT frame
 	cost   int64         // charged to the session until it ends
 	ready  chan struct{} // closed when every topic is attached
+	resume *resumeState  // nil unless the client asked for cursors
 
 	mu            sync.Mutex
 	plan          *query.Plan // nil once live or closed
@@ -79,18 +80,28 @@ func (sub *subscription) finishJob() {
 	sub.cancel = nil
 }
 
-// attach starts attaching all topics without waiting for confirmation.
-func (sub *subscription) attach(p *commonv1.Principal) {
+// attach starts attaching all topics without waiting for confirmation. It returns false if the
+// cursor does not fit the topics.
+func (sub *subscription) attach(p *commonv1.Principal) (ok bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	if sub.phase == phaseClosed {
-		return
+		return true
 	}
-	for _, t := range sub.plan.Topics {
-		sub.attachments = append(sub.attachments, sub.s.srv.Live.Attach(live.Spec{
+	specs := make([]live.Spec, len(sub.plan.Topics))
+	for i, t := range sub.plan.Topics {
+		specs[i] = live.Spec{
 			Community: sub.s.community.ID, Channel: t.Channel, Filters: t.Filters, Principal: p, Target: sub,
-		}))
+		}
 	}
+	if sub.resume != nil {
+		sub.attachments, ok = sub.s.srv.Live.AttachGroup(specs, sub, sub.resume.from)
+		return ok
+	}
+	for _, spec := range specs {
+		sub.attachments = append(sub.attachments, sub.s.srv.Live.Attach(spec))
+	}
+	return true
 }
 
 // Attached implements live.Target.
@@ -136,9 +147,7 @@ func (sub *subscription) enqueue(batch *hub.Batch) string {
 // enqueueOneLocked is like enqueue for one event, and drops duplicates.
 func (sub *subscription) enqueueOneLocked(ev *hub.Event) string {
 	switch {
-	case sub.phase == phaseClosed, snapshotIncludes(sub.snapshot, ev.Header):
-		return ""
-	case sub.dedup != nil && hub.IsChannelState(ev.Header.GetKind()) && sub.dedup.seen(ev.Header.GetId()):
+	case sub.phase == phaseClosed, sub.isDuplicateLocked(ev):
 		return ""
 	case sub.phase == phaseLive:
 		if !sub.s.conn.SendEvents(ev.Frame(sub.prefix)) {
@@ -154,6 +163,13 @@ func (sub *subscription) enqueueOneLocked(ev *hub.Event) string {
 	sub.buffered = append(sub.buffered, ev)
 	sub.bufferedBytes += ev.Size()
 	return ""
+}
+
+// isDuplicateLocked reports whether ev was covered by the history query or arrived on another
+// topic. If not, the caller must send it.
+func (sub *subscription) isDuplicateLocked(ev *hub.Event) bool {
+	return snapshotIncludes(sub.snapshot, ev.Header) ||
+		sub.dedup != nil && hub.IsChannelState(ev.Header.GetKind()) && sub.dedup.seen(ev.Header.GetId())
 }
 
 // lag ends the subscription after a dropped event. CLOSED is sent once the send queue has capacity.
@@ -182,6 +198,9 @@ func (sub *subscription) Lost(reason fault.Reason) {
 		text = fault.FrameText(fault.Restricted, "channel access revoked")
 	case reason == fault.Restricted:
 		text = fault.Frame(sub.s.community.AccessError())
+	case reason == fault.NotFound && sub.resume != nil:
+		text = wire.CursorExpired
+		sub.s.srv.Metrics.Lagged(sub.s.ctx, metrics.OutcomePositionLost)
 	case !attached:
 		text = fault.FrameText(fault.Overloaded, "")
 	default:
@@ -217,6 +236,9 @@ func (sub *subscription) end() bool {
 	sub.phase = phaseClosed
 	if sub.cancel != nil {
 		sub.cancel()
+	}
+	if sub.resume != nil && sub.resume.timer != nil {
+		sub.resume.timer.Stop()
 	}
 	for _, a := range sub.attachments {
 		sub.s.srv.Live.Detach(a)

@@ -71,6 +71,9 @@ const (
 
 	ReportResolved Action = "report.resolved"
 
+	TokenCreated Action = "token.created"
+	TokenRevoked Action = "token.revoked"
+
 	UserAllowed       Action = "user.allowed" // unbanned and added as a member
 	UserBanned        Action = "user.banned"
 	UserUnbanned      Action = "user.unbanned"

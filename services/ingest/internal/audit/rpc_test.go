@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -33,6 +34,9 @@ var unaudited = map[string]string{
 	"GetPresence":      "read-only",
 	"AcceptJoinPolicy": "stateless",
 	"GetRelayKey":      "read-only",
+	"GetCursorKey":     "read-only",
+	"ListTokens":       "read-only",
+	"VerifyToken":      "the authenticated request is audited instead",
 	"SignOverlays":     "stateless",
 	"ReportSessions":   "presence is ephemeral",
 	"ConsumeToken":     "replay protection; the authenticated request is audited instead",
@@ -64,6 +68,13 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	const host = "one.example"
 	ref := &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
 	owner, bob := storetest.Key("owner"), storetest.Key("bob")
+	apiTokens := &tokens.Server{DB: f.Events}
+	newToken := &ingestv1.CreateTokenRequest{
+		Community: f.Community, Actor: bob, Name: secret, Scopes: []string{"repos:read"}, Channels: []string{"hidden"},
+	}
+	token, err := apiTokens.CreateToken(t.Context(), newToken)
+	require.NoError(t, err)
+	tokenID := token.GetToken().GetId()
 	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 0)
 	require.NoError(t, err)
 	_, err = f.Admin.Exec(t.Context(), `INSERT INTO ingest.community_hosts (host) VALUES ('retired.example')`)
@@ -86,6 +97,11 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		{
 			call(invites.ClaimInvite, &ingestv1.ClaimInviteRequest{Community: f.Community, Pubkey: bob, Code: invite.Code}),
 			"bob", `invite.claimed invite:` + inviteID,
+		},
+		{call(apiTokens.CreateToken, newToken), "bob", `token.created token:\w{16} expires_at=\d+ scopes=repos:read`},
+		{
+			call(apiTokens.RevokeToken, &ingestv1.RevokeTokenRequest{Community: f.Community, Actor: owner, Id: tokenID}),
+			"owner", `token.revoked token:` + tokenID,
 		},
 		{
 			call(agents.Attest, &ingestv1.AttestRequest{Community: f.Community, Agent: storetest.Key("bot"), Owner: bob}),

@@ -70,7 +70,7 @@ var purgeStatements = []string{
 	purgeTable("report_decisions"),
 	purgeTable("moderation_actions"), purgeTable("timeouts"), purgeTable("allowed_kinds"), purgeTable("blocked_networks"),
 	purgeTable("vanished"), purgeTable("reminders"), purgeTable("http_tokens"), purgeTable("commands"),
-	purgeTable("invites"), purgeTable("archived_identities"),
+	purgeTable("invites"), purgeTable("api_tokens"), purgeTable("archived_identities"),
 	purgeTable("agents"), purgeTable("community_members"),
 }
 

@@ -65,6 +65,7 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 	for _, e := range accepted {
 		if e.Vanish != nil {
 			queueErase(b, e.erase, true)
+			b.Queue(sqlDeleteAPITokens, e.Community, e.Event.PubKey[:])
 			b.Queue(sqlInsertVanished, e.Community, e.Event.PubKey[:], e.Event.CreatedAt, e.Event.ID[:])
 			commitlog.Purge{Community: tenant.ID(e.Community), PubKey: &e.Event.PubKey, Until: e.Event.CreatedAt}.Queue(b)
 			t.audit(e, audit.UserVanished, audit.User(e.Event.PubKey))

@@ -4,6 +4,8 @@ package overlay
 
 import (
 	"context"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"time"
@@ -42,6 +44,15 @@ func (s *Service) GetRelayKey(context.Context, *ingestv1.GetRelayKeyRequest) (*i
 	}
 	pubkey := s.key.PubKey()
 	return &ingestv1.GetRelayKeyResponse{Pubkey: pubkey[:]}, nil
+}
+
+// GetCursorKey implements ingestv1.OverlayServiceServer.
+func (s *Service) GetCursorKey(context.Context, *ingestv1.GetCursorKeyRequest) (*ingestv1.GetCursorKeyResponse, error) {
+	if s.key == nil {
+		return &ingestv1.GetCursorKeyResponse{}, nil
+	}
+	key, err := hkdf.Key(sha256.New, []byte(s.key.Hex()), nil, "apiary subscription cursor", sha256.Size)
+	return &ingestv1.GetCursorKeyResponse{Key: key}, err
 }
 
 // SignOverlays implements ingestv1.OverlayServiceServer.

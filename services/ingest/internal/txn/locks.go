@@ -44,7 +44,7 @@ func ChannelLock(k policy.ChannelKey) int64 {
 	return hashedLock(classChannel, append(buf[:8], k.H...))
 }
 
-// OwnerLock returns the key that guards the number of communities a user owns.
+// OwnerLock returns the key that guards the number of communities and API tokens a user owns.
 func OwnerLock(owner nostr.PubKey) int64 { return hashedLock(classOwner, owner[:]) }
 
 // AddressLock returns the key that serializes versions of a replaceable or addressable command.

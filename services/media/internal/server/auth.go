@@ -23,27 +23,39 @@ const (
 	attestTimeout    = 10 * time.Second
 )
 
-// client is the sender of a request with a valid BUD-11 token.
+// client is the sender of a request with a valid BUD-11 token or API token.
 type client struct {
 	catalog.User
-	access catalog.Access
-	token  *nostr.Event
-	verb   blossom.Verb
+	access   catalog.Access
+	token    *nostr.Event // nil with an API token
+	signedAt int64        // Unix seconds
+	verb     blossom.Verb
 }
 
 // authenticate verifies the request's token and checks that its key has access to the community.
 func (s *server) authenticate(r *http.Request, verb blossom.Verb) (*client, error) {
 	ctx := r.Context()
+	caller := httpauth.CallerFrom(ctx)
+	if caller.Grant != nil { // the gateway has checked the route's scope
+		user := catalog.User{Community: caller.Community, PubKey: caller.PubKey}
+		access, err := s.Catalog.Access(ctx, user)
+		if err != nil {
+			return nil, err
+		}
+		return &client{User: user, access: access, signedAt: time.Now().Unix(), verb: verb}, access.CheckRead()
+	}
 	header := r.Header.Get("Authorization")
 	if header == "" {
 		return nil, fault.New(fault.AuthRequired, "missing Authorization header (BUD-11)")
 	}
-	caller := httpauth.CallerFrom(ctx)
 	token, err := auth.CheckBlossomToken(header, verb, caller.Hosts, time.Now())
 	if err != nil {
 		return nil, fault.New(fault.AuthRequired, err.Error())
 	}
-	c := &client{User: catalog.User{Community: caller.Community, PubKey: token.PubKey}, token: token, verb: verb}
+	c := &client{
+		User: catalog.User{Community: caller.Community, PubKey: token.PubKey}, token: token,
+		signedAt: token.CreatedAt, verb: verb,
+	}
 	if c.access, err = s.Catalog.Access(ctx, c.User); err != nil {
 		return nil, err
 	}
@@ -92,4 +104,6 @@ func (s *server) authenticateBlob(r *http.Request, verb blossom.Verb, hash bloss
 
 var errWrongBlob = fault.New(fault.AuthRequired, "token must have an x tag with the blob's SHA-256")
 
-func (c *client) covers(hash blossom.Hash) bool { return auth.CoversBlob(c.token, c.verb, hash) }
+func (c *client) covers(hash blossom.Hash) bool {
+	return c.token == nil || auth.CoversBlob(c.token, c.verb, hash)
+}

@@ -52,7 +52,7 @@ func (s *server) authorizeUpload(r *http.Request, rt route, size int64) (*upload
 	if err != nil {
 		return nil, err
 	}
-	if err := c.access.CheckUpload(c.token.CreatedAt); err != nil {
+	if err := c.access.CheckUpload(c.signedAt); err != nil {
 		return nil, err
 	}
 	u := &upload{client: c, route: rt}
@@ -66,7 +66,7 @@ func (s *server) authorizeUpload(r *http.Request, rt route, size int64) (*upload
 		}
 	case rt == buzzRoute:
 		return nil, fault.New(fault.AuthRequired, "missing X-SHA-256 header")
-	case c.token.Tags.Count("x") == 0:
+	case c.token != nil && c.token.Tags.Count("x") == 0:
 		return nil, errWrongBlob
 	}
 	if size > s.cfg.MaxBlobSize {
@@ -195,7 +195,7 @@ func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b cata
 	if err != nil {
 		return b, err
 	}
-	if err = s.Catalog.Commit(ctx, u.User, &b, u.token.CreatedAt); err != nil && created {
+	if err = s.Catalog.Commit(ctx, u.User, &b, u.signedAt); err != nil && created {
 		s.Catalog.Discard(ctx, b)
 	}
 	return b, err

@@ -316,6 +316,89 @@ func (x *SignOverlaysResponse) GetEvents() [][]byte {
 	return nil
 }
 
+// GetCursorKeyRequest is the request for GetCursorKey.
+type GetCursorKeyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCursorKeyRequest) Reset() {
+	*x = GetCursorKeyRequest{}
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCursorKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCursorKeyRequest) ProtoMessage() {}
+
+func (x *GetCursorKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCursorKeyRequest.ProtoReflect.Descriptor instead.
+func (*GetCursorKeyRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{6}
+}
+
+// GetCursorKeyResponse is the response for GetCursorKey.
+type GetCursorKeyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// key has 32 bytes derived from the relay key, or is empty if the relay has no key.
+	Key           []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCursorKeyResponse) Reset() {
+	*x = GetCursorKeyResponse{}
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCursorKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCursorKeyResponse) ProtoMessage() {}
+
+func (x *GetCursorKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_overlay_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCursorKeyResponse.ProtoReflect.Descriptor instead.
+func (*GetCursorKeyResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_overlay_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *GetCursorKeyResponse) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
 var File_apiary_ingest_v1_overlay_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_overlay_proto_rawDesc = "" +
@@ -335,10 +418,14 @@ const file_apiary_ingest_v1_overlay_proto_rawDesc = "" +
 	"OverlayTag\x12\x16\n" +
 	"\x06values\x18\x01 \x03(\tR\x06values\".\n" +
 	"\x14SignOverlaysResponse\x12\x16\n" +
-	"\x06events\x18\x01 \x03(\fR\x06events2\xcb\x01\n" +
+	"\x06events\x18\x01 \x03(\fR\x06events\"\x15\n" +
+	"\x13GetCursorKeyRequest\"(\n" +
+	"\x14GetCursorKeyResponse\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key2\xaa\x02\n" +
 	"\x0eOverlayService\x12]\n" +
 	"\fSignOverlays\x12%.apiary.ingest.v1.SignOverlaysRequest\x1a&.apiary.ingest.v1.SignOverlaysResponse\x12Z\n" +
-	"\vGetRelayKey\x12$.apiary.ingest.v1.GetRelayKeyRequest\x1a%.apiary.ingest.v1.GetRelayKeyResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
+	"\vGetRelayKey\x12$.apiary.ingest.v1.GetRelayKeyRequest\x1a%.apiary.ingest.v1.GetRelayKeyResponse\x12]\n" +
+	"\fGetCursorKey\x12%.apiary.ingest.v1.GetCursorKeyRequest\x1a&.apiary.ingest.v1.GetCursorKeyResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
 	file_apiary_ingest_v1_overlay_proto_rawDescOnce sync.Once
@@ -352,7 +439,7 @@ func file_apiary_ingest_v1_overlay_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_overlay_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_overlay_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_apiary_ingest_v1_overlay_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_apiary_ingest_v1_overlay_proto_goTypes = []any{
 	(*GetRelayKeyRequest)(nil),   // 0: apiary.ingest.v1.GetRelayKeyRequest
 	(*GetRelayKeyResponse)(nil),  // 1: apiary.ingest.v1.GetRelayKeyResponse
@@ -360,16 +447,20 @@ var file_apiary_ingest_v1_overlay_proto_goTypes = []any{
 	(*Overlay)(nil),              // 3: apiary.ingest.v1.Overlay
 	(*OverlayTag)(nil),           // 4: apiary.ingest.v1.OverlayTag
 	(*SignOverlaysResponse)(nil), // 5: apiary.ingest.v1.SignOverlaysResponse
+	(*GetCursorKeyRequest)(nil),  // 6: apiary.ingest.v1.GetCursorKeyRequest
+	(*GetCursorKeyResponse)(nil), // 7: apiary.ingest.v1.GetCursorKeyResponse
 }
 var file_apiary_ingest_v1_overlay_proto_depIdxs = []int32{
 	3, // 0: apiary.ingest.v1.SignOverlaysRequest.overlays:type_name -> apiary.ingest.v1.Overlay
 	4, // 1: apiary.ingest.v1.Overlay.tags:type_name -> apiary.ingest.v1.OverlayTag
 	2, // 2: apiary.ingest.v1.OverlayService.SignOverlays:input_type -> apiary.ingest.v1.SignOverlaysRequest
 	0, // 3: apiary.ingest.v1.OverlayService.GetRelayKey:input_type -> apiary.ingest.v1.GetRelayKeyRequest
-	5, // 4: apiary.ingest.v1.OverlayService.SignOverlays:output_type -> apiary.ingest.v1.SignOverlaysResponse
-	1, // 5: apiary.ingest.v1.OverlayService.GetRelayKey:output_type -> apiary.ingest.v1.GetRelayKeyResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
+	6, // 4: apiary.ingest.v1.OverlayService.GetCursorKey:input_type -> apiary.ingest.v1.GetCursorKeyRequest
+	5, // 5: apiary.ingest.v1.OverlayService.SignOverlays:output_type -> apiary.ingest.v1.SignOverlaysResponse
+	1, // 6: apiary.ingest.v1.OverlayService.GetRelayKey:output_type -> apiary.ingest.v1.GetRelayKeyResponse
+	7, // 7: apiary.ingest.v1.OverlayService.GetCursorKey:output_type -> apiary.ingest.v1.GetCursorKeyResponse
+	5, // [5:8] is the sub-list for method output_type
+	2, // [2:5] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -386,7 +477,7 @@ func file_apiary_ingest_v1_overlay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_overlay_proto_rawDesc), len(file_apiary_ingest_v1_overlay_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

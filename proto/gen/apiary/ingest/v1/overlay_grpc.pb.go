@@ -21,6 +21,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	OverlayService_SignOverlays_FullMethodName = "/apiary.ingest.v1.OverlayService/SignOverlays"
 	OverlayService_GetRelayKey_FullMethodName  = "/apiary.ingest.v1.OverlayService/GetRelayKey"
+	OverlayService_GetCursorKey_FullMethodName = "/apiary.ingest.v1.OverlayService/GetCursorKey"
 )
 
 // OverlayServiceClient is the client API for OverlayService service.
@@ -34,6 +35,8 @@ type OverlayServiceClient interface {
 	SignOverlays(ctx context.Context, in *SignOverlaysRequest, opts ...grpc.CallOption) (*SignOverlaysResponse, error)
 	// GetRelayKey returns the public key that this replica signs with.
 	GetRelayKey(ctx context.Context, in *GetRelayKeyRequest, opts ...grpc.CallOption) (*GetRelayKeyResponse, error)
+	// GetCursorKey returns the key with which gateways encrypt subscription cursors.
+	GetCursorKey(ctx context.Context, in *GetCursorKeyRequest, opts ...grpc.CallOption) (*GetCursorKeyResponse, error)
 }
 
 type overlayServiceClient struct {
@@ -64,6 +67,16 @@ func (c *overlayServiceClient) GetRelayKey(ctx context.Context, in *GetRelayKeyR
 	return out, nil
 }
 
+func (c *overlayServiceClient) GetCursorKey(ctx context.Context, in *GetCursorKeyRequest, opts ...grpc.CallOption) (*GetCursorKeyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetCursorKeyResponse)
+	err := c.cc.Invoke(ctx, OverlayService_GetCursorKey_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OverlayServiceServer is the server API for OverlayService service.
 // All implementations must embed UnimplementedOverlayServiceServer
 // for forward compatibility.
@@ -75,6 +88,8 @@ type OverlayServiceServer interface {
 	SignOverlays(context.Context, *SignOverlaysRequest) (*SignOverlaysResponse, error)
 	// GetRelayKey returns the public key that this replica signs with.
 	GetRelayKey(context.Context, *GetRelayKeyRequest) (*GetRelayKeyResponse, error)
+	// GetCursorKey returns the key with which gateways encrypt subscription cursors.
+	GetCursorKey(context.Context, *GetCursorKeyRequest) (*GetCursorKeyResponse, error)
 	mustEmbedUnimplementedOverlayServiceServer()
 }
 
@@ -90,6 +105,9 @@ func (UnimplementedOverlayServiceServer) SignOverlays(context.Context, *SignOver
 }
 func (UnimplementedOverlayServiceServer) GetRelayKey(context.Context, *GetRelayKeyRequest) (*GetRelayKeyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetRelayKey not implemented")
+}
+func (UnimplementedOverlayServiceServer) GetCursorKey(context.Context, *GetCursorKeyRequest) (*GetCursorKeyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetCursorKey not implemented")
 }
 func (UnimplementedOverlayServiceServer) mustEmbedUnimplementedOverlayServiceServer() {}
 func (UnimplementedOverlayServiceServer) testEmbeddedByValue()                        {}
@@ -148,6 +166,24 @@ func _OverlayService_GetRelayKey_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OverlayService_GetCursorKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetCursorKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OverlayServiceServer).GetCursorKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OverlayService_GetCursorKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OverlayServiceServer).GetCursorKey(ctx, req.(*GetCursorKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // OverlayService_ServiceDesc is the grpc.ServiceDesc for OverlayService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -162,6 +198,10 @@ var OverlayService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetRelayKey",
 			Handler:    _OverlayService_GetRelayKey_Handler,
+		},
+		{
+			MethodName: "GetCursorKey",
+			Handler:    _OverlayService_GetCursorKey_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

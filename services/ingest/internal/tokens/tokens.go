@@ -1,0 +1,217 @@
+// Package tokens stores scoped API tokens. Nothing is cached and every lookup reads the primary, so
+// a revocation applies to the next request on every gateway.
+package tokens
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// MaxPerIssuer is the maximum number of unexpired tokens per user and community.
+const MaxPerIssuer = 50
+
+const (
+	columns = ` id, name, issuer, scopes, channels, created_at, expires_at, coalesce(last_used_at, 'epoch') `
+
+	// Index: api_tokens_issuer.
+	sqlInsert = `
+INSERT INTO ingest.api_tokens (community_id, issuer, id, secret_hash, name, scopes, channels, expires_at)
+SELECT $1, $2, $3, $4, $5, $6, coalesce($7::text[], '{}'), now() + make_interval(secs => $8)
+WHERE (SELECT count(*) FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2 AND expires_at > now()) < $9
+RETURNING` + columns
+
+	// Index: api_tokens_issuer.
+	sqlList = `SELECT` + columns + `
+FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2 AND expires_at > now() ORDER BY created_at, id`
+
+	// Index: api_tokens_pkey.
+	sqlDelete = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND id = $2 AND (issuer = $3 OR $4)`
+
+	// Writes at most once a minute per token. Index: api_tokens_pkey.
+	sqlVerify = `
+WITH touched AS (
+    UPDATE ingest.api_tokens SET last_used_at = now()
+    WHERE community_id = $1 AND id = $2 AND secret_hash = $3
+        AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
+SELECT` + columns + `
+FROM ingest.api_tokens WHERE community_id = $1 AND id = $2 AND secret_hash = $3 AND expires_at > now()`
+
+	// Indexes: api_tokens_expiry, api_tokens_pkey.
+	sqlPrune = `
+DELETE FROM ingest.api_tokens t
+USING (
+    SELECT community_id, id FROM ingest.api_tokens
+    WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
+    FOR UPDATE SKIP LOCKED) AS q
+WHERE t.community_id = q.community_id AND t.id = q.id`
+)
+
+var errNotFound = fault.New(fault.NotFound, "API token not found")
+
+// Server implements ingestv1.TokenServiceServer. It is safe for concurrent use.
+type Server struct {
+	ingestv1.UnimplementedTokenServiceServer
+	DB *events.Store
+}
+
+// digest returns a secret's public ID and its hash. Secrets have 128 random bits, so a fast hash is
+// sufficient.
+func digest(secret string) (id string, hash []byte) {
+	sum := sha256.Sum256([]byte(secret))
+	return hex.EncodeToString(sum[:8]), sum[:]
+}
+
+func object(id string) audit.Object { return audit.Object{Type: "token", ID: id} }
+
+func scan(row pgx.Row) (*ingestv1.Token, error) {
+	var t ingestv1.Token
+	var created, expires, used time.Time
+	err := row.Scan(&t.Id, &t.Name, &t.Issuer, &t.Scopes, &t.Channels, &created, &expires, &used)
+	t.CreatedAt, t.ExpiresAt, t.LastUsedAt = created.Unix(), expires.Unix(), used.Unix()
+	return &t, err
+}
+
+func distinct(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }
+
+// CreateToken creates a token and returns its secret.
+func (s *Server) CreateToken(
+	ctx context.Context, req *ingestv1.CreateTokenRequest,
+) (*ingestv1.CreateTokenResponse, error) {
+	r := apitoken.Request{
+		Name: req.GetName(), TTLSeconds: cmp.Or(req.GetTtlSeconds(), int64(apitoken.DefaultTTL/time.Second)),
+		Grant: apitoken.Grant{Scopes: distinct(req.GetScopes()), Channels: distinct(req.GetChannels())},
+	}
+	if err := r.Validate(); err != nil {
+		return nil, fault.New(fault.Invalid, err.Error())
+	}
+	resp := &ingestv1.CreateTokenResponse{}
+	err := s.modify(ctx, req.GetCommunity(), req.GetActor(), func(tx *txn.Tx) (err error) {
+		resp.Secret = apitoken.Prefix + rand.Text()
+		id, hash := digest(resp.GetSecret())
+		resp.Token, err = scan(tx.Conn.QueryRow(ctx, sqlInsert,
+			tx.Community, tx.Actor[:], id, hash, r.Name, r.Scopes, r.Channels, float64(r.TTLSeconds), MaxPerIssuer))
+		if errors.Is(err, pgx.ErrNoRows) {
+			return fault.New(fault.Restricted, fmt.Sprintf("too many API tokens (maximum %d); revoke one first", MaxPerIssuer))
+		}
+		// Channel IDs are omitted: the log's readers may not know that a private channel exists.
+		tx.Audit(audit.TokenCreated,
+			object(id).Until(resp.GetToken().GetExpiresAt()).With("scopes", strings.Join(r.Scopes, ",")))
+		return err
+	})
+	return resp, err
+}
+
+// RevokeToken deletes a token.
+func (s *Server) RevokeToken(
+	ctx context.Context, req *ingestv1.RevokeTokenRequest,
+) (*ingestv1.RevokeTokenResponse, error) {
+	if _, err := hex.DecodeString(req.GetId()); err != nil {
+		return nil, errNotFound
+	}
+	return &ingestv1.RevokeTokenResponse{}, s.modify(ctx, req.GetCommunity(), req.GetActor(), func(tx *txn.Tx) error {
+		role, err := tx.Role(ctx, tx.Actor)
+		if err != nil {
+			return err
+		}
+		tag, err := tx.Conn.Exec(ctx, sqlDelete, tx.Community, req.GetId(), tx.Actor[:], role.Moderates())
+		if err != nil || tag.RowsAffected() == 0 {
+			return cmp.Or[error](err, errNotFound)
+		}
+		tx.Audit(audit.TokenRevoked, object(req.GetId()))
+		return nil
+	})
+}
+
+// modify runs fn in a transaction that excludes only the actor's other changes, so that members
+// cannot stall the community's writers.
+func (s *Server) modify(ctx context.Context, community int64, rawActor []byte, fn func(*txn.Tx) error) error {
+	actor, err := nostrpb.Fixed[nostr.PubKey](rawActor, "actor")
+	if err != nil {
+		return err
+	}
+	locks := txn.Locks{}
+	locks.Shared(txn.CommunityLock(community))
+	locks.Exclusive(txn.OwnerLock(actor))
+	err = s.DB.Transact(ctx, locks, func(tx *txn.Tx) error {
+		tx.Actor = actor
+		if err := tx.Enter(ctx, community); err != nil {
+			return err
+		}
+		return fn(tx)
+	})
+	if errors.Is(err, txn.ErrNoCommunity) {
+		return fault.Wrap(fault.NotFound, "", err)
+	}
+	return txn.RPCError(err, "change API tokens")
+}
+
+// ListTokens returns a user's unexpired tokens, oldest first.
+func (s *Server) ListTokens(
+	ctx context.Context, req *ingestv1.ListTokensRequest,
+) (*ingestv1.ListTokensResponse, error) {
+	actor, err := nostrpb.Fixed[nostr.PubKey](req.GetActor(), "actor")
+	if err != nil {
+		return nil, err
+	}
+	own := slices.Equal(req.GetIssuer(), actor[:])
+	resp := &ingestv1.ListTokensResponse{}
+	err = s.DB.Precheck(ctx, req.GetCommunity(), actor, func(r txn.Reader) error {
+		role, err := r.Role(ctx, actor)
+		if err != nil {
+			return err
+		}
+		if !own && !role.Moderates() {
+			return fault.New(fault.Restricted, "only owners and admins may list another user's API tokens")
+		}
+		rows, _ := r.Conn.Query(ctx, sqlList, r.Community, req.GetIssuer()) // CollectRows returns the error
+		resp.Tokens, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*ingestv1.Token, error) {
+			t, err := scan(row)
+			if !own {
+				t.Channels = nil // they may be hidden from the actor
+			}
+			return t, err
+		})
+		return err
+	})
+	return resp, txn.RPCError(err, "list API tokens")
+}
+
+// VerifyToken returns the token that a secret belongs to and records its use.
+func (s *Server) VerifyToken(
+	ctx context.Context, req *ingestv1.VerifyTokenRequest,
+) (*ingestv1.VerifyTokenResponse, error) {
+	id, hash := digest(string(req.GetSecret()))
+	resp := &ingestv1.VerifyTokenResponse{}
+	err := s.DB.Precheck(ctx, req.GetCommunity(), nostr.PubKey{}, func(r txn.Reader) (err error) {
+		resp.Token, err = scan(r.Conn.QueryRow(ctx, sqlVerify, r.Community, id, hash))
+		return err
+	})
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, fault.New(fault.AuthRequired, "the API token is invalid, expired or revoked")
+	}
+	return resp, txn.RPCError(err, "verify the API token")
+}
+
+// Prune deletes up to limit tokens that expired before the given time and returns their number.
+func (s *Server) Prune(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.DB.Prune(ctx, "prune API tokens", sqlPrune, before, limit)
+}

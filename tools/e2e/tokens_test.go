@@ -1,0 +1,141 @@
+package e2e_test
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+func TestAPITokens(t *testing.T) {
+	t.Parallel()
+	c := e2e.New(t, e2e.Gateways(2))
+	host := c.CreateCommunity(t, "tokens.example", "alice")
+	c.PutMember(t, host, "bob")
+	c.PutMember(t, host, "carol")
+	alice, bob := e2e.DialHost(t, c.Gateway(0), host, "alice"), e2e.DialHost(t, c.Gateway(0), host, "bob")
+	messages := map[string]string{}
+	for h, visibility := range map[string]string{"a": "public", "b": "public", "secret": "private"} {
+		in, chat := nostrtest.Tag("h", h), nostrtest.Kind(nostr.KindChat)
+		alice.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), in, nostrtest.Tag("name", h), nostrtest.Tag(visibility))
+		messages[h] = alice.MustPublish(chat, in).ID.String()
+		alice.MustPublish(chat, in, nostrtest.Tag("e", messages[h], "", "reply"))
+	}
+	create := func(name, fields string) (token apitoken.Token) {
+		status, body := e2e.Post(t, c.Gateway(0), host, name, "/api/tokens", `{"name":"ci",`+fields+`}`)
+		require.Equal(t, http.StatusOK, status, body)
+		require.NoError(t, json.Unmarshal([]byte(body), &token))
+		return token
+	}
+	bearer := func(token apitoken.Token) http.Header {
+		return http.Header{"Authorization": {"Bearer " + token.Secret}}
+	}
+	query := func(host string, header http.Header) int {
+		status, _ := e2e.HTTP(t, http.MethodPost, c.Gateway(1), host, "/query", header, `[{"kinds":[9]}]`)
+		return status
+	}
+	event := func(author *e2e.Client, k nostr.Kind, h string) string {
+		return string(author.Sign(nostrtest.Kind(k), nostrtest.Tag("h", h), nostrtest.Content("{}")).AppendJSON(nil))
+	}
+	const read = `"scopes":["messages:read"]`
+	reader := create("bob", read)
+	limited := create("bob", `"scopes":["messages:read","messages:write"],"channels":["a","secret"]`)
+	other := create("bob", `"scopes":["files:read","files:write","audit:read"]`)
+	blob := fmt.Sprintf("/%x", sha256.Sum256([]byte("report")))
+
+	for _, tt := range []struct {
+		token              apitoken.Token
+		method, path, body string
+		status             int
+		want               string // regular expression
+	}{
+		{reader, "POST", "/query", `[{"kinds":[9]}]`, 200, messages["b"]},
+		{reader, "POST", "/events", event(bob, 9, "a"), 403, "lacks the scope messages:write"},
+		{reader, "POST", "/api/tokens", `{"name":"x",` + read + `}`, 401, "does not accept API tokens"},
+		{reader, "POST", "/api/invites", `{}`, 401, "does not accept API tokens"},
+		{reader, "PUT", "/upload", "report", 403, "files:write"},
+		{limited, "POST", "/query", `[{"#h":["a"]}]`, 200, messages["a"]},
+		{limited, "POST", "/query", `[{"#h":["secret"]}]`, 200, `^\[\]`},
+		{limited, "POST", "/query", `[{"#h":["a"],"ids":["` + messages["b"] + `"]}]`, 200, `^\[\]`},
+		{limited, "POST", "/query", `[{"#h":["a"],"#e":["` + messages["b"] + `"],"depth_limit":5}]`, 200, `^\[\]`},
+		{limited, "POST", "/query", `[{"#h":["a"]},{"kinds":[9]}]`, 403, "token's channels"},
+		{limited, "POST", "/count", `[{"#h":["a","b"]}]`, 403, "token's channels"},
+		{limited, "POST", "/events", event(bob, 9, "a"), 200, `"accepted":true`},
+		{limited, "POST", "/events", event(bob, 9, "b"), 403, "token's channels"},
+		{limited, "POST", "/events", event(bob, 0, "a"), 403, "token's channels"},
+		{limited, "POST", "/events", event(bob, nostr.KindDeleteGroup, "a"), 403, "cannot be published"},
+		{limited, "POST", "/events", event(alice, 9, "a"), 403, "signed by"},
+		{other, "PUT", "/upload", "report", 200, blob},
+		{other, "GET", blob, "", 200, "^report$"},
+		{other, "GET", "/audit/entries", "", 403, "admin"},
+		{create("alice", `"scopes":["audit:read"]`), "GET", "/audit/entries", "", 200, "entries"},
+	} {
+		status, body := e2e.HTTP(t, tt.method, c.Gateway(1), host, tt.path, bearer(tt.token), tt.body)
+		require.Equal(t, tt.status, status, "%s %s: %s", tt.path, tt.body, body)
+		require.Regexp(t, tt.want, body)
+	}
+	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("git:"+reader.Secret))
+	require.Equal(t, http.StatusOK, query(host, http.Header{"Authorization": {basic}}))
+	require.Equal(t, http.StatusUnauthorized, query("localhost", bearer(reader)), "another community")
+
+	for _, fields := range []string{
+		`"scopes":[]`, `"scopes":["admin"]`, `"scopes":["files:read"],"channels":["a"]`,
+		read + `,"channels":[]`, read + `,"channels":[""]`, read + `,"ttl_secs":-1`, read + `,"ttl_secs":31536001`,
+	} {
+		status, _ := e2e.Post(t, c.Gateway(0), host, "bob", "/api/tokens", `{"name":"x",`+fields+`}`)
+		require.Equal(t, http.StatusBadRequest, status, fields)
+	}
+
+	// Admins can list and revoke a member's tokens. Other members cannot.
+	call := func(name, method, path string, out any) error {
+		api := client.NewHTTP(client.Config{
+			URL: "ws://" + host, Addr: c.Gateway(0)[len("ws://"):], Key: nostrtest.Key(name),
+		})
+		defer api.Close()
+		return api.Call(t.Context(), method, path, nil, out)
+	}
+	var list apitoken.List
+	require.ErrorContains(t, call("carol", "GET", "/api/tokens?issuer="+reader.Issuer.String(), &list), "only owners")
+	require.NoError(t, call("alice", "GET", "/api/tokens?issuer="+reader.Issuer.String(), &list))
+	require.Len(t, list.Tokens, 3)
+	require.NotZero(t, list.Tokens[1].LastUsedAt)
+	require.Empty(t, list.Tokens[1].Secret)
+	require.Empty(t, list.Tokens[1].Channels)
+	require.ErrorContains(t, call("carol", "DELETE", "/api/tokens/"+reader.ID, &list), "not found")
+	require.NoError(t, call("alice", "DELETE", "/api/tokens/"+reader.ID, &list))
+	require.Equal(t, http.StatusUnauthorized, query(host, bearer(reader)))
+
+	db, err := pgx.Connect(t.Context(), c.DatabaseURL())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, db.Close(t.Context())) }()
+	_, err = db.Exec(t.Context(), `UPDATE ingest.api_tokens SET expires_at = now() WHERE secret_hash = sha256($1)`,
+		[]byte(limited.Secret))
+	require.NoError(t, err)
+	require.Equal(t, http.StatusUnauthorized, query(host, bearer(limited)), "expired")
+
+	reader = create("bob", read)
+	c.RemoveMember(t, host, "bob")
+	require.Equal(t, http.StatusForbidden, query(host, bearer(reader)))
+	status, _ := e2e.HTTP(t, http.MethodGet, c.Gateway(1), host, blob, bearer(other), "")
+	require.Equal(t, http.StatusForbidden, status)
+
+	for range 50 {
+		reader = create("carol", read)
+	}
+	_, body := e2e.Post(t, c.Gateway(0), host, "carol", "/api/tokens", `{"name":"x",`+read+`}`)
+	require.Contains(t, body, "too many API tokens")
+	e2e.DialHost(t, c.Gateway(0), host, "carol").MustPublish(nostrtest.Kind(nostr.KindVanish),
+		nostrtest.Tag("relay", "ALL_RELAYS"))
+	require.Equal(t, http.StatusUnauthorized, query(host, bearer(reader)), "vanished")
+}
