@@ -120,6 +120,10 @@ bench-memory: postgres build nats-server ## Measure the memory used by 10,000 id
 bench-media: postgres build nats-server ## Measure media throughput against nginx, and memory use for a 1 GiB file (ARGS)
 	@bin/bench media $(ARGS)
 
+.PHONY: bench-import
+bench-import: postgres bin/apiary ## Import a million events with two kills, then verify an export (ARGS)
+	@go run ./tools/bench/importbench $(ARGS)
+
 # The S3 server for tests. It is not in tools/dev because of its many dependencies.
 VERSITYGW := v1.8.0
 versitygw: go

@@ -46,6 +46,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			"media":    {ingestv1.AgentService_Attest_FullMethodName},
 			serviceauth.Operator: {
 				ingestv1.DirectoryService_ServiceDesc.ServiceName, statusv1.StatusService_ServiceDesc.ServiceName,
+				ingestv1.HistoryService_ServiceDesc.ServiceName,
 			},
 		},
 		NATS: bus.Permissions{

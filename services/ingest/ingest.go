@@ -26,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
@@ -164,6 +165,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterRelayServiceServer(r, &relayServer{service: s, key: key, commands: commands})
 		ingestv1.RegisterDirectoryServiceServer(r, &directory.Server{
 			Store: s.directory, Announce: s.announce, WakePurge: s.deleted.fire,
+		})
+		ingestv1.RegisterHistoryServiceServer(r, &history.Server{
+			Store: s.store, Directory: s.directory, Verifier: s.verifier, Key: key, Now: s.now,
+			OnPurgePending: s.vanished.fire, Imported: x.imported,
 		})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})

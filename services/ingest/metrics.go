@@ -63,6 +63,7 @@ type metrics struct {
 	batch     metric.Int64Histogram
 	publish   metric.Float64Histogram
 	deferred  metric.Int64Counter
+	imported  metric.Int64Counter
 	expired   metric.Int64Counter
 	reminders metric.Int64Counter
 	purged    metric.Int64Counter
@@ -95,6 +96,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		commit:    seconds("commit_duration", "Duration of batch transactions, by outcome."),
 		publish:   seconds("publish_duration", "Time from a commit until JetStream acknowledges its last message."),
 		deferred:  counter("outbox_deferred_rows", "Outbox rows that could not be published immediately."),
+		imported:  counter("imported_events", "Events submitted by an import, by outcome."),
 		expired:   counter("expired_events", "Events deleted because they expired (NIP-40)."),
 		reminders: counter("reminders", "Due reminders that were published (NIP-ER)."),
 		purged:    counter("purged_rows", "Rows purged from deleted communities."),

@@ -18,6 +18,7 @@ import (
 const (
 	callQuery      = "query"
 	callCount      = "count"
+	callIDs        = "ids"
 	callResolve    = "resolve"
 	callName       = "name"
 	callAccess     = "access"
@@ -69,7 +70,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		x.drivers[d] = metric.WithAttributeSet(attribute.NewSet(attribute.String("driver", d.String())))
 	}
 	for _, call := range []string{
-		callQuery, callCount, callResolve, callName, callAccess, callModeration, callJournal, callList,
+		callQuery, callCount, callIDs, callResolve, callName, callAccess, callModeration, callJournal, callList,
 	} {
 		for n := range commonv1.Reason_name {
 			r := fault.Reason(n)

@@ -29,6 +29,7 @@ func wantCallers(method string) []string {
 		{"ingest.v1.DirectoryService/RemoveMember", "operator"},
 		{"ingest.v1.DirectoryService/UpdateCommunity", "operator"},
 		{"ingest.v1.DirectoryService/", "gateway operator"},
+		{"ingest.v1.HistoryService/", "operator"},
 		{"ingest.v1.RelayService/", "workflow"},
 		{"search.v1.DirectoryService/ListCommunities", "gateway operator"},
 		{"search.v1.DirectoryService/", "operator"},

@@ -239,5 +239,5 @@ func (s *Subscription) dequeue() (frame wire.RelayFrame, ok bool, err error) {
 // frameSize estimates the memory that a frame occupies, in bytes.
 func frameSize(frame wire.RelayFrame) int {
 	const overhead = 256
-	return overhead + len(frame.RawEvent) + len(frame.Message) + len(frame.Cursor)
+	return overhead + len(frame.RawEvent) + len(frame.Message) + len(frame.Cursor) + len(frame.Negentropy)
 }

@@ -52,6 +52,8 @@ func (d *frameDecoder) decode() bool {
 			return d.tooLarge()
 		}
 		return (d.f.Label == LabelClose || d.filters()) && d.close()
+	case LabelNegOpen, LabelNegMsg, LabelNegClose:
+		return d.next() && d.subID() && (!tooLarge || d.tooLarge()) && d.negArguments() && d.close()
 	default:
 		if tooLarge {
 			return d.tooLarge()
@@ -66,7 +68,7 @@ func (d *frameDecoder) tooLarge() bool {
 }
 
 // maxLabel is the size of the longest label a client may send.
-const maxLabel = len("EVENT")
+const maxLabel = len("NEG-CLOSE")
 
 func (d *frameDecoder) label() bool {
 	if d.peek() != '"' {

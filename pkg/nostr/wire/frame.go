@@ -5,20 +5,24 @@ import "github.com/apiary-relay/apiary/pkg/nostr"
 // Label is the first element of a frame.
 type Label uint8
 
-// Labels defined by NIP-01, NIP-42, NIP-45 and [ResumeExtension]. LabelUnknown stands for a missing
-// or unrecognized label.
+// Labels defined by NIP-01, NIP-42, NIP-45, NIP-77 and [ResumeExtension]. LabelUnknown stands for a
+// missing or unrecognized label.
 const (
 	LabelUnknown Label = iota
 	LabelEvent
 	LabelReq
 	LabelCount
 	LabelClose
+	LabelNegOpen
+	LabelNegMsg
+	LabelNegClose
 	LabelAuth
 	LabelOK
 	LabelEOSE
 	LabelClosed
 	LabelNotice
 	LabelCursor
+	LabelNegErr
 )
 
 var labels = [...]string{
@@ -33,6 +37,11 @@ var labels = [...]string{
 	LabelClosed:  "CLOSED",
 	LabelNotice:  "NOTICE",
 	LabelCursor:  "CURSOR",
+
+	LabelNegOpen:  "NEG-OPEN",
+	LabelNegMsg:   "NEG-MSG",
+	LabelNegClose: "NEG-CLOSE",
+	LabelNegErr:   "NEG-ERR",
 }
 
 // String returns the wire form of the label, or "unknown". The set of results is fixed, so it is
@@ -55,9 +64,9 @@ func labelOf(s []byte) Label {
 
 // Frame is a client's frame. Which fields are set depends on the label.
 type Frame struct {
-	// Label is EVENT, REQ, COUNT, CLOSE or AUTH.
+	// Label is EVENT, REQ, COUNT, CLOSE, AUTH, NEG-OPEN, NEG-MSG or NEG-CLOSE.
 	Label Label
-	// SubID is the non-empty subscription or query ID in a REQ, COUNT or CLOSE.
+	// SubID is the non-empty subscription or query ID in any frame except EVENT and AUTH.
 	SubID string
 	// RawEvent is the event object in an EVENT or AUTH. It aliases the input. It is valid JSON without
 	// duplicate NIP-01 fields, but may not be a valid event.
@@ -66,10 +75,12 @@ type Frame struct {
 	EventID nostr.ID
 	// HaveID is set when the event object has an ID of 64 lowercase hexadecimal digits.
 	HaveID bool
-	// Filters holds the one or more filters in a REQ or COUNT.
+	// Filters holds the one or more filters in a REQ or COUNT, or the filter in a NEG-OPEN.
 	Filters []nostr.Filter
 	// Cursor is set in a resumable REQ. It points to "" if the subscription is new.
 	Cursor *string
+	// Negentropy is the decoded message in a NEG-OPEN or NEG-MSG.
+	Negentropy []byte
 }
 
 // Limits holds the maximum sizes that a decoder accepts. Zero disables any limit except Depth.

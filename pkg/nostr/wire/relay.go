@@ -9,9 +9,9 @@ import (
 
 // RelayFrame is a frame sent by a relay. Label determines which fields are set.
 type RelayFrame struct {
-	// Label is EVENT, OK, EOSE, CLOSED, NOTICE, AUTH, COUNT or CURSOR.
+	// Label is EVENT, OK, EOSE, CLOSED, NOTICE, AUTH, COUNT, CURSOR, NEG-MSG or NEG-ERR.
 	Label Label
-	// SubID is the subscription or query ID of EVENT, EOSE, CLOSED, COUNT and CURSOR.
+	// SubID is the subscription or query ID of any frame except OK, NOTICE and AUTH.
 	SubID string
 	// RawEvent is the event object in an EVENT. It aliases the input.
 	RawEvent []byte
@@ -19,7 +19,7 @@ type RelayFrame struct {
 	EventID nostr.ID
 	// OK reports whether the relay accepted the event.
 	OK bool
-	// Message is the text of OK, CLOSED and NOTICE, and the challenge of AUTH.
+	// Message is the text of OK, CLOSED, NOTICE and NEG-ERR, and the challenge of AUTH.
 	Message string
 	// Count is the number in COUNT.
 	Count uint64
@@ -27,6 +27,8 @@ type RelayFrame struct {
 	HLL []byte
 	// Cursor is the opaque position in a CURSOR.
 	Cursor string
+	// Negentropy is the decoded message in a NEG-MSG.
+	Negentropy []byte
 }
 
 // Registers is the number of registers in a NIP-45 HyperLogLog.
@@ -71,6 +73,10 @@ func (d *relayDecoder) decode() bool {
 		ok = d.next() && d.message()
 	case LabelCount:
 		ok = d.next() && d.subID() && d.next() && d.count()
+	case LabelNegMsg:
+		ok = d.next() && d.subID() && d.next() && d.negPayload(&d.r.Negentropy)
+	case LabelNegErr: // may end with the relay's maximum number of events
+		ok = d.next() && d.subID() && d.next() && d.message() && (d.peek() != ',' || d.next() && d.skip())
 	case LabelCursor:
 		ok = d.next() && d.subID() && d.next() && d.cursor(&d.r.Cursor)
 	default:

@@ -323,7 +323,8 @@ CREATE TABLE commitlog.consumers (
     name text NOT NULL,
     wants_envelopes boolean DEFAULT false NOT NULL,
     wants_audit boolean DEFAULT false NOT NULL,
-    dropped_batches bigint DEFAULT 0 NOT NULL
+    dropped_batches bigint DEFAULT 0 NOT NULL,
+    wants_imports boolean DEFAULT false NOT NULL
 );
 
 CREATE TABLE commitlog.dead_letters (

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/auditcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/historycmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 	"github.com/apiary-relay/apiary/services/apiary/internal/workflowcmd"
 )
@@ -40,6 +41,10 @@ type Commands struct {
 		MemberAdd    memberAddCmd        `cmd:"" help:"Add a member or change a member's role."`
 		MemberRemove memberRemoveCmd     `cmd:"" help:"Remove a member, effective immediately."`
 	} `cmd:"" help:"Manage communities and their members."`
+	Import historycmd.Import `cmd:"" help:"Load signed events from a JSON Lines file into a community."`
+	Export historycmd.Export `cmd:"" help:"Write all of a community's events, including private ones, as JSON Lines."`
+	Sync   historycmd.Sync   `cmd:"" help:"Copy missing events from or to another relay (NIP-77)."`
+
 	Migrate struct {
 		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`
 		Status migrateStatusCmd `cmd:"" help:"List applied and pending migrations."`

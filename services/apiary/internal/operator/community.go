@@ -95,7 +95,7 @@ func (d *Directory) AddAlias(ctx context.Context, host, alias string) error {
 	response, err := d.client.PutHost(ctx, &ingestv1.PutHostRequest{Community: byHost(host), Alias: alias})
 	switch {
 	case err != nil:
-		return explain("add alias "+alias+" to "+host, "ingest", err)
+		return Explain("add alias "+alias+" to "+host, "ingest", err)
 	case !response.GetAdded():
 		return d.print(host, "existed", "%s is already an alias of %s", canonical(alias), canonical(host))
 	}
@@ -105,7 +105,7 @@ func (d *Directory) AddAlias(ctx context.Context, host, alias string) error {
 // RemoveAlias removes a hostname from a community.
 func (d *Directory) RemoveAlias(ctx context.Context, host, alias string) error {
 	if _, err := d.client.RemoveHost(ctx, &ingestv1.RemoveHostRequest{Community: byHost(host), Alias: alias}); err != nil {
-		return explain("remove alias "+alias+" from "+host, "ingest", err)
+		return Explain("remove alias "+alias+" from "+host, "ingest", err)
 	}
 	return d.print(host, "removed", "removed alias %s from %s; its connections will be closed", canonical(alias),
 		canonical(host))
@@ -116,7 +116,7 @@ func (d *Directory) Release(ctx context.Context, host string) error {
 	response, err := d.client.ReleaseHost(ctx, &ingestv1.ReleaseHostRequest{Host: host})
 	switch {
 	case err != nil:
-		return explain("release "+host, "ingest", err)
+		return Explain("release "+host, "ingest", err)
 	case !response.GetReleased():
 		return d.print(host, "free", "%s is not reserved", canonical(host))
 	}
@@ -126,7 +126,7 @@ func (d *Directory) Release(ctx context.Context, host string) error {
 // explainCommunityError adds a hint to NotFound, which ingest also returns for a wrong owner and
 // for a community that is being deleted.
 func explainCommunityError(op string, err error) error {
-	explained := explain(op, "ingest", err)
+	explained := Explain(op, "ingest", err)
 	if status.Code(err) == codes.NotFound {
 		return fmt.Errorf(`%w; check its state with "apiary community list" `+
 			`and its owner with "apiary community members"`, explained)

@@ -77,7 +77,7 @@ func (r *Reader) Communities(ctx context.Context) error {
 		func(ctx context.Context, token string, size uint32) ([]community, string, error) {
 			page, err := r.client.ListCommunities(ctx, &searchv1.ListCommunitiesRequest{PageToken: token, PageSize: size})
 			if err != nil {
-				return nil, "", explain("list communities", "search", err)
+				return nil, "", Explain("list communities", "search", err)
 			}
 			entries := make([]community, len(page.GetCommunities()))
 			for i, c := range page.GetCommunities() {
@@ -111,7 +111,7 @@ func (r *Reader) Members(ctx context.Context, host string) error {
 		func(ctx context.Context, token string, size uint32) ([]member, string, error) {
 			page, err := r.client.ListMembers(ctx, &searchv1.ListMembersRequest{Host: host, PageToken: token, PageSize: size})
 			if err != nil {
-				return nil, "", explain("list members of "+host, "search", err)
+				return nil, "", Explain("list members of "+host, "search", err)
 			}
 			entries := make([]member, len(page.GetMembers()))
 			for i, m := range page.GetMembers() {

@@ -76,7 +76,7 @@ func (d *Directory) CreateCommunity(ctx context.Context, c Create) error {
 	case c.IfMissing && status.Code(err) == codes.AlreadyExists:
 		return d.print(c.Host, "existed", "%s", status.Convert(err).Message())
 	case err != nil:
-		return explain("create community "+c.Host, "ingest", err)
+		return Explain("create community "+c.Host, "ingest", err)
 	}
 	switch differences := response.GetDifferences(); {
 	case response.GetCreated():
@@ -135,7 +135,7 @@ func (d *Directory) UpdateCommunity(ctx context.Context, u Update) error {
 		Host: u.Host, Access: access, Name: u.Name, Description: u.Description, UnknownKinds: kinds, Agents: admission,
 	})
 	if err != nil {
-		return explain("update community "+u.Host, "ingest", err)
+		return Explain("update community "+u.Host, "ingest", err)
 	}
 	return d.print(u.Host, "updated", "updated community %s", canonical(u.Host))
 }
@@ -144,7 +144,7 @@ func (d *Directory) UpdateCommunity(ctx context.Context, u Update) error {
 func (d *Directory) InviteOwner(ctx context.Context, host string) error {
 	response, err := d.client.InviteOwner(ctx, &ingestv1.InviteOwnerRequest{Host: host})
 	if err != nil {
-		return explain("invite an owner to "+host, "ingest", err)
+		return Explain("invite an owner to "+host, "ingest", err)
 	}
 	return d.env.Print(command.Fields{"code": response.GetCode()}, "%s", response.GetCode())
 }
@@ -157,7 +157,7 @@ func (d *Directory) PutMember(ctx context.Context, host, pubkey, role string) er
 	}
 	_, err = d.client.PutMember(ctx, &ingestv1.PutMemberRequest{Host: host, Pubkey: key, Role: role})
 	if err != nil {
-		return explain("add member to "+host, "ingest", err)
+		return Explain("add member to "+host, "ingest", err)
 	}
 	return d.print(host, "member_added", "%s now has role %s in %s", pubkey, role, canonical(host))
 }
@@ -171,7 +171,7 @@ func (d *Directory) RemoveMember(ctx context.Context, host, pubkey string) error
 	}
 	response, err := d.client.RemoveMember(ctx, &ingestv1.RemoveMemberRequest{Host: host, Pubkey: key})
 	if err != nil {
-		return explain("remove member from "+host, "ingest", err)
+		return Explain("remove member from "+host, "ingest", err)
 	}
 	agentNote := ""
 	if owner := response.GetAdmittedBy(); len(owner) > 0 {
@@ -214,8 +214,8 @@ func (e *UnreachableError) Error() string {
 	return fmt.Sprintf("%s: cannot reach %s (%s): is it running?", e.Op, e.Service, e.Reason)
 }
 
-// explain converts an RPC error to a message for the operator.
-func explain(op, service string, err error) error {
+// Explain converts an RPC error to a message for the operator.
+func Explain(op, service string, err error) error {
 	s := status.Convert(err)
 	if strings.HasPrefix(s.Message(), "the address belongs to") {
 		return fmt.Errorf("%s: %s; check --%s (%s)", op, s.Message(), service, portHint)

@@ -11,7 +11,7 @@ func (d *Directory) Status(ctx context.Context, diagnose bool) (*statusv1.GetSta
 	client := statusv1.NewStatusServiceClient(clientConn{d.conn})
 	resp, err := client.GetStatus(ctx, &statusv1.GetStatusRequest{Diagnose: diagnose})
 	if err != nil {
-		return nil, explain("get status", "ingest", err)
+		return nil, Explain("get status", "ingest", err)
 	}
 	return resp, nil
 }

@@ -85,6 +85,7 @@ type Server struct {
 	lastID    atomic.Uint64
 	attaching *limit.FairSemaphore // see attachSlots
 	overflow  *semaphore.Weighted  // bytes; see historySender
+	negCache  *semaphore.Weighted  // see negCacheItems
 	decoding  *semaphore.Weighted  // see acquireDecodeSlot
 }
 
@@ -95,6 +96,7 @@ func NewServer(cfg Config, deps Deps) *Server {
 		Deps:      deps,
 		attaching: limit.NewFairSemaphore(attachSlots, deps.Metrics.AttachWait),
 		overflow:  semaphore.NewWeighted(cfg.HistoryBytes),
+		negCache:  semaphore.NewWeighted(negCacheItems),
 		decoding:  semaphore.NewWeighted(max(int64(runtime.GOMAXPROCS(0))/2, 1)),
 	}
 }

@@ -46,11 +46,13 @@ type Session struct {
 	overflowBytes  atomic.Int64        // this session's use of Server.overflow
 	queries        *semaphore.Weighted // enforces Config.MaxQueriesPerConn
 
-	mu            sync.Mutex
-	subs          map[string]*subscription
-	lagged        []*subscription // awaiting CLOSED until the send queue has capacity
-	pendingCounts int
-	closing       bool // the connection has closed or its access was revoked
+	mu              sync.Mutex
+	subs            map[string]*subscription
+	lagged          []*subscription            // awaiting CLOSED until the send queue has capacity
+	reconciliations map[string]*reconciliation // allocated on first use
+	pendingRounds   int
+	pendingCounts   int
+	closing         bool // the connection has closed or its access was revoked
 }
 
 // Start sends the AUTH challenge and starts serving c. join registers the session; if it returns
@@ -100,6 +102,9 @@ func (s *Session) deactivateLocked() {
 	}
 	s.closing = true
 	s.stopAuthTimerLocked()
+	for id := range s.reconciliations {
+		s.closeReconciliationLocked(id)
+	}
 	for _, key := range s.Principal().GetPubkeys() {
 		s.srv.Roster.Leave(s.community.ID, nostr.PubKey(key))
 	}
@@ -185,6 +190,10 @@ func (s *Session) OnMessage(text bool, msg []byte) {
 		s.handleCount(&f, start)
 	case wire.LabelClose:
 		s.unsubscribe(f.SubID)
+	case wire.LabelNegOpen, wire.LabelNegMsg:
+		s.handleNegentropy(&f, start)
+	case wire.LabelNegClose:
+		s.closeReconciliation(f.SubID)
 	case wire.LabelAuth:
 		s.handleAuth(&f)
 	default:
@@ -319,6 +328,8 @@ func (s *Session) rejectMalformed(err error, start time.Time) {
 		s.respond(de.EventID, reason, de.Msg, start)
 	case de.SubID != "" && de.Label == wire.LabelReq:
 		s.rejectReq(de.SubID, fault.FrameText(reason, de.Msg))
+	case de.SubID != "" && (de.Label == wire.LabelNegOpen || de.Label == wire.LabelNegMsg):
+		s.rejectNegentropy(de.SubID, fault.FrameText(reason, de.Msg))
 	case de.SubID != "" && de.Label == wire.LabelCount:
 		s.sendClosed(de.SubID, fault.FrameText(reason, de.Msg))
 	default:

@@ -48,6 +48,9 @@ const (
 	EventBanned  Action = "event.banned" // also deletes the event
 	EventAllowed Action = "event.allowed"
 
+	HistoryExported Action = "history.exported"
+	HistoryImported Action = "history.imported" // one batch of events
+
 	HostAdded    Action = "host.added"
 	HostRemoved  Action = "host.removed"
 	HostReleased Action = "host.released"

@@ -17,6 +17,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -28,6 +29,9 @@ import (
 var unaudited = map[string]string{
 	"Publish":          "covered by envelopes and TestAudit_CoversEveryCommand",
 	"PublishAsRelay":   "audited like Publish",
+	"ImportEvents":     "covered by events.TestCommit_ImportSkipsLiveDeliveryAndWorkflows",
+	"ExportState":      "follows ExportEvents",
+	"FindCommunity":    "read-only",
 	"GetHost":          "read-only",
 	"ListOwned":        "read-only",
 	"GetJoinPolicy":    "read-only",
@@ -65,6 +69,8 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	invites := &membership.InviteServer{Store: f.Members}
 	agents := &membership.AgentServer{Store: f.Members, MaxAgents: 1}
 	mod := &moderation.Server{Store: f.Moderation}
+	hist := &history.Server{Store: f.Events}
+	metadataEvent := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata), nostrtest.Tag("d", "c"))
 	const host = "one.example"
 	ref := &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
 	owner, bob := storetest.Key("owner"), storetest.Key("bob")
@@ -140,6 +146,20 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		{
 			call(dir.RemoveMember, &ingestv1.RemoveMemberRequest{Host: host, Pubkey: bob}),
 			"operator", `member.removed pubkey:bob`,
+		},
+		{
+			call(hist.ImportMembers, &ingestv1.ImportMembersRequest{Community: f.Community, Admins: [][]byte{bob, owner}}),
+			"operator", `member.added pubkey:bob role=admin`,
+		},
+		{
+			call(hist.ImportChannel, &ingestv1.ImportChannelRequest{
+				Community: f.Community, State: [][]byte{nostrtest.Raw(metadataEvent)},
+			}),
+			"operator", `channel.created channel:c .*visibility=open`,
+		},
+		{
+			call(hist.ExportEvents, &ingestv1.ExportEventsRequest{Community: f.Community}),
+			"operator", `history.exported community`,
 		},
 		{
 			call(dir.PutHost, &ingestv1.PutHostRequest{Community: ref, Alias: "alias.example"}),

@@ -65,6 +65,9 @@ func newQuery(candidates []*policy.Candidate) *query {
 			q.channels.add(c.ChannelKey())
 		}
 		for _, w := range c.Writers() {
+			if c.Import != nil {
+				break // membership does not matter
+			}
 			q.members.add(policy.MemberKey{Community: c.Community, PubKey: w})
 			if c.Channel != "" {
 				q.channelMembers.add(policy.ChannelMemberKey{ChannelKey: c.ChannelKey(), PubKey: w})

@@ -111,8 +111,23 @@ var (
 // Load reads channel h and the roles that tx.Actor and target have in it. A missing channel is not
 // an error.
 func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Channel, error) {
+	ch, err := Read(ctx, tx.Reader, h)
+	if err != nil || !ch.Exists {
+		return ch, err
+	}
+	err = tx.Conn.QueryRow(ctx, sqlRoles, tx.Community, ch.ID, tx.Actor[:], target[:]).
+		Scan(&ch.ActorRole, &ch.TargetRole, &ch.Owners, &ch.Members, &ch.OwnsOwner, &ch.OwnsTarget)
+	if err != nil {
+		return nil, fmt.Errorf("read channel roles: %w", err)
+	}
+	updateState(tx, ch)
+	return ch, nil
+}
+
+// Read is like Load but reads only the settings. It needs no lock.
+func Read(ctx context.Context, r txn.Reader, h string) (*Channel, error) {
 	ch := &Channel{H: h}
-	err := tx.Conn.QueryRow(ctx, sqlChannel, tx.Community, h).Scan(
+	err := r.Conn.QueryRow(ctx, sqlChannel, r.Community, h).Scan(
 		&ch.ID, &ch.aclVersion, &ch.Name, &ch.About, &ch.Picture, &ch.Banner, &ch.Topic, &ch.Purpose,
 		&ch.Type, &ch.Private, &ch.TTL, &ch.PreviousRequired, &ch.Archived, &ch.deadline, &ch.Restricted, &ch.Closed)
 	switch {
@@ -122,12 +137,6 @@ func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Chan
 		return nil, fmt.Errorf("read channel: %w", err)
 	}
 	ch.Exists = true
-	err = tx.Conn.QueryRow(ctx, sqlRoles, tx.Community, ch.ID, tx.Actor[:], target[:]).
-		Scan(&ch.ActorRole, &ch.TargetRole, &ch.Owners, &ch.Members, &ch.OwnsOwner, &ch.OwnsTarget)
-	if err != nil {
-		return nil, fmt.Errorf("read channel roles: %w", err)
-	}
-	updateState(tx, ch)
 	return ch, nil
 }
 

@@ -110,19 +110,12 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 	if err != nil {
 		return policy.Verdict{}, err
 	}
+	ev, owned, err := readEvent(ctx, tx, ch, d.Target)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
 	var target *TargetEvent
-	var ev *nostr.Event
-	var raw []byte
-	var owned bool
-	switch err := tx.Conn.QueryRow(ctx, sqlChannelEvent, tx.Community, d.Target[:], ch.ID, actor[:]).Scan(&raw, &owned); {
-	case errors.Is(err, pgx.ErrNoRows):
-	case err != nil:
-		return policy.Verdict{}, fmt.Errorf("look up target event: %w", err)
-	default:
-		ev, err = wire.DecodeEvent(raw, wire.Limits{})
-		if err != nil {
-			return policy.Verdict{}, fmt.Errorf("decode stored event: %w", err)
-		}
+	if ev != nil {
 		target = &TargetEvent{Author: ev.PubKey, Kind: ev.Kind, Owned: owned}
 	}
 	if v := d.Authorize(ch, actor, target); !v.Accepted() {
@@ -140,4 +133,19 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 	}
 	return policy.Verdict{}, tx.Exec(ctx, "ban event", sqlBanChannelEvent,
 		tx.Community, ev.ID[:], "deleted in channel "+ch.H, actor[:])
+}
+
+// readEvent returns an event in ch, or nil, and whether one of the actor's agents wrote it.
+func readEvent(ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID) (ev *nostr.Event, owned bool, err error) {
+	var raw []byte
+	switch err := tx.Conn.QueryRow(ctx, sqlChannelEvent, tx.Community, id[:], ch.ID, tx.Actor[:]).Scan(&raw, &owned); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return nil, false, nil
+	case err != nil:
+		return nil, false, fmt.Errorf("look up target event: %w", err)
+	}
+	if ev, err = wire.DecodeEvent(raw, wire.Limits{}); err != nil {
+		return nil, false, fmt.Errorf("decode stored event: %w", err)
+	}
+	return ev, owned, nil
 }

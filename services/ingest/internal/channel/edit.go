@@ -281,12 +281,8 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 	if edit.Archived != nil {
 		ch.Archived = *edit.Archived
 	}
-	err = tx.Conn.QueryRow(ctx, sqlUpdateChannel,
-		tx.Community, ch.ID, ch.Name, ch.About, ch.Picture, ch.Banner, ch.Topic, ch.Purpose,
-		ch.Private, ch.TTL, ch.PreviousRequired, ch.Archived, ch.Restricted, ch.Closed,
-	).Scan(&ch.deadline)
-	if err != nil {
-		return policy.Verdict{}, fmt.Errorf("update channel: %w", err)
+	if err := save(ctx, tx, ch); err != nil {
+		return policy.Verdict{}, err
 	}
 	if ch.Private != before.Private || ch.Archived != before.Archived {
 		if err := bumpACL(ctx, tx, ch); err != nil {
@@ -301,4 +297,16 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 		}
 	}
 	return policy.Verdict{}, emitSnapshot(ctx, tx, ch, metadataPart)
+}
+
+// save writes the settings of ch.
+func save(ctx context.Context, tx *txn.Tx, ch *Channel) error {
+	err := tx.Conn.QueryRow(ctx, sqlUpdateChannel,
+		tx.Community, ch.ID, ch.Name, ch.About, ch.Picture, ch.Banner, ch.Topic, ch.Purpose,
+		ch.Private, ch.TTL, ch.PreviousRequired, ch.Archived, ch.Restricted, ch.Closed,
+	).Scan(&ch.deadline)
+	if err != nil {
+		return fmt.Errorf("update channel: %w", err)
+	}
+	return nil
 }

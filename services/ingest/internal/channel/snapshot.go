@@ -96,7 +96,7 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 		return err
 	}
 	if parts&membersPart == 0 && ch.Type != Direct {
-		emitMetadata(tx, ch, nil)
+		tx.Emit(ch.metadata(nil))
 		return nil
 	}
 	list, err := listMembers(ctx, tx, ch, tx.ListLimit(maxMembersListed))
@@ -104,7 +104,7 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 		return err
 	}
 	if parts&metadataPart != 0 {
-		emitMetadata(tx, ch, list)
+		tx.Emit(ch.metadata(list))
 	}
 	if parts&membersPart != 0 {
 		emitMembers(tx, ch, list)
@@ -134,8 +134,11 @@ func listMembers(ctx context.Context, tx *txn.Tx, ch *Channel, limit int) ([]mem
 	return list, nil
 }
 
-// emitMetadata emits kind 39000. participants is used only for conversations, which have no name.
-func emitMetadata(tx *txn.Tx, ch *Channel, participants []member) {
+// MetadataTags returns the tags of kind 39000, without a conversation's participants.
+func (ch *Channel) MetadataTags() nostr.Tags { return ch.metadata(nil).Tags }
+
+// metadata returns kind 39000. participants is used only for conversations, which have no name.
+func (ch *Channel) metadata(participants []member) txn.Draft {
 	d := txn.Draft{Kind: nostr.KindGroupMetadata, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}, {"name", ch.Name}}}
 	optional := func(name, value string) {
 		if value != "" {
@@ -177,7 +180,7 @@ func emitMetadata(tx *txn.Tx, ch *Channel, participants []member) {
 	if ch.PreviousRequired {
 		d.Tags = append(d.Tags, nostr.Tag{"previous_required"})
 	}
-	tx.Emit(d)
+	return d
 }
 
 // emitMembers emits the admin list, the member list and, once per channel, the role descriptions.

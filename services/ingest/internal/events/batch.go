@@ -88,6 +88,7 @@ type transaction struct {
 //   - No two share an ID or an address, and none targets another.
 //   - A deletion is its author's only event in the batch.
 //   - A command or vanish request is the only event in the scope that it locks exclusively.
+//   - Either all are imported or none is.
 //
 // After an error, either nothing or everything was stored, and the batch can safely be retried. A
 // *txn.RejectedError is caused by one of the candidates.
@@ -125,6 +126,7 @@ func (s *Store) newTransaction(batch []*policy.Candidate) *transaction {
 	t := &transaction{cfg: &s.cfg, skipped: map[int64]bool{}, entries: make([]*entry, len(batch))}
 	for i, c := range batch {
 		t.entries[i] = &entry{Candidate: c}
+		t.log.Imported = c.Import != nil
 	}
 	return t
 }

@@ -150,7 +150,7 @@ func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 // authorizeIDs compares the rows of sqlVisibleTargets with e.erase, which must hold the result of
 // sqlDeletionTargets.
 func (e *entry) authorizeIDs(rows pgx.Rows) error {
-	e.withheld = len(e.erase) < len(e.Deletion.IDs)
+	e.withheld = len(e.erase)+e.Deletion.Absent < len(e.Deletion.IDs)
 	deletable := make(map[nostr.ID]bool, len(e.erase))
 	for _, st := range e.erase {
 		deletable[st.id] = true

@@ -118,7 +118,7 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 	}
 	insert := b.Queue(sqlInsertReplies,
 		communities, ids, roots, parents, depths, broadcasts, pubkeys, created, expires, t.begunAt/1e6)
-	if t.cfg.Key == nil {
+	if t.cfg.Key == nil || t.log.Imported {
 		return
 	}
 	isRoot := map[policy.EventKey]bool{}

@@ -52,7 +52,11 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 			queueErase(b, e.erase, true)
 			queueTombstones(b, e)
 			t.auditDeletion(e)
-			e.withheld = e.withheld || e.bypassesRestriction(&t.state)
+			if e.Import != nil {
+				e.withholdImported()
+			} else {
+				e.withheld = e.withheld || e.bypassesRestriction(&t.state)
+			}
 		}
 		if !e.IsStored() {
 			queueRecordCommand(b, e)
@@ -98,6 +102,10 @@ func (t *transaction) audit(e *entry, action audit.Action, object audit.Object) 
 // queueLog appends the stored events, thread summaries, due reminders and audit records to the
 // commit log. The row is filled in when b is sent. It is nil if there is nothing to publish.
 func (t *transaction) queueLog(b *pgx.Batch, accepted []*entry) (*outbox.Row, error) {
+	if t.log.Imported {
+		t.threads = nil // summaries are only for live subscribers
+		t.auditImport(accepted)
+	}
 	summaries, err := t.summaries()
 	if err != nil {
 		return nil, err

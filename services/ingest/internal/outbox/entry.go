@@ -22,11 +22,12 @@ WITH batch AS (
     INSERT INTO commitlog.messages (batch_id, partition, envelopes)
     SELECT batch.id, m.* FROM batch, unnest($2::integer[], $3::bytea[]) AS m
 ), outbox AS (
-    INSERT INTO ingest.outbox (batch_id) SELECT id FROM batch WHERE cardinality($2) > 0
+    INSERT INTO ingest.outbox (batch_id) SELECT id FROM batch WHERE cardinality($2) > 0 AND NOT $4
 ), deliveries AS (
     INSERT INTO commitlog.deliveries (consumer, batch_id)
     SELECT c.name, batch.id FROM batch, commitlog.consumers c
-    WHERE (c.wants_envelopes AND cardinality($2) > 0) OR (c.wants_audit AND $1 IS NOT NULL)
+    WHERE (c.wants_envelopes AND cardinality($2) > 0 AND (c.wants_imports OR NOT $4))
+        OR (c.wants_audit AND $1 IS NOT NULL)
 )
 SELECT id, created_at FROM batch`
 
@@ -63,6 +64,9 @@ func (r *Row) Size() int {
 // Entry collects the envelopes and audit records of one transaction. The zero value is ready to
 // use.
 type Entry struct {
+	// Imported sends the envelopes only to the consumers that want imports, and not to JetStream.
+	Imported bool
+
 	envelopes map[uint32][]*commonv1.Envelope
 	audit     []*busv1.AuditRecord
 }
@@ -95,7 +99,7 @@ func (e *Entry) Messages() ([]Message, error) {
 // It returns ErrTooLarge if a message exceeds maxBytes; 0 means no limit.
 //
 // The returned row is filled in when b is sent. Pass it to Publisher.Publish after the commit. It
-// is nil if the entry has no envelopes.
+// is nil if the entry has no envelopes to publish.
 func (e *Entry) Queue(b *pgx.Batch, maxBytes int) (*Row, error) {
 	messages, err := e.Messages()
 	if err != nil {
@@ -103,7 +107,7 @@ func (e *Entry) Queue(b *pgx.Batch, maxBytes int) (*Row, error) {
 	}
 	partitions, data := make([]uint32, len(messages)), make([][]byte, len(messages))
 	for i, m := range messages {
-		if maxBytes > 0 && len(m.Data) > maxBytes {
+		if !e.Imported && maxBytes > 0 && len(m.Data) > maxBytes {
 			return nil, ErrTooLarge
 		}
 		partitions[i], data[i] = m.Partition, m.Data
@@ -116,13 +120,17 @@ func (e *Entry) Queue(b *pgx.Batch, maxBytes int) (*Row, error) {
 	}
 	var row *Row
 	switch {
+	case e.Imported:
+		// Separate batches, because a consumer that wants the audit records would also get the envelopes.
+		b.Queue(sqlAppend, nil, partitions, data, true)
+		b.Queue(sqlAppend, audit, partitions[:0], data[:0], true)
 	case len(messages) > 0:
 		row = &Row{Messages: messages}
-		b.Queue(sqlAppend, audit, partitions, data).QueryRow(func(r pgx.Row) error {
+		b.Queue(sqlAppend, audit, partitions, data, false).QueryRow(func(r pgx.Row) error {
 			return r.Scan(&row.ID, &row.CreatedAt)
 		})
 	case audit != nil:
-		b.Queue(sqlAppend, audit, partitions, data)
+		b.Queue(sqlAppend, audit, partitions, data, false)
 	}
 	return row, nil
 }

@@ -133,6 +133,9 @@ func (c *Candidate) ChannelKey() ChannelKey { return ChannelKey{c.Community, c.C
 // ones, and visibility is checked before anything that could reveal more.
 func Authorize(c *Candidate, st *State) Verdict {
 	community, ok := st.Communities[c.Community]
+	if ok && !community.Deleting && c.Import != nil {
+		return authorizeImport(c, st, community)
+	}
 	if !ok || community.Archived {
 		return NotMember
 	}

@@ -28,6 +28,8 @@ type Submission struct {
 	RelaySigned bool
 	// OnBehalfOf is the user whose permissions apply to a relay-signed event, if any.
 	OnBehalfOf nostr.PubKey
+	// Import is set if the operator is importing the event.
+	Import *Import
 }
 
 // Client is the unit of ordering and fair queueing. A non-member's join request counts as a
@@ -101,6 +103,9 @@ type Deletion struct {
 	IDs []nostr.ID
 	// Addresses holds the distinct targets of a tags.
 	Addresses []Address
+	// Absent is the number of IDs that an import knows to be gone already. They do not prevent the
+	// request from being stored.
+	Absent int
 }
 
 // Address identifies a replaceable or addressable event (NIP-01).

@@ -41,7 +41,11 @@ var checks = []func(*Candidate, Limits, time.Time) Verdict{
 // verification. The candidate is nil if the event is rejected.
 func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate, Verdict) {
 	c := &Candidate{Submission: s, Event: ev}
-	for _, check := range checks {
+	list := checks
+	if s.Import != nil {
+		list = importChecks
+	}
+	for _, check := range list {
 		if v := check(c, lim, now); !v.Accepted() {
 			return nil, v
 		}

@@ -64,7 +64,7 @@ func reactionLength(ev *nostr.Event) int {
 }
 
 func (c *Candidate) authorizeReaction(st *State) Verdict {
-	if t, ok := st.target(c.Community, c.Reaction.Target); !ok || t.Channel != c.Channel {
+	if t, ok := st.target(c.Community, c.Reaction.Target); !ok && c.Import == nil || ok && t.Channel != c.Channel {
 		return noReactionTarget
 	}
 	return Verdict{}

@@ -69,7 +69,7 @@ func ResolveTargets(c *Candidate, st *State) *Candidate {
 	t, ok := st.target(c.Community, c.Reaction.Target)
 	if ok {
 		resolved.Channel = t.Channel
-		ok = t.Channel == "" || channelVisible(&resolved, st)
+		ok = t.Channel == "" || c.Import != nil || channelVisible(&resolved, st)
 	}
 	if !ok {
 		resolved.Channel, resolved.Reaction = "", nil

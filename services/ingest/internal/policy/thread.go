@@ -87,10 +87,21 @@ func (c *Candidate) parseReply() Verdict {
 	return Verdict{}
 }
 
-// threadPosition computes a reply's root and depth. A parent that is not itself a reply is normally
-// the root. The exception is a parent with an e tag for the root that the reply names, which puts
-// the reply at depth 2.
+// threadPosition computes a reply's root and depth.
 func (c *Candidate) threadPosition(st *State) (Reply, Verdict) {
+	r, v := c.positionUnderParent(st)
+	if !v.Accepted() && c.Import != nil {
+		if r, ok := c.importedPosition(st); ok {
+			return r, Verdict{}
+		}
+	}
+	return r, v
+}
+
+// positionUnderParent derives the position from the stored parent. A parent that is not itself a
+// reply is normally the root. The exception is a parent with an e tag for the root that the reply
+// names, which puts the reply at depth 2.
+func (c *Candidate) positionUnderParent(st *State) (Reply, Verdict) {
 	r := *c.Reply
 	parent, ok := st.target(c.Community, r.Parent)
 	if !ok || parent.Channel != c.Channel {

@@ -196,7 +196,8 @@ func (p *Pool) decode(j *Job) *nostr.Event {
 		j.Verdict = reject(err)
 		return nil
 	}
-	if j.Verdict = policy.CheckKind(ev.Kind); !j.Verdict.Accepted() {
+	if v := policy.CheckKind(ev.Kind); !v.Accepted() && j.Submission.Import == nil {
+		j.Verdict = v
 		return nil
 	}
 	if extra {

@@ -67,6 +67,12 @@ func IDs(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outIDs, limit, 0)
 }
 
+// Keys plans a query for the created_at and ID of the newest limit events. The filter must have no
+// search query. It returns false if nothing can match.
+func Keys(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
+	return build(f, r, outKeys, limit, 0)
+}
+
 // Authors plans a query for the author of each of up to limit events, unordered. Each tag condition
 // must have only one value. It returns false if nothing can match.
 func Authors(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {

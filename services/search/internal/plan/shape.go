@@ -77,6 +77,7 @@ const (
 	outCount
 	outIDs
 	outAuthors
+	outKeys
 )
 
 // Shape holds the properties of a query that determine its SQL text.
@@ -128,7 +129,7 @@ func (s Shape) String() string {
 	if s.Prefix {
 		name += ".prefix"
 	}
-	return name + [...]string{"/rows", "/count", "/ids", "/authors"}[s.out]
+	return name + [...]string{"/rows", "/count", "/ids", "/authors", "/keys"}[s.out]
 }
 
 // statement is SQL with $n placeholders and the parameter name for each.
@@ -149,11 +150,11 @@ var statements = sync.OnceValue(func() map[Shape]statement {
 // shapes yields every reachable shape. It enumerates field combinations as a mixed-radix number.
 func shapes(yield func(Shape) bool) {
 	for d := range numDrivers {
-		for i := range 2 * 3 * 2 * 2 * 2 * 4 * 2 * 2 * 2 {
+		for i := range 2 * 3 * 2 * 2 * 2 * 5 * 2 * 2 * 2 {
 			s := Shape{
 				Driver: d, MultiValue: i%2 == 1, Tags: TagChecks(i / 2 % 3), Channel: i/6%2 == 1,
-				Audience: i/12%2 == 1, Stepped: i/24%2 == 1, out: output(i / 48 % 4), Paged: i/192%2 == 1, TopLevel: i/384%2 == 1,
-				Prefix: i/768 == 1,
+				Audience: i/12%2 == 1, Stepped: i/24%2 == 1, out: output(i / 48 % 5), Paged: i/240%2 == 1, TopLevel: i/480%2 == 1,
+				Prefix: i/960 == 1,
 			}
 			if !possible(s) {
 				continue
@@ -176,7 +177,7 @@ func possible(s Shape) bool {
 	if s.TopLevel && (!s.Paged || s.Stepped || !s.Channel || s.Driver == DriverText) {
 		return false
 	}
-	if s.Paged && s.out != outRows {
+	if s.Paged && s.out != outRows || s.Driver == DriverText && s.out == outKeys {
 		return false
 	}
 	if s.MultiValue && s.out == outAuthors {

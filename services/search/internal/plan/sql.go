@@ -234,7 +234,7 @@ func render(s Shape) string {
 	case outAuthors:
 		return access.ReaderCTE + "\nSELECT x.pubkey FROM (" + candidates(s, src, "e.pubkey", limitOnly) +
 			"\n) AS x LIMIT @limit"
-	case outRows:
+	case outRows, outKeys:
 	}
 	if s.Prefix {
 		return strings.ReplaceAll(access.ReaderCTE+
@@ -246,6 +246,10 @@ func render(s Shape) string {
 	newest := newestEvent
 	if src.byKey {
 		newest = newestKey
+	}
+	if s.out == outKeys {
+		return access.ReaderCTE + "\nSELECT " + distinctIf(s.MultiValue) + "x.created_at, x.id FROM (" +
+			candidates(s, src, "e.created_at, e.id", newest) + "\n) AS x ORDER BY x.created_at DESC, x.id LIMIT @limit"
 	}
 	if s.Stepped {
 		return access.ReaderCTE + stepped(s.limitClause(), candidates(s, src, "e.created_at, e.id, e.raw", newest))

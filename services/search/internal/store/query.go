@@ -120,6 +120,23 @@ func (s *Store) Count(
 	return min(count, limit), nil
 }
 
+// Keys runs a plan from plan.Keys and returns the events' timestamps and concatenated IDs.
+func (s *Store) Keys(ctx context.Context, p plan.Plan, observe Observer) (createdAt []int64, ids []byte, err error) {
+	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot) error {
+		createdAt, ids = nil, nil
+		return nil
+	}, func(_ *plan.Plan, rows pgx.Rows) (int, error) {
+		var at int64
+		var id pgtype.DriverBytes
+		_, err := pgx.ForEachRow(rows, []any{&at, &id}, func() error {
+			createdAt, ids = append(createdAt, at), append(ids, id...)
+			return nil
+		})
+		return len(createdAt), err
+	}, observe)
+	return createdAt, ids, err
+}
+
 // CountWithSketch runs a plan from plan.Authors and returns the event count and a NIP-45 sketch of
 // the authors. offset comes from hll.Offset.
 func (s *Store) CountWithSketch(

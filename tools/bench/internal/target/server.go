@@ -27,6 +27,9 @@ type Server struct {
 // URL returns the WebSocket URL.
 func (s *Server) URL() string { return "ws://" + s.Addr }
 
+// DataDir returns the server's data directory.
+func (s *Server) DataDir() string { return filepath.Join(s.dir, "data") }
+
 // FreeAddress returns a loopback address that is not in use.
 func FreeAddress(ctx context.Context) (string, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")

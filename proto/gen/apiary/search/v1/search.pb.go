@@ -306,6 +306,125 @@ func (x *QueryResponse) GetTruncated() bool {
 	return false
 }
 
+// ListIDsRequest selects stored events.
+type ListIDsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// principal is the reader's identity.
+	Principal *v1.Principal `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
+	// filters holds exactly one filter, without a search query. Its limit selects the newest events.
+	Filters       []*v1.Filter `protobuf:"bytes,3,rep,name=filters,proto3" json:"filters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListIDsRequest) Reset() {
+	*x = ListIDsRequest{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListIDsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListIDsRequest) ProtoMessage() {}
+
+func (x *ListIDsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListIDsRequest.ProtoReflect.Descriptor instead.
+func (*ListIDsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ListIDsRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *ListIDsRequest) GetPrincipal() *v1.Principal {
+	if x != nil {
+		return x.Principal
+	}
+	return nil
+}
+
+func (x *ListIDsRequest) GetFilters() []*v1.Filter {
+	if x != nil {
+		return x.Filters
+	}
+	return nil
+}
+
+// ListIDsResponse lists events in unspecified order.
+type ListIDsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// created_at holds each event's timestamp, in Unix seconds.
+	CreatedAt []int64 `protobuf:"varint,1,rep,packed,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	// ids holds the concatenated 32-byte IDs, in the same order.
+	Ids           []byte `protobuf:"bytes,2,opt,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListIDsResponse) Reset() {
+	*x = ListIDsResponse{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListIDsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListIDsResponse) ProtoMessage() {}
+
+func (x *ListIDsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListIDsResponse.ProtoReflect.Descriptor instead.
+func (*ListIDsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ListIDsResponse) GetCreatedAt() []int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return nil
+}
+
+func (x *ListIDsResponse) GetIds() []byte {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 // DescribeThreadsRequest selects threads by root event.
 type DescribeThreadsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -321,7 +440,7 @@ type DescribeThreadsRequest struct {
 
 func (x *DescribeThreadsRequest) Reset() {
 	*x = DescribeThreadsRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -333,7 +452,7 @@ func (x *DescribeThreadsRequest) String() string {
 func (*DescribeThreadsRequest) ProtoMessage() {}
 
 func (x *DescribeThreadsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -346,7 +465,7 @@ func (x *DescribeThreadsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeThreadsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeThreadsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{3}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DescribeThreadsRequest) GetCommunity() int64 {
@@ -381,7 +500,7 @@ type DescribeThreadsResponse struct {
 
 func (x *DescribeThreadsResponse) Reset() {
 	*x = DescribeThreadsResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +512,7 @@ func (x *DescribeThreadsResponse) String() string {
 func (*DescribeThreadsResponse) ProtoMessage() {}
 
 func (x *DescribeThreadsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +525,7 @@ func (x *DescribeThreadsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeThreadsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeThreadsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{4}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DescribeThreadsResponse) GetThreads() []*Thread {
@@ -437,7 +556,7 @@ type Thread struct {
 
 func (x *Thread) Reset() {
 	*x = Thread{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +568,7 @@ func (x *Thread) String() string {
 func (*Thread) ProtoMessage() {}
 
 func (x *Thread) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +581,7 @@ func (x *Thread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thread.ProtoReflect.Descriptor instead.
 func (*Thread) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Thread) GetRoot() []byte {
@@ -537,7 +656,7 @@ type QueryThreadRequest struct {
 
 func (x *QueryThreadRequest) Reset() {
 	*x = QueryThreadRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +668,7 @@ func (x *QueryThreadRequest) String() string {
 func (*QueryThreadRequest) ProtoMessage() {}
 
 func (x *QueryThreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +681,7 @@ func (x *QueryThreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryThreadRequest.ProtoReflect.Descriptor instead.
 func (*QueryThreadRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{6}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *QueryThreadRequest) GetCommunity() int64 {
@@ -648,7 +767,7 @@ type QueryThreadResponse struct {
 
 func (x *QueryThreadResponse) Reset() {
 	*x = QueryThreadResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +779,7 @@ func (x *QueryThreadResponse) String() string {
 func (*QueryThreadResponse) ProtoMessage() {}
 
 func (x *QueryThreadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +792,7 @@ func (x *QueryThreadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryThreadResponse.ProtoReflect.Descriptor instead.
 func (*QueryThreadResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *QueryThreadResponse) GetEvents() [][]byte {
@@ -705,7 +824,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +836,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +849,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CountRequest) GetCommunity() int64 {
@@ -769,7 +888,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +900,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +913,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CountResponse) GetCount() uint64 {
@@ -827,7 +946,7 @@ type ResolveCommunityRequest struct {
 
 func (x *ResolveCommunityRequest) Reset() {
 	*x = ResolveCommunityRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +958,7 @@ func (x *ResolveCommunityRequest) String() string {
 func (*ResolveCommunityRequest) ProtoMessage() {}
 
 func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +971,7 @@ func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityRequest.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResolveCommunityRequest) GetHost() string {
@@ -912,7 +1031,7 @@ type ResolveCommunityResponse struct {
 
 func (x *ResolveCommunityResponse) Reset() {
 	*x = ResolveCommunityResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1043,7 @@ func (x *ResolveCommunityResponse) String() string {
 func (*ResolveCommunityResponse) ProtoMessage() {}
 
 func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1056,7 @@ func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityResponse.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ResolveCommunityResponse) GetCommunity() int64 {
@@ -1046,7 +1165,7 @@ type ResolveNameRequest struct {
 
 func (x *ResolveNameRequest) Reset() {
 	*x = ResolveNameRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1177,7 @@ func (x *ResolveNameRequest) String() string {
 func (*ResolveNameRequest) ProtoMessage() {}
 
 func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1190,7 @@ func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNameRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResolveNameRequest) GetCommunity() int64 {
@@ -1106,7 +1225,7 @@ type ResolveNameResponse struct {
 
 func (x *ResolveNameResponse) Reset() {
 	*x = ResolveNameResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1237,7 @@ func (x *ResolveNameResponse) String() string {
 func (*ResolveNameResponse) ProtoMessage() {}
 
 func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1250,7 @@ func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNameResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResolveNameResponse) GetPubkey() []byte {
@@ -1163,7 +1282,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1294,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1307,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CheckAccessRequest) GetCommunity() int64 {
@@ -1265,7 +1384,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1396,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1409,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckAccessResponse) GetAllowed() []bool {
@@ -1369,7 +1488,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1500,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1513,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Agent) GetPubkey() []byte {
@@ -1426,7 +1545,7 @@ type ListModerationRequest struct {
 
 func (x *ListModerationRequest) Reset() {
 	*x = ListModerationRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1438,7 +1557,7 @@ func (x *ListModerationRequest) String() string {
 func (*ListModerationRequest) ProtoMessage() {}
 
 func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1570,7 @@ func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModerationRequest.ProtoReflect.Descriptor instead.
 func (*ListModerationRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListModerationRequest) GetCommunity() int64 {
@@ -1486,7 +1605,7 @@ type ListModerationResponse struct {
 
 func (x *ListModerationResponse) Reset() {
 	*x = ListModerationResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1498,7 +1617,7 @@ func (x *ListModerationResponse) String() string {
 func (*ListModerationResponse) ProtoMessage() {}
 
 func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1511,7 +1630,7 @@ func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModerationResponse.ProtoReflect.Descriptor instead.
 func (*ListModerationResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListModerationResponse) GetEntries() []*ModerationEntry {
@@ -1534,7 +1653,7 @@ type ModerationEntry struct {
 
 func (x *ModerationEntry) Reset() {
 	*x = ModerationEntry{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1665,7 @@ func (x *ModerationEntry) String() string {
 func (*ModerationEntry) ProtoMessage() {}
 
 func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1678,7 @@ func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerationEntry.ProtoReflect.Descriptor instead.
 func (*ModerationEntry) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ModerationEntry) GetValue() string {
@@ -1594,7 +1713,15 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\rQueryResponse\x126\n" +
 	"\bsnapshot\x18\x01 \x01(\v2\x1a.apiary.common.v1.SnapshotR\bsnapshot\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x87\x01\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x9d\x01\n" +
+	"\x0eListIDsRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
+	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
+	"\afilters\x18\x03 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\"B\n" +
+	"\x0fListIDsResponse\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\x01 \x03(\x03R\tcreatedAt\x12\x10\n" +
+	"\x03ids\x18\x02 \x01(\fR\x03ids\"\x87\x01\n" +
 	"\x16DescribeThreadsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12\x14\n" +
@@ -1698,12 +1825,13 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x1dMODERATION_LIST_BANNED_EVENTS\x10\x03\x12#\n" +
 	"\x1fMODERATION_LIST_REPORTED_EVENTS\x10\x04\x12!\n" +
 	"\x1dMODERATION_LIST_ALLOWED_KINDS\x10\x05\x12\x1f\n" +
-	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\xf1\x05\n" +
+	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\xc1\x06\n" +
 	"\rSearchService\x12J\n" +
 	"\x05Query\x12\x1e.apiary.search.v1.QueryRequest\x1a\x1f.apiary.search.v1.QueryResponse0\x01\x12f\n" +
 	"\x0fDescribeThreads\x12(.apiary.search.v1.DescribeThreadsRequest\x1a).apiary.search.v1.DescribeThreadsResponse\x12Z\n" +
 	"\vQueryThread\x12$.apiary.search.v1.QueryThreadRequest\x1a%.apiary.search.v1.QueryThreadResponse\x12H\n" +
-	"\x05Count\x12\x1e.apiary.search.v1.CountRequest\x1a\x1f.apiary.search.v1.CountResponse\x12i\n" +
+	"\x05Count\x12\x1e.apiary.search.v1.CountRequest\x1a\x1f.apiary.search.v1.CountResponse\x12N\n" +
+	"\aListIDs\x12 .apiary.search.v1.ListIDsRequest\x1a!.apiary.search.v1.ListIDsResponse\x12i\n" +
 	"\x10ResolveCommunity\x12).apiary.search.v1.ResolveCommunityRequest\x1a*.apiary.search.v1.ResolveCommunityResponse\x12Z\n" +
 	"\vResolveName\x12$.apiary.search.v1.ResolveNameRequest\x1a%.apiary.search.v1.ResolveNameResponse\x12Z\n" +
 	"\vCheckAccess\x12$.apiary.search.v1.CheckAccessRequest\x1a%.apiary.search.v1.CheckAccessResponse\x12c\n" +
@@ -1722,69 +1850,75 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(ModerationList)(0),              // 0: apiary.search.v1.ModerationList
 	(*QueryRequest)(nil),             // 1: apiary.search.v1.QueryRequest
 	(*Paging)(nil),                   // 2: apiary.search.v1.Paging
 	(*QueryResponse)(nil),            // 3: apiary.search.v1.QueryResponse
-	(*DescribeThreadsRequest)(nil),   // 4: apiary.search.v1.DescribeThreadsRequest
-	(*DescribeThreadsResponse)(nil),  // 5: apiary.search.v1.DescribeThreadsResponse
-	(*Thread)(nil),                   // 6: apiary.search.v1.Thread
-	(*QueryThreadRequest)(nil),       // 7: apiary.search.v1.QueryThreadRequest
-	(*QueryThreadResponse)(nil),      // 8: apiary.search.v1.QueryThreadResponse
-	(*CountRequest)(nil),             // 9: apiary.search.v1.CountRequest
-	(*CountResponse)(nil),            // 10: apiary.search.v1.CountResponse
-	(*ResolveCommunityRequest)(nil),  // 11: apiary.search.v1.ResolveCommunityRequest
-	(*ResolveCommunityResponse)(nil), // 12: apiary.search.v1.ResolveCommunityResponse
-	(*ResolveNameRequest)(nil),       // 13: apiary.search.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil),      // 14: apiary.search.v1.ResolveNameResponse
-	(*CheckAccessRequest)(nil),       // 15: apiary.search.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 16: apiary.search.v1.CheckAccessResponse
-	(*Agent)(nil),                    // 17: apiary.search.v1.Agent
-	(*ListModerationRequest)(nil),    // 18: apiary.search.v1.ListModerationRequest
-	(*ListModerationResponse)(nil),   // 19: apiary.search.v1.ListModerationResponse
-	(*ModerationEntry)(nil),          // 20: apiary.search.v1.ModerationEntry
-	nil,                              // 21: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 22: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 23: apiary.common.v1.Filter
-	(*v1.Snapshot)(nil),              // 24: apiary.common.v1.Snapshot
+	(*ListIDsRequest)(nil),           // 4: apiary.search.v1.ListIDsRequest
+	(*ListIDsResponse)(nil),          // 5: apiary.search.v1.ListIDsResponse
+	(*DescribeThreadsRequest)(nil),   // 6: apiary.search.v1.DescribeThreadsRequest
+	(*DescribeThreadsResponse)(nil),  // 7: apiary.search.v1.DescribeThreadsResponse
+	(*Thread)(nil),                   // 8: apiary.search.v1.Thread
+	(*QueryThreadRequest)(nil),       // 9: apiary.search.v1.QueryThreadRequest
+	(*QueryThreadResponse)(nil),      // 10: apiary.search.v1.QueryThreadResponse
+	(*CountRequest)(nil),             // 11: apiary.search.v1.CountRequest
+	(*CountResponse)(nil),            // 12: apiary.search.v1.CountResponse
+	(*ResolveCommunityRequest)(nil),  // 13: apiary.search.v1.ResolveCommunityRequest
+	(*ResolveCommunityResponse)(nil), // 14: apiary.search.v1.ResolveCommunityResponse
+	(*ResolveNameRequest)(nil),       // 15: apiary.search.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil),      // 16: apiary.search.v1.ResolveNameResponse
+	(*CheckAccessRequest)(nil),       // 17: apiary.search.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 18: apiary.search.v1.CheckAccessResponse
+	(*Agent)(nil),                    // 19: apiary.search.v1.Agent
+	(*ListModerationRequest)(nil),    // 20: apiary.search.v1.ListModerationRequest
+	(*ListModerationResponse)(nil),   // 21: apiary.search.v1.ListModerationResponse
+	(*ModerationEntry)(nil),          // 22: apiary.search.v1.ModerationEntry
+	nil,                              // 23: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 24: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 25: apiary.common.v1.Filter
+	(*v1.Snapshot)(nil),              // 26: apiary.common.v1.Snapshot
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
-	22, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	23, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	24, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	25, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
 	2,  // 2: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	24, // 3: apiary.search.v1.QueryResponse.snapshot:type_name -> apiary.common.v1.Snapshot
-	22, // 4: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
-	6,  // 5: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	22, // 6: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	22, // 7: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	23, // 8: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	21, // 9: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	17, // 10: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	0,  // 11: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
-	20, // 12: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
-	1,  // 13: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
-	4,  // 14: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	7,  // 15: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	9,  // 16: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	11, // 17: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	13, // 18: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	15, // 19: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	18, // 20: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	3,  // 21: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
-	5,  // 22: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	8,  // 23: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	10, // 24: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	12, // 25: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	14, // 26: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	16, // 27: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	19, // 28: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	21, // [21:29] is the sub-list for method output_type
-	13, // [13:21] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	26, // 3: apiary.search.v1.QueryResponse.snapshot:type_name -> apiary.common.v1.Snapshot
+	24, // 4: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	25, // 5: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	24, // 6: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
+	8,  // 7: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
+	24, // 8: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
+	24, // 9: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	25, // 10: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	23, // 11: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	19, // 12: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	0,  // 13: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
+	22, // 14: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
+	1,  // 15: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
+	6,  // 16: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	9,  // 17: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	11, // 18: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	4,  // 19: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	13, // 20: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	15, // 21: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	17, // 22: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	20, // 23: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
+	3,  // 24: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
+	7,  // 25: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	10, // 26: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	12, // 27: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	5,  // 28: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	14, // 29: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	16, // 30: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	18, // 31: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	21, // 32: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
+	24, // [24:33] is the sub-list for method output_type
+	15, // [15:24] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -1798,7 +1932,7 @@ func file_apiary_search_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

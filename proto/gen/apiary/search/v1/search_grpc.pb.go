@@ -25,6 +25,7 @@ const (
 	SearchService_DescribeThreads_FullMethodName  = "/apiary.search.v1.SearchService/DescribeThreads"
 	SearchService_QueryThread_FullMethodName      = "/apiary.search.v1.SearchService/QueryThread"
 	SearchService_Count_FullMethodName            = "/apiary.search.v1.SearchService/Count"
+	SearchService_ListIDs_FullMethodName          = "/apiary.search.v1.SearchService/ListIDs"
 	SearchService_ResolveCommunity_FullMethodName = "/apiary.search.v1.SearchService/ResolveCommunity"
 	SearchService_ResolveName_FullMethodName      = "/apiary.search.v1.SearchService/ResolveName"
 	SearchService_CheckAccess_FullMethodName      = "/apiary.search.v1.SearchService/CheckAccess"
@@ -48,6 +49,9 @@ type SearchServiceClient interface {
 	QueryThread(ctx context.Context, in *QueryThreadRequest, opts ...grpc.CallOption) (*QueryThreadResponse, error)
 	// Count returns the number of distinct stored events that match.
 	Count(ctx context.Context, in *CountRequest, opts ...grpc.CallOption) (*CountResponse, error)
+	// ListIDs returns the IDs of the stored events that match and that the principal can read, for
+	// NIP-77. It fails with BLOCKED if there are more than 100,000.
+	ListIDs(ctx context.Context, in *ListIDsRequest, opts ...grpc.CallOption) (*ListIDsResponse, error)
 	// ResolveCommunity returns the community for a host, or fails with NOT_FOUND.
 	ResolveCommunity(ctx context.Context, in *ResolveCommunityRequest, opts ...grpc.CallOption) (*ResolveCommunityResponse, error)
 	// ResolveName returns the member whose profile has a NIP-05 identifier, or fails with NOT_FOUND.
@@ -116,6 +120,16 @@ func (c *searchServiceClient) Count(ctx context.Context, in *CountRequest, opts 
 	return out, nil
 }
 
+func (c *searchServiceClient) ListIDs(ctx context.Context, in *ListIDsRequest, opts ...grpc.CallOption) (*ListIDsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListIDsResponse)
+	err := c.cc.Invoke(ctx, SearchService_ListIDs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *searchServiceClient) ResolveCommunity(ctx context.Context, in *ResolveCommunityRequest, opts ...grpc.CallOption) (*ResolveCommunityResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ResolveCommunityResponse)
@@ -173,6 +187,9 @@ type SearchServiceServer interface {
 	QueryThread(context.Context, *QueryThreadRequest) (*QueryThreadResponse, error)
 	// Count returns the number of distinct stored events that match.
 	Count(context.Context, *CountRequest) (*CountResponse, error)
+	// ListIDs returns the IDs of the stored events that match and that the principal can read, for
+	// NIP-77. It fails with BLOCKED if there are more than 100,000.
+	ListIDs(context.Context, *ListIDsRequest) (*ListIDsResponse, error)
 	// ResolveCommunity returns the community for a host, or fails with NOT_FOUND.
 	ResolveCommunity(context.Context, *ResolveCommunityRequest) (*ResolveCommunityResponse, error)
 	// ResolveName returns the member whose profile has a NIP-05 identifier, or fails with NOT_FOUND.
@@ -203,6 +220,9 @@ func (UnimplementedSearchServiceServer) QueryThread(context.Context, *QueryThrea
 }
 func (UnimplementedSearchServiceServer) Count(context.Context, *CountRequest) (*CountResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Count not implemented")
+}
+func (UnimplementedSearchServiceServer) ListIDs(context.Context, *ListIDsRequest) (*ListIDsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListIDs not implemented")
 }
 func (UnimplementedSearchServiceServer) ResolveCommunity(context.Context, *ResolveCommunityRequest) (*ResolveCommunityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResolveCommunity not implemented")
@@ -302,6 +322,24 @@ func _SearchService_Count_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SearchService_ListIDs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListIDsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SearchServiceServer).ListIDs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SearchService_ListIDs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SearchServiceServer).ListIDs(ctx, req.(*ListIDsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _SearchService_ResolveCommunity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ResolveCommunityRequest)
 	if err := dec(in); err != nil {
@@ -392,6 +430,10 @@ var SearchService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Count",
 			Handler:    _SearchService_Count_Handler,
+		},
+		{
+			MethodName: "ListIDs",
+			Handler:    _SearchService_ListIDs_Handler,
 		},
 		{
 			MethodName: "ResolveCommunity",

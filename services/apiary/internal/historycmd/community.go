@@ -1,0 +1,115 @@
+// Package historycmd implements the import, export and sync commands on top of ingest's
+// HistoryService.
+package historycmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
+)
+
+const (
+	// callTimeout limits one attempt of an RPC.
+	callTimeout = 5 * time.Minute
+	// retryTimeout is how long a command waits for a service that has become unavailable.
+	retryTimeout = time.Minute
+)
+
+// communityFlags select a community and the ingest service that stores it.
+type communityFlags struct {
+	operator.Flags `embed:""`
+
+	Ingest string `help:"Address of an ingest replica, to use a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	Host   string `arg:"" help:"Hostname of the community."`
+}
+
+// community is a connection to ingest on behalf of one community.
+type community struct {
+	ingest       ingestv1.HistoryServiceClient
+	id           int64
+	host, access string
+}
+
+func (f *communityFlags) with(ctx context.Context, do func(*community) error) error {
+	return f.WithTarget("ingest", f.Ingest, func(target string, credentials *serviceauth.Credentials) error {
+		conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: "ingest"})
+		if err != nil {
+			return command.Usagef("--ingest: %v", err)
+		}
+		defer conn.Close()
+		ingest := ingestv1.NewHistoryServiceClient(conn)
+		ctx, cancel := context.WithTimeout(ctx, retryTimeout)
+		defer cancel()
+		found, err := ingest.FindCommunity(ctx, &ingestv1.FindCommunityRequest{Host: f.Host})
+		if err != nil {
+			return operator.Explain("look up "+f.Host, "ingest", err)
+		}
+		return do(&community{ingest, found.GetCommunity(), f.Host, found.GetAccess()})
+	})
+}
+
+// call makes an RPC and retries transient failures.
+func call[Req, Resp any](
+	ctx context.Context, op string, method func(context.Context, Req, ...grpc.CallOption) (Resp, error), req Req,
+) (Resp, error) {
+	resp, err := retry(ctx, func(ctx context.Context) (Resp, error) { return method(ctx, req) })
+	if err != nil {
+		return resp, operator.Explain(op, "ingest", err)
+	}
+	return resp, nil
+}
+
+// retry calls do until it succeeds or fails permanently, for up to retryTimeout.
+func retry[T any](ctx context.Context, do func(context.Context) (T, error)) (T, error) {
+	return backoff.Retry(ctx, func() (T, error) {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		result, err := do(ctx)
+		rejected, ok := errors.AsType[*client.RejectedError](err)
+		if ok && rejected.Temporary() || status.Code(err) == codes.Unavailable {
+			return result, err
+		}
+		return result, backoff.Permanent(err)
+	}, backoff.WithMaxElapsedTime(retryTimeout))
+}
+
+// scan calls visit for each event created from since to until, oldest first. A nil bound is open.
+func (c *community) scan(ctx context.Context, since, until *int64, visit func(*ingestv1.ExportedEvent) error) error {
+	req := &ingestv1.ExportEventsRequest{
+		Community: c.id, Since: *cmp.Or(since, new(int64(math.MinInt64))), Until: *cmp.Or(until, new(int64(math.MaxInt64))),
+	}
+	for {
+		page, err := call(ctx, "read events", c.ingest.ExportEvents, req)
+		if err != nil || len(page.GetEvents()) == 0 {
+			return err
+		}
+		for _, e := range page.GetEvents() {
+			if err := visit(e); err != nil {
+				return err
+			}
+			req.Since, req.AfterId = e.GetCreatedAt(), e.GetId()
+		}
+	}
+}
+
+// writeLine writes JSON on one line, overwriting raw. Line breaks can occur only between tokens.
+func writeLine(w io.Writer, raw []byte) error {
+	_, err := w.Write(append(slices.DeleteFunc(raw, func(b byte) bool { return b == '\n' || b == '\r' }), '\n'))
+	return err
+}

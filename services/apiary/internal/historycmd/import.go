@@ -1,0 +1,269 @@
+package historycmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
+)
+
+const (
+	// Limits of one request. The last line can exceed batchBytes.
+	batchEvents = 5000
+	batchBytes  = 3 << 20
+	// maxPasses bounds the retries of deferred events. It equals the maximum depth of a thread.
+	maxPasses = 100
+)
+
+// importFlags are shared by import and sync.
+type importFlags struct {
+	SourceKey    []string `help:"Public key of the source relay. Channels are rebuilt only from state that it signed." env:"-" placeholder:"PUBKEY"`
+	PublicSource bool     `help:"Declare that the source had no private content. Keeps reactions and deletions whose target is missing." env:"-"`
+	Members      bool     `help:"Add the source's community members. Its owners become admins." env:"-"`
+	WidenAccess  bool     `help:"Copy events even if the destination community may have more readers than the source." env:"-"`
+	Merge        bool     `help:"Import into existing channels even if they may have more readers than at the source." env:"-"`
+	WorkDir      string   `help:"Directory for the report, the checkpoint and an uncompressed copy of the input." default:"." env:"-" placeholder:"DIR"`
+}
+
+// Import is the "apiary import" command.
+type Import struct {
+	communityFlags `embed:""`
+	importFlags    `embed:""`
+
+	File string `arg:"" help:"JSON Lines file (plain, gzip or zstd), or - for standard input."`
+}
+
+// Run implements command.Command.
+func (c *Import) Run(ctx context.Context, env command.Env) error {
+	input, size := env.In, int64(0)
+	if c.File != "-" {
+		f, err := os.Open(c.File)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		if info, err := f.Stat(); err == nil {
+			size = info.Size()
+		}
+		input = f
+	}
+	return c.with(ctx, func(to *community) error {
+		bar := progress.Bytes(env.Progress(), "reading", size)
+		result, err := c.load(ctx, env, to, io.TeeReader(input, bar), bar)
+		if err != nil {
+			return err
+		}
+		return env.Print(result, "%s", result)
+	})
+}
+
+type importResult struct {
+	Stored    int64  `json:"stored"`
+	Duplicate int64  `json:"duplicate"`
+	Obsolete  int64  `json:"obsolete"`
+	Rejected  int64  `json:"rejected"`
+	Channels  int64  `json:"channels"`
+	Members   int64  `json:"members"`
+	Report    string `json:"report,omitempty"`
+}
+
+func (r importResult) String() string {
+	text := fmt.Sprintf("imported %d events, %d channels and %d members; %d already stored, %d replaced or deleted, "+
+		"%d rejected", r.Stored, r.Channels, r.Members, r.Duplicate, r.Obsolete, r.Rejected)
+	if r.Report != "" {
+		text += " (see " + r.Report + ")"
+	}
+	return text
+}
+
+// checkpoint is the progress of an import, saved after each batch.
+type checkpoint struct {
+	// Digest identifies the input, the options and the community.
+	Digest []byte
+	// The current pass covers the queue's records from PassStart to PassEnd, and Next is its position.
+	// The records that it has deferred follow, up to End.
+	PassStart, Next, PassEnd, End int64
+	Passes                        int
+	// Final is set for the last pass, which stops waiting for missing targets.
+	Final       bool
+	ReportBytes int64
+	Result      importResult
+}
+
+// importer is one run of an import.
+type importer struct {
+	*importFlags
+	checkpoint
+
+	env   command.Env
+	to    *community
+	spool *spool
+	state sourceState
+	total int64 // lines to send
+}
+
+// load imports input. It closes reading, the input's progress bar, at the end of the input.
+func (f *importFlags) load(
+	ctx context.Context, env command.Env, to *community, input io.Reader, reading io.Closer,
+) (result importResult, err error) {
+	im := &importer{importFlags: f, env: env, to: to, state: sourceState{newest: map[coordinate]version{}}}
+	for _, text := range f.SourceKey {
+		key, err := command.ParsePubKey(text)
+		if err != nil {
+			return result, err
+		}
+		im.state.keys = append(im.state.keys, key)
+	}
+	if im.spool, err = openSpool(filepath.Join(f.WorkDir, to.host+".import")); err != nil {
+		return result, err
+	}
+	defer im.spool.close()
+	defer im.spool.clean()
+
+	if err := im.prepare(ctx, input, reading); err != nil {
+		return result, err
+	}
+	if f.Members && im.Next == 0 {
+		if err := im.importMembers(ctx); err != nil {
+			return result, err
+		}
+	}
+	if err := im.send(ctx); err != nil {
+		return result, fmt.Errorf("%w; repeat the command to resume", err)
+	}
+	if err := os.RemoveAll(im.spool.checkpointPath()); err != nil || im.Result.Rejected == 0 {
+		return im.Result, err
+	}
+	im.Result.Report = filepath.Join(f.WorkDir, to.host+".rejected.jsonl")
+	return im.Result, os.Rename(im.spool.report.Name(), im.Result.Report)
+}
+
+// prepare spools the input. It then resumes from a matching checkpoint or starts a new queue.
+func (im *importer) prepare(ctx context.Context, input io.Reader, reading io.Closer) (err error) {
+	digest := sha256.New()
+	fmt.Fprintln(digest, im.to.id, im.state.keys, im.PublicSource, im.Members, im.Merge)
+	im.total, err = im.spool.fill(ctx, input, digest, im.state.take)
+	_ = reading.Close()
+	if err != nil {
+		return fmt.Errorf("read input: %w", err)
+	}
+	if err := im.checkSource(); err != nil {
+		return err
+	}
+	saved, _ := os.ReadFile(im.spool.checkpointPath()) // starting over is always safe
+	if json.Unmarshal(saved, &im.checkpoint) == nil && bytes.Equal(im.Digest, digest.Sum(nil)) {
+		im.env.Notef("resuming after %d of %d events", im.done(), im.total)
+		return im.spool.report.Truncate(im.ReportBytes)
+	}
+	im.checkpoint = checkpoint{Digest: digest.Sum(nil), PassEnd: im.total, End: im.total}
+	if err := errors.Join(os.RemoveAll(im.spool.checkpointPath()), im.spool.report.Truncate(0)); err != nil {
+		return err
+	}
+	return im.spool.sort(ctx, im.total)
+}
+
+func (im *importer) done() int64 { return im.total - (im.End - im.Next) }
+
+// send imports the channels and then the queue.
+func (im *importer) send(ctx context.Context) (err error) {
+	req := &ingestv1.ImportEventsRequest{
+		Community: im.to.id, AnyChannel: im.Merge, PublicSource: im.PublicSource || !im.state.hasChannels,
+	}
+	for _, key := range im.state.keys {
+		req.SourceKeys = append(req.SourceKeys, key[:])
+	}
+	if req.Channels, err = im.importChannels(ctx); err != nil {
+		return err
+	}
+	bar := progress.Count(im.env.Progress(), "importing", "events", im.End-im.Next)
+	defer bar.Close()
+	for start := im.done(); im.Next < im.End; {
+		if im.Next == im.PassEnd {
+			im.Passes++
+			im.Final = im.End-im.PassEnd == im.PassEnd-im.PassStart || im.Passes == maxPasses
+			im.PassStart, im.PassEnd = im.PassEnd, im.End
+		}
+		if err := im.sendBatch(ctx, req); err != nil {
+			return err
+		}
+		_ = bar.Set64(im.done() - start)
+	}
+	return nil
+}
+
+// rejection is a line of the report.
+type rejection struct {
+	Line   int64  `json:"line"`
+	Reason string `json:"reason"`
+	Text   string `json:"text"`
+}
+
+// sendBatch imports the next records of the current pass and saves a checkpoint.
+func (im *importer) sendBatch(ctx context.Context, req *ingestv1.ImportEventsRequest) error {
+	var records []record
+	req.Events, req.Final = nil, im.Final
+	size := 0
+	for rec, err := range readRecords(im.spool.queue, im.Next, min(im.Next+batchEvents, im.PassEnd)) {
+		text, textErr := im.spool.read(rec)
+		if err := cmp.Or(err, textErr); err != nil {
+			return fmt.Errorf("read %s: %w", im.spool.dir, err)
+		}
+		records, req.Events = append(records, rec), append(req.Events, text)
+		if size += len(text); size >= batchBytes {
+			break
+		}
+	}
+	resp, err := call(ctx, "import events", im.to.ingest.ImportEvents, req)
+	if err != nil {
+		return err
+	}
+	var deferred, report bytes.Buffer
+	for i, r := range resp.GetResults() {
+		switch r.GetOutcome() {
+		case ingestv1.ImportOutcome_IMPORT_OUTCOME_STORED:
+			im.Result.Stored++
+		case ingestv1.ImportOutcome_IMPORT_OUTCOME_DUPLICATE:
+			im.Result.Duplicate++
+		case ingestv1.ImportOutcome_IMPORT_OUTCOME_OBSOLETE:
+			im.Result.Obsolete++
+		case ingestv1.ImportOutcome_IMPORT_OUTCOME_DEFERRED:
+			deferred.Write(records[i][:])
+		default:
+			im.Result.Rejected++
+			if records[i].size() == 0 {
+				r.Reason = fmt.Sprintf("invalid: line is longer than %d bytes", maxLineBytes)
+			}
+			if err := command.WriteJSON(&report,
+				rejection{records[i].line(), r.GetReason(), string(req.Events[i])}); err != nil {
+				return err
+			}
+		}
+	}
+	im.Next += int64(len(records))
+	return im.save(deferred.Bytes(), report.Bytes())
+}
+
+// save appends to the queue and the report, and then replaces the checkpoint.
+func (im *importer) save(deferred, report []byte) error {
+	_, queueErr := im.spool.queue.WriteAt(deferred, im.End*recordBytes)
+	_, reportErr := im.spool.report.WriteAt(report, im.ReportBytes)
+	im.End += int64(len(deferred)) / recordBytes
+	im.ReportBytes += int64(len(report))
+	data, err := json.Marshal(im.checkpoint)
+	path := im.spool.checkpointPath()
+	if err := errors.Join(err, queueErr, reportErr, im.spool.queue.Sync(), im.spool.report.Sync(),
+		os.WriteFile(path+".new", data, 0o600)); err != nil {
+		return fmt.Errorf("save checkpoint: %w", err)
+	}
+	return os.Rename(path+".new", path)
+}

@@ -1,0 +1,158 @@
+package historycmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
+)
+
+// stateKinds describe a workspace. The first three describe a channel.
+var stateKinds = []nostr.Kind{
+	nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindRelayMembers,
+}
+
+// accessLevels is ordered from the fewest readers to the most.
+var accessLevels = []string{"closed", "open", "public"}
+
+// membersPerCall is the limit of the ImportMembers RPC.
+const membersPerCall = 100
+
+type coordinate struct {
+	kind nostr.Kind
+	d    string
+}
+
+type version struct {
+	record    record
+	createdAt int64
+	id        nostr.ID
+}
+
+// sourceState collects the relay-signed state in the input.
+type sourceState struct {
+	keys        []nostr.PubKey
+	newest      map[coordinate]version
+	members     *nostr.Event // the newest community member list
+	otherSigner nostr.PubKey // of state that is not signed by one of keys
+	hasChannels bool
+}
+
+// take records ev and returns true if it is state that a source key signed.
+func (s *sourceState) take(ev *nostr.Event, rec record) bool {
+	rules := kind.Of(ev.Kind)
+	_, tagged := ev.Channel()
+	s.hasChannels = s.hasChannels || tagged || rules.Scope == kind.State
+	if rules.Sender != kind.Relay || rules.Class == kind.Regular || ev.Verify() != nil {
+		return false
+	}
+	if !slices.Contains(s.keys, ev.PubKey) {
+		s.otherSigner = ev.PubKey
+		return false
+	}
+	at := coordinate{ev.Kind, strings.Clone(ev.DTag())}
+	old, ok := s.newest[at]
+	if !ok || cmp.Or(cmp.Compare(ev.CreatedAt, old.createdAt), bytes.Compare(old.id[:], ev.ID[:])) > 0 {
+		s.newest[at] = version{rec, ev.CreatedAt, ev.ID}
+		if ev.Kind == nostr.KindRelayMembers {
+			s.members = ev
+		}
+	}
+	return true
+}
+
+// checkSource fails if the operator must make a decision before anything is imported.
+func (im *importer) checkSource() error {
+	if im.PublicSource {
+		return nil
+	}
+	if len(im.state.newest) == 0 && !im.state.otherSigner.IsZero() {
+		return command.Usagef("the input has workspace state signed by %s; if that is the source relay's key, pass it as "+
+			"--source-key, or pass --public-source if the source is a public relay", im.state.otherSigner)
+	}
+	if len(im.state.keys) == 0 || im.WidenAccess {
+		return nil
+	}
+	level := 0
+	if im.state.members != nil {
+		access, _ := im.state.members.Tags.First("access")
+		level = max(slices.Index(accessLevels, access), 0)
+	}
+	if slices.Index(accessLevels, im.to.access) > level {
+		return command.Usagef("%s is %s, but the source may have been %s; restrict it with \"apiary community set\", or "+
+			"pass --widen-access", im.to.host, im.to.access, accessLevels[level])
+	}
+	return nil
+}
+
+// importChannels creates the missing channels and returns the keys of all that may receive events.
+func (im *importer) importChannels(ctx context.Context) (allowed []int64, err error) {
+	var names []string
+	for at := range im.state.newest {
+		if at.kind == nostr.KindGroupMetadata {
+			names = append(names, at.d)
+		}
+	}
+	slices.Sort(names)
+	bar := progress.Count(im.env.Progress(), "creating channels", "channels", int64(len(names)))
+	defer bar.Close()
+	for _, h := range names {
+		req := &ingestv1.ImportChannelRequest{Community: im.to.id}
+		for _, k := range stateKinds[:3] {
+			if v, ok := im.state.newest[coordinate{k, h}]; ok {
+				raw, err := im.spool.read(v.record)
+				if err != nil {
+					return nil, err
+				}
+				req.State = append(req.State, raw)
+			}
+		}
+		resp, err := call(ctx, "import channel", im.to.ingest.ImportChannel, req)
+		if err != nil {
+			return nil, err
+		}
+		if resp.GetRejection() != "" {
+			im.env.Notef("channel %s: %s", h, resp.GetRejection())
+		} else {
+			allowed = append(allowed, resp.GetChannel())
+		}
+		if resp.GetCreated() {
+			im.Result.Channels++
+		}
+		_ = bar.Add(1)
+	}
+	return allowed, nil
+}
+
+// importMembers adds the source's members. Owners become admins.
+func (im *importer) importMembers(ctx context.Context) error {
+	if im.state.members == nil {
+		return command.Usagef("--members: the input has no member list (kind 13534) signed by a --source-key")
+	}
+	for tags := range slices.Chunk(slices.Collect(im.state.members.Tags.All("member")), membersPerCall) {
+		req := &ingestv1.ImportMembersRequest{Community: im.to.id}
+		for _, t := range tags {
+			switch key, err := nostr.ParsePubKey(t.Value()); {
+			case err != nil:
+				im.env.Notef("member %s: %v", t.Value(), err)
+			case slices.Contains(t, "owner"), slices.Contains(t, "admin"):
+				req.Admins = append(req.Admins, key[:])
+			default:
+				req.Members = append(req.Members, key[:])
+			}
+		}
+		resp, err := call(ctx, "import members", im.to.ingest.ImportMembers, req)
+		if err != nil {
+			return err
+		}
+		im.Result.Members += resp.GetAdded()
+	}
+	return nil
+}

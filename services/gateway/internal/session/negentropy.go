@@ -1,0 +1,175 @@
+package session
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/negentropy"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
+)
+
+const (
+	// maxReconciliations is the number of open NIP-77 subscriptions per connection.
+	maxReconciliations = 8
+	// negMessageBytes keeps a hex-encoded response below 512 KiB.
+	negMessageBytes = 250_000
+	// negCacheItems limits the IDs that all connections cache, at 40 bytes each.
+	negCacheItems = 1_500_000
+	negCacheTTL   = 30 * time.Second
+)
+
+// reconciliation is an open NIP-77 subscription. Its ID set is only a cache: without one, each
+// message repeats the query. Idle clients therefore cannot lock others out.
+type reconciliation struct {
+	id     string
+	filter nostr.Filter
+
+	// Guarded by Session.mu.
+	busy   bool // a response is pending
+	set    negentropy.Set
+	expiry *time.Timer // nil unless set is cached
+}
+
+// handleNegentropy serves NEG-OPEN and NEG-MSG.
+func (s *Session) handleNegentropy(f *wire.Frame, now time.Time) {
+	if err := s.client.CheckRequest(now); err != nil {
+		s.recordRateLimit()
+		s.rejectNegentropy(f.SubID, fault.Frame(err))
+		return
+	}
+	p := s.requestPrincipal()
+	if p == nil {
+		s.rejectNegentropy(f.SubID, fault.Frame(s.unauthorizedError()))
+		return
+	}
+	r, rejection := s.beginRound(f)
+	if r == nil {
+		s.rejectNegentropy(f.SubID, rejection)
+		return
+	}
+	msg := f.Negentropy
+	s.enqueue(func() {
+		response, err := s.reconcile(r, p, msg)
+		s.endRound(r, response, err)
+	})
+}
+
+// beginRound opens or looks up f's subscription and marks it busy. On failure it returns the text
+// for NEG-ERR.
+func (s *Session) beginRound(f *wire.Frame) (*reconciliation, string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f.Label == wire.LabelNegOpen {
+		s.closeReconciliationLocked(f.SubID)
+		if s.reconciliations == nil {
+			s.reconciliations = map[string]*reconciliation{}
+		}
+		s.reconciliations[f.SubID] = &reconciliation{id: f.SubID, filter: f.Filters[0]}
+	}
+	r := s.reconciliations[f.SubID]
+	switch {
+	case r == nil, s.closing:
+		return nil, "closed: unknown subscription"
+	case r.busy:
+		return nil, fault.FrameText(fault.Invalid, "wait for the response to the previous message")
+	// Rounds are counted separately, because they outlive a subscription that the client closes.
+	case len(s.reconciliations) > maxReconciliations, s.pendingRounds == maxReconciliations:
+		return nil, fault.FrameText(fault.RateLimited,
+			fmt.Sprintf("too many concurrent syncs (maximum %d)", maxReconciliations))
+	}
+	r.busy = true
+	s.pendingRounds++
+	return r, ""
+}
+
+// reconcile computes the response to msg.
+func (s *Session) reconcile(r *reconciliation, p *commonv1.Principal, msg []byte) ([]byte, error) {
+	if err := s.conn.WaitWritable(s.ctx); err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	set, cached := r.set, r.expiry != nil
+	s.mu.Unlock()
+	if !cached {
+		if err := s.withQuerySlot(s.ctx, func() (err error) {
+			set, err = s.srv.Queries.IDs(s.ctx, s.caller(p), r.filter)
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		s.cacheSet(r, set)
+	}
+	response, err := set.Respond(msg, negMessageBytes)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
+	}
+	return response, nil
+}
+
+// endRound sends the response or the error, unless the subscription was closed or replaced.
+func (s *Session) endRound(r *reconciliation, response []byte, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.busy = false
+	s.pendingRounds--
+	switch {
+	case s.reconciliations[r.id] != r:
+	case err != nil:
+		s.closeReconciliationLocked(r.id)
+		s.sendNegErr(r.id, fault.Frame(err))
+	default:
+		s.conn.SendHistory(wsframe.Build(len(r.id)+2*len(response)+24, func(b []byte) []byte {
+			return wire.AppendNegMsg(b, r.id, response)
+		}))
+	}
+}
+
+func (s *Session) cacheSet(r *reconciliation, set negentropy.Set) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reconciliations[r.id] != r || !s.srv.negCache.TryAcquire(int64(len(set))) {
+		return
+	}
+	r.set, r.expiry = set, time.AfterFunc(negCacheTTL, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.evictSetLocked(r)
+	})
+}
+
+func (s *Session) evictSetLocked(r *reconciliation) {
+	if r.expiry != nil {
+		r.expiry.Stop()
+		s.srv.negCache.Release(int64(len(r.set)))
+		r.set, r.expiry = nil, nil
+	}
+}
+
+func (s *Session) closeReconciliation(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closeReconciliationLocked(id)
+}
+
+func (s *Session) closeReconciliationLocked(id string) {
+	if r := s.reconciliations[id]; r != nil {
+		s.evictSetLocked(r)
+		delete(s.reconciliations, id)
+	}
+}
+
+// rejectNegentropy sends NEG-ERR, which closes the subscription.
+func (s *Session) rejectNegentropy(id, text string) {
+	s.closeReconciliation(id)
+	s.sendNegErr(id, text)
+}
+
+func (s *Session) sendNegErr(id, text string) {
+	s.conn.SendControl(wsframe.Build(len(id)+len(text)+24, func(b []byte) []byte {
+		return wire.AppendNegErr(b, id, text)
+	}))
+}

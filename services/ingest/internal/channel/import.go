@@ -1,0 +1,150 @@
+package channel
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Inserts nothing if the participants already have a conversation. Index: channels_participants.
+	sqlImportChannel = `
+WITH created AS (
+    INSERT INTO ingest.channels (community_id, h, type, participants, created_by) VALUES ($1, $2, $3, $4, $5)
+    ON CONFLICT DO NOTHING RETURNING id
+)
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
+SELECT $1, created.id, q.* FROM created, unnest($6::bytea[], $7::text[]) AS q`
+
+	// Index: channel_members_pkey.
+	sqlHasOtherMembers = `
+SELECT EXISTS (SELECT FROM ingest.channel_members
+    WHERE community_id = $1 AND channel_id = $2 AND pubkey <> ALL ($3::bytea[]))`
+)
+
+// Source is a channel as another relay's state events describe it.
+type Source struct {
+	spec     Spec
+	h        string
+	archived bool
+	signer   nostr.PubKey
+	members  map[nostr.PubKey]Role
+}
+
+// ParseState parses a kind 39000 event followed by the channel's admin and member lists.
+func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
+	if len(state) == 0 || state[0].Kind != nostr.KindGroupMetadata || !nostr.ValidChannelID(state[0].DTag()) {
+		return nil, policy.Invalid("missing metadata or invalid channel ID")
+	}
+	tags := state[0].Tags
+	fields, v := parseFields(slices.DeleteFunc(slices.Clone(tags), func(t nostr.Tag) bool {
+		return t.Key() == "name" && t.Value() == "" ||
+			slices.Contains([]string{"previous_required", "parent", "child", "livekit", "supported_kinds"}, t.Key())
+	}))
+	if !v.Accepted() {
+		return nil, v
+	}
+	s := &Source{h: state[0].DTag(), signer: state[0].PubKey, members: map[nostr.PubKey]Role{}}
+	s.spec = Spec{Type: Stream, PreviousRequired: tags.Count("previous_required") > 0}
+	if t, _ := tags.First("t"); slices.Contains([]Type{Forum, Direct, Workflow}, Type(t)) {
+		s.spec.Type = Type(t)
+	}
+	fields.apply(&s.spec)
+	set(&s.archived, fields.Archived)
+	if s.spec.Private || s.spec.Type == Direct || tags.Count("hidden") > 0 {
+		s.spec.Private, s.spec.Restricted, s.spec.Closed = true, false, false // Private implies the others
+	}
+	for _, list := range state[1:] {
+		for t := range list.Tags.All("p") {
+			if key, err := nostr.ParsePubKey(t.Value()); err == nil && !s.members[key].Manages() {
+				s.members[key] = s.role(list.Kind, t[2:])
+			}
+		}
+	}
+	if s.spec.Type == Direct && (len(s.members) == 0 || len(s.members) > maxParticipants) {
+		return nil, policy.Invalid("a DM must have 1 to 9 participants")
+	}
+	return s, policy.Verdict{}
+}
+
+// role maps the labels in a list entry to a role. NIP-29 lets each relay name its own roles.
+func (s *Source) role(list nostr.Kind, labels []string) Role {
+	if s.spec.Type == Direct {
+		return RoleMember
+	}
+	for _, r := range roleDescriptions {
+		if slices.Contains(labels, string(r.role)) {
+			return r.role
+		}
+	}
+	if list == nostr.KindGroupAdmins {
+		return RoleAdmin
+	}
+	return RoleMember
+}
+
+// Import creates the channel unless it exists, and returns its database key. It returns a
+// *txn.RejectedError if an existing channel has readers that the source did not have. It requires
+// the exclusive community lock.
+func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool, err error) {
+	keys, roles := [][]byte{}, []string{}
+	for key, role := range s.members {
+		keys, roles = append(keys, key[:]), append(roles, string(role))
+	}
+	ch, err := Read(ctx, tx.Reader, s.h)
+	if err != nil {
+		return 0, false, err
+	}
+	if ch.Exists {
+		var others bool
+		err = tx.Conn.QueryRow(ctx, sqlHasOtherMembers, tx.Community, ch.ID, keys).Scan(&others)
+		if err == nil && s.spec.Private && (others || !ch.Private) {
+			err = &txn.RejectedError{Verdict: policy.Restricted("the existing channel has readers that the source did not have")}
+		}
+		return ch.ID, false, err
+	}
+
+	var participants []byte
+	if s.spec.Type == Direct {
+		participants = participantsHash(slices.Collect(maps.Keys(s.members)))
+	}
+	if err := tx.Exec(ctx, "import channel", sqlImportChannel,
+		tx.Community, s.h, s.spec.Type, participants, s.signer[:], keys, roles); err != nil {
+		return 0, false, err
+	}
+	if ch, err = Load(ctx, tx, s.h, tx.Actor); err != nil {
+		return 0, false, err
+	}
+	if !ch.Exists {
+		return 0, false, &txn.RejectedError{Verdict: policy.Restricted("the participants already have another DM")}
+	}
+	ch.Spec, ch.Archived = s.spec, s.archived
+	if err := save(ctx, tx, ch); err != nil {
+		return 0, false, err
+	}
+	updateState(tx, ch)
+	tx.Audit(audit.ChannelCreated,
+		audit.Channel(s.h).With("type", string(ch.Type)).With("visibility", visibilityName(ch.Private)))
+	return ch.ID, true, emitSnapshot(ctx, tx, ch, allParts)
+}
+
+// ImportRemoval applies a kind 9005 command that another relay authorized. It erases and bans the
+// target if that is in channel h.
+func ImportRemoval(ctx context.Context, tx *txn.Tx, h string, target nostr.ID) error {
+	ch, err := Load(ctx, tx, h, tx.Actor)
+	if err != nil {
+		return err
+	}
+	ev, _, err := readEvent(ctx, tx, ch, target)
+	if err != nil || ev == nil {
+		return err
+	}
+	tx.Erase(ev)
+	tx.Audit(audit.EventDeleted, audit.Event(target).In(h))
+	return tx.Exec(ctx, "ban event", sqlBanChannelEvent, tx.Community, target[:], "deleted in channel "+h, tx.Actor[:])
+}

@@ -1,0 +1,30 @@
+package events_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+)
+
+func TestCommit_ImportSkipsLiveDeliveryAndWorkflows(t *testing.T) {
+	t.Parallel()
+	f := storetest.New(t)
+	c := f.Candidate("alice")
+	c.Import = &policy.Import{}
+	verdicts, row := f.Commit(c)
+	require.True(t, verdicts[0].Accepted())
+	require.Nil(t, row)
+	require.Zero(t, f.OutboxRows())
+	const deliveries = `SELECT count(*) FROM commitlog.deliveries JOIN commitlog.messages USING (batch_id)`
+	require.Equal(t, 1, f.Count(deliveries))
+	require.Equal(t, 1, f.Count(deliveries+` WHERE consumer = 'search'`))
+
+	records := f.AuditRecords()
+	require.Equal(t, map[string]string{"events": "1", "digest": fmt.Sprintf("%x", sha256.Sum256(c.Event.ID[:]))},
+		records[len(records)-1].GetDetails())
+}

@@ -1,0 +1,263 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
+)
+
+const (
+	maxEvents = 10_000
+	// concurrency is the number of transactions that one request runs at a time.
+	concurrency = 2
+	// partitionYears limits the partitions that misdated events can create. Every partition slows
+	// down every community's queries. Older events go to the default partition.
+	partitionYears = 10
+)
+
+// Index: event_ids_pkey.
+const sqlMissing = `
+SELECT q.id FROM unnest($2::bytea[]) AS q (id)
+WHERE NOT EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0)`
+
+// deferred is the verdict of an event whose target may arrive in a later request.
+var deferred = policy.Invalid("deferred")
+
+// ImportEvents implements ingestv1.HistoryServiceServer.
+func (s *Server) ImportEvents(
+	ctx context.Context, req *ingestv1.ImportEventsRequest,
+) (*ingestv1.ImportEventsResponse, error) {
+	jobs, err := s.verify(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.store(ctx, req.GetCommunity(), pending(jobs), req.GetFinal()); err != nil {
+		return nil, rpcError(err)
+	}
+	resp := &ingestv1.ImportEventsResponse{Results: make([]*ingestv1.ImportResult, len(jobs))}
+	counts := map[ingestv1.ImportOutcome]int64{}
+	for i, j := range jobs {
+		resp.Results[i] = result(j.Verdict)
+		counts[resp.Results[i].GetOutcome()]++
+	}
+	for outcome, n := range counts {
+		name := strings.ToLower(strings.TrimPrefix(outcome.String(), "IMPORT_OUTCOME_"))
+		s.Imported.Add(ctx, n, metric.WithAttributes(attribute.String("outcome", name)))
+	}
+	return resp, nil
+}
+
+func result(v policy.Verdict) *ingestv1.ImportResult {
+	r := &ingestv1.ImportResult{}
+	switch v {
+	case policy.Verdict{}:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_STORED
+	case policy.Duplicate:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_DUPLICATE
+	case policy.Superseded, policy.Deleted, policy.Vanished, policy.BannedEvent, policy.Withheld:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_OBSOLETE
+	case deferred:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_DEFERRED
+	default:
+		r.Outcome = ingestv1.ImportOutcome_IMPORT_OUTCOME_REJECTED
+		r.Reason = strings.ToValidUTF8(fault.FrameText(v.Reason, v.Message), "?")
+	}
+	return r
+}
+
+// verify runs the checks that need no database and returns one job per event.
+func (s *Server) verify(ctx context.Context, req *ingestv1.ImportEventsRequest) ([]*verify.Job, error) {
+	if len(req.GetEvents()) > maxEvents {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many events (maximum %d)", maxEvents))
+	}
+	keys, err := parseKeys(req.GetSourceKeys())
+	if err != nil {
+		return nil, err
+	}
+	sub := policy.Submission{Community: req.GetCommunity(), Principal: []nostr.PubKey{{}}, Import: &policy.Import{
+		SourceKeys: keys, Channels: slices.Sorted(slices.Values(req.GetChannels())),
+		AnyChannel: req.GetAnyChannel(), PublicSource: req.GetPublicSource(),
+	}}
+	jobs := make([]*verify.Job, len(req.GetEvents()))
+	done := make(chan struct{}, len(jobs))
+	for i, raw := range req.GetEvents() {
+		sub.Raw = raw
+		jobs[i] = &verify.Job{Submission: sub, Done: func() { done <- struct{}{} }}
+		if err := s.Verifier.Submit(ctx, jobs[i]); err != nil {
+			return nil, err
+		}
+	}
+	for range jobs {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	return jobs, nil
+}
+
+// pending returns the jobs that have not been rejected or deferred.
+func pending(jobs []*verify.Job) []*verify.Job {
+	return slices.DeleteFunc(slices.Clone(jobs), func(j *verify.Job) bool { return !j.Verdict.Accepted() })
+}
+
+// store commits verified events in dependency order and sets their verdicts.
+func (s *Server) store(ctx context.Context, community int64, jobs []*verify.Job, final bool) (err error) {
+	if err := s.ensurePartitions(ctx, jobs); err != nil {
+		return err
+	}
+	var missing map[nostr.ID]bool
+	if !final {
+		if missing, err = s.missingTargets(ctx, community, jobs); err != nil {
+			return err
+		}
+	}
+	waves, removals := schedule(jobs, missing)
+	for _, wave := range waves {
+		var group errgroup.Group
+		group.SetLimit(concurrency)
+		for _, batch := range split(wave) {
+			group.Go(func() error { return s.commit(ctx, batch) })
+		}
+		if err := group.Wait(); err != nil {
+			return err
+		}
+	}
+	for _, batch := range split(removals) {
+		if err := s.commitRemovals(ctx, community, batch); err != nil {
+			return err
+		}
+	}
+	_, err = s.access(ctx, community) // a deleted community rejects every event
+	return err
+}
+
+// ensurePartitions creates a partition for each past month in which one of the events was created.
+func (s *Server) ensurePartitions(ctx context.Context, jobs []*verify.Job) error {
+	now := s.Now()
+	oldest := now.AddDate(-partitionYears, 0, 0).Unix()
+	months := map[time.Time]bool{}
+	for _, j := range jobs {
+		if at := j.Candidate.Event.CreatedAt; at >= oldest && at <= now.Unix() {
+			year, month, _ := time.Unix(at, 0).UTC().Date()
+			months[time.Date(year, month, 1, 0, 0, 0, 0, time.UTC)] = true
+		}
+	}
+	for month := range months {
+		if _, err := s.Store.EnsurePartitions(ctx, month, 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// missingTargets returns the jobs' targets that are not stored.
+func (s *Server) missingTargets(ctx context.Context, community int64, jobs []*verify.Job) (map[nostr.ID]bool, error) {
+	var ids [][]byte
+	for _, j := range jobs {
+		for _, id := range targets(j.Candidate) {
+			ids = append(ids, id[:])
+		}
+	}
+	missing := map[nostr.ID]bool{}
+	rows, _ := s.Store.Pool.Query(ctx, sqlMissing, community, ids) // rows reports the error
+	var id []byte
+	if _, err := pgx.ForEachRow(rows, []any{&id}, func() error {
+		missing[nostr.ID(id)] = true
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("look up targets: %w", err)
+	}
+	return missing, nil
+}
+
+// commitRemovals commits a batch of events for which isRemoval is true.
+func (s *Server) commitRemovals(ctx context.Context, community int64, batch []*verify.Job) error {
+	missing, err := s.missingTargets(ctx, community, batch)
+	if err != nil {
+		return err
+	}
+	for _, j := range batch {
+		c := j.Candidate
+		for _, id := range targets(c) {
+			if missing[id] && c.Deletion != nil && (c.Channel != "" || c.Import.PublicSource) {
+				c.Deletion.Absent++
+			}
+		}
+	}
+	if err := s.commit(ctx, batch); err != nil {
+		return err
+	}
+	for _, j := range batch {
+		c := j.Candidate
+		// A duplicate may come from an attempt that failed before this point.
+		if c.Event.Kind != nostr.KindDeleteEvent || !j.Verdict.Accepted() && j.Verdict != policy.Duplicate {
+			continue
+		}
+		for _, id := range slices.DeleteFunc(targets(c), func(id nostr.ID) bool { return missing[id] }) {
+			if _, err := s.Store.Modify(ctx, community, c.Event.PubKey, func(tx *txn.Tx) error {
+				return channel.ImportRemoval(ctx, tx, c.Channel, id)
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// commit stores a batch and sets its verdicts. It bisects the batch if one event makes the
+// transaction fail.
+func (s *Server) commit(ctx context.Context, batch []*verify.Job) error {
+	candidates := make([]*policy.Candidate, len(batch))
+	for i, j := range batch {
+		candidates[i] = j.Candidate
+	}
+	res, err := s.Store.Commit(ctx, candidates)
+	v, caused := causedByEvent(err)
+	switch {
+	case err == nil:
+		for i, j := range batch {
+			j.Verdict = res.Verdicts[i]
+		}
+		if res.CleanupPending {
+			s.OnPurgePending()
+		}
+	case !caused:
+		return err
+	case len(batch) > 1:
+		return errors.Join(s.commit(ctx, batch[:len(batch)/2]), s.commit(ctx, batch[len(batch)/2:]))
+	default:
+		batch[0].Verdict = v
+	}
+	return nil
+}
+
+// causedByEvent returns a verdict for err unless it would affect any event, as a full disk does.
+func causedByEvent(err error) (policy.Verdict, bool) {
+	if rejected, ok := errors.AsType[*txn.RejectedError](err); ok {
+		return rejected.Verdict, true
+	}
+	// SQLSTATE class 22 is "data exception".
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(pg.Code, "22") {
+		return policy.Invalid(pg.Message), true
+	}
+	return policy.Verdict{}, false
+}

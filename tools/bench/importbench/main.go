@@ -1,0 +1,185 @@
+// Command importbench imports three years of generated history into the all-in-one server. It kills
+// and resumes the import twice, and compares an export with the expected events.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+)
+
+const (
+	// minEvents leaves enough batches for two kills.
+	minEvents = 30_000
+	// Memory counts as flat if the command stays below maxCommandMiB, and the server's peak grows by
+	// less than maxGrowthMiB after the first third.
+	maxCommandMiB = 200
+	maxGrowthMiB  = 100
+)
+
+func main() {
+	b := &bench{}
+	flag.StringVar(&b.binary, "binary", "bin/apiary", "Path of the apiary program.")
+	flag.IntVar(&b.events, "events", 1_000_000, "Number of events to generate.")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := b.run(ctx)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "importbench:", err)
+		os.Exit(1)
+	}
+}
+
+type sample struct {
+	at   time.Time
+	done int
+}
+
+type bench struct {
+	binary, dir string
+	events      int
+	server      *target.Server
+	samples     []sample  // one per checkpoint
+	commandMiB  float64   // peak resident memory
+	serverMiB   []float64 // peak resident memory after each run
+}
+
+func (b *bench) run(ctx context.Context) (err error) {
+	if b.events < minEvents {
+		return fmt.Errorf("--events must be at least %d", minEvents)
+	}
+	if b.dir, err = os.MkdirTemp("", "apiary-import-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(b.dir)
+	g, err := newGenerator()
+	if err != nil {
+		return err
+	}
+	file := filepath.Join(b.dir, "events.jsonl")
+	fmt.Fprintf(os.Stderr, "signing %d events\n", b.events)
+	if err := g.write(ctx, file, b.events); err != nil {
+		return err
+	}
+	if b.server, err = target.StartServer(ctx, b.binary); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, b.server.Stop()) }()
+
+	start := time.Now()
+	for _, killAt := range []int{b.events / 3, 2 * b.events / 3, 0} {
+		cmd := b.command(ctx, "import", file, "--work-dir", b.dir, "--widen-access", "--source-key",
+			g.relay.PubKey().String())
+		if err := b.watch(cmd, killAt); err != nil {
+			return fmt.Errorf("import: %w", err)
+		}
+	}
+	importTime := time.Since(start)
+	b.samples = append(b.samples, sample{time.Now(), b.events})
+	if err := b.command(ctx, "export", file).Run(); err != nil {
+		return fmt.Errorf("export: %w", err)
+	}
+	exportTime := time.Since(start) - importTime
+	mismatched, err := g.mismatches(file)
+	if err != nil {
+		return err
+	}
+	return b.report(ctx, mismatched, importTime, exportTime)
+}
+
+func (b *bench) command(ctx context.Context, name string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, b.binary,
+		append([]string{name, "--data", b.server.DataDir(), "localhost"}, args...)...)
+	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
+	return cmd
+}
+
+// watch runs an import and samples its progress. Unless killAt is 0, it kills the import during the
+// batch that follows that many events.
+func (b *bench) watch(cmd *exec.Cmd, killAt int) error {
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	for killed := false; ; {
+		select {
+		case err := <-exited:
+			if killAt > 0 && (!killed || err == nil) {
+				return errors.Join(errors.New("exited before it was killed"), err)
+			}
+			kib, rssErr := b.server.PeakRSSKiB()
+			if b.serverMiB = append(b.serverMiB, kib/1024); killed {
+				return rssErr
+			}
+			return errors.Join(err, rssErr)
+		case <-time.After(20 * time.Millisecond):
+		}
+		kib, _ := (&target.Monitor{PID: cmd.Process.Pid}).PeakRSSKiB() // the process may have exited
+		b.commandMiB = max(b.commandMiB, kib/1024)
+		var checkpoint struct{ Next int }
+		data, _ := os.ReadFile(filepath.Join(b.dir, "localhost.import", "checkpoint"))
+		if json.Unmarshal(data, &checkpoint) != nil {
+			continue
+		}
+		if len(b.samples) == 0 || checkpoint.Next > b.samples[len(b.samples)-1].done {
+			b.samples = append(b.samples, sample{time.Now(), checkpoint.Next})
+		}
+		if killAt > 0 && checkpoint.Next >= killAt && !killed {
+			killed = true
+			time.AfterFunc(150*time.Millisecond, func() { _ = cmd.Process.Kill() })
+		}
+	}
+}
+
+// rate returns the events per second between the checkpoints that enclose a range of events.
+func (b *bench) rate(from, to int) float64 {
+	first := b.samples[slices.IndexFunc(b.samples, func(s sample) bool { return s.done > from })-1]
+	last := b.samples[slices.IndexFunc(b.samples, func(s sample) bool { return s.done >= to })]
+	return math.Round(float64(last.done-first.done) / last.at.Sub(first.at).Seconds())
+}
+
+func (b *bench) report(ctx context.Context, mismatched int, importTime, exportTime time.Duration) error {
+	db, err := b.server.Database(ctx)
+	if err != nil {
+		return err
+	}
+	defer db.Close(ctx)
+	var unpartitioned int
+	if err := db.QueryRow(ctx, `SELECT count(*) FROM ingest.events_default`).Scan(&unpartitioned); err != nil {
+		return err
+	}
+	overall, tenth := math.Round(float64(b.events)/importTime.Seconds()), b.events/10
+	first, last := b.rate(b.samples[0].done, b.samples[0].done+tenth), b.rate(b.events-tenth, b.events)
+	fmt.Printf(`import, including restarts  %.0f events/s
+first and last tenth        %.0f and %.0f events/s
+export                      %.0f events/s
+peak memory of the command  %.0f MiB
+peak memory of the server   %.0f MiB after each third
+in the default partition    %d events
+RESULT {"events":%d,"mismatched":%d,"events_per_s":%.0f,"first_tenth_per_s":%.0f,"last_tenth_per_s":%.0f}
+`, overall, first, last, float64(b.events)/exportTime.Seconds(), b.commandMiB, b.serverMiB, unpartitioned,
+		b.events, mismatched, overall, first, last)
+	switch {
+	case mismatched > 0:
+		return errors.New("the export differs from the expected events")
+	case unpartitioned > 0:
+		return errors.New("events were stored in the default partition")
+	case b.commandMiB > maxCommandMiB, b.serverMiB[2]-b.serverMiB[0] > maxGrowthMiB:
+		return errors.New("memory use is not flat")
+	}
+	return nil
+}
