@@ -107,7 +107,10 @@ bench-fanout: postgres build nats-server peers ## Compare live delivery with kha
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)
 
-.PHONY: bench-compare
+.PHONY: bench-compare bench-scale
+bench-scale: postgres ## Check query plans and latency on five million events in 36 partitions
+	@go run ./tools/pgtmp -- go -C services/search/internal/store test -timeout 1h -run AtScale -scale 5000000 | grep -vE '^(PASS|ok)'
+
 bench-compare: postgres build peers ## Compare write and query costs with another commit and other relays (BASE, ARGS)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
 		git archive $(or $(BASE),$(error BASE is required; example: make bench-compare BASE=main)) | tar -x -C "$$dir" && \

@@ -61,6 +61,8 @@ type Policy struct {
 	MaxBody int
 	// Anonymous skips the token checks and applies only the size and concurrency limits.
 	Anonymous bool
+	// ReadOnly marks a POST that changes nothing. Like a GET, it needs no database write.
+	ReadOnly bool
 	// CheckKey, if set, can reject a key before the body is read. It must not block.
 	CheckKey func(nostr.PubKey) error
 	// Authorize, if set, can reject the request before its token is consumed. It may set Owner.
@@ -169,7 +171,7 @@ func (a *Authenticator) Do(
 		}
 	}
 	if signed {
-		if err := a.consume(ctx, req); err != nil {
+		if err := a.consume(ctx, req, p.ReadOnly || r.Method == http.MethodGet); err != nil {
 			return err
 		}
 	}
@@ -268,10 +270,10 @@ func (a *Authenticator) addReaders(network netip.Prefix, n int) bool {
 }
 
 // consume marks the token as used and fails if it already was.
-func (a *Authenticator) consume(ctx context.Context, req *Request) error {
+func (a *Authenticator) consume(ctx context.Context, req *Request, readOnly bool) error {
 	expires := time.Unix(req.Token.CreatedAt, 0).Add(auth.HTTPWindow + clockMargin)
 	_, err := a.tokens.ConsumeToken(ctx, &ingestv1.ConsumeTokenRequest{
-		Community: int64(req.Community), EventId: req.Token.ID[:], ExpiresAt: timestamppb.New(expires),
+		Community: int64(req.Community), EventId: req.Token.ID[:], ExpiresAt: timestamppb.New(expires), ReadOnly: readOnly,
 	})
 	switch fault.ReasonOf(err) {
 	case fault.Accepted, fault.Canceled:

@@ -23,6 +23,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
 
+// streamWorkers is the number of goroutines that are reused for calls, which saves growing a new
+// stack for each. Further concurrent calls get their own goroutines.
+const streamWorkers = 16
+
 // ServerConfig holds the operator's settings for a gRPC server.
 type ServerConfig struct {
 	Listen string `help:"Address to listen on for calls from other services: HOST:PORT or unix:///PATH." hostport:"empty,unix"`
@@ -72,6 +76,7 @@ func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 		grpc.MaxRecvMsgSize(MaxMessageBytes),
 		grpc.MaxSendMsgSize(MaxMessageBytes),
 		grpc.MaxConcurrentStreams(maxStreams),
+		grpc.NumStreamWorkers(streamWorkers),
 		grpc.InitialWindowSize(streamWindow),
 		grpc.InitialConnWindowSize(connWindow),
 		grpc.WriteBufferSize(ioBuffer),

@@ -55,7 +55,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			},
 			Subscribe: []string{subject.AllStatusReplies, subject.RolledBack},
 			Manage:    []string{subject.StreamEvents, subject.StreamEphemeral},
-			Buckets:   []string{subject.BucketPresence},
+			Buckets:   []string{subject.BucketPresence, subject.BucketReadTokens},
 		},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed: "apiary_ingest_events_total",

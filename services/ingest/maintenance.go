@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 )
 
@@ -107,7 +109,7 @@ func (s *Service) olderThan(age time.Duration, fn func(context.Context, time.Tim
 	}
 }
 
-// ensureStreams creates the streams and the presence bucket, which NATS may have lost.
+// ensureStreams creates the streams and buckets, which NATS may have lost.
 func (s *Service) ensureStreams(ctx context.Context) (more bool, err error) {
 	if !s.bus.Connected() {
 		return false, nil
@@ -127,7 +129,10 @@ func (s *Service) ensureStreams(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	_, err = s.eventStream.Sync(ctx) // subscriptions cannot resume until the journal has the new epoch
-	return false, err
+	return false, errors.Join(err, s.bus.EnsureBucket(ctx, bus.BucketOptions{
+		Name: subject.BucketReadTokens, Description: "Used NIP-98 tokens of read-only requests.",
+		TTL: moderation.ReadTokenTTL, MaxBytes: moderation.ReadTokenBytes, Replicas: s.cfg.StreamReplicas,
+	}))
 }
 
 // checkDurability warns about unsafe Postgres settings. They are not an error, because test servers

@@ -1,6 +1,7 @@
 package ingest_test
 
 import (
+	"crypto/rand"
 	"strings"
 	"testing"
 	"time"
@@ -270,4 +271,21 @@ func TestPublish_AcceptsProtectedEventOnlyFromAuthor(t *testing.T) {
 	repost := event(t, "bob", nostrtest.Kind(6), nostrtest.Content(string(nostrtest.Raw(protected))))
 	requireVerdict(t, commonv1.Reason_REASON_INVALID, "reposts must not embed a protected event",
 		c.submit(submitAs(community, repost, "bob")))
+}
+
+func TestConsumeToken_ReadsDoNotWriteToPostgres(t *testing.T) {
+	h := newHarness(t)
+	one, two := h.start("one"), h.start("two")
+	req := &ingestv1.ConsumeTokenRequest{
+		Community: h.createCommunity(one, "one.example", open), EventId: make([]byte, 32),
+		ExpiresAt: timestamppb.New(time.Now().Add(2 * time.Minute)), ReadOnly: true,
+	}
+	// Until the bucket exists, requests fall back to Postgres.
+	require.Eventually(t, func() bool {
+		_, _ = rand.Read(req.GetEventId())
+		_, err := one.moderator.ConsumeToken(t.Context(), req)
+		return err == nil && h.count(`SELECT count(*) FROM ingest.http_tokens WHERE event_id = $1`, req.GetEventId()) == 0
+	}, time.Minute, 10*time.Millisecond)
+	_, err := two.moderator.ConsumeToken(t.Context(), req)
+	require.ErrorContains(t, err, "token was already used")
 }

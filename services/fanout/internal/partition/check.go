@@ -29,6 +29,9 @@ type accessChecks struct {
 	// stale is the set of topics that have unchecked keys or a new ACL version. They are refreshed
 	// whenever no envelope is waiting for a check.
 	stale map[*topic]struct{}
+	// deferred holds global topics with unchecked keys. They become stale at the next tick, so a
+	// lookup that is closed after its EOSE usually needs no check.
+	deferred map[*topic]struct{}
 }
 
 // completedCheck is a finished access check.
@@ -43,7 +46,8 @@ func newAccessChecks() accessChecks {
 	t := time.NewTimer(time.Hour)
 	t.Stop()
 	return accessChecks{
-		done: make(chan completedCheck, 1), retry: t, backoff: newSearchBackoff(), stale: make(map[*topic]struct{}),
+		done: make(chan completedCheck, 1), retry: t, backoff: newSearchBackoff(),
+		stale: make(map[*topic]struct{}), deferred: make(map[*topic]struct{}),
 	}
 }
 

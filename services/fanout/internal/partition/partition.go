@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -201,6 +202,8 @@ func (p *Partition) execute(ctx context.Context, commands []Command) {
 
 // tick sends watermarks, expires waiting subscriptions and closes the feed if it is idle.
 func (p *Partition) tick(ctx context.Context, now time.Time) {
+	maps.Copy(p.access.stale, p.access.deferred)
+	clear(p.access.deferred)
 	for _, gw := range p.peers {
 		if gw.cursor != p.cursor && gw.replay == nil && gw.queued == nil && len(gw.subs) > 0 && p.isOpen() {
 			if gw.link.Watermark(p.number, p.cursor) {

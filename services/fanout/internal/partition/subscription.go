@@ -110,7 +110,11 @@ func (p *Partition) addToIndex(s *subscription) {
 	for i, k := range s.Keys {
 		s.grants[i] = t.access.Acquire(k)
 	}
-	if t.access.HasUnchecked() {
+	switch {
+	case !t.access.HasUnchecked():
+	case s.Channel == "":
+		p.access.deferred[t] = struct{}{}
+	default: // reporting a later revocation requires knowing that the key had access
 		p.access.stale[t] = struct{}{}
 	}
 }
@@ -130,6 +134,7 @@ func (p *Partition) remove(s *subscription) {
 		if t.index.Len() == 0 {
 			delete(p.topics, t.key)
 			delete(p.access.stale, t)
+			delete(p.access.deferred, t)
 		}
 	}
 	if s.replay != nil {

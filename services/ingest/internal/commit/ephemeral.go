@@ -54,6 +54,10 @@ type Ephemeral struct {
 	instance string
 }
 
+// ephemeralInterval is the minimum time between the starts of two batches. It caps the Postgres
+// reads for typing and presence at 50 per second. Unlike a cache, it keeps revocation immediate.
+const ephemeralInterval = 20 * time.Millisecond
+
 // pendingMessage is a message awaiting acknowledgment.
 type pendingMessage struct {
 	items  []Item
@@ -61,8 +65,11 @@ type pendingMessage struct {
 	err    error
 }
 
-// Flush authorizes and publishes a batch, and gives each item its verdict.
+// Flush authorizes and publishes a batch, and gives each item its verdict. It then waits out the
+// rest of ephemeralInterval while the next batch accumulates.
 func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
+	next := time.After(ephemeralInterval)
+	defer func() { <-next }()
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	candidates := make([]*policy.Candidate, len(batch))

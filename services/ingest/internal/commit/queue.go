@@ -1,7 +1,7 @@
 // Package commit implements group commit. It queues verified events, forms batches of independent
 // events, and isolates the events that make a batch fail.
 //
-// Events accumulate while the previous batch commits. There are no timers, so batches grow with
+// Events accumulate while the previous batch commits. Commits use no timers, so batches grow with
 // load and an idle relay commits each event immediately. Every queued item gets exactly one
 // verdict.
 package commit

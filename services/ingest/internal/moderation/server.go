@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
@@ -30,6 +31,8 @@ const (
 type Server struct {
 	ingestv1.UnimplementedModerationServiceServer
 	Store *Store
+	// Bus records the tokens of read-only requests.
+	Bus *bus.Bus
 	// Now is the clock used to validate token expirations.
 	Now func() time.Time
 }
@@ -71,7 +74,14 @@ func (s *Server) ConsumeToken(
 	if !expires.IsValid() || expires.AsTime().After(s.Now().Add(maxTokenTTL)) {
 		return nil, fault.New(fault.Invalid, "expires_at must be within an hour")
 	}
-	if err := s.Store.ConsumeToken(ctx, req.GetCommunity(), id, expires.AsTime()); err != nil {
+	inMemory := req.GetReadOnly() && s.Bus.Connected() && expires.AsTime().Before(s.Now().Add(ReadTokenTTL))
+	if inMemory {
+		err = s.consumeInMemory(ctx, req.GetCommunity(), id)
+	}
+	if !inMemory || (err != nil && !errors.Is(err, ErrTokenUsed)) { // reads must survive a NATS outage
+		err = s.Store.ConsumeToken(ctx, req.GetCommunity(), id, expires.AsTime())
+	}
+	if err != nil {
 		return nil, rpcError(err)
 	}
 	return &ingestv1.ConsumeTokenResponse{}, nil
