@@ -57,6 +57,7 @@ type Instance struct {
 	// Service is the result of Descriptor.New.
 	Service lifecycle.Service
 
+	server     *rpc.Server
 	env        Env
 	group      *lifecycle.Group
 	components []lifecycle.Service
@@ -158,6 +159,7 @@ func (i *Instance) newServer(d Descriptor, h Host) *rpc.Server {
 		opts.Draining = h.Health.Draining()
 	}
 	server := rpc.NewServer(h.GRPC, opts)
+	i.server = server
 	if service, ok := i.Service.(GRPCService); ok {
 		server.Register(service.Register)
 	}
@@ -216,6 +218,9 @@ func (i *Instance) Components() []lifecycle.Service { return i.components }
 
 // Close closes the NATS connection and the Postgres pool. The instance must not be running.
 func (i *Instance) Close() {
+	if i.server != nil {
+		i.server.Close()
+	}
 	if i.env.Bus != nil {
 		i.env.Bus.Close()
 	}

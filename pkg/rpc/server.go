@@ -104,9 +104,13 @@ func (s *Server) Addr() net.Addr {
 	return s.addr
 }
 
+// Close releases the goroutines of a server that was never run. It is idempotent.
+func (s *Server) Close() { s.grpc.Stop() }
+
 // Run serves until ctx is done and then closes all connections immediately. Call Drain first for a
 // graceful shutdown. Run must be called only once.
 func (s *Server) Run(ctx context.Context, ready func()) error {
+	defer s.Close()
 	listeners, err := s.listen(ctx)
 	if err != nil {
 		return err

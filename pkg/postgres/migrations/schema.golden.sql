@@ -124,6 +124,15 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION ingest.has_tag(community bigint, created bigint, event bytea, tag text, key bytea) RETURNS boolean
+    LANGUAGE plpgsql STABLE STRICT
+    AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM ingest.event_tags t WHERE t.community_id = community AND t.name = tag
+        AND t.value = key AND t.created_at = created AND t.id = event);
+END
+$$;
+
 CREATE FUNCTION ingest.tag_key(id bytea) RETURNS bytea
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ('\x02'::bytea || id);
@@ -350,7 +359,8 @@ CREATE TABLE commitlog.messages (
     envelopes bytea NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0.01', autovacuum_vacuum_threshold='5000');
-ALTER TABLE ONLY commitlog.messages ALTER COLUMN envelopes SET STORAGE EXTERNAL;
+ALTER TABLE ONLY commitlog.messages ALTER COLUMN envelopes SET STORAGE MAIN;
+ALTER TABLE ONLY commitlog.messages ALTER COLUMN envelopes SET COMPRESSION lz4;
 
 CREATE TABLE commitlog.purges (
     consumer text NOT NULL,

@@ -88,20 +88,13 @@ var InAudience = `(e.kind <> ALL (` + kindArray(kind.Parties, kind.Author, kind.
 	`)
         OR (e.kind <> ALL (` + kindArray(kind.Owner) + `) AND e.pubkey = ANY ((SELECT keys FROM reader)::bytea[]))
         OR (e.kind = ANY (` + kindArray(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
-        OR (e.kind = ANY (` + kindArray(kind.Shared) + `) AND EXISTS (
-            SELECT FROM ingest.event_tags s
-            WHERE s.community_id = @community AND s.name = '` + kind.MarkName + `'
-                AND s.value = '` + kind.MarkPublic + `'
-                AND s.created_at = e.created_at AND s.id = e.id OFFSET 0))
+        OR (e.kind = ANY (` + kindArray(kind.Shared) + `)
+            AND ingest.has_tag(@community, e.created_at, e.id, '` + kind.MarkName + `', '` + kind.MarkPublic + `'))
         OR (e.kind = ANY (` + kindArray(kind.Parties, kind.Owner) + `) AND EXISTS (
             SELECT FROM unnest((SELECT keys FROM reader)::bytea[]) AS q (key)
-            WHERE EXISTS (
-                SELECT FROM ingest.event_tags p
-                WHERE p.community_id = @community
-                    AND p.name = CASE WHEN e.kind = ANY (` + kindArray(kind.Owner) + `)
-                        THEN '` + kind.MarkName + `' ELSE 'p' END
-                    AND p.value = ingest.tag_key(q.key)
-                    AND p.created_at = e.created_at AND p.id = e.id OFFSET 0)
+            WHERE ingest.has_tag(@community, e.created_at, e.id,
+                    CASE WHEN e.kind = ANY (` + kindArray(kind.Owner) + `) THEN '` + kind.MarkName + `' ELSE 'p' END,
+                    ingest.tag_key(q.key))
                 AND (e.kind <> 1059 OR NOT EXISTS (
                     SELECT FROM ingest.vanished v
                     WHERE v.community_id = @community AND v.pubkey = q.key
