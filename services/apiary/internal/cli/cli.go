@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/historycmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
+	"github.com/apiary-relay/apiary/services/apiary/internal/statuscmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/workflowcmd"
 )
 
@@ -58,10 +59,13 @@ type Commands struct {
 		Check     configCheckCmd     `cmd:"" help:"Validate the settings without starting the server."`
 		Reference configReferenceCmd `cmd:"" help:"Describe all settings in JSON."`
 	} `cmd:"" help:"Inspect the server configuration."`
-	Healthcheck healthcheckCmd `cmd:"" help:"Check whether a running server is ready."`
-	Version     versionCmd     `cmd:"" help:"Print the version."`
-	VersionFlag versionFlag    `name:"version" help:"Print the version and exit." env:"-"`
-	JSON        bool           `name:"json" help:"Print results and errors as JSON." env:"-"`
+	Status      statuscmd.Status   `cmd:"" help:"Show the replicas of each service, their load and the consumer lag."`
+	Doctor      statuscmd.Doctor   `cmd:"" help:"Find configuration and infrastructure problems, and suggest fixes."`
+	Selftest    statuscmd.Selftest `cmd:"" help:"Exercise every service in a temporary community."`
+	Healthcheck healthcheckCmd     `cmd:"" help:"Check whether a running server is ready."`
+	Version     versionCmd         `cmd:"" help:"Print the version."`
+	VersionFlag versionFlag        `name:"version" help:"Print the version and exit." env:"-"`
+	JSON        bool               `name:"json" help:"Print results and errors as JSON." env:"-"`
 
 	in   io.Reader
 	args []string
