@@ -3,6 +3,7 @@
 #
 #   docker build -f deploy/docker/Dockerfile --build-arg SERVICE=gateway -t apiary/gateway:dev .
 ARG GO=1.26
+ARG SERVICE=apiary
 FROM --platform=$BUILDPLATFORM golang:${GO}-bookworm AS build
 WORKDIR /src
 # Download dependencies first so that all images share this layer.
@@ -16,15 +17,33 @@ COPY proto proto
 COPY pkg pkg
 COPY services services
 ARG SERVICE
+ARG VERSION=dev
 ARG TARGETOS
 ARG TARGETARCH
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-    test -n "$SERVICE" || { echo "SERVICE is required, for example --build-arg SERVICE=gateway" >&2; exit 1; }; \
     CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -buildvcs=false -ldflags '-s -w' -o /out/service ./services/$SERVICE/cmd/$SERVICE
+    go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/apiary-relay/apiary/pkg/buildinfo.version=$VERSION" \
+    -o /out/service ./services/$SERVICE/cmd/$SERVICE
 RUN mkdir /out/data
 
-FROM scratch
+FROM scratch AS static
+ENTRYPOINT ["/service"]
+
+# Git hosting runs git as a child process, and tini reaps the processes that git leaves behind.
+FROM debian:bookworm-slim AS with-git
+RUN apt-get update && apt-get install -y --no-install-recommends git tini && rm -rf /var/lib/apt/lists/*
+ENTRYPOINT ["/usr/bin/tini", "--", "/service"]
+
+FROM static AS base-gateway
+FROM static AS base-ingest
+FROM static AS base-fanout
+FROM static AS base-search
+FROM static AS base-audit
+FROM static AS base-workflow
+FROM with-git AS base-media
+FROM with-git AS base-apiary
+
+FROM base-${SERVICE}
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /usr/share/zoneinfo /usr/share/zoneinfo
 COPY --from=build /out/service /service
@@ -32,4 +51,3 @@ COPY --from=build /out/service /service
 COPY --from=build --chown=65532:65532 /out/data /data
 # A numeric ID lets Kubernetes verify runAsNonRoot.
 USER 65532:65532
-ENTRYPOINT ["/service"]

@@ -1,0 +1,42 @@
+name: CI
+on:
+  push: {branches: [main]}
+  pull_request:
+  workflow_call:
+permissions: {contents: read}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    # .ci/run installs its dependencies, which requires root on Debian.
+    container: {image: "golang:1.26-bookworm", options: --init --shm-size=1g}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        # The protobuf check compares against the latest tag.
+        with: {fetch-depth: 0, persist-credentials: false}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with: {node-version: 22}
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/apiary
+          key: go-${{ hashFiles('**/go.sum') }}
+          restore-keys: go-
+      - run: .ci/run
+
+  release-check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version-file: go.work, cache: false}
+      - uses: goreleaser/goreleaser-action@v6
+        with: {version: v2.11.2, install-only: true}
+      - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+      - run: make release-check

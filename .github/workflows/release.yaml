@@ -1,0 +1,43 @@
+name: Release
+on:
+  push: {tags: ["v[0-9]*"]}
+permissions: {contents: read}
+
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yaml
+
+  publish:
+    needs: ci
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions: {contents: write, packages: write}
+    env:
+      REGISTRY: ghcr.io/${{ github.repository_owner }}
+    steps:
+      - uses: actions/checkout@v5
+        with: {fetch-depth: 0, persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version-file: go.work, cache: false}
+      - uses: actions/setup-node@v5
+        with: {node-version: 22}
+      - name: Draft the release
+        uses: goreleaser/goreleaser-action@v6
+        with: {version: v2.11.2, args: release --clean}
+        env:
+          GITHUB_TOKEN: ${{ github.token }}
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/login-action@v3
+        with:
+          registry: ghcr.io
+          username: ${{ github.actor }}
+          password: ${{ github.token }}
+      - name: Publish the images
+        run: make images TAG="${GITHUB_REF_NAME#v}" ARGS='--push --platform linux/amd64,linux/arm64'
+      - name: Publish the chart
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          sed -i "s|^  registry: .*|  registry: $REGISTRY|" charts/apiary/values.yaml
+          helm package charts/apiary --version "$version" --app-version "$version"
+          helm push "apiary-$version.tgz" "oci://$REGISTRY/charts"
